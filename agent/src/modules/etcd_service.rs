@@ -36,7 +36,11 @@ pub const PROCESS: &[Param] = &[
     Param::str("network").default_str("host").doc("Network of the container."),
     Param::str("restart").default_str("always").doc("Restart policy of the container."),
     Param::list("options", Kind::Str).doc("Additional options for `podman create` or `docker create`."),
-    Param::list("like", Kind::Dict).doc(
+    Param::new("like", Kind::Dict).doc(
+        "A process as `etcd_live` returns it. If this host has no container or manifest yet, the new one is an exact copy of it, with all its privileges. For processes of other hosts, prefer `like_most`.",
+    ),
+    Param::new("swap", Kind::Dict).doc("Words to replace in `like`, each with its value for this host."),
+    Param::list("like_most", Kind::Dict).doc(
         "Processes of members on other hosts, each as `process.shape` in the result of `etcd_live`. If this host has no container or manifest yet, the new one gets what most of them have in common: image, flags, network, limits, and mounts of directories of etcd and its certificates. `swap` in a process contains words to replace, each with its value for this host.",
     ),
     Param::new("flags", Kind::Dict).doc("Flags to set for etcd, in containers and pods that Quorate did not create."),
@@ -116,7 +120,7 @@ pub(crate) fn inspect(ctx: &Ctx, process: &Args, unit: &str) -> Result<(Value, D
             };
             let text = match text {
                 Ok(text) => Some(text),
-                Err(_) => like_others(process)?.map(|spec| like::manifest(&spec)),
+                Err(_) => new_manifest(process)?,
             };
             if let Some(text) = text {
                 let argv = manifest_flags(&text);
@@ -141,7 +145,7 @@ pub(crate) fn inspect(ctx: &Ctx, process: &Args, unit: &str) -> Result<(Value, D
             }
             let spec = match found {
                 Some(found) => Some(found.spec),
-                None => like_others(process)?,
+                None => new_container(process)?,
             };
             if let Some(spec) = spec {
                 details.insert("own", spec.is_managed());
@@ -203,10 +207,28 @@ fn write_started_settings(ctx: &Ctx, process: &Args) -> Result<(), Failure> {
     .map(drop)
 }
 
-/// The settings for a container or pod that does not exist yet, from those of the members on other hosts. `None` if the
-/// task has none of these.
-fn like_others(process: &Args) -> Result<Option<ContainerSpec>, Failure> {
-    let others = process.dicts("like");
+/// The settings for a container that does not exist yet. `None` if the task has neither `like` nor `like_most`.
+fn new_container(process: &Args) -> Result<Option<ContainerSpec>, Failure> {
+    match process.dict("like").filter(|like| !like.is_empty()) {
+        Some(like) => Ok(Some(ContainerSpec::from_dict(like).replace_words(&pairs(process, "swap")))),
+        None => like_most(process),
+    }
+}
+
+/// The manifest for a static pod that does not exist yet. `None` if the task has neither `like` nor `like_most`.
+fn new_manifest(process: &Args) -> Result<Option<String>, Failure> {
+    match process.dict("like").and_then(|like| like.get("manifest")) {
+        Some(text) => {
+            let spec = ContainerSpec { argv: vec![str_of(text)], ..ContainerSpec::default() };
+            Ok(spec.replace_words(&pairs(process, "swap")).argv.pop())
+        }
+        None => Ok(like_most(process)?.map(|spec| like::manifest(&spec))),
+    }
+}
+
+/// The settings that most processes in `like_most` have in common. `None` if the list is empty.
+fn like_most(process: &Args) -> Result<Option<ContainerSpec>, Failure> {
+    let others = process.dicts("like_most");
     if others.is_empty() {
         return Ok(None);
     }
@@ -337,7 +359,7 @@ impl ContainerTool<'_> {
                 }
             }
             Some(found) => found.spec.clone(),
-            None => like_others(process)?.unwrap_or_else(from_task),
+            None => new_container(process)?.unwrap_or_else(from_task),
         };
         if let Some(image) = image.filter(|image| !same_image(image, &spec.image)) {
             image.clone_into(&mut spec.image);
@@ -538,7 +560,7 @@ impl Pod {
         let from = if exists { &self.manifest } else { &parked };
         let mut text = match std::fs::read_to_string(from) {
             Ok(text) => text,
-            Err(_) => like_others(process)?.map(|spec| like::manifest(&spec)).ok_or_else(|| {
+            Err(_) => new_manifest(process)?.ok_or_else(|| {
                 Failure::new(format!(
                     "neither {} nor {} exists: create the manifest as on the other members, for example with kubeadm",
                     self.manifest.display(),

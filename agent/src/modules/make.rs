@@ -135,9 +135,7 @@ mod tests {
         std::fs::write(place.path().join("Makefile"), makefile).unwrap();
         for value in ["", "a b", "x $$y \\ \"q\"\t#", "two\nlines"] {
             let make = Command::new(["make"]).directory(place.path());
-            let Ok(expected) = make.clone().arg(format!("A={value}")).run_quietly() else {
-                return; // `make` is not installed
-            };
+            let expected = make.clone().arg(format!("A={value}")).run_quietly().expect("make is installed");
             let found = make.env("MAKEFLAGS", makeflag("A", value).unwrap()).run_quietly().unwrap();
             assert_eq!(found.stdout_text(), expected.stdout_text());
             assert!(found.stdout_text().ends_with("|command line|"), "{found:?}");

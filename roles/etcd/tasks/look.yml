@@ -22,7 +22,7 @@
       name: "{{ etcd_process.name }}"
       image: "{{ etcd_image }}"
       mounts: "{{ etcd_process.mounts }}"
-      like: "{{ etcd_likes }}"
+      like_most: "{{ etcd_likes }}"
     data: "{{ etcd_data }}"
     programs: "{{ etcd_program_paths }}"
     files: [/etc/etcd/etcd.conf, /etc/etcd/joining]

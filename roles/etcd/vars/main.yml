@@ -238,7 +238,7 @@ etcd_process:
   image: "{{ etcd_image }}"
   argv: [etcd, --config-file, /etc/etcd/etcd.conf]
   mounts: ["/etc/etcd:/etc/etcd:ro", "{{ etcd_data }}:{{ etcd_data }}"]
-  like: "{{ etcd_likes }}"
+  like_most: "{{ etcd_likes }}"
   flags: "{{ {'initial-cluster': etcd_listed, 'initial-cluster-state': 'existing'} if etcd_foreign and etcd_joining and etcd_entry != {} else {} }}"
   mark: "{{ '' if etcd_runtime == 'systemd' else etcd_fingerprint }}"
 

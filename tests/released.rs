@@ -1,0 +1,105 @@
+//! Names that users of a release rely on still exist: modules with their parameters and types, options of commands,
+//! filters, tests, lookups, keywords, error codes, playbooks, tags, and variables of roles.
+//!
+//! The names are read from the generated reference and from the roles, as they are now and in the commit of the release.
+
+#![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic, as tests do")]
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::process::Command;
+
+/// The commits of all releases.
+const RELEASES: [&str; 1] = ["560be5c"];
+
+fn names(root: &Path) -> BTreeSet<String> {
+    let page = |name: &str| std::fs::read_to_string(root.join(format!("docs/reference/{name}.md"))).unwrap();
+    let mut names = BTreeSet::new();
+    for name in ["filters", "tests", "lookups", "keywords", "errors"] {
+        for line in page(name).lines() {
+            let first = line.strip_prefix("| ").and_then(|row| row.split(" |").next()).unwrap_or_default();
+            let is_code = first.len() == 5 && first.bytes().skip(1).all(|byte| byte.is_ascii_digit());
+            let found = first.split('`').skip(1).step_by(2).chain(is_code.then_some(first));
+            names.extend(found.map(|found| format!("{name}: {found}")));
+        }
+    }
+    for (module, line) in lines_with_headings(&page("modules")) {
+        names.insert(format!("module {module}"));
+        if let Some(row) = line.strip_prefix("| `") {
+            let cells: Vec<&str> = row.split('|').collect();
+            let spellings = cells[0].split('`').step_by(2).filter(|name| !name.trim().is_empty());
+            names.extend(spellings.map(|name| format!("module {module}: {name} ({})", cells[1].trim())));
+        }
+    }
+    for (command, line) in lines_with_headings(&page("commands")) {
+        // descriptions of options have a deeper indentation
+        if line.starts_with("  ") && !line.starts_with("       ") {
+            let options = line.split([' ', ',']).filter(|word| !word.is_empty());
+            let options = options.take_while(|word| word.starts_with('-'));
+            names.extend(options.map(|option| format!("{command} {}", option.trim_end_matches('.'))));
+        }
+    }
+    for folder in ["playbooks", "roles"] {
+        add_names_in_yaml(&root.join(folder), &mut names);
+    }
+    names
+}
+
+/// The lines of a page below its headings of the second level, each with its heading.
+fn lines_with_headings(page: &str) -> Vec<(&str, &str)> {
+    let sections = page.split("\n## ").skip(1).filter_map(|section| section.split_once('\n'));
+    sections.flat_map(|(heading, text)| text.lines().map(move |line| (heading, line))).collect()
+}
+
+fn add_names_in_yaml(folder: &Path, names: &mut BTreeSet<String>) {
+    for path in std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+        if path.is_dir() {
+            add_names_in_yaml(&path, names);
+        } else if path.extension().is_some_and(|extension| extension == "yml") {
+            if folder.ends_with("playbooks") {
+                names.insert(format!("playbook {}", path.file_name().unwrap().display()));
+            }
+            for line in std::fs::read_to_string(&path).unwrap().lines() {
+                let line = line.split('#').next().unwrap_or_default();
+                let Some((key, value)) = line.split_once(':') else { continue };
+                if key.trim() == "tags" {
+                    let tags = value.split([' ', ',', '[', ']']).filter(|tag| !tag.is_empty());
+                    names.extend(tags.map(|tag| format!("tag {tag}")));
+                } else if folder.ends_with("defaults") && !key.starts_with(' ') {
+                    names.insert(format!("variable {key}"));
+                }
+            }
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs the history of the repository"]
+fn names_of_releases_still_exist() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let now = names(root);
+    for commit in RELEASES {
+        let archive = Command::new("git")
+            .args(["archive", commit, "docs/reference", "playbooks", "roles"])
+            .current_dir(root)
+            .output()
+            .unwrap();
+        assert!(archive.status.success(), "{}", String::from_utf8_lossy(&archive.stderr));
+        let release = tempfile::tempdir().unwrap();
+        tar::Archive::new(archive.stdout.as_slice()).unpack(release.path()).unwrap();
+        let then = names(release.path());
+        for name in [
+            "module quorate.etcd.etcd_service: process.swap (dict)",
+            "quorate play --forks",
+            "filters: abs",
+            "errors: E0100",
+            "playbook etcd.yml",
+            "tag etcd_conf",
+            "variable etcd_safeguard",
+        ] {
+            assert!(then.contains(name), "this test no longer finds names such as `{name}`");
+        }
+        let gone: Vec<&String> = then.difference(&now).collect();
+        assert!(gone.is_empty(), "release {commit} has names that no longer exist: {gone:#?}");
+    }
+}
