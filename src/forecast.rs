@@ -10,8 +10,8 @@ mod members;
 
 pub use members::{MemberChange, is_planned};
 
-use crate::journal::Key;
-use crate::outcome::{Done, Effect};
+use crate::journal::ResultKey;
+use crate::outcome::{PlayEffect, TaskResult};
 use crate::playbook::short_name;
 use crate::program::Step;
 use crate::report::{Status, diff};
@@ -29,7 +29,7 @@ pub const VERSION: u32 = 1;
 /// The expected result of a task on a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Outlook {
+pub enum ExpectedStatus {
     /// The task would change nothing.
     Same,
     /// The task would change something.
@@ -44,7 +44,7 @@ pub enum Outlook {
 
 /// The expected result of one task on one host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Item {
+pub struct PlanItem {
     /// The task and the host.
     pub key: PlanKey,
     /// The task's name.
@@ -52,7 +52,7 @@ pub struct Item {
     /// The task's module.
     pub module: String,
     /// The expected result.
-    pub outlook: Outlook,
+    pub outlook: ExpectedStatus,
     /// The difference, as shown to the user.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub diff: String,
@@ -79,8 +79,8 @@ pub struct PlanKey {
     pub nth: u32,
 }
 
-impl From<&Key> for PlanKey {
-    fn from(key: &Key) -> Self {
+impl From<&ResultKey> for PlanKey {
+    fn from(key: &ResultKey) -> Self {
         PlanKey {
             host: key.host.clone(),
             play: key.play,
@@ -102,18 +102,18 @@ pub struct Plan {
     pub at: u64,
     /// The machine and directory where the plan was made; missing in plans of earlier releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub place: Option<crate::place::Place>,
+    pub place: Option<crate::place::RunLocation>,
     /// The options of the planned run.
     pub asked: crate::journal::RunRequest,
     /// The files that the run read on the controller, with digests.
     pub inputs: BTreeMap<String, String>,
     /// The expected results of all tasks on all hosts, in order.
-    pub items: Vec<Item>,
+    pub items: Vec<PlanItem>,
 }
 
 /// A planned step during which a member is down.
 #[derive(Debug, Clone)]
-pub struct Absence {
+pub struct MemberDowntime {
     /// The task.
     pub title: String,
     /// The host.
@@ -130,7 +130,7 @@ pub struct ClusterForecast {
     /// The maximum lag of a healthy member, in log entries.
     pub max_lag: u64,
     /// The steps, in the order of the plan.
-    pub steps: Vec<Absence>,
+    pub steps: Vec<MemberDowntime>,
 }
 
 /// Key in the result of a task that creates the current content again, after an earlier task of the plan has removed
@@ -139,7 +139,7 @@ pub const RESTORES: &str = "_quorate_restores";
 
 /// The content of a file after a planned write.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum After {
+pub enum PlannedContent {
     /// Content with this digest.
     Digest(String),
     /// The same content as now, although an earlier task of the plan changes it.
@@ -168,7 +168,7 @@ pub struct PlannedCall {
     /// The difference that the call would make; empty if it has a secret.
     pub diff: String,
     /// The content of the file that the call would write.
-    pub after: After,
+    pub after: PlannedContent,
     /// If the arguments or the difference have a secret: the variables and files that it comes from.
     pub secret: Option<Vec<String>>,
 }
@@ -183,13 +183,13 @@ impl PlannedCall {
         let Some(own) = own else { return };
         self.changes = own.get("changed").is_some_and(Value::is_truthy);
         self.after = match text_after(own) {
-            _ if own.contains_key(RESTORES) => After::AsNow,
-            Some(digest) => After::Digest(digest),
-            None => After::Unknown,
+            _ if own.contains_key(RESTORES) => PlannedContent::AsNow,
+            Some(digest) => PlannedContent::Digest(digest),
+            None => PlannedContent::Unknown,
         };
         let differences = differences(own);
         let shown: String = differences.iter().map(diff::render).collect();
-        if differences.iter().any(Value::holds_secret) || crate::secrets::holds(&shown) {
+        if differences.iter().any(Value::holds_secret) || crate::secrets::contains_secret(&shown) {
             self.secret.get_or_insert_default();
         } else {
             self.diff = shown;
@@ -199,11 +199,11 @@ impl PlannedCall {
 
 fn holds_secret(value: &Value) -> bool {
     if matches!(value, Value::Int(_) | Value::Big(_)) {
-        return crate::secrets::holds(&quorate_value::str_of(value));
+        return crate::secrets::contains_secret(&quorate_value::str_of(value));
     }
     let mut texts = Vec::new();
     texts_of(value, &mut texts);
-    value.holds_secret() || texts.iter().any(|text| crate::secrets::holds(text))
+    value.holds_secret() || texts.iter().any(|text| crate::secrets::contains_secret(text))
 }
 
 /// The variables that a task uses and that have a secret, each with the place of its definition.
@@ -262,7 +262,7 @@ pub struct Forecast {
 
 #[derive(Default)]
 struct Collected {
-    items: Vec<Item>,
+    items: Vec<PlanItem>,
     /// The step of each item.
     steps: Vec<crate::program::StepId>,
     /// Rendered names of tasks.
@@ -295,7 +295,7 @@ impl Forecast {
             nth: call.nth,
             changes: false,
             diff: String::new(),
-            after: After::Unknown,
+            after: PlannedContent::Unknown,
             secret: call.args.values().any(holds_secret).then(Vec::new),
         };
         let seen = PlannedCall { secret: seen.secret.map(|_| secret_sources(call)), ..seen };
@@ -308,7 +308,7 @@ impl Forecast {
     }
 
     /// Records the result of a task.
-    pub fn ended(&self, key: &Key, host: &str, step: &Step, done: &Done) {
+    pub fn ended(&self, key: &ResultKey, host: &str, step: &Step, done: &TaskResult) {
         let mut inner = self.inner();
         let mut item = item(key, step, done);
         let mut texts = Vec::new();
@@ -318,10 +318,10 @@ impl Forecast {
             .flatten()
             .flat_map(|call| call.args.values())
             .for_each(|value| texts_of(value, &mut texts));
-        if item.outlook == Outlook::Change && texts.iter().any(|text| text.contains(ANNOUNCED)) {
-            item.outlook = Outlook::Unknown;
+        if item.outlook == ExpectedStatus::Change && texts.iter().any(|text| text.contains(ANNOUNCED)) {
+            item.outlook = ExpectedStatus::Unknown;
         }
-        if item.outlook == Outlook::Unknown
+        if item.outlook == ExpectedStatus::Unknown
             && let Some(name) = &done.register
         {
             inner.unknown_vars.entry(host.to_owned()).or_default().insert(name.clone());
@@ -331,7 +331,7 @@ impl Forecast {
             .effects
             .iter()
             .filter_map(|effect| match effect {
-                Effect::Set { vars, .. } => Some(vars),
+                PlayEffect::Set { vars, .. } => Some(vars),
                 _ => None,
             })
             .flat_map(|vars| vars.keys().map(|key| key.json_text().into_owned()))
@@ -346,7 +346,7 @@ impl Forecast {
         }
         let mut calls = inner.calls.remove(&(step.id, host.to_owned())).unwrap_or_default();
         calls.iter_mut().for_each(|call| call.set_result(&done.result));
-        if item.outlook == Outlook::Change {
+        if item.outlook == ExpectedStatus::Change {
             for call in &calls {
                 // files that are created by a delegated task, or by a task that runs once, can be used by all hosts
                 let whom = if call.delegated.is_some() || key.host == "*" { "*" } else { host };
@@ -359,7 +359,7 @@ impl Forecast {
                 inner.planned.entry(at).or_default().record_change(&call.module, &call.args, &call.after);
             }
         }
-        if matches!(item.outlook, Outlook::Change | Outlook::Unknown) {
+        if matches!(item.outlook, ExpectedStatus::Change | ExpectedStatus::Unknown) {
             for call in calls.iter().filter(|call| EDITS.contains(&base_name(&call.module))) {
                 let at = call.delegated.as_deref().unwrap_or(host).to_owned();
                 let paths = created_paths(&call.module, &call.args).into_iter().map(|path| (path, None));
@@ -386,7 +386,7 @@ impl Forecast {
     }
 
     /// Records a step that would stop a member.
-    pub fn record_absence(&self, seen: &quorate_etcd::Observation, max_lag: u64, absence: Absence) {
+    pub fn record_absence(&self, seen: &quorate_etcd::Observation, max_lag: u64, absence: MemberDowntime) {
         let mut inner = self.inner();
         let known = inner.clusters.entry(seen.cluster.clone()).or_insert_with(|| ClusterForecast {
             seen: seen.clone(),
@@ -402,15 +402,15 @@ impl Forecast {
     }
 
     /// Returns the items, each with its calls.
-    pub fn items(&self) -> Vec<(Item, Vec<PlannedCall>)> {
+    pub fn items(&self) -> Vec<(PlanItem, Vec<PlannedCall>)> {
         let mut inner = self.inner();
         let mut item_calls = std::mem::take(&mut inner.item_calls);
         let items = inner.items.iter().zip(&inner.steps).enumerate();
-        let called = |item: &Item, step| inner.titles.get(step).unwrap_or(&item.title).clone();
+        let called = |item: &PlanItem, step| inner.titles.get(step).unwrap_or(&item.title).clone();
         items
             .map(|(at, (item, step))| {
                 let title = crate::secrets::scrub(&called(item, step)).into_owned();
-                let item = Item { title, ..item.clone() };
+                let item = PlanItem { title, ..item.clone() };
                 (item, item_calls.remove(&at).unwrap_or_default())
             })
             .collect()
@@ -418,7 +418,7 @@ impl Forecast {
 
     /// The reason why a failure in check mode does not count, for example because an earlier task would create the
     /// missing file. `None` if the failure counts.
-    pub fn excuse(&self, host: &str, step: &Step, message: &str) -> Option<String> {
+    pub fn expected_failure(&self, host: &str, step: &Step, message: &str) -> Option<String> {
         let inner = self.inner();
         let empty = HashSet::new();
         let created = [host, "*"].into_iter().flat_map(|host| inner.created.get(host).unwrap_or(&empty));
@@ -655,7 +655,7 @@ struct PlannedState {
 
 impl PlannedState {
     /// Records a planned change of a module.
-    fn record_change(&mut self, module: &str, args: &Dict, after: &After) {
+    fn record_change(&mut self, module: &str, args: &Dict, after: &PlannedContent) {
         for thing in removed_by(module, args) {
             let below = format!("{thing}/");
             self.recreated.retain(|path| *path != thing && !path.starts_with(&below));
@@ -667,9 +667,9 @@ impl PlannedState {
             for path in created_paths(module, args) {
                 match after {
                     // the content is the same as now, so no planned change is left
-                    After::AsNow => self.written.remove(&path),
-                    After::Digest(digest) => self.written.insert(path, Some(digest.clone())),
-                    After::Unknown => self.written.insert(path, None),
+                    PlannedContent::AsNow => self.written.remove(&path),
+                    PlannedContent::Digest(digest) => self.written.insert(path, Some(digest.clone())),
+                    PlannedContent::Unknown => self.written.insert(path, None),
                 };
             }
         }
@@ -743,7 +743,7 @@ fn digest(value: Option<&Value>) -> Option<String> {
     Some(quorate_agent::protocol::hex(&Sha256::digest(text)[..16]))
 }
 
-fn item(key: &Key, step: &Step, done: &Done) -> Item {
+fn item(key: &ResultKey, step: &Step, done: &TaskResult) -> PlanItem {
     let no_log = done.result.get("_ansible_no_log").is_some_and(Value::is_truthy);
     let about_check = step.templated_values().iter().any(|value| {
         let mut texts = Vec::new();
@@ -751,17 +751,17 @@ fn item(key: &Key, step: &Step, done: &Done) -> Item {
         texts.iter().any(|text| mentions(text, "ansible_check_mode"))
     });
     let outlook = match done.status {
-        _ if about_check => Outlook::Unknown,
-        Status::Failed | Status::Unreachable if !done.ignored => Outlook::Fail,
-        Status::Failed | Status::Unreachable => Outlook::Unknown,
+        _ if about_check => ExpectedStatus::Unknown,
+        Status::Failed | Status::Unreachable if !done.ignored => ExpectedStatus::Fail,
+        Status::Failed | Status::Unreachable => ExpectedStatus::Unknown,
         // the result of at least one loop item is unknown
         Status::Changed if done.result.contains_key("results") && is_unknown(&done.result) => {
-            Outlook::Unknown
+            ExpectedStatus::Unknown
         }
-        Status::Changed => Outlook::Change,
-        Status::Ok => Outlook::Same,
-        Status::Skipped if is_unknown(&done.result) => Outlook::Unknown,
-        Status::Skipped => Outlook::Skip,
+        Status::Changed => ExpectedStatus::Change,
+        Status::Ok => ExpectedStatus::Same,
+        Status::Skipped if is_unknown(&done.result) => ExpectedStatus::Unknown,
+        Status::Skipped => ExpectedStatus::Skip,
     };
     let differences =
         if no_log || done.status != Status::Changed { Vec::new() } else { differences(&done.result) };
@@ -771,7 +771,7 @@ fn item(key: &Key, step: &Step, done: &Done) -> Item {
         digest(Some(&Value::list(all)).filter(|value| value.is_truthy() && !secret))
     };
     let shown: String = if secret { String::new() } else { differences.iter().map(diff::render).collect() };
-    Item {
+    PlanItem {
         key: key.into(),
         title: step.title(),
         module: step.module().to_owned(),
@@ -810,7 +810,7 @@ fn is_unknown(result: &Dict) -> bool {
 
 /// Checks that a run does what is planned, and nothing else.
 pub struct PlanEnforcer {
-    items: HashMap<PlanKey, Item>,
+    items: HashMap<PlanKey, PlanItem>,
     /// Hosts on which a planned change was made.
     changed_hosts: Mutex<HashSet<String>>,
     broken: Mutex<Vec<String>>,
@@ -824,7 +824,7 @@ impl PlanEnforcer {
     }
 
     /// The deviations from the plan so far.
-    pub fn broken(&self) -> Vec<String> {
+    pub fn deviations(&self) -> Vec<String> {
         self.broken.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -834,23 +834,23 @@ impl PlanEnforcer {
     }
 
     /// Whether a task runs without a comparison, because its result is unknown in the plan.
-    pub fn lets_run(&self, key: &Key) -> bool {
-        self.items.get(&key.into()).is_some_and(|item| item.outlook == Outlook::Unknown)
+    pub fn lets_run(&self, key: &ResultKey) -> bool {
+        self.items.get(&key.into()).is_some_and(|item| item.outlook == ExpectedStatus::Unknown)
     }
 
     /// Compares the result of check mode right before a task runs with the plan. Returns the deviation, if there is
     /// one; then the task must not run.
-    pub fn deviation(&self, key: &Key, host: &str, step: &Step, done: &Done) -> Option<String> {
+    pub fn deviation(&self, key: &ResultKey, host: &str, step: &Step, done: &TaskResult) -> Option<String> {
         let now = item(key, step, done);
         let planned = self.items.get(&key.into());
         let was_changed = self.changed_hosts.lock().unwrap_or_else(PoisonError::into_inner).contains(host);
         let why = match (planned.map(|item| item.outlook), now.outlook) {
-            (_, Outlook::Same | Outlook::Skip) => return None,
-            (Some(Outlook::Unknown), _) => return None,
-            (_, Outlook::Fail) => "the task would fail now".to_owned(),
+            (_, ExpectedStatus::Same | ExpectedStatus::Skip) => return None,
+            (Some(ExpectedStatus::Unknown), _) => return None,
+            (_, ExpectedStatus::Fail) => "the task would fail now".to_owned(),
             (None, _) => "not in the plan".to_owned(),
-            (Some(Outlook::Change), Outlook::Unknown) => return None,
-            (Some(Outlook::Change), Outlook::Change) => {
+            (Some(ExpectedStatus::Change), ExpectedStatus::Unknown) => return None,
+            (Some(ExpectedStatus::Change), ExpectedStatus::Change) => {
                 let planned = planned.expect("just looked at");
                 // an earlier task may have removed the content, so that there is no difference to compare
                 if planned.after.is_some() && planned.after != now.after {
@@ -861,11 +861,11 @@ impl PlanEnforcer {
                     return None;
                 }
             }
-            (Some(Outlook::Same), _) => {
+            (Some(ExpectedStatus::Same), _) => {
                 "the task would change something now, but the plan has no change".to_owned()
             }
-            (Some(Outlook::Skip), _) => "the task would run now, but the plan skips it".to_owned(),
-            (Some(Outlook::Fail), _) => "the plan has a failure here".to_owned(),
+            (Some(ExpectedStatus::Skip), _) => "the task would run now, but the plan skips it".to_owned(),
+            (Some(ExpectedStatus::Fail), _) => "the plan has a failure here".to_owned(),
         };
         let text = format!("{} on {host}: {why}", step.title());
         self.broken.lock().unwrap_or_else(PoisonError::into_inner).push(text.clone());
@@ -874,15 +874,15 @@ impl PlanEnforcer {
 }
 
 /// Describes the differences between a plan and the current expected results on the same hosts.
-pub fn plan_differences(plan: &Plan, now: &[Item]) -> Vec<String> {
-    let then: HashMap<&PlanKey, &Item> = plan.items.iter().map(|item| (&item.key, item)).collect();
+pub fn plan_differences(plan: &Plan, now: &[PlanItem]) -> Vec<String> {
+    let then: HashMap<&PlanKey, &PlanItem> = plan.items.iter().map(|item| (&item.key, item)).collect();
     let mut seen = HashSet::new();
     let mut out = Vec::new();
     for item in now {
         seen.insert(&item.key);
         let say = |why: &str| format!("{} on {}: {why}", item.title, item.key.host);
         match then.get(&item.key) {
-            None if matches!(item.outlook, Outlook::Same | Outlook::Skip) => {}
+            None if matches!(item.outlook, ExpectedStatus::Same | ExpectedStatus::Skip) => {}
             None => out.push(say("not in the plan")),
             Some(planned) if planned.outlook != item.outlook => {
                 out.push(say(&format!("planned: {}; now: {}", planned.outlook, item.outlook)));
@@ -894,21 +894,21 @@ pub fn plan_differences(plan: &Plan, now: &[Item]) -> Vec<String> {
         }
     }
     for item in &plan.items {
-        if !seen.contains(&item.key) && !matches!(item.outlook, Outlook::Same | Outlook::Skip) {
+        if !seen.contains(&item.key) && !matches!(item.outlook, ExpectedStatus::Same | ExpectedStatus::Skip) {
             out.push(format!("{} on {}: the run would not reach this task now", item.title, item.key.host));
         }
     }
     out
 }
 
-impl std::fmt::Display for Outlook {
+impl std::fmt::Display for ExpectedStatus {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
-            Outlook::Same => "no change",
-            Outlook::Change => "a change",
-            Outlook::Skip => "a skip",
-            Outlook::Unknown => "an unknown result",
-            Outlook::Fail => "a failure",
+            ExpectedStatus::Same => "no change",
+            ExpectedStatus::Change => "a change",
+            ExpectedStatus::Skip => "a skip",
+            ExpectedStatus::Unknown => "an unknown result",
+            ExpectedStatus::Fail => "a failure",
         })
     }
 }
@@ -987,20 +987,20 @@ pub fn quorum(cluster: &ClusterForecast) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::playbook::Task;
-    use crate::program::{Context, steps::implicit_step};
+    use crate::program::{StepContext, steps::implicit_step};
     use quorate_value::{Span, dict};
 
-    fn key() -> Key {
-        Key { play: 1, host: "a".into(), place: "p.yml:3:5".into(), handler: false, nth: 0 }
+    fn key() -> ResultKey {
+        ResultKey { play: 1, host: "a".into(), place: "p.yml:3:5".into(), handler: false, nth: 0 }
     }
 
     fn step() -> Arc<Step> {
         let task = Task::plain("Write", "ansible.builtin.copy", Dict::new(), Span::default());
-        implicit_step(task, &Arc::new(Context::default()), Vec::new())
+        implicit_step(task, &Arc::new(StepContext::default()), Vec::new())
     }
 
-    fn done(status: Status, before: &str, after: &str) -> Done {
-        Done {
+    fn done(status: Status, before: &str, after: &str) -> TaskResult {
+        TaskResult {
             status,
             result: Arc::new(dict! {"diff" => dict! {"before" => before, "after" => after}}),
             looped: false,
@@ -1027,7 +1027,7 @@ mod tests {
 
     #[test]
     fn unplanned_changes_are_refused() {
-        let says = |plan: &Plan, done: &Done, was_changed: bool| {
+        let says = |plan: &Plan, done: &TaskResult, was_changed: bool| {
             let enforcer = PlanEnforcer::of(plan);
             if was_changed {
                 enforcer.begins("a");
@@ -1086,7 +1086,7 @@ mod tests {
         let mut hidden = done(Status::Changed, "x\n", "y\n");
         Arc::make_mut(&mut hidden.result).insert("_ansible_no_log", true);
         let hidden = item(&key(), &step(), &hidden);
-        assert_eq!((hidden.outlook, hidden.diff.as_str(), hidden.after), (Outlook::Change, "", None));
+        assert_eq!((hidden.outlook, hidden.diff.as_str(), hidden.after), (ExpectedStatus::Change, "", None));
         let mut marked = done(Status::Changed, "x\n", "y\n");
         let secret = quorate_value::Str::new("a-Secret-of-6\n").secret();
         Arc::make_mut(&mut marked.result).insert("diff", dict! {"before" => "", "after" => secret});
@@ -1097,11 +1097,15 @@ mod tests {
     #[test]
     fn removed_file_is_planned_to_be_created_again() {
         let mut planned = PlannedState::default();
-        planned.record_change("ansible.builtin.command", &dict! {"removes" => "/data/etcd"}, &After::Unknown);
+        planned.record_change(
+            "ansible.builtin.command",
+            &dict! {"removes" => "/data/etcd"},
+            &PlannedContent::Unknown,
+        );
         planned.record_change(
             "quorate.etcd.etcd_service",
             &dict! {"state" => "absent", "enabled" => false},
-            &After::Unknown,
+            &PlannedContent::Unknown,
         );
         let has = |planned: &PlannedState| {
             let things =
@@ -1112,18 +1116,18 @@ mod tests {
         planned.record_change(
             "ansible.builtin.file",
             &dict! {"path" => "/data/etcd", "state" => "directory"},
-            &After::Unknown,
+            &PlannedContent::Unknown,
         );
         planned.record_change(
             "ansible.builtin.systemd_service",
             &dict! {"name" => "etcd.service", "state" => "started"},
-            &After::Unknown,
+            &PlannedContent::Unknown,
         );
         assert_eq!(has(&planned), ["/data/etcd/member", "/run/etcd/started"]);
         planned.record_change(
             "ansible.builtin.file",
             &dict! {"path" => "/data/etcd", "state" => "absent"},
-            &After::Unknown,
+            &PlannedContent::Unknown,
         );
         assert_eq!(has(&planned), ["/data/etcd", "/data/etcd/member", "/run/etcd/started"]);
     }

@@ -15,8 +15,8 @@ pub mod vars;
 
 pub use quorate_connect as connect;
 pub use quorate_playbook::{
-    codes, diag, environment, home, os, place, playbook, program, secrets, settings, straight, whole_folder,
-    without_detours,
+    codes, diag, environment, home, normalize_path, os, place, playbook, program, secrets, settings,
+    whole_folder, without_detours,
 };
 pub use quorate_report as report;
 pub use quorate_report::outcome;

@@ -22,22 +22,23 @@ pub(crate) fn start() {
         return;
     };
     match targets(wanted.trim()) {
-        Ok(targets) => {
+        Some(targets) => {
             let lines = tracing_subscriber::fmt::layer().with_ansi(false).with_writer(Lines);
             tracing_subscriber::registry().with(targets).with(lines).init();
         }
-        Err(why) => display::warning(&format!("{VARIABLE}={wanted}: {why}; nothing is traced")),
+        None => display::warning(&format!(
+            "{VARIABLE}={wanted}: use error, warn, info, debug or trace, or MODULE=LEVEL,MODULE=LEVEL; nothing is traced"
+        )),
     }
 }
 
 /// Parses the value of `QUORATE_LOG`. A level without a module applies to this program, not to its libraries.
-fn targets(wanted: &str) -> Result<Targets, String> {
+fn targets(wanted: &str) -> Option<Targets> {
     if let Ok(level) = wanted.parse::<LevelFilter>() {
-        return Ok(Targets::new().with_target("quorate", level));
+        return Some(Targets::new().with_target("quorate", level));
     }
     let pairs = wanted.split(',').all(|pair| pair.contains('='));
-    let parsed = wanted.parse::<Targets>().ok().filter(|_| pairs);
-    parsed.ok_or_else(|| "use error, warn, info, debug or trace, or MODULE=LEVEL,MODULE=LEVEL".to_owned())
+    wanted.parse::<Targets>().ok().filter(|_| pairs)
 }
 
 /// Writes lines through `display`, as all other output.
@@ -74,6 +75,6 @@ mod tests {
         assert!(!debug.would_enable("hyper", &tracing::Level::ERROR));
         assert_eq!(targets("quorate::run=trace,tonic=info").unwrap().iter().count(), 2);
         assert_eq!(targets("off").unwrap().iter().next().map(|(_, level)| level), Some(LevelFilter::OFF));
-        assert!(targets("verbose").is_err() && targets("quorate=loud").is_err());
+        assert!(targets("verbose").is_none() && targets("quorate=loud").is_none());
     }
 }

@@ -1,9 +1,9 @@
 //! Runs one module on this machine:
 //! `cargo run --example module -- NAME '{"json": "arguments"}' check|run [FILES OFFERED AS CONTENT]`.
 
-use quorate_agent::module::{Body, ContentError, ContentProvider, run_local};
+use quorate_agent::module::{ContentError, ContentProvider, FileContent, run_local};
 use quorate_agent::protocol::{Hash, Job};
-use quorate_agent::system::files::holds;
+use quorate_agent::system::files::has_content;
 use quorate_agent::system::process::Cancel;
 use quorate_value::{Dict, Value, from_json_str, to_json};
 use std::io::Write as _;
@@ -14,9 +14,9 @@ use std::sync::Arc;
 struct Files(Vec<PathBuf>);
 
 impl ContentProvider for Files {
-    fn fetch(&self, hash: &Hash, _: &Cancel) -> Result<Body, ContentError> {
-        let found = self.0.iter().find(|path| holds(path, hash, None));
-        found.map(|path| Body::File(path.clone())).ok_or(ContentError::Unknown)
+    fn fetch(&self, hash: &Hash, _: &Cancel) -> Result<FileContent, ContentError> {
+        let found = self.0.iter().find(|path| has_content(path, hash, None));
+        found.map(|path| FileContent::File(path.clone())).ok_or(ContentError::Unknown)
     }
 }
 

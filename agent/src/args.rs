@@ -9,18 +9,18 @@
 mod convert;
 mod typed;
 
-pub use convert::{Place, convert, expand_vars, parse_kv, python_literal, size};
+pub use convert::{CheckedOn, convert, expand_vars, parse_kv, python_literal, size};
 pub use typed::Args;
 
 use crate::module::FailureKind;
-use crate::spec::{Kind, Lit, Param, Rules, Spec};
+use crate::spec::{ConstValue, Param, ParamRules, ParamType, Spec};
 use quorate_value::{Dict, Key, Value, str_of};
 use std::collections::BTreeSet;
 
 /// The result of [`check`].
 #[derive(Debug, Default)]
-pub struct Checked {
-    /// The arguments as the module gets them; complete only if [`Checked::error`] is `None`.
+pub struct CheckedArgs {
+    /// The arguments as the module gets them; complete only if [`CheckedArgs::error`] is `None`.
     pub args: Dict,
     /// The first error.
     pub error: Option<ArgumentError>,
@@ -48,8 +48,8 @@ pub struct ArgumentError {
 }
 
 /// Checks the arguments of a task. `called` is the module's name as shown in messages.
-pub fn check(spec: &Spec, called: &str, given: &Dict, place: Place<'_>) -> Checked {
-    let mut checked = Checked { args: given.clone(), ..Checked::default() };
+pub fn check(spec: &Spec, called: &str, given: &Dict, place: CheckedOn<'_>) -> CheckedArgs {
+    let mut checked = CheckedArgs { args: given.clone(), ..CheckedArgs::default() };
     let params: Vec<Param> = spec.all_params().copied().collect();
     checked.hidden = params.iter().filter(|param| param.hidden).map(|param| param.name).collect();
     let mut checker = Checker { out: &mut checked, place, errors: Vec::new(), unsupported: Vec::new() };
@@ -84,11 +84,11 @@ pub fn make_paths_absolute(spec: &Spec, args: &mut Dict, directory: &std::path::
         for name in std::iter::once(&param.name).chain(param.aliases) {
             let Some(value) = args.get(name) else { continue };
             let value = match (param.kind, param.elements, value) {
-                (Kind::Path, _, value) => absolute(value),
-                (_, Some(Kind::Path), Value::List(items)) => {
+                (ParamType::Path, _, value) => absolute(value),
+                (_, Some(ParamType::Path), Value::List(items)) => {
                     Value::list(items.iter().map(absolute).collect::<Vec<_>>())
                 }
-                (_, Some(Kind::Path), Value::Str(text)) => Value::list(
+                (_, Some(ParamType::Path), Value::Str(text)) => Value::list(
                     text.split(',')
                         .map(|part| absolute(&convert::derived(text, part.trim())))
                         .collect::<Vec<_>>(),
@@ -104,8 +104,8 @@ pub fn make_paths_absolute(spec: &Spec, args: &mut Dict, directory: &std::path::
 type Unsupported = (Vec<String>, String, Option<String>);
 
 struct Checker<'a> {
-    out: &'a mut Checked,
-    place: Place<'a>,
+    out: &'a mut CheckedArgs,
+    place: CheckedOn<'a>,
     errors: Vec<ArgumentError>,
     unsupported: Vec<Unsupported>,
 }
@@ -125,7 +125,7 @@ impl Checker<'_> {
     }
 
     /// Checks one level of parameters: those of the module, or the options of one of them.
-    fn check_level(&mut self, params: &[Param], rules: &Rules, args: &mut Dict, inside: &[&str]) {
+    fn check_level(&mut self, params: &[Param], rules: &ParamRules, args: &mut Dict, inside: &[&str]) {
         self.resolve_aliases(params, args);
         for param in params.iter().filter(|p| !p.env.is_empty()) {
             if !args.contains_key(param.name)
@@ -140,7 +140,7 @@ impl Checker<'_> {
             self.add_error(format!("parameters are mutually exclusive: {group}"), inside);
         }
         for param in params {
-            if param.default != Lit::None && !args.contains_key(param.name) {
+            if param.default != ConstValue::None && !args.contains_key(param.name) {
                 args.insert(param.name, lit(param.default));
             }
         }
@@ -254,7 +254,7 @@ impl Checker<'_> {
 
     fn convert_value(&mut self, param: &Param, args: &mut Dict, inside: &[&str]) {
         let Some(value) = args.get(param.name) else { return };
-        if value.is_null() && !param.required && param.default == Lit::None {
+        if value.is_null() && !param.required && param.default == ConstValue::None {
             return;
         }
         let context =
@@ -273,7 +273,7 @@ impl Checker<'_> {
             }
         };
         let value = match (param.elements, &value) {
-            (Some(kind), Value::List(items)) if kind != Kind::Raw => {
+            (Some(kind), Value::List(items)) if kind != ParamType::Raw => {
                 self.convert_elements(param, kind, items, &context)
             }
             _ => value,
@@ -281,7 +281,7 @@ impl Checker<'_> {
         args.insert(param.name, value);
     }
 
-    fn convert_elements(&mut self, param: &Param, kind: Kind, items: &[Value], context: &str) -> Value {
+    fn convert_elements(&mut self, param: &Param, kind: ParamType, items: &[Value], context: &str) -> Value {
         let mut converted = Vec::with_capacity(items.len());
         for item in items {
             match convert(kind, item, self.place) {
@@ -314,7 +314,7 @@ impl Checker<'_> {
         let allowed = |value: &Value| param.choices.contains(&str_of(value).as_str());
         let named = param.choices.join(", ");
         match value {
-            Value::Null if param.default == Lit::None && !param.required => {}
+            Value::Null if param.default == ConstValue::None && !param.required => {}
             Value::List(items) => {
                 let bad: Vec<_> = items.iter().filter(|item| !allowed(item)).map(str_of).collect();
                 if !bad.is_empty() {
@@ -371,7 +371,7 @@ impl Checker<'_> {
         }
     }
 
-    fn check_rules(&mut self, rules: &Rules, args: &Dict, inside: &[&str]) {
+    fn check_rules(&mut self, rules: &ParamRules, args: &Dict, inside: &[&str]) {
         for group in rules.required_together {
             let count = count_present(group, args);
             if count > 0 && count < group.len() {
@@ -457,15 +457,15 @@ fn broken_groups(groups: &[&[&str]], broken: impl Fn(&[&str]) -> bool) -> Option
 }
 
 /// Converts a constant of a parameter table to a value.
-pub fn lit(lit: Lit) -> Value {
+pub fn lit(lit: ConstValue) -> Value {
     match lit {
-        Lit::None => Value::Null,
-        Lit::Str(text) => Value::from(text),
-        Lit::Int(number) => Value::Int(number),
-        Lit::Float(number) => Value::Float(number),
-        Lit::Bool(flag) => Value::Bool(flag),
-        Lit::List(items) => items.iter().copied().collect(),
-        Lit::EmptyDict => Value::dict(Dict::new()),
+        ConstValue::None => Value::Null,
+        ConstValue::Str(text) => Value::from(text),
+        ConstValue::Int(number) => Value::Int(number),
+        ConstValue::Float(number) => Value::Float(number),
+        ConstValue::Bool(flag) => Value::Bool(flag),
+        ConstValue::List(items) => items.iter().copied().collect(),
+        ConstValue::EmptyDict => Value::dict(Dict::new()),
     }
 }
 

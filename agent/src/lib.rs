@@ -6,15 +6,15 @@
 //!
 //! **Invariant:** synchronous and small: threads, no async runtime, rustls only with the feature `https`. Nothing here
 //! decides what the controller could decide (conditions, loops, retries, privilege escalation). When the connection
-//! ends, all jobs are killed, except async jobs and those with [`kept::Keep::ends`].
+//! ends, all jobs are killed, except async jobs and those with [`result_store::StoreRequest::ends`].
 //!
 //! Not here: copying the helper to a host (`crates/connect`), templates, variables.
 
 pub mod args;
-pub mod kept;
 pub mod module;
 pub mod modules;
 pub mod protocol;
+pub mod result_store;
 pub mod serve;
 pub mod spec;
 pub mod system;

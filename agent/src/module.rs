@@ -13,16 +13,16 @@ mod kind;
 pub(crate) mod outcome;
 
 pub(crate) use content::Spool;
-pub use content::{Body, ContentError, ContentProvider, NoContent, Reader};
+pub use content::{ContentError, ContentProvider, FileContent, NoContent, SeekRead};
 pub use kind::{FAILURE_KIND, FailureKind};
 pub use outcome::{Diff, Failure, Outcome, add_lines, split_lines};
 
-use crate::args::{self, Args, Place};
+use crate::args::{self, Args, CheckedOn};
 use crate::modules;
 use crate::protocol::{Hash, Job};
-use crate::spec::{Check, Spec};
+use crate::spec::{CheckSupport, Spec};
 use crate::system::folder;
-use crate::system::process::{Cancel, Command, Output, RunError};
+use crate::system::process::{Cancel, Command, CommandFailure, Output};
 use quorate_value::{Dict, Str, Value, dict};
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -70,23 +70,23 @@ pub struct Ctx {
 
 impl Ctx {
     /// Returns content by its hash. If it was not sent with the job, this requests it from the controller and waits.
-    pub fn content(&self, hash: &Hash) -> Result<Body, Failure> {
+    pub fn content(&self, hash: &Hash) -> Result<FileContent, Failure> {
         self.content_or_fetch(hash, || self.provider.fetch(hash, &self.cancel))
     }
 
     /// Like [`Ctx::content`], but large content is written to a file at `path` if possible, so that the module can move
     /// it to its destination instead of copying it.
-    pub fn content_at(&self, hash: &Hash, path: &Path) -> Result<Body, Failure> {
+    pub fn content_at(&self, hash: &Hash, path: &Path) -> Result<FileContent, Failure> {
         self.content_or_fetch(hash, || self.provider.fetch_at(hash, path, &self.cancel))
     }
 
     fn content_or_fetch(
         &self,
         hash: &Hash,
-        fetch: impl FnOnce() -> Result<Body, ContentError>,
-    ) -> Result<Body, Failure> {
+        fetch: impl FnOnce() -> Result<FileContent, ContentError>,
+    ) -> Result<FileContent, Failure> {
         if let Some(content) = self.inline.iter().find(|content| content.hash == *hash) {
-            return Ok(Body::Memory(Arc::from(content.data.as_slice())));
+            return Ok(FileContent::Memory(Arc::from(content.data.as_slice())));
         }
         fetch().map_err(|why| {
             Failure::new(format!("could not get the data of this task from the controller: {why}"))
@@ -117,26 +117,26 @@ impl Ctx {
     /// The directory for temporary files. If it does not exist, it is created with mode 0700.
     pub fn temporary_directory(&self) -> Result<PathBuf, Failure> {
         let path = match &self.temporary {
-            Some(path) => PathBuf::from(self.place().expand_path(path)),
+            Some(path) => PathBuf::from(self.checked_on().expand_path(path)),
             None => std::env::temp_dir(),
         };
         if !path.is_dir() {
             use std::os::unix::fs::DirBuilderExt as _;
             std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&path).map_err(|error| {
-                crate::system::files::trouble("could not create", &path.to_string_lossy(), &error)
+                crate::system::files::io_failure("could not create", &path.to_string_lossy(), &error)
             })?;
         }
         Ok(path)
     }
 
     /// The place for conversions of arguments: this host, with the task's environment.
-    pub fn place(&self) -> Place<'_> {
-        Place::Host(&self.environment)
+    pub fn checked_on(&self) -> CheckedOn<'_> {
+        CheckedOn::Host(&self.environment)
     }
 
     /// An environment variable as the programs of this job get it.
     pub fn env(&self, name: &str) -> Option<String> {
-        self.place().var(name)
+        self.checked_on().var(name)
     }
 
     /// Creates a command with the job's environment and working directory. Run it with [`Ctx::run`].
@@ -156,8 +156,8 @@ impl Ctx {
     /// too large, or the job is cancelled.
     pub fn run(&self, command: &Command) -> Result<Output, Failure> {
         command.run(&self.cancel).map_err(|error| match error {
-            RunError::Cancelled => Failure::new("cancelled"),
-            error @ RunError::TooMuch { rc, .. } => {
+            CommandFailure::Cancelled => Failure::new("cancelled"),
+            error @ CommandFailure::TooMuch { rc, .. } => {
                 Failure::new(error.to_string()).with("cmd", command.display()).with("rc", rc)
             }
             error => Failure::new("Error executing command.")
@@ -195,7 +195,7 @@ impl Ctx {
     }
 
     /// Returns a failure if the job was cancelled. Long loops call this regularly.
-    pub fn alive(&self) -> Result<(), Failure> {
+    pub fn check_cancelled(&self) -> Result<(), Failure> {
         if self.cancel.is_cancelled() { Err(Failure::new("cancelled")) } else { Ok(()) }
     }
 
@@ -203,7 +203,7 @@ impl Ctx {
     pub fn sleep(&self, time: std::time::Duration) -> Result<(), Failure> {
         let until = crate::system::clock::deadline(time);
         loop {
-            self.alive()?;
+            self.check_cancelled()?;
             let left = until.saturating_duration_since(std::time::Instant::now());
             if left.is_zero() {
                 return Ok(());
@@ -236,7 +236,7 @@ pub fn run(job: Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel) -> Res
     let module = job.module.clone();
     let keep = job.keep.clone();
     if let Some(keep) = keep.as_ref().filter(|keep| keep.ends) {
-        crate::kept::store_start(keep);
+        crate::result_store::store_start(keep);
     }
     let directory = job.cwd.clone().filter(|_| job.async_.is_none());
     let ended = catch_unwind(AssertUnwindSafe(|| match &directory {
@@ -253,9 +253,9 @@ pub fn run(job: Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel) -> Res
         result.as_dict().cloned().unwrap_or_default()
     });
     if let (Some(keep), Ok(result)) = (&keep, &ended)
-        && crate::kept::should_store(keep, result)
+        && crate::result_store::should_store(keep, result)
     {
-        crate::kept::store(keep, result);
+        crate::result_store::store(keep, result);
     }
     ended.map_err(|panic| {
         let message = panic
@@ -275,13 +275,13 @@ pub(crate) fn too_large() -> Failure {
 
 /// Runs a job with a working directory. `place` says whether the current thread could enter it.
 fn run_in_directory(
-    place: folder::Place,
+    place: folder::WorkingDirectory,
     mut job: Job,
     provider: Arc<dyn ContentProvider>,
     cancel: &Cancel,
 ) -> Dict {
     match (place, modules::find(&job.module)) {
-        (folder::Place::Elsewhere, Some(module)) => {
+        (folder::WorkingDirectory::Elsewhere, Some(module)) => {
             let directory = job.cwd.clone().unwrap_or_default();
             args::make_paths_absolute(module.spec(), &mut job.args, Path::new(&directory));
         }
@@ -307,12 +307,12 @@ fn run_job(job: Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel) -> Dic
     let mut job = job;
     if spec.files
         && !job.args.contains_key("unsafe_writes")
-        && let Some(wanted) = Place::Host(&job.environment).var("ANSIBLE_UNSAFE_WRITES")
+        && let Some(wanted) = CheckedOn::Host(&job.environment).var("ANSIBLE_UNSAFE_WRITES")
         && Value::from(wanted).to_bool_loose() == Some(true)
     {
         job.args.insert("unsafe_writes", true);
     }
-    let checked = args::check(spec, &job.module, &job.args, Place::Host(&job.environment));
+    let checked = args::check(spec, &job.module, &job.args, CheckedOn::Host(&job.environment));
     let mut invocation = invocation(&checked);
     let mut marked = BTreeSet::new();
     collect_marked(&Value::dict(job.args), &mut marked);
@@ -328,7 +328,7 @@ fn run_job(job: Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel) -> Dic
             None => failure,
         }
         .into_result()
-    } else if job.check && spec.check == Check::None {
+    } else if job.check && spec.check == CheckSupport::None {
         dict! {
             "changed" => false,
             "failed" => false,
@@ -394,7 +394,7 @@ fn add_all(result: &mut Dict, key: &str, items: impl Iterator<Item = Value>) {
 }
 
 /// The arguments for `invocation` in the result, with masked secrets.
-fn invocation(checked: &args::Checked) -> Value {
+fn invocation(checked: &args::CheckedArgs) -> Value {
     let hidden = "VALUE_SPECIFIED_IN_NO_LOG_PARAMETER";
     let mut shown = Dict::new();
     for (name, value) in &checked.args {

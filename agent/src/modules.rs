@@ -314,7 +314,7 @@ pub fn nearest(name: &str) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::spec::{Lit, Param};
+    use crate::spec::{ConstValue, Param};
     use std::collections::BTreeSet;
 
     #[test]
@@ -346,11 +346,11 @@ mod tests {
         fn check_param(module: &str, param: &Param) {
             assert!(!param.doc.is_empty(), "{module}.{} has no documentation", param.name);
             assert!(
-                !(param.required && param.default != Lit::None),
+                !(param.required && param.default != ConstValue::None),
                 "{module}.{}: required with a default",
                 param.name
             );
-            if let (Lit::Str(text), false) = (param.default, param.choices.is_empty()) {
+            if let (ConstValue::Str(text), false) = (param.default, param.choices.is_empty()) {
                 assert!(param.choices.contains(&text), "{module}.{}: default is not a choice", param.name);
             }
             param.options.iter().for_each(|option| check_param(module, option));

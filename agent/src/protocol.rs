@@ -83,7 +83,7 @@ pub enum Request {
         /// Whether this is the last piece.
         last: bool,
         /// The checksums of the whole content; sent with the last piece if the content is large.
-        sums: Option<Sums>,
+        sums: Option<ContentChecksums>,
     },
     /// Several small contents, each complete: the answer to [`Reply::NeedMany`].
     Contents(Vec<Content>),
@@ -179,7 +179,7 @@ pub struct Job {
     /// Set for `async` tasks, which run detached from this connection.
     pub async_: Option<AsyncSpec>,
     /// Store the result on the host until the run has succeeded.
-    pub keep: Option<crate::kept::Keep>,
+    pub keep: Option<crate::result_store::StoreRequest>,
 }
 
 /// Complete content with its hash.
@@ -200,7 +200,7 @@ impl std::fmt::Debug for Content {
 
 /// The values of `checksum` and `md5sum` in results. The controller computes them once for all hosts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sums {
+pub struct ContentChecksums {
     /// SHA-1, in hexadecimal.
     pub sha1: String,
     /// MD5, in hexadecimal.

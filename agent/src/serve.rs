@@ -3,7 +3,7 @@
 //! In: requests. Out: replies, in the order in which they become ready. Each job runs on a separate thread.
 //!
 //! **Invariant:** when the input ends, all processes of the jobs are killed and the helper exits. Only jobs with
-//! [`crate::kept::Keep::ends`], whose run continues over another connection, run to their end first. If a module
+//! [`crate::result_store::StoreRequest::ends`], whose run continues over another connection, run to their end first. If a module
 //! panics, only its own task fails.
 //!
 //! Not here: the modules (`modules`), the format of messages (`protocol`).
@@ -17,7 +17,7 @@ use crate::modules::detached;
 use crate::protocol::{self, FrameError, Greeting, Reply, Request};
 use crate::system::{scratch, users};
 use jobs::Jobs;
-use spool::{Next, Spools};
+use spool::{AfterChunk, Spools};
 use std::io::{Read, Write};
 use std::os::fd::AsFd as _;
 use std::process::ExitCode;
@@ -118,7 +118,7 @@ fn handle(request: Request, replies: &Replies, jobs: &Jobs, spools: &Spools, tun
         Request::Hello { .. } => replies.send(&Reply::Hello(Box::new(greeting()))),
         Request::Run { id, job } => jobs.run(id, *job),
         Request::Content { hash, offset, data, last, sums } => {
-            spools.receive(&hash, offset, &data, if last { Next::End(sums) } else { Next::More });
+            spools.receive(&hash, offset, &data, if last { AfterChunk::End(sums) } else { AfterChunk::More });
         }
         Request::Contents(all) => spools.receive_all(&all),
         Request::NoContent { hash, why } => spools.refuse(&hash, why),
@@ -128,7 +128,7 @@ fn handle(request: Request, replies: &Replies, jobs: &Jobs, spools: &Spools, tun
         Request::TunnelData { id, data } => tunnels.data(id, data),
         Request::TunnelClose { id } => tunnels.close(id),
         Request::Read { id, path, offset } => jobs.read(id, path, offset),
-        Request::Forget => crate::kept::forget(),
+        Request::Forget => crate::result_store::forget(),
         // the caller ends at `Goodbye`, and `read_message` joins the parts
         Request::Goodbye | Request::Part { .. } => {}
     }

@@ -6,7 +6,7 @@
 
 /// The type of a parameter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub enum ParamType {
     /// A string.
     Str,
     /// An integer.
@@ -25,7 +25,7 @@ pub enum Kind {
     Raw,
     /// A string with JSON. Lists and mappings are converted to JSON.
     Json,
-    /// The same as [`Kind::Json`]; Ansible has two names for it.
+    /// The same as [`ParamType::Json`]; Ansible has two names for it.
     JsonArg,
     /// A size such as `10M`, converted to bytes.
     Bytes,
@@ -33,29 +33,29 @@ pub enum Kind {
     Bits,
 }
 
-impl Kind {
+impl ParamType {
     /// Ansible's name for the type.
     pub const fn name(self) -> &'static str {
         match self {
-            Kind::Str => "str",
-            Kind::Int => "int",
-            Kind::Float => "float",
-            Kind::Bool => "bool",
-            Kind::List => "list",
-            Kind::Dict => "dict",
-            Kind::Path => "path",
-            Kind::Raw => "raw",
-            Kind::Json => "json",
-            Kind::JsonArg => "jsonarg",
-            Kind::Bytes => "bytes",
-            Kind::Bits => "bits",
+            ParamType::Str => "str",
+            ParamType::Int => "int",
+            ParamType::Float => "float",
+            ParamType::Bool => "bool",
+            ParamType::List => "list",
+            ParamType::Dict => "dict",
+            ParamType::Path => "path",
+            ParamType::Raw => "raw",
+            ParamType::Json => "json",
+            ParamType::JsonArg => "jsonarg",
+            ParamType::Bytes => "bytes",
+            ParamType::Bits => "bits",
         }
     }
 }
 
 /// A constant value: a default, or the value that a `required_if` rule compares with.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub enum Lit {
+pub enum ConstValue {
     /// No value.
     None,
     /// A string.
@@ -78,7 +78,7 @@ pub struct Param {
     /// Its name.
     pub name: &'static str,
     /// Its type.
-    pub kind: Kind,
+    pub kind: ParamType,
     /// Whether a task must set it.
     pub required: bool,
     /// Other names.
@@ -88,15 +88,15 @@ pub struct Param {
     /// The allowed values; empty if all are allowed.
     pub choices: &'static [&'static str],
     /// The value if the task does not set it.
-    pub default: Lit,
+    pub default: ConstValue,
     /// `Some(true)`: the value is secret. `Some(false)`: the value is not secret although the name looks like it.
     pub no_log: Option<bool>,
     /// The type of a list's items.
-    pub elements: Option<Kind>,
+    pub elements: Option<ParamType>,
     /// The parameters of a mapping, or of each mapping in a list.
     pub options: &'static [Param],
     /// Rules between the options.
-    pub option_rules: Rules,
+    pub option_rules: ParamRules,
     /// Whether an absent mapping is filled with the defaults of its options.
     pub apply_defaults: bool,
     /// Environment variables that set the value if the task does not.
@@ -127,7 +127,7 @@ pub const fn joined<const OWN: usize, const SHARED: usize, const ALL: usize>(
 
 impl Param {
     /// Creates an optional parameter without a default.
-    pub const fn new(name: &'static str, kind: Kind) -> Self {
+    pub const fn new(name: &'static str, kind: ParamType) -> Self {
         Param {
             name,
             kind,
@@ -135,11 +135,11 @@ impl Param {
             aliases: &[],
             deprecated_aliases: &[],
             choices: &[],
-            default: Lit::None,
+            default: ConstValue::None,
             no_log: None,
             elements: None,
             options: &[],
-            option_rules: Rules::NONE,
+            option_rules: ParamRules::NONE,
             apply_defaults: false,
             env: &[],
             removed_in: None,
@@ -148,29 +148,29 @@ impl Param {
             doc: "",
         }
     }
-    /// Creates a parameter of [`Kind::Str`].
+    /// Creates a parameter of [`ParamType::Str`].
     pub const fn str(name: &'static str) -> Self {
-        Param::new(name, Kind::Str)
+        Param::new(name, ParamType::Str)
     }
-    /// Creates a parameter of [`Kind::Int`].
+    /// Creates a parameter of [`ParamType::Int`].
     pub const fn int(name: &'static str) -> Self {
-        Param::new(name, Kind::Int)
+        Param::new(name, ParamType::Int)
     }
-    /// Creates a parameter of [`Kind::Bool`].
+    /// Creates a parameter of [`ParamType::Bool`].
     pub const fn bool(name: &'static str) -> Self {
-        Param::new(name, Kind::Bool)
+        Param::new(name, ParamType::Bool)
     }
-    /// Creates a parameter of [`Kind::Path`].
+    /// Creates a parameter of [`ParamType::Path`].
     pub const fn path(name: &'static str) -> Self {
-        Param::new(name, Kind::Path)
+        Param::new(name, ParamType::Path)
     }
-    /// Creates a parameter of [`Kind::Raw`].
+    /// Creates a parameter of [`ParamType::Raw`].
     pub const fn raw(name: &'static str) -> Self {
-        Param::new(name, Kind::Raw)
+        Param::new(name, ParamType::Raw)
     }
     /// Creates a parameter that is a list with items of type `elements`.
-    pub const fn list(name: &'static str, elements: Kind) -> Self {
-        let mut it = Param::new(name, Kind::List);
+    pub const fn list(name: &'static str, elements: ParamType) -> Self {
+        let mut it = Param::new(name, ParamType::List);
         it.elements = Some(elements);
         it
     }
@@ -198,21 +198,21 @@ impl Param {
         self
     }
     /// Sets the default.
-    pub const fn default(mut self, default: Lit) -> Self {
+    pub const fn default(mut self, default: ConstValue) -> Self {
         self.default = default;
         self
     }
     /// Sets a string as the default.
     pub const fn default_str(self, text: &'static str) -> Self {
-        self.default(Lit::Str(text))
+        self.default(ConstValue::Str(text))
     }
     /// Sets an integer as the default.
     pub const fn default_int(self, number: i64) -> Self {
-        self.default(Lit::Int(number))
+        self.default(ConstValue::Int(number))
     }
     /// Sets a boolean as the default.
     pub const fn default_bool(self, flag: bool) -> Self {
-        self.default(Lit::Bool(flag))
+        self.default(ConstValue::Bool(flag))
     }
     /// Marks the value as secret.
     pub const fn no_log(mut self) -> Self {
@@ -235,7 +235,7 @@ impl Param {
         self
     }
     /// Sets the type of a list's items.
-    pub const fn elements(mut self, kind: Kind) -> Self {
+    pub const fn elements(mut self, kind: ParamType) -> Self {
         self.elements = Some(kind);
         self
     }
@@ -245,7 +245,7 @@ impl Param {
         self
     }
     /// Sets rules between the options.
-    pub const fn option_rules(mut self, rules: Rules) -> Self {
+    pub const fn option_rules(mut self, rules: ParamRules) -> Self {
         self.option_rules = rules;
         self
     }
@@ -279,7 +279,7 @@ pub struct RequiredIf {
     /// The parameter that the rule depends on.
     pub param: &'static str,
     /// The value of `param` for which the rule applies.
-    pub value: Lit,
+    pub value: ConstValue,
     /// The parameters that are required.
     pub needs: &'static [&'static str],
     /// Whether one of `needs` is enough.
@@ -289,11 +289,11 @@ pub struct RequiredIf {
 impl RequiredIf {
     /// Requires all of `needs` if `param` is the string `value`.
     pub const fn str(param: &'static str, value: &'static str, needs: &'static [&'static str]) -> Self {
-        RequiredIf { param, value: Lit::Str(value), needs, any: false }
+        RequiredIf { param, value: ConstValue::Str(value), needs, any: false }
     }
     /// Requires all of `needs` if `param` is the boolean `value`.
     pub const fn bool(param: &'static str, value: bool, needs: &'static [&'static str]) -> Self {
-        RequiredIf { param, value: Lit::Bool(value), needs, any: false }
+        RequiredIf { param, value: ConstValue::Bool(value), needs, any: false }
     }
     /// Requires only one of `needs`.
     pub const fn any(mut self) -> Self {
@@ -304,7 +304,7 @@ impl RequiredIf {
 
 /// Rules between parameters.
 #[derive(Debug, Clone, Copy)]
-pub struct Rules {
+pub struct ParamRules {
     /// A task may set at most one parameter of each group.
     pub mutually_exclusive: &'static [&'static [&'static str]],
     /// A task must set at least one parameter of each group.
@@ -317,9 +317,9 @@ pub struct Rules {
     pub required_by: &'static [(&'static str, &'static [&'static str])],
 }
 
-impl Rules {
+impl ParamRules {
     /// No rules.
-    pub const NONE: Rules = Rules {
+    pub const NONE: ParamRules = ParamRules {
         mutually_exclusive: &[],
         required_one_of: &[],
         required_together: &[],
@@ -330,7 +330,7 @@ impl Rules {
 
 /// How well a module supports check mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Check {
+pub enum CheckSupport {
     /// The result in check mode is the same as in a real run.
     Full,
     /// Check mode predicts only some of the changes.
@@ -362,11 +362,11 @@ pub struct Spec {
     /// The module's parameters, without [`FILE_PARAMS`].
     pub params: &'static [Param],
     /// Rules between the parameters.
-    pub rules: Rules,
+    pub rules: ParamRules,
     /// Whether the module also has `mode`, `owner`, `group` and the other [`FILE_PARAMS`].
     pub files: bool,
     /// How well the module supports check mode.
-    pub check: Check,
+    pub check: CheckSupport,
     /// Whether the module reports differences in diff mode.
     pub diff: bool,
     /// Where the module's effects can be observed.
@@ -386,9 +386,9 @@ impl Spec {
             collection: "ansible.builtin",
             summary,
             params: &[],
-            rules: Rules::NONE,
+            rules: ParamRules::NONE,
             files: false,
-            check: Check::Full,
+            check: CheckSupport::Full,
             diff: false,
             reach: Reach::Host,
             free_form: false,
@@ -411,7 +411,7 @@ impl Spec {
         self
     }
     /// Sets all rules between parameters.
-    pub const fn rules(mut self, rules: Rules) -> Self {
+    pub const fn rules(mut self, rules: ParamRules) -> Self {
         self.rules = rules;
         self
     }
@@ -446,7 +446,7 @@ impl Spec {
         self
     }
     /// Sets how well the module supports check mode.
-    pub const fn check(mut self, check: Check) -> Self {
+    pub const fn check(mut self, check: CheckSupport) -> Self {
         self.check = check;
         self
     }
@@ -456,7 +456,7 @@ impl Spec {
         self
     }
     /// Sets [`Reach::World`]: other hosts can observe what the module does.
-    pub const fn world(mut self) -> Self {
+    pub const fn visible_to_others(mut self) -> Self {
         self.reach = Reach::World;
         self
     }

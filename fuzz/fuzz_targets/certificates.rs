@@ -3,10 +3,10 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use quorate_agent::system::pki::cert::{Certificate, Request};
+use quorate_agent::system::pki::cert::{Certificate, SigningRequest};
 use quorate_agent::system::pki::crl::Crl;
 use quorate_agent::system::pki::general::Encoding;
-use quorate_agent::system::pki::show::{self, Prints};
+use quorate_agent::system::pki::show::{self, FingerprintSet};
 use quorate_agent::system::pki::{chain, handshake, keyfile, openssh, pem, pkcs12};
 use std::io::{Read, Write};
 
@@ -31,7 +31,7 @@ impl Write for Server<'_> {
 
 fn certificate(certificate: &Certificate) {
     for encoding in [Encoding::AsIs, Encoding::Ascii, Encoding::Unicode] {
-        let _shown = show::certificate(certificate, encoding, Prints::One);
+        let _shown = show::certificate(certificate, encoding, FingerprintSet::One);
     }
     let again = Certificate::load(certificate.to_pem().as_bytes()).expect("what we write, we read");
     assert_eq!(*certificate, again);
@@ -43,8 +43,8 @@ fuzz_target!(|bytes: &[u8]| {
     match kind % 10 {
         0 => Certificate::load(der).iter().for_each(certificate),
         1 => {
-            let Ok(request) = Request::load(der) else { return };
-            let _shown = show::request(&request, Encoding::Unicode, Prints::One);
+            let Ok(request) = SigningRequest::load(der) else { return };
+            let _shown = show::request(&request, Encoding::Unicode, FingerprintSet::One);
         }
         2 => {
             let Ok(list) = Crl::load(der) else { return };
@@ -52,7 +52,7 @@ fuzz_target!(|bytes: &[u8]| {
         }
         3 => {
             let Ok(key) = keyfile::load_pkcs8(der) else { return };
-            show::private_key(&key, Prints::One).expect("a key that was read has a public half");
+            show::private_key(&key, FingerprintSet::One).expect("a key that was read has a public half");
         }
         4 => {
             let encrypted = pem::write("ENCRYPTED PRIVATE KEY", &[], der);
@@ -65,7 +65,7 @@ fuzz_target!(|bytes: &[u8]| {
             let _key = openssh::load(der, None);
         }
         7 => {
-            let Ok(shown) = handshake::look(&mut Server(der), Some("host")) else { return };
+            let Ok(shown) = handshake::read_certificates(&mut Server(der), Some("host")) else { return };
             shown.certificates.iter().for_each(certificate);
         }
         8 => {

@@ -11,11 +11,11 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use libfuzzer_sys::fuzz_target;
 use quorate_agent::system::wal;
 use quorate_etcd::endpoint::{Address, Endpoint};
-use quorate_etcd::kv::Read;
+use quorate_etcd::kv::ReadConsistency;
 use quorate_etcd::observe::{ClusterSpec, SpecMember};
 use quorate_etcd::{
-    Access, BoxStream, Claims, Dialer, Expected, MemberClient, Policy, Step, Target, may, observe, peer_http,
-    settled, snapshot,
+    Access, BoxStream, Claims, ClusterChange, Dialer, ExpectedState, GuardPolicy, MemberClient, TargetMember,
+    check_step, observe, peer_http, settled, snapshot,
 };
 use std::convert::Infallible;
 use std::io;
@@ -88,14 +88,16 @@ async fn cluster(access: &Access) {
     let host = SpecMember { host: "a".into(), name: None, client: endpoint(2379), peer: endpoint(PEER) };
     let spec = ClusterSpec { name: "cluster".into(), members: vec![host] };
     let seen = observe(&spec, access).await;
-    let target = || Target::host("a");
-    for step in [Step::Stop(target()), Step::Remove(target()), Step::Promote(target())] {
-        let _verdict = may(&step, &seen, &Claims::default(), &Policy::default(), Instant::now());
+    let target = || TargetMember::host("a");
+    for step in
+        [ClusterChange::Stop(target()), ClusterChange::Remove(target()), ClusterChange::Promote(target())]
+    {
+        let _verdict = check_step(&step, &seen, &Claims::default(), &GuardPolicy::default(), Instant::now());
     }
-    let _settled = settled(&Expected::voter(target(), None), [&seen].into_iter());
+    let _settled = settled(&ExpectedState::voter(target(), None), [&seen].into_iter());
     let Ok(client) = MemberClient::connect(&endpoint(2379), access).await else { return };
     let _alarms = client.alarms().await;
-    let _keys = client.get_prefix(b"", Read::Serializable).await;
+    let _keys = client.get_prefix(b"", ReadConsistency::Serializable).await;
     let _role = client.role("role").await;
     let _auth = client.auth_status().await;
     let _saved = snapshot::save(&client, &mut Vec::new(), |_| {}).await;

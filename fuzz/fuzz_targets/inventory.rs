@@ -2,7 +2,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use quorate_inventory::{Inventory, Options, Show};
+use quorate_inventory::{Inventory, InventoryOptions, ShowOptions};
 
 fuzz_target!(|bytes: &[u8]| {
     let Some((kind, text)) = bytes.split_first() else { return };
@@ -11,7 +11,7 @@ fuzz_target!(|bytes: &[u8]| {
     std::fs::create_dir_all(&dir).expect("a temporary directory");
     let path = dir.join(format!("hosts{suffix}"));
     std::fs::write(&path, text).expect("a temporary file");
-    let loaded = Inventory::load(&[path.to_string_lossy()], Options::default());
-    let _list = loaded.inventory.show_list(&Show::default());
-    let _graph = loaded.inventory.show_graph(None, &Show::default());
+    let loaded = Inventory::load(&[path.to_string_lossy()], InventoryOptions::default());
+    let _list = loaded.inventory.show_list(&ShowOptions::default());
+    let _graph = loaded.inventory.show_graph(None, &ShowOptions::default());
 });

@@ -2,10 +2,10 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use quorate_inventory::{Inventory, Limit, Options, expand_host, split_pattern};
+use quorate_inventory::{Inventory, InventoryOptions, Limit, expand_host, split_pattern};
 
 thread_local! {
-    static INVENTORY: Inventory = Inventory::load(&["web1,web2,db1,db-2,10.10.10.10,fe80::1,"], Options::default()).inventory;
+    static INVENTORY: Inventory = Inventory::load(&["web1,web2,db1,db-2,10.10.10.10,fe80::1,"], InventoryOptions::default()).inventory;
 }
 
 fuzz_target!(|text: &str| {

@@ -34,5 +34,5 @@ fuzz_target!(|text: &str| {
         timeout: Duration::from_secs(10),
         retries: 0,
     };
-    let _settings = ssh_config::Files::named(config_file.as_deref()).way(&target);
+    let _settings = ssh_config::SshConfigFiles::named(config_file.as_deref()).options_for(&target);
 });

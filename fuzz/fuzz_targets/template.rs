@@ -2,11 +2,11 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use quorate_template::{Context, Engine, World};
+use quorate_template::{Engine, RenderContext, Surroundings};
 use quorate_value::{Dict, Span, Str, Value, dict};
 
 struct NoWorld;
-impl World for NoWorld {}
+impl Surroundings for NoWorld {}
 
 fn template_text(text: &str) -> Str {
     Str::written(text, Span::default())
@@ -22,7 +22,7 @@ fn scope() -> Dict {
 
 fuzz_target!(|text: &str| {
     let scope = scope();
-    let context = Context::new(&scope).with_world(&NoWorld);
+    let context = RenderContext::new(&scope).with_world(&NoWorld);
     let engine = Engine::default();
     let _rendered = engine.render_str(&template_text(text), &context);
     let _decided = engine.condition(&Value::Str(template_text(text)), &context);

@@ -3,11 +3,11 @@
 use super::common::{self, CommonArgs};
 use super::error::CommandError;
 use super::status;
-use crate::playbook::{Entry, Play};
+use crate::playbook::{Play, TaskEntry};
 use crate::program::TagFilter;
 use crate::report::display;
 use crate::run::{Playbook, Runner};
-use crate::settings::Mismatch;
+use crate::settings::PatternMismatch;
 use clap::Parser;
 use quorate_value::{FileId, JsonStyle, Span, Str, Value, dict};
 use std::path::Path;
@@ -101,9 +101,9 @@ fn adhoc(args: &Args, ansible: bool) -> Result<u8, CommandError> {
         for warning in &selection.warnings {
             let text = warning.to_string();
             match project.shared.settings.mismatch(warning) {
-                Mismatch::Refused => return Err(CommandError::start(text)),
-                Mismatch::Silent => {}
-                Mismatch::Warned => display::warning(&text),
+                PatternMismatch::Refused => return Err(CommandError::start(text)),
+                PatternMismatch::Silent => {}
+                PatternMismatch::Warned => display::warning(&text),
             }
         }
         selection.hosts.iter().map(|id| inventory.host_name(*id).to_string()).collect::<Vec<_>>()
@@ -180,7 +180,7 @@ fn adhoc(args: &Args, ansible: bool) -> Result<u8, CommandError> {
         }
     }
     if let Some(seconds) = args.task_timeout {
-        task.keywords.set(crate::playbook::Kw::Timeout, Value::from(seconds));
+        task.keywords.set(crate::playbook::InheritedKeyword::Timeout, Value::from(seconds));
     }
     if let Some(seconds) = args.background {
         task.async_seconds = Some(Value::from(seconds));
@@ -189,7 +189,7 @@ fn adhoc(args: &Args, ansible: bool) -> Result<u8, CommandError> {
     let play = Play {
         name: Some(Str::new("Ansible Ad-Hoc")),
         gather_facts: Some(Value::Bool(false)),
-        tasks: vec![Entry::Task(Arc::new(task))],
+        tasks: vec![TaskEntry::Task(Arc::new(task))],
         ..Play::of(
             span,
             dir.unwrap_or_else(|| project.shared.options.playbook_dir.join("adhoc.yml")),

@@ -10,7 +10,7 @@ use super::error::CommandError;
 use super::units::{age, size};
 use super::{operations, status};
 use crate::report::display;
-use crate::run::actions::etcd::snapshot::{self, Stored};
+use crate::run::actions::etcd::snapshot::{self, StoredSnapshot};
 use clap::Parser;
 use serde::Serialize;
 use std::path::Path;
@@ -92,7 +92,7 @@ fn list(args: &Args) -> Result<u8, CommandError> {
 
 fn cluster(configured: &ConfiguredCluster) -> Cluster {
     let name = configured.cluster.name();
-    let backup = |stored: Stored| Backup {
+    let backup = |stored: StoredSnapshot| Backup {
         file: clusters::relative(&stored.path),
         age: stored.age.as_secs(),
         bytes: stored.bytes,

@@ -18,10 +18,10 @@ use super::unknown_names;
 use crate::diag::{Diag, Severity};
 use crate::playbook::{Keywords, LoadContext, RoleFrom};
 use crate::program::TagFilter;
-use crate::report::display::{self, Look};
+use crate::report::display::{self, OutputStyle};
 use crate::run::Playbook;
 use clap::Parser;
-use files::Kind;
+use files::ProjectFileKind;
 use quorate_value::{Dict, JsonStyle, Span, Value, dict, source_of};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -95,8 +95,8 @@ fn check(args: &Args) -> Result<u8, CommandError> {
         files::kind_of(path, &String::from_utf8_lossy(&text))
     };
     let mut inventory = args.inventory.clone();
-    if inventory.is_empty() && paths.iter().any(|path| kind(path) == Kind::Playbook) {
-        let named = named.iter().filter(|path| path.is_file() && kind(path) == Kind::Inventory);
+    if inventory.is_empty() && paths.iter().any(|path| kind(path) == ProjectFileKind::Playbook) {
+        let named = named.iter().filter(|path| path.is_file() && kind(path) == ProjectFileKind::Inventory);
         inventory.extend(named.map(|path| path.display().to_string()));
     }
     let shape = CommonArgs {
@@ -136,19 +136,21 @@ pub(crate) struct Findings {
 
 /// Checks files of all kinds.
 pub(crate) fn all(paths: &[PathBuf], shape: &CommonArgs) -> Result<Findings, CommandError> {
-    let mut kinds: BTreeMap<PathBuf, Kind> = BTreeMap::new();
+    let mut kinds: BTreeMap<PathBuf, ProjectFileKind> = BTreeMap::new();
     for path in paths {
         let text = quorate_value::read(path).unwrap_or_default();
         kinds.insert(path.clone(), files::kind_of(path, &String::from_utf8_lossy(&text)));
     }
-    let of = |kind: Kind| kinds.iter().filter(move |(_, it)| **it == kind).map(|(path, _)| path.clone());
+    let of = |kind: ProjectFileKind| {
+        kinds.iter().filter(move |(_, it)| **it == kind).map(|(path, _)| path.clone())
+    };
     let mut found = Findings::default();
 
     // inventories that belong to no playbook
     let plain = |path: &String| PathBuf::from(path.strip_prefix("./").unwrap_or(path));
     let given: BTreeSet<PathBuf> = shape.inventory.iter().map(plain).collect();
     let mut seen_inventories: HashSet<PathBuf> = HashSet::new();
-    for path in of(Kind::Inventory).filter(|path| !given.contains(path)) {
+    for path in of(ProjectFileKind::Inventory).filter(|path| !given.contains(path)) {
         found.inventories += 1;
         seen_inventories.insert(path.clone());
         let single = CommonArgs { inventory: vec![path.display().to_string()], ..shape.clone() };
@@ -159,7 +161,7 @@ pub(crate) fn all(paths: &[PathBuf], shape: &CommonArgs) -> Result<Findings, Com
 
     // playbooks by folder, because each folder may have `group_vars` and `roles`
     let mut by_dir: BTreeMap<PathBuf, Vec<PathBuf>> = BTreeMap::new();
-    for path in of(Kind::Playbook) {
+    for path in of(ProjectFileKind::Playbook) {
         by_dir.entry(path.parent().unwrap_or(Path::new("")).to_path_buf()).or_default().push(path);
     }
     let mut roles: BTreeSet<PathBuf> =
@@ -187,7 +189,7 @@ pub(crate) fn all(paths: &[PathBuf], shape: &CommonArgs) -> Result<Findings, Com
         }
         found.diags.extend(project.shared.loader().take_warnings());
         if has_inventory(&project) {
-            let selection = unknown_names::Selection { tags: &[], start_at: None, limit: &[] };
+            let selection = unknown_names::RunSelection { tags: &[], start_at: None, limit: &[] };
             let mistakes = unknown_names::check(&project, &read, &selection);
             // if a file could not be read, it is unknown which names it uses
             found.diags.extend(mistakes.into_iter().filter(|diag| all_loaded || diag.code == "E0302"));
@@ -202,12 +204,15 @@ pub(crate) fn all(paths: &[PathBuf], shape: &CommonArgs) -> Result<Findings, Com
     let roles: BTreeSet<PathBuf> =
         roles.into_iter().map(|role| role.canonicalize().unwrap_or(role)).collect();
     found.roles = roles.len();
-    if !roles.is_empty() || of(Kind::Tasks).next().is_some() {
+    if !roles.is_empty() || of(ProjectFileKind::Tasks).next().is_some() {
         let project = common::load_project(shape, None, false, (&[], &[]), Some(&mut Vec::new()))?;
         for role in &roles {
             check_role(&project, role, &mut found.diags);
         }
-        for path in of(Kind::Tasks).chain(of(Kind::Handlers)).filter(|path| files::role_of(path).is_none()) {
+        for path in of(ProjectFileKind::Tasks)
+            .chain(of(ProjectFileKind::Handlers))
+            .filter(|path| files::role_of(path).is_none())
+        {
             let around = LoadContext {
                 dir: path.parent().unwrap_or(Path::new("")).to_path_buf(),
                 ..LoadContext::default()
@@ -218,7 +223,7 @@ pub(crate) fn all(paths: &[PathBuf], shape: &CommonArgs) -> Result<Findings, Com
         found.diags.extend(project.shared.loader().take_warnings());
         lint(&project, &mut linted, &mut found.diags);
         let engine = crate::vars::render::engine(&project.shared.settings);
-        let mut templates: Vec<PathBuf> = of(Kind::Template).collect();
+        let mut templates: Vec<PathBuf> = of(ProjectFileKind::Template).collect();
         for role in &roles {
             files::walk(&role.join("templates"), &mut templates, 0);
         }
@@ -233,7 +238,7 @@ pub(crate) fn all(paths: &[PathBuf], shape: &CommonArgs) -> Result<Findings, Com
     }
 
     // other YAML files
-    for path in of(Kind::Yaml).chain(of(Kind::Meta)).chain(of(Kind::Vars)) {
+    for path in of(ProjectFileKind::Yaml).chain(of(ProjectFileKind::Meta)).chain(of(ProjectFileKind::Vars)) {
         let full = path.canonicalize().unwrap_or_else(|_| path.clone());
         if linted.insert(full) {
             found.diags.extend(check_syntax(&path));
@@ -325,9 +330,9 @@ fn lint(project: &Project, linted: &mut HashSet<PathBuf>, out: &mut Vec<Diag>) {
             continue;
         }
         match files::kind_of(&path, &String::from_utf8_lossy(&text)) {
-            Kind::Playbook => lint.playbook(&node),
-            Kind::Tasks | Kind::Handlers => lint.tasks(&node),
-            Kind::Vars => lint.templates(&node),
+            ProjectFileKind::Playbook => lint.playbook(&node),
+            ProjectFileKind::Tasks | ProjectFileKind::Handlers => lint.tasks(&node),
+            ProjectFileKind::Vars => lint.templates(&node),
             _ => {}
         }
     }
@@ -420,7 +425,7 @@ fn summary(args: &Args, found: &Findings) -> (Vec<String>, u8) {
         }
         Format::Github => found.diags.iter().map(annotation).collect(),
         Format::Text => {
-            let look = Look::detect(crate::environment("NO_COLOR").is_some(), false);
+            let look = OutputStyle::detect(crate::environment("NO_COLOR").is_some(), false);
             let mut text: Vec<String> =
                 merged(&found.diags).iter().map(|diag| diag.render(look.colour) + "\n").collect();
             let checked = [

@@ -3,12 +3,12 @@
 use super::error::CommandError;
 use crate::connect::Pool;
 use crate::diag::Diag;
-use crate::playbook::actions::Runs;
+use crate::playbook::actions::Executor;
 use crate::playbook::{Loader, LoaderEnv, SearchPaths, elsewhere, short_name};
-use crate::report::{Ansible, Event, OutputOptions, Reader as _, display, file};
+use crate::report::{DefaultCallback, Event, EventSink as _, OutputOptions, display, file};
 use crate::run::{Guard, Run};
 use crate::settings::Settings;
-use crate::vars::{CommandLine, Options, Shared, unreadable, whole_file};
+use crate::vars::{CommandLine, RunOptions, SharedVars, unreadable, whole_file};
 use quorate_inventory::{Inventory, Limit};
 use quorate_value::{Dict, FileId, Key, Str, Value};
 use std::collections::BTreeMap;
@@ -129,11 +129,11 @@ pub struct CommonArgs {
 /// The settings, the inventory, and the options of a command, made from its flags and files.
 pub struct Project {
     /// Settings and variables.
-    pub shared: Arc<Shared>,
+    pub shared: Arc<SharedVars>,
     /// `--limit`.
     pub limit: Option<Limit>,
     /// Colours, and the width of the terminal.
-    pub look: display::Look,
+    pub look: display::OutputStyle,
     /// Which results the output has, and how detailed it is.
     pub output: OutputOptions,
 }
@@ -151,36 +151,44 @@ impl Project {
 struct VaultDecrypt(Arc<quorate_vault::VaultSecrets>);
 
 impl quorate_inventory::Decrypt for VaultDecrypt {
-    fn decrypt(&self, text: &[u8], path: &Path) -> Result<String, quorate_inventory::Cause> {
+    fn decrypt(&self, text: &[u8], path: &Path) -> Result<String, quorate_inventory::CallerError> {
         let plain = quorate_vault::decrypt(&String::from_utf8_lossy(text), &self.0)?;
         let text = String::from_utf8(plain.to_vec())
             .map_err(|_| format!("{} is not UTF-8 text after decryption", path.display()))?;
-        crate::secrets::keep_file_text(&text);
+        crate::secrets::register_file_text(&text);
         Ok(text)
     }
 }
 
 /// The inventory plugins that `INVENTORY_ENABLED` lists, or the default ones if it lists none.
-fn enabled_plugins(settings: &Settings) -> Vec<quorate_inventory::Plugin> {
+fn enabled_plugins(settings: &Settings) -> Vec<quorate_inventory::InventoryPlugin> {
     let named: Vec<_> = settings
         .list("INVENTORY_ENABLED")
         .iter()
-        .filter_map(|name| quorate_inventory::Plugin::named(name.trim()))
+        .filter_map(|name| quorate_inventory::InventoryPlugin::named(name.trim()))
         .collect();
-    if named.is_empty() { quorate_inventory::Options::default().enabled } else { named }
+    if named.is_empty() { quorate_inventory::InventoryOptions::default().enabled } else { named }
 }
 
 /// Evaluates the expressions and templates of `constructed` and `generator` inventory sources.
 struct InventoryTemplates(quorate_template::Engine);
 
 impl quorate_inventory::Templates for InventoryTemplates {
-    fn expression(&self, expression: &Str, variables: &Arc<Dict>) -> Result<Value, quorate_inventory::Cause> {
-        let context = quorate_template::Context::new(&**variables);
+    fn expression(
+        &self,
+        expression: &Str,
+        variables: &Arc<Dict>,
+    ) -> Result<Value, quorate_inventory::CallerError> {
+        let context = quorate_template::RenderContext::new(&**variables);
         Ok(self.0.eval_expression(&expression.clone().trusted(), &context)?)
     }
 
-    fn template(&self, template: &Str, variables: &Arc<Dict>) -> Result<Value, quorate_inventory::Cause> {
-        let context = quorate_template::Context::new(&**variables);
+    fn template(
+        &self,
+        template: &Str,
+        variables: &Arc<Dict>,
+    ) -> Result<Value, quorate_inventory::CallerError> {
+        let context = quorate_template::RenderContext::new(&**variables);
         Ok(self.0.render_str(template, &context)?)
     }
 }
@@ -231,7 +239,7 @@ pub fn load_project(
     let extra = Arc::new(extra_vars(&shape.extra_vars, &settings, &vault, ansible || shape.lenient)?);
     let mut sources: Vec<String> = if shape.inventory.is_empty() {
         let configured = settings.paths("DEFAULT_HOST_LIST");
-        if settings.source("DEFAULT_HOST_LIST") == &crate::settings::Source::Default {
+        if settings.source("DEFAULT_HOST_LIST") == &crate::settings::SettingSource::Default {
             default_inventory(&playbook_dir, &cwd).into_iter().collect()
         } else {
             configured.iter().map(|p| p.display().to_string()).collect()
@@ -250,13 +258,13 @@ pub fn load_project(
             if shape.inventory.is_empty() {
                 // the user did not type this path, so say where it comes from
                 let by = match settings.source("DEFAULT_HOST_LIST") {
-                    crate::settings::Source::File(path) => {
+                    crate::settings::SettingSource::File(path) => {
                         format!("the inventory is set in {}", path.display())
                     }
-                    crate::settings::Source::Env(name) => {
+                    crate::settings::SettingSource::Env(name) => {
                         format!("the inventory is set in the environment variable {name}")
                     }
-                    crate::settings::Source::Default => "no other inventory is set".into(),
+                    crate::settings::SettingSource::Default => "no other inventory is set".into(),
                 };
                 let here = ["inventory.yml", "inventory", "hosts.yml", "hosts", "inventories"];
                 let here = here.iter().find(|name| Path::new(name).exists());
@@ -271,7 +279,7 @@ pub fn load_project(
             }
         }
     }
-    let options = quorate_inventory::Options {
+    let options = quorate_inventory::InventoryOptions {
         playbook_dir: Some(playbook_dir.clone()),
         extra_vars: extra.clone(),
         decrypt: Some(Arc::new(VaultDecrypt(vault.clone()))),
@@ -288,7 +296,7 @@ pub fn load_project(
         },
         enabled: enabled_plugins(&settings),
         templates: Some(Arc::new(InventoryTemplates(crate::vars::render::engine(&settings)))),
-        ..quorate_inventory::Options::default()
+        ..quorate_inventory::InventoryOptions::default()
     };
     let loaded = Inventory::load(&sources, options);
     if let Some(mistakes) = &mut mistakes {
@@ -315,8 +323,9 @@ pub fn load_project(
         let text = format!("Completely failed to parse inventory source {}", failure.source);
         return Err(CommandError::start(text));
     }
-    let nothing =
-        |warning: &quorate_inventory::Warning| matches!(warning, quorate_inventory::Warning::NothingParsed);
+    let nothing = |warning: &quorate_inventory::InventoryWarning| {
+        matches!(warning, quorate_inventory::InventoryWarning::NothingParsed)
+    };
     let refused = refuses("INVENTORY_UNPARSED_IS_FAILED") && loaded.warnings.iter().any(nothing);
     let warns = settings.flag("INVENTORY_UNPARSED_WARNING") && !refused;
     for warning in loaded
@@ -358,7 +367,7 @@ pub fn load_project(
         Some(text) => Some(Limit::parse(text).map_err(|e| CommandError::start(e.to_string()))?),
     };
     let forks = shape.forks.or_else(|| {
-        (settings.source("DEFAULT_FORKS") != &crate::settings::Source::Default)
+        (settings.source("DEFAULT_FORKS") != &crate::settings::SettingSource::Default)
             .then(|| settings.number("DEFAULT_FORKS").map(|n| n.max(1) as usize))
             .flatten()
     });
@@ -396,7 +405,7 @@ pub fn load_project(
             )));
         }
     };
-    let options = Options {
+    let options = RunOptions {
         check: shape.check,
         diff: shape.diff || settings.flag("DIFF_ALWAYS"),
         verbosity,
@@ -416,7 +425,7 @@ pub fn load_project(
         connection,
     };
     let vault = Arc::try_unwrap(vault).unwrap_or_else(|shared| (*shared).clone());
-    let look = display::Look::detect(
+    let look = display::OutputStyle::detect(
         shape.no_color || settings.flag("ANSIBLE_NOCOLOR"),
         settings.flag("ANSIBLE_FORCE_COLOR"),
     );
@@ -440,7 +449,7 @@ pub fn load_project(
     };
     let hosts = loaded.inventory.hosts().map(|id| loaded.inventory.host_name(id).as_ref());
     crate::secrets::show_hosts(hosts);
-    let shared = Arc::new(Shared::new(settings.clone(), options, loaded.inventory, extra, vault));
+    let shared = Arc::new(SharedVars::new(settings.clone(), options, loaded.inventory, extra, vault));
     let configured = settings.paths("DEFAULT_MODULE_PATH");
     shared.libraries.lock().unwrap_or_else(std::sync::PoisonError::into_inner).extend(
         own_modules(shape, ansible)?.into_iter().chain(configured.into_iter().filter(|dir| dir.is_dir())),
@@ -512,12 +521,16 @@ pub(super) fn only_localhost(project: &Project, pattern: &str) -> bool {
 }
 
 /// Whether a warning is about a whole inventory source, or about all of them, and so has no place in a file.
-fn has_no_place(warning: &quorate_inventory::Warning) -> bool {
-    matches!(warning, quorate_inventory::Warning::Unparsed { .. } | quorate_inventory::Warning::NothingParsed)
+fn has_no_place(warning: &quorate_inventory::InventoryWarning) -> bool {
+    matches!(
+        warning,
+        quorate_inventory::InventoryWarning::Unparsed { .. }
+            | quorate_inventory::InventoryWarning::NothingParsed
+    )
 }
 
 /// Adds a diagnostic for each mistake in the sources and variables of an inventory.
-fn inventory_diags(loaded: &quorate_inventory::Loaded, found: &mut Vec<Diag>) {
+fn inventory_diags(loaded: &quorate_inventory::LoadedInventory, found: &mut Vec<Diag>) {
     source_diags(loaded, found);
     for error in loaded.inventory.check_vars() {
         found.push(unreadable(&error));
@@ -529,7 +542,7 @@ fn inventory_diags(loaded: &quorate_inventory::Loaded, found: &mut Vec<Diag>) {
 }
 
 /// Adds a diagnostic for each mistake in the sources of an inventory.
-fn source_diags(loaded: &quorate_inventory::Loaded, found: &mut Vec<Diag>) {
+fn source_diags(loaded: &quorate_inventory::LoadedInventory, found: &mut Vec<Diag>) {
     for failure in &loaded.failures {
         // the first attempt is the one by the plugin that fits the file best
         for error in failure.attempts.first().map(|attempt| attempt.errors.as_slice()).unwrap_or_default() {
@@ -537,10 +550,10 @@ fn source_diags(loaded: &quorate_inventory::Loaded, found: &mut Vec<Diag>) {
                 && let Some(source) = quorate_value::source_of(span.file)
                 && let Some(line) = source.text.lines().nth((span.line as usize).saturating_sub(1))
             {
-                crate::secrets::keep_pairs(line);
+                crate::secrets::register_pairs(line);
             }
             // Both can contain the output of an inventory script.
-            crate::secrets::keep_shown(&Value::from(error.to_string()));
+            crate::secrets::register_shown(&Value::from(error.to_string()));
             let place = error.span().or_else(|| whole_file(Path::new(&failure.source)));
             found.push(with_place_and_help(
                 Diag::error("E0303", error.to_string()),
@@ -551,12 +564,12 @@ fn source_diags(loaded: &quorate_inventory::Loaded, found: &mut Vec<Diag>) {
         }
     }
     for warning in loaded.warnings.iter().filter(|warning| !has_no_place(warning)) {
-        if let quorate_inventory::Warning::NotUtf8 { span, problem, .. } = warning {
+        if let quorate_inventory::InventoryWarning::NotUtf8 { span, problem, .. } = warning {
             found.push(Diag::error("E0303", problem).at(*span).help("save the file as UTF-8"));
             continue;
         }
         let text = warning.to_string();
-        crate::secrets::keep_shown(&Value::from(text.as_str()));
+        crate::secrets::register_shown(&Value::from(text.as_str()));
         let diag = Diag::warning("W0303", text);
         found.push(with_place_and_help(diag, warning.span(), None, warning.nearest()));
     }
@@ -608,7 +621,7 @@ fn password(ask: bool, file: Option<&Path>, prompt: &str) -> Result<Option<Str>,
         let secret = quorate_vault::read_password_file(path, "default", &quorate_vault::VaultSecrets::new())
             .map_err(|e| CommandError::start(e.to_string()))?;
         let text = String::from_utf8_lossy(secret.expose()).into_owned();
-        crate::secrets::keep_password(&text);
+        crate::secrets::register_password(&text);
         return Ok(Some(Str::from(text).secret()));
     }
     if !ask {
@@ -622,7 +635,7 @@ fn password(ask: bool, file: Option<&Path>, prompt: &str) -> Result<Option<Str>,
     }
     let text = crate::report::ask::password(prompt)
         .map_err(|e| CommandError::start(format!("no password was given: {e}")))?;
-    crate::secrets::keep_password(&text);
+    crate::secrets::register_password(&text);
     let text = Str::from(text).secret();
     entered.insert(prompt.to_owned(), text.clone());
     Ok(Some(text))
@@ -654,13 +667,13 @@ fn vault_secrets(
             if id == "default" { "Vault password: ".to_owned() } else { format!("Vault password ({id}): ") };
         let text = crate::report::ask::password(&prompt)
             .map_err(|e| CommandError::start(format!("no vault password was given: {e}")))?;
-        let secret =
-            quorate_vault::Secret::new(text.as_bytes()).map_err(|e| CommandError::start(e.to_string()))?;
+        let secret = quorate_vault::VaultPassword::new(text.as_bytes())
+            .map_err(|e| CommandError::start(e.to_string()))?;
         secrets.push(&id, secret);
     }
     // a task may print the password file, so its content is masked
     for secret in secrets.all() {
-        crate::secrets::keep_written_password(&String::from_utf8_lossy(secret.expose()));
+        crate::secrets::register_written_password(&String::from_utf8_lossy(secret.expose()));
     }
     super::vault::at_least_one(secrets, missing)
 }
@@ -702,7 +715,7 @@ fn extra_vars(
                 let shown = crate::secrets::pairs_without_secrets(text);
                 let parsed =
                     crate::playbook::kv::parse_kv(&Str::new(text).trusted(), false).map_err(|e| {
-                        crate::secrets::keep_pairs(text);
+                        crate::secrets::register_pairs(text);
                         // the error repeats the text, so it may contain a secret
                         let hidden = matches!(shown, std::borrow::Cow::Owned(_));
                         let why =
@@ -715,7 +728,7 @@ fn extra_vars(
                     // the rest may be part of a password with a space
                     let hidden = matches!(shown, std::borrow::Cow::Owned(_));
                     if hidden {
-                        crate::secrets::keep_pairs(text);
+                        crate::secrets::register_pairs(text);
                     }
                     let rest = if hidden { shown.into_owned() } else { rest };
                     let help = if hidden {
@@ -768,7 +781,7 @@ fn extra_vars(
             }
         }
     }
-    crate::secrets::keep_named(&all);
+    crate::secrets::register_named(&all);
     if let Some(bad) = all.keys().find(|key| !key.as_str().is_some_and(crate::playbook::is_identifier)) {
         return Err(CommandError::start(format!("invalid variable name in -e: `{}`", bad.json_text())));
     }
@@ -777,7 +790,7 @@ fn extra_vars(
 
 /// What the loader of playbooks needs from the project: vaults, templates in names of imports, modules and lookups.
 struct ProjectEnv {
-    shared: std::sync::Weak<Shared>,
+    shared: std::sync::Weak<SharedVars>,
     /// Modules that the file of `plugin_filters_cfg` forbids.
     rejected: Vec<String>,
 }
@@ -872,7 +885,7 @@ impl LoaderEnv for ProjectEnv {
     }
 
     fn action_names(&self) -> Vec<String> {
-        let actions = crate::playbook::actions::ACTIONS.iter().filter(|action| action.runs != Runs::Host);
+        let actions = crate::playbook::actions::ACTIONS.iter().filter(|action| action.runs != Executor::Host);
         let mut names: Vec<String> = actions.map(|action| action.name.to_owned()).collect();
         names.extend(quorate_agent::modules::names().map(str::to_owned));
         names
@@ -968,7 +981,9 @@ pub fn start(project: &Project) -> Arc<Run> {
     match stdout_callback(project) {
         "minimal" => start_with_minimal_output(project, false, None),
         "oneline" => start_with_minimal_output(project, true, None),
-        "json" => run_with_readers(project, Box::new(crate::report::callbacks::Json::default()), Vec::new()),
+        "json" => {
+            run_with_readers(project, Box::new(crate::report::callbacks::JsonCallback::default()), Vec::new())
+        }
         other => {
             if !matches!(other, "default" | "yaml" | "live" | "dense") {
                 display::warning(&format!(
@@ -976,30 +991,34 @@ pub fn start(project: &Project) -> Arc<Run> {
                 ));
             }
             print_config_file(project);
-            run_with_readers(project, Box::new(Ansible::new(project.look, project.output)), Vec::new())
+            run_with_readers(
+                project,
+                Box::new(DefaultCallback::new(project.look, project.output)),
+                Vec::new(),
+            )
         }
     }
 }
 
 /// Switches to the live view if standard output is a terminal, and no other output is set.
-pub fn watch(project: &Project, run: &Run, shape: &CommonArgs, ansible: bool) {
+pub fn start_live_view(project: &Project, run: &Run, shape: &CommonArgs, ansible: bool) {
     use std::io::IsTerminal as _;
     let settings = &project.shared.settings;
     // `dense` is Ansible's callback that redraws one line for each task
     let asked = matches!(stdout_callback(project), "live" | "dense");
-    let chosen = settings.source("DEFAULT_STDOUT_CALLBACK") != &crate::settings::Source::Default;
+    let chosen = settings.source("DEFAULT_STDOUT_CALLBACK") != &crate::settings::SettingSource::Default;
     let dumb = crate::environment("TERM").is_none_or(|term| term.is_empty() || term == "dumb");
     let plain = shape.plain || dumb || project.output.verbosity > 0 || !std::io::stdout().is_terminal();
     if plain || (!asked && (ansible || chosen)) {
         return;
     }
-    let running = Arc::new(crate::report::Running::default());
+    let running = Arc::new(crate::report::RunningSteps::default());
     run.running.set(running.clone()).ok();
     let id = run.journal.get().map(|journal| journal.id.clone());
     let diffs = project.shared.options.diff;
-    let mut live = crate::report::Live::new(project.look, project.output, diffs, id, running);
+    let mut live = crate::report::LiveView::new(project.look, project.output, diffs, id, running);
     *run.events.lock().unwrap_or_else(std::sync::PoisonError::into_inner) =
-        Box::new(move |event: Event| live.event(&event.harmless()));
+        Box::new(move |event: Event| live.event(&event.sanitize()));
 }
 
 /// The name of the stdout callback, without its collection.
@@ -1012,7 +1031,7 @@ fn stdout_callback(project: &Project) -> &str {
 pub fn mask_variables(project: &Project) {
     let inventory = project.shared.inventory();
     for vars in inventory.hosts().filter_map(|host| inventory.host_vars(host).ok()) {
-        crate::secrets::keep_named(&vars);
+        crate::secrets::register_named(&vars);
     }
 }
 
@@ -1035,21 +1054,21 @@ fn start_with_minimal_output(project: &Project, one_line: bool, tree: Option<&st
     print_config_file(project);
     let helps = !project.shared.options.ansible_mode;
     let files = tree.map(|dir| crate::report::callbacks::tree(dir.into()));
-    let shown = crate::report::Minimal::new(project.look, project.output, one_line, helps);
+    let shown = crate::report::MinimalCallback::new(project.look, project.output, one_line, helps);
     run_with_readers(project, Box::new(shown), files.into_iter().collect())
 }
 
 /// Creates a run whose events go to `reader`, to the readers in `beside`, and to the callbacks in `callbacks_enabled`.
 fn run_with_readers(
     project: &Project,
-    mut reader: Box<dyn crate::report::Reader>,
-    mut beside: Vec<Box<dyn crate::report::Reader>>,
+    mut reader: Box<dyn crate::report::EventSink>,
+    mut beside: Vec<Box<dyn crate::report::EventSink>>,
 ) -> Arc<Run> {
     for name in project.shared.settings.text("CALLBACKS_ENABLED").split(',').map(str::trim) {
         if name.is_empty() {
             continue;
         }
-        match crate::report::callbacks::beside(name, project.look.columns) {
+        match crate::report::callbacks::additional(name, project.look.columns) {
             Some(reader) => beside.push(reader),
             // `callbacks_enabled` may contain stdout callbacks, which have no effect there
             None if matches!(name.rsplit('.').next(), Some("default" | "minimal" | "oneline" | "json")) => {}
@@ -1062,7 +1081,7 @@ fn run_with_readers(
     new_run(
         project,
         Box::new(move |event: Event| {
-            let event = event.harmless();
+            let event = event.sanitize();
             reader.event(&event);
             for other in &mut beside {
                 other.event(&event);
@@ -1106,11 +1125,20 @@ pub(super) fn about(name: &str, settings: &Settings) -> String {
     )
 }
 
-fn forks(text: &str) -> Result<usize, String> {
+/// Why a text is not a value of `--forks`.
+#[derive(Debug, thiserror::Error)]
+enum ForksError {
+    #[error("The number of processes (--forks) must be >= 1")]
+    Zero,
+    #[error("expected a whole number")]
+    NotANumber,
+}
+
+fn forks(text: &str) -> Result<usize, ForksError> {
     match text.parse() {
-        Ok(0) => Err("The number of processes (--forks) must be >= 1".into()),
+        Ok(0) => Err(ForksError::Zero),
         Ok(forks) => Ok(forks),
-        Err(_) => Err("expected a whole number".into()),
+        Err(_) => Err(ForksError::NotANumber),
     }
 }
 
@@ -1129,7 +1157,7 @@ fn new_run(project: &Project, reader: Box<dyn FnMut(Event) + Send>) -> Arc<Run> 
         guard: Guard::default(),
         interrupted: AtomicU8::new(0),
         stopping: tokio::sync::Notify::new(),
-        contents: crate::run::actions::Contents::default(),
+        contents: crate::run::actions::ContentCache::default(),
         payloads: crate::run::actions::python_modules::Payloads::default(),
         clock: std::sync::OnceLock::new(),
         members: Mutex::default(),
@@ -1139,8 +1167,8 @@ fn new_run(project: &Project, reader: Box<dyn FnMut(Event) + Send>) -> Arc<Run> 
         forecast: std::sync::OnceLock::new(),
         probe: std::sync::OnceLock::new(),
         saved_plan: std::sync::OnceLock::new(),
-        switches: crate::run::actions::rollback::Switches::default(),
-        summary: crate::run::summary::Summary::default(),
+        switches: crate::run::actions::rollback::RollbackBlocks::default(),
+        summary: crate::run::summary::RunSummary::default(),
         events: Mutex::new(reader),
     })
 }
@@ -1182,7 +1210,7 @@ pub fn record(run: &Run, shape: &CommonArgs) -> Result<Option<Recording>, Comman
 /// As [`record`], also if none of the options is set.
 pub fn collect(run: &Run, shape: &CommonArgs) -> Result<Recording, CommandError> {
     let create = |path: &PathBuf| {
-        file::open(path, file::Existing::Replace).map(|file| (path.clone(), file)).map_err(|e| {
+        file::open(path, file::IfExists::Replace).map(|file| (path.clone(), file)).map_err(|e| {
             CommandError::start(format!("cannot write {}: {}", path.display(), crate::os::plain_io(&e)))
         })
     };
@@ -1195,7 +1223,7 @@ pub fn collect(run: &Run, shape: &CommonArgs) -> Result<Recording, CommandError>
     let mut events = run.events.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
     let mut before = std::mem::replace(&mut *events, Box::new(|_| ()));
     *events = Box::new(move |event| {
-        let event = event.harmless();
+        let event = event.sanitize();
         recorder.event(&event);
         before(event);
     });
@@ -1216,7 +1244,7 @@ impl Recording {
     /// Adds what the report shows besides the run: the previous run, and where the values of variables come from.
     pub fn add_context(
         &self,
-        earlier: Option<crate::report::record::Earlier>,
+        earlier: Option<crate::report::record::EarlierRun>,
         origins: Vec<crate::report::record::Origin>,
     ) {
         let mut record = self.record.lock().unwrap_or_else(std::sync::PoisonError::into_inner);

@@ -10,7 +10,7 @@ use super::common::{self, CommonArgs};
 use super::lsp::index::{Index, Usage};
 use super::status;
 use crate::compile::PlayCompiler;
-use crate::program::{Node, TagFilter};
+use crate::program::{SlotContent, TagFilter};
 use crate::report::display;
 use crate::vars::PlayVars;
 use clap::Parser;
@@ -374,7 +374,9 @@ impl CommandLine {
                     for entry in std::fs::read_dir(dir).into_iter().flatten().flatten() {
                         let path = entry.path();
                         let text = std::fs::read_to_string(&path).unwrap_or_default();
-                        if super::check::files::kind_of(&path, &text) == super::check::files::Kind::Playbook {
+                        if super::check::files::kind_of(&path, &text)
+                            == super::check::files::ProjectFileKind::Playbook
+                        {
                             let path = path.strip_prefix("./").unwrap_or(&path).display().to_string();
                             all.insert(path, String::new());
                         }
@@ -429,7 +431,7 @@ impl CommandLine {
         for play in &plays {
             let vars = Arc::new(PlayVars::new(play));
             for slot in compiler.outline(play, &vars, &Arc::from("localhost")) {
-                if let Node::Step(step) = &slot.node {
+                if let SlotContent::Step(step) = &slot.node {
                     found.push((step.title(), step.tags.clone()));
                 }
             }

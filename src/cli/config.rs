@@ -9,8 +9,8 @@ mod about;
 use super::error::CommandError;
 use super::status;
 use crate::report::display;
-use crate::settings::{KEYS, Key, Settings, Shape, Source};
-use about::{Effect, about};
+use crate::settings::{KEYS, SettingKey, SettingSource, SettingType, Settings};
+use about::{SettingEffect, about};
 use clap::{Parser, Subcommand, ValueEnum};
 use quorate_value::{Dict, JsonStyle, Value, dict, str_of};
 use quorate_yaml::{EmitStyle, to_yaml};
@@ -157,7 +157,7 @@ fn act(action: &Action, ansible: bool) -> Result<u8, CommandError> {
     let settings = read(of.config.as_deref())?;
     if let Some(path) = settings.config_file.as_ref().filter(|_| !ansible) {
         crate::secrets::mask_plain();
-        crate::secrets::keep_source(&read_text(path)?);
+        crate::secrets::register_source(&read_text(path)?);
     }
     match action {
         Action::List { format, .. } => {
@@ -215,19 +215,19 @@ fn serialized(value: &Value, json: bool) -> Result<String, CommandError> {
 }
 
 /// Ansible's name for the type of a setting.
-fn type_name(shape: Shape) -> &'static str {
+fn type_name(shape: SettingType) -> &'static str {
     match shape {
-        Shape::Text => "string",
-        Shape::Number => "integer",
-        Shape::Flag => "boolean",
-        Shape::Path => "path",
-        Shape::PathSpec => "pathspec",
-        Shape::PathList => "pathlist",
-        Shape::List => "list",
+        SettingType::Text => "string",
+        SettingType::Number => "integer",
+        SettingType::Flag => "boolean",
+        SettingType::Path => "path",
+        SettingType::PathSpec => "pathspec",
+        SettingType::PathList => "pathlist",
+        SettingType::List => "list",
     }
 }
 
-fn description(key: &Key) -> Value {
+fn description(key: &SettingKey) -> Value {
     let mut entry = dict! { "default" => key.default_value(), "type" => type_name(key.shape) };
     if !key.choices.is_empty() {
         entry.insert("choices", key.choices.iter().map(|choice| Value::from(*choice)).collect::<Value>());
@@ -235,9 +235,9 @@ fn description(key: &Key) -> Value {
     if let Some((effect, text)) = about(key.name) {
         entry.insert("description", text);
         match effect {
-            Effect::Works => {}
-            Effect::Moot => drop(entry.insert("quorate", "accepted for compatibility; has no effect")),
-            Effect::NotYet => drop(entry.insert("quorate", "accepted; not supported yet")),
+            SettingEffect::Works => {}
+            SettingEffect::Moot => drop(entry.insert("quorate", "accepted for compatibility; has no effect")),
+            SettingEffect::NotYet => drop(entry.insert("quorate", "accepted; not supported yet")),
         }
     }
     let env = key.env.iter().map(|name| Value::dict(dict! { "name" => *name }));
@@ -252,12 +252,12 @@ fn dump(settings: &Settings, only_changed: bool, format: DumpFormat) -> Result<(
     let mut rows: Vec<(&str, String, Value)> = KEYS
         .iter()
         .map(|key| (key, settings.source(key.name)))
-        .filter(|(_, source)| !only_changed || **source != Source::Default)
+        .filter(|(_, source)| !only_changed || **source != SettingSource::Default)
         .map(|(key, source)| {
             let origin = match source {
-                Source::Default => "default".to_owned(),
-                Source::Env(name) => format!("env: {name}"),
-                Source::File(path) => path.display().to_string(),
+                SettingSource::Default => "default".to_owned(),
+                SettingSource::Env(name) => format!("env: {name}"),
+                SettingSource::File(path) => path.display().to_string(),
             };
             (key.name, origin, settings.value(key.name).unwrap_or_default())
         })
@@ -356,16 +356,16 @@ fn servers(settings: &Settings) -> Vec<(String, Vec<ServerSetting>)> {
 
 fn init(format: InitFormat, disabled: bool) -> Result<(), CommandError> {
     let mark = if disabled { ";" } else { "" };
-    let comment = |key: &Key| {
-        let (effect, text) = about(key.name).unwrap_or((Effect::Works, ""));
+    let comment = |key: &SettingKey| {
+        let (effect, text) = about(key.name).unwrap_or((SettingEffect::Works, ""));
         let note = match effect {
-            Effect::Works => "",
-            Effect::Moot => " (accepted for compatibility; has no effect)",
-            Effect::NotYet => " (accepted; not supported yet)",
+            SettingEffect::Works => "",
+            SettingEffect::Moot => " (accepted for compatibility; has no effect)",
+            SettingEffect::NotYet => " (accepted; not supported yet)",
         };
         format!("# ({}) {text}{note}", type_name(key.shape))
     };
-    let shown = |key: &Key| match key.default_value() {
+    let shown = |key: &SettingKey| match key.default_value() {
         Value::Null => String::new(),
         Value::Bool(flag) => if flag { "True" } else { "False" }.to_owned(),
         _ => key.default.to_owned(),
@@ -449,7 +449,7 @@ fn validate(settings: &Settings, format: ValidateFormat) -> Result<u8, CommandEr
                 if section.starts_with("galaxy_server.") && SERVER.contains(&name.as_str()) {
                     continue;
                 }
-                let here = |key: &&Key| key.ini.iter().any(|(s, k)| *s == section && *k == name);
+                let here = |key: &&SettingKey| key.ini.iter().any(|(s, k)| *s == section && *k == name);
                 if KEYS.iter().find(here).is_none() && is_ansible_setting(&format!("[{section}]"), &name) {
                     display::warning(&format!(
                         "'{name}' in section '{section}' is read by Ansible, not by Quorate"

@@ -13,9 +13,9 @@ pub(super) mod summaries;
 
 use super::error::CommandError;
 use super::status;
-use crate::report::display::{self, Look};
+use crate::report::display::{self, OutputStyle};
 use clap::Parser;
-use quorate_agent::spec::{Check, Lit, Param, Spec};
+use quorate_agent::spec::{CheckSupport, ConstValue, Param, Spec};
 use quorate_value::{Dict, JsonStyle, Value, dict, str_of};
 use summaries::Summaries;
 
@@ -327,22 +327,22 @@ pub(super) fn public_params(spec: &'static Spec) -> impl Iterator<Item = &'stati
 
 fn attributes(spec: &Spec) -> [(&'static str, &'static str); 2] {
     let check = match spec.check {
-        Check::Full => "full",
-        Check::Partial => "partial",
-        Check::None => "none",
+        CheckSupport::Full => "full",
+        CheckSupport::Partial => "partial",
+        CheckSupport::None => "none",
     };
     [("check_mode", check), ("diff_mode", if spec.diff { "full" } else { "none" })]
 }
 
-fn literal(lit: &Lit) -> Option<Value> {
+fn literal(lit: &ConstValue) -> Option<Value> {
     Some(match lit {
-        Lit::None => return None,
-        Lit::Str(text) => Value::from(*text),
-        Lit::Int(number) => Value::from(*number),
-        Lit::Float(number) => Value::from(*number),
-        Lit::Bool(flag) => Value::Bool(*flag),
-        Lit::List(items) => items.iter().map(|item| Value::from(*item)).collect(),
-        Lit::EmptyDict => Value::dict(Dict::new()),
+        ConstValue::None => return None,
+        ConstValue::Str(text) => Value::from(*text),
+        ConstValue::Int(number) => Value::from(*number),
+        ConstValue::Float(number) => Value::from(*number),
+        ConstValue::Bool(flag) => Value::Bool(*flag),
+        ConstValue::List(items) => items.iter().map(|item| Value::from(*item)).collect(),
+        ConstValue::EmptyDict => Value::dict(Dict::new()),
     })
 }
 
@@ -458,7 +458,7 @@ fn list(args: &Args, pages: &[Page]) {
         return;
     }
     let width = chosen.iter().map(|page| page.full_name().len()).max().unwrap_or(0);
-    let columns = Look::detect(true, false).columns.max(80);
+    let columns = OutputStyle::detect(true, false).columns.max(80);
     for page in chosen {
         let room = columns.saturating_sub(width + 2).max(20);
         let text = if args.list_files { "built in" } else { page.summary() };
@@ -495,7 +495,7 @@ fn wrapped(text: &str, margin: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::playbook::actions::Runs;
+    use crate::playbook::actions::Executor;
     use clap::CommandFactory as _;
     use std::collections::BTreeSet;
 
@@ -507,7 +507,8 @@ mod tests {
     #[test]
     fn every_action_has_a_page() {
         let pages = modules();
-        for action in crate::playbook::actions::ACTIONS.iter().filter(|action| action.runs != Runs::Host) {
+        for action in crate::playbook::actions::ACTIONS.iter().filter(|action| action.runs != Executor::Host)
+        {
             let name = action.name;
             let short = name.rsplit('.').next().unwrap_or(name);
             assert!(pages.iter().any(|spec| spec.name == short), "{name} has no page");
@@ -535,11 +536,11 @@ mod tests {
             let short = name.rsplit('.').next().unwrap();
             let writes = ["default", "dense", "json", "minimal", "oneline", "yaml"].contains(&short);
             assert!(
-                writes || crate::report::callbacks::beside(short, 80).is_some(),
+                writes || crate::report::callbacks::additional(short, 80).is_some(),
                 "there is no callback {name}"
             );
         }
-        let sources = quorate_inventory::Plugin::NAMES.iter().map(|(name, _)| *name).collect();
+        let sources = quorate_inventory::InventoryPlugin::NAMES.iter().map(|(name, _)| *name).collect();
         assert_eq!(named("inventory"), sources);
     }
 

@@ -101,7 +101,7 @@ impl Call {
             if let Some(login) = value.map(str::to_owned).or_else(|| rest.next().cloned()) {
                 let password = login.split_once(':').map_or(login.as_str(), |(_, password)| password);
                 if option == "--password" || login.contains(':') {
-                    crate::secrets::keep_password(password);
+                    crate::secrets::register_password(password);
                 }
                 call.logins.push((name, login));
             }
@@ -117,7 +117,7 @@ impl Call {
         let new = at.and_then(|at| call.words[at + 2..].iter_mut().find(|word| !word.starts_with('-')));
         if let Some((name, password)) = new.as_ref().and_then(|new| new.split_once(':')) {
             let (name, password) = (name.to_owned(), password.to_owned());
-            crate::secrets::keep_password(&password);
+            crate::secrets::register_password(&password);
             new.into_iter().for_each(|new| new.clone_from(&name));
             call.words.push("--interactive=false".into());
             call.input = Some(password + "\n");

@@ -9,7 +9,7 @@ use super::common::{self, CommonArgs, Project};
 use super::error::CommandError;
 use crate::compile::PlayCompiler;
 use crate::playbook::Play;
-use crate::program::{Node, PlayGraph, Point, TagFilter, Why};
+use crate::program::{EdgeReason, GraphNode, PlayGraph, SlotContent, TagFilter};
 use crate::report::record::Origin;
 use crate::vars::{PlayVars, TaskScope, collect_roles, render};
 use clap::Parser;
@@ -450,7 +450,7 @@ fn setters(compiler: &PlayCompiler, plays: &[Play], name: &str) -> Vec<String> {
     for play in plays {
         let vars = Arc::new(PlayVars::new(play));
         for slot in compiler.outline(play, &vars, &Arc::from("localhost")) {
-            let Node::Step(step) = &slot.node else { continue };
+            let SlotContent::Step(step) = &slot.node else { continue };
             let registers = step.task.register.as_ref().is_some_and(|value| str_of(value) == name);
             let sets = step.module() == "set_fact"
                 && step.task.action.args.as_dict().is_some_and(|args| args.contains_key(name));
@@ -514,7 +514,7 @@ fn task(project: &Project, plays: &[Play], what: &str) -> Result<Option<String>,
         let hosts = compiler.hosts(play, &scope).map_err(cannot)?;
         let graph = compiler.graph(play, &vars, &hosts).map_err(cannot)?;
         for (id, point) in graph.points() {
-            let Point::Step(step) = point else { continue };
+            let GraphNode::Step(step) = point else { continue };
             let named = step.task.name.as_ref().is_some_and(|name| name.as_str() == what);
             if !(named || step.title() == what || step.title().to_lowercase().contains(&what.to_lowercase()))
             {
@@ -532,7 +532,7 @@ fn task(project: &Project, plays: &[Play], what: &str) -> Result<Option<String>,
                 out.push_str(&format!("  when        {}\n", str_of(condition)));
             }
             for (from, why) in graph.before(id) {
-                if *why != Why::Order {
+                if *why != EdgeReason::Order {
                     out.push_str(&format!("  after       {} ({})\n", title(&graph, from), why.reason()));
                 }
             }
@@ -547,8 +547,8 @@ fn title(graph: &PlayGraph, point: usize) -> String {
         .points()
         .find(|(id, _)| *id == point)
         .map(|(_, point)| match point {
-            Point::Step(step) => step.title(),
-            Point::Handlers => "handlers".into(),
+            GraphNode::Step(step) => step.title(),
+            GraphNode::Handlers => "handlers".into(),
         })
         .unwrap_or_default()
 }

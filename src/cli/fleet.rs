@@ -5,11 +5,11 @@
 use super::common;
 use super::error::CommandError;
 use super::play;
-use crate::connect::fleet::{self, Lead, Meeting, Offer, Picture};
+use crate::connect::fleet::{self, FleetAddress, FleetState, JoinOptions, Lead};
 use crate::report::display;
 use crate::run::Run;
 use clap::{Parser, Subcommand};
-use quorate_etcd::{Access, ClientIdentity, Endpoint, Login};
+use quorate_etcd::{Access, ClientIdentity, Endpoint, EtcdLogin};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,7 +43,7 @@ enum Action {
         #[arg(long, help_heading = "Fleet")]
         wait: bool,
         #[command(flatten)]
-        play: Box<play::Args>,
+        play: Box<play::PlayArgs>,
     },
     /// Connect to hosts for the leading controller, until Ctrl-C
     Join {
@@ -99,7 +99,7 @@ struct EtcdArgs {
 }
 
 impl EtcdArgs {
-    fn meeting(&self) -> Result<Meeting, CommandError> {
+    fn meeting(&self) -> Result<FleetAddress, CommandError> {
         let mut endpoints = Vec::new();
         for url in &self.etcd {
             endpoints.push(url.parse::<Endpoint>().map_err(|e| {
@@ -134,9 +134,9 @@ impl EtcdArgs {
             let text = Zeroizing::new(
                 String::from_utf8_lossy(&read(file)?).trim_end_matches(['\n', '\r']).to_owned(),
             );
-            access.login = Some(Login::new(user.clone(), text));
+            access.login = Some(EtcdLogin::new(user.clone(), text));
         }
-        Ok(Meeting { endpoints, access, name: self.fleet.clone() })
+        Ok(FleetAddress { endpoints, access, name: self.fleet.clone() })
     }
 }
 
@@ -174,7 +174,7 @@ pub(super) fn main(args: &[String]) -> u8 {
 
 /// How this controller leads a run.
 pub(super) struct LeadOptions {
-    meeting: Meeting,
+    meeting: FleetAddress,
     name: String,
     works: Option<u32>,
     wait: bool,
@@ -213,7 +213,7 @@ impl LeadOptions {
 
 /// Rejects plain HTTP, except on loopback addresses: a client that can write to the fleet's etcd cluster can run
 /// commands on the hosts. Without TLS, every machine on the network path can.
-fn require_tls(meeting: Meeting) -> Result<Meeting, CommandError> {
+fn require_tls(meeting: FleetAddress) -> Result<FleetAddress, CommandError> {
     let open = meeting.endpoints.iter().find(|endpoint| {
         let local = |host: &str| {
             host == "localhost" || host.parse::<std::net::IpAddr>().is_ok_and(|address| address.is_loopback())
@@ -229,7 +229,7 @@ fn require_tls(meeting: Meeting) -> Result<Meeting, CommandError> {
 }
 
 fn join(
-    meeting: &Meeting,
+    meeting: &FleetAddress,
     name: String,
     listen: std::net::SocketAddr,
     address: Option<&str>,
@@ -251,7 +251,7 @@ fn join(
             None if !listen.ip().is_unspecified() => std::net::SocketAddr::new(listen.ip(), port).to_string(),
             None => std::net::SocketAddr::new(own_address(meeting).await?, port).to_string(),
         };
-        let offer = Offer { name, listener, address, carries };
+        let offer = JoinOptions { name, listener, address, carries };
         let stop = async {
             let term = async {
                 match tokio::signal::unix::signal(tokio::signal::unix::SignalKind::terminate()) {
@@ -278,7 +278,7 @@ fn has_port(address: &str) -> bool {
 }
 
 /// The address of this machine on a connection to the fleet's etcd cluster.
-async fn own_address(meeting: &Meeting) -> Result<std::net::IpAddr, CommandError> {
+async fn own_address(meeting: &FleetAddress) -> Result<std::net::IpAddr, CommandError> {
     for endpoint in &meeting.endpoints {
         let to = endpoint.address();
         if let Ok(Ok(stream)) = tokio::time::timeout(
@@ -297,13 +297,13 @@ async fn own_address(meeting: &Meeting) -> Result<std::net::IpAddr, CommandError
 fn status(etcd_args: &EtcdArgs) -> Result<String, CommandError> {
     let meeting = etcd_args.meeting()?;
     let runtime = common::runtime()?;
-    let picture = runtime.block_on(fleet::look(&meeting)).map_err(CommandError::start)?;
+    let picture = runtime.block_on(fleet::read_state(&meeting)).map_err(CommandError::start)?;
     runtime.shutdown_timeout(Duration::from_millis(200));
     Ok(shown(&meeting.name, &picture))
 }
 
 /// The output of `status`.
-fn shown(name: &str, picture: &Picture) -> String {
+fn shown(name: &str, picture: &FleetState) -> String {
     let mut out = match &picture.lead {
         Some(lead) => format!("fleet {name}: {} leads run {}\n", lead.name, lead.run),
         None => format!("fleet {name}: no leader\n"),
@@ -348,7 +348,7 @@ fn shown(name: &str, picture: &Picture) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::connect::fleet::{Leads, Worker};
+    use crate::connect::fleet::{LeadEntry, WorkerEntry};
 
     #[test]
     fn ports_and_ipv6_addresses_are_distinguished() {
@@ -361,7 +361,7 @@ mod tests {
 
     #[test]
     fn fleet_over_plain_http_is_rejected() {
-        let meeting = |url: &str| Meeting {
+        let meeting = |url: &str| FleetAddress {
             endpoints: vec![url.parse().unwrap()],
             access: Access::direct(None),
             name: "main".into(),
@@ -378,15 +378,20 @@ mod tests {
 
     #[test]
     fn status_lists_hosts_of_each_worker() {
-        let worker = |name: &str, address: Option<&str>, helper: &str| Worker {
+        let worker = |name: &str, address: Option<&str>, helper: &str| WorkerEntry {
             name: name.into(),
             address: address.map(str::to_owned),
             key: String::new(),
             carries: 1,
             helper: helper.into(),
         };
-        let picture = Picture {
-            lead: Some(Leads { name: "a".into(), run: "7f".into(), key: String::new(), helper: "x".into() }),
+        let picture = FleetState {
+            lead: Some(LeadEntry {
+                name: "a".into(),
+                run: "7f".into(),
+                key: String::new(),
+                helper: "x".into(),
+            }),
             workers: vec![
                 ("1".into(), worker("a", None, "x")),
                 ("2".into(), worker("b", Some("10.0.0.2:7077"), "x")),
@@ -406,7 +411,7 @@ mod tests {
              b (10.0.0.2:7077), weight 1, cut off from the leading controller\n  hosts (1): h1\n\n\
              c (10.0.0.3:7077), weight 1, another build of Quorate: gets no hosts\n  hosts (0)\n\nhosts without a controller: 1\n"
         );
-        let no_lead = Picture { lead: None, workers: Vec::new(), hosts: Vec::new(), shunned: Vec::new() };
+        let no_lead = FleetState { lead: None, workers: Vec::new(), hosts: Vec::new(), shunned: Vec::new() };
         assert!(shown("main", &no_lead).contains("no leader"));
     }
 }

@@ -4,9 +4,9 @@ use super::common::{self, CommonArgs};
 use super::error::CommandError;
 use crate::compile::PlayCompiler;
 use crate::journal::RecordedRun;
-use crate::program::critical::{self, Link};
-use crate::program::draw::{self, Picture};
-use crate::program::{PlayGraph, Point, TagFilter};
+use crate::program::critical::{self, PathPoint};
+use crate::program::draw::{self, Drawing};
+use crate::program::{GraphNode, PlayGraph, TagFilter};
 use crate::report::display;
 use crate::run::Playbook;
 use crate::vars::{PlayVars, TaskScope};
@@ -88,7 +88,7 @@ fn graph(args: &Args) -> Result<(), CommandError> {
             play.name.as_ref().map_or_else(|| quorate_value::str_of(&play.hosts), |n| n.as_str().to_owned());
         let hosts: Vec<String> = hosts.iter().map(ToString::to_string).collect();
         let critical = recorded.as_ref().and_then(|recorded| critical(recorded, &graph, &hosts));
-        pictures.push(Picture { title, hosts, graph, critical });
+        pictures.push(Drawing { title, hosts, graph, critical });
     }
     let output = match args.format {
         Format::Text => draw::text(&pictures),
@@ -106,18 +106,18 @@ fn graph(args: &Args) -> Result<(), CommandError> {
 
 /// The critical path of a play, which determines its duration. It is estimated from the durations in a recorded run,
 /// whose ID is also returned. `None` if that run has no task of the play.
-fn critical(recorded: &RecordedRun, graph: &PlayGraph, hosts: &[String]) -> Option<(String, Vec<Link>)> {
+fn critical(recorded: &RecordedRun, graph: &PlayGraph, hosts: &[String]) -> Option<(String, Vec<PathPoint>)> {
     // the duration of a dynamically included task counts for the include, that of a handler for the point where
     // handlers run
     let mut at: HashMap<String, usize> = HashMap::new();
     for (id, point) in graph.points() {
-        if let Point::Step(step) = point {
+        if let GraphNode::Step(step) = point {
             at.entry(crate::journal::place(step)).or_insert(id);
         }
     }
     let order: HashMap<usize, usize> =
         graph.points().enumerate().map(|(number, (id, _))| (id, number)).collect();
-    let points: Vec<(usize, &Point)> = graph.points().collect();
+    let points: Vec<(usize, &GraphNode)> = graph.points().collect();
     let mut durations: HashMap<(usize, &str), u64> = HashMap::new();
     let mut current: HashMap<&str, usize> = HashMap::new();
     let mut known: HashMap<usize, (u64, u64)> = HashMap::new();
@@ -130,7 +130,7 @@ fn critical(recorded: &RecordedRun, graph: &PlayGraph, hosts: &[String]) -> Opti
             None => {
                 let Some(last) = current.get(entry.host.as_str()).copied() else { continue };
                 let next = order.get(&last).map_or(0, |number| number + 1);
-                let flush = |(_, point): &&(usize, &Point)| matches!(point, Point::Handlers);
+                let flush = |(_, point): &&(usize, &GraphNode)| matches!(point, GraphNode::Handlers);
                 match points[next..].iter().find(flush).filter(|_| entry.key.handler) {
                     Some((flush, _)) => *flush,
                     None => last,

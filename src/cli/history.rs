@@ -7,8 +7,8 @@ mod written;
 
 use super::error::CommandError;
 use super::status;
-use crate::journal::{self, End, Entry, RecordedRun};
-use crate::place::Place;
+use crate::journal::{self, RecordedResult, RecordedRun, RunEnd};
+use crate::place::RunLocation;
 use crate::report::{Status, display};
 use clap::{Parser, Subcommand};
 use indexmap::IndexMap;
@@ -29,14 +29,14 @@ const MAX_CHANGED_TASKS: usize = 20;
 )]
 struct Args {
     #[command(subcommand)]
-    what: Option<What>,
+    what: Option<HistoryAction>,
     /// Number of runs to show, the newest first
     #[arg(short = 'n', long, value_name = "COUNT", default_value_t = 20)]
     count: usize,
 }
 
 #[derive(Debug, Subcommand)]
-enum What {
+enum HistoryAction {
     /// Show the tasks of a run, with their results and durations
     Show {
         /// Run to show: its ID, the beginning of the ID, or `last`
@@ -76,9 +76,9 @@ pub(super) fn main(args: &[String]) -> u8 {
         let find = |run: &str| journal::find(run).map(with_one_line_names).map_err(CommandError::start);
         match &args.what {
             None => list(args.count),
-            Some(What::Show { run, report: Some(path), .. }) => written::write(&find(run)?, path),
-            Some(What::Show { run, all, .. }) => Ok(show(&find(run)?, *all)),
-            Some(What::Diff { a, b }) => Ok(difference(&find(a)?, &find(b)?)),
+            Some(HistoryAction::Show { run, report: Some(path), .. }) => written::write(&find(run)?, path),
+            Some(HistoryAction::Show { run, all, .. }) => Ok(show(&find(run)?, *all)),
+            Some(HistoryAction::Diff { a, b }) => Ok(difference(&find(a)?, &find(b)?)),
         }
     })
 }
@@ -157,20 +157,20 @@ fn hosts(run: &RecordedRun) -> usize {
 /// The result of a run.
 fn end(run: &RecordedRun) -> String {
     match run.end {
-        End::Running => "running".into(),
-        End::Killed => "killed".into(),
-        End::Interrupted => "interrupted".into(),
-        End::Status(0) => {
+        RunEnd::Running => "running".into(),
+        RunEnd::Killed => "killed".into(),
+        RunEnd::Interrupted => "interrupted".into(),
+        RunEnd::Status(0) => {
             let changed = run.counts.iter().map(|(_, counts)| counts[1]).sum::<u32>();
             if changed == 0 { "done, nothing changed".into() } else { format!("done, {changed} changed") }
         }
-        End::Status(status::CANNOT_START) => "could not start".into(),
-        End::Status(status::FAILED) => "failed".into(),
-        End::Status(status::UNREACHABLE) => "unreachable".into(),
-        End::Status(status::REFUSED) => "refused".into(),
-        End::Status(status::OUT_OF_DATE) => "plan out of date".into(),
-        End::Status(status::ROLLED_BACK) => "rolled back".into(),
-        End::Status(code) => format!("status {code}"),
+        RunEnd::Status(status::CANNOT_START) => "could not start".into(),
+        RunEnd::Status(status::FAILED) => "failed".into(),
+        RunEnd::Status(status::UNREACHABLE) => "unreachable".into(),
+        RunEnd::Status(status::REFUSED) => "refused".into(),
+        RunEnd::Status(status::OUT_OF_DATE) => "plan out of date".into(),
+        RunEnd::Status(status::ROLLED_BACK) => "rolled back".into(),
+        RunEnd::Status(code) => format!("status {code}"),
     }
 }
 
@@ -184,7 +184,7 @@ pub(super) fn command_line(run: &RecordedRun) -> String {
     }
     text.push_str(&run.asked.shown);
     // mark runs in a lab, so that they are not taken for runs on real hosts
-    if let Some(place @ Place::Lab(_)) = &run.place {
+    if let Some(place @ RunLocation::Lab(_)) = &run.place {
         text.push_str(&format!(" ({place})"));
     }
     if let Some(earlier) = &run.asked.resumes {
@@ -195,8 +195,8 @@ pub(super) fn command_line(run: &RecordedRun) -> String {
 
 /// The results of a run by task, in the order of the first results. The key has the play, the place of the task,
 /// whether it ran as a handler, and how often it ran before.
-fn tasks(run: &RecordedRun) -> IndexMap<(u32, String, bool, u32), Vec<&Entry>> {
-    let mut out: IndexMap<_, Vec<&Entry>> = IndexMap::new();
+fn tasks(run: &RecordedRun) -> IndexMap<(u32, String, bool, u32), Vec<&RecordedResult>> {
+    let mut out: IndexMap<_, Vec<&RecordedResult>> = IndexMap::new();
     for entry in &run.entries {
         let key = (entry.key.play, entry.key.place.clone(), entry.key.handler, entry.key.nth);
         out.entry(key).or_default().push(entry);
@@ -204,7 +204,7 @@ fn tasks(run: &RecordedRun) -> IndexMap<(u32, String, bool, u32), Vec<&Entry>> {
     out
 }
 
-fn word(entry: &Entry) -> &'static str {
+fn word(entry: &RecordedResult) -> &'static str {
     match entry.status() {
         _ if entry.ignored => "ignored",
         Status::Ok => "ok",
@@ -215,7 +215,7 @@ fn word(entry: &Entry) -> &'static str {
     }
 }
 
-fn counted(entries: &[&Entry]) -> String {
+fn counted(entries: &[&RecordedResult]) -> String {
     ["ok", "changed", "skipped", "ignored", "failed", "unreachable"]
         .iter()
         .filter_map(|wanted| {
@@ -226,7 +226,7 @@ fn counted(entries: &[&Entry]) -> String {
         .join("  ")
 }
 
-fn took(entries: &[&Entry]) -> u64 {
+fn took(entries: &[&RecordedResult]) -> u64 {
     let from = entries.iter().map(|e| e.from).min().unwrap_or(0);
     entries.iter().map(|e| e.to).max().unwrap_or(0).saturating_sub(from)
 }
@@ -276,7 +276,7 @@ fn show(run: &RecordedRun, all: bool) -> String {
     for text in &run.refusals {
         out.push_str(&format!("\n{text}\n"));
     }
-    if !matches!(run.end, End::Status(0) | End::Running) {
+    if !matches!(run.end, RunEnd::Status(0) | RunEnd::Running) {
         let count = journal::Resume::of(run).replayable();
         out.push_str(&format!("\nresume it with `quorate play --resume {}`: {}\n", run.id, kept(count)));
     }
@@ -286,7 +286,7 @@ fn show(run: &RecordedRun, all: bool) -> String {
 /// The list of changes. It comes first, because it is what users look for.
 fn changed(run: &RecordedRun) -> String {
     let all = tasks(run);
-    let changed: Vec<&Vec<&Entry>> = all
+    let changed: Vec<&Vec<&RecordedResult>> = all
         .values()
         .filter(|entries| entries.iter().any(|entry| entry.status() == Status::Changed))
         .collect();
@@ -304,7 +304,7 @@ fn changed(run: &RecordedRun) -> String {
 }
 
 /// What a task changed in files. Hosts with the same changes are listed together.
-fn changes(run: &RecordedRun, entries: &[&Entry]) -> String {
+fn changes(run: &RecordedRun, entries: &[&RecordedResult]) -> String {
     let mut same: IndexMap<&[String], Vec<&str>> = IndexMap::new();
     for entry in entries {
         if let Some(lines) = run.changes.get(&entry.key) {
@@ -323,7 +323,7 @@ fn changes(run: &RecordedRun, entries: &[&Entry]) -> String {
 }
 
 /// Whether a task is `pause`, which waits on purpose.
-fn is_pause(run: &RecordedRun, entry: &Entry) -> bool {
+fn is_pause(run: &RecordedRun, entry: &RecordedResult) -> bool {
     run.modules.get(&entry.key.place).is_some_and(|module| module == "pause")
 }
 
@@ -334,7 +334,7 @@ pub(super) fn kept(count: usize) -> String {
 
 /// The results of a run by play, title, and the number of earlier tasks with the same title. Two runs are compared by
 /// these, because line numbers change when files are edited.
-fn by_title(run: &RecordedRun) -> IndexMap<(u32, String, usize), Vec<&Entry>> {
+fn by_title(run: &RecordedRun) -> IndexMap<(u32, String, usize), Vec<&RecordedResult>> {
     let mut turns: std::collections::HashMap<(u32, &str), usize> = std::collections::HashMap::new();
     let mut out = IndexMap::new();
     for ((play, ..), entries) in tasks(run) {
@@ -414,11 +414,11 @@ fn differences(a: &RecordedRun, b: &RecordedRun, only: (&str, &str)) -> Vec<Stri
 pub(super) fn compare_with_previous(
     run: &str,
     playbook: &std::path::Path,
-) -> Option<crate::report::record::Earlier> {
+) -> Option<crate::report::record::EarlierRun> {
     let then = journal::last_of(playbook, Some(run))?;
     let now = journal::so_far(run)?;
     let lines = differences(&then, &now, ("only in the earlier run", "only in this run"));
-    Some(crate::report::record::Earlier {
+    Some(crate::report::record::EarlierRun {
         lines,
         at: then.at,
         took: then.took,

@@ -12,17 +12,14 @@ mod found;
 
 use super::common::{self, CommonArgs};
 use super::error::CommandError;
-use crate::playbook::{Entry, Play};
-use crate::program::TagFilter;
-use crate::report::{Event, Status, display};
-use crate::run::{Playbook, Runner};
+use super::host_script::{self, ScriptOutputs};
+use crate::report::display;
 use clap::Parser;
-use found::{EtcdProcess, Keys, Site};
+use found::{ClientKeys, EtcdProcess, FoundCluster};
 use quorate_etcd::{Access, ClientIdentity, Endpoint, MemberClient};
-use quorate_value::{FileId, Span, Str, Value, str_of};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use zeroize::Zeroizing;
 
 /// Create an inventory from a running etcd cluster. Changes nothing on the hosts.
@@ -100,9 +97,6 @@ if grep -qsi 'written by etcd.yml' /etc/etcd/etcd.conf; then echo configured; fi
 cat /etc/profile.d/etcdctl.sh /etc/profile.d/etcd.sh /etc/etcd/etcdctl.env /etc/etcd.env 2>/dev/null | sed -nE "s/^(export )?(ETCDCTL_(CACERT|CERT|KEY|CA_FILE|CERT_FILE|KEY_FILE))=[\"']?([^\"']*)[\"']?\$/ctl \2=\4/p"
 echo done"#;
 
-/// The output of a script on each host, or the reason why there is none.
-type Answers = BTreeMap<String, Result<String, String>>;
-
 fn import(args: &Args) -> Result<(), CommandError> {
     if args.output.symlink_metadata().is_ok() {
         return Err(CommandError::start(format!(
@@ -152,7 +146,7 @@ fn import(args: &Args) -> Result<(), CommandError> {
     }
     runtime.shutdown_timeout(std::time::Duration::from_millis(200));
 
-    let mut site = Site::new(args.cluster.as_deref(), &members, &processes, &failures)?;
+    let mut site = FoundCluster::new(args.cluster.as_deref(), &members, &processes, &failures)?;
     site.user.clone_from(&args.user);
     // without the cluster's CA, Quorate cannot issue certificates, so it must keep the members as they are
     site.adopted |= own_keys.is_none() && !plain;
@@ -188,12 +182,15 @@ fn import(args: &Args) -> Result<(), CommandError> {
 }
 
 fn record_answers(
-    answers: Answers,
+    answers: ScriptOutputs,
     processes: &mut BTreeMap<String, EtcdProcess>,
     failures: &mut BTreeMap<String, String>,
 ) {
     for (host, answers) in answers {
-        match answers.and_then(|text| EtcdProcess::read(&text).map_err(|error| error.to_string())) {
+        match answers
+            .map_err(|error| error.to_string())
+            .and_then(|text| EtcdProcess::read(&text).map_err(|error| error.to_string()))
+        {
             Ok(found) => drop(processes.insert(host, found)),
             Err(why) => drop(failures.insert(host, why)),
         }
@@ -201,9 +198,9 @@ fn record_answers(
 }
 
 /// The CA certificate, and the operator's certificate and key, if they are in a folder on the controller.
-fn read_operator_keys(pki: &Path) -> Option<Keys> {
+fn read_operator_keys(pki: &Path) -> Option<ClientKeys> {
     let read = |name: &str| std::fs::read(pki.join(name)).ok();
-    Some(Keys {
+    Some(ClientKeys {
         ca: read("ca.crt")?,
         cert: read("etcd/root.crt")?,
         key: Zeroizing::new(read("etcd/root.key")?),
@@ -216,7 +213,7 @@ fn fetch_client_keys(
     runtime: &tokio::runtime::Runtime,
     host: &str,
     process: &EtcdProcess,
-) -> Result<Keys, CommandError> {
+) -> Result<ClientKeys, CommandError> {
     let mut why = String::from("none is configured there");
     for (ca, cert, key) in process.client_files() {
         let quote = |path: &str| format!("'/proc/{}/root{}'", process.pid, path.replace('\'', "'\\''"));
@@ -234,14 +231,14 @@ fn fetch_client_keys(
                 if let (Some(Some(ca)), Some(Some(cert)), Some(Some(key))) =
                     (parts.next(), parts.next(), parts.next())
                 {
-                    let keys = Keys { ca, cert, key: Zeroizing::new(key) };
+                    let keys = ClientKeys { ca, cert, key: Zeroizing::new(key) };
                     match ClientIdentity::new(&keys.ca, &keys.cert, keys.key.clone()) {
                         Ok(_) => return Ok(keys),
                         Err(e) => why = format!("{cert}: {e}", cert = host),
                     }
                 }
             }
-            Some(Err(text)) => why = text,
+            Some(Err(error)) => why = error.to_string(),
             None => {}
         }
     }
@@ -255,7 +252,7 @@ fn fetch_client_keys(
 async fn members(
     processes: &BTreeMap<String, EtcdProcess>,
     access: &Access,
-) -> Result<Vec<found::Member>, CommandError> {
+) -> Result<Vec<found::FoundMember>, CommandError> {
     let mut why = String::new();
     for found in processes.values() {
         let url: Endpoint = match found.client_url().parse() {
@@ -272,7 +269,7 @@ async fn members(
                     .members
                     .into_iter()
                     .map(|member| {
-                        found::Member::new(
+                        found::FoundMember::new(
                             &member.name,
                             &member.peer_urls,
                             &member.client_urls,
@@ -293,7 +290,7 @@ fn run_on_hosts(
     runtime: &tokio::runtime::Runtime,
     hosts: &[String],
     script: &str,
-) -> Result<Answers, CommandError> {
+) -> Result<ScriptOutputs, CommandError> {
     let shape = CommonArgs {
         inventory: vec![format!("{},", hosts.join(","))],
         user: args.user.clone(),
@@ -306,50 +303,13 @@ fn run_on_hosts(
         ..CommonArgs::default()
     };
     let project = common::project(&shape, None, false, (&[], &[]))?;
-    let file = FileId::register(Path::new("<import>"), "- raw: look\n".into());
-    let span = Span::new(file, 1, 3);
-    let arguments = Value::dict(quorate_value::dict! { "_raw_params" => Value::Str(Str::new(script)) });
-    let task = project
-        .shared
-        .loader()
-        .adhoc("ansible.builtin.raw", arguments, span)
-        .map_err(|diag| CommandError::from_diag(&diag, false))?;
-    let play = Play {
-        name: Some(Str::new("import")),
-        gather_facts: Some(Value::Bool(false)),
-        tasks: vec![Entry::Task(Arc::new(task))],
-        ..Play::of(span, PathBuf::from("import.yml"), Value::from("all"))
-    };
-    let answers: Arc<Mutex<Answers>> = Arc::default();
     let run = common::start_silent(&project);
-    {
-        let answers = answers.clone();
-        let mut events = run.events.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        *events = Box::new(move |event| {
-            let Event::Result { outcome, .. } = event else { return };
-            let text = |name: &str| outcome.result.get(name).map(str_of).unwrap_or_default();
-            let good =
-                matches!(outcome.status, Status::Ok | Status::Changed) && text("stdout").contains("done");
-            let answer = if good {
-                Ok(text("stdout"))
-            } else {
-                let why = [text("msg"), text("stderr")].into_iter().find(|text| !text.trim().is_empty());
-                Err(why.unwrap_or_else(|| "no answer".into()).trim().to_owned())
-            };
-            let mut answers = answers.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-            answers.insert(outcome.host.to_string(), answer);
-        });
-    }
     runtime.block_on(async {
-        let mut runner = Runner::new(run.clone(), TagFilter::default(), None, None);
-        let book = Playbook { path: "import.yml".into(), plays: vec![play] };
-        let outcome = runner.playbook(&book).await;
+        let outputs = host_script::run(&run, "import", "all", script, Duration::MAX).await;
         run.guard.close().await;
         run.pool.close().await;
-        outcome.map_err(|diag| CommandError::from_diag(&diag, false))
-    })?;
-    let answers = std::mem::take(&mut *answers.lock().unwrap_or_else(std::sync::PoisonError::into_inner));
-    Ok(answers)
+        outputs
+    })
 }
 
 /// Creates a file. If it exists already, that is an error.

@@ -47,15 +47,18 @@ const INVENTORY: &str = "inventory.yml";
 
 /// The values for the inventory.
 #[derive(Debug, Default)]
-struct Site {
+struct InventoryValues {
     cluster: String,
     hosts: Vec<String>,
     user: Option<String>,
 }
 
 fn init(args: Args) -> Result<(), CommandError> {
-    let mut site =
-        Site { cluster: args.cluster.clone().unwrap_or_default(), hosts: args.host, user: args.user };
+    let mut site = InventoryValues {
+        cluster: args.cluster.clone().unwrap_or_default(),
+        hosts: args.host,
+        user: args.user,
+    };
     // `quorate import` writes such an inventory
     let has_inventory = site.hosts.is_empty() && args.folder.join(INVENTORY).is_file();
     if site.hosts.is_empty() && !has_inventory {
@@ -125,7 +128,7 @@ fn read_answer(question: &str) -> Result<String, CommandError> {
     }
 }
 
-fn ask(site: &mut Site, has_name: bool) -> Result<(), CommandError> {
+fn ask(site: &mut InventoryValues, has_name: bool) -> Result<(), CommandError> {
     if !has_name {
         site.cluster = read_answer("Name of the cluster [etcd]: ")?;
     }
@@ -141,7 +144,7 @@ fn ask(site: &mut Site, has_name: bool) -> Result<(), CommandError> {
     Ok(())
 }
 
-fn validate(site: &Site) -> Result<(), CommandError> {
+fn validate(site: &InventoryValues) -> Result<(), CommandError> {
     let invalid = |text: String| Err(CommandError::usage(text));
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '.' | '-');
     if !site.cluster.chars().all(is_allowed) || !site.cluster.starts_with(|c: char| c.is_ascii_alphanumeric())
@@ -198,7 +201,7 @@ fn newest_release() -> &'static str {
     newest.rsplit_once('.').map_or(newest, |(minor, _)| minor)
 }
 
-fn inventory(site: &Site) -> String {
+fn inventory(site: &InventoryValues) -> String {
     let width = site.hosts.iter().map(|host| quoted(host).len()).max().unwrap_or(0) + 1;
     let mut out = format!(
         "# The desired state of cluster {cluster}. Change this file, then run a playbook to change the hosts:

@@ -1,13 +1,13 @@
 //! `quorate inventory` and `ansible-inventory`: print an inventory as JSON, YAML, TOML or a tree.
 //!
-//! In: flags. Out: the text of `quorate_inventory::Show`, on standard output or in a file.
+//! In: flags. Out: the text of `quorate_inventory::ShowOptions`, on standard output or in a file.
 
 use super::common::{self, CommonArgs};
 use super::error::CommandError;
 use super::status;
 use crate::report::display;
 use clap::Parser;
-use quorate_inventory::{Format, Secrets, Show, ShowError};
+use quorate_inventory::{SecretDisplay, ShowError, ShowFormat, ShowOptions};
 use std::path::Path;
 
 /// Show the hosts, groups and variables of an inventory.
@@ -136,11 +136,11 @@ fn inventory(args: &Args, ansible: bool) -> Result<(), CommandError> {
     let project = common::project(&shape, beside.as_deref(), ansible, (&[], &[]))?;
     common::mask_variables(&project);
     let inventory = project.shared.inventory();
-    let show = Show {
+    let show = ShowOptions {
         format: match (args.yaml, args.toml) {
-            (true, _) => Format::Yaml,
-            (_, true) => Format::Toml,
-            _ => Format::Json,
+            (true, _) => ShowFormat::Yaml,
+            (_, true) => ShowFormat::Toml,
+            _ => ShowFormat::Json,
         },
         export: args.export,
         vars: args.vars,
@@ -148,7 +148,7 @@ fn inventory(args: &Args, ansible: bool) -> Result<(), CommandError> {
         extra_vars: (*project.shared.extra).clone(),
         mark_unsafe: !ansible,
         mask: Some(crate::secrets::without_named),
-        secrets: if ansible || args.show_secrets { Secrets::Plain } else { Secrets::Masked },
+        secrets: if ansible || args.show_secrets { SecretDisplay::Plain } else { SecretDisplay::Masked },
     };
     // the limit does not apply to `--host` and `--graph`
     let pattern = args.host.as_deref().or(args.list.then_some("all"));
@@ -172,15 +172,15 @@ fn inventory(args: &Args, ansible: bool) -> Result<(), CommandError> {
         )
     })?;
     // in a tree, control characters must be replaced; the other formats quote them
-    let text = if args.graph { display::harmless(&text).into_owned() } else { text };
+    let text = if args.graph { display::escape_controls(&text).into_owned() } else { text };
     for warning in inventory.take_vars_warnings() {
         display::warning(&warning.to_string());
     }
     let Some(path) = &args.output else {
         let text = text.trim_end_matches('\n');
         match show.secrets {
-            Secrets::Plain => display::out_with_secrets(text),
-            Secrets::Masked => display::out(text),
+            SecretDisplay::Plain => display::out_with_secrets(text),
+            SecretDisplay::Masked => display::out(text),
         }
         drop(inventory);
         project.forget(());
@@ -189,11 +189,11 @@ fn inventory(args: &Args, ansible: bool) -> Result<(), CommandError> {
     let lines = args.yaml || args.toml;
     let text = if lines && !args.graph { text.as_str() } else { text.trim_end_matches('\n') };
     let text = match show.secrets {
-        Secrets::Plain => text.into(),
-        Secrets::Masked => crate::secrets::scrub(text),
+        SecretDisplay::Plain => text.into(),
+        SecretDisplay::Masked => crate::secrets::scrub(text),
     };
     // variables may contain passwords, so only the user can read the file
-    let file = crate::report::file::open(Path::new(path), crate::report::file::Existing::Replace);
+    let file = crate::report::file::open(Path::new(path), crate::report::file::IfExists::Replace);
     file.and_then(|mut file| std::io::Write::write_all(&mut file, text.as_bytes())).map_err(|error| {
         CommandError::start(format!(
             "Unable to write to destination file '{path}': {}",

@@ -7,11 +7,11 @@
 use super::common::{self, CommonArgs};
 use super::error::CommandError;
 use super::status;
-use crate::report::display::{self, Look, Tone};
-use crate::vars::{PlayVars, Shared, TaskScope, render};
+use crate::report::display::{self, OutputStyle, Tone};
+use crate::vars::{PlayVars, SharedVars, TaskScope, render};
 use clap::{Parser, Subcommand};
-use quorate_lab::fault::{Direction, Peer, Signal, Target};
-use quorate_lab::{Base, Flavour, HostSpec, Lab, LabError, Power, Progress, UpOptions, fault};
+use quorate_lab::fault::{Direction, FaultTarget, Peer, Signal};
+use quorate_lab::{BaseImage, Flavour, HostSpec, Lab, LabError, Power, UpOptions, UpProgress, fault};
 use quorate_value::{Value, str_of};
 use std::ffi::OsString;
 use std::net::IpAddr;
@@ -152,11 +152,11 @@ struct TargetArgs {
 }
 
 impl TargetArgs {
-    fn target(self) -> Target {
+    fn target(self) -> FaultTarget {
         match (self.unit, self.process) {
-            (Some(unit), _) => Target::Unit(unit),
-            (_, Some(name)) => Target::Process(name),
-            _ => Target::Host,
+            (Some(unit), _) => FaultTarget::Unit(unit),
+            (_, Some(name)) => FaultTarget::Process(name),
+            _ => FaultTarget::Host,
         }
     }
 }
@@ -262,7 +262,7 @@ fn act(args: Args) -> Result<u8, CommandError> {
         Action::Reset { hosts, release } => {
             done(lab.reset(&hosts, release.as_deref(), &mut progress_printer()))
         }
-        Action::Clean => done(Base::clean()),
+        Action::Clean => done(BaseImage::clean()),
         Action::Cut { host, from, inward, outward } => {
             let direction = match (inward, outward) {
                 (true, _) => Direction::In,
@@ -381,7 +381,7 @@ fn from_inventory(
 /// The rendered value of a host's variable; `None` if it is not set or empty.
 fn variable_text(
     scope: &TaskScope,
-    shared: &Arc<Shared>,
+    shared: &Arc<SharedVars>,
     host: &str,
     variable: &str,
 ) -> Result<Option<String>, CommandError> {
@@ -395,7 +395,7 @@ fn variable_text(
 /// The virtual IP addresses in variables such as `pg_vip_address` or `etcd_vip`.
 fn virtual_addresses(
     scope: &TaskScope,
-    shared: &Arc<Shared>,
+    shared: &Arc<SharedVars>,
     host: &str,
 ) -> Result<Vec<IpAddr>, CommandError> {
     let vars = shared.host_inventory(host);
@@ -436,19 +436,19 @@ fn up(
 }
 
 /// Prints progress to standard error. Building the base image takes about a minute, so it is printed every ten seconds.
-fn progress_printer() -> impl FnMut(Progress) {
+fn progress_printer() -> impl FnMut(UpProgress) {
     let mut reported = None;
     move |progress| match progress {
-        Progress::BuildingBase { elapsed } => {
+        UpProgress::BuildingBase { elapsed } => {
             let tens = elapsed.as_secs() / 10;
             if reported != Some(tens) {
                 reported = Some(tens);
                 display::err(&format!("building the base image: {} s", elapsed.as_secs()));
             }
         }
-        Progress::BaseReady { path } => display::err(&format!("base image: {}", path.display())),
-        Progress::Booting { host } => display::err(&format!("booting {host}")),
-        Progress::Ready { host, after } => {
+        UpProgress::BaseReady { path } => display::err(&format!("base image: {}", path.display())),
+        UpProgress::Booting { host } => display::err(&format!("booting {host}")),
+        UpProgress::Ready { host, after } => {
             display::err(&format!("{host} is ready after {} ms", after.as_millis()))
         }
     }
@@ -456,7 +456,7 @@ fn progress_printer() -> impl FnMut(Progress) {
 
 fn show(lab: &Lab) -> Result<u8, CommandError> {
     let hosts = lab.status()?;
-    let look = Look::detect(crate::environment("NO_COLOR").is_some(), false);
+    let look = OutputStyle::detect(crate::environment("NO_COLOR").is_some(), false);
     let width = hosts.iter().map(|h| h.name.len()).max().unwrap_or(0).max(4);
     if !hosts.is_empty() {
         display::out(&format!(

@@ -240,7 +240,7 @@ impl Server {
 
     fn request(&mut self, request: Request) -> Result<(), CommandError> {
         let Request { id, method, params } = request;
-        let result: Result<serde_json::Value, String> = match method.as_str() {
+        let result: Result<serde_json::Value, RequestError> = match method.as_str() {
             "textDocument/definition" => read::<GotoDefinitionParams>(params)
                 .map(|it| self.definition(&it.text_document_position_params))
                 .map_or(Ok(serde_json::Value::Null), |it| json(&it)),
@@ -268,7 +268,7 @@ impl Server {
         };
         let answer = match result {
             Ok(value) => Response::new_ok(id, value),
-            Err(why) => Response::new_err(id, ErrorCode::InvalidParams as i32, why),
+            Err(why) => Response::new_err(id, ErrorCode::InvalidParams as i32, why.to_string()),
         };
         self.connection.sender.send(Message::Response(answer)).map_err(CommandError::start)
     }
@@ -361,7 +361,7 @@ impl Server {
 
     /// The playbook to which a file belongs. Empty if there is none.
     fn playbooks(&self, path: &Path) -> Vec<PathBuf> {
-        let is_playbook = |file: &index::FileIndex| file.kind == Some(files::Kind::Playbook);
+        let is_playbook = |file: &index::FileIndex| file.kind == Some(files::ProjectFileKind::Playbook);
         if self.index.files.get(path).is_some_and(|file| is_playbook(file)) {
             return vec![path.to_path_buf()];
         }
@@ -418,22 +418,18 @@ impl Server {
     }
 
     #[expect(clippy::mutable_key_type, reason = "the protocol's own type")]
-    fn rename(&mut self, it: &RenameParams) -> Result<WorkspaceEdit, String> {
-        let (found, _) =
-            self.renamed_word(&it.text_document_position).ok_or("there is no variable at this place")?;
+    fn rename(&mut self, it: &RenameParams) -> Result<WorkspaceEdit, RequestError> {
+        let (found, _) = self.renamed_word(&it.text_document_position).ok_or(RequestError::NoVariable)?;
         if matches!(found.usage, Usage::Handler | Usage::Notified) {
-            return Err("only variables can be renamed".into());
+            return Err(RequestError::NotAVariable);
         }
         let old = &found.name;
         if !is_identifier(&it.new_name) {
-            return Err(format!(
-                "`{}` is not a valid variable name: use letters, digits and underscores, and do not start with a digit",
-                it.new_name
-            ));
+            return Err(RequestError::InvalidName(it.new_name.clone()));
         }
         let all = self.index.occurrences(old);
         if !all.iter().any(|(_, found)| matches!(found.usage, Usage::Defined(_))) {
-            return Err(format!("cannot rename `{old}`: it is not defined in this folder"));
+            return Err(RequestError::NotDefined(old.clone()));
         }
         if self
             .index
@@ -441,7 +437,7 @@ impl Server {
             .iter()
             .any(|(_, found)| matches!(found.usage, Usage::Defined(_)))
         {
-            return Err(format!("`{}` is already defined: the two variables would become one", it.new_name));
+            return Err(RequestError::AlreadyDefined(it.new_name.clone()));
         }
         let mut changes: HashMap<Uri, Vec<TextEdit>> = HashMap::new();
         for (path, found) in all {
@@ -487,8 +483,27 @@ impl Server {
     }
 }
 
-fn json(value: &impl serde::Serialize) -> Result<serde_json::Value, String> {
-    serde_json::to_value(value).map_err(|e| e.to_string())
+/// Why a request has no result. The editor shows the message.
+#[derive(Debug, thiserror::Error)]
+enum RequestError {
+    #[error("there is no variable at this place")]
+    NoVariable,
+    #[error("only variables can be renamed")]
+    NotAVariable,
+    #[error(
+        "`{0}` is not a valid variable name: use letters, digits and underscores, and do not start with a digit"
+    )]
+    InvalidName(String),
+    #[error("cannot rename `{0}`: it is not defined in this folder")]
+    NotDefined(String),
+    #[error("`{0}` is already defined: the two variables would become one")]
+    AlreadyDefined(String),
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+}
+
+fn json(value: &impl serde::Serialize) -> Result<serde_json::Value, RequestError> {
+    Ok(serde_json::to_value(value)?)
 }
 
 /// Converts a diagnostic to that of the protocol.

@@ -16,6 +16,7 @@ mod galaxy;
 mod graph;
 mod help;
 mod history;
+mod host_script;
 mod import;
 mod init;
 pub mod inventory;

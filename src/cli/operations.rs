@@ -96,25 +96,35 @@ pub(super) fn expanded(words: &[String]) -> Option<Result<Vec<String>, u8>> {
     };
     match operation.words(&words[1..]) {
         Ok(rest) => Some(Ok(std::iter::once(playbook.display().to_string()).chain(rest).collect())),
-        Err(text) => fail(text, status::USAGE),
+        Err(error) => fail(error.to_string(), status::USAGE),
     }
+}
+
+/// Why a command line is not that of the operation with this name.
+#[derive(Debug, thiserror::Error)]
+enum UsageError {
+    #[error("unexpected argument `{word}`: `quorate {name}` takes only one value")]
+    SecondValue { name: &'static str, word: String },
+    #[error("unexpected argument `{word}`; for the arguments of `quorate {name}`, run `quorate help {name}`")]
+    Unexpected { name: &'static str, word: String },
+    /// `hint` is empty, or lists possible values.
+    #[error("no {} given: `quorate {name} {what}`{hint}", what.to_lowercase())]
+    Missing { name: &'static str, what: &'static str, hint: String },
 }
 
 impl Operation {
     /// Converts the arguments of the operation to those of `quorate play`.
-    fn words(&self, rest: &[String]) -> Result<Vec<String>, String> {
+    fn words(&self, rest: &[String]) -> Result<Vec<String>, UsageError> {
         let (names, others) = short::positional(&play::command(), rest);
         let (first, name) = (names.first(), self.name);
         let given =
             |starts: &[&str]| others.iter().any(|word| starts.iter().any(|start| word.contains(start)));
         if let (Argument::Value { .. }, Some(second)) = (&self.argument, names.get(1)) {
-            return Err(format!("unexpected argument `{second}`: `quorate {name}` takes only one value"));
+            return Err(UsageError::SecondValue { name, word: second.clone() });
         }
         let mut words = match (&self.argument, first) {
             (Argument::Nothing | Argument::Sets(_), Some(word)) => {
-                return Err(format!(
-                    "unexpected argument `{word}`; for the arguments of `quorate {name}`, run `quorate help {name}`"
-                ));
+                return Err(UsageError::Unexpected { name, word: word.clone() });
             }
             (Argument::Host { .. }, Some(_)) => vec!["-l".to_owned(), names.join(",")],
             (Argument::Value { variable: "etcd_version", .. }, Some(value)) => {
@@ -124,17 +134,17 @@ impl Operation {
                 vec!["-e".to_owned(), format!("{variable}={value}")]
             }
             (Argument::Host { required: true }, None) if !given(&["-l", "--limit"]) => {
-                return Err(format!("no host given: `quorate {name} HOST`"));
+                return Err(UsageError::Missing { name, what: "HOST", hint: String::new() });
             }
             (Argument::Value { variable, what }, None) if !given(&[variable]) => {
                 let there = if *what == "FILE" { snapshots(Path::new(".")) } else { Vec::new() };
                 let there = there.iter().map(|path| format!("\n  quorate {name} {}", path.display()));
-                return Err(format!(
-                    "no {} given: `quorate {name} {what}`{}{}",
-                    what.to_lowercase(),
-                    if there.len() > 0 { "; saved backups, newest first:" } else { "" },
-                    there.collect::<String>()
-                ));
+                let heading = if there.len() > 0 { "; saved backups, newest first:" } else { "" };
+                return Err(UsageError::Missing {
+                    name,
+                    what,
+                    hint: heading.to_owned() + &there.collect::<String>(),
+                });
             }
             (Argument::Sets(variable), None) => vec!["-e".to_owned(), (*variable).to_owned()],
             (_, None) => Vec::new(),
@@ -209,7 +219,7 @@ mod tests {
 
     fn words(name: &str, rest: &[&str]) -> Result<Vec<String>, String> {
         let rest: Vec<String> = rest.iter().map(|word| (*word).to_owned()).collect();
-        find_operation(name).expect("an operation").words(&rest)
+        find_operation(name).expect("an operation").words(&rest).map_err(|error| error.to_string())
     }
 
     #[test]

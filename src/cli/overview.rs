@@ -22,7 +22,7 @@ use crate::report::display;
 use crate::run::Run;
 use crate::run::actions::etcd::snapshot;
 use crate::run::guard::cluster::{Cluster, GuardContext};
-use crate::run::guard::reach::Reach;
+use crate::run::guard::reach::ClusterConnections;
 use clap::Parser;
 use judge::{Backup, ClusterStatus};
 use quorate_etcd::Observation;
@@ -74,7 +74,7 @@ pub(crate) fn main(args: &[String]) -> u8 {
 /// A cluster of the inventory, how its members are reached, and their last answers.
 struct Watched {
     cluster: Cluster,
-    reach: Reach,
+    reach: ClusterConnections,
     seen: Option<Observation>,
     backups: PathBuf,
     /// Certificates that expire within so many days are reported.
@@ -108,21 +108,21 @@ async fn show_states(args: &Args, project: &Project, run: &Arc<Run>) -> Result<u
         .iter()
         .map(|source| format!(" -i {}", quorate_agent::system::shlex::quote(source)))
         .collect();
-    let mut answers = hosts::Answers::default();
+    let mut answers = hosts::HostAnswers::default();
     let mut hosts_queried: Option<Instant> = None;
     loop {
         let members = futures::future::join_all(watched.iter_mut().map(|one| async {
             let began = Instant::now();
-            let mut seen = one.reach.look().await;
+            let mut seen = one.reach.observe().await;
             while args.watch.is_none()
                 && may_be_electing(&one.cluster, &seen)
                 && began.elapsed() < MAX_ELECTION
             {
                 tokio::time::sleep(Duration::from_millis(500)).await;
-                seen = one.reach.look().await;
+                seen = one.reach.observe().await;
             }
             one.seen = Some(match &one.seen {
-                Some(before) => seen.remembering(before),
+                Some(before) => seen.with_earlier_answers(before),
                 None => seen,
             });
         }));
@@ -166,13 +166,13 @@ fn may_be_electing(cluster: &Cluster, seen: &Observation) -> bool {
     !seen.commits() && running >= quorate_etcd::quorum(cluster.spec.members.len())
 }
 
-fn cluster_states(watched: &[Watched], answers: &hosts::Answers, inventory: &str) -> Vec<ClusterStatus> {
+fn cluster_states(watched: &[Watched], answers: &hosts::HostAnswers, inventory: &str) -> Vec<ClusterStatus> {
     let all_clusters: Vec<&Observation> = watched.iter().filter_map(|one| one.seen.as_ref()).collect();
     let one = |one: &Watched| {
         let seen = one.seen.as_ref()?;
         let ids: Vec<String> = seen.cluster_ids.iter().map(ToString::to_string).collect();
         let backup = snapshot::newest(&one.backups, one.cluster.name(), &ids);
-        let facts = judge::Facts {
+        let facts = judge::ClusterFacts {
             cluster: &one.cluster,
             seen,
             all_clusters: &all_clusters,
@@ -197,7 +197,7 @@ fn watched_clusters(
 ) -> Result<Vec<Watched>, CommandError> {
     let found = clusters::selected(project, guard, &args.clusters)?;
     let one = |ConfiguredCluster { cluster, backups, days }| {
-        let reach = Reach::new(guard, &cluster, None);
+        let reach = ClusterConnections::new(guard, &cluster, None);
         Watched { reach, cluster, seen: None, backups, days }
     };
     Ok(found.into_iter().map(one).collect())

@@ -11,9 +11,9 @@ mod shell;
 use super::common::{self, CommonArgs, Project};
 use super::error::CommandError;
 use super::status;
-use crate::forecast::{Forecast, Item, Plan, PlannedCall};
+use crate::forecast::{Forecast, Plan, PlanItem, PlannedCall};
 use crate::program::TagFilter;
-use crate::report::record::{Cell, RunRecord, TaskRecord};
+use crate::report::record::{HostResult, RunRecord, TaskRecord};
 use crate::report::{Status, display};
 use crate::run::{Playbook, Runner};
 use clap::Parser;
@@ -163,7 +163,7 @@ pub(super) fn dry_run(
 fn save(
     args: &Args,
     project: &Project,
-    items: Vec<(Item, Vec<PlannedCall>)>,
+    items: Vec<(PlanItem, Vec<PlannedCall>)>,
     path: &Path,
 ) -> Result<(), CommandError> {
     use std::io::Write as _;
@@ -178,7 +178,7 @@ fn save(
         version: crate::forecast::VERSION,
         quorate: env!("CARGO_PKG_VERSION").to_owned(),
         at,
-        place: Some(crate::place::Place::here().clone()),
+        place: Some(crate::place::RunLocation::here().clone()),
         asked,
         inputs: super::play::resume::inputs(project, shape).all().into_iter().collect(),
         items: items.into_iter().map(|(item, _)| item).collect(),
@@ -266,7 +266,7 @@ pub(super) fn failures(run: &RunRecord) -> String {
         .collect()
 }
 
-fn failure(task: &TaskRecord, host: &Arc<str>, cell: &Cell) -> String {
+fn failure(task: &TaskRecord, host: &Arc<str>, cell: &HostResult) -> String {
     format!(
         "\n  ✗ {}  {host}\n      {}\n      {}\n",
         task.title,
@@ -291,7 +291,7 @@ mod tests {
 
     #[test]
     fn hosts_that_change_alike_share_a_difference() {
-        let cell = |status, diff: &str, message: &str| Cell {
+        let cell = |status, diff: &str, message: &str| HostResult {
             status,
             ignored: false,
             from: 0,
@@ -300,7 +300,7 @@ mod tests {
             message: message.into(),
             diff: diff.into(),
         };
-        let task = |title: &str, cells: Vec<(&str, Cell)>| TaskRecord {
+        let task = |title: &str, cells: Vec<(&str, HostResult)>| TaskRecord {
             title: title.into(),
             module: "template".into(),
             place: "p.yml:3:5".into(),

@@ -8,7 +8,7 @@ use super::status;
 use crate::compile::PlayCompiler;
 use crate::diag::Diag;
 use crate::playbook::Play;
-use crate::program::{Node, TagFilter};
+use crate::program::{SlotContent, TagFilter};
 use crate::report::{Event, display};
 use crate::run::{Playbook, Run, Runner};
 use crate::vars::{PlayVars, TaskScope, render};
@@ -25,7 +25,7 @@ use std::sync::Arc;
     disable_version_flag = true,
     after_help = "Examples:\n  quorate play playbooks/etcd.yml\n  quorate play playbooks/etcd.yml -t etcd_conf\n  quorate play playbooks/etcd.yml -l 10.10.10.13 -e etcd_init=existing"
 )]
-pub(super) struct Args {
+pub(super) struct PlayArgs {
     /// Playbooks, in the order to run them
     #[arg(required_unless_present_any = ["version", "resume", "plan"], value_name = "PLAYBOOK")]
     playbooks: Vec<String>,
@@ -84,13 +84,13 @@ pub(super) struct Args {
 }
 
 pub(super) fn command() -> clap::Command {
-    <Args as clap::CommandFactory>::command()
+    <PlayArgs as clap::CommandFactory>::command()
 }
 
 /// Runs the command and returns its exit status.
 pub fn main(args: &[String], ansible: bool) -> u8 {
     let name = if ansible { "ansible-playbook" } else { "quorate play" };
-    let mut args = match super::parsed::<Args>(name, args, ansible) {
+    let mut args = match super::parsed::<PlayArgs>(name, args, ansible) {
         Ok(args) => args,
         Err(status) => return status,
     };
@@ -106,7 +106,7 @@ pub fn main(args: &[String], ansible: bool) -> u8 {
 /// [`status::CHANGES_PENDING`].
 pub(super) fn operation(words: &[String], typed: &[String]) -> u8 {
     use std::io::IsTerminal as _;
-    let mut args = match super::parsed::<Args>("quorate play", words, false) {
+    let mut args = match super::parsed::<PlayArgs>("quorate play", words, false) {
         Ok(args) => args,
         Err(status) => return status,
     };
@@ -123,7 +123,8 @@ pub(super) fn operation(words: &[String], typed: &[String]) -> u8 {
         && std::io::stderr().is_terminal()
     {
         let prompt = format!("Type {name} to confirm, or press Enter to change nothing: ");
-        if crate::report::ask::visible(&display::harmless(&prompt)).is_ok_and(|answer| answer.trim() == name)
+        if crate::report::ask::visible(&display::escape_controls(&prompt))
+            .is_ok_and(|answer| answer.trim() == name)
         {
             return main(&[words, &variables(confirm)].concat(), false);
         }
@@ -138,7 +139,7 @@ pub(super) fn operation(words: &[String], typed: &[String]) -> u8 {
 }
 
 /// Runs the playbooks, in a fleet if there is one, and returns the exit status.
-pub(super) fn run_args(args: &mut Args, ansible: bool, fleet: Option<super::fleet::LeadOptions>) -> u8 {
+pub(super) fn run_args(args: &mut PlayArgs, ansible: bool, fleet: Option<super::fleet::LeadOptions>) -> u8 {
     if let Err(cannot) = configured_tags(args) {
         return cannot.report(false);
     }
@@ -156,7 +157,7 @@ pub(super) fn run_args(args: &mut Args, ansible: bool, fleet: Option<super::flee
 }
 
 /// Uses the tags of `ansible.cfg` (or `ANSIBLE_RUN_TAGS`) if the command line has none.
-fn configured_tags(args: &mut Args) -> Result<(), CommandError> {
+fn configured_tags(args: &mut PlayArgs) -> Result<(), CommandError> {
     let cwd = std::env::current_dir().map_err(|e| CommandError::start(e.to_string()))?;
     let settings = crate::settings::Settings::load(&crate::environment, &cwd)?;
     for (given, name) in [(&mut args.tags, "TAGS_RUN"), (&mut args.skip_tags, "TAGS_SKIP")] {
@@ -191,7 +192,7 @@ fn write_retry_file(run: &Run, runner: &Runner, playbook: &str) {
 }
 
 fn play(
-    args: &Args,
+    args: &PlayArgs,
     resumed: Option<crate::journal::RecordedRun>,
     saved_plan: Option<crate::forecast::Plan>,
     ansible: bool,
@@ -209,7 +210,7 @@ fn play(
     let wanted = if every { vec!["all".to_owned(), "never".to_owned()] } else { args.tags.clone() };
     let filter = TagFilter::new(&wanted, &args.skip_tags);
     if !args.no_journal {
-        crate::secrets::find_plain();
+        crate::secrets::collect_plain();
     }
     let project = common::project(
         &CommonArgs { force_handlers: args.force_handlers, ..args.shape.clone() },
@@ -298,10 +299,10 @@ fn play(
         }
         resume::begin_journal(args, resumed.as_ref(), &project, &run);
         if let (Some(fleet), Some(journal)) = (run.pool.fleet(), run.journal.get()) {
-            journal.seal().into_iter().for_each(|seal| fleet.seal_with(seal));
+            journal.result_key().into_iter().for_each(|seal| fleet.seal_with(seal));
         }
         if !args.step {
-            common::watch(&project, &run, &args.shape, ansible);
+            common::start_live_view(&project, &run, &args.shape, ansible);
         }
         let recording = common::record(&run, &args.shape)?;
         common::watch_interrupts(&run);
@@ -352,7 +353,7 @@ fn play(
                 code = CommandError::start(why).report(false);
             }
         }
-        for line in probed.iter().flat_map(crate::report::probed::Probed::lines) {
+        for line in probed.iter().flat_map(crate::report::probed::ProbeResults::lines) {
             display::out(&line);
         }
         run.guard.close().await;
@@ -360,7 +361,7 @@ fn play(
             let resumed = run.resume.get();
             let ask = async |link: &Arc<crate::connect::Link>| {
                 if let Some(resumed) = resumed {
-                    resumed.ask(link).await;
+                    resumed.request_stored_results(link).await;
                 }
             };
             run.pool.forget_kept(ask).await;
@@ -376,7 +377,7 @@ fn play(
         }
         let refused = run.guard.refused();
         let code = match (code, runner.status()) {
-            _ if run.saved_plan.get().is_some_and(|promise| !promise.broken().is_empty()) => status::OUT_OF_DATE,
+            _ if run.saved_plan.get().is_some_and(|promise| !promise.deviations().is_empty()) => status::OUT_OF_DATE,
             _ if run.is_interrupted() => status::INTERRUPTED,
             (0, 2 | 4) if !ansible && rolled_back(&run) => status::ROLLED_BACK,
             (0, 2) if refused && !ansible => status::REFUSED,
@@ -418,7 +419,7 @@ fn start_probe(run: &Arc<Run>, runner: &Runner, books: &[Playbook], check: bool)
         }
     }
     let project = crate::run::guard::cluster::GuardContext { run: run.clone(), play: Arc::default(), step };
-    let Some(probe) = crate::run::probe::Probe::begin(&project, &hosts) else {
+    let Some(probe) = crate::run::probe::ClusterProbes::begin(&project, &hosts) else {
         return Err(CommandError::start(
             "--probe: none of these hosts belongs to an etcd cluster (they have no `etcd_cluster`)",
         ));
@@ -445,7 +446,7 @@ fn rolled_back(run: &crate::run::Run) -> bool {
 /// Refuses tags, tasks, hosts and variables that certainly are mistakes, before the run connects to any host. Under
 /// Ansible's names, and with `--lenient`, they are warnings.
 fn refuse_mistakes(
-    args: &Args,
+    args: &PlayArgs,
     project: &Project,
     books: &[Playbook],
     ansible: bool,
@@ -464,7 +465,7 @@ pub(super) fn refuse_mistakes_in(
     shape: &CommonArgs,
     ansible: bool,
 ) -> Result<(), CommandError> {
-    let selection = super::unknown_names::Selection { tags, start_at, limit: &shape.limit };
+    let selection = super::unknown_names::RunSelection { tags, start_at, limit: &shape.limit };
     let found = super::unknown_names::check(project, books, &selection);
     let lenient = ansible || shape.lenient;
     let (errors, warnings): (Vec<_>, Vec<_>) =
@@ -490,7 +491,7 @@ pub(super) fn refuse_mistakes_in(
 }
 
 /// The command line, as the report shows it.
-fn command_line(args: &Args) -> String {
+fn command_line(args: &PlayArgs) -> String {
     let mut text = format!("quorate play {}", args.playbooks.join(" "));
     for tags in &args.tags {
         text.push_str(&format!(" -t {tags}"));
@@ -568,7 +569,7 @@ fn ask_vars(play: &Play, project: &Project) -> Result<Dict, CommandError> {
             display::warning("Not prompting as we are not in interactive mode");
             let default = prompt.default.clone().unwrap_or_default();
             if prompt.private {
-                crate::secrets::keep_written_password(&str_of(&default));
+                crate::secrets::register_written_password(&str_of(&default));
             }
             answers.insert(name, if prompt.private { default.secret() } else { default });
             continue;
@@ -593,7 +594,7 @@ fn ask_vars(play: &Play, project: &Project) -> Result<Dict, CommandError> {
         }
         let text = Str::from(answer);
         if prompt.private {
-            crate::secrets::keep_password(&text);
+            crate::secrets::register_password(&text);
         }
         let text = if prompt.private { text.secret() } else { text };
         answers.insert(name, Value::Str(if prompt.unsafe_text { text } else { text.trusted() }));
@@ -686,7 +687,7 @@ impl Effects {
 /// What the tasks with each tag of a play change.
 struct TagEffects<'a> {
     compiler: &'a PlayCompiler,
-    shared: &'a Arc<crate::vars::Shared>,
+    shared: &'a Arc<crate::vars::SharedVars>,
     vars: &'a Arc<PlayVars>,
     host: Arc<str>,
     by_tag: std::collections::BTreeMap<String, Effects>,
@@ -750,12 +751,12 @@ fn steps_of(program: &crate::program::Program) -> Vec<&Arc<crate::program::Step>
     let mut steps = Vec::new();
     for slot in program {
         match &slot.node {
-            Node::Open(_) if skipped_blocks > 0 => skipped_blocks += 1,
-            Node::Rescue(_) if skipped_blocks == 0 => skipped_blocks = 1,
-            Node::Close(_) => skipped_blocks -= 1,
+            SlotContent::Open(_) if skipped_blocks > 0 => skipped_blocks += 1,
+            SlotContent::Rescue(_) if skipped_blocks == 0 => skipped_blocks = 1,
+            SlotContent::Close(_) => skipped_blocks -= 1,
             _ => {}
         }
-        if let Node::Step(step) = &slot.node
+        if let SlotContent::Step(step) = &slot.node
             && (!step.implicit || step.module() == "validate_argument_spec")
             && skipped_blocks == 0
         {
@@ -766,7 +767,12 @@ fn steps_of(program: &crate::program::Program) -> Vec<&Arc<crate::program::Step>
 }
 
 /// `--list-hosts`, `--list-tasks`, `--list-tags`, as Ansible prints them.
-fn list(args: &Args, project: &Project, books: &[Playbook], filter: &TagFilter) -> Result<u8, CommandError> {
+fn list(
+    args: &PlayArgs,
+    project: &Project,
+    books: &[Playbook],
+    filter: &TagFilter,
+) -> Result<u8, CommandError> {
     let compiler = PlayCompiler::printing(&project.shared, filter.clone(), project.limit.clone());
     for book in books {
         display::out(&format!("\nplaybook: {}", book.path));
@@ -821,7 +827,8 @@ fn list(args: &Args, project: &Project, books: &[Playbook], filter: &TagFilter) 
                     if args.list_tasks {
                         let mut tags: Vec<&str> = step.tags.iter().map(String::as_str).collect();
                         tags.sort_unstable();
-                        let _ = write!(text, "\n      {}\tTAGS: [{}]", step.listed(), tags.join(", "));
+                        let _ =
+                            write!(text, "\n      {}\tTAGS: [{}]", step.title_in_lists(), tags.join(", "));
                     }
                 }
                 std::mem::forget(outline);

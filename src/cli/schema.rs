@@ -8,10 +8,10 @@
 
 use super::doc;
 use super::status;
-use crate::playbook::{Kw, play_keys, task_keys};
+use crate::playbook::{InheritedKeyword, play_keys, task_keys};
 use crate::report::display;
 use clap::Parser;
-use quorate_agent::spec::{Kind, Param, Spec};
+use quorate_agent::spec::{Param, ParamType, Spec};
 use serde_json::{Map, Value, json};
 
 /// The formats for which there is a schema.
@@ -188,7 +188,7 @@ fn keyword_schema(name: &str) -> Value {
 }
 
 fn shared_keywords() -> impl Iterator<Item = &'static str> {
-    Kw::ALL.iter().map(|(_, name)| *name)
+    InheritedKeyword::ALL.iter().map(|(_, name)| *name)
 }
 
 fn scalar_or_list() -> Value {
@@ -197,24 +197,24 @@ fn scalar_or_list() -> Value {
 
 fn parameter_schema(param: &Param) -> Value {
     let mut one = match param.kind {
-        Kind::Bool => json!({ "type": ["boolean", "string", "integer"] }),
-        Kind::Int | Kind::Float => json!({ "type": ["number", "string"] }),
-        Kind::Bytes | Kind::Bits => json!({ "type": ["number", "string"] }),
-        Kind::List => json!({ "type": ["array", "string", "number", "boolean"] }),
-        Kind::Dict => json!({ "type": ["object", "string"] }),
-        Kind::Str | Kind::Path => json!({ "type": ["string", "number", "boolean"] }),
-        Kind::Raw | Kind::Json | Kind::JsonArg => scalar_or_list(),
+        ParamType::Bool => json!({ "type": ["boolean", "string", "integer"] }),
+        ParamType::Int | ParamType::Float => json!({ "type": ["number", "string"] }),
+        ParamType::Bytes | ParamType::Bits => json!({ "type": ["number", "string"] }),
+        ParamType::List => json!({ "type": ["array", "string", "number", "boolean"] }),
+        ParamType::Dict => json!({ "type": ["object", "string"] }),
+        ParamType::Str | ParamType::Path => json!({ "type": ["string", "number", "boolean"] }),
+        ParamType::Raw | ParamType::Json | ParamType::JsonArg => scalar_or_list(),
     };
     if !param.choices.is_empty() {
         let choices: Vec<Value> = param.choices.iter().map(|choice| json!(choice)).collect();
         let known = match param.kind {
-            Kind::List => json!({ "anyOf": [{ "type": "array" }, { "type": "string" }] }),
+            ParamType::List => json!({ "anyOf": [{ "type": "array" }, { "type": "string" }] }),
             // YAML reads choices such as `yes` and `7` as booleans and numbers
             _ => json!({ "anyOf": [{ "enum": choices }, { "type": ["boolean", "number"] }] }),
         };
         one = known;
     }
-    if param.kind == Kind::List && !param.options.is_empty() {
+    if param.kind == ParamType::List && !param.options.is_empty() {
         one = json!({ "type": ["array", "string", "object"] });
     }
     let mut schema = or_template(json!({ "anyOf": [one, { "type": "null" }] }));

@@ -13,8 +13,8 @@
 use super::common::Project;
 use crate::compile::PlayCompiler;
 use crate::diag::Diag;
-use crate::playbook::{Entry, Play};
-use crate::program::{Node, TagFilter};
+use crate::playbook::{Play, TaskEntry};
+use crate::program::{SlotContent, TagFilter};
 use crate::run::Playbook;
 use crate::vars::GUARD_VARIABLES;
 use crate::vars::{PlayVars, collect_roles};
@@ -69,7 +69,7 @@ const MAX_FILES: usize = 20_000;
 const MAX_BYTES: u64 = 1 << 20;
 
 /// The options that select what a run does.
-pub(super) struct Selection<'a> {
+pub(super) struct RunSelection<'a> {
     /// `-t` and `--skip-tags`.
     pub tags: &'a [String],
     /// `--start-at-task`.
@@ -79,7 +79,7 @@ pub(super) struct Selection<'a> {
 }
 
 /// Finds the mistakes. Errors stop the run, except under Ansible's names and with `--lenient`; warnings never do.
-pub(super) fn check(project: &Project, books: &[Playbook], selection: &Selection) -> Vec<Diag> {
+pub(super) fn check(project: &Project, books: &[Playbook], selection: &RunSelection) -> Vec<Diag> {
     let known = KnownNames::read(project, books, selection);
     let mut found = Vec::new();
     known.tags(selection.tags, &mut found);
@@ -190,7 +190,7 @@ struct KnownNames<'a> {
 }
 
 impl<'a> KnownNames<'a> {
-    fn read(project: &'a Project, books: &'a [Playbook], selection: &Selection) -> Self {
+    fn read(project: &'a Project, books: &'a [Playbook], selection: &RunSelection) -> Self {
         let compiler = PlayCompiler::silent(&project.shared, TagFilter::new(&[], &[]), None);
         let mut known = KnownNames {
             project,
@@ -220,7 +220,7 @@ impl<'a> KnownNames<'a> {
                     Vec::new()
                 };
                 for slot in &steps {
-                    if let Node::Step(step) = &slot.node {
+                    if let SlotContent::Step(step) = &slot.node {
                         known.tags.extend(step.tags.iter().cloned());
                         known.tasks.insert(step.title());
                         known.tasks.extend(step.task.name.iter().map(|name| name.as_str().to_owned()));
@@ -402,23 +402,23 @@ impl<'a> KnownNames<'a> {
         }
     }
 
-    fn entries(&mut self, entries: &[Entry]) {
+    fn entries(&mut self, entries: &[TaskEntry]) {
         for entry in entries {
             match entry {
-                Entry::Task(task) => {
+                TaskEntry::Task(task) => {
                     self.add_dynamic_task(
                         crate::playbook::short_name(task.action.name.as_str()),
                         &task.action.args,
                     );
                     self.add_tags(&task.keywords.tags);
                 }
-                Entry::Block(block) => {
+                TaskEntry::Block(block) => {
                     self.add_tags(&block.keywords.tags);
                     for part in [&block.body, &block.rescue, &block.always] {
                         self.entries(part);
                     }
                 }
-                Entry::Role(role) => {
+                TaskEntry::Role(role) => {
                     self.add_tags(&role.keywords.tags);
                     self.entries(&role.tasks);
                 }
@@ -690,7 +690,7 @@ fn unmatched(inventory: &quorate_inventory::Inventory, pattern: &str) -> Vec<Vec
         .warnings
         .into_iter()
         .filter_map(|warning| match warning {
-            quorate_inventory::Warning::NoMatch { nearest, .. } => Some(nearest),
+            quorate_inventory::InventoryWarning::NoMatch { nearest, .. } => Some(nearest),
             _ => None,
         })
         .collect()

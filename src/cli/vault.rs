@@ -13,7 +13,7 @@ use crate::report::ask;
 use crate::report::display;
 use crate::settings::Settings;
 use clap::{Parser, Subcommand};
-use quorate_vault::{Secret, SecretSource, VaultError, VaultSecrets};
+use quorate_vault::{SecretSource, VaultError, VaultPassword, VaultSecrets};
 use std::io::{IsTerminal as _, Read as _, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
@@ -297,7 +297,7 @@ impl Tool {
         &self,
         given: &PasswordArgs,
         with: &EncryptArgs,
-    ) -> Result<(String, Secret), CommandError> {
+    ) -> Result<(String, VaultPassword), CommandError> {
         let secrets = self.passwords(&self.sources(given), true)?;
         let wanted_label = self.wanted_label(with);
         let labels: Vec<&str> = secrets.ids().collect();
@@ -332,7 +332,7 @@ impl Tool {
                 return Err(CommandError::start("input is already encrypted"));
             }
             let text = encrypt_text(&plain, &secret, &label)?;
-            write(output.unwrap_or(name), text.as_bytes(), Keep::Nothing)?;
+            write(output.unwrap_or(name), text.as_bytes(), KeptAttributes::Nothing)?;
         }
         print_success("Encryption");
         Ok(())
@@ -351,7 +351,7 @@ impl Tool {
                 display::err("Reading ciphertext input from stdin");
             }
             let plain = decrypt_file(name, &absolute(Path::new(name)), &secrets)?;
-            write(output.unwrap_or(name), &plain, Keep::Nothing)?;
+            write(output.unwrap_or(name), &plain, KeptAttributes::Nothing)?;
         }
         print_success("Decryption");
         Ok(())
@@ -383,7 +383,7 @@ impl Tool {
         let (label, secret) = choose(&self.passwords(&[new], true)?, self.wanted_label(with))?;
         for name in files {
             let plain = decrypt_file(name, &absolute(Path::new(name)), &secrets)?;
-            write(name, encrypt_text(&plain, &secret, &label)?.as_bytes(), Keep::Access)?;
+            write(name, encrypt_text(&plain, &secret, &label)?.as_bytes(), KeptAttributes::Access)?;
         }
         display::err("Rekey successful");
         Ok(())
@@ -414,7 +414,7 @@ impl Tool {
             })?;
         }
         let plain = edit_text(path, b"")?;
-        write(name, encrypt_text(&plain, &secret, &label)?.as_bytes(), Keep::Nothing)
+        write(name, encrypt_text(&plain, &secret, &label)?.as_bytes(), KeptAttributes::Nothing)
     }
 
     fn edit(&self, given: &PasswordArgs, with: &EncryptArgs, files: &[String]) -> Result<(), CommandError> {
@@ -433,7 +433,7 @@ impl Tool {
             };
             let changed = edit_text(&path, &plain)?;
             if *changed != *plain {
-                write(name, encrypt_text(&changed, &secret, &label)?.as_bytes(), Keep::Access)?;
+                write(name, encrypt_text(&changed, &secret, &label)?.as_bytes(), KeptAttributes::Access)?;
             }
         }
         Ok(())
@@ -471,7 +471,7 @@ impl Tool {
         let text = blocks.join("\n");
         match output {
             None | Some("-") => display::out(&text),
-            Some(path) => write(path, format!("{text}\n").as_bytes(), Keep::Nothing)?,
+            Some(path) => write(path, format!("{text}\n").as_bytes(), KeptAttributes::Nothing)?,
         }
         print_success("Encryption");
         Ok(())
@@ -570,13 +570,13 @@ fn print_success(what: &str) {
 }
 
 /// Prompts for a password, and for a new one twice.
-fn prompt_password(id: &str, plain: bool, new: bool) -> Result<Secret, CommandError> {
+fn prompt_password(id: &str, plain: bool, new: bool) -> Result<VaultPassword, CommandError> {
     let about = if plain { String::new() } else { format!(" ({id})") };
     let word = if plain { "Vault" } else { "vault" };
     let answer = |prompt: &str| {
         let text = ask::password(prompt)
             .map_err(|_| CommandError::start(format!("EOFError (ctrl-d) on prompt for ({id})")))?;
-        Secret::new(text.as_bytes())
+        VaultPassword::new(text.as_bytes())
             .map_err(|_| CommandError::start("Invalid vault password was provided, it must not be empty"))
     };
     if !new {
@@ -591,7 +591,10 @@ fn prompt_password(id: &str, plain: bool, new: bool) -> Result<Secret, CommandEr
 }
 
 /// The password to encrypt with: the one with the label `wanted_label`, or else the first.
-fn choose(secrets: &VaultSecrets, wanted_label: Option<&str>) -> Result<(String, Secret), CommandError> {
+fn choose(
+    secrets: &VaultSecrets,
+    wanted_label: Option<&str>,
+) -> Result<(String, VaultPassword), CommandError> {
     let label = wanted_label.or_else(|| secrets.ids().next()).unwrap_or_default().to_owned();
     match secrets.get(&label) {
         Some(secret) => Ok((label, secret.clone())),
@@ -605,7 +608,7 @@ fn choose(secrets: &VaultSecrets, wanted_label: Option<&str>) -> Result<(String,
     }
 }
 
-fn encrypt_text(plain: &[u8], secret: &Secret, label: &str) -> Result<String, CommandError> {
+fn encrypt_text(plain: &[u8], secret: &VaultPassword, label: &str) -> Result<String, CommandError> {
     // with a fixed salt, the same text always gives the same encrypted text, which is useful for files in git
     let text = match crate::environment("ANSIBLE_VAULT_ENCRYPT_SALT").filter(|salt| !salt.is_empty()) {
         Some(salt) => quorate_vault::encrypt_with_salt(plain, secret, Some(label), salt.as_bytes()),
@@ -632,7 +635,7 @@ fn decrypt_file(
 fn decrypt_with_label(
     text: &str,
     secrets: &VaultSecrets,
-) -> Result<(String, Secret, Zeroizing<Vec<u8>>), VaultError> {
+) -> Result<(String, VaultPassword, Zeroizing<Vec<u8>>), VaultError> {
     let label = quorate_vault::vault_id(text)?;
     let plain = quorate_vault::decrypt(text, secrets)?;
     for id in secrets.ids() {
@@ -680,7 +683,7 @@ fn read(name: &str) -> Result<Zeroizing<Vec<u8>>, CommandError> {
 
 /// What a new file keeps from the file that it replaces.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Keep {
+enum KeptAttributes {
     /// Nothing: the mode is 0600, and the owner is the user.
     Nothing,
     /// Owner, group and mode.
@@ -688,7 +691,7 @@ enum Keep {
 }
 
 /// Replaces a file in one step, and overwrites the old content. `-` is standard output.
-fn write(name: &str, bytes: &[u8], keep: Keep) -> Result<(), CommandError> {
+fn write(name: &str, bytes: &[u8], keep: KeptAttributes) -> Result<(), CommandError> {
     let failed = |what: &str, error: &std::io::Error| {
         CommandError::start(format!("cannot {what} {name}: {}", super::errno(error, None)))
     };
@@ -707,7 +710,7 @@ fn write(name: &str, bytes: &[u8], keep: Keep) -> Result<(), CommandError> {
     let old = std::fs::metadata(&path).ok().filter(std::fs::Metadata::is_file);
     let finish = || -> std::io::Result<()> {
         new.write_all(bytes)?;
-        if let (Some(old), Keep::Access) = (&old, keep) {
+        if let (Some(old), KeptAttributes::Access) = (&old, keep) {
             std::os::unix::fs::fchown(new.as_file(), Some(old.uid()), Some(old.gid()))?;
             new.as_file().set_permissions(std::fs::Permissions::from_mode(old.mode() & 0o7777))?;
         }
@@ -884,8 +887,8 @@ mod tests {
     #[test]
     fn first_password_encrypts_by_default() {
         let mut secrets = VaultSecrets::new();
-        secrets.push("one", Secret::new(b"1").unwrap());
-        secrets.push("two", Secret::new(b"2").unwrap());
+        secrets.push("one", VaultPassword::new(b"1").unwrap());
+        secrets.push("two", VaultPassword::new(b"2").unwrap());
         assert_eq!(choose(&secrets, None).map(|c| c.0).ok().as_deref(), Some("one"));
         assert_eq!(choose(&secrets, Some("two")).map(|c| c.0).ok().as_deref(), Some("two"));
         let refused = choose(&secrets, Some("three")).err().map(|c| c.words().to_owned()).unwrap();
@@ -898,9 +901,9 @@ mod tests {
     #[test]
     fn editing_keeps_the_label_and_the_password() {
         let mut secrets = VaultSecrets::new();
-        secrets.push("wrong", Secret::new(b"1").unwrap());
-        secrets.push("right", Secret::new(b"2").unwrap());
-        let vault = quorate_vault::encrypt(b"x", &Secret::new(b"2").unwrap(), Some("old")).unwrap();
+        secrets.push("wrong", VaultPassword::new(b"1").unwrap());
+        secrets.push("right", VaultPassword::new(b"2").unwrap());
+        let vault = quorate_vault::encrypt(b"x", &VaultPassword::new(b"2").unwrap(), Some("old")).unwrap();
         let (label, secret, plain) = decrypt_with_label(&vault, &secrets).unwrap();
         assert_eq!((label.as_str(), secret.expose(), plain.as_slice()), ("old", &b"2"[..], &b"x"[..]));
     }
@@ -912,9 +915,11 @@ mod tests {
         let mode = || std::fs::metadata(&path).unwrap().permissions().mode() & 0o777;
         std::fs::write(&path, "plain").unwrap();
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o644)).unwrap();
-        write(path.to_str().unwrap(), b"a", Keep::Access).unwrap_or_else(|c| panic!("{}", c.words()));
+        write(path.to_str().unwrap(), b"a", KeptAttributes::Access)
+            .unwrap_or_else(|c| panic!("{}", c.words()));
         assert_eq!(mode(), 0o644);
-        write(path.to_str().unwrap(), b"b", Keep::Nothing).unwrap_or_else(|c| panic!("{}", c.words()));
+        write(path.to_str().unwrap(), b"b", KeptAttributes::Nothing)
+            .unwrap_or_else(|c| panic!("{}", c.words()));
         assert_eq!((mode(), std::fs::read(&path).unwrap()), (0o600, b"b".to_vec()));
         assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 1, "nothing stays behind");
     }

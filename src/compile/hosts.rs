@@ -5,7 +5,7 @@ use crate::diag::Diag;
 use crate::playbook::Play;
 use crate::playbook::span_of;
 use crate::report::Event;
-use crate::settings::Mismatch;
+use crate::settings::PatternMismatch;
 use crate::vars::{TaskScope, render};
 use quorate_value::{Span, Value, str_of};
 use std::sync::Arc;
@@ -29,15 +29,15 @@ impl PlayCompiler {
         for warning in &selection.warnings {
             let text = warning.to_string();
             match self.shared.settings.mismatch(warning) {
-                Mismatch::Refused => {
+                PatternMismatch::Refused => {
                     return Err(Diag::error("E0207", text).at(play.hosts_span).ansible_at(Span::default()));
                 }
-                Mismatch::Silent => {}
+                PatternMismatch::Silent => {}
                 // names with typos were refused before the run: these are groups that an inventory may lack
-                Mismatch::Warned
+                PatternMismatch::Warned
                     if !self.shared.options.ansible_mode
-                        && matches!(warning, quorate_inventory::Warning::NoMatch { .. }) => {}
-                Mismatch::Warned => (self.report)(Event::Warning(text)),
+                        && matches!(warning, quorate_inventory::InventoryWarning::NoMatch { .. }) => {}
+                PatternMismatch::Warned => (self.report)(Event::Warning(text)),
             }
         }
         Ok(selection.hosts.iter().map(|id| inventory.host_name(*id).clone()).collect())

@@ -4,15 +4,15 @@
 
 use super::PlayCompiler;
 use crate::diag::Diag;
-use crate::playbook::{Keywords, Kw, LoadContext, NO_TASKS, RoleFrom};
-use crate::program::{Context, Program, Step, flatten};
+use crate::playbook::{InheritedKeyword, Keywords, LoadContext, NO_TASKS, RoleFrom};
+use crate::program::{Program, Step, StepContext, flatten};
 use crate::vars::{PlayVars, TaskScope, render, roles_in_context};
 use quorate_value::{Dict, Str, Value, str_of};
 use std::path::Path;
 use std::sync::Arc;
 
 /// A dynamic include, rendered.
-pub(crate) struct Include<'a> {
+pub(crate) struct DynamicInclude<'a> {
     pub(crate) step: &'a Arc<Step>,
     /// The file or role.
     pub(crate) name: &'a str,
@@ -50,7 +50,7 @@ pub(super) fn tasks_before_run(
         args.insert(key.clone(), rendered);
     }
     let include = ["_raw_params", "file", "name", "role"].iter().find_map(|key| args.get(key)).map(str_of)?;
-    let include = Include { step, name: &include, args: &args, locals: &Dict::new() };
+    let include = DynamicInclude { step, name: &include, args: &args, locals: &Dict::new() };
     load(compiler, vars, host, &include).ok().map(|part| part.program)
 }
 
@@ -59,7 +59,7 @@ pub(crate) fn load(
     compiler: &PlayCompiler,
     vars: &Arc<PlayVars>,
     host: &Arc<str>,
-    include: &Include,
+    include: &DynamicInclude,
 ) -> Result<IncludedTasks, Diag> {
     let step = include.step;
     let render_tags = compiler.tag_renderer(vars, host);
@@ -89,7 +89,7 @@ pub(crate) fn load(
     }
     let around = LoadContext {
         dir: step.dir(),
-        beside: loader.elsewhere(&vars.dir),
+        beside: loader.foreign_playbook_dir(&vars.dir),
         role_dir: role.map(|role| role.role.path.clone()),
         parents: role
             .map(|role| {
@@ -141,7 +141,7 @@ pub(crate) fn load(
     };
     let settings = &compiler.shared.settings;
     // the default value of this setting does not apply to includes
-    let is_set = settings.source("DEFAULT_PRIVATE_ROLE_VARS") != &crate::settings::Source::Default;
+    let is_set = settings.source("DEFAULT_PRIVATE_ROLE_VARS") != &crate::settings::SettingSource::Default;
     let public = flag("public").unwrap_or(is_set && !settings.flag("DEFAULT_PRIVATE_ROLE_VARS"));
     let wanted = include.name.to_owned();
     let keywords = Keywords::default();
@@ -167,7 +167,7 @@ pub(crate) fn load(
     }
     let names = &vars.role_names;
     names.write().unwrap_or_else(std::sync::PoisonError::into_inner).push(used.role.name.clone());
-    let wrapped = [crate::playbook::Entry::Role(used.clone())];
+    let wrapped = [crate::playbook::TaskEntry::Role(used.clone())];
     let program = flatten(&wrapped, &context, &compiler.tags, &render_tags);
     let handlers = handlers_of(compiler, &context, &wrapped, &render_tags);
     let what = wanted;
@@ -178,12 +178,12 @@ pub(crate) fn load(
 /// of their role.
 pub(super) fn handlers_of(
     compiler: &PlayCompiler,
-    context: &Context,
-    entries: &[crate::playbook::Entry],
-    render_tags: &dyn Fn(&[Str], &Context) -> Vec<String>,
+    context: &StepContext,
+    entries: &[crate::playbook::TaskEntry],
+    render_tags: &dyn Fn(&[Str], &StepContext) -> Vec<String>,
 ) -> Program {
     let mut roles = Vec::new();
-    roles_in_context(entries, &Context { handlers: true, ..context.clone() }, &mut roles);
+    roles_in_context(entries, &StepContext { handlers: true, ..context.clone() }, &mut roles);
     roles
         .iter()
         .flat_map(|(role, context)| flatten(&role.handlers, context, &compiler.tags, render_tags))
@@ -206,7 +206,7 @@ fn applied(apply: &Value, step: &Step) -> Result<(Keywords, Option<Dict>), Diag>
     };
     for (key, value) in entries.iter() {
         let name = key.json_text();
-        if let Some(kw) = Kw::named(&name) {
+        if let Some(kw) = InheritedKeyword::named(&name) {
             keywords.set(kw, value.clone());
             continue;
         }
@@ -226,7 +226,7 @@ fn applied(apply: &Value, step: &Step) -> Result<(Keywords, Option<Dict>), Diag>
             other => {
                 return Err(Diag::error("E0231", format!("'{other}' is not a valid attribute for apply"))
                     .at(step.task.span)
-                    .did_you_mean(other, Kw::ALL.iter().map(|(_, n)| *n)));
+                    .did_you_mean(other, InheritedKeyword::ALL.iter().map(|(_, n)| *n)));
             }
         }
     }

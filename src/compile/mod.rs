@@ -15,30 +15,32 @@ use crate::playbook::span_of;
 use crate::playbook::{Play, Task};
 use crate::program::barriers::BarrierRules;
 use crate::program::steps::{BlockId, implicit_step};
-use crate::program::{Barrier, Context, Node, PlayGraph, Program, Slot, Step, TagFilter, barriers, flatten};
+use crate::program::{
+    Barrier, PlayGraph, Program, Slot, SlotContent, Step, StepContext, TagFilter, barriers, flatten,
+};
 use crate::report::Event;
-use crate::vars::{PlayVars, Shared, TaskScope, render, roles_in_context};
+use crate::vars::{PlayVars, SharedVars, TaskScope, render, roles_in_context};
 use quorate_value::{Dict, Str, Value, str_of};
 use std::collections::HashSet;
 use std::sync::Arc;
 
 /// Receives the warnings of the compiler.
-pub(crate) type Report = Arc<dyn Fn(Event) + Send + Sync>;
+pub(crate) type WarningSink = Arc<dyn Fn(Event) + Send + Sync>;
 
 /// Compiles the plays of a command.
 #[derive(Clone)]
 pub(crate) struct PlayCompiler {
     /// Settings, inventory, variables.
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<SharedVars>,
     /// `--tags` and `--skip-tags`.
     pub(crate) tags: TagFilter,
     /// `--limit`
     pub(crate) limit: Option<quorate_inventory::Limit>,
-    report: Report,
+    report: WarningSink,
 }
 
 /// A compiled play.
-pub(crate) struct Compiled {
+pub(crate) struct CompiledPlay {
     /// Its tasks.
     pub(crate) program: Program,
     /// Its handlers.
@@ -50,17 +52,17 @@ pub(crate) struct Compiled {
 impl PlayCompiler {
     /// A compiler that reports warnings to `report`.
     pub(crate) fn new(
-        shared: Arc<Shared>,
+        shared: Arc<SharedVars>,
         tags: TagFilter,
         limit: Option<quorate_inventory::Limit>,
-        report: Report,
+        report: WarningSink,
     ) -> Self {
         PlayCompiler { shared, tags, limit, report }
     }
 
     /// A compiler that prints warnings, for commands that only read playbooks.
     pub(crate) fn printing(
-        shared: &Arc<Shared>,
+        shared: &Arc<SharedVars>,
         tags: TagFilter,
         limit: Option<quorate_inventory::Limit>,
     ) -> Self {
@@ -74,7 +76,7 @@ impl PlayCompiler {
 
     /// A compiler that drops warnings.
     pub(crate) fn silent(
-        shared: &Arc<Shared>,
+        shared: &Arc<SharedVars>,
         tags: TagFilter,
         limit: Option<quorate_inventory::Limit>,
     ) -> Self {
@@ -113,16 +115,17 @@ impl PlayCompiler {
         &self,
         play: &Play,
         vars: &Arc<PlayVars>,
-        base: &Context,
+        base: &StepContext,
         scope: &TaskScope,
         start_at: Option<&str>,
-    ) -> Result<Compiled, Diag> {
+    ) -> Result<CompiledPlay, Diag> {
         let render_tags = self.tag_renderer(vars, &scope.host);
-        let lay_out = |entries: &[crate::playbook::Entry]| flatten(entries, base, &self.tags, &render_tags);
+        let lay_out =
+            |entries: &[crate::playbook::TaskEntry]| flatten(entries, base, &self.tags, &render_tags);
         let mut program: Program = Vec::new();
-        let flush = || Slot { node: Node::Flush, only: None };
+        let flush = || Slot { node: SlotContent::Flush, only: None };
         if let Some(step) = self.facts_step(play, base, scope)? {
-            program.push(Slot { node: Node::Step(step), only: None });
+            program.push(Slot { node: SlotContent::Step(step), only: None });
         }
         let facts = program.len();
         program.extend(lay_out(&play.pre_tasks));
@@ -137,10 +140,10 @@ impl PlayCompiler {
             let passed: Program = program.drain(facts..facts + at).collect();
             program.splice(facts..facts, open_blocks(passed));
         }
-        let handler_context = Context { handlers: true, ..base.clone() };
+        let handler_context = StepContext { handlers: true, ..base.clone() };
         let mut handler_slots: Program = Vec::new();
         let mut seen = HashSet::new();
-        let mut of_roles = |lists: &[&Vec<crate::playbook::Entry>], slots: &mut Program| {
+        let mut of_roles = |lists: &[&Vec<crate::playbook::TaskEntry>], slots: &mut Program| {
             let mut roles = Vec::new();
             for entries in lists {
                 roles_in_context(entries, &handler_context, &mut roles);
@@ -156,7 +159,7 @@ impl PlayCompiler {
         of_roles(&[&play.roles], &mut handler_slots);
         handler_slots.extend(flatten(&play.handlers, &handler_context, &self.tags, &render_tags));
         of_roles(&[&play.pre_tasks, &play.tasks, &play.post_tasks], &mut handler_slots);
-        Ok(Compiled { program, handlers: handler_slots, starts_here: starts.is_some() })
+        Ok(CompiledPlay { program, handlers: handler_slots, starts_here: starts.is_some() })
     }
 
     /// Returns a function that renders tags: templates are evaluated, lists are flattened, duplicates are removed.
@@ -164,9 +167,9 @@ impl PlayCompiler {
         &self,
         vars: &Arc<PlayVars>,
         host: &Arc<str>,
-    ) -> impl Fn(&[Str], &Context) -> Vec<String> + use<> {
+    ) -> impl Fn(&[Str], &StepContext) -> Vec<String> + use<> {
         let (shared, vars, host) = (self.shared.clone(), vars.clone(), host.clone());
-        move |tags: &[Str], context: &Context| {
+        move |tags: &[Str], context: &StepContext| {
             let mut out: Vec<String> = Vec::with_capacity(tags.len());
             let mut push = |tag: &str| {
                 let tag = tag.trim();
@@ -224,7 +227,12 @@ impl PlayCompiler {
         }
     }
 
-    fn facts_step(&self, play: &Play, base: &Context, scope: &TaskScope) -> Result<Option<Arc<Step>>, Diag> {
+    fn facts_step(
+        &self,
+        play: &Play,
+        base: &StepContext,
+        scope: &TaskScope,
+    ) -> Result<Option<Arc<Step>>, Diag> {
         let policy = self.shared.settings.text("DEFAULT_GATHERING");
         let wanted = match &play.gather_facts {
             Some(value) => render::flag(scope, value).map_err(|e| {
@@ -286,8 +294,8 @@ impl PlayCompiler {
     ) -> Result<PlayGraph, Diag> {
         let host = hosts.first().cloned().unwrap_or_else(|| Arc::from("localhost"));
         let scope = TaskScope::new(&self.shared, vars, &host, None);
-        let base = Context { keywords: Arc::new(play.keywords.clone()), ..Context::default() };
-        let Compiled { program, handlers, .. } = self.compile(play, vars, &base, &scope, None)?;
+        let base = StepContext { keywords: Arc::new(play.keywords.clone()), ..StepContext::default() };
+        let CompiledPlay { program, handlers, .. } = self.compile(play, vars, &base, &scope, None)?;
         let rules = BarrierRules {
             play: base.keywords.clone(),
             all: (crate::environment("QUORATE_GATES").as_deref() == Some("all")).then_some(Barrier::Asked),
@@ -299,14 +307,16 @@ impl PlayCompiler {
         let barriers = barriers(&program, &rules);
         let handlers: Vec<Arc<Step>> = handlers
             .iter()
-            .filter_map(|slot| if let Node::Step(step) = &slot.node { Some(step.clone()) } else { None })
+            .filter_map(
+                |slot| if let SlotContent::Step(step) = &slot.node { Some(step.clone()) } else { None },
+            )
             .collect();
         Ok(PlayGraph::new(&program, &barriers).explain(&handlers))
     }
 
     /// The tasks of a play in the order of the program, for `--list-tasks` and `--list-tags`.
     pub(crate) fn outline(&self, play: &Play, vars: &Arc<PlayVars>, host: &Arc<str>) -> Program {
-        let base = Context { keywords: Arc::new(play.keywords.clone()), ..Context::default() };
+        let base = StepContext { keywords: Arc::new(play.keywords.clone()), ..StepContext::default() };
         let render_tags = self.tag_renderer(vars, host);
         [&play.pre_tasks, &play.roles, &play.tasks, &play.post_tasks]
             .into_iter()
@@ -330,9 +340,9 @@ fn first_match(program: &[Slot], name: &str) -> Option<usize> {
     let mut rescues = 0_usize;
     program.iter().position(|slot| {
         match &slot.node {
-            Node::Rescue(_) => rescues += 1,
-            Node::Always(_) => rescues -= 1,
-            Node::Step(step) if rescues == 0 => {
+            SlotContent::Rescue(_) => rescues += 1,
+            SlotContent::Always(_) => rescues -= 1,
+            SlotContent::Step(step) if rescues == 0 => {
                 let title = step.title();
                 return title == name
                     || step.task.name.as_ref().is_some_and(|n| n.as_str() == name)
@@ -348,10 +358,10 @@ fn first_match(program: &[Slot], name: &str) -> Option<usize> {
 fn open_blocks(passed: Program) -> Program {
     let closed: HashSet<BlockId> = passed
         .iter()
-        .filter_map(|slot| if let Node::Close(id) = slot.node { Some(id) } else { None })
+        .filter_map(|slot| if let SlotContent::Close(id) = slot.node { Some(id) } else { None })
         .collect();
     let is_open = |slot: &Slot| match slot.node {
-        Node::Open(id) | Node::Rescue(id) | Node::Always(id) => !closed.contains(&id),
+        SlotContent::Open(id) | SlotContent::Rescue(id) | SlotContent::Always(id) => !closed.contains(&id),
         _ => false,
     };
     passed.into_iter().filter(is_open).collect()

@@ -6,10 +6,10 @@
 //! **Invariant:** only what the plan changes is changed here. Everything else is as observed.
 
 use super::{Forecast, PlannedState};
-use quorate_etcd::live::Verdict;
-use quorate_etcd::observation::View;
+use quorate_etcd::live::Liveness;
+use quorate_etcd::observation::ListAgreement;
 use quorate_etcd::observe::ClusterSpec;
-use quorate_etcd::{Condition, MemberId, Observation, Role, SeenMember};
+use quorate_etcd::{MemberCondition, MemberId, MemberRole, Observation, SeenMember};
 
 /// A planned change of a member list.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,13 +82,13 @@ impl Forecast {
             }
             for member in members {
                 let starts = member.host.as_deref().and_then(runs) == Some(true);
-                member.role = if starts { Role::Voter } else { Role::Unlisted };
+                member.role = if starts { MemberRole::Voter } else { MemberRole::Unlisted };
                 if !starts {
-                    (member.id, member.condition) = (None, Condition::Down);
+                    (member.id, member.condition) = (None, MemberCondition::Down);
                 }
             }
         };
-        let mut is_new_cluster = seen.members.iter().all(|member| member.role == Role::Unlisted);
+        let mut is_new_cluster = seen.members.iter().all(|member| member.role == MemberRole::Unlisted);
         if is_new_cluster {
             starts_new_cluster(&mut seen.members);
         }
@@ -109,7 +109,7 @@ impl Forecast {
                 MemberChange::Promoted { peer } => {
                     for member in &mut seen.members {
                         if member.peer_urls.iter().any(|url| quorate_etcd::endpoint::same_place(url, peer)) {
-                            member.role = Role::Voter;
+                            member.role = MemberRole::Voter;
                         }
                     }
                 }
@@ -122,8 +122,8 @@ impl Forecast {
                         name: String::new(),
                         peer_urls: vec![peer.clone()],
                         client_urls: Vec::new(),
-                        role: if *learner { Role::Learner } else { Role::Voter },
-                        condition: Condition::Unstarted,
+                        role: if *learner { MemberRole::Learner } else { MemberRole::Voter },
+                        condition: MemberCondition::Unstarted,
                         status: None,
                         lag: None,
                         via: None,
@@ -133,11 +133,11 @@ impl Forecast {
             }
         }
         let mut next = MAX_PLANNED_ID / 2;
-        for member in seen.members.iter_mut().filter(|member| member.role != Role::Unlisted) {
+        for member in seen.members.iter_mut().filter(|member| member.role != MemberRole::Unlisted) {
             let Some(host) = member.host.clone() else { continue };
             match runs(&host) {
                 Some(true) => {
-                    member.condition = Condition::Healthy;
+                    member.condition = MemberCondition::Healthy;
                     member.via.get_or_insert_with(|| "the plan".into());
                     if let Some(known) = spec.members.iter().find(|known| known.host == host) {
                         if member.name.is_empty() {
@@ -151,7 +151,7 @@ impl Forecast {
                         }
                     }
                 }
-                Some(false) => (member.condition, member.status) = (Condition::Down, None),
+                Some(false) => (member.condition, member.status) = (MemberCondition::Down, None),
                 None => {}
             }
             member.id.get_or_insert_with(|| {
@@ -164,15 +164,15 @@ impl Forecast {
     }
 
     /// Returns whether a host would have a running member or data at this point of the plan.
-    pub fn planned_verdict(&self, host: &str, data: &str, now: Verdict) -> Verdict {
+    pub fn planned_verdict(&self, host: &str, data: &str, now: Liveness) -> Liveness {
         let inner = self.inner();
         let Some(planned) = inner.planned.get(host) else { return now };
         let empty = planned.is_removed(&format!("{}/member", data.trim_end_matches('/')));
         match (planned.member_runs, now) {
-            (Some(true), _) => Verdict::Live,
-            (None, Verdict::Live | Verdict::Unknown) => now,
-            (_, _) if empty => Verdict::Absent,
-            (Some(false), Verdict::Live) => Verdict::Dormant,
+            (Some(true), _) => Liveness::Live,
+            (None, Liveness::Live | Liveness::Unknown) => now,
+            (_, _) if empty => Liveness::Absent,
+            (Some(false), Liveness::Live) => Liveness::Dormant,
             _ => now,
         }
     }
@@ -181,22 +181,22 @@ impl Forecast {
 /// Makes the observation consistent: without a quorum no member is healthy, and with a quorum there is a leader.
 fn update_leader(seen: &mut Observation, is_new_cluster: bool) {
     let voters = seen.voters().count();
-    let up = seen.voters().filter(|voter| voter.condition == Condition::Healthy).count();
+    let up = seen.voters().filter(|voter| voter.condition == MemberCondition::Healthy).count();
     if voters == 0 || up < quorate_etcd::quorum(voters) {
-        for member in seen.members.iter_mut().filter(|member| member.condition == Condition::Healthy) {
-            member.condition = Condition::NotServing("too few members would run at that point".into());
+        for member in seen.members.iter_mut().filter(|member| member.condition == MemberCondition::Healthy) {
+            member.condition = MemberCondition::NotServing("too few members would run at that point".into());
         }
         (seen.leader, seen.leader_known_by) = (None, 0);
         return;
     }
-    let leads = |member: &&SeenMember| member.condition == Condition::Healthy;
+    let leads = |member: &&SeenMember| member.condition == MemberCondition::Healthy;
     let next_leader = seen.voters().find(leads).and_then(|voter| voter.id);
     if !seen.voters().filter(leads).any(|voter| voter.id == seen.leader) {
         seen.leader = next_leader;
     }
     seen.leader_known_by = up;
     if is_new_cluster {
-        seen.view = View::Agreed { by: up, of: voters };
+        seen.view = ListAgreement::Agreed { by: up, of: voters };
     }
 }
 
@@ -239,8 +239,8 @@ mod tests {
             name: id.map(|_| format!("etcd-{host}")).unwrap_or_default(),
             peer_urls: id.map(|_| format!("https://{host}:2380")).into_iter().collect(),
             client_urls: Vec::new(),
-            role: if id.is_some() { Role::Voter } else { Role::Unlisted },
-            condition: if id.is_some() { Condition::Healthy } else { Condition::Down },
+            role: if id.is_some() { MemberRole::Voter } else { MemberRole::Unlisted },
+            condition: if id.is_some() { MemberCondition::Healthy } else { MemberCondition::Down },
             status: None,
             lag: None,
             via: None,
@@ -251,7 +251,7 @@ mod tests {
             taken: std::time::Instant::now(),
             taken_unix_ms: None,
             cluster_ids: Vec::new(),
-            view: View::Agreed { by: 3, of: 3 },
+            view: ListAgreement::Agreed { by: 3, of: 3 },
             members: vec![
                 member("a", Some(1)),
                 member("b", Some(2)),
@@ -271,17 +271,17 @@ mod tests {
         planned.record_change(
             "quorate.etcd.etcd_service",
             &dict! {"state" => state},
-            &super::super::After::Unknown,
+            &super::super::PlannedContent::Unknown,
         );
     }
 
     fn shown(forecast: &Forecast) -> String {
         let seen = forecast.planned_cluster(&spec(), seen());
-        let listed = seen.members.iter().filter(|member| member.role != Role::Unlisted);
+        let listed = seen.members.iter().filter(|member| member.role != MemberRole::Unlisted);
         let one = |member: &SeenMember| {
-            let role = if member.role == Role::Learner { "learner" } else { "voter" };
+            let role = if member.role == MemberRole::Learner { "learner" } else { "voter" };
             let leads = if member.id == seen.leader { " leads" } else { "" };
-            let up = if member.condition == Condition::Healthy { "up" } else { "down" };
+            let up = if member.condition == MemberCondition::Healthy { "up" } else { "down" };
             format!("{} {role} {up}{leads}", member.label())
         };
         listed.map(one).collect::<Vec<_>>().join(", ")
@@ -329,17 +329,17 @@ mod tests {
     fn planned_host_state_follows_the_plan() {
         let forecast = Forecast::default();
         let held = |now| forecast.planned_verdict("a", "/data/etcd", now);
-        assert_eq!(held(Verdict::Live), Verdict::Live);
+        assert_eq!(held(Liveness::Live), Liveness::Live);
         service(&forecast, "a", "stopped");
-        assert_eq!(held(Verdict::Live), Verdict::Dormant);
+        assert_eq!(held(Liveness::Live), Liveness::Dormant);
         let aside = dict! {"removes" => "/data/etcd/member"};
         forecast.inner().planned.entry("a".into()).or_default().record_change(
             "command",
             &aside,
-            &super::super::After::Unknown,
+            &super::super::PlannedContent::Unknown,
         );
-        assert_eq!(held(Verdict::Live), Verdict::Absent);
+        assert_eq!(held(Liveness::Live), Liveness::Absent);
         service(&forecast, "a", "started");
-        assert_eq!(held(Verdict::Dormant), Verdict::Live);
+        assert_eq!(held(Liveness::Dormant), Liveness::Live);
     }
 }

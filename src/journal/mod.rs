@@ -17,8 +17,8 @@ pub(crate) use inputs::changed;
 
 use crate::connect::Link;
 use crate::os::random;
-use crate::outcome::{Done, Effect, registered};
-use crate::place::Place;
+use crate::outcome::{PlayEffect, TaskResult, registered};
+use crate::place::RunLocation;
 use crate::program::Step;
 use crate::report::Status;
 use quorate_value::{Dict, Value};
@@ -29,7 +29,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
-use store::{Name, Store};
+use store::{JournalName, JournalStore};
 
 /// If a run resumed another one, which resumed another one: at most this number of runs is read.
 const MAX_RESUMED_RUNS: usize = 100;
@@ -68,14 +68,14 @@ pub struct RunRequest {
     /// The command line's flags as a report shows them.
     pub shown: String,
     /// Flags about connections and privilege.
-    pub flags: Flags,
+    pub flags: ConnectionFlags,
     /// The run that this one resumes.
     pub resumes: Option<String>,
 }
 
 /// Flags about connections to hosts. They contain no passwords.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Flags {
+pub struct ConnectionFlags {
     /// `--vault-id`
     pub vault_id: Vec<String>,
     /// `--vault-password-file`
@@ -122,7 +122,7 @@ enum Record {
         number: u32,
         name: String,
     },
-    Done(Box<Entry>),
+    Done(Box<RecordedResult>),
     /// The latest failure of this host has been handled: its `rescue` succeeded, or `clear_host_errors` ran.
     Rescued(String),
     Refused(String),
@@ -137,7 +137,7 @@ enum Record {
     /// A `rescue` begins to handle the latest failure of this host.
     Rescuing(String),
     /// On which network the run happens. Journals of earlier releases do not have this record.
-    Place(Place),
+    Place(RunLocation),
     /// The module of the task at a place; written before the first result of the task.
     Module {
         place: String,
@@ -153,7 +153,7 @@ enum Record {
 
 /// Identifies a single execution of a task on a host.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Key {
+pub struct ResultKey {
     /// The play's number within the run.
     pub play: u32,
     /// The host; `*` for a task that runs once for all hosts.
@@ -166,18 +166,18 @@ pub struct Key {
     pub nth: u32,
 }
 
-impl std::fmt::Display for Key {
+impl std::fmt::Display for ResultKey {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Key { play, host, place, handler, nth } = self;
+        let ResultKey { play, host, place, handler, nth } = self;
         write!(f, "{play} {host} {place} {handler} {nth}")
     }
 }
 
 /// A result as the journal stores it.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Entry {
+pub struct RecordedResult {
     /// The execution that has this result.
-    pub key: Key,
+    pub key: ResultKey,
     /// The host on which the task ran.
     pub host: String,
     /// The task's name.
@@ -212,14 +212,14 @@ struct StoredResult {
 const STATUSES: [Status; 5] =
     [Status::Ok, Status::Changed, Status::Skipped, Status::Failed, Status::Unreachable];
 
-impl Entry {
+impl RecordedResult {
     /// The status of the task.
     pub fn status(&self) -> Status {
         STATUSES.get(usize::from(self.status)).copied().unwrap_or(Status::Failed)
     }
 }
 
-/// The place of a step in its playbook, as in [`Key::place`].
+/// The place of a step in its playbook, as in [`ResultKey::place`].
 pub fn place(step: &Step) -> String {
     if step.implicit && !step.context.handlers {
         return format!("{} {}", step.task.span, step.module());
@@ -230,7 +230,7 @@ pub fn place(step: &Step) -> String {
 /// A task that has ended, with its result, for the journal.
 pub struct FinishedTask {
     /// Identifies the execution.
-    pub key: Key,
+    pub key: ResultKey,
     /// The host.
     pub host: Arc<str>,
     /// The step.
@@ -238,7 +238,7 @@ pub struct FinishedTask {
     /// The name of the task, with templates rendered.
     pub title: String,
     /// The result.
-    pub done: Box<Done>,
+    pub done: Box<TaskResult>,
     /// When the task began.
     pub began: Instant,
     /// When the task ended.
@@ -305,23 +305,23 @@ pub fn digest_of(words: &[String]) -> std::io::Result<String> {
     if words.is_empty() {
         return Ok(String::new());
     }
-    let key = Store::open(&Store::usual(), true)?.key()?;
+    let key = JournalStore::open(&JournalStore::usual(), true)?.key()?;
     Ok(inputs::keyed(&key, words))
 }
 
 impl Journal {
     /// Creates the journal of a run.
     pub fn begin(asked: RunRequest, inputs: Inputs) -> std::io::Result<Arc<Self>> {
-        let store = Store::open(&Store::usual(), true)?;
+        let store = JournalStore::open(&JournalStore::usual(), true)?;
         // delete old journals; if this fails, the next run tries again
         store.tidy().ok();
         let at = now();
         let (id, file) = store.create(now_millis())?;
-        let user = quorate_agent::system::users::own().map(|user| user.name).unwrap_or_default();
+        let user = quorate_agent::system::users::current().map(|user| user.name).unwrap_or_default();
         let began = Instant::now();
         let mut writer = Writer { file: Some(file) };
         writer.put(&Record::Begun { at, user, pid: std::process::id(), asked });
-        writer.put(&Record::Place(Place::here().clone()));
+        writer.put(&Record::Place(RunLocation::here().clone()));
         let seal: Option<[u8; 32]> = random().ok();
         if let Some(seal) = seal {
             writer.put(&Record::Seal(seal));
@@ -346,7 +346,7 @@ impl Journal {
     }
 
     /// The key with which helpers encrypt the results that they store.
-    pub fn seal(&self) -> Option<[u8; 32]> {
+    pub fn result_key(&self) -> Option<[u8; 32]> {
         self.seal
     }
 
@@ -427,10 +427,10 @@ impl Journal {
 
 /// Text that users read on a terminal later: secrets are masked, and control characters are replaced.
 fn shown(text: &str) -> String {
-    inputs::without_secrets(&crate::report::display::harmless(text))
+    inputs::without_secrets(&crate::report::display::escape_controls(text))
 }
 
-fn entry(task: FinishedTask, began: Instant) -> Entry {
+fn entry(task: FinishedTask, began: Instant) -> RecordedResult {
     let FinishedTask { key, host, step, title, done, began: from, ended, replayed } = task;
     let job = done.result.get("ansible_job_id").and_then(Value::as_str);
     let no_log = done.result.get("_ansible_no_log").is_some_and(Value::is_truthy)
@@ -445,7 +445,7 @@ fn entry(task: FinishedTask, began: Instant) -> Entry {
         _ => done.result.get("msg").map(quorate_value::str_of).unwrap_or_default(),
     };
     let since = |at: Instant| at.saturating_duration_since(began).as_millis() as u64;
-    Entry {
+    RecordedResult {
         host: host.to_string(),
         title: shown(&title),
         status: STATUSES.iter().position(|status| *status == done.status).unwrap_or(0) as u8,
@@ -462,17 +462,17 @@ fn entry(task: FinishedTask, began: Instant) -> Entry {
 }
 
 /// The part of a result that may be stored, if it is enough to resume.
-fn storable_result(step: &Step, done: &Done, no_log: bool) -> Option<StoredResult> {
+fn storable_result(step: &Step, done: &TaskResult, no_log: bool) -> Option<StoredResult> {
     if done.status == Status::Unreachable || crate::playbook::actions::runs_again(step.module()) {
         return None;
     }
     let mut facts = Vec::new();
     for effect in &done.effects {
         match effect {
-            Effect::Facts { host, facts: found } => {
+            PlayEffect::Facts { host, facts: found } => {
                 facts.push((host.to_string(), Value::dict(found.clone())))
             }
-            Effect::ResetConnection => {}
+            PlayEffect::ResetConnection => {}
             _ => return None,
         }
     }
@@ -512,7 +512,7 @@ fn holds_template(value: &Value) -> bool {
 
 /// How a run ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum End {
+pub enum RunEnd {
     /// It has not ended yet.
     Running,
     /// It ended without a record of its end: it was killed, or the controller went down.
@@ -542,9 +542,9 @@ pub struct RecordedRun {
     /// What the user requested.
     pub asked: RunRequest,
     /// On which network it happened, if that is recorded.
-    pub place: Option<Place>,
+    pub place: Option<RunLocation>,
     /// How it ended.
-    pub end: End,
+    pub end: RunEnd,
     /// Its duration in milliseconds. If it has no recorded end: until its last result.
     pub took: u64,
     /// Names of plays, by number.
@@ -552,9 +552,9 @@ pub struct RecordedRun {
     /// Modules by the place of their task, if they are recorded.
     pub modules: HashMap<String, String>,
     /// Results in the order in which they arrived.
-    pub entries: Vec<Entry>,
+    pub entries: Vec<RecordedResult>,
     /// The lines that tasks changed in files.
-    pub changes: HashMap<Key, Vec<String>>,
+    pub changes: HashMap<ResultKey, Vec<String>>,
     /// Paths and digests of the files and folders that were read.
     pub inputs: Vec<(String, String)>,
     /// The guard's refusals.
@@ -567,14 +567,14 @@ pub struct RecordedRun {
 }
 
 impl RecordedRun {
-    fn read(name: &Name, bytes: &[u8], is_running: bool) -> Option<Self> {
+    fn read(name: &JournalName, bytes: &[u8], is_running: bool) -> Option<Self> {
         let mut run = RecordedRun {
             id: name.id.clone(),
             at: name.at / 1000,
             user: String::new(),
             asked: RunRequest::default(),
             place: None,
-            end: if is_running { End::Running } else { End::Killed },
+            end: if is_running { RunEnd::Running } else { RunEnd::Killed },
             took: 0,
             plays: BTreeMap::new(),
             modules: HashMap::new(),
@@ -613,7 +613,7 @@ impl RecordedRun {
                 }
                 Record::Refused(text) => run.refusals.push(text),
                 Record::Ended { status, interrupted, took, counts } => {
-                    run.end = if interrupted { End::Interrupted } else { End::Status(status) };
+                    run.end = if interrupted { RunEnd::Interrupted } else { RunEnd::Status(status) };
                     (run.took, run.counts) = (took, counts);
                 }
                 Record::Seal(seal) => run.seal = Some(seal),
@@ -631,9 +631,9 @@ impl RecordedRun {
 
     /// The results that a resumed run replays: for each host, all results before the first failure that no `rescue`
     /// handled. If a `rescue` had only begun, and nothing else failed, it continues.
-    fn replayable(&self) -> HashMap<Key, Entry> {
+    fn replayable(&self) -> HashMap<ResultKey, RecordedResult> {
         // for each host: its entries, and the index of each open failure with whether its `rescue` has begun
-        let mut hosts: HashMap<&str, (Vec<&Entry>, Vec<(usize, bool)>)> = HashMap::new();
+        let mut hosts: HashMap<&str, (Vec<&RecordedResult>, Vec<(usize, bool)>)> = HashMap::new();
         let mut rescued = self.rescued.iter().peekable();
         for at in 0..=self.entries.len() {
             while let Some((_, host, progress)) = rescued.next_if(|(before, ..)| *before <= at) {
@@ -652,7 +652,7 @@ impl RecordedRun {
             }
             entries.push(entry);
         }
-        let replayable = |(entries, failures): (Vec<&Entry>, Vec<(usize, bool)>)| {
+        let replayable = |(entries, failures): (Vec<&RecordedResult>, Vec<(usize, bool)>)| {
             let first = failures.first().filter(|_| failures.iter().any(|(_, is_handled)| !is_handled));
             let end = first.map_or(entries.len(), |(at, _)| *at);
             entries[..end]
@@ -676,15 +676,15 @@ pub fn newest(count: usize) -> std::io::Result<Vec<RecordedRun>> {
 }
 
 /// The store, if there is one.
-fn existing() -> std::io::Result<Option<Store>> {
-    match Store::open(&Store::usual(), false) {
+fn existing() -> std::io::Result<Option<JournalStore>> {
+    match JournalStore::open(&JournalStore::usual(), false) {
         Ok(store) => Ok(Some(store)),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
     }
 }
 
-fn read(store: &Store, name: &Name) -> Option<RecordedRun> {
+fn read(store: &JournalStore, name: &JournalName) -> Option<RecordedRun> {
     let (bytes, is_running) = store.read(name).ok()?;
     RecordedRun::read(name, &bytes, is_running)
 }
@@ -692,15 +692,15 @@ fn read(store: &Store, name: &Name) -> Option<RecordedRun> {
 /// The newest successful run of a playbook on this network, except the run `except`. Of the journals of other
 /// playbooks, only the beginning is read.
 pub fn last_of(playbook: &std::path::Path, except: Option<&str>) -> Option<RecordedRun> {
-    last_in(&Store::open(&Store::usual(), false).ok()?, playbook, except)
+    last_in(&JournalStore::open(&JournalStore::usual(), false).ok()?, playbook, except)
 }
 
-fn last_in(store: &Store, playbook: &std::path::Path, except: Option<&str>) -> Option<RecordedRun> {
+fn last_in(store: &JournalStore, playbook: &std::path::Path, except: Option<&str>) -> Option<RecordedRun> {
     let canonical = |path: PathBuf| path.canonicalize().unwrap_or(path);
     let wanted = canonical(playbook.to_path_buf());
     let is_run_of_playbook = |run: &RecordedRun| {
         let dir = PathBuf::from(&run.asked.dir);
-        run.place.as_ref().is_none_or(|place| place == Place::here())
+        run.place.as_ref().is_none_or(|place| place == RunLocation::here())
             && run.asked.playbooks.iter().any(|playbook| canonical(dir.join(playbook)) == wanted)
     };
     let names = store.list().ok()?;
@@ -714,23 +714,23 @@ fn last_in(store: &Store, playbook: &std::path::Path, except: Option<&str>) -> O
             }
             let (bytes, is_running) = store.read(name).ok()?;
             let run = RecordedRun::read(name, &bytes, is_running)?;
-            (is_run_of_playbook(&run) && run.end == End::Status(0)).then_some(run)
+            (is_run_of_playbook(&run) && run.end == RunEnd::Status(0)).then_some(run)
         },
     )
 }
 
 /// Reads the journal of a run that may still be in progress.
 pub fn so_far(id: &str) -> Option<RecordedRun> {
-    let store = Store::open(&Store::usual(), false).ok()?;
+    let store = JournalStore::open(&JournalStore::usual(), false).ok()?;
     let name = store.list().ok()?.into_iter().rev().find(|name| name.id == id)?;
     let (bytes, is_running) = store.read(&name).ok()?;
     RecordedRun::read(&name, &bytes, is_running)
 }
 
 /// The newest run that was started in the working directory; only the newest [`MAX_RUNS_SEARCHED`] runs are checked.
-fn last_here(store: &Store, names: &[Name]) -> Option<RecordedRun> {
+fn last_here(store: &JournalStore, names: &[JournalName]) -> Option<RecordedRun> {
     let here = std::env::current_dir().ok()?;
-    let made_here = |name: &&Name| {
+    let made_here = |name: &&JournalName| {
         let head = store.read_up_to(name, MAX_HEAD_BYTES).ok();
         let begun = head.and_then(|(head, is_running)| RecordedRun::read(name, &head, is_running));
         begun.is_some_and(|begun| here == std::path::Path::new(&begun.asked.dir))
@@ -780,7 +780,7 @@ pub fn find(word: &str) -> Result<RecordedRun, FindError> {
         let any = || names.iter().rev().find_map(|name| read(&store, name));
         return last_here(&store, &names).or_else(any).ok_or(FindError::Nothing);
     }
-    let mut found: Vec<&Name> = names.iter().filter(|name| name.id.starts_with(word)).collect();
+    let mut found: Vec<&JournalName> = names.iter().filter(|name| name.id.starts_with(word)).collect();
     if let Some(exact) = found.iter().copied().find(|name| name.id == word) {
         found = vec![exact];
     }
@@ -804,7 +804,7 @@ type HelperResults = Arc<tokio::sync::OnceCell<Mutex<HashMap<String, Dict>>>>;
 pub struct Resume {
     /// The ID of the run that is resumed.
     pub id: String,
-    replayable: HashMap<Key, Entry>,
+    replayable: HashMap<ResultKey, RecordedResult>,
     used: AtomicUsize,
     /// The keys that decrypt the results which helpers have stored.
     seals: Vec<[u8; 32]>,
@@ -833,7 +833,7 @@ impl Resume {
 
     /// Requests the results that a helper has stored, once for each helper. When this run succeeds, the helper deletes
     /// the results of the resumed runs, too.
-    pub async fn ask(&self, link: &Arc<Link>) {
+    pub async fn request_stored_results(&self, link: &Arc<Link>) {
         self.helper_results(link).await;
     }
 
@@ -876,7 +876,7 @@ impl Resume {
     }
 
     /// The result to replay for this key. `None` if the task has to run again.
-    pub fn result(&self, key: &Key) -> Option<Done> {
+    pub fn result(&self, key: &ResultKey) -> Option<TaskResult> {
         let entry = self.replayable.get(key)?;
         let kept = entry.kept.as_ref()?;
         self.used.fetch_add(1, Ordering::Relaxed);
@@ -889,9 +889,9 @@ impl Resume {
         }
         let facts = kept.facts.iter().filter_map(|(host, facts)| {
             let facts = facts.as_dict()?.clone();
-            Some(Effect::Facts { host: Arc::from(host.as_str()), facts })
+            Some(PlayEffect::Facts { host: Arc::from(host.as_str()), facts })
         });
-        Some(Done {
+        Some(TaskResult {
             status: entry.status(),
             result: Arc::new(result),
             looped: entry.looped,
@@ -918,7 +918,7 @@ async fn request_results(link: &Link, seals: &[[u8; 32]]) -> HashMap<String, Dic
         let entry = entry.as_dict()?;
         let result = entry.get("result")?.as_dict()?;
         // some entries only record that a job has begun
-        (!result.contains_key(quorate_agent::kept::BEGUN))
+        (!result.contains_key(quorate_agent::result_store::BEGUN))
             .then(|| Some((entry.get("name")?.as_str()?.to_owned(), result.clone())))?
     };
     entries.iter().filter_map(entry).collect()
@@ -929,20 +929,20 @@ pub(crate) mod tests {
     use super::*;
 
     /// A run of successful tasks, each with host, title, begin and end in milliseconds.
-    pub(crate) fn past(entries: &[(&str, &str, u64, u64)]) -> RecordedRun {
+    pub(crate) fn successful_tasks(entries: &[(&str, &str, u64, u64)]) -> RecordedRun {
         let mut bytes = frames::MAGIC.to_vec();
         let mut put = |record: &Record| bytes.extend(frames::encode(&postcard::to_allocvec(record).unwrap()));
         put(&Record::Begun { at: 5, user: "me".into(), pid: 1, asked: RunRequest::default() });
         for (host, title, from, to) in entries {
             let Record::Done(done) = entry(host, title, Status::Ok) else { unreachable!() };
-            put(&Record::Done(Box::new(Entry { from: *from, to: *to, ..*done })));
+            put(&Record::Done(Box::new(RecordedResult { from: *from, to: *to, ..*done })));
         }
-        RecordedRun::read(&Name { at: 5, id: "ab".into() }, &bytes, false).unwrap()
+        RecordedRun::read(&JournalName { at: 5, id: "ab".into() }, &bytes, false).unwrap()
     }
 
     fn entry(host: &str, place: &str, status: Status) -> Record {
-        let key = Key { play: 1, host: host.into(), place: place.into(), handler: false, nth: 0 };
-        Record::Done(Box::new(Entry {
+        let key = ResultKey { play: 1, host: host.into(), place: place.into(), handler: false, nth: 0 };
+        Record::Done(Box::new(RecordedResult {
             key,
             host: host.into(),
             title: place.into(),
@@ -989,14 +989,14 @@ pub(crate) mod tests {
     #[test]
     fn journal_cut_at_any_byte_keeps_whole_records() {
         let (_, bytes, ends) = journal();
-        let name = Name { at: 5, id: "ab".into() };
+        let name = JournalName { at: 5, id: "ab".into() };
         for cut in 0..=bytes.len() {
             let whole = ends.iter().filter(|end| **end <= cut).count();
             let Some(run) = RecordedRun::read(&name, &bytes[..cut], false) else {
                 assert_eq!(whole, 0, "{cut}");
                 continue;
             };
-            assert_eq!(run.end, if whole == 9 { End::Status(2) } else { End::Killed });
+            assert_eq!(run.end, if whole == 9 { RunEnd::Status(2) } else { RunEnd::Killed });
             let places: std::collections::BTreeSet<String> =
                 run.replayable().keys().map(|key| format!("{}@{}", key.host, key.place)).collect();
             let expected: &[&str] = match whole {
@@ -1021,7 +1021,7 @@ pub(crate) mod tests {
             ];
             records.extend(more);
             records.iter().for_each(|r| bytes.extend(frames::encode(&postcard::to_allocvec(r).unwrap())));
-            let run = RecordedRun::read(&Name { at: 5, id: "ab".into() }, &bytes, false).unwrap();
+            let run = RecordedRun::read(&JournalName { at: 5, id: "ab".into() }, &bytes, false).unwrap();
             let mut places: Vec<String> = run.replayable().keys().map(|key| key.place.clone()).collect();
             places.sort();
             places.join(" ")
@@ -1043,21 +1043,26 @@ pub(crate) mod tests {
     #[test]
     fn replayed_results_equal_the_recorded_ones() {
         let (_, bytes, _) = journal();
-        let run = RecordedRun::read(&Name { at: 5, id: "ab".into() }, &bytes, false).unwrap();
+        let run = RecordedRun::read(&JournalName { at: 5, id: "ab".into() }, &bytes, false).unwrap();
         let resume = Resume::of(&run);
-        let key =
-            |place: &str| Key { play: 1, host: "a".into(), place: place.into(), handler: false, nth: 0 };
+        let key = |place: &str| ResultKey {
+            play: 1,
+            host: "a".into(),
+            place: place.into(),
+            handler: false,
+            nth: 0,
+        };
         let done = resume.result(&key("p.yml:3")).unwrap();
         assert_eq!((done.status, done.notify), (Status::Changed, vec!["restart".to_owned()]));
         assert!(resume.result(&key("p.yml:4")).is_none());
-        assert!(resume.result(&Key { nth: 1, ..key("p.yml:3") }).is_none());
+        assert!(resume.result(&ResultKey { nth: 1, ..key("p.yml:3") }).is_none());
         assert_eq!(resume.used(), 1);
     }
 
     #[test]
     fn last_run_of_a_playbook_is_found_by_its_first_record() {
         let home = tempfile::tempdir().unwrap();
-        let store = Store::open(&home.path().join("runs"), true).unwrap();
+        let store = JournalStore::open(&home.path().join("runs"), true).unwrap();
         let dir = home.path().display().to_string();
         let write = |at: u64, playbook: &str, status: Option<u8>, padding: usize| {
             let (id, mut file) = store.create(at).unwrap();

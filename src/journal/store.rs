@@ -17,21 +17,21 @@ use std::path::{Path, PathBuf};
 const KEPT: usize = 200;
 
 /// The folder with a user's journals.
-pub(super) struct Store {
+pub(super) struct JournalStore {
     dir: OwnedFd,
     path: PathBuf,
 }
 
 /// The file name of a journal.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Name {
+pub(super) struct JournalName {
     /// When the run began, in milliseconds since 1970.
     pub(super) at: u64,
     /// The ID of the run, in hexadecimal.
     pub(super) id: String,
 }
 
-impl Name {
+impl JournalName {
     fn file(&self) -> String {
         format!("{:014}-{}.run", self.at, self.id)
     }
@@ -39,7 +39,7 @@ impl Name {
     fn parse(file: &str) -> Option<Self> {
         let (at, id) = file.strip_suffix(".run")?.split_once('-')?;
         let hex = !id.is_empty() && id.bytes().all(|b| b.is_ascii_hexdigit());
-        Some(Name { at: at.parse().ok().filter(|_| hex)?, id: id.to_owned() })
+        Some(JournalName { at: at.parse().ok().filter(|_| hex)?, id: id.to_owned() })
     }
 }
 
@@ -47,7 +47,7 @@ fn other(text: String) -> io::Error {
     io::Error::other(text)
 }
 
-impl Store {
+impl JournalStore {
     /// `$XDG_STATE_HOME/quorate/runs`, or below `~/.local/state`.
     pub(super) fn usual() -> PathBuf {
         crate::environment("XDG_STATE_HOME")
@@ -71,14 +71,14 @@ impl Store {
         if stat.st_mode & 0o077 != 0 {
             rustix::fs::fchmod(&dir, Mode::from_raw_mode(0o700))?;
         }
-        Ok(Store { dir, path: path.to_path_buf() })
+        Ok(JournalStore { dir, path: path.to_path_buf() })
     }
 
     /// Creates a journal and returns the ID of the run. The file is locked as long as it is open.
     pub(super) fn create(&self, at: u64) -> io::Result<(String, File)> {
         for length in [4, 4, 4, 6, 8, 16] {
             let id: String = hex(&random::<8>()?);
-            let name = Name { at, id: id[..length].to_owned() };
+            let name = JournalName { at, id: id[..length].to_owned() };
             if self.list()?.iter().any(|known| known.id == name.id) {
                 continue;
             }
@@ -103,7 +103,7 @@ impl Store {
     }
 
     /// All journals, oldest first.
-    pub(super) fn list(&self) -> io::Result<Vec<Name>> {
+    pub(super) fn list(&self) -> io::Result<Vec<JournalName>> {
         let dir = rustix::fs::openat(
             &self.dir,
             ".",
@@ -114,19 +114,19 @@ impl Store {
         let mut buffer = [MaybeUninit::uninit(); 8192];
         let mut entries = RawDir::new(dir, &mut buffer);
         while let Some(entry) = entries.next() {
-            names.extend(entry?.file_name().to_str().ok().and_then(Name::parse));
+            names.extend(entry?.file_name().to_str().ok().and_then(JournalName::parse));
         }
         names.sort();
         Ok(names)
     }
 
     /// The bytes of a journal, and whether its run is still in progress.
-    pub(super) fn read(&self, name: &Name) -> io::Result<(Vec<u8>, bool)> {
+    pub(super) fn read(&self, name: &JournalName) -> io::Result<(Vec<u8>, bool)> {
         self.read_up_to(name, u64::MAX)
     }
 
     /// The first `max_bytes` bytes of a journal, and whether its run is still in progress.
-    pub(super) fn read_up_to(&self, name: &Name, max_bytes: u64) -> io::Result<(Vec<u8>, bool)> {
+    pub(super) fn read_up_to(&self, name: &JournalName, max_bytes: u64) -> io::Result<(Vec<u8>, bool)> {
         let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::CLOEXEC | OFlags::NONBLOCK;
         let file = rustix::fs::openat(&self.dir, name.file(), flags, Mode::empty())?;
         let stat = rustix::fs::fstat(&file)?;
@@ -195,7 +195,7 @@ mod tests {
     fn other_users_have_no_access_to_folder_and_files() {
         let home = tempfile::tempdir().unwrap();
         let path = home.path().join("state/quorate/runs");
-        let store = Store::open(&path, true).unwrap();
+        let store = JournalStore::open(&path, true).unwrap();
         let (id, mut file) = store.create(1).unwrap();
         file.write_all(&frames::encode(b"x")).unwrap();
         let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
@@ -211,7 +211,7 @@ mod tests {
         assert_eq!(store.key().unwrap(), key);
         assert_eq!(mode(&path.join("key")), 0o600);
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
-        Store::open(&path, false).unwrap();
+        JournalStore::open(&path, false).unwrap();
         assert_eq!(mode(&path), 0o700, "closed again");
     }
 
@@ -221,8 +221,8 @@ mod tests {
         let elsewhere = home.path().join("elsewhere");
         std::fs::create_dir(&elsewhere).unwrap();
         symlink(&elsewhere, home.path().join("runs")).unwrap();
-        assert!(Store::open(&home.path().join("runs"), true).is_err(), "the folder is a link");
-        let store = Store::open(&home.path().join("own"), true).unwrap();
+        assert!(JournalStore::open(&home.path().join("runs"), true).is_err(), "the folder is a link");
+        let store = JournalStore::open(&home.path().join("own"), true).unwrap();
         std::fs::write(elsewhere.join("x"), frames::MAGIC).unwrap();
         symlink(elsewhere.join("x"), home.path().join("own/00000000000001-ab.run")).unwrap();
         symlink(elsewhere.join("x"), home.path().join("own/key")).unwrap();
@@ -234,9 +234,9 @@ mod tests {
     #[test]
     fn only_the_newest_journals_are_kept() {
         let home = tempfile::tempdir().unwrap();
-        let store = Store::open(&home.path().join("own"), true).unwrap();
+        let store = JournalStore::open(&home.path().join("own"), true).unwrap();
         for at in 0..KEPT as u64 + 3 {
-            let name = Name { at, id: format!("{at:04x}") };
+            let name = JournalName { at, id: format!("{at:04x}") };
             std::fs::write(home.path().join("own").join(name.file()), frames::MAGIC).unwrap();
         }
         store.tidy().unwrap();

@@ -15,8 +15,8 @@
 //!
 //! Not here: which step is sent next (`schedule`), the order of jobs on the host ([`Job::after`]).
 
-use crate::connect::{Blob, Link, RunError};
-use crate::playbook::Kw;
+use crate::connect::{Blob, JobError, Link};
+use crate::playbook::InheritedKeyword;
 use crate::program::Step;
 use crate::vars::{Position, TaskView};
 use quorate_agent::protocol::Job;
@@ -36,23 +36,23 @@ pub struct LastJob {
 }
 
 /// The signal that a task has sent its job, or that it needs none.
-pub struct Commit {
+pub struct JobSentSignal {
     /// The job after which the next task has to run on the host, if there is one.
     pub last_job: Option<LastJob>,
     /// Whether the next task may be sent.
     pub allows_next: bool,
 }
 
-type CommitSender = Box<dyn FnOnce(Commit) + Send>;
+type CommitSender = Box<dyn FnOnce(JobSentSignal) + Send>;
 
 /// Tells the scheduler that a task waits until every host has reached its position. Then, the scheduler uses the sender
 /// to let the task continue.
-pub(super) type Park = Arc<dyn Fn(oneshot::Sender<()>) + Send + Sync>;
+pub(super) type WaitSignal = Arc<dyn Fn(oneshot::Sender<()>) + Send + Sync>;
 
 /// A task that runs, or that was sent ahead of its turn.
 pub struct PipelinedTask {
     view: Arc<TaskView>,
-    park: Park,
+    park: WaitSignal,
     /// The job after which this task has to run on the host.
     previous_job: Option<LastJob>,
     commit: Mutex<Option<CommitSender>>,
@@ -72,8 +72,8 @@ impl PipelinedTask {
     /// A task whose turn has come.
     pub fn current(
         position: Option<Position>,
-        park: Park,
-        commit: impl FnOnce(Commit) + Send + 'static,
+        park: WaitSignal,
+        commit: impl FnOnce(JobSentSignal) + Send + 'static,
     ) -> Self {
         PipelinedTask {
             view: Arc::new(TaskView::current(position)),
@@ -106,10 +106,10 @@ impl PipelinedTask {
     pub fn ahead(
         unknown: Vec<String>,
         position: Option<Position>,
-        park: Park,
+        park: WaitSignal,
         previous_job: Option<LastJob>,
         turn: oneshot::Receiver<()>,
-        commit: impl FnOnce(Commit) + Send + 'static,
+        commit: impl FnOnce(JobSentSignal) + Send + 'static,
     ) -> Self {
         PipelinedTask {
             view: Arc::new(TaskView::ahead(unknown, position.clone())),
@@ -154,7 +154,7 @@ impl PipelinedTask {
     pub fn item(
         &self,
         previous: Option<(LastJob, oneshot::Receiver<()>)>,
-        commit: impl FnOnce(Commit) + Send + 'static,
+        commit: impl FnOnce(JobSentSignal) + Send + 'static,
     ) -> Self {
         let position = self.view.position();
         let view = match previous {
@@ -211,7 +211,7 @@ impl PipelinedTask {
         self.dropped.load(Ordering::Acquire)
     }
 
-    fn send_commit(&self, commit: Commit) {
+    fn send_commit(&self, commit: JobSentSignal) {
         let send = self.commit.lock().unwrap_or_else(PoisonError::into_inner).take();
         if let Some(send) = send {
             send(commit);
@@ -225,7 +225,7 @@ impl PipelinedTask {
         link: &Arc<Link>,
         mut job: Job,
         blobs: Vec<Blob>,
-    ) -> Option<Result<Dict, RunError>> {
+    ) -> Option<Result<Dict, JobError>> {
         if self.view.needs_others() {
             self.defer();
             return None;
@@ -246,7 +246,10 @@ impl PipelinedTask {
         // there is a barrier after a task that reads more than variables
         let allows_next = !self.view.reads_world();
         let sent = |id: u64| {
-            self.send_commit(Commit { last_job: Some(LastJob { link: link.clone(), id }), allows_next })
+            self.send_commit(JobSentSignal {
+                last_job: Some(LastJob { link: link.clone(), id }),
+                allows_next,
+            })
         };
         // when the run is stopped, tasks that wait for their turn are withdrawn; a loop that has begun runs to its end
         let withdrawn = async {
@@ -279,7 +282,7 @@ impl PipelinedTask {
         if self.is_deferred() {
             self.forbid_next();
         } else {
-            self.send_commit(Commit {
+            self.send_commit(JobSentSignal {
                 last_job: self.previous_job.clone(),
                 allows_next: succeeded && !self.view.reads_world(),
             });
@@ -297,15 +300,22 @@ impl PipelinedTask {
 /// Whether a step may be sent ahead of its turn: it sends a single job, and affects only its own host.
 pub(super) fn may_be_sent_ahead(step: &Step) -> bool {
     let task = &step.task;
-    let set = |kw: Kw| step.keywords.get(kw).is_some();
+    let set = |kw: InheritedKeyword| step.keywords.get(kw).is_some();
     task.looped.is_none()
         && task.until.is_empty()
         && task.retries.is_none()
         && task.async_seconds.is_none()
         && !task.action.name.contains("{{")
-        && ![Kw::RunOnce, Kw::Throttle, Kw::DelegateTo, Kw::AnyErrorsFatal, Kw::Debugger, Kw::Timeout]
-            .into_iter()
-            .any(set)
+        && ![
+            InheritedKeyword::RunOnce,
+            InheritedKeyword::Throttle,
+            InheritedKeyword::DelegateTo,
+            InheritedKeyword::AnyErrorsFatal,
+            InheritedKeyword::Debugger,
+            InheritedKeyword::Timeout,
+        ]
+        .into_iter()
+        .any(set)
         && sends_one_job(step.module())
 }
 
@@ -321,7 +331,9 @@ pub(super) fn may_stream(step: &Step) -> bool {
         && !task.action.name.contains("{{")
         && control.pause.is_none()
         && control.break_when.is_empty()
-        && ![Kw::DelegateTo, Kw::Debugger, Kw::Timeout].into_iter().any(|kw| step.keywords.get(kw).is_some())
+        && ![InheritedKeyword::DelegateTo, InheritedKeyword::Debugger, InheritedKeyword::Timeout]
+            .into_iter()
+            .any(|kw| step.keywords.get(kw).is_some())
         && (matches!(module, "copy" | "template")
             || (!crate::playbook::actions::is_action(module)
                 && quorate_agent::modules::find(module).is_some()))

@@ -3,8 +3,8 @@
 //! Source: "Role argument validation" of Ansible's documentation; messages of ansible-core 2.19.
 
 use crate::secrets::STARS;
-use quorate_agent::args::{Place, convert};
-use quorate_agent::spec::Kind;
+use quorate_agent::args::{CheckedOn, convert};
+use quorate_agent::spec::ParamType;
 use quorate_value::{Dict, Value, str_of};
 
 /// Checks variables against the `options` of an entry point. Returns all errors, in the order of ansible-core.
@@ -37,20 +37,20 @@ struct Errors {
     unsupported: Vec<(String, String)>,
 }
 
-fn kind(name: &str) -> Option<Kind> {
+fn kind(name: &str) -> Option<ParamType> {
     Some(match name {
-        "str" => Kind::Str,
-        "int" => Kind::Int,
-        "float" => Kind::Float,
-        "bool" => Kind::Bool,
-        "list" => Kind::List,
-        "dict" => Kind::Dict,
-        "path" => Kind::Path,
-        "raw" => Kind::Raw,
-        "jsonarg" => Kind::JsonArg,
-        "json" => Kind::JsonArg,
-        "bytes" => Kind::Bytes,
-        "bits" => Kind::Bits,
+        "str" => ParamType::Str,
+        "int" => ParamType::Int,
+        "float" => ParamType::Float,
+        "bool" => ParamType::Bool,
+        "list" => ParamType::List,
+        "dict" => ParamType::Dict,
+        "path" => ParamType::Path,
+        "raw" => ParamType::Raw,
+        "jsonarg" => ParamType::JsonArg,
+        "json" => ParamType::JsonArg,
+        "bytes" => ParamType::Bytes,
+        "bits" => ParamType::Bits,
         _ => return None,
     })
 }
@@ -88,7 +88,7 @@ fn check_level(spec: &Dict, given: &Dict, inside: &[&str], errors: &mut Errors) 
         let optional = !flag(options, "required") && options.get("default").is_none_or(Value::is_null);
         let Some(value) = given.get(name).filter(|value| !(value.is_null() && optional)) else { continue };
         if flag(options, "no_log") {
-            crate::secrets::keep_option(value);
+            crate::secrets::register_option(value);
         }
         if let Some(value) = converted(name, options, value, &context, &mut errors.messages) {
             values.push((name, options, value));
@@ -147,7 +147,7 @@ fn converted(
     let reason = |why: &dyn std::fmt::Display| {
         if is_hidden(options) { "the value is hidden by no_log".to_owned() } else { why.to_string() }
     };
-    let value = match convert(kind, value, Place::Controller) {
+    let value = match convert(kind, value, CheckedOn::Controller) {
         Ok(value) => value,
         Err(why) => {
             messages.push(format!(
@@ -162,13 +162,13 @@ fn converted(
     let Some((items, (element, element_kind))) = value
         .as_list()
         .zip(element.and_then(|element| self::kind(&element).map(|kind| (element, kind))))
-        .filter(|_| kind == Kind::List)
+        .filter(|_| kind == ParamType::List)
     else {
         return Some(value);
     };
     let mut all = Vec::with_capacity(items.len());
     for item in items {
-        match convert(element_kind, item, Place::Controller) {
+        match convert(element_kind, item, CheckedOn::Controller) {
             Ok(item) => all.push(item),
             Err(why) => messages.push(format!(
                 "Elements value for option '{name}'{context} is of type {} and we were unable to convert to {element}: {}",

@@ -5,20 +5,20 @@
 //! Not here: scheduling (`schedule`), running a task (`task`), applying its result (`results`).
 
 use super::Run;
-use super::ahead::{self, Commit, LastJob, PipelinedTask};
-use super::debugger::{self, Decision};
+use super::ahead::{self, JobSentSignal, LastJob, PipelinedTask};
+use super::debugger::{self, DebuggerChoice};
 use super::includes::{self, IncludeRequest};
 use super::outbox::Outbox;
 use super::runner::Runner;
 use super::schedule::{Action, HostStatus, Included, Input, MetaAction, Schedule, StepFacts, StepResult};
-use super::task::{self, Done, Effect, registered};
-use crate::compile::include::{self, Include};
+use super::task::{self, PlayEffect, TaskResult, registered};
+use crate::compile::include::{self, DynamicInclude};
 use crate::diag::Diag;
-use crate::playbook::Kw;
+use crate::playbook::InheritedKeyword;
 use crate::playbook::span_of;
 use crate::program::{Slot, Step, StepId};
 use crate::report::{Counts, Event, Status};
-use crate::vars::{PlayVars, Position, Progress, Shared, TaskScope, TaskView, render};
+use crate::vars::{BatchProgress, PlayVars, Position, SharedVars, TaskScope, TaskView, render};
 use futures::FutureExt as _;
 use quorate_value::{Span, Str, Value, dict, str_of};
 use std::collections::hash_map::Entry;
@@ -32,8 +32,8 @@ use tokio::sync::{mpsc, oneshot};
 enum Message {
     Event(StepId, Event),
     /// A task has sent its job; the next one may be sent.
-    Sent(usize, Arc<Step>, Commit),
-    Done(usize, Arc<Step>, Box<Done>),
+    Sent(usize, Arc<Step>, JobSentSignal),
+    Done(usize, Arc<Step>, Box<TaskResult>),
     /// A task does not begin, because the run was interrupted.
     NotBegun(usize, Arc<Step>),
     /// A task has read other hosts' state, and waits until all hosts have reached its position.
@@ -65,7 +65,7 @@ struct Waiting {
 
 /// The task that a host runs, for the journal.
 struct RunningTask {
-    key: crate::journal::Key,
+    key: crate::journal::ResultKey,
     began: Instant,
     /// Whether its result is taken from an earlier run.
     replayed: bool,
@@ -101,7 +101,7 @@ pub(super) struct Batch {
     /// Whether failures of all tasks start the debugger.
     debugs: bool,
     /// The position that all hosts have reached; running tasks read it.
-    progress: Arc<Progress>,
+    progress: Arc<BatchProgress>,
     /// For each position: the hosts whose old variables are kept there, for slower hosts.
     pub(super) versions: BTreeMap<usize, HashSet<Arc<str>>>,
     interrupted: bool,
@@ -154,7 +154,7 @@ impl Batch {
 
 /// Renders keywords for hosts of a batch.
 struct Rendered<'a> {
-    shared: &'a Arc<Shared>,
+    shared: &'a Arc<SharedVars>,
     vars: &'a Arc<PlayVars>,
     names: &'a [Arc<str>],
 }
@@ -164,7 +164,7 @@ impl Rendered<'_> {
         TaskScope::new(self.shared, self.vars, &self.names[host], Some(step))
     }
 
-    fn flag(&self, step: &Arc<Step>, host: usize, kw: Kw) -> bool {
+    fn flag(&self, step: &Arc<Step>, host: usize, kw: InheritedKeyword) -> bool {
         let value = step.keywords.get(kw);
         value.is_some_and(|value| render::flag(&self.scope(step, host), value).unwrap_or(false))
     }
@@ -172,15 +172,15 @@ impl Rendered<'_> {
 
 impl StepFacts for Rendered<'_> {
     fn runs_once(&self, step: &Arc<Step>, host: usize) -> bool {
-        self.flag(step, host, Kw::RunOnce)
+        self.flag(step, host, InheritedKeyword::RunOnce)
     }
 
     fn any_errors_fatal(&self, step: &Arc<Step>, host: usize) -> bool {
-        self.flag(step, host, Kw::AnyErrorsFatal)
+        self.flag(step, host, InheritedKeyword::AnyErrorsFatal)
     }
 
     fn throttle(&self, step: &Arc<Step>, host: usize) -> Result<Option<usize>, Diag> {
-        let Some(value) = step.keywords.get(Kw::Throttle) else { return Ok(None) };
+        let Some(value) = step.keywords.get(InheritedKeyword::Throttle) else { return Ok(None) };
         let wrong = |why: String| {
             let text = format!("Failed to convert the throttle value to an integer: {why}");
             Diag::error("E0224", text).at(span_of(value, step.task.span))
@@ -376,7 +376,7 @@ impl Runner {
         batch: &mut Batch,
         host: usize,
         step: Arc<Step>,
-        done: Done,
+        done: TaskResult,
         sender: &Sender,
     ) -> Result<(), Diag> {
         let name = batch.names[host].clone();
@@ -388,14 +388,14 @@ impl Runner {
             self.announce(batch, &step, host);
             match self.debug(batch, &step, &name, &done) {
                 None => {}
-                Some(Decision::Continue) => shown = true,
-                Some(Decision::Redo(step)) => {
+                Some(DebuggerChoice::Continue) => shown = true,
+                Some(DebuggerChoice::Redo(step)) => {
                     let at = batch.schedule.position_of(host);
                     self.begin(batch, host, &step, at);
                     self.launch_current(batch, host, &step, at, sender);
                     return Ok(());
                 }
-                Some(Decision::Quit) => {
+                Some(DebuggerChoice::Quit) => {
                     self.run.interrupt();
                     return self.step(batch, Input::NotBegun { host, step: step.id }, sender);
                 }
@@ -416,7 +416,14 @@ impl Runner {
     }
 
     /// Writes the result of a task to the journal and the forecast.
-    fn record(&mut self, batch: &mut Batch, host: usize, step: &Arc<Step>, name: &Arc<str>, done: Done) {
+    fn record(
+        &mut self,
+        batch: &mut Batch,
+        host: usize,
+        step: &Arc<Step>,
+        name: &Arc<str>,
+        done: TaskResult,
+    ) {
         let Some(running) = batch.hosts[host].running.take() else { return };
         if let Some(forecast) = self.run.forecast.get() {
             forecast.ended(&running.key, name, step, &done);
@@ -452,9 +459,9 @@ impl Runner {
         batch: &mut Batch,
         step: &Arc<Step>,
         name: &Arc<str>,
-        done: &Done,
-    ) -> Option<Decision> {
-        if !batch.debugs && step.keywords.get(Kw::Debugger).is_none() {
+        done: &TaskResult,
+    ) -> Option<DebuggerChoice> {
+        if !batch.debugs && step.keywords.get(InheritedKeyword::Debugger).is_none() {
             return None;
         }
         let scope = TaskScope::new(&self.run.shared, &batch.vars, name, Some(step));
@@ -521,7 +528,8 @@ impl Runner {
         let occurrences = self.occurrences.entry((name.clone(), place.clone(), handler)).or_default();
         let nth = *occurrences;
         *occurrences += 1;
-        let key = crate::journal::Key { play: self.number, host: name.to_string(), place, handler, nth };
+        let key =
+            crate::journal::ResultKey { play: self.number, host: name.to_string(), place, handler, nth };
         let done = self.run.resume.get().and_then(|resume| resume.result(&key));
         batch.hosts[host].running =
             Some(RunningTask { key, began: Instant::now(), replayed: done.is_some() });
@@ -598,7 +606,7 @@ impl Runner {
     }
 
     /// The journal key of a task whose turn has not come. `None` if there is no journal.
-    fn key_ahead(&self, batch: &Batch, host: usize, step: &Arc<Step>) -> Option<crate::journal::Key> {
+    fn key_ahead(&self, batch: &Batch, host: usize, step: &Arc<Step>) -> Option<crate::journal::ResultKey> {
         self.run.journal.get()?;
         let name = &batch.names[host];
         let (place, handler) = (crate::journal::place(step), step.context.handlers);
@@ -608,7 +616,7 @@ impl Runner {
         let before = batch.hosts[host].ahead.iter().filter(same).count() as u32;
         let occurrences = self.occurrences.get(&(name.clone(), place.clone(), handler)).copied();
         let nth = occurrences.unwrap_or(0) + before;
-        Some(crate::journal::Key { play: self.number, host: name.to_string(), place, handler, nth })
+        Some(crate::journal::ResultKey { play: self.number, host: name.to_string(), place, handler, nth })
     }
 
     fn launch(
@@ -700,8 +708,12 @@ impl Runner {
             }
             // in the play's order, not in the order of arrival
             group.hosts.sort_unstable();
-            let include =
-                Include { step: &group.step, name: &group.include, args: &group.args, locals: &group.locals };
+            let include = DynamicInclude {
+                step: &group.step,
+                name: &group.include,
+                args: &group.args,
+                locals: &group.locals,
+            };
             match include::load(&self.compiler, &batch.vars, &batch.names[group.hosts[0]], &include) {
                 Ok(part) => {
                     let event = Event::Included {
@@ -744,7 +756,7 @@ impl Runner {
     }
 
     /// The result of an include that could not be read.
-    fn include_failed(&self, diag: &Diag, step: &Arc<Step>, include: &str) -> Done {
+    fn include_failed(&self, diag: &Diag, step: &Arc<Step>, include: &str) -> TaskResult {
         let ansible = self.run.shared.options.ansible_mode;
         let by_ansible = diag.ansible.as_ref().filter(|_| ansible);
         let message = by_ansible.unwrap_or(&diag.message).trim_end().to_owned();
@@ -762,7 +774,7 @@ impl Runner {
             help: if ansible { diag.help.clone() } else { diag.way_out() },
             code: (!ansible).then_some(diag.code),
         };
-        Done::failure(result, error)
+        TaskResult::failure(result, error)
     }
 
     /// Answers [`Action::Meta`]: the action of a `meta` task, and whether its condition is true for a host.
@@ -884,7 +896,7 @@ impl Runner {
         if action == MetaAction::ClearHostErrors {
             return;
         }
-        let outcome = crate::report::Outcome {
+        let outcome = crate::report::ReportedResult {
             host: name.clone(),
             delegate: None,
             status: Status::Skipped,
@@ -956,7 +968,7 @@ impl Runner {
             },
             |v| str_of(&v),
         );
-        step.titled(&rendered)
+        step.title_with_role(&rendered)
     }
 
     /// The part of a result that the scheduler needs.
@@ -965,7 +977,7 @@ impl Runner {
         batch: &Batch,
         host: usize,
         step: &Arc<Step>,
-        done: &Done,
+        done: &TaskResult,
         replayed: bool,
     ) -> StepResult {
         let failed = done.status == Status::Failed && !done.ignored;
@@ -983,7 +995,7 @@ impl Runner {
             ignored: done.ignored,
             changed: done.result.get("changed").is_some_and(Value::is_truthy),
             replayed,
-            includes: done.effects.iter().any(|effect| matches!(effect, Effect::Expand(_))),
+            includes: done.effects.iter().any(|effect| matches!(effect, PlayEffect::Expand(_))),
             include_failed: step.could_not_include(&done.result),
             has_effects: !done.effects.is_empty(),
             failure,
@@ -1006,7 +1018,7 @@ impl Runner {
         let title = self.title_of(&scope, step);
         let check = step
             .keywords
-            .get(Kw::CheckMode)
+            .get(InheritedKeyword::CheckMode)
             .and_then(Value::to_bool_loose)
             .unwrap_or(self.run.shared.options.check);
         if let Some(forecast) = self.run.forecast.get() {
@@ -1058,19 +1070,19 @@ async fn check_against_plan(
     host: &Arc<str>,
     step: &Arc<Step>,
     rescuing: Option<&(Value, Value)>,
-    key: Option<crate::journal::Key>,
+    key: Option<crate::journal::ResultKey>,
     pipelined: &PipelinedTask,
-) -> Option<Done> {
+) -> Option<TaskResult> {
     let plan = run.saved_plan.get()?;
     let key = key?;
     // not needed if the task sets check mode itself or changes no host, or if the plan does not predict its result
-    let sets_check_mode = step.keywords.get(Kw::CheckMode).is_some();
+    let sets_check_mode = step.keywords.get(InheritedKeyword::CheckMode).is_some();
     if sets_check_mode || crate::playbook::actions::runs_again(step.module()) || plan.lets_run(&key) {
         return None;
     }
     let mut keywords = (*step.keywords).clone();
-    keywords.set(Kw::CheckMode, Value::Bool(true));
-    keywords.set(Kw::Diff, Value::Bool(true));
+    keywords.set(InheritedKeyword::CheckMode, Value::Bool(true));
+    keywords.set(InheritedKeyword::Diff, Value::Bool(true));
     let check_step = Arc::new(Step { keywords: Arc::new(keywords), ..Step::clone(step) });
     let check_result =
         task::run(run, play, host, &check_step, rescuing.cloned(), &|_| (), Some(pipelined)).await;
@@ -1085,7 +1097,7 @@ async fn check_against_plan(
             help: Some("make a new plan and review it".into()),
             code: None,
         };
-        return Some(Done::failure(result, error));
+        return Some(TaskResult::failure(result, error));
     }
     if check_result.status == Status::Changed {
         plan.begins(host);
@@ -1094,7 +1106,11 @@ async fn check_against_plan(
 }
 
 /// Returns a callback that reports to the scheduler that a task has sent its job.
-fn commit_callback(host: usize, step: &Arc<Step>, sender: &Sender) -> impl FnOnce(Commit) + Send + 'static {
+fn commit_callback(
+    host: usize,
+    step: &Arc<Step>,
+    sender: &Sender,
+) -> impl FnOnce(JobSentSignal) + Send + 'static {
     let (step, sender) = (step.clone(), sender.clone());
     move |commit| {
         sender.send(Message::Sent(host, step, commit)).ok();
@@ -1102,7 +1118,7 @@ fn commit_callback(host: usize, step: &Arc<Step>, sender: &Sender) -> impl FnOnc
 }
 
 /// Returns a callback that reports to the scheduler that a task waits until all hosts have reached its position.
-fn park_callback(host: usize, sender: &Sender) -> ahead::Park {
+fn park_callback(host: usize, sender: &Sender) -> ahead::WaitSignal {
     let sender = sender.clone();
     Arc::new(move |resume| {
         sender.send(Message::Parked(host, resume)).ok();

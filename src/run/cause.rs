@@ -5,14 +5,14 @@
 //!
 //! **Invariant:** no code searches the messages of Quorate or Ansible for words, so these can be reworded.
 
-use crate::connect::Stage;
+use crate::connect::ConnectStage;
 use quorate_agent::module::FailureKind;
-use quorate_template::{Error as TemplateError, Kind};
+use quorate_template::{Error as TemplateError, TemplateErrorKind};
 use std::sync::Arc;
 
 /// The kind of a failure.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Cause {
+pub enum FailureCause {
     /// This variable does not exist.
     Undefined(Arc<str>),
     /// A value has no such attribute or item.
@@ -30,34 +30,34 @@ pub enum Cause {
     /// A member did not become healthy in time.
     Unhealthy,
     /// The host could not be reached, or privilege escalation failed.
-    Connection(Stage),
+    Connection(ConnectStage),
     /// The kind of failure that the module reported.
     Module(FailureKind),
 }
 
-impl Cause {
+impl FailureCause {
     /// The error code in [`crate::codes::CODES`].
     pub fn code(&self) -> &'static str {
         match self {
-            Cause::Undefined(_) => "E0400",
-            Cause::NoElement => "E0401",
-            Cause::Template => "E0402",
-            Cause::NotBoolean => "E0403",
-            Cause::NoFile => "E0412",
-            Cause::Timeout => "E0414",
-            Cause::Unhealthy => "E0419",
-            Cause::NotAList => "E0420",
-            Cause::Connection(stage) => match stage {
-                Stage::Name => "E0500",
-                Stage::Tcp => "E0501",
-                Stage::HostKey => "E0502",
-                Stage::Auth => "E0503",
-                Stage::Become => "E0504",
-                Stage::Slow => "E0505",
-                Stage::Helper => "E0506",
-                Stage::Lost => "E0507",
+            FailureCause::Undefined(_) => "E0400",
+            FailureCause::NoElement => "E0401",
+            FailureCause::Template => "E0402",
+            FailureCause::NotBoolean => "E0403",
+            FailureCause::NoFile => "E0412",
+            FailureCause::Timeout => "E0414",
+            FailureCause::Unhealthy => "E0419",
+            FailureCause::NotAList => "E0420",
+            FailureCause::Connection(stage) => match stage {
+                ConnectStage::Name => "E0500",
+                ConnectStage::Tcp => "E0501",
+                ConnectStage::HostKey => "E0502",
+                ConnectStage::Auth => "E0503",
+                ConnectStage::Become => "E0504",
+                ConnectStage::Slow => "E0505",
+                ConnectStage::Helper => "E0506",
+                ConnectStage::Lost => "E0507",
             },
-            Cause::Module(kind) => match kind {
+            FailureCause::Module(kind) => match kind {
                 FailureKind::UnknownArgument => "E0145",
                 FailureKind::MissingArgument => "E0146",
                 FailureKind::ArgumentValue => "E0147",
@@ -70,25 +70,25 @@ impl Cause {
     }
 }
 
-impl From<&TemplateError> for Cause {
+impl From<&TemplateError> for FailureCause {
     fn from(error: &TemplateError) -> Self {
         match (error.kind(), error.name()) {
-            (Kind::Undefined, Some(name)) => Cause::Undefined(Arc::from(name)),
-            (Kind::Undefined, None) => Cause::NoElement,
-            (Kind::Conditional, _) => Cause::NotBoolean,
-            _ => Cause::Template,
+            (TemplateErrorKind::Undefined, Some(name)) => FailureCause::Undefined(Arc::from(name)),
+            (TemplateErrorKind::Undefined, None) => FailureCause::NoElement,
+            (TemplateErrorKind::Conditional, _) => FailureCause::NotBoolean,
+            _ => FailureCause::Template,
         }
     }
 }
 
-impl From<Stage> for Cause {
-    fn from(stage: Stage) -> Self {
-        Cause::Connection(stage)
+impl From<ConnectStage> for FailureCause {
+    fn from(stage: ConnectStage) -> Self {
+        FailureCause::Connection(stage)
     }
 }
 
-impl From<FailureKind> for Cause {
+impl From<FailureKind> for FailureCause {
     fn from(kind: FailureKind) -> Self {
-        Cause::Module(kind)
+        FailureCause::Module(kind)
     }
 }

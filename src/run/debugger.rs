@@ -1,12 +1,12 @@
 //! The task debugger: `debugger:`, `strategy: debug`, `ANSIBLE_ENABLE_TASK_DEBUGGER`.
 //!
-//! In: a step that has ended on a host, and the user's commands from standard input. Out: a [`Decision`].
+//! In: a step that has ended on a host, and the user's commands from standard input. Out: a [`DebuggerChoice`].
 //!
 //! Source: "Debugging tasks" of Ansible's documentation.
 
 use super::Run;
-use super::task::{Done, registered};
-use crate::playbook::{Kw, Task};
+use super::task::{TaskResult, registered};
+use crate::playbook::{InheritedKeyword, Task};
 use crate::program::Step;
 use crate::report::{Status, display};
 use crate::vars::{PlayVars, TaskScope, render};
@@ -14,7 +14,7 @@ use quorate_value::{Dict, Str, Value, dict, repr, str_of};
 use std::sync::Arc;
 
 /// The user's decision.
-pub(super) enum Decision {
+pub(super) enum DebuggerChoice {
     /// Keep the result and continue.
     Continue,
     /// Run this step, which the user may have changed.
@@ -30,7 +30,9 @@ const HELP: &str = "\nDocumented commands (type help <topic>):\n================
 pub(super) fn possible(run: &Run, strategy: &str, program: &crate::program::Program) -> bool {
     debugs_all_tasks(run, strategy)
         || program.iter().any(|slot| match &slot.node {
-            crate::program::Node::Step(step) => step.keywords.get(Kw::Debugger).is_some(),
+            crate::program::SlotContent::Step(step) => {
+                step.keywords.get(InheritedKeyword::Debugger).is_some()
+            }
             _ => false,
         })
 }
@@ -45,14 +47,21 @@ pub(super) fn is_enabled_for(
     run: &Run,
     scope: &TaskScope,
     step: &Step,
-    done: &Done,
+    done: &TaskResult,
     debugs_all_tasks: bool,
 ) -> bool {
     let ignored = run.shared.settings.flag("TASK_DEBUGGER_IGNORE_ERRORS")
-        && step.keywords.get(Kw::IgnoreErrors).is_some_and(|v| render::flag(scope, v).unwrap_or(false));
+        && step
+            .keywords
+            .get(InheritedKeyword::IgnoreErrors)
+            .is_some_and(|v| render::flag(scope, v).unwrap_or(false));
     let failed = done.status == Status::Failed && !ignored;
     let unreachable = done.status == Status::Unreachable;
-    let word = step.keywords.get(Kw::Debugger).and_then(|v| render::value(scope, v).ok()).map(|v| str_of(&v));
+    let word = step
+        .keywords
+        .get(InheritedKeyword::Debugger)
+        .and_then(|v| render::value(scope, v).ok())
+        .map(|v| str_of(&v));
     match word.as_deref() {
         Some("always") => true,
         Some("never") => false,
@@ -70,8 +79,8 @@ pub(super) fn prompt_for_decision(
     host: &Arc<str>,
     step: &Arc<Step>,
     title: &str,
-    done: &Done,
-) -> Decision {
+    done: &TaskResult,
+) -> DebuggerChoice {
     let mut edited = step.clone();
     let mut args = step.task.action.args.clone();
     let mut vars = (*step.task.vars).clone();
@@ -79,15 +88,15 @@ pub(super) fn prompt_for_decision(
         display::prompt(&format!("[{host}] TASK: {title} (debug)> "));
         let mut line = String::new();
         if !matches!(std::io::stdin().read_line(&mut line), Ok(n) if n > 0) {
-            return Decision::Quit;
+            return DebuggerChoice::Quit;
         }
         let line = line.trim();
         let (word, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
         match word {
             "" => {}
-            "c" | "continue" => return Decision::Continue,
-            "q" | "quit" | "EOF" => return Decision::Quit,
-            "r" | "redo" => return Decision::Redo(with_changes(step, args, vars)),
+            "c" | "continue" => return DebuggerChoice::Continue,
+            "q" | "quit" | "EOF" => return DebuggerChoice::Quit,
+            "r" | "redo" => return DebuggerChoice::Redo(with_changes(step, args, vars)),
             "u" | "update_task" => edited = with_changes(step, args.clone(), vars.clone()),
             "h" | "help" | "?" => display::out(HELP),
             "p" | "pprint" => {
@@ -97,7 +106,7 @@ pub(super) fn prompt_for_decision(
             _ => {
                 let scope = TaskScope::new(&run.shared, play, host, Some(&edited));
                 if let Err(why) = assign(scope, &mut args, &mut vars, line) {
-                    display::out(&why);
+                    display::out(&why.to_string());
                 }
             }
         }
@@ -125,7 +134,7 @@ fn expression_output(
     args: &Value,
     host: &str,
     title: &str,
-    done: &Done,
+    done: &TaskResult,
     what: &str,
 ) -> String {
     match what {
@@ -161,23 +170,33 @@ fn expression_output(
     }
 }
 
+/// Why a line is no assignment, as Ansible's debugger prints it.
+#[derive(Debug, thiserror::Error)]
+enum AssignError {
+    /// The line, which begins with an unknown name.
+    #[error("{}", name_error(.0))]
+    Name(String),
+    #[error("***SyntaxError:SyntaxError('invalid syntax')")]
+    Syntax,
+    #[error("***{0}")]
+    Expression(#[from] quorate_template::Error),
+}
+
 /// Runs `task.args["name"] = expression` or `task_vars["name"] = expression`.
-fn assign(scope: TaskScope, args: &mut Value, vars: &mut Dict, line: &str) -> Result<(), String> {
-    let unknown = || name_error(line);
+fn assign(scope: TaskScope, args: &mut Value, vars: &mut Dict, line: &str) -> Result<(), AssignError> {
     let (is_argument, rest) = if let Some(rest) = line.strip_prefix("task.args") {
         (true, rest)
     } else if let Some(rest) = line.strip_prefix("task_vars") {
         (false, rest)
     } else {
-        return Err(unknown());
+        return Err(AssignError::Name(line.to_owned()));
     };
-    let invalid = || "***SyntaxError:SyntaxError('invalid syntax')".to_owned();
-    let rest = rest.trim_start().strip_prefix('[').ok_or_else(invalid)?;
-    let quote = rest.chars().next().filter(|c| matches!(c, '\'' | '"')).ok_or_else(invalid)?;
-    let (key, rest) = rest[1..].split_once(quote).ok_or_else(invalid)?;
-    let rest = rest.trim_start().strip_prefix(']').ok_or_else(invalid)?.trim_start();
-    let written = rest.strip_prefix('=').ok_or_else(invalid)?.trim();
-    let value = render::expression(&scope, &Str::new(written).trusted()).map_err(|e| format!("***{e}"))?;
+    let rest = rest.trim_start().strip_prefix('[').ok_or(AssignError::Syntax)?;
+    let quote = rest.chars().next().filter(|c| matches!(c, '\'' | '"')).ok_or(AssignError::Syntax)?;
+    let (key, rest) = rest[1..].split_once(quote).ok_or(AssignError::Syntax)?;
+    let rest = rest.trim_start().strip_prefix(']').ok_or(AssignError::Syntax)?.trim_start();
+    let written = rest.strip_prefix('=').ok_or(AssignError::Syntax)?.trim();
+    let value = render::expression(&scope, &Str::new(written).trusted())?;
     // a user at this prompt may write templates
     let value = value.trusted();
     if is_argument {

@@ -5,7 +5,7 @@
 //!
 //! **Invariant:** this changes only the output. No result and no exit status depends on it.
 
-use super::Cause;
+use super::FailureCause;
 use crate::playbook::span_of;
 use crate::program::Step;
 use crate::report::ErrorChain;
@@ -22,7 +22,7 @@ const MAX_VALUES: usize = 4;
 /// A failure of a task.
 pub(super) struct FailureDetails<'a> {
     /// The kind of failure, if the failing code has set it.
-    pub cause: Option<&'a Cause>,
+    pub cause: Option<&'a FailureCause>,
     /// Advice of the failing code.
     pub help: Option<&'a str>,
     /// Messages with their places in the playbook.
@@ -44,7 +44,7 @@ pub(super) fn chain(scope: &TaskScope, step: &Step, failure: &FailureDetails) ->
         ErrorChain { links: failure.links.to_vec(), help: failure.help.map(str::to_owned), code: None };
     if failure.hidden && crate::secrets::masks_plain() {
         // hide the arguments as written, too: messages show excerpts of the playbook
-        crate::secrets::keep_hidden(&step.task.action.args);
+        crate::secrets::register_hidden(&step.task.action.args);
         if may_repeat_values(failure) {
             let place = failure.links.last().map(|(_, span)| *span).unwrap_or_default();
             chain.links = vec![("Task failed: the message is hidden by no_log".to_owned(), place)];
@@ -76,12 +76,12 @@ pub(super) fn chain(scope: &TaskScope, step: &Step, failure: &FailureDetails) ->
 fn may_repeat_values(failure: &FailureDetails) -> bool {
     match failure.cause {
         Some(
-            Cause::Undefined(_)
-            | Cause::NoElement
-            | Cause::NotBoolean
-            | Cause::Timeout
-            | Cause::Unhealthy
-            | Cause::Connection(_),
+            FailureCause::Undefined(_)
+            | FailureCause::NoElement
+            | FailureCause::NotBoolean
+            | FailureCause::Timeout
+            | FailureCause::Unhealthy
+            | FailureCause::Connection(_),
         ) => false,
         Some(_) => true,
         None => match FailureKind::of(failure.result) {
@@ -101,8 +101,8 @@ fn code_and_help(
 ) -> Option<(&'static str, Option<String>)> {
     if let Some(cause) = failure.cause {
         let help = match cause {
-            Cause::Undefined(name) => similar_variable(scope, name, failure.hidden),
-            Cause::NotBoolean => {
+            FailureCause::Undefined(name) => similar_variable(scope, name, failure.hidden),
+            FailureCause::NotBoolean => {
                 Some("write a comparison, or `… is truthy`, whose result is true or false".into())
             }
             _ => None,
@@ -131,7 +131,7 @@ fn code_of_module_failure(step: &Step, result: &Dict) -> Option<(&'static str, O
     if let Some(kind) = kind
         && !(of_services && matches!(kind, FailureKind::NotPermitted | FailureKind::NoSuchUnit))
     {
-        return Some((Cause::from(kind).code(), None));
+        return Some((FailureCause::from(kind).code(), None));
     }
     if of_services {
         let written = step.task.action.args.as_dict().and_then(|args| args.get("name"));

@@ -25,22 +25,22 @@ pub(crate) mod shell;
 mod start;
 
 use super::actions::ActionCall;
-use super::task::Failure;
+use super::task::TaskFailure;
 use crate::report::Event;
 use crate::run::actions::etcd::host;
 use cluster::{Cluster, GuardContext};
-use group::Answer;
+use group::GroupDecision;
 pub(crate) use question::Intent;
-use quorate_etcd::guard::Note;
+use quorate_etcd::guard::GrantNote;
 use quorate_etcd::{
-    Claim, Claims, Condition, Effect, MemberId, Observation, Policy, SeenMember, Step, Target, Verdict, Why,
-    may,
+    Claim, ClaimEffect, Claims, ClusterChange, GrantedStep, GuardPolicy, MemberCondition, MemberId,
+    Observation, RefusalReason, SeenMember, TargetMember, check_step,
 };
 use quorate_value::{Dict, Value, dict};
-use reach::{FailedAttempts, Reach, Through};
-use recognise::{Kind, Subject};
+use reach::{ClusterConnections, FailedAttempts, HelperRoute};
+use recognise::{DetectedEffect, Subject};
 pub use settle::Permit;
-use settle::{Afterwards, Watch};
+use settle::{SettleCondition, StoppedMember};
 use shell::DetectedAction;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -67,7 +67,7 @@ pub struct Guard {
     shared: Arc<GuardState>,
     memory: Arc<FailedAttempts>,
     locks: lease::Locks,
-    groups: group::Groups,
+    groups: group::HostGroups,
 }
 
 /// State that all permits of a run share.
@@ -177,10 +177,10 @@ impl RefusedStep {
     }
 
     /// The refusal as the result of a task.
-    pub(crate) fn into_failure(self) -> Failure {
+    pub(crate) fn into_failure(self) -> TaskFailure {
         let facts: Value = self.facts.iter().map(Value::from).collect();
         let result = dict! {"changed" => false, "failed" => true, "msg" => self.message, "refused" => self.code, "facts" => facts};
-        Failure { result, ..Failure::default() }
+        TaskFailure { result, ..TaskFailure::default() }
     }
 }
 
@@ -189,7 +189,7 @@ pub(crate) fn takes_away(module: &str, args: &Dict) -> bool {
     let mut detected = recognise::of_module(module, args);
     // whether an upgrade concerns etcd can be found out only on the host
     detected.retain(|action| !matches!(action.subject, Subject::Packages(_)));
-    recognise::combined_action(&detected, &[], &[]).is_some_and(|action| action.kind != Kind::Start)
+    recognise::combined_action(&detected, &[], &[]).is_some_and(|action| action.kind != DetectedEffect::Start)
 }
 
 impl Guard {
@@ -207,16 +207,16 @@ impl Guard {
     }
 
     /// Checks whether the step may run now. Waits for the lock of the cluster, and for temporary reasons to end.
-    pub async fn ask(&self, call: &ActionCall<'_>) -> Result<Option<Permit>, RefusedStep> {
+    pub async fn check_step(&self, call: &ActionCall<'_>) -> Result<Option<Permit>, RefusedStep> {
         let detected = recognise::detected(call);
         if detected.is_empty() {
             return Ok(None);
         }
         // boxed because every task calls this function, but few need the large future
-        Box::pin(self.check_step(call, detected)).await
+        Box::pin(self.check_detected(call, detected)).await
     }
 
-    async fn check_step(
+    async fn check_detected(
         &self,
         call: &ActionCall<'_>,
         detected: Vec<DetectedAction>,
@@ -241,7 +241,7 @@ impl Guard {
         }
         tracing::debug!(host, cluster = cluster.name(), kind = ?action.kind, task = %call.step.title(), "the guard decides");
         let cluster_lock = self.cluster_lock(cluster.name());
-        if matches!(action.kind, Kind::Start | Kind::Restart)
+        if matches!(action.kind, DetectedEffect::Start | DetectedEffect::Restart)
             && pod.is_none()
             && self.allowed().get(host) != Some(&Allowed::Purge)
             && let Some(refusal) = Box::pin(start::refusal(call, &context, &cluster, &action, host)).await
@@ -253,7 +253,7 @@ impl Guard {
             // the facts are left out, because they are advice, and the user has decided otherwise
             call.run.emit(Event::Warning(RefusedStep { facts: Vec::new(), ..refusal }.override_text()));
         }
-        if action.kind == Kind::Start {
+        if action.kind == DetectedEffect::Start {
             self.forget_allowance(host);
             cluster_lock.touch(host, true);
             return Ok(None);
@@ -266,12 +266,12 @@ impl Guard {
             cluster.policy.allow_degraded = true;
             cluster.policy.allow_outage |= whole;
         }
-        let through = pod.is_none().then(|| Through::new(call.target.clone(), call.become_.cloned()));
+        let through = pod.is_none().then(|| HelperRoute::new(call.target.clone(), call.become_.cloned()));
         let mut request = GuardRequest {
             call,
             host: host.to_owned(),
             step: step(&action, host),
-            reach: Reach::new(&context, &cluster, through),
+            reach: ClusterConnections::new(&context, &cluster, through),
             cluster,
             cluster_lock,
             preapproved: allowed.is_some(),
@@ -291,23 +291,23 @@ impl Guard {
         let deletes_data = recognise::deletes_data(&detected, &request.cluster.data);
         if allowed.is_none() && pod.is_none() && group::is_final(&action, deletes_data) {
             match Box::pin(self.decide_for_group(&mut request)).await {
-                Answer::Alone => {}
-                Answer::Part => {
+                GroupDecision::Alone => {}
+                GroupDecision::Part => {
                     request.cluster.policy.allow_degraded = true;
                     request.preapproved = true;
                 }
-                Answer::Refused(refusal) if call.check => {
+                GroupDecision::Refused(refusal) if call.check => {
                     waits(None);
                     call.run.emit(Event::Warning(refusal.check_mode_text()));
                     return Ok(None);
                 }
-                Answer::Refused(refusal) => {
+                GroupDecision::Refused(refusal) => {
                     self.refused.store(true, Ordering::Relaxed);
                     return Err(refusal);
                 }
-                Answer::Whole => {
+                GroupDecision::Whole => {
                     waits(None);
-                    request.cluster_lock.touch(host, action.kind != Kind::Stop);
+                    request.cluster_lock.touch(host, action.kind != DetectedEffect::Stop);
                     if call.check {
                         self.record_absence(&mut request).await;
                     }
@@ -352,7 +352,7 @@ impl Guard {
     }
 
     /// The endpoints that have not answered recently.
-    pub(crate) fn memory(&self) -> Arc<FailedAttempts> {
+    pub(crate) fn failed_attempts(&self) -> Arc<FailedAttempts> {
         self.memory.clone()
     }
 
@@ -388,10 +388,10 @@ impl Guard {
     async fn record_absence(&self, request: &mut GuardRequest<'_>) -> Observation {
         let seen = request.look().await;
         if let Some(forecast) = request.call.run.forecast.get() {
-            let absence = crate::forecast::Absence {
+            let absence = crate::forecast::MemberDowntime {
                 title: request.call.title(),
                 host: request.host.clone(),
-                comes_back: matches!(request.step, Step::Restart(_)),
+                comes_back: matches!(request.step, ClusterChange::Restart(_)),
             };
             forecast.record_absence(&seen, request.cluster.policy.max_lag, absence);
         }
@@ -404,7 +404,10 @@ impl Guard {
     }
 
     /// Observes the cluster and decides. Repeats this while the reason for a refusal is temporary.
-    async fn decide(&self, request: &mut GuardRequest<'_>) -> Result<(Verdict, Observation), RefusedStep> {
+    async fn decide(
+        &self,
+        request: &mut GuardRequest<'_>,
+    ) -> Result<(GrantedStep, Observation), RefusedStep> {
         let began = Instant::now();
         let mut warned = false;
         loop {
@@ -437,25 +440,25 @@ impl Guard {
         request: GuardRequest<'_>,
         action: &DetectedAction,
         held_lock: tokio::sync::OwnedMutexGuard<()>,
-        verdict: &Verdict,
+        verdict: &GrantedStep,
         seen: &Observation,
     ) -> Option<Permit> {
-        let member = seen.find(&Target::host(&request.host));
+        let member = seen.find(&TargetMember::host(&request.host));
         let mut overridden = None;
         for note in &verdict.notes {
             match note {
-                Note::Overridden(refusal) => {
+                GrantNote::Overridden(refusal) => {
                     let refusal = RefusedStep::overridden(refusal, request.reach.trouble.as_deref());
                     request.call.run.emit(Event::Warning(refusal.text.clone()));
                     overridden = Some(refusal.into_record());
                 }
-                Note::Degraded(_) | Note::Outage if !request.preapproved => {
+                GrantNote::Degraded(_) | GrantNote::Outage if !request.preapproved => {
                     request.call.run.emit(Event::Warning(format!("{}: {note}", request.step.describe(seen))));
                 }
                 note => request.emit(1, format!("{}: {note}", request.step.describe(seen))),
             }
         }
-        request.cluster_lock.touch(&request.host, action.kind != Kind::Stop);
+        request.cluster_lock.touch(&request.host, action.kind != DetectedEffect::Stop);
         let served =
             member.is_some_and(|member| member.serves(request.cluster.policy.max_lag) && member.id.is_some());
         let Some(member) = member.filter(|_| served) else {
@@ -474,17 +477,17 @@ impl Guard {
             cluster: request.cluster.name().to_owned(),
             member: member.id,
             host: Some(request.host.clone()),
-            effect: Effect::Absence,
+            effect: ClaimEffect::Absence,
             holder,
         };
         self.shared.held.lock().unwrap_or_else(PoisonError::into_inner).push(claim.clone());
-        let afterwards = Afterwards::of(
+        let afterwards = SettleCondition::of(
             action,
             request.call.async_.is_some(),
             overridden.is_some(),
             verdict.during.has_quorum(),
         );
-        let watch = Watch {
+        let watch = StoppedMember {
             presence: afterwards.presence(&request.reach, &request.host).await,
             held_lock,
             shared: self.shared.clone(),
@@ -521,14 +524,14 @@ impl ClusterLock {
 
 /// Whether a member answers too late or has no leader, as during an election or on an overloaded machine.
 fn is_unsettled(member: &SeenMember) -> bool {
-    matches!(member.condition, Condition::NotServing(_) | Condition::Silent)
+    matches!(member.condition, MemberCondition::NotServing(_) | MemberCondition::Silent)
 }
 
 /// The step as a value for the guard's rules.
-fn step(action: &DetectedAction, host: &str) -> Step {
+fn step(action: &DetectedAction, host: &str) -> ClusterChange {
     match action.kind {
-        Kind::Stop | Kind::Kill => Step::Stop(Target::host(host)),
-        Kind::Restart | Kind::Start => Step::Restart(Target::host(host)),
+        DetectedEffect::Stop | DetectedEffect::Kill => ClusterChange::Stop(TargetMember::host(host)),
+        DetectedEffect::Restart | DetectedEffect::Start => ClusterChange::Restart(TargetMember::host(host)),
     }
 }
 
@@ -536,9 +539,9 @@ fn step(action: &DetectedAction, host: &str) -> Step {
 struct GuardRequest<'a> {
     call: &'a ActionCall<'a>,
     host: String,
-    step: Step,
+    step: ClusterChange,
     cluster: Cluster,
-    reach: Reach,
+    reach: ClusterConnections,
     cluster_lock: Arc<ClusterLock>,
     /// `etcd_guard` was run before, or the whole group of hosts was checked together.
     preapproved: bool,
@@ -592,12 +595,12 @@ impl GuardRequest<'_> {
 
     /// Observes the cluster. If the members reject the controller's credentials, those on the host are tried.
     async fn look(&mut self) -> Observation {
-        let mut seen = self.reach.look().await;
+        let mut seen = self.reach.observe().await;
         if std::mem::take(&mut self.may_use_host_credentials) && self.reach.lacks_credentials(&seen) {
             for found in Box::pin(host::credentials(self.call)).await {
                 let mut reach = self.reach.clone();
                 reach.use_credentials(found.clone());
-                let better = Box::pin(reach.look()).await;
+                let better = Box::pin(reach.observe()).await;
                 if !reach.lacks_credentials(&better) {
                     self.reach = reach;
                     self.emit(
@@ -612,32 +615,37 @@ impl GuardRequest<'_> {
         }
         let mut state = self.cluster_lock.state();
         if let Some(before) = &state.seen {
-            seen = seen.remembering(before);
+            seen = seen.with_earlier_answers(before);
         }
-        self.call.run.saw(self.cluster.name(), &seen, self.cluster.policy.max_lag);
+        self.call.run.record_cluster(self.cluster.name(), &seen, self.cluster.policy.max_lag);
         state.seen = Some(seen.clone());
         seen
     }
 
     /// Whether this host's member runs.
     async fn member_runs(&mut self) -> bool {
-        let target = Target::host(&self.host);
+        let target = TargetMember::host(&self.host);
         self.look()
             .await
             .find(&target)
-            .is_some_and(|member| member.condition != quorate_etcd::Condition::Down)
+            .is_some_and(|member| member.condition != quorate_etcd::MemberCondition::Down)
     }
 
-    fn may(&self, claims: &Claims, seen: &Observation) -> Result<Verdict, quorate_etcd::Refusal> {
-        may(&self.step, seen, claims, &self.cluster.policy, Instant::now())
+    fn may(&self, claims: &Claims, seen: &Observation) -> Result<GrantedStep, quorate_etcd::Refusal> {
+        check_step(&self.step, seen, claims, &self.cluster.policy, Instant::now())
     }
 
     /// The time to wait for this reason to end.
-    fn patience(&self, why: &Why, seen: &Observation) -> Duration {
+    fn patience(&self, why: &RefusalReason, seen: &Observation) -> Duration {
         if why.passes_by_itself() {
             return TRANSIENT_TIMEOUT;
         }
-        if !matches!(why, Why::WouldLoseQuorum { .. } | Why::Degraded { .. } | Why::NoQuorumNow { .. }) {
+        if !matches!(
+            why,
+            RefusalReason::WouldLoseQuorum { .. }
+                | RefusalReason::Degraded { .. }
+                | RefusalReason::NoQuorumNow { .. }
+        ) {
             return Duration::ZERO;
         }
         // Only members that this run has started or restarted may become healthy soon. Others are not waited for.
@@ -647,13 +655,13 @@ impl GuardRequest<'_> {
         });
         let mut patience = Duration::ZERO;
         for voter in broken {
-            let dead = voter.condition == Condition::Down;
+            let dead = voter.condition == MemberCondition::Down;
             patience = patience.max(match voter.host.as_ref().and_then(|host| state.touched.get(host)) {
                 Some(true) if dead => RESTART_TIMEOUT,
                 Some(true) => TRANSIENT_TIMEOUT,
                 // this run has stopped it on purpose, so only the other members matter
                 Some(false) => Duration::ZERO,
-                None if is_unsettled(voter) => self.cluster.patience(ELECTION_TIMEOUT),
+                None if is_unsettled(voter) => self.cluster.election_timeout(ELECTION_TIMEOUT),
                 None => return Duration::ZERO,
             });
         }
@@ -663,7 +671,7 @@ impl GuardRequest<'_> {
     /// Moves the leadership to the voter that is furthest ahead, so that clients need not wait for an election. If this
     /// fails, etcd moves it when it stops.
     async fn move_leadership(&self, seen: &Observation, leader: Option<MemberId>) {
-        let policy: &Policy = &self.cluster.policy;
+        let policy: &GuardPolicy = &self.cluster.policy;
         let others = seen.voters().filter(|voter| voter.id != leader && voter.serves(policy.max_lag));
         // members that were already restarted are preferred, because on any other one the leadership would have to move
         // again

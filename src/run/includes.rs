@@ -1,6 +1,6 @@
 //! Groups the dynamic includes that hosts have reached, so that each file or role is read once for many hosts.
 
-use super::task::Expand;
+use super::task::RenderedInclude;
 use crate::program::{Step, StepId};
 use quorate_value::{Dict, Str, Value, str_of};
 use std::collections::HashMap;
@@ -10,11 +10,11 @@ use std::sync::Arc;
 pub(super) struct IncludeRequest {
     pub(super) host: usize,
     pub(super) step: Arc<Step>,
-    pub(super) expand: Expand,
+    pub(super) expand: RenderedInclude,
 }
 
 /// Hosts with the same include.
-pub(super) struct Group {
+pub(super) struct IncludeGroup {
     pub(super) hosts: Vec<usize>,
     pub(super) step: Arc<Step>,
     pub(super) label: Option<Str>,
@@ -24,8 +24,8 @@ pub(super) struct Group {
 }
 
 /// Groups includes with the same file or role, arguments and loop item. The groups are in the order of the loop.
-pub(super) fn group(requests: Vec<IncludeRequest>) -> Vec<Group> {
-    let mut groups: Vec<Group> = Vec::new();
+pub(super) fn group(requests: Vec<IncludeRequest>) -> Vec<IncludeGroup> {
+    let mut groups: Vec<IncludeGroup> = Vec::new();
     // a loop may have thousands of includes: compare only those with the same JSON text
     let mut alike: HashMap<(StepId, String), Vec<usize>> = HashMap::new();
     for request in requests {
@@ -44,7 +44,7 @@ pub(super) fn group(requests: Vec<IncludeRequest>) -> Vec<Group> {
         }
         alike.push(groups.len());
         let include = ["_raw_params", "name"].iter().find_map(|key| request.expand.args.get(key));
-        groups.push(Group {
+        groups.push(IncludeGroup {
             hosts: vec![request.host],
             include: include.map(str_of).unwrap_or_default(),
             step: request.step,

@@ -10,7 +10,7 @@
 //! Not recognised: aliases in an ssh configuration, several names that DNS resolves to the same address, containers
 //! that share a volume.
 
-use crate::playbook::{Keywords, Kw};
+use crate::playbook::{InheritedKeyword, Keywords};
 use crate::vars::{TaskScope, render};
 use quorate_value::{Value, str_of};
 use std::collections::{BTreeMap, HashMap};
@@ -147,7 +147,7 @@ fn machine(scope: &TaskScope, keywords: &Keywords, controller: &Controller) -> M
         (!matches!(value, Value::Null | Value::Omit)).then(|| str_of(&value))
     };
     let text = |names: &[&str]| rendered(&names.iter().find_map(|name| scope.lookup(name))?);
-    let keyword = |kw: Kw| rendered(keywords.get(kw)?);
+    let keyword = |kw: InheritedKeyword| rendered(keywords.get(kw)?);
     let shared = &scope.shared;
     let implicit = {
         let inventory = shared.inventory();
@@ -155,7 +155,7 @@ fn machine(scope: &TaskScope, keywords: &Keywords, controller: &Controller) -> M
     };
     let connection = text(&["ansible_connection"])
         .or_else(|| implicit.then(|| "local".to_owned()))
-        .or_else(|| keyword(Kw::Connection))
+        .or_else(|| keyword(InheritedKeyword::Connection))
         .or_else(|| shared.options.connection.connection.clone())
         .unwrap_or_else(|| shared.settings.text("DEFAULT_TRANSPORT").to_owned());
     let kind = connection.rsplit('.').next().unwrap_or(&connection);
@@ -173,7 +173,7 @@ fn machine(scope: &TaskScope, keywords: &Keywords, controller: &Controller) -> M
         );
     }
     let port = text(&["ansible_port", "ansible_ssh_port"])
-        .or_else(|| keyword(Kw::Port))
+        .or_else(|| keyword(InheritedKeyword::Port))
         .or_else(|| shared.settings.number("DEFAULT_REMOTE_PORT").map(|port| port.to_string()))
         .unwrap_or_else(|| "22".to_owned());
     let address = controller.address(&named);

@@ -23,20 +23,20 @@ pub mod summary;
 pub mod target;
 pub mod task;
 
-pub use cause::Cause;
+pub use cause::FailureCause;
 pub use guard::Guard;
 pub use runner::{Playbook, Runner};
 
 use crate::connect::Pool;
 use crate::report::Event;
-use crate::vars::Shared;
+use crate::vars::SharedVars;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 /// The state that all tasks of a run share.
 pub struct Run {
     /// Settings, inventory, variables.
-    pub shared: Arc<Shared>,
+    pub shared: Arc<SharedVars>,
     /// Connections.
     pub pool: Pool,
     /// Decides whether a task may stop a member of an etcd cluster.
@@ -46,16 +46,16 @@ pub struct Run {
     /// Wakes the tasks that wait for an interruption.
     pub stopping: tokio::sync::Notify,
     /// Hashes of files on the controller: read once for all hosts.
-    pub contents: actions::Contents,
+    pub contents: actions::ContentCache,
     /// Python modules, packed by ansible-core.
     pub(crate) payloads: actions::python_modules::Payloads,
     /// Records when steps begin and end, if a report needs that.
-    pub clock: std::sync::OnceLock<Arc<crate::report::record::Clock>>,
+    pub clock: std::sync::OnceLock<Arc<crate::report::record::StepClock>>,
     /// The hosts of etcd members that were seen, by member ID. An observation of a single member has only the names of
     /// the others.
     pub members: std::sync::Mutex<std::collections::HashMap<String, String>>,
     /// The steps that run now, if there is a live view.
-    pub running: std::sync::OnceLock<Arc<crate::report::Running>>,
+    pub running: std::sync::OnceLock<Arc<crate::report::RunningSteps>>,
     /// The journal, if the run is recorded.
     pub journal: std::sync::OnceLock<Arc<crate::journal::Journal>>,
     /// The results to replay from an earlier run.
@@ -63,13 +63,13 @@ pub struct Run {
     /// The predicted changes, in a run of `quorate plan`.
     pub forecast: std::sync::OnceLock<Arc<crate::forecast::Forecast>>,
     /// Measures whether clients can read and write during the run (`--probe`).
-    pub probe: std::sync::OnceLock<Arc<probe::Probe>>,
+    pub probe: std::sync::OnceLock<Arc<probe::ClusterProbes>>,
     /// The saved plan from which this run must not deviate (`--plan`).
     pub saved_plan: std::sync::OnceLock<Arc<crate::forecast::PlanEnforcer>>,
     /// Blocks that are rolled back unless confirmed (`rollback_after`).
-    pub switches: actions::rollback::Switches,
+    pub switches: actions::rollback::RollbackBlocks,
     /// Messages that are repeated after the recap.
-    pub summary: summary::Summary,
+    pub summary: summary::RunSummary,
     /// Receives all events of the run.
     pub events: std::sync::Mutex<Box<dyn FnMut(Event) + Send>>,
 }
@@ -81,14 +81,14 @@ impl Run {
     }
 
     /// Records an observation of a cluster for the live view and for reports.
-    pub fn saw(&self, cluster: &str, seen: &quorate_etcd::Observation, max_lag: u64) {
+    pub fn record_cluster(&self, cluster: &str, seen: &quorate_etcd::Observation, max_lag: u64) {
         if self.running.get().is_none() && self.clock.get().is_none() {
             return;
         }
         let mut known = self.members.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        let seen = crate::report::record::Sighting::of(cluster, seen, max_lag, &mut known);
+        let seen = crate::report::record::ClusterSample::of(cluster, seen, max_lag, &mut known);
         if let Some(clock) = self.clock.get() {
-            clock.saw(seen.clone(), &known);
+            clock.record_cluster(seen.clone(), &known);
         }
         drop(known);
         if let Some(running) = self.running.get() {

@@ -4,7 +4,7 @@
 
 use super::batch::Batch;
 use super::runner::Runner;
-use super::task::Done;
+use super::task::TaskResult;
 use crate::program::Step;
 use crate::report::Event;
 use crate::vars::{TaskScope, render};
@@ -22,7 +22,7 @@ impl Runner {
         batch: &mut Batch,
         index: usize,
         step: &Arc<Step>,
-        done: &Done,
+        done: &TaskResult,
     ) -> bool {
         if done.notify.is_empty() {
             return true;

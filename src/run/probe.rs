@@ -1,6 +1,6 @@
 //! `--probe`: measures for how long clients of a cluster could not read or write during a run.
 //!
-//! In: the clusters of a run, and the steps that run. Out: for each cluster, a [`Tally`] for reads and one for writes.
+//! In: the clusters of a run, and the steps that run. Out: for each cluster, a [`RequestCounts`] for reads and one for writes.
 //!
 //! A probe is an ordinary client: it reads and writes one key every 100 ms through a healthy member, and changes to the
 //! next member if one does not answer. A request that takes longer than 250 ms counts as an outage.
@@ -11,11 +11,11 @@
 //! Not here: reports of the results (`report::probed`).
 
 use crate::program::{Step, StepId};
-use crate::report::probed::{ProbeKind, ProbeLine, Probed, Tally};
+use crate::report::probed::{ProbeKind, ProbeLine, ProbeResults, RequestCounts};
 use crate::run::guard::cluster::{Cluster, GuardContext};
 use crate::run::guard::reach;
 use indexmap::IndexMap;
-use quorate_etcd::kv::Read;
+use quorate_etcd::kv::ReadConsistency;
 use quorate_etcd::observe::ClusterSpec;
 use quorate_etcd::{Access, Deadlines, Endpoint, EtcdError, MemberClient};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -40,12 +40,12 @@ struct ProbedCluster {
     spec: ClusterSpec,
     /// Connects directly or, if that fails, through helpers on the hosts.
     access: Access,
-    reads: Mutex<Tally>,
-    writes: Mutex<Tally>,
+    reads: Mutex<RequestCounts>,
+    writes: Mutex<RequestCounts>,
 }
 
 /// The probes of a run.
-pub struct Probe {
+pub struct ClusterProbes {
     clusters: Vec<Arc<ProbedCluster>>,
     began: Instant,
     over: AtomicBool,
@@ -60,7 +60,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Probe {
+impl ClusterProbes {
     /// Starts to probe the clusters of these hosts. `None` if they are not members of any cluster.
     pub(crate) fn begin(context: &GuardContext, hosts: &[Arc<str>]) -> Option<Arc<Self>> {
         let mut clusters: Vec<Arc<ProbedCluster>> = Vec::new();
@@ -89,7 +89,7 @@ impl Probe {
         if clusters.is_empty() {
             return None;
         }
-        let probe = Arc::new(Probe {
+        let probe = Arc::new(ClusterProbes {
             clusters,
             began: Instant::now(),
             over: AtomicBool::new(false),
@@ -249,12 +249,12 @@ impl Probe {
     }
 
     /// Ends the probe, and returns its results.
-    pub fn end(&self) -> Vec<Probed> {
+    pub fn end(&self) -> Vec<ProbeResults> {
         self.over.store(true, Ordering::Relaxed);
         for thread in lock(&self.threads).drain(..) {
             thread.join().ok();
         }
-        let probed = |cluster: &Arc<ProbedCluster>| Probed {
+        let probed = |cluster: &Arc<ProbedCluster>| ProbeResults {
             cluster: cluster.spec.name.clone(),
             reads: lock(&cluster.reads).clone(),
             writes: lock(&cluster.writes).clone(),
@@ -275,7 +275,7 @@ async fn attempt(
     }
     let Some(client) = client else { return Ok(()) };
     match kind {
-        ProbeKind::Read => client.get(KEY, Read::Linearizable).await.map(|_| ()),
+        ProbeKind::Read => client.get(KEY, ReadConsistency::Linearizable).await.map(|_| ()),
         ProbeKind::Write => client.put(KEY, b"quorate play --probe", None).await.map(|_| ()),
     }
 }

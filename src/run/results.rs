@@ -5,12 +5,12 @@
 use super::batch::Batch;
 use super::includes::IncludeRequest;
 use super::runner::Runner;
-use super::task::{Done, Effect, registered, shown};
+use super::task::{PlayEffect, TaskResult, registered, shown};
 use crate::diag::Diag;
 use crate::program::Step;
 use crate::program::steps::decides_where;
-use crate::report::{Event, Outcome, Status};
-use crate::vars::Addition;
+use crate::report::{Event, ReportedResult, Status};
+use crate::vars::InventoryAddition;
 use quorate_inventory::{HashBehaviour, combine_into};
 use quorate_value::{BigInt, Dict, Value};
 use std::collections::HashSet;
@@ -24,7 +24,7 @@ impl Runner {
         index: usize,
         step: &Arc<Step>,
         name: &Arc<str>,
-        done: &Done,
+        done: &TaskResult,
     ) -> Result<(), Diag> {
         let once = batch.schedule.applies_to_all(step);
         let shared = self.run.shared.clone();
@@ -34,8 +34,8 @@ impl Runner {
         let affected = |host| if host == name { all_hosts.as_slice() } else { std::slice::from_ref(host) };
         for effect in &done.effects {
             match effect {
-                Effect::Set { host, vars, cacheable } => {
-                    crate::secrets::of_host(|| crate::secrets::keep_named(vars));
+                PlayEffect::Set { host, vars, cacheable } => {
+                    crate::secrets::of_host(|| crate::secrets::register_named(vars));
                     for host in affected(host) {
                         for (key, value) in vars {
                             shared.set(host, &key.json_text(), value.clone());
@@ -45,7 +45,7 @@ impl Runner {
                         }
                     }
                 }
-                Effect::Facts { host, facts } => {
+                PlayEffect::Facts { host, facts } => {
                     for host in affected(host) {
                         shared.add_facts(host, facts);
                         if step.module() == "gather_facts" {
@@ -53,23 +53,26 @@ impl Runner {
                         }
                     }
                 }
-                Effect::Include { host, vars } => {
+                PlayEffect::Include { host, vars } => {
                     for host in affected(host) {
                         shared.include(host, vars);
                     }
                 }
-                Effect::AddHost { name, groups, vars } => {
+                PlayEffect::AddHost { name, groups, vars } => {
                     let shown = crate::report::display::one_line(name);
                     let text = format!("creating host via 'add_host': hostname={shown}");
                     self.emit(batch, step.id, Event::Verbose(2, text));
-                    let addition =
-                        Addition::Host { name: name.clone(), groups: groups.clone(), vars: vars.clone() };
+                    let addition = InventoryAddition::Host {
+                        name: name.clone(),
+                        groups: groups.clone(),
+                        vars: vars.clone(),
+                    };
                     shared
                         .add(addition)
                         .map_err(|e| Diag::error("E0210", e.to_string()).at(step.task.span))?;
                 }
-                Effect::GroupBy { host, group, parents } => {
-                    let addition = Addition::Group {
+                PlayEffect::GroupBy { host, group, parents } => {
+                    let addition = InventoryAddition::Group {
                         host: host.to_string(),
                         group: group.clone(),
                         parents: parents.clone(),
@@ -78,14 +81,16 @@ impl Runner {
                         .add(addition)
                         .map_err(|e| Diag::error("E0210", e.to_string()).at(step.task.span))?;
                 }
-                Effect::Expand(expand) => {
+                PlayEffect::Expand(expand) => {
                     let hosts = if once { batch.schedule.taking_part() } else { vec![index] };
                     let request =
                         |host| IncludeRequest { host, step: step.clone(), expand: (**expand).clone() };
                     batch.includes.extend(hosts.into_iter().map(request));
                 }
-                Effect::Stats { data, per_host, aggregate } => self.stats(name, data, *per_host, *aggregate),
-                Effect::ResetConnection => {
+                PlayEffect::Stats { data, per_host, aggregate } => {
+                    self.stats(name, data, *per_host, *aggregate)
+                }
+                PlayEffect::ResetConnection => {
                     let (run, name) = (self.run.clone(), name.clone());
                     tokio::spawn(async move { run.pool.reset(&name).await });
                 }
@@ -95,7 +100,7 @@ impl Runner {
             && (done.status != Status::Unreachable || done.ignored)
         {
             let mut value = registered(&done.result);
-            crate::secrets::of_host(|| crate::secrets::keep_named(&value));
+            crate::secrets::of_host(|| crate::secrets::register_named(&value));
             if done.looped {
                 value.remove("failed");
                 if done.status == Status::Failed {
@@ -113,15 +118,15 @@ impl Runner {
     }
 
     /// Called before a task changes variables: keeps the old values for hosts that are still at earlier tasks.
-    fn keep_versions(&self, batch: &mut Batch, index: usize, done: &Done, hosts_of_task: &[Arc<str>]) {
+    fn keep_versions(&self, batch: &mut Batch, index: usize, done: &TaskResult, hosts_of_task: &[Arc<str>]) {
         let at = batch.schedule.position_of(index);
         if batch.free || !batch.schedule.others_up_to(at) {
             return;
         }
         let others = done.effects.iter().filter_map(|effect| match effect {
-            Effect::Set { host, .. } | Effect::Facts { host, .. } | Effect::Include { host, .. } => {
-                Some(host)
-            }
+            PlayEffect::Set { host, .. }
+            | PlayEffect::Facts { host, .. }
+            | PlayEffect::Include { host, .. } => Some(host),
             _ => None,
         });
         let changes = done.register.is_some() || others.clone().next().is_some();
@@ -147,9 +152,15 @@ impl Runner {
     }
 
     /// Reports the result of a task on a host.
-    pub(super) fn emit_result(&mut self, batch: &mut Batch, step: &Arc<Step>, name: &Arc<str>, done: &Done) {
+    pub(super) fn emit_result(
+        &mut self,
+        batch: &mut Batch,
+        step: &Arc<Step>,
+        name: &Arc<str>,
+        done: &TaskResult,
+    ) {
         let no_log = done.result.get("_ansible_no_log").is_some_and(Value::is_truthy);
-        let outcome = Outcome {
+        let outcome = ReportedResult {
             host: name.clone(),
             delegate: done.delegate.clone(),
             status: done.status,
@@ -157,7 +168,7 @@ impl Runner {
             ignored: done.ignored,
             error: done.error.clone().filter(|_| !done.looped),
         };
-        let expands = done.effects.iter().any(|effect| matches!(effect, Effect::Expand(_)));
+        let expands = done.effects.iter().any(|effect| matches!(effect, PlayEffect::Expand(_)));
         if !expands {
             let event = Event::Result { step: step.clone(), looped: done.looped, outcome };
             self.emit(batch, step.id, event);
@@ -197,9 +208,9 @@ fn integer(value: &Value) -> BigInt {
 }
 
 /// Whether a result sets variables that decide on which machine later tasks run.
-pub(super) fn redirects(done: &Done) -> bool {
+pub(super) fn redirects(done: &TaskResult) -> bool {
     let decides = |vars: &Dict| vars.keys().filter_map(|key| key.as_str()).any(decides_where);
-    done.effects.iter().any(|effect| matches!(effect, Effect::Include { vars, .. } if decides(vars)))
+    done.effects.iter().any(|effect| matches!(effect, PlayEffect::Include { vars, .. } if decides(vars)))
 }
 
 /// Converts a result to a variable. Its text is never rendered as a template, except for the items of a loop, which

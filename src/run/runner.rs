@@ -8,11 +8,11 @@ use super::Run;
 use super::batch::Batch;
 use super::machines::Machines;
 use super::schedule::{Rules, Schedule};
-use crate::compile::{Compiled, PlayCompiler, batch_sizes, in_order, name_of};
+use crate::compile::{CompiledPlay, PlayCompiler, batch_sizes, in_order, name_of};
 use crate::diag::Diag;
-use crate::playbook::{Kw, Play};
+use crate::playbook::{InheritedKeyword, Play};
 use crate::program::barriers::BarrierRules;
-use crate::program::{Barrier, Context, Program, StepId, TagFilter};
+use crate::program::{Barrier, Program, StepContext, StepId, TagFilter};
 use crate::report::{Event, Recap};
 use crate::vars::{PlayVars, TaskScope, render};
 use quorate_value::{Dict, Value, str_of};
@@ -180,7 +180,7 @@ impl Runner {
         }
         let check = play
             .keywords
-            .get(Kw::CheckMode)
+            .get(InheritedKeyword::CheckMode)
             .and_then(Value::to_bool_loose)
             .unwrap_or(self.run.shared.options.check);
         if matched.is_empty() {
@@ -317,7 +317,7 @@ impl Runner {
                     return Err(Diag::error("E0202", format!("vars file {missing} was not found"))
                         .at(span)
                         .label("listed in `vars_files`")
-                        .did_you_mean(&missing, crate::playbook::beside(&vars.dir, &missing)));
+                        .did_you_mean(&missing, crate::playbook::similar_files(&vars.dir, &missing)));
                 }
             }
             vars.host_files
@@ -338,10 +338,10 @@ impl Runner {
         let settings = self.run.shared.settings.clone();
         let scope = TaskScope::new(&self.run.shared, vars, &names[0], None);
         let mut keywords = play.keywords.clone();
-        if keywords.get(Kw::AnyErrorsFatal).is_none() && settings.flag("ANY_ERRORS_FATAL") {
-            keywords.set(Kw::AnyErrorsFatal, Value::Bool(true));
+        if keywords.get(InheritedKeyword::AnyErrorsFatal).is_none() && settings.flag("ANY_ERRORS_FATAL") {
+            keywords.set(InheritedKeyword::AnyErrorsFatal, Value::Bool(true));
         }
-        let base = Context { keywords: Arc::new(keywords), ..Context::default() };
+        let base = StepContext { keywords: Arc::new(keywords), ..StepContext::default() };
         let (program, handlers) = self.compile(play, vars, &base, &scope)?;
         let (strategy, free) = self.compiler.strategy(play, &scope)?;
         let max_fail = max_fail_percentage(play, &scope)?;
@@ -386,13 +386,13 @@ impl Runner {
         &mut self,
         play: &Play,
         vars: &Arc<PlayVars>,
-        base: &Context,
+        base: &StepContext,
         scope: &TaskScope,
     ) -> Result<(Program, Program), Diag> {
         // plays after the one with the task run completely
         let begun = self.started.is_some_and(|number| number != self.number);
         let start_at = self.start_at.as_deref().filter(|_| !begun);
-        let Compiled { program, handlers, starts_here } =
+        let CompiledPlay { program, handlers, starts_here } =
             self.compiler.compile(play, vars, base, scope, start_at)?;
         if start_at.is_none() {
             return Ok((program, handlers));

@@ -10,18 +10,18 @@ use std::sync::{Mutex, PoisonError};
 
 /// Collects the messages of a run, in their order.
 #[derive(Debug, Default)]
-pub struct Summary(Mutex<Said>);
+pub struct RunSummary(Mutex<SummaryMessages>);
 
 /// The collected messages.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
-pub struct Said {
+pub struct SummaryMessages {
     /// The lines, without duplicates.
     pub lines: Vec<String>,
     /// `NAME=VALUE` of each variable that confirms changes. There may be several, for example one for each cluster.
     pub confirm: Vec<String>,
 }
 
-impl Summary {
+impl RunSummary {
     /// Adds the message of a task if its variable `quorate_summary` is true.
     pub(super) fn add(&self, scope: &TaskScope, message: &Value) {
         let variable = |name: &str| render::value(scope, &scope.lookup(name)?).ok();
@@ -48,7 +48,7 @@ impl Summary {
     }
 
     /// Returns the collected messages, and removes them.
-    pub fn take(&self) -> Said {
+    pub fn take(&self) -> SummaryMessages {
         std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }

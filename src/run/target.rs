@@ -3,12 +3,12 @@
 //!
 //! Source: "Controlling how Ansible behaves: precedence rules" and the documentation of the ssh connection.
 
-use super::task::Failure;
-use super::{Cause, Run};
+use super::task::TaskFailure;
+use super::{FailureCause, Run};
 use crate::connect::{Become, ConnectionKind, Target, kubectl};
-use crate::playbook::Kw;
+use crate::playbook::InheritedKeyword;
 use crate::program::Step;
-use crate::settings::Source;
+use crate::settings::SettingSource;
 use crate::vars::{TaskScope, render};
 use quorate_value::{Span, Str, Value, str_of};
 use std::path::PathBuf;
@@ -22,14 +22,14 @@ pub struct TargetError {
     /// The place of the invalid value in the playbook.
     pub span: Span,
     /// The kind of failure.
-    pub cause: Option<Cause>,
+    pub cause: Option<FailureCause>,
 }
 
 impl TargetError {
     /// Converts the error to the failure of the task.
-    pub fn failure(self, step: &Step) -> Failure {
-        let failure = Failure::task(step, vec![(self.text, self.span)]);
-        Failure { cause: self.cause, ..failure }
+    pub fn failure(self, step: &Step) -> TaskFailure {
+        let failure = TaskFailure::task(step, vec![(self.text, self.span)]);
+        TaskFailure { cause: self.cause, ..failure }
     }
 }
 
@@ -61,7 +61,7 @@ pub fn resolve(
                 let value = render::value(connection_scope, &raw).map_err(|e| TargetError {
                     text: format!("Error while resolving value for '{name}': {e}"),
                     span: crate::playbook::span_of(&raw, step.task.span),
-                    cause: Some(Cause::from(&e)),
+                    cause: Some(FailureCause::from(&e)),
                 })?;
                 if !matches!(value, Value::Null | Value::Omit) {
                     return Ok(Some(value));
@@ -77,17 +77,17 @@ pub fn resolve(
                 Value::Str(text) => text.secret(),
                 other => Str::from(str_of(&other)).secret(),
             })
-            .inspect(|text| crate::secrets::keep(text))
+            .inspect(|text| crate::secrets::register(text))
         })
     };
-    let keyword = |kw: Kw| -> Result<Option<Value>, TargetError> {
+    let keyword = |kw: InheritedKeyword| -> Result<Option<Value>, TargetError> {
         // `omit` keeps the value that the task inherits
         for keywords in [&step.keywords, &step.context.keywords] {
             let Some(value) = keywords.get(kw) else { return Ok(None) };
             let rendered = render::value(task_scope, value).map_err(|e| TargetError {
                 text: e.to_string(),
                 span: crate::playbook::span_of(value, step.task.span),
-                cause: Some(Cause::from(&e)),
+                cause: Some(FailureCause::from(&e)),
             })?;
             if !matches!(rendered, Value::Omit) {
                 return Ok(Some(rendered).filter(|v| !v.is_null()));
@@ -105,7 +105,7 @@ pub fn resolve(
     let connection = match text(&["ansible_connection"])? {
         Some(kind) => kind,
         None if implicit_local => "local".into(),
-        None => match keyword(Kw::Connection)?
+        None => match keyword(InheritedKeyword::Connection)?
             .map(|v| str_of(&v))
             .filter(|_| delegated.is_none() || !implicit_local)
         {
@@ -133,7 +133,7 @@ pub fn resolve(
     let remote_user = match text(&["ansible_user", "ansible_ssh_user"])?.filter(|_| !in_a_pod) {
         None if in_a_pod => None,
         Some(user) => Some(user),
-        None => match keyword(Kw::RemoteUser)? {
+        None => match keyword(InheritedKeyword::RemoteUser)? {
             Some(user) => Some(str_of(&user)),
             None => cli.user.clone().or_else(|| settings.some("DEFAULT_REMOTE_USER").map(str::to_owned)),
         },
@@ -143,7 +143,7 @@ pub fn resolve(
     } else {
         let port = match var(&["ansible_port", "ansible_ssh_port"])? {
             Some(port) => Some(port),
-            None => keyword(Kw::Port)?,
+            None => keyword(InheritedKeyword::Port)?,
         };
         let port = match port {
             Some(value) => Some(
@@ -165,7 +165,7 @@ pub fn resolve(
         let configured = text(&["ansible_ssh_args"])?.unwrap_or_else(|| {
             let args = settings.text("ANSIBLE_SSH_ARGS");
             // compression (`-C`) usually takes longer than sending the data uncompressed, so it is not a default here
-            let is_default = matches!(settings.source("ANSIBLE_SSH_ARGS"), Source::Default);
+            let is_default = matches!(settings.source("ANSIBLE_SSH_ARGS"), SettingSource::Default);
             args.strip_prefix("-C ").filter(|_| is_default).unwrap_or(args).to_owned()
         });
         for args in [
@@ -225,7 +225,7 @@ pub fn resolve(
     };
     let wanted = match var(&["ansible_become"])? {
         Some(value) => value.to_bool_loose().unwrap_or(false),
-        None => match keyword(Kw::Become)? {
+        None => match keyword(InheritedKeyword::Become)? {
             Some(value) => value.to_bool_loose().unwrap_or(false),
             None => cli.become_ || settings.flag("DEFAULT_BECOME"),
         },
@@ -233,19 +233,22 @@ pub fn resolve(
     if !wanted {
         return Ok((target, None));
     }
-    let pick =
-        |names: &[&str], kw: Kw, cli: Option<String>, config: &str| -> Result<Option<String>, TargetError> {
-            Ok(match text(names)? {
-                Some(value) => Some(value),
-                None => match keyword(kw)? {
-                    Some(value) => Some(str_of(&value)),
-                    None => cli.or_else(|| settings.some(config).map(str::to_owned)),
-                },
-            })
-        };
+    let pick = |names: &[&str],
+                kw: InheritedKeyword,
+                cli: Option<String>,
+                config: &str|
+     -> Result<Option<String>, TargetError> {
+        Ok(match text(names)? {
+            Some(value) => Some(value),
+            None => match keyword(kw)? {
+                Some(value) => Some(str_of(&value)),
+                None => cli.or_else(|| settings.some(config).map(str::to_owned)),
+            },
+        })
+    };
     let method = pick(
         &["ansible_become_method"],
-        Kw::BecomeMethod,
+        InheritedKeyword::BecomeMethod,
         cli.become_method.clone(),
         "DEFAULT_BECOME_METHOD",
     )?
@@ -258,13 +261,15 @@ pub fn resolve(
     }
     let user_vars = ["ansible_become_user".to_owned(), format!("ansible_{method}_user")];
     let names: Vec<&str> = user_vars.iter().map(String::as_str).collect();
-    let user = pick(&names, Kw::BecomeUser, cli.become_user.clone(), "DEFAULT_BECOME_USER")?
+    let user = pick(&names, InheritedKeyword::BecomeUser, cli.become_user.clone(), "DEFAULT_BECOME_USER")?
         .unwrap_or_else(|| "root".into());
     // no privilege escalation is needed if the connection already has this user
     let same = settings.flag("BECOME_ALLOW_SAME_USER");
     let already = !same
         && match target.kind {
-            ConnectionKind::Local => quorate_agent::system::users::own().is_some_and(|own| own.name == user),
+            ConnectionKind::Local => {
+                quorate_agent::system::users::current().is_some_and(|own| own.name == user)
+            }
             _ => target.user.as_deref() == Some(user.as_str()),
         };
     if already {
@@ -292,8 +297,9 @@ pub fn resolve(
     let section = format!("{method}_become_plugin");
     let own = |key: &str| settings.written(&section, key).map(str::to_owned);
     let (exe_var, flags_var) = (format!("ansible_{method}_exe"), format!("ansible_{method}_flags"));
-    let mut exe = pick(&["ansible_become_exe", &exe_var], Kw::BecomeExe, None, "DEFAULT_BECOME_EXE")?
-        .or_else(|| own("executable"));
+    let mut exe =
+        pick(&["ansible_become_exe", &exe_var], InheritedKeyword::BecomeExe, None, "DEFAULT_BECOME_EXE")?
+            .or_else(|| own("executable"));
     if method == "sudo"
         && let Some(dir) = text(&["ansible_sudo_chdir"])?.or_else(|| own("chdir"))
     {
@@ -307,8 +313,13 @@ pub fn resolve(
             _ => Vec::new(),
         },
         patience,
-        flags: pick(&["ansible_become_flags", &flags_var], Kw::BecomeFlags, None, "DEFAULT_BECOME_FLAGS")?
-            .or_else(|| own("flags")),
+        flags: pick(
+            &["ansible_become_flags", &flags_var],
+            InheritedKeyword::BecomeFlags,
+            None,
+            "DEFAULT_BECOME_FLAGS",
+        )?
+        .or_else(|| own("flags")),
         password: secret(&names)?
             .or_else(|| cli.become_password.clone())
             .filter(|_| replaced_by_lab(target.user.as_deref()) < ReplacedByLab::Login),

@@ -7,7 +7,7 @@
 //! **Invariant:** the facts that a host reports cannot change on which machine, as which user, or with which options
 //! tasks run.
 
-use crate::place::Place;
+use crate::place::RunLocation;
 use crate::settings::Settings;
 use quorate_value::{Dict, Key, Str, Value, dict, from_json_str, to_json};
 use std::io::Write as _;
@@ -119,9 +119,9 @@ impl FactCache {
             None => PathBuf::from(dir),
         };
         // hosts of a lab have the names of real hosts, but different facts
-        let dir = match Place::here() {
-            Place::Hosts => dir,
-            Place::Lab(name) => dir.join(format!("lab-{name}")),
+        let dir = match RunLocation::here() {
+            RunLocation::Hosts => dir,
+            RunLocation::Lab(name) => dir.join(format!("lab-{name}")),
         };
         let seconds = settings.number("CACHE_PLUGIN_TIMEOUT").unwrap_or(86_400);
         Some(FactCache {
@@ -162,7 +162,7 @@ impl FactCache {
         let texts = masked.iter().filter_map(|place| text_at(&read, place.as_list()?));
         let texts: Dict =
             texts.enumerate().map(|(at, text)| (Key::from(at.to_string()), text.clone())).collect();
-        crate::secrets::of_host(|| crate::secrets::keep_facts(&texts));
+        crate::secrets::of_host(|| crate::secrets::register_facts(&texts));
         Some(read)
     }
 
@@ -210,7 +210,7 @@ fn find_masked(value: &Value, place: &mut Vec<Value>, found: &mut Vec<Value>) {
     match value {
         Value::List(items) => items.iter().enumerate().for_each(|(at, item)| within(Value::from(at), item)),
         Value::Dict(entries) => entries.iter().for_each(|(key, item)| within(key.to_value(), item)),
-        Value::Str(text) if !text.is_secret() && crate::secrets::holds(text) => {
+        Value::Str(text) if !text.is_secret() && crate::secrets::contains_secret(text) => {
             found.push(Value::list(place.clone()));
         }
         _ => {}

@@ -11,7 +11,7 @@ mod url;
 
 use super::{TaskScope, render};
 use crate::os::plain_io;
-use quorate_template::{Caller, Error, Kind, LookupCall, Result, Style, encoding};
+use quorate_template::{Caller, Error, LookupCall, Result, TemplateErrorKind, TemplateSyntax, encoding};
 use quorate_value::{Dict, Str, Value, dict, raw, str_of};
 use std::path::{Path, PathBuf};
 
@@ -73,7 +73,7 @@ fn in_python(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller) -> Optio
 
 /// An error of the lookup, with its name.
 fn failed(call: &LookupCall, why: impl Into<String>) -> Error {
-    Error::new(Kind::Lookup(call.name.clone()), why)
+    Error::new(TemplateErrorKind::Lookup(call.name.clone()), why)
 }
 
 /// Runs a lookup for each term.
@@ -81,8 +81,9 @@ fn each(call: &LookupCall, one: impl Fn(&str) -> Result<Value>) -> Result<Vec<Va
     call.terms
         .iter()
         .map(|term| {
-            one(&str_of(term))
-                .map_err(|e| if matches!(e.kind(), Kind::Runtime) { failed(call, e.detail()) } else { e })
+            one(&str_of(term)).map_err(|e| {
+                if matches!(e.kind(), TemplateErrorKind::Runtime) { failed(call, e.detail()) } else { e }
+            })
         })
         .collect()
 }
@@ -103,7 +104,7 @@ fn bytes_of(scope: &TaskScope, path: &Path) -> Result<(Vec<u8>, bool)> {
         return Ok((bytes, false));
     }
     let plain = crate::secrets::open(&String::from_utf8_lossy(&bytes), &scope.shared.vault)
-        .map_err(|e| Error::new(Kind::Vault, e.to_string()))?;
+        .map_err(|e| Error::new(TemplateErrorKind::Vault, e.to_string()))?;
     Ok((plain.to_vec(), true))
 }
 
@@ -111,7 +112,7 @@ fn bytes_of(scope: &TaskScope, path: &Path) -> Result<(Vec<u8>, bool)> {
 fn read(scope: &TaskScope, path: &Path) -> Result<Str> {
     let (bytes, vaulted) = bytes_of(scope, path)?;
     let text = Str::from(raw::decode(&bytes));
-    crate::secrets::keep_file(path, &text);
+    crate::secrets::register_file(path, &text);
     Ok(if vaulted { text.secret() } else { text })
 }
 
@@ -121,7 +122,7 @@ fn read_as(scope: &TaskScope, path: &Path, encoding: &str, strict: bool) -> Resu
     let is_utf8 = matches!(encoding.to_lowercase().replace(['-', '_'], "").as_str(), "utf8" | "u8" | "utf");
     let place = path.display();
     if is_utf8 {
-        let text = quorate_value::encoding::narrow(&bytes);
+        let text = quorate_value::encoding::to_utf8(&bytes);
         bytes = text.map_err(|why| Error::runtime(format!("{place}: {why}")))?.into_owned();
     }
     let text = match () {
@@ -180,7 +181,7 @@ fn template(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller, term: &st
     let path = render::find_file(scope, "templates", term)
         .map_err(|_| failed(call, format!("the template file '{term}' could not be found for the lookup")))?;
     let source = render::source(scope, &path)?;
-    let mut style = Style::file();
+    let mut style = TemplateSyntax::file();
     for (name, slot) in [
         ("variable_start_string", &mut style.variable_start),
         ("variable_end_string", &mut style.variable_end),
@@ -663,9 +664,9 @@ fn configs(scope: &TaskScope, call: &LookupCall) -> Result<Vec<Value>> {
         };
         out.push(if origins {
             let origin = match scope.shared.settings.source(&term) {
-                crate::settings::Source::Default => "default".to_owned(),
-                crate::settings::Source::Env(name) => format!("env: {name}"),
-                crate::settings::Source::File(path) => path.display().to_string(),
+                crate::settings::SettingSource::Default => "default".to_owned(),
+                crate::settings::SettingSource::Env(name) => format!("env: {name}"),
+                crate::settings::SettingSource::File(path) => path.display().to_string(),
             };
             Value::list([value, Value::from(origin)])
         } else {

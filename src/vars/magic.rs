@@ -3,8 +3,8 @@
 //! Source: "Special Variables" of Ansible's documentation.
 
 use super::scope::{HostScope, TaskScope, shared_scope};
-use super::store::Shared;
-use crate::playbook::Kw;
+use super::store::SharedVars;
+use crate::playbook::InheritedKeyword;
 use quorate_template::{Object, Scope as _, Var};
 use quorate_value::{Dict, Key, Value, dict};
 use std::collections::HashSet;
@@ -136,19 +136,19 @@ pub(super) fn connection(scope: &TaskScope, name: &str) -> Option<Var> {
         return Some(Var::Final(address(&scope.shared, &scope.host)));
     }
     let keywords = &scope.step.as_ref()?.keywords;
-    let keyword = |kw: Kw| keywords.get(kw).filter(|value| !value.is_null()).cloned().map(Var::Lazy);
+    let keyword =
+        |kw: InheritedKeyword| keywords.get(kw).filter(|value| !value.is_null()).cloned().map(Var::Lazy);
     let (settings, cli) = (&scope.shared.settings, &scope.shared.options.connection);
     let text = |given: Option<&str>, setting: &str| {
         given.or_else(|| settings.some(setting)).map(|text| Var::Final(Value::from(text)))
     };
     match name {
         "ansible_ssh_host" => alternative("ansible_host").or_else(|| connection(scope, "ansible_host")),
-        "ansible_connection" => {
-            keyword(Kw::Connection).or_else(|| text(cli.connection.as_deref(), "DEFAULT_TRANSPORT"))
-        }
+        "ansible_connection" => keyword(InheritedKeyword::Connection)
+            .or_else(|| text(cli.connection.as_deref(), "DEFAULT_TRANSPORT")),
         "ansible_user" | "ansible_ssh_user" => {
             alternative(if name == "ansible_user" { "ansible_ssh_user" } else { "ansible_user" })
-                .or_else(|| keyword(Kw::RemoteUser))
+                .or_else(|| keyword(InheritedKeyword::RemoteUser))
                 .or_else(|| text(cli.user.as_deref(), "DEFAULT_REMOTE_USER"))
         }
         "ansible_timeout" | "ansible_ssh_timeout" => {
@@ -164,7 +164,7 @@ pub(super) fn connection(scope: &TaskScope, name: &str) -> Option<Var> {
 }
 
 /// The magic variables of a host that do not depend on a play.
-fn of_host(shared: &Arc<Shared>, host: &str, name: &str) -> Option<Value> {
+fn of_host(shared: &Arc<SharedVars>, host: &str, name: &str) -> Option<Value> {
     Some(match name {
         // there is no host yet
         "inventory_hostname" | "inventory_hostname_short" | "group_names" if host.is_empty() => return None,
@@ -211,7 +211,7 @@ fn of_host(shared: &Arc<Shared>, host: &str, name: &str) -> Option<Value> {
 }
 
 /// The value of `ansible_host` if it is not defined: the host's name, or `127.0.0.1` for the implicit localhost.
-pub(super) fn address(shared: &Arc<Shared>, host: &str) -> Value {
+pub(super) fn address(shared: &Arc<SharedVars>, host: &str) -> Value {
     let inventory = shared.inventory();
     let implicit = inventory.host_id(host).is_some_and(|id| inventory.host(id).is_implicit());
     Value::from(if implicit { "127.0.0.1" } else { host })
@@ -298,12 +298,12 @@ pub(super) fn task(scope: &TaskScope, name: &str) -> Option<Var> {
 }
 
 /// `hostvars` as of a position.
-fn all_hosts(shared: &Arc<Shared>, at: Option<usize>) -> Var {
+fn all_hosts(shared: &Arc<SharedVars>, at: Option<usize>) -> Var {
     Var::Object(Rc::new(AllHosts { shared: shared.clone(), at }))
 }
 
 struct AllHosts {
-    shared: Arc<Shared>,
+    shared: Arc<SharedVars>,
     at: Option<usize>,
 }
 

@@ -16,8 +16,8 @@ pub use plugins::Plugins;
 pub(crate) use plugins::python;
 pub use scope::{PlayVars, TaskScope, collect_roles, roles_in_context};
 pub use sources::{unreadable, whole_file};
-pub use store::{Addition, CommandLine, HostVars, Options, Shared, VarsSnapshot};
-pub use view::{Position, Progress, TaskView};
+pub use store::{CommandLine, HostVars, InventoryAddition, RunOptions, SharedVars, VarsSnapshot};
+pub use view::{BatchProgress, Position, TaskView};
 
 /// The default for `--forks`: how many hosts run tasks at the same time.
 pub const WIDE: usize = 500;

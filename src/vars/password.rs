@@ -100,7 +100,7 @@ impl StoredPassword {
 
 /// The result of the lookup: the password, or with `encrypt` its hash.
 fn password_or_hash(options: &PasswordOptions, stored: &StoredPassword) -> Result<Value> {
-    crate::secrets::keep_password(&stored.password);
+    crate::secrets::register_password(&stored.password);
     let text = match options.encrypt.as_deref() {
         None => stored.password.clone(),
         Some(kind) => {

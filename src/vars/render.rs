@@ -5,7 +5,8 @@ use super::TaskScope;
 use super::lookups;
 use crate::settings::Settings;
 use quorate_template::{
-    Caller, Context, Engine, Error, Files, Kind, LookupCall, Notice, Result, Source, Style, World,
+    Caller, Engine, Error, FileAccess, LookupCall, Notice, RenderContext, Result, Surroundings,
+    TemplateErrorKind, TemplateSource, TemplateSyntax,
 };
 use quorate_value::{Dict, FileId, Span, Str, Value, dict};
 use std::path::{Path, PathBuf};
@@ -13,11 +14,11 @@ use std::sync::{Arc, PoisonError};
 
 /// Creates the template engine of a run.
 pub fn engine(settings: &Settings) -> Engine {
-    let mut style = Style::default();
+    let mut style = TemplateSyntax::default();
     let extensions = settings.text("DEFAULT_JINJA2_EXTENSIONS");
     style.loop_controls = extensions.contains("loopcontrols") || style.loop_controls;
     style.do_statement = extensions.contains(".do") || style.do_statement;
-    Engine::new(quorate_template::Options {
+    Engine::new(quorate_template::EngineOptions {
         allow_broken_conditionals: settings.flag("ALLOW_BROKEN_CONDITIONALS"),
         style,
     })
@@ -41,7 +42,7 @@ fn vault_message(error: &quorate_vault::VaultError) -> String {
     }
 }
 
-impl World for Controller<'_> {
+impl Surroundings for Controller<'_> {
     fn lookup(&self, call: &LookupCall, caller: &dyn Caller) -> Option<Result<Vec<Value>>> {
         lookups::run(self.scope, call, caller)
     }
@@ -52,15 +53,15 @@ impl World for Controller<'_> {
 
     fn env(&self, name: &str) -> Option<String> {
         let value = crate::environment(name)?;
-        crate::secrets::keep_variable(name, &value);
+        crate::secrets::register_variable(name, &value);
         Some(value)
     }
 
     fn read(&self, name: &str, text: &str) {
-        crate::secrets::of_host(|| crate::secrets::keep_variable(name, text));
+        crate::secrets::of_host(|| crate::secrets::register_variable(name, text));
     }
 
-    fn template(&self, name: &str, from: Option<&str>) -> Result<Option<Source>> {
+    fn template(&self, name: &str, from: Option<&str>) -> Result<Option<TemplateSource>> {
         let mut candidates = Vec::new();
         if let Some(dir) = from.and_then(|from| Path::new(from).parent()) {
             candidates.push(dir.join(name));
@@ -79,15 +80,15 @@ impl World for Controller<'_> {
             return Ok(plain.clone());
         }
         let plain = crate::secrets::open_value(vaulted, &self.scope.shared.vault)
-            .map_err(|e| Error::new(Kind::Undecryptable, vault_message(&e)))?;
+            .map_err(|e| Error::new(TemplateErrorKind::Undecryptable, vault_message(&e)))?;
         let plain = Str::from(quorate_value::raw::decode(&plain)).secret();
         opened.write().unwrap_or_else(PoisonError::into_inner).insert(Arc::from(vaulted), plain.clone());
         Ok(plain)
     }
 
-    fn encrypt(&self, request: &quorate_template::Encrypt<'_>) -> Result<String> {
-        let secret = quorate_vault::Secret::new(request.password.as_bytes())
-            .map_err(|e| Error::new(Kind::Vault, e.to_string()))?;
+    fn encrypt(&self, request: &quorate_template::EncryptRequest<'_>) -> Result<String> {
+        let secret = quorate_vault::VaultPassword::new(request.password.as_bytes())
+            .map_err(|e| Error::new(TemplateErrorKind::Vault, e.to_string()))?;
         let encrypted = match request.salt {
             Some(salt) => quorate_vault::encrypt_with_salt(
                 request.plain.as_bytes(),
@@ -97,32 +98,32 @@ impl World for Controller<'_> {
             ),
             None => quorate_vault::encrypt(request.plain.as_bytes(), &secret, request.vault_id),
         };
-        encrypted.map_err(|e| Error::new(Kind::Vault, e.to_string()))
+        encrypted.map_err(|e| Error::new(TemplateErrorKind::Vault, e.to_string()))
     }
 
     fn decrypt_with(&self, vaulted: &str, password: &str, vault_id: Option<&str>) -> Result<Str> {
         let mut secrets = quorate_vault::VaultSecrets::default();
-        let secret = quorate_vault::Secret::new(password.as_bytes())
-            .map_err(|e| Error::new(Kind::Vault, e.to_string()))?;
+        let secret = quorate_vault::VaultPassword::new(password.as_bytes())
+            .map_err(|e| Error::new(TemplateErrorKind::Vault, e.to_string()))?;
         secrets.push(vault_id.unwrap_or("default"), secret);
         let plain = crate::secrets::open_value(vaulted, &secrets)
-            .map_err(|e| Error::new(Kind::Vault, e.to_string()))?;
+            .map_err(|e| Error::new(TemplateErrorKind::Vault, e.to_string()))?;
         Ok(Str::from(quorate_value::raw::decode(&plain)).secret())
     }
 
-    fn files(&self) -> Option<&dyn Files> {
+    fn files(&self) -> Option<&dyn FileAccess> {
         Some(&Disk)
     }
 
     fn recoded(&self, secret: &str) {
         // nothing to do if the text already contains a known secret, which is masked
-        if !crate::secrets::holds(secret) {
-            crate::secrets::keep(secret);
+        if !crate::secrets::contains_secret(secret) {
+            crate::secrets::register(secret);
         }
     }
 
     fn recoded_from(&self, text: &str, form: &str) {
-        if crate::secrets::holds(text) {
+        if crate::secrets::contains_secret(text) {
             self.recoded(form);
         }
     }
@@ -132,11 +133,11 @@ impl World for Controller<'_> {
     }
 
     fn parsed(&self, value: &Value) {
-        crate::secrets::of_host(|| crate::secrets::keep_parsed(value));
+        crate::secrets::of_host(|| crate::secrets::register_parsed(value));
     }
 
     fn rendered(&self, template: &str, result: &str) -> bool {
-        crate::secrets::keep_rendered(template, result)
+        crate::secrets::register_rendered(template, result)
     }
 
     fn notice(&self, notice: Notice) {
@@ -154,7 +155,7 @@ impl World for Controller<'_> {
 /// The controller's file system.
 struct Disk;
 
-impl Files for Disk {
+impl FileAccess for Disk {
     fn exists(&self, path: &Path) -> bool {
         path.exists()
     }
@@ -204,9 +205,12 @@ impl Files for Disk {
 }
 
 /// Calls `work` with the engine and a context for this scope.
-fn with_context<T>(scope: &TaskScope, work: impl FnOnce(&Engine, &Context<'_>) -> Result<T>) -> Result<T> {
+fn with_context<T>(
+    scope: &TaskScope,
+    work: impl FnOnce(&Engine, &RenderContext<'_>) -> Result<T>,
+) -> Result<T> {
     let world = Controller { scope };
-    let context = Context { scope, world: &world };
+    let context = RenderContext { scope, world: &world };
     work(&scope.shared.engine, &context)
 }
 
@@ -312,14 +316,14 @@ fn without_undefined(scope: &TaskScope, written: &Value, depth: usize) -> Result
 }
 
 /// The text of a template file on the controller.
-pub fn source(scope: &TaskScope, path: &Path) -> Result<Source> {
+pub fn source(scope: &TaskScope, path: &Path) -> Result<TemplateSource> {
     let bytes = quorate_value::read(path).map_err(|e| {
         Error::runtime(format!("could not read {}: {}", path.display(), crate::os::plain_io(&e)))
     })?;
     let vaulted = bytes.starts_with(b"$ANSIBLE_VAULT");
     let bytes = if vaulted {
         crate::secrets::open(&String::from_utf8_lossy(&bytes), &scope.shared.vault)
-            .map_err(|e| Error::new(Kind::Vault, format!("{e}: {}", path.display())))?
+            .map_err(|e| Error::new(TemplateErrorKind::Vault, format!("{e}: {}", path.display())))?
             .to_vec()
     } else {
         bytes
@@ -330,20 +334,23 @@ pub fn source(scope: &TaskScope, path: &Path) -> Result<Source> {
     let full = std::path::absolute(path).unwrap_or_else(|_| path.to_path_buf());
     let file = FileId::register(&full, shown.into());
     let text = Str::written(&text, Span::new(file, 1, 1));
-    Ok(Source { name: path.display().to_string().into(), text: if vaulted { text.secret() } else { text } })
+    Ok(TemplateSource {
+        name: path.display().to_string().into(),
+        text: if vaulted { text.secret() } else { text },
+    })
 }
 
 /// A template file rendered with the options of the `template` module.
 pub fn template_file(scope: &TaskScope, path: &Path, options: &Dict) -> Result<Str> {
     let source = source(scope, path)?;
-    let mut style = Style::file();
+    let mut style = TemplateSyntax::file();
     apply_options(&mut style, options);
     let mut here = scope.fork();
     here.locals.update(&template_vars(scope, path, options));
     with_context(&here, |engine, context| engine.render_text(&source, &style, context))
 }
 
-fn apply_options(style: &mut Style, options: &Dict) {
+fn apply_options(style: &mut TemplateSyntax, options: &Dict) {
     let text = |name: &str| options.get(name).filter(|v| !v.is_null()).map(quorate_value::str_of);
     let flag = |name: &str| options.get(name).and_then(Value::to_bool_loose);
     for (name, slot) in [

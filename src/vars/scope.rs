@@ -6,10 +6,10 @@
 //! Source of the order: "Variable precedence: where should I put a variable?" in Ansible's documentation.
 
 use super::magic;
-use super::store::{Shared, VarsSnapshot};
+use super::store::{SharedVars, VarsSnapshot};
 use super::view::TaskView;
-use crate::playbook::{Entry, Play, RoleUse};
-use crate::program::{Context, Step};
+use crate::playbook::{Play, RoleUse, TaskEntry};
+use crate::program::{Step, StepContext};
 use quorate_template::{Scope, Var};
 use quorate_value::{Dict, Value};
 use std::collections::{HashMap, HashSet};
@@ -87,8 +87,8 @@ impl PlayVars {
             role_vars: RwLock::new(Arc::new(vars)),
             role_defaults: RwLock::new(Arc::new(defaults)),
             role_names: {
-                let named = |entry: &Entry| match entry {
-                    Entry::Role(role) => Some(role.role.name.clone()),
+                let named = |entry: &TaskEntry| match entry {
+                    TaskEntry::Role(role) => Some(role.role.name.clone()),
                     _ => None,
                 };
                 let mut names: Vec<String> = play.roles.iter().filter_map(named).collect();
@@ -101,7 +101,7 @@ impl PlayVars {
                 let direct: Vec<&Arc<RoleUse>> = play
                     .roles
                     .iter()
-                    .filter_map(|entry| if let Entry::Role(role) = entry { Some(role) } else { None })
+                    .filter_map(|entry| if let TaskEntry::Role(role) = entry { Some(role) } else { None })
                     .collect();
                 let mut names: Vec<String> = Vec::new();
                 for role in &roles {
@@ -155,29 +155,33 @@ impl PlayVars {
 }
 
 /// Collects the names of roles that tasks import.
-fn imported_names(entries: &[Entry], names: &mut Vec<String>) {
+fn imported_names(entries: &[TaskEntry], names: &mut Vec<String>) {
     for entry in entries {
         match entry {
-            Entry::Role(role) => {
+            TaskEntry::Role(role) => {
                 names.push(role.role.name.clone());
                 imported_names(&role.tasks, names);
             }
-            Entry::Block(block) => {
+            TaskEntry::Block(block) => {
                 [&block.body, &block.rescue, &block.always]
                     .into_iter()
                     .for_each(|list| imported_names(list, names));
             }
-            Entry::Task(_) => {}
+            TaskEntry::Task(_) => {}
         }
     }
 }
 
 /// Collects every role in these entries with its context. Dependencies come before the roles that need them.
-pub fn roles_in_context(entries: &[Entry], context: &Context, out: &mut Vec<(Arc<RoleUse>, Context)>) {
+pub fn roles_in_context(
+    entries: &[TaskEntry],
+    context: &StepContext,
+    out: &mut Vec<(Arc<RoleUse>, StepContext)>,
+) {
     for entry in entries {
         match entry {
-            Entry::Role(role) => {
-                let inner = Context {
+            TaskEntry::Role(role) => {
+                let inner = StepContext {
                     keywords: Arc::new(role.keywords.inside(&context.keywords)),
                     role: Some(role.clone()),
                     ..context.clone()
@@ -185,7 +189,7 @@ pub fn roles_in_context(entries: &[Entry], context: &Context, out: &mut Vec<(Arc
                 roles_in_context(&role.tasks, &inner, out);
                 out.push((role.clone(), inner));
             }
-            Entry::Block(block) => {
+            TaskEntry::Block(block) => {
                 let mut inner = context.clone();
                 inner.keywords = Arc::new(block.keywords.inside(&context.keywords));
                 if !block.vars.is_empty() {
@@ -195,25 +199,25 @@ pub fn roles_in_context(entries: &[Entry], context: &Context, out: &mut Vec<(Arc
                     roles_in_context(entries, &inner, out);
                 }
             }
-            Entry::Task(_) => {}
+            TaskEntry::Task(_) => {}
         }
     }
 }
 
 /// Collects every role in these entries. Dependencies come before the roles that need them.
-pub fn collect_roles(entries: &[Entry], out: &mut Vec<Arc<RoleUse>>) {
+pub fn collect_roles(entries: &[TaskEntry], out: &mut Vec<Arc<RoleUse>>) {
     for entry in entries {
         match entry {
-            Entry::Role(role) => {
+            TaskEntry::Role(role) => {
                 collect_roles(&role.tasks, out);
                 out.push(role.clone());
             }
-            Entry::Block(block) => {
+            TaskEntry::Block(block) => {
                 collect_roles(&block.body, out);
                 collect_roles(&block.rescue, out);
                 collect_roles(&block.always, out);
             }
-            Entry::Task(_) => {}
+            TaskEntry::Task(_) => {}
         }
     }
 }
@@ -225,7 +229,7 @@ fn read<T: Clone>(lock: &RwLock<T>) -> T {
 /// The variables that a task on a host sees.
 pub struct TaskScope {
     /// The run.
-    pub shared: Arc<Shared>,
+    pub shared: Arc<SharedVars>,
     /// The play.
     pub play: Arc<PlayVars>,
     /// The host.
@@ -233,7 +237,7 @@ pub struct TaskScope {
     /// The step. `None` while a play is prepared.
     pub step: Option<Arc<Step>>,
     /// The context of the step, or of the entries that are being compiled.
-    pub context: Arc<Context>,
+    pub context: Arc<StepContext>,
     /// Variables with the highest precedence: `item`, `ansible_loop`, the result in `until` and `changed_when`, and
     /// others.
     pub locals: Dict,
@@ -248,7 +252,7 @@ pub struct TaskScope {
 impl TaskScope {
     /// The variables of a step on a host.
     pub fn new(
-        shared: &Arc<Shared>,
+        shared: &Arc<SharedVars>,
         play: &Arc<PlayVars>,
         host: &Arc<str>,
         step: Option<&Arc<Step>>,
@@ -469,7 +473,7 @@ fn merge_levels(search: impl FnOnce(&dyn Fn(&Value) -> Option<Value>) -> Option<
 /// A variable of a role's dependencies.
 fn dependency(role: &RoleUse, part: &dyn Fn(&RoleUse) -> &Arc<Dict>, name: &str) -> Option<Value> {
     role.tasks.iter().rev().find_map(|entry| match entry {
-        Entry::Role(dep) => part(dep).get(name).cloned().or_else(|| dependency(dep, part, name)),
+        TaskEntry::Role(dep) => part(dep).get(name).cloned().or_else(|| dependency(dep, part, name)),
         _ => None,
     })
 }
@@ -495,7 +499,7 @@ impl Scope for TaskScope {
 /// The variables in `hostvars['name']`: those of the inventory, facts, and set or registered variables, but not those
 /// of plays and roles.
 pub(super) struct HostScope {
-    shared: Arc<Shared>,
+    shared: Arc<SharedVars>,
     host: Arc<str>,
     inventory: Arc<Dict>,
     vars: VarsSnapshot,
@@ -505,7 +509,7 @@ pub(super) struct HostScope {
 
 impl HostScope {
     /// The variables of a host as of a position.
-    pub(super) fn new(shared: &Arc<Shared>, host: &str, at: Option<usize>) -> Self {
+    pub(super) fn new(shared: &Arc<SharedVars>, host: &str, at: Option<usize>) -> Self {
         let vars = shared.host(host);
         let vars = vars.read().unwrap_or_else(std::sync::PoisonError::into_inner).at(at).clone();
         HostScope {
@@ -525,7 +529,7 @@ impl HostScope {
         &self.host
     }
 
-    pub(super) fn shared(&self) -> &Arc<Shared> {
+    pub(super) fn shared(&self) -> &Arc<SharedVars> {
         &self.shared
     }
 
@@ -572,6 +576,6 @@ impl Scope for HostScope {
 }
 
 /// The variables of a host as a shared pointer, which templates can store.
-pub(super) fn shared_scope(shared: &Arc<Shared>, host: &str, at: Option<usize>) -> Rc<dyn Scope> {
+pub(super) fn shared_scope(shared: &Arc<SharedVars>, host: &str, at: Option<usize>) -> Rc<dyn Scope> {
     Rc::new(HostScope::new(shared, host, at))
 }

@@ -5,7 +5,7 @@
 //!
 //! **Invariant:** no task runs on or for a host whose variables cannot be read.
 
-use super::{PlayVars, Shared, TaskScope, render};
+use super::{PlayVars, SharedVars, TaskScope, render};
 use crate::diag::Diag;
 use crate::playbook::Play;
 use quorate_inventory::{HostId, Inventory, InventoryError, Limit};
@@ -14,7 +14,7 @@ use quorate_yaml::nearest;
 use std::path::Path;
 use std::sync::Arc;
 
-impl Shared {
+impl SharedVars {
     /// Reads the variables of all hosts of these plays, before any task runs. If one of them belongs to an etcd
     /// cluster, also those of the other members, since the guard needs them.
     ///
@@ -28,7 +28,7 @@ impl Shared {
                 lock.read().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
             };
             for vars in [vars.vars.clone(), read_lock(&vars.role_vars), read_lock(&vars.role_defaults)] {
-                crate::secrets::keep_named(&vars);
+                crate::secrets::register_named(&vars);
             }
             let scope = TaskScope::new(self, &vars, &Arc::from("localhost"), None);
             // the hosts of some plays depend on earlier ones
@@ -44,7 +44,7 @@ impl Shared {
                 let vars = read(host)?;
                 // hosts of the same groups share their variables
                 if !last.replace(vars.clone()).is_some_and(|last| Arc::ptr_eq(&last, &vars)) {
-                    crate::secrets::keep_named(&vars);
+                    crate::secrets::register_named(&vars);
                 }
                 if vars.contains_key("etcd_cluster") {
                     clustered = true;

@@ -18,7 +18,7 @@ const GATHERED: &str = "_ansible_facts_gathered";
 
 /// The options of the command line that affect variables and tasks.
 #[derive(Debug, Clone, Default)]
-pub struct Options {
+pub struct RunOptions {
     /// `--check`
     pub check: bool,
     /// `--diff`
@@ -134,7 +134,7 @@ impl std::ops::DerefMut for HostVars {
 
 /// A host or a group that a task adds to the inventory.
 #[derive(Debug, Clone)]
-pub enum Addition {
+pub enum InventoryAddition {
     /// `add_host`
     Host {
         /// Its name.
@@ -155,15 +155,17 @@ pub enum Addition {
     },
 }
 
-impl Addition {
+impl InventoryAddition {
     /// Changes the inventory. `group_by` is ignored for a host that no longer exists.
     pub fn apply(&self, inventory: &mut Inventory) -> Result<(), InventoryError> {
         fn words(texts: &[String]) -> Vec<&str> {
             texts.iter().map(String::as_str).collect()
         }
         match self {
-            Addition::Host { name, groups, vars } => inventory.add_host(name, &words(groups), vars).map(drop),
-            Addition::Group { host, group, parents } => match inventory.host_id(host) {
+            InventoryAddition::Host { name, groups, vars } => {
+                inventory.add_host(name, &words(groups), vars).map(drop)
+            }
+            InventoryAddition::Group { host, group, parents } => match inventory.host_id(host) {
                 Some(id) => inventory.group_by(id, group, &words(parents)).map(drop),
                 None => Ok(()),
             },
@@ -172,11 +174,11 @@ impl Addition {
 }
 
 /// The data that all tasks of a run share.
-pub struct Shared {
+pub struct SharedVars {
     /// Settings from `ansible.cfg`, the environment, or their defaults.
     pub settings: Arc<Settings>,
     /// The options of the command line.
-    pub options: Options,
+    pub options: RunOptions,
     /// The inventory. `add_host` and `group_by` change it.
     pub inventory: RwLock<Inventory>,
     /// The template engine.
@@ -196,18 +198,18 @@ pub struct Shared {
     /// Warnings from code that cannot emit events. The run emits them later.
     pub notices: Mutex<Vec<Event>>,
     /// The hosts and groups that tasks have added to the inventory, in order.
-    pub added: Mutex<Vec<Addition>>,
+    pub added: Mutex<Vec<InventoryAddition>>,
     hosts: RwLock<HashMap<Arc<str>, Arc<RwLock<HostVars>>>>,
     groups: Mutex<Option<Value>>,
     /// The fact cache, if there is one.
     cache: Option<super::facts::FactCache>,
 }
 
-impl Shared {
+impl SharedVars {
     /// The data of a run that has not begun.
     pub fn new(
         settings: Arc<Settings>,
-        options: Options,
+        options: RunOptions,
         inventory: Inventory,
         extra: Arc<Dict>,
         vault: quorate_vault::VaultSecrets,
@@ -215,7 +217,7 @@ impl Shared {
         let engine = crate::vars::render::engine(&settings);
         let cache = super::facts::FactCache::of(&settings);
         let plugins = super::Plugins::new(&options.playbook_dir, settings.paths("COLLECTIONS_PATHS"));
-        Shared {
+        SharedVars {
             cache,
             settings,
             options,
@@ -262,7 +264,7 @@ impl Shared {
     }
 
     /// Adds a host or a group for the rest of this run.
-    pub fn add(&self, addition: Addition) -> Result<(), InventoryError> {
+    pub fn add(&self, addition: InventoryAddition) -> Result<(), InventoryError> {
         addition.apply(&mut self.inventory_mut())?;
         self.added.lock().unwrap_or_else(std::sync::PoisonError::into_inner).push(addition);
         Ok(())

@@ -11,7 +11,7 @@
 //! A read that comes too early gets no value, and is recorded. The evaluation is then discarded, and repeated after the
 //! wait. No job is sent to a host before its evaluation is complete, so nothing has to be undone.
 //!
-//! **Invariant:** [`Progress`] never reports a position as reached while a host may still change the state that is read
+//! **Invariant:** [`BatchProgress`] never reports a position as reached while a host may still change the state that is read
 //! there.
 
 use std::sync::Arc;
@@ -19,9 +19,9 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 /// The lowest position of all hosts in a batch: every step before it has ended on every host.
 #[derive(Debug, Default)]
-pub struct Progress(AtomicUsize);
+pub struct BatchProgress(AtomicUsize);
 
-impl Progress {
+impl BatchProgress {
     /// Records that every host has reached this position.
     pub fn reach(&self, position: usize) {
         self.0.store(position, Ordering::Release);
@@ -38,7 +38,7 @@ pub struct Position {
     /// The index in the program.
     pub at: usize,
     /// The position that all hosts have reached.
-    pub progress: Arc<Progress>,
+    pub progress: Arc<BatchProgress>,
 }
 
 /// Decides what a task may read now, and records reads that came too early.
@@ -173,7 +173,7 @@ mod tests {
     use super::*;
 
     fn view(at: usize, reached: usize) -> TaskView {
-        let progress = Arc::new(Progress::default());
+        let progress = Arc::new(BatchProgress::default());
         progress.reach(reached);
         TaskView::current(Some(Position { at, progress }))
     }
@@ -191,7 +191,7 @@ mod tests {
 
     #[test]
     fn own_variables_wait_for_earlier_tasks() {
-        let progress = Arc::new(Progress::default());
+        let progress = Arc::new(BatchProgress::default());
         let view = TaskView::ahead(vec!["seen".into()], Some(Position { at: 0, progress }));
         assert!(!view.hides("other") && !view.was_too_early());
         assert!(view.hides("seen") && view.was_too_early());

@@ -2,7 +2,7 @@
 
 use super::{common, vaulted};
 use quorate_agent::system::process::Cancel;
-use quorate_agent::system::pty::{Turn, talk};
+use quorate_agent::system::pty::{PtyAction, run_on_terminal};
 use std::io::{Read as _, Write as _};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -45,13 +45,14 @@ fn hidden_answers_are_not_seen() {
         let mut answer = |printed: &[u8]| match answers.last().copied() {
             Some((question, text)) if String::from_utf8_lossy(printed).contains(question) => {
                 answers.pop();
-                Turn::Type(text.as_bytes().to_vec())
+                PtyAction::Type(text.as_bytes().to_vec())
             }
-            _ => Turn::Wait,
+            _ => PtyAction::Wait,
         };
         let command = program(programs.path(), place.path(), line);
         let talk =
-            talk(command, true, Some(Duration::from_secs(30)), &Cancel::default(), &mut answer).unwrap();
+            run_on_terminal(command, true, Some(Duration::from_secs(30)), &Cancel::default(), &mut answer)
+                .unwrap();
         let printed = String::from_utf8_lossy(&talk.printed);
         assert_eq!(talk.rc, Some(0), "{line}: {printed}");
         assert!(!printed.contains("s3cr3t"), "{line}: {printed}");

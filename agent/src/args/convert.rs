@@ -1,25 +1,25 @@
 //! Converts a value to the type of a parameter, as ansible-core's `check_type_*` functions do.
 
-use crate::spec::Kind;
+use crate::spec::ParamType;
 use crate::system::users;
 use quorate_value::{Dict, Str, Value, from_json_str, repr, str_of, to_json};
 use std::fmt::Write as _;
 
 /// Where arguments are checked. Decides whether paths are expanded and which environment variables are read.
 #[derive(Debug, Clone, Copy)]
-pub enum Place<'a> {
+pub enum CheckedOn<'a> {
     /// On the controller: paths stay as written, no environment is read.
     Controller,
     /// On the host: variables of the task's `environment` come before those of the helper process.
     Host(&'a [(String, String)]),
 }
 
-impl Place<'_> {
+impl CheckedOn<'_> {
     /// The value of an environment variable; always `None` on the controller.
     pub fn var(&self, name: &str) -> Option<String> {
         match self {
-            Place::Controller => None,
-            Place::Host(task) => task
+            CheckedOn::Controller => None,
+            CheckedOn::Host(task) => task
                 .iter()
                 .rev()
                 .find(|(key, _)| key == name)
@@ -30,14 +30,14 @@ impl Place<'_> {
 
     /// Expands `$VAR`, `${VAR}`, `~` and `~user` in a path. On the controller, the path is returned as written.
     pub fn expand_path(&self, path: &str) -> String {
-        if matches!(self, Place::Controller) {
+        if matches!(self, CheckedOn::Controller) {
             return path.to_owned();
         }
         let path = expand_vars(path, &|name| self.var(name));
         let Some(rest) = path.strip_prefix('~') else { return path };
         let (user, tail) = rest.find('/').map_or((rest, ""), |at| rest.split_at(at));
         let home = if user.is_empty() {
-            self.var("HOME").or_else(|| users::own().map(|own| own.home))
+            self.var("HOME").or_else(|| users::current().map(|own| own.home))
         } else {
             users::by_name(user).map(|user| user.home)
         };
@@ -107,34 +107,34 @@ pub enum ConvertError {
 }
 
 /// Converts a value to `kind`.
-pub fn convert(kind: Kind, value: &Value, place: Place<'_>) -> Result<Value, ConvertError> {
+pub fn convert(kind: ParamType, value: &Value, place: CheckedOn<'_>) -> Result<Value, ConvertError> {
     let wrong_type = |to| ConvertError::Type { from: value.type_name(), to };
     match kind {
-        Kind::Raw => Ok(value.clone()),
-        Kind::Str => Ok(to_text(value)),
-        Kind::Path => Ok(match to_text(value) {
+        ParamType::Raw => Ok(value.clone()),
+        ParamType::Str => Ok(to_text(value)),
+        ParamType::Path => Ok(match to_text(value) {
             Value::Str(text) => {
                 let expanded = with_folder(place.expand_path(&text), place);
                 if expanded == text.as_str() { Value::Str(text) } else { derived(&text, expanded) }
             }
             other => other,
         }),
-        Kind::Bool => match value {
+        ParamType::Bool => match value {
             Value::Bool(_) => Ok(value.clone()),
             Value::Str(_) | Value::Int(_) | Value::Float(_) | Value::Big(_) => {
                 value.to_bool_loose().map(Value::Bool).ok_or_else(|| ConvertError::Boolean(str_of(value)))
             }
             _ => Err(wrong_type("bool")),
         },
-        Kind::Int => to_integer(value).ok_or_else(|| ConvertError::Integer(repr(value))),
-        Kind::Float => match value {
+        ParamType::Int => to_integer(value).ok_or_else(|| ConvertError::Integer(repr(value))),
+        ParamType::Float => match value {
             Value::Float(_) => Ok(value.clone()),
             Value::Int(number) => Ok(Value::Float(*number as f64)),
             Value::Bool(flag) => Ok(Value::Float(f64::from(u8::from(*flag)))),
             Value::Str(text) => text.trim().parse().map(Value::Float).map_err(|_| wrong_type("float")),
             _ => Err(wrong_type("float")),
         },
-        Kind::List => match value {
+        ParamType::List => match value {
             Value::List(_) => Ok(value.clone()),
             Value::Str(text) => {
                 Ok(Value::list(text.split(',').map(|part| derived(text, part)).collect::<Vec<_>>()))
@@ -144,12 +144,12 @@ pub fn convert(kind: Kind, value: &Value, place: Place<'_>) -> Result<Value, Con
             }
             _ => Err(wrong_type("list")),
         },
-        Kind::Dict => match value {
+        ParamType::Dict => match value {
             Value::Dict(_) => Ok(value.clone()),
             Value::Str(text) => parse_dict(text).map(|it| if text.is_secret() { it.secret() } else { it }),
             _ => Err(wrong_type("dict")),
         },
-        Kind::Json | Kind::JsonArg => match value {
+        ParamType::Json | ParamType::JsonArg => match value {
             Value::Str(text) => Ok(derived(text, text.trim())),
             Value::List(_) | Value::Dict(_) => {
                 let json = Str::from(to_json(value));
@@ -157,8 +157,8 @@ pub fn convert(kind: Kind, value: &Value, place: Place<'_>) -> Result<Value, Con
             }
             _ => Err(wrong_type("json string")),
         },
-        Kind::Bytes => size(&str_of(value), 'B').map(Value::Int).ok_or_else(|| wrong_type("Byte value")),
-        Kind::Bits => size(&str_of(value), 'b').map(Value::Int).ok_or_else(|| wrong_type("Bit value")),
+        ParamType::Bytes => size(&str_of(value), 'B').map(Value::Int).ok_or_else(|| wrong_type("Byte value")),
+        ParamType::Bits => size(&str_of(value), 'b').map(Value::Int).ok_or_else(|| wrong_type("Bit value")),
     }
 }
 
@@ -172,8 +172,8 @@ fn to_text(value: &Value) -> Value {
 }
 
 /// On a host, adds the folder to a relative path that begins with `-`: programs would read it as an option.
-fn with_folder(path: String, place: Place<'_>) -> String {
-    let is_option = path.starts_with('-') && path != "-" && matches!(place, Place::Host(_));
+fn with_folder(path: String, place: CheckedOn<'_>) -> String {
+    let is_option = path.starts_with('-') && path != "-" && matches!(place, CheckedOn::Host(_));
     if is_option { format!("./{path}") } else { path }
 }
 

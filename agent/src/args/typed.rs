@@ -1,7 +1,7 @@
 //! Typed access to checked arguments.
 
 use crate::spec::{FILE_PARAMS, Spec};
-use crate::system::files::Wanted;
+use crate::system::files::WantedAttributes;
 use quorate_value::{Dict, Value, str_of};
 
 /// Arguments that passed [`super::check`]. They contain every parameter of the module's table; the value is null if the
@@ -109,10 +109,10 @@ impl Args {
     }
 
     /// `mode`, `owner`, `group` and the other file parameters, for modules with [`Spec::files`].
-    pub fn wanted(&self) -> Wanted {
+    pub fn wanted_attributes(&self) -> WantedAttributes {
         debug_assert!(self.spec.files, "only modules with file parameters have them");
         debug_assert!(FILE_PARAMS.iter().all(|param| self.values.contains_key(param.name)));
-        Wanted {
+        WantedAttributes {
             mode: self.value("mode").cloned(),
             owner: self.str("owner").map(str::to_owned),
             group: self.str("group").map(str::to_owned),

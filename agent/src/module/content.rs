@@ -1,6 +1,6 @@
 //! File content, identified by its hash.
 
-use crate::protocol::{Hash, Sums};
+use crate::protocol::{ContentChecksums, Hash};
 use crate::system::process::Cancel;
 use std::fs::File;
 use std::io::{self, Read, Seek};
@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 /// File content, in memory or in a file.
 #[derive(Debug, Clone)]
-pub enum Body {
+pub enum FileContent {
     /// Small content.
     Memory(Arc<[u8]>),
     /// Large content in a temporary file that only this user can read; removed when the last reference is dropped.
@@ -22,7 +22,7 @@ pub enum Body {
 #[derive(Debug)]
 pub struct Spool {
     path: PathBuf,
-    sums: Option<Sums>,
+    sums: Option<ContentChecksums>,
 }
 
 impl Spool {
@@ -32,7 +32,7 @@ impl Spool {
     }
 
     /// Sets the checksums that the controller has sent.
-    pub(crate) fn with_sums(mut self, sums: Option<Sums>) -> Self {
+    pub(crate) fn with_sums(mut self, sums: Option<ContentChecksums>) -> Self {
         self.sums = sums;
         self
     }
@@ -41,7 +41,7 @@ impl Spool {
         &self.path
     }
 
-    pub(crate) fn sums(&self) -> Option<&Sums> {
+    pub(crate) fn sums(&self) -> Option<&ContentChecksums> {
         self.sums.as_ref()
     }
 }
@@ -53,26 +53,26 @@ impl Drop for Spool {
     }
 }
 
-impl From<Spool> for Body {
+impl From<Spool> for FileContent {
     fn from(spool: Spool) -> Self {
-        Body::Spooled(Arc::new(spool))
+        FileContent::Spooled(Arc::new(spool))
     }
 }
 
-impl Body {
+impl FileContent {
     /// Opens the content for reading.
-    pub fn open(&self) -> io::Result<Box<dyn Reader>> {
+    pub fn open(&self) -> io::Result<Box<dyn SeekRead>> {
         Ok(match self {
-            Body::Memory(bytes) => Box::new(io::Cursor::new(Arc::clone(bytes))),
-            Body::Spooled(spool) => Box::new(File::open(&spool.path)?),
-            Body::File(path) => Box::new(File::open(path)?),
+            FileContent::Memory(bytes) => Box::new(io::Cursor::new(Arc::clone(bytes))),
+            FileContent::Spooled(spool) => Box::new(File::open(&spool.path)?),
+            FileContent::File(path) => Box::new(File::open(path)?),
         })
     }
 
     /// Returns the temporary file if this is the only reference to it, otherwise the unchanged content.
-    pub(crate) fn into_spool(self) -> Result<Spool, Body> {
+    pub(crate) fn into_spool(self) -> Result<Spool, FileContent> {
         match self {
-            Body::Spooled(spool) => Arc::try_unwrap(spool).map_err(Body::Spooled),
+            FileContent::Spooled(spool) => Arc::try_unwrap(spool).map_err(FileContent::Spooled),
             other => Err(other),
         }
     }
@@ -86,9 +86,9 @@ impl Body {
 }
 
 /// A reader that can seek.
-pub trait Reader: Read + Seek + Send {}
+pub trait SeekRead: Read + Seek + Send {}
 
-impl<T: Read + Seek + Send> Reader for T {}
+impl<T: Read + Seek + Send> SeekRead for T {}
 
 /// Why content is not available.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -113,10 +113,10 @@ pub enum ContentError {
 /// Provides content by its hash.
 pub trait ContentProvider: Send + Sync {
     /// Returns the content. Stops waiting if `cancel` is set.
-    fn fetch(&self, hash: &Hash, cancel: &Cancel) -> Result<Body, ContentError>;
+    fn fetch(&self, hash: &Hash, cancel: &Cancel) -> Result<FileContent, ContentError>;
 
     /// Like [`ContentProvider::fetch`], but large content is written to a file at this path if possible.
-    fn fetch_at(&self, hash: &Hash, _: &Path, cancel: &Cancel) -> Result<Body, ContentError> {
+    fn fetch_at(&self, hash: &Hash, _: &Path, cancel: &Cancel) -> Result<FileContent, ContentError> {
         self.fetch(hash, cancel)
     }
 
@@ -129,7 +129,7 @@ pub trait ContentProvider: Send + Sync {
 pub struct NoContent;
 
 impl ContentProvider for NoContent {
-    fn fetch(&self, _: &Hash, _: &Cancel) -> Result<Body, ContentError> {
+    fn fetch(&self, _: &Hash, _: &Cancel) -> Result<FileContent, ContentError> {
         Err(ContentError::Unknown)
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 use quorate_value::{Dict, Value, dict};
 
 /// The `alternatives` module.
@@ -20,7 +20,7 @@ static SPEC: Spec = Spec::new("alternatives", "Selects the program that runs und
             "`present`: the program is registered; `selected`: it is registered and selected; `auto`: the program with the highest priority is selected; `absent`: it is not registered.",
         ),
         Param::str("family").doc("Family that the program belongs to. Only on Red Hat and related systems."),
-        Param::list("subcommands", Kind::Dict)
+        Param::list("subcommands", ParamType::Dict)
             .aliases(&["slaves"])
             .options(&[
                 Param::str("name").required().doc("Generic name of the additional link."),
@@ -165,7 +165,7 @@ fn plan(args: &Args, query: &QueryOutput, path: &str) -> Result<(Vec<Step>, Dict
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::args::{Place, check, parse_kv};
+    use crate::args::{CheckedOn, check, parse_kv};
 
     #[rustfmt::skip] // read in columns
     #[test]
@@ -182,7 +182,7 @@ mod tests {
             ("name=e path=/a link=/l",               "",    "--install /l e /a 50; --set e /a"),
             ("name=e path=/a",                       "",    "Needed to install the alternative, but unable to do so as we are missing the link"),
         ] {
-            let checked = check(&SPEC, "alternatives", &parse_kv(task).unwrap(), Place::Host(&[]));
+            let checked = check(&SPEC, "alternatives", &parse_kv(task).unwrap(), CheckedOn::Host(&[]));
             let args = Args::new(checked.args, &SPEC);
             let text = match plan(&args, &QueryOutput::parse(query), args.text("path")) {
                 Ok((steps, _)) => steps.iter().map(|step| step.words.join(" ")).collect::<Vec<_>>().join("; "),

@@ -4,7 +4,7 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 use crate::system::process::{Output, errno};
 use crate::system::scratch::Scratch;
 use quorate_value::Value;
@@ -16,15 +16,15 @@ static SPEC: Spec = Spec::new(
     "apk",
     "Installs, upgrades and removes packages of Alpine Linux. Not yet tested on Alpine hosts.",
 )
-.world()
+.visible_to_others()
 .collection("community.general")
 .params(&[
-    Param::list("name", Kind::Str).operand().doc("Names of the packages."),
+    Param::list("name", ParamType::Str).operand().doc("Names of the packages."),
     Param::str("state")
         .choices(&["present", "absent", "latest", "installed", "removed"])
         .default_str("present")
         .doc("Whether the packages should be installed; `latest` also upgrades them."),
-    Param::list("repository", Kind::Str).doc("Repositories to use instead of the configured ones."),
+    Param::list("repository", ParamType::Str).doc("Repositories to use instead of the configured ones."),
     Param::bool("update_cache").default_bool(false).doc("Update the package index first."),
     Param::bool("upgrade").default_bool(false).doc("Upgrade all packages."),
     Param::bool("available")

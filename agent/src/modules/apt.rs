@@ -12,10 +12,10 @@ mod policy_rc_d;
 
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 use crate::system::apt::{self, PackageSpec};
 use crate::system::process::Output;
-use choose::{Selection, select};
+use choose::{PackageSelection, select};
 use policy_rc_d::PolicyRcD;
 use quorate_value::{Dict, dict};
 use std::path::Path;
@@ -25,10 +25,10 @@ use std::time::{Duration, SystemTime};
 pub struct Apt;
 
 static SPEC: Spec = Spec::new("apt", "Installs, upgrades and removes packages of Debian and Ubuntu.")
-    .world()
+    .visible_to_others()
     .diff()
     .params(&[
-        Param::list("name", Kind::Str).operand().aliases(&["package", "pkg"]).doc(
+        Param::list("name", ParamType::Str).operand().aliases(&["package", "pkg"]).doc(
             "Packages: `foo`, `foo=1.2*`, `foo>=1.2`, `foo:arm64`, `foo*`; `*` with `state: latest` upgrades all.",
         ),
         Param::str("state")
@@ -285,7 +285,7 @@ impl Task<'_> {
     ) -> Result<Outcome, Failure> {
         let args = self.args;
         let build = args.text("state") == "build-dep";
-        let Selection { packages, names, error } = select(self.ctx, args, specs)?;
+        let PackageSelection { packages, names, error } = select(self.ctx, args, specs)?;
         if let Some(error) = error {
             return Err(with_cache(Failure::new(error)));
         }

@@ -13,7 +13,7 @@ use std::io::Read as _;
 pub struct AptKey;
 
 static SPEC: Spec = Spec::new("apt_key", "Adds or removes a signing key that apt trusts.")
-    .world()
+    .visible_to_others()
     .params(&[
         Param::str("id").doc("Key ID or fingerprint."),
         Param::str("url").doc("URL to download the key from."),

@@ -10,7 +10,7 @@ use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
 use crate::system::apt;
-use crate::system::files::{self, Wanted};
+use crate::system::files::{self, WantedAttributes};
 use quorate_value::Value;
 use sources::{Sources, parse_source, suggest_name};
 use std::collections::BTreeMap;
@@ -21,7 +21,7 @@ use std::time::Duration;
 pub struct AptRepository;
 
 static SPEC: Spec = Spec::new("apt_repository", "Adds or removes an apt repository in one-line format.")
-    .world()
+    .visible_to_others()
     .diff()
     .params(&[
         Param::str("repo")
@@ -120,11 +120,16 @@ fn write(args: &Args, old: &BTreeMap<String, String>, new: &BTreeMap<String, Str
         }
         let mode = if current.is_none() { args.value("mode").cloned() } else { None };
         let default_mode = current.is_none().then(|| Value::from("0644"));
-        files::write(path, text.as_bytes(), &Wanted { mode: mode.or(default_mode), ..Wanted::default() })?;
+        files::write(
+            path,
+            text.as_bytes(),
+            &WantedAttributes { mode: mode.or(default_mode), ..WantedAttributes::default() },
+        )?;
     }
     for path in old.keys().filter(|path| !new.contains_key(*path)) {
         if Path::new(path).exists() {
-            std::fs::remove_file(path).map_err(|error| files::trouble("could not remove", path, &error))?;
+            std::fs::remove_file(path)
+                .map_err(|error| files::io_failure("could not remove", path, &error))?;
         }
     }
     Ok(())

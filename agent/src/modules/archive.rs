@@ -8,8 +8,8 @@ mod pack;
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Lit, Param, Spec};
-use crate::system::files::{self, Wanted};
+use crate::spec::{ConstValue, Param, ParamType, Spec};
+use crate::system::files::{self, WantedAttributes};
 use crate::system::glob;
 use quorate_value::Value;
 use std::path::{Path, PathBuf};
@@ -21,7 +21,7 @@ static SPEC: Spec =
     Spec::new("archive", "Packs files and directories into an archive, or compresses a single file.")
         .collection("community.general")
         .params(&[
-            Param::list("path", Kind::Path)
+            Param::list("path", ParamType::Path)
                 .required()
                 .doc("Files and directories to pack. Wildcards are expanded."),
             Param::str("format")
@@ -31,10 +31,10 @@ static SPEC: Spec =
             Param::path("dest").doc(
                 "Path of the archive. Default for a single file: its path with the format as extension.",
             ),
-            Param::list("exclude_path", Kind::Path)
-                .default(Lit::List(&[]))
+            Param::list("exclude_path", ParamType::Path)
+                .default(ConstValue::List(&[]))
                 .doc("Files and directories to leave out. Wildcards are expanded."),
-            Param::list("exclusion_patterns", Kind::Path)
+            Param::list("exclusion_patterns", ParamType::Path)
                 .doc("Patterns of paths to leave out, relative to the root of the archive."),
             Param::bool("force_archive")
                 .default_bool(false)
@@ -128,7 +128,7 @@ impl Module for Archive {
             let existing = std::fs::read(&dest).ok();
             changed = existing.as_deref() != Some(&bytes);
             if changed && !ctx.check {
-                files::write(&dest, &bytes, &Wanted::default())?;
+                files::write(&dest, &bytes, &WantedAttributes::default())?;
             }
             state = match (is_archive, missing.is_empty()) {
                 (false, _) => "compress",
@@ -151,7 +151,7 @@ impl Module for Archive {
             }
         }
         if Path::new(&dest).exists() {
-            changed |= args.wanted().apply(&dest, ctx, None)?;
+            changed |= args.wanted_attributes().apply(&dest, ctx, None)?;
         }
         let list = |items: &[String]| items.iter().map(String::as_str).collect::<Value>();
         let shown_root = if root.is_empty() { root } else { format!("{}/", root.trim_end_matches('/')) };
@@ -251,7 +251,7 @@ fn remove(path: &str) -> Result<(), Failure> {
     } else {
         std::fs::remove_file(path)
     };
-    removed.map_err(|error| files::trouble("could not remove", path, &error))
+    removed.map_err(|error| files::io_failure("could not remove", path, &error))
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
 use crate::system::files::{self, Algorithm, Replacement};
-use crate::system::regex::{Flags, Regex};
+use crate::system::regex::{Regex, RegexFlags};
 use std::io::Write as _;
 use std::path::Path;
 
@@ -45,7 +45,7 @@ impl Module for Assemble {
         if !Path::new(src).is_dir() {
             return Err(Failure::new(format!("Source ({src}) is not a directory")));
         }
-        let regexp = args.str("regexp").map(|pattern| Regex::new(pattern, Flags::default()));
+        let regexp = args.str("regexp").map(|pattern| Regex::new(pattern, RegexFlags::default()));
         let regexp = regexp.transpose().map_err(|error| {
             Failure::new(format!("Invalid Regexp ({error}) in \"{}\"", args.text("regexp")))
         })?;
@@ -53,7 +53,7 @@ impl Module for Assemble {
         let (checksum, md5) = (Algorithm::Sha1.digest(&content), Algorithm::Md5.digest(&content));
         let current = Path::new(dest).is_file().then(|| Algorithm::Sha1.digest_file(dest).ok()).flatten();
         let differs = current.as_ref() != Some(&checksum);
-        let wanted = args.wanted();
+        let wanted = args.wanted_attributes();
         let mut outcome = Outcome::changed_if(differs)
             .with("src", src)
             .with("dest", dest)
@@ -68,7 +68,7 @@ impl Module for Assemble {
                 replacement
                     .file()
                     .write_all(&content)
-                    .map_err(|error| files::trouble("could not write", dest, &error))?;
+                    .map_err(|error| files::io_failure("could not write", dest, &error))?;
                 if let Some(template) = args.str("validate") {
                     let output = run_validate(template, replacement.temporary(), ctx)?;
                     if !output.ok() {
@@ -102,7 +102,7 @@ fn join_files(
     regexp: Option<&Regex>,
     ignore_hidden: bool,
 ) -> Result<Vec<u8>, Failure> {
-    let read_error = |error| files::trouble("could not read", src, &error);
+    let read_error = |error| files::io_failure("could not read", src, &error);
     let mut names = Vec::new();
     for entry in std::fs::read_dir(src).map_err(read_error)? {
         names.push(entry.map_err(read_error)?.file_name().to_string_lossy().into_owned());
@@ -122,7 +122,7 @@ fn join_files(
             continue;
         }
         let fragment =
-            std::fs::read(&path).map_err(|error| files::trouble("could not read", &path, &error))?;
+            std::fs::read(&path).map_err(|error| files::io_failure("could not read", &path, &error))?;
         if line_is_open {
             content.push(b'\n');
         }

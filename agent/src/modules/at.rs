@@ -2,7 +2,7 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Check, Param, Spec};
+use crate::spec::{CheckSupport, Param, Spec};
 use crate::system::files;
 
 /// The `at` module.
@@ -25,7 +25,7 @@ static SPEC: Spec = Spec::new("at", "Schedules a command or script to run once, 
     ])
     .mutually_exclusive(&[&["command", "script_file"]])
     .required_one_of(&[&["command", "script_file"]])
-    .check(Check::None);
+    .check(CheckSupport::None);
 
 impl Module for At {
     fn spec(&self) -> &'static Spec {
@@ -41,7 +41,7 @@ impl Module for At {
         let command = match (args.str("command"), args.str("script_file")) {
             (Some(command), _) => command.to_owned(),
             (None, Some(script)) => std::fs::read_to_string(script)
-                .map_err(|error| files::trouble("could not read", script, &error))?,
+                .map_err(|error| files::io_failure("could not read", script, &error))?,
             (None, None) => String::new(),
         };
         let at = ctx.program("at")?;

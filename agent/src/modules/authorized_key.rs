@@ -7,7 +7,7 @@ use super::{edit, web};
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::files::{self, Wanted};
+use crate::system::files::{self, WantedAttributes};
 use crate::system::http;
 use crate::system::users;
 use quorate_value::{Value, dict};
@@ -82,7 +82,7 @@ impl Module for AuthorizedKey {
         let before = match std::fs::read_to_string(&path) {
             Ok(text) => text,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
-            Err(error) => return Err(files::trouble("could not read", &path, &error)),
+            Err(error) => return Err(files::io_failure("could not read", &path, &error)),
         };
         let task = Task {
             present: args.text("state") == "present",
@@ -102,11 +102,11 @@ impl Module for AuthorizedKey {
         }
         if changed && !ctx.check {
             let owner = Some(user.uid.to_string());
-            let settings = Wanted {
+            let settings = WantedAttributes {
                 mode: Some(Value::from("0600")),
                 owner,
                 group: Some(user.gid.to_string()),
-                ..Wanted::default()
+                ..WantedAttributes::default()
             };
             files::write(&path, after.as_bytes(), &settings)?;
         }
@@ -156,7 +156,7 @@ fn prepare_directory(directory: &Path, user: &users::User) -> Result<(), Failure
     use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
     let shown = directory.to_string_lossy();
     let failed =
-        |error: std::io::Error| files::trouble("could not change the owner or mode of", &shown, &error);
+        |error: std::io::Error| files::io_failure("could not change the owner or mode of", &shown, &error);
     if !directory.exists() {
         std::fs::DirBuilder::new().mode(0o700).create(directory).map_err(|error| {
             let errno = crate::system::process::errno(&error);

@@ -1,11 +1,11 @@
 //! `blockinfile`: manages a block of lines between two marker lines.
 
-use super::edit::{self, Text};
+use super::edit::{self, FileText};
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
 
-use crate::system::regex::{Flags, Regex};
+use crate::system::regex::{Regex, RegexFlags};
 use quorate_value::Value;
 use std::path::Path;
 
@@ -58,7 +58,7 @@ impl Module for BlockInFile {
         if !exists && args.text("state") == "absent" {
             return Ok(Outcome::ok().msg(format!("File {path} not present")));
         }
-        let text = Text::read(path, exists)?;
+        let text = FileText::read(path, exists)?;
         let block = Block::from_args(args, &text)?;
         let after = block.edit(&text.text)?;
         let (changed, msg) = if exists && after == text.text {
@@ -76,7 +76,7 @@ impl Module for BlockInFile {
         if ctx.check && !exists {
             return Ok(Outcome::changed_if(changed).msg(msg).with("diff", Value::from(diff)));
         }
-        let (changed, msg, attributes) = edit::settle(path, &args.wanted(), changed, msg, ctx)?;
+        let (changed, msg, attributes) = edit::settle(path, &args.wanted_attributes(), changed, msg, ctx)?;
         let outcome = Outcome::changed_if(changed).msg(msg).with("diff", edit::both(diff, attributes));
         Ok(match backup {
             Some(copy) => outcome.with("backup_file", copy),
@@ -103,7 +103,7 @@ enum Insert {
 }
 
 impl Block {
-    fn from_args(args: &Args, text: &Text) -> Result<Block, Failure> {
+    fn from_args(args: &Args, text: &FileText) -> Result<Block, Failure> {
         let mark = |which: &str| text.adapt(&args.text("marker").replace("{mark}", args.text(which))) + "\n";
         let (begin, end) = (mark("marker_begin"), mark("marker_end"));
         let present = args.text("state") == "present";
@@ -120,7 +120,7 @@ impl Block {
         let compile = |pattern: &str| {
             let multiline = pattern.starts_with("(?")
                 && pattern.split(')').next().is_some_and(|flags| flags.contains('m'));
-            Ok::<_, Failure>((Regex::new(&text.adapt(pattern), Flags::default())?, multiline))
+            Ok::<_, Failure>((Regex::new(&text.adapt(pattern), RegexFlags::default())?, multiline))
         };
         let insert = match (args.str("insertafter"), args.str("insertbefore")) {
             (None | Some("EOF"), None) => Insert::End,

@@ -2,10 +2,10 @@
 //!
 //! Not here: `raw` (the controller runs it without the helper), `script` (`script.rs`).
 
-use crate::args::{Args, Place};
+use crate::args::{Args, CheckedOn};
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Check, Kind, Param, Spec};
-use crate::system::process::{RunError, errno};
+use crate::spec::{CheckSupport, Param, ParamType, Spec};
+use crate::system::process::{CommandFailure, errno};
 use crate::system::{clock, glob, shlex};
 use quorate_value::{Dict, Value, dict};
 use std::io::ErrorKind;
@@ -21,7 +21,7 @@ const EXECUTABLE: Param = Param::path("executable");
 const COMMON: [Param; 11] = [
     Param::str("_raw_params").doc("The command as written in the task."),
     Param::str("cmd").doc("The command to run."),
-    Param::list("argv", Kind::Str).doc("The program and its arguments as a list, without splitting or quoting."),
+    Param::list("argv", ParamType::Str).doc("The program and its arguments as a list, without splitting or quoting."),
     Param::path("chdir").doc("Directory to run the command in."),
     Param::path("creates").doc("Path or pattern. If a matching file exists, the command does not run."),
     Param::path("removes").doc("Path or pattern. If no matching file exists, the command does not run."),
@@ -49,17 +49,17 @@ static COMMAND: Spec = Spec::new("command", "Runs a program on the host, without
     .params(&const { with_shell(false) })
     .mutually_exclusive(&[&["_raw_params", "cmd", "argv"]])
     .required_one_of(&[&["_raw_params", "cmd", "argv"]])
-    .check(Check::Partial)
+    .check(CheckSupport::Partial)
     .free_form()
-    .world();
+    .visible_to_others();
 
 static SHELL: Spec = Spec::new("shell", "Runs a command line on the host through a shell.")
     .params(&const { with_shell(true) })
     .mutually_exclusive(&[&["_raw_params", "cmd", "argv"]])
     .required_one_of(&[&["_raw_params", "cmd", "argv"]])
-    .check(Check::Partial)
+    .check(CheckSupport::Partial)
     .free_form()
-    .world();
+    .visible_to_others();
 
 impl Module for CommandModule {
     fn spec(&self) -> &'static Spec {
@@ -188,7 +188,7 @@ fn execute(
     let mut command = if shell {
         ctx.command([executable.unwrap_or("/bin/sh"), "-c", argv.join(" ").as_str()])
     } else if args.bool("expand_argument_vars") {
-        let place: Place<'_> = ctx.place();
+        let place: CheckedOn<'_> = ctx.checked_on();
         ctx.command(argv.iter().map(|arg| place.expand_path(arg)))
     } else {
         ctx.command(argv)
@@ -202,13 +202,14 @@ fn execute(
     }
     let (start, clock_start) = (clock::now(), Instant::now());
     let mut output = command.run(&ctx.cancel).map_err(|error| match error {
-        RunError::Cancelled => failure(not_run(shown.clone()), "cancelled"),
-        error @ RunError::TooMuch { rc, .. } => {
+        CommandFailure::Cancelled => failure(not_run(shown.clone()), "cancelled"),
+        error @ CommandFailure::TooMuch { rc, .. } => {
             failure(not_run(shown.clone()), &error.to_string()).with("rc", rc)
         }
         error => {
             let quoted = shlex::join(argv);
-            let denied = matches!(&error, RunError::Start(why) if why.kind() == ErrorKind::PermissionDenied);
+            let denied =
+                matches!(&error, CommandFailure::Start(why) if why.kind() == ErrorKind::PermissionDenied);
             let code = if denied { 13i64 } else { 2 };
             Failure::new("Error executing command.")
                 .with("cmd", if shell { argv.join(" ") } else { quoted })

@@ -15,10 +15,10 @@ mod tree;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::protocol::hash_from_hex;
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 use crate::system::files;
 use quorate_value::{Value, to_json};
-use single::{Settings, Source, copy_file};
+use single::{CopyDestination, CopySource, copy_file};
 use std::path::Path;
 
 /// The `copy` module.
@@ -43,7 +43,7 @@ static SPEC: Spec = Spec::new("copy", "Copies files and directories to the host.
         Param::int("_size").hidden().doc("Size of the content; set by the controller."),
         Param::str("_checksum").hidden().doc("SHA-1 of the content; set by the controller."),
         Param::str("_source").hidden().doc("Source of the content, for messages; set by the controller."),
-        Param::list("_manifest", Kind::Dict).hidden().doc("Entries of a directory tree; set by the controller."),
+        Param::list("_manifest", ParamType::Dict).hidden().doc("Entries of a directory tree; set by the controller."),
     ])
     .files()
     .diff();
@@ -64,7 +64,7 @@ impl Module for Copy {
         if let Some(hash) = args.str("_content") {
             let hash =
                 hash_from_hex(hash).ok_or_else(|| Failure::new("invalid `_content`: expected a hash"))?;
-            let source = Source::Content { hash, size: args.int("_size").map(|size| size as u64) };
+            let source = CopySource::Content { hash, size: args.int("_size").map(|size| size as u64) };
             let from_text = args.has("content") || args.nonempty("_original_basename").is_none();
             let sum = args.str("_checksum");
             return from_controller(args, ctx, dest, &source, from_text)
@@ -76,7 +76,7 @@ impl Module for Copy {
                 other => to_json(other),
             };
             let sum = files::Algorithm::Sha1.digest(text.as_bytes());
-            return from_controller(args, ctx, dest, &Source::Text(text), true)
+            return from_controller(args, ctx, dest, &CopySource::Text(text), true)
                 .map_err(|failure| failure.or_with("checksum", sum));
         }
         Err(Failure::new("src (or content) is required"))
@@ -88,7 +88,7 @@ fn from_controller(
     args: &Args,
     ctx: &Ctx,
     dest: &str,
-    source: &Source,
+    source: &CopySource,
     from_text: bool,
 ) -> Result<Outcome, Failure> {
     let into_directory = dest.ends_with('/') || Path::new(dest).is_dir();
@@ -98,12 +98,12 @@ fn from_controller(
     let name = args.text("_original_basename");
     let dest =
         if into_directory { format!("{}/{name}", dest.trim_end_matches('/')) } else { dest.to_owned() };
-    let settings = Settings {
+    let settings = CopyDestination {
         make_parents: into_directory,
         shown_source: args.str("_source").map(str::to_owned),
         after_header: args.str("_source").filter(|_| !from_text).unwrap_or(&dest).to_owned(),
         dest,
-        ..Settings::of(args)
+        ..CopyDestination::of(args)
     };
     copy_file(&settings, source, ctx)
 }

@@ -7,12 +7,12 @@ pub(super) mod table;
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::files::{self, Wanted};
+use crate::system::files::{self, WantedAttributes};
 use crate::system::users;
 use quorate_value::Value;
 use std::io::Write;
 use std::path::Path;
-use table::Table;
+use table::CronLines;
 
 /// The `cron` module.
 pub struct Cron;
@@ -77,7 +77,7 @@ impl Module for Cron {
         }
         let crontab = Crontab::of(args);
         let before = crontab.read(ctx)?;
-        let mut table = Table::parse(before.as_deref().unwrap_or(""));
+        let mut table = CronLines::parse(before.as_deref().unwrap_or(""));
         let job = args.text("job");
         let mut warnings = Vec::new();
         if args.bool("env") {
@@ -170,7 +170,7 @@ impl<'a> Crontab<'a> {
     /// The command `crontab`. `-u` is used only for other users, since only root may use it.
     fn command(&self, ctx: &Ctx) -> Result<crate::system::process::Command, Failure> {
         let command = ctx.command([ctx.program("crontab")?]).env("LC_ALL", "C");
-        let own = users::own().map(|user| user.name);
+        let own = users::current().map(|user| user.name);
         Ok(match self {
             Crontab::User(Some(user)) if own.as_deref() != Some(user) => command.args(["-u", user]),
             _ => command,
@@ -182,7 +182,7 @@ impl<'a> Crontab<'a> {
             Crontab::File(path) => match std::fs::read(path) {
                 Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
-                Err(error) => Err(files::trouble("could not read", path, &error)),
+                Err(error) => Err(files::io_failure("could not read", path, &error)),
             },
             Crontab::User(_) => {
                 let output = ctx.run(&self.command(ctx)?.arg("-l"))?;
@@ -217,7 +217,7 @@ impl<'a> Crontab<'a> {
             Crontab::File(path) => {
                 let new = !Path::new(path).exists();
                 let mode = new.then(|| Value::from("0644"));
-                files::write(path, text.as_bytes(), &Wanted { mode, ..Wanted::default() })
+                files::write(path, text.as_bytes(), &WantedAttributes { mode, ..WantedAttributes::default() })
             }
             Crontab::User(_) => {
                 let output = ctx.run(&self.command(ctx)?.arg("-").input(text))?;
@@ -232,9 +232,8 @@ impl<'a> Crontab<'a> {
 
     fn remove(&self) -> Result<(), Failure> {
         match self {
-            Crontab::File(path) => {
-                std::fs::remove_file(path).map_err(|error| files::trouble("could not remove", path, &error))
-            }
+            Crontab::File(path) => std::fs::remove_file(path)
+                .map_err(|error| files::io_failure("could not remove", path, &error)),
             Crontab::User(_) => Ok(()),
         }
     }

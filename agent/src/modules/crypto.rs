@@ -9,9 +9,9 @@ pub mod request;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Outcome};
 use crate::spec::Param;
-use crate::system::files::{self, Kind};
+use crate::system::files::{self, FileKind};
 use crate::system::pki::key::PrivateKey;
-use crate::system::pki::{Trouble, keyfile};
+use crate::system::pki::{PkiError, keyfile};
 use crate::system::process::errno;
 use quorate_value::{Str, Value};
 use std::io;
@@ -25,8 +25,8 @@ pub const BACKEND: Param = Param::str("select_crypto_backend")
     .default_str("auto")
     .doc("Accepted for compatibility; has no effect.");
 
-impl From<Trouble> for Failure {
-    fn from(trouble: Trouble) -> Self {
+impl From<PkiError> for Failure {
+    fn from(trouble: PkiError) -> Self {
         Failure::new(trouble.0)
     }
 }
@@ -43,7 +43,7 @@ pub fn python_error(path: &str, error: &io::Error) -> String {
 }
 
 /// The input of an `_info` module: `content`, or the file at `path`. `what` is its name in the error message.
-pub fn described(args: &Args, what: &str) -> Result<Vec<u8>, Failure> {
+pub fn info_input(args: &Args, what: &str) -> Result<Vec<u8>, Failure> {
     if let Some(text) = args.str("content") {
         return Ok(text.as_bytes().to_vec());
     }
@@ -79,7 +79,7 @@ pub fn need_directory(path: &str) -> Result<(), Failure> {
 }
 
 /// The file that a module manages.
-pub struct Target<'a> {
+pub struct ManagedFile<'a> {
     /// The path of the file.
     pub path: &'a str,
     /// The module's arguments, for `backup` and the file attributes.
@@ -88,10 +88,10 @@ pub struct Target<'a> {
     pub mode: Option<&'static str>,
 }
 
-impl Target<'_> {
+impl ManagedFile<'_> {
     /// The attributes that the file should have.
-    pub fn wanted(&self) -> files::Wanted {
-        let mut wanted = self.args.wanted();
+    pub fn wanted_attributes(&self) -> files::WantedAttributes {
+        let mut wanted = self.args.wanted_attributes();
         if wanted.mode.is_none() {
             wanted.mode = self.mode.map(Value::from);
         }
@@ -101,7 +101,7 @@ impl Target<'_> {
     /// Replaces the content. Returns the path of the backup if the task requests one.
     pub fn write(&self, content: &[u8]) -> Result<Option<String>, Failure> {
         let backup = self.back_up()?;
-        files::write(self.path, content, &self.wanted())?;
+        files::write(self.path, content, &self.wanted_attributes())?;
         Ok(backup)
     }
 
@@ -110,16 +110,16 @@ impl Target<'_> {
     }
 
     /// Sets the attributes of an existing file. Returns whether any of them had to change.
-    pub fn settle(&self, ctx: &Ctx) -> Result<bool, Failure> {
-        if Kind::at(self.path) == Kind::Absent {
+    pub fn apply_attributes(&self, ctx: &Ctx) -> Result<bool, Failure> {
+        if FileKind::at(self.path) == FileKind::Absent {
             return Ok(false);
         }
-        self.wanted().apply(self.path, ctx, None)
+        self.wanted_attributes().apply(self.path, ctx, None)
     }
 
     /// Removes the file. Returns whether it existed, and the path of the backup if the task requests one.
     pub fn remove(&self, ctx: &Ctx) -> Result<(bool, Option<String>), Failure> {
-        if Kind::at(self.path) == Kind::Absent {
+        if FileKind::at(self.path) == FileKind::Absent {
             return Ok((false, None));
         }
         if ctx.check {

@@ -3,8 +3,8 @@
 use super::web;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Lit, Param, Spec};
-use crate::system::files::{self, Wanted};
+use crate::spec::{ConstValue, Param, ParamType, Spec};
+use crate::system::files::{self, WantedAttributes};
 use crate::system::http;
 use quorate_value::{Value, str_of};
 use std::io::Read as _;
@@ -17,31 +17,31 @@ const SOURCES: &str = "/etc/apt/sources.list.d";
 const KEYRINGS: &str = "/etc/apt/keyrings";
 
 static SPEC: Spec =
-    Spec::new("deb822_repository", "Adds or removes an apt repository in deb822 format.").world().params(&[
+    Spec::new("deb822_repository", "Adds or removes an apt repository in deb822 format.").visible_to_others().params(&[
         Param::bool("allow_downgrade_to_insecure")
             .doc("Accepts a repository that was signed before and no longer is."),
         Param::bool("allow_insecure").doc("Accepts a repository without a signature."),
         Param::bool("allow_weak").doc("Accepts weak signatures."),
-        Param::list("architectures", Kind::Str).doc("Architectures whose packages to use, such as `amd64`."),
+        Param::list("architectures", ParamType::Str).doc("Architectures whose packages to use, such as `amd64`."),
         Param::bool("by_hash").doc("Downloads the package indexes by their hash."),
         Param::bool("check_date").doc("Whether to reject a release file with a date in the future."),
         Param::bool("check_valid_until").doc("Whether to reject a release file that has expired."),
-        Param::list("components", Kind::Str).doc("Components of the distribution, such as `main`."),
+        Param::list("components", ParamType::Str).doc("Components of the distribution, such as `main`."),
         Param::int("date_max_future").doc("Maximum number of seconds that the date of the release file may be in the future."),
         Param::bool("enabled").doc("Whether apt uses the repository."),
         Param::str("inrelease_path").doc("Path of the `InRelease` file, relative to its usual directory."),
-        Param::list("languages", Kind::Str).doc("Languages of the package descriptions to download."),
+        Param::list("languages", ParamType::Str).doc("Languages of the package descriptions to download."),
         Param::str("name").required().doc("Name of the repository and of its file."),
         Param::bool("pdiffs").doc("Whether to download only the changes of the package indexes (PDiffs)."),
         Param::str("signed_by").doc("The signing key: a URL, a path, fingerprints, or the key itself."),
-        Param::list("suites", Kind::Str).doc("Suites, such as `stable`, or exact paths."),
-        Param::list("targets", Kind::Str).doc("Types of index files to download, such as `Packages`."),
+        Param::list("suites", ParamType::Str).doc("Suites, such as `stable`, or exact paths."),
+        Param::list("targets", ParamType::Str).doc("Types of index files to download, such as `Packages`."),
         Param::bool("trusted").doc("If true, apt trusts the repository even without a valid signature. If false, apt does not trust it even with one."),
-        Param::list("types", Kind::Str)
+        Param::list("types", ParamType::Str)
             .choices(&["deb", "deb-src"])
-            .default(Lit::List(&["deb"]))
+            .default(ConstValue::List(&["deb"]))
             .doc("Types of packages: `deb` for binary packages, `deb-src` for source packages."),
-        Param::list("uris", Kind::Str).doc("URLs of the repository."),
+        Param::list("uris", ParamType::Str).doc("URLs of the repository."),
         Param::raw("mode").default_str("0644").doc("Permission bits of the repository's file."),
         Param::str("state")
             .choices(&["present", "absent"])
@@ -80,11 +80,11 @@ impl Module for Deb822Repository {
             text += &field(param.name, &rendered);
         }
         let existing = std::fs::read_to_string(&dest).ok();
-        let wanted = Wanted { mode: args.value("mode").cloned(), ..Wanted::default() };
+        let wanted = WantedAttributes { mode: args.value("mode").cloned(), ..WantedAttributes::default() };
         if existing.as_deref() != Some(&text) {
             changed = true;
             if !ctx.check {
-                files::write(&dest, text.as_bytes(), &Wanted::default())?;
+                files::write(&dest, text.as_bytes(), &WantedAttributes::default())?;
             }
         }
         if Path::new(&dest).exists() {
@@ -109,7 +109,7 @@ fn remove(slug: &str, dest: &str, ctx: &Ctx) -> Result<Outcome, Failure> {
             changed = true;
             if !ctx.check {
                 std::fs::remove_file(path)
-                    .map_err(|error| files::trouble("could not remove", path, &error))?;
+                    .map_err(|error| files::io_failure("could not remove", path, &error))?;
             }
         }
     }
@@ -179,11 +179,12 @@ fn signed_by(source: &str, slug: &str, ctx: &Ctx) -> Result<SignedBy, Failure> {
     let mut changed = std::fs::read(&file).ok().as_deref() != Some(&key);
     if changed && !ctx.check {
         std::fs::create_dir_all(KEYRINGS)
-            .map_err(|error| files::trouble("could not create", KEYRINGS, &error))?;
-        files::write(&file, &key, &Wanted::default())?;
+            .map_err(|error| files::io_failure("could not create", KEYRINGS, &error))?;
+        files::write(&file, &key, &WantedAttributes::default())?;
     }
     if Path::new(&file).exists() {
-        changed |= Wanted { mode: Some(Value::from("0644")), ..Wanted::default() }.apply(&file, ctx, None)?;
+        changed |= WantedAttributes { mode: Some(Value::from("0644")), ..WantedAttributes::default() }
+            .apply(&file, ctx, None)?;
     }
     Ok(SignedBy { changed, file: Some(file.clone()), text: file })
 }

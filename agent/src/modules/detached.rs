@@ -7,7 +7,7 @@
 
 use crate::module::{ContentError, ContentProvider, Failure, NoContent};
 use crate::protocol::{self, AsyncSpec, Content, Job, Request};
-use crate::system::files::{self, Wanted};
+use crate::system::files::{self, WantedAttributes};
 use crate::system::process::{self, Cancel, errno};
 use quorate_value::{Dict, JsonStyle, Value, dict};
 use std::io::Write as _;
@@ -22,7 +22,7 @@ pub const FLAG: &str = "--quorate-detached-job";
 
 /// The directory of the status files; `~/.ansible_async` by default.
 pub fn directory(given: Option<&str>, environment: &[(String, String)]) -> PathBuf {
-    PathBuf::from(crate::args::Place::Host(environment).expand_path(given.unwrap_or("~/.ansible_async")))
+    PathBuf::from(crate::args::CheckedOn::Host(environment).expand_path(given.unwrap_or("~/.ansible_async")))
 }
 
 /// Starts a job in a separate session. Returns as soon as it runs.
@@ -106,7 +106,7 @@ fn collect_hashes(value: &Value, into: &mut Vec<protocol::Hash>) {
 /// Replaces the status file.
 fn write_status(path: &std::path::Path, status: &Dict) -> Result<(), Failure> {
     let json = JsonStyle::default().write(&Value::dict(status.clone()));
-    let wanted = Wanted { mode: Some(Value::from("0600")), ..Wanted::default() };
+    let wanted = WantedAttributes { mode: Some(Value::from("0600")), ..WantedAttributes::default() };
     files::write(&path.to_string_lossy(), json.as_bytes(), &wanted)
 }
 

@@ -10,7 +10,7 @@ use super::get_url::fetch_package;
 use super::web::has_login;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Lit, Param, Spec};
+use crate::spec::{ConstValue, Param, ParamType, Spec};
 use crate::system::process::Output;
 use quorate_value::Value;
 use std::time::Duration;
@@ -19,21 +19,21 @@ use std::time::Duration;
 pub struct Dnf;
 
 static SPEC: Spec = Spec::new("dnf", "Installs, upgrades and removes packages of Fedora, Red Hat and related systems.")
-    .world()
+    .visible_to_others()
     .aliases(&["dnf5", "yum"])
     .params(&[
-        Param::list("name", Kind::Str).operand().aliases(&["pkg"]).default(Lit::List(&[])).doc(
+        Param::list("name", ParamType::Str).operand().aliases(&["pkg"]).default(ConstValue::List(&[])).doc(
             "Packages, groups (`@name`), files or URLs of packages; `*` with `state: latest` upgrades all.",
         ),
         Param::str("state")
             .choices(&["absent", "present", "installed", "removed", "latest"])
             .doc("Whether the packages should be installed; `latest` also upgrades them. Default: `present`, or `absent` with `autoremove`."),
-        Param::list("enablerepo", Kind::Str)
-            .default(Lit::List(&[]))
+        Param::list("enablerepo", ParamType::Str)
+            .default(ConstValue::List(&[]))
             .doc("Additional repositories to enable for this task."),
-        Param::list("disablerepo", Kind::Str).default(Lit::List(&[])).doc("Repositories to disable for this task."),
-        Param::list("exclude", Kind::Str).default(Lit::List(&[])).doc("Packages to exclude."),
-        Param::list("disable_excludes", Kind::Str)
+        Param::list("disablerepo", ParamType::Str).default(ConstValue::List(&[])).doc("Repositories to disable for this task."),
+        Param::list("exclude", ParamType::Str).default(ConstValue::List(&[])).doc("Packages to exclude."),
+        Param::list("disable_excludes", ParamType::Str)
             .doc("Ignore the `exclude` settings of the configuration: `all`, only those of `main`, or only those of a repository."),
         Param::bool("update_cache")
             .default_bool(false)
@@ -71,10 +71,10 @@ static SPEC: Spec = Spec::new("dnf", "Installs, upgrades and removes packages of
         Param::str("use_backend")
             .default_str("auto")
             .doc("No effect: the module uses the program that is installed."),
-        Param::list("enable_plugin", Kind::Str)
-            .default(Lit::List(&[]))
+        Param::list("enable_plugin", ParamType::Str)
+            .default(ConstValue::List(&[]))
             .doc("Additional plugins to enable for this task."),
-        Param::list("disable_plugin", Kind::Str).default(Lit::List(&[])).doc("Plugins to disable for this task."),
+        Param::list("disable_plugin", ParamType::Str).default(ConstValue::List(&[])).doc("Plugins to disable for this task."),
     ])
     .mutually_exclusive(&[&["name", "list"], &["autoremove", "list"], &["best", "nobest"]])
     .required_one_of(&[&["name", "list", "update_cache", "autoremove"]]);

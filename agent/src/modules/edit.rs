@@ -5,34 +5,36 @@
 use crate::args::Args;
 use crate::module::{Ctx, Failure};
 use crate::modules::copy::single::run_validate;
-use crate::system::files::{self, Replacement, Wanted};
+use crate::system::files::{self, Replacement, WantedAttributes};
 use quorate_value::{Dict, Value, dict};
 use std::io::Write as _;
 use std::path::Path;
 
 /// The text of a file. If the file is not valid UTF-8, each byte is stored as one character. Arguments must then be
-/// converted in the same way ([`Text::adapt`]).
+/// converted in the same way ([`FileText::adapt`]).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Text {
+pub(super) struct FileText {
     pub(super) text: String,
     bytewise: bool,
 }
 
-impl Text {
+impl FileText {
     /// Reads a file; the text is empty if `exists` is false.
-    pub(super) fn read(path: &str, exists: bool) -> Result<Text, Failure> {
+    pub(super) fn read(path: &str, exists: bool) -> Result<FileText, Failure> {
         if !exists {
-            return Ok(Text::of(Vec::new()));
+            return Ok(FileText::of(Vec::new()));
         }
-        std::fs::read(path).map(Text::of).map_err(|error| files::trouble("could not read", path, &error))
+        std::fs::read(path)
+            .map(FileText::of)
+            .map_err(|error| files::io_failure("could not read", path, &error))
     }
 
-    pub(super) fn of(bytes: Vec<u8>) -> Text {
+    pub(super) fn of(bytes: Vec<u8>) -> FileText {
         match String::from_utf8(bytes) {
-            Ok(text) => Text { text, bytewise: false },
+            Ok(text) => FileText { text, bytewise: false },
             Err(error) => {
                 let text = error.into_bytes().into_iter().map(char::from).collect();
-                Text { text, bytewise: true }
+                FileText { text, bytewise: true }
             }
         }
     }
@@ -75,7 +77,7 @@ impl Text {
             make_parent(path)?;
         }
         let backup = if args.bool("backup") && exists { files::backup(path)? } else { None };
-        write(path, &self.bytes(after), args.str("validate"), &args.wanted(), ctx)?;
+        write(path, &self.bytes(after), args.str("validate"), &args.wanted_attributes(), ctx)?;
         Ok(backup)
     }
 }
@@ -90,19 +92,21 @@ pub(super) fn write(
     path: &str,
     content: &[u8],
     validate: Option<&str>,
-    wanted: &Wanted,
+    wanted: &WantedAttributes,
     ctx: &Ctx,
 ) -> Result<(), Failure> {
     if let Some(template) = validate.filter(|template| !template.contains("%s")) {
         return Err(Failure::new(format!("validate must contain %s: {template}")));
     }
     let real = files::real_path(path);
-    let mut replacement =
-        Replacement::of(&real, &Wanted { unsafe_writes: wanted.unsafe_writes, ..Wanted::default() })?;
+    let mut replacement = Replacement::of(
+        &real,
+        &WantedAttributes { unsafe_writes: wanted.unsafe_writes, ..WantedAttributes::default() },
+    )?;
     replacement
         .file()
         .write_all(content)
-        .map_err(|error| files::trouble("could not write", &real, &error))?;
+        .map_err(|error| files::io_failure("could not write", &real, &error))?;
     if let Some(template) = validate {
         let output = run_validate(template, replacement.temporary(), ctx)?;
         if !output.ok() {
@@ -128,7 +132,7 @@ pub(super) fn make_parent(path: &str) -> Result<(), Failure> {
 /// entry of `diff` for the attributes.
 pub(super) fn settle(
     path: &str,
-    wanted: &Wanted,
+    wanted: &WantedAttributes,
     changed: bool,
     msg: &str,
     ctx: &Ctx,

@@ -8,7 +8,7 @@
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::modules::etcd_service::{self, PROCESS};
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 use crate::system::wal;
 use quorate_value::{Dict, Value, dict, str_of};
 use std::collections::BTreeSet;
@@ -24,15 +24,15 @@ static SPEC: Spec =
         .collection("quorate.etcd")
         .params(&[
             Param::str("unit").default_str("etcd").doc("The systemd unit that runs the member."),
-            Param::new("process", Kind::Dict)
+            Param::new("process", ParamType::Dict)
                 .options(PROCESS)
                 .apply_defaults()
                 .doc("How the member runs, if not as a systemd unit."),
             Param::path("data").doc("The member's data directory. Default: the one that the unit uses."),
-            Param::list("programs", Kind::Path).doc(
+            Param::list("programs", ParamType::Path).doc(
                 "Paths of programs to check. `programs` in the result has those that exist, each with the path to which it resolves.",
             ),
-            Param::list("files", Kind::Path).doc("Text files to read. `files` in the result has those that exist."),
+            Param::list("files", ParamType::Path).doc("Text files to read. `files` in the result has those that exist."),
         ]);
 
 impl Module for EtcdFacts {
@@ -299,7 +299,7 @@ fn read_log_end(directory: &Path) -> Value {
 }
 
 /// The end of a log in the format of results.
-pub(crate) fn log_end(end: &wal::End) -> Dict {
+pub(crate) fn log_end(end: &wal::WalEnd) -> Dict {
     dict! {
         "member" => format!("{:x}", end.member), "cluster" => format!("{:x}", end.cluster),
         "term" => end.term as i64, "index" => end.index as i64, "commit" => end.commit as i64,

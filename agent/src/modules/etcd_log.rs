@@ -4,7 +4,7 @@ use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::modules::etcd_facts;
 use crate::modules::etcd_service::{self, PROCESS};
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 use crate::system::{patroni, wal};
 use quorate_value::{Dict, Value};
 use std::path::Path;
@@ -26,7 +26,7 @@ static SPEC: Spec = Spec::new(
          replica that finds its own name there becomes a second primary.",
     ),
     Param::str("unit").default_str("etcd").doc("The systemd unit that runs the member."),
-    Param::new("process", Kind::Dict)
+    Param::new("process", ParamType::Dict)
         .options(PROCESS)
         .apply_defaults()
         .doc("How the member runs, if not as a systemd unit."),

@@ -13,7 +13,7 @@ mod like;
 use super::systemd_service;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 use crate::system::process::{Command, Output};
 use container::{Container, ContainerSpec, same_image};
 use quorate_value::{Dict, Value, dict, str_of};
@@ -31,19 +31,19 @@ pub const PROCESS: &[Param] = &[
         .doc("What runs etcd."),
     Param::str("name").default_str("etcd").doc("Name of the unit or container, or path of the static pod's manifest."),
     Param::str("image").doc("Image of the container."),
-    Param::list("argv", Kind::Str).doc("Program and arguments for a new container."),
-    Param::list("mounts", Kind::Str).doc("Mounts of the container, in the format of `--volume`."),
+    Param::list("argv", ParamType::Str).doc("Program and arguments for a new container."),
+    Param::list("mounts", ParamType::Str).doc("Mounts of the container, in the format of `--volume`."),
     Param::str("network").default_str("host").doc("Network of the container."),
     Param::str("restart").default_str("always").doc("Restart policy of the container."),
-    Param::list("options", Kind::Str).doc("Additional options for `podman create` or `docker create`."),
-    Param::new("like", Kind::Dict).doc(
+    Param::list("options", ParamType::Str).doc("Additional options for `podman create` or `docker create`."),
+    Param::new("like", ParamType::Dict).doc(
         "A process as `etcd_live` returns it. If this host has no container or manifest yet, the new one is an exact copy of it, with all its privileges. For processes of other hosts, prefer `like_most`.",
     ),
-    Param::new("swap", Kind::Dict).doc("Words to replace in `like`, each with its value for this host."),
-    Param::list("like_most", Kind::Dict).doc(
+    Param::new("swap", ParamType::Dict).doc("Words to replace in `like`, each with its value for this host."),
+    Param::list("like_most", ParamType::Dict).doc(
         "Processes of members on other hosts, each as `process.shape` in the result of `etcd_live`. If this host has no container or manifest yet, the new one gets what most of them have in common: image, flags, network, limits, and mounts of directories of etcd and its certificates. `swap` in a process contains words to replace, each with its value for this host.",
     ),
-    Param::new("flags", Kind::Dict).doc("Flags to set for etcd, in containers and pods that Quorate did not create."),
+    Param::new("flags", ParamType::Dict).doc("Flags to set for etcd, in containers and pods that Quorate did not create."),
     Param::str("mark").doc("Shell command that prints the settings with which etcd starts. Its output is written to `/run/etcd/started`."),
 ];
 
@@ -55,10 +55,10 @@ static SPEC: Spec = Spec::new("etcd_service", "Starts, stops or removes the proc
         ),
         Param::bool("enabled").doc("Whether etcd starts when the host boots."),
         Param::bool("no_block").default_bool(false).doc("Wait only until the old process has ended, not until systemd reports that the new one is ready."),
-        Param::new("process", Kind::Dict).options(PROCESS).apply_defaults().doc("How etcd runs."),
+        Param::new("process", ParamType::Dict).options(PROCESS).apply_defaults().doc("How etcd runs."),
         Param::path("data").doc("The member's data directory. A pod counts as stopped once no process uses this directory."),
     ])
-    .world();
+    .visible_to_others();
 
 /// The time that a container gets to stop, in seconds, before it is killed.
 const STOP_SECONDS: u64 = 60;
@@ -538,7 +538,7 @@ impl Pod {
     fn set_state(&self, ctx: &Ctx, process: &Args, state: &str) -> Result<Outcome, Failure> {
         let parked = self.parked_path();
         let trouble = |what: &str, error: &std::io::Error| {
-            crate::system::files::trouble(what, &self.manifest.to_string_lossy(), error)
+            crate::system::files::io_failure(what, &self.manifest.to_string_lossy(), error)
         };
         let outcome = |changed| {
             Outcome::changed_if(changed)

@@ -2,10 +2,10 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Check, Kind, Param, Spec};
+use crate::spec::{CheckSupport, Param, ParamType, Spec};
 use crate::system::process::errno;
-use crate::system::pty::{self, Turn};
-use crate::system::regex::{Flags, Regex};
+use crate::system::pty::{self, PtyAction};
+use crate::system::regex::{Regex, RegexFlags};
 use crate::system::{clock, glob, shlex};
 use quorate_value::{Value, str_of};
 use std::time::{Duration, Instant};
@@ -19,7 +19,7 @@ static SPEC: Spec = Spec::new("expect", "Runs a command in a terminal and answer
         Param::path("chdir").doc("Directory to run the command in."),
         Param::path("creates").doc("Path or pattern. If a matching file exists, the command does not run."),
         Param::path("removes").doc("Path or pattern. If no matching file exists, the command does not run."),
-        Param::new("responses", Kind::Dict)
+        Param::new("responses", ParamType::Dict)
             .required()
             .doc("Regular expressions for prompts, each with its answer. A list has the answers for repeated prompts, in order."),
         Param::raw("timeout")
@@ -27,8 +27,8 @@ static SPEC: Spec = Spec::new("expect", "Runs a command in a terminal and answer
             .doc("Seconds to wait for a prompt or for the end of the command; null means no limit."),
         Param::bool("echo").default_bool(false).doc("Includes the answers in the output."),
     ])
-    .check(Check::None)
-    .world();
+    .check(CheckSupport::None)
+    .visible_to_others();
 
 /// The answers to one kind of prompt.
 struct Answer {
@@ -64,7 +64,7 @@ impl Module for Expect {
         }
         let timeout = match args.value("timeout") {
             None => None,
-            Some(value) => match crate::args::convert(Kind::Int, value, ctx.place()) {
+            Some(value) => match crate::args::convert(ParamType::Int, value, ctx.checked_on()) {
                 Ok(Value::Int(seconds)) => Some(Duration::from_secs(seconds.max(0) as u64)),
                 _ => {
                     return Err(Failure::new(format!(
@@ -108,7 +108,7 @@ impl Module for Expect {
                     Some((hit.start(), hit.end(), answer))
                 })
                 .min_by_key(|(start, ..)| *start);
-            let Some((start, end, answer)) = found else { return Turn::Wait };
+            let Some((start, end, answer)) = found else { return PtyAction::Wait };
             if answer.texts.is_empty() {
                 let output = seen[..start].trim_matches(['\r', '\n']).to_owned();
                 let matched = seen[start..end].to_owned();
@@ -116,14 +116,14 @@ impl Module for Expect {
                     "No remaining responses for '{}', output was '{output}{matched}'",
                     answer.pattern
                 ));
-                return Turn::Stop;
+                return PtyAction::Stop;
             }
             let text = if answer.is_list { answer.texts.remove(0) } else { answer.texts[0].clone() };
-            Turn::Type(format!("{}\n", text.trim_end_matches('\n')).into_bytes())
+            PtyAction::Type(format!("{}\n", text.trim_end_matches('\n')).into_bytes())
         };
-        let talk = pty::talk(command, args.bool("echo"), timeout, &ctx.cancel, &mut answer)
+        let talk = pty::run_on_terminal(command, args.bool("echo"), timeout, &ctx.cancel, &mut answer)
             .map_err(|error| Failure::new(errno(&error)))?;
-        ctx.alive()?;
+        ctx.check_cancelled()?;
         if let Some(msg) = unanswered {
             return Err(Failure::new(msg));
         }
@@ -148,7 +148,7 @@ fn parse_answers(args: &Args) -> Result<Vec<Answer>, Failure> {
     let mut found = Vec::new();
     for (key, value) in args.dict("responses").into_iter().flatten() {
         let pattern = key.json_text().into_owned();
-        let regex = Regex::new(&pattern, Flags::default())
+        let regex = Regex::new(&pattern, RegexFlags::default())
             .map_err(|why| Failure::new(format!("'{pattern}' is not a valid regular expression: {why}")))?;
         let (is_list, texts) = match value {
             Value::List(items) => (true, items.iter().map(str_of).collect()),

@@ -12,7 +12,7 @@ mod times;
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::files::{self, Kind, Wanted};
+use crate::system::files::{self, FileKind, WantedAttributes};
 use crate::system::process::errno;
 use crate::system::users;
 use quorate_value::{Dict, Value, dict};
@@ -63,11 +63,11 @@ impl Module for FileModule {
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let asked = args.str("state");
         let mut path = args.text("path").to_owned();
-        let before = Kind::at(&path);
+        let before = FileKind::at(&path);
         let state = match (asked, before) {
             (Some(state), _) => state,
-            (None, Kind::Absent) if args.bool("recurse") => "directory",
-            (None, Kind::Absent) => "file",
+            (None, FileKind::Absent) if args.bool("recurse") => "directory",
+            (None, FileKind::Absent) => "file",
             (None, kind) => kind.name(),
         };
         ctx.record_resolved("state", state);
@@ -87,7 +87,7 @@ impl Module for FileModule {
         }
         ctx.record_resolved("path", path.as_str());
         let task = Task {
-            wanted: args.wanted(),
+            wanted: args.wanted_attributes(),
             times: Times::wanted(args, state)?,
             follow: args.bool("follow"),
             force: args.bool("force"),
@@ -122,7 +122,7 @@ fn failure_at(path: &str, msg: impl Into<String>) -> Failure {
 struct Task<'a> {
     path: String,
     src: Option<String>,
-    wanted: Wanted,
+    wanted: WantedAttributes,
     times: Times,
     follow: bool,
     force: bool,
@@ -160,7 +160,7 @@ fn missing_accounts(args: &Args) -> Vec<String> {
 }
 
 impl Task<'_> {
-    fn record_state(&mut self, before: Kind, after: &str) {
+    fn record_state(&mut self, before: FileKind, after: &str) {
         if before.name() != after {
             self.before.insert("state", before.name());
             self.after.insert("state", after);
@@ -179,7 +179,7 @@ impl Task<'_> {
     }
 
     fn resolve_link(&mut self) {
-        if self.follow && Kind::at(&self.path) == Kind::Link {
+        if self.follow && FileKind::at(&self.path) == FileKind::Link {
             self.path = files::real_path(&self.path);
             self.before.insert("path", self.path.as_str());
             self.after.insert("path", self.path.as_str());
@@ -187,17 +187,17 @@ impl Task<'_> {
     }
 
     fn remove(mut self) -> Result<Outcome, Failure> {
-        let before = Kind::at(&self.path);
+        let before = FileKind::at(&self.path);
         self.record_state(before, "absent");
-        if before == Kind::Absent {
+        if before == FileKind::Absent {
             return Ok(Outcome::ok().with("path", self.path).with("state", "absent"));
         }
-        if before == Kind::Directory {
+        if before == FileKind::Directory {
             self.before.insert("path_content", listing(&self.path));
         }
         if !self.ctx.check {
             let removed = files::remove_tree(Path::new(&self.path));
-            let word = if before == Kind::Directory { "rmtree" } else { "unlinking" };
+            let word = if before == FileKind::Directory { "rmtree" } else { "unlinking" };
             removed.map_err(|error| failure_at(&self.path, format!("{word} failed: {}", errno(&error))))?;
         }
         let outcome = self.outcome("path", true);
@@ -206,8 +206,8 @@ impl Task<'_> {
 
     fn file(mut self) -> Result<Outcome, Failure> {
         self.resolve_link();
-        let before = Kind::at(&self.path);
-        if !matches!(before, Kind::File | Kind::Hard) {
+        let before = FileKind::at(&self.path);
+        if !matches!(before, FileKind::File | FileKind::Hard) {
             let msg = format!("file ({}) is {}, cannot continue", self.path, before.name());
             return Err(failure_at(&self.path, msg).with("state", before.name()));
         }
@@ -218,12 +218,12 @@ impl Task<'_> {
 
     fn directory(mut self) -> Result<Outcome, Failure> {
         self.resolve_link();
-        let before = Kind::at(&self.path);
+        let before = FileKind::at(&self.path);
         self.record_state(before, "directory");
         let mut changed = false;
         match before {
-            Kind::Directory => {}
-            Kind::Absent => {
+            FileKind::Directory => {}
+            FileKind::Absent => {
                 if self.ctx.check {
                     return Ok(self.outcome("path", true));
                 }
@@ -264,7 +264,7 @@ impl Task<'_> {
 
     /// Sets the attributes of everything inside a directory. `depth` counts followed links, to stop at cycles.
     fn apply_recursively(&self, directory: &Path, depth: usize) -> Result<bool, Failure> {
-        self.ctx.alive()?;
+        self.ctx.check_cancelled()?;
         let failed = |error: io::Error| {
             let path = directory.to_string_lossy();
             failure_at(
@@ -279,13 +279,13 @@ impl Task<'_> {
         for entry in std::fs::read_dir(directory).map_err(failed)? {
             let path = entry.map_err(failed)?.path();
             let text = path.to_string_lossy().into_owned();
-            let kind = Kind::at(&path);
+            let kind = FileKind::at(&path);
             let mut sides = (Dict::new(), Dict::new());
             changed |= self.wanted.apply(&text, self.ctx, Some((&mut sides.0, &mut sides.1)))?;
             changed |= self.times.apply(&text, self.follow, self.ctx, &mut sides.0, &mut sides.1)?;
-            if kind == Kind::Directory {
+            if kind == FileKind::Directory {
                 changed |= self.apply_recursively(&path, depth)?;
-            } else if kind == Kind::Link && self.follow && path.exists() && depth < 40 {
+            } else if kind == FileKind::Link && self.follow && path.exists() && depth < 40 {
                 let real = files::real_path(&text);
                 changed |= self.wanted.apply(&real, self.ctx, None)?;
                 if Path::new(&real).is_dir() {
@@ -297,12 +297,12 @@ impl Task<'_> {
     }
 
     fn touch(mut self) -> Result<Outcome, Failure> {
-        let before = Kind::at(&self.path);
+        let before = FileKind::at(&self.path);
         self.record_state(before, "touch");
-        if self.ctx.check && before == Kind::Absent {
+        if self.ctx.check && before == FileKind::Absent {
             return Ok(Outcome::changed().with("dest", self.path));
         }
-        let created = before == Kind::Absent;
+        let created = before == FileKind::Absent;
         if created {
             let result =
                 std::fs::OpenOptions::new().write(true).create_new(true).mode(0o666).open(&self.path);
@@ -347,7 +347,7 @@ fn listing(path: &str) -> Value {
             let text = Value::from(entry_path.to_string_lossy().into_owned());
             if entry_path.is_dir() {
                 directories.push(text);
-                if Kind::at(&entry_path) == Kind::Directory {
+                if FileKind::at(&entry_path) == FileKind::Directory {
                     queue.push(entry_path);
                 }
             } else {

@@ -138,7 +138,7 @@ fn run_ok(ctx: &Ctx, words: &[&str]) -> Result<String, Failure> {
 
 fn read_device_size(device: &str, ctx: &Ctx) -> Result<u64, Failure> {
     let metadata = std::fs::metadata(device)
-        .map_err(|error| crate::system::files::trouble("could not read", device, &error))?;
+        .map_err(|error| crate::system::files::io_failure("could not read", device, &error))?;
     if !metadata.file_type().is_block_device() {
         return Ok(metadata.len());
     }

@@ -3,11 +3,11 @@
 use super::stat::{describe, names, permissions};
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Lit, Param, Spec};
+use crate::spec::{ConstValue, Param, ParamType, Spec};
 use crate::system::files::{Algorithm, parse_mode, permission_bits};
 use crate::system::glob::fnmatch;
 use crate::system::process::errno;
-use crate::system::regex::{Flags, Regex};
+use crate::system::regex::{Regex, RegexFlags};
 use quorate_value::{Dict, Value, str_repr};
 use std::fs::{DirEntry, Metadata};
 use std::os::unix::fs::MetadataExt as _;
@@ -17,9 +17,9 @@ use std::path::Path;
 pub struct Find;
 
 static SPEC: Spec = Spec::new("find", "Lists files by name, age, size, mode and content.").params(&[
-    Param::list("paths", Kind::Path).required().aliases(&["name", "path"]).doc("Directories to search."),
-    Param::list("patterns", Kind::Str).aliases(&["pattern"]).default(Lit::List(&[])).doc("Names to find: shell patterns, or regular expressions with `use_regex`."),
-    Param::list("excludes", Kind::Str).aliases(&["exclude"]).doc("Names to leave out, in the same format as `patterns`."),
+    Param::list("paths", ParamType::Path).required().aliases(&["name", "path"]).doc("Directories to search."),
+    Param::list("patterns", ParamType::Str).aliases(&["pattern"]).default(ConstValue::List(&[])).doc("Names to find: shell patterns, or regular expressions with `use_regex`."),
+    Param::list("excludes", ParamType::Str).aliases(&["exclude"]).doc("Names to leave out, in the same format as `patterns`."),
     Param::str("contains").doc("Regular expression for the content of files. It must match at the start of a line; with `read_whole_file`, anywhere in the file."),
     Param::bool("read_whole_file").default_bool(false).doc("Matches `contains` against the whole file."),
     Param::str("file_type").choices(&["any", "directory", "file", "link"]).default_str("file").doc("Type of the files to find."),
@@ -79,7 +79,7 @@ impl NamePattern {
             if !regex {
                 return Ok(NamePattern::Shell(pattern.clone()));
             }
-            Ok(NamePattern::Regex(Regex::new(pattern, Flags::default())?))
+            Ok(NamePattern::Regex(Regex::new(pattern, RegexFlags::default())?))
         };
         patterns.iter().map(name).collect()
     }
@@ -140,7 +140,7 @@ impl<'a> Search<'a> {
         if let Some(limit) = args.int("limit").filter(|limit| *limit <= 0) {
             return Err(Failure::new(format!("limit cannot be {limit} (use None for unlimited)")));
         }
-        let contains = args.str("contains").map(|pattern| Regex::new(pattern, Flags::default()));
+        let contains = args.str("contains").map(|pattern| Regex::new(pattern, RegexFlags::default()));
         Ok(Search {
             names: NamePattern::list(&patterns, regex)?,
             excludes: NamePattern::list(&args.strings("excludes"), regex)?,
@@ -175,7 +175,7 @@ impl<'a> Search<'a> {
     }
 
     fn directory(&mut self, path: &str, depth: i64) -> Result<(), Failure> {
-        self.ctx.alive()?;
+        self.ctx.check_cancelled()?;
         let entries: Vec<DirEntry> = match std::fs::read_dir(path) {
             Ok(entries) => entries.flatten().collect(),
             Err(error) => {

@@ -3,7 +3,7 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 use quorate_value::str_of;
 
 /// The `firewalld` module.
@@ -15,7 +15,7 @@ static SPEC: Spec = Spec::new("firewalld", "Manages services, ports, rules and z
         Param::str("service").doc("Name of a service, as `firewall-cmd --get-services` shows it."),
         Param::str("protocol").doc("A protocol, such as `vrrp`."),
         Param::str("port").doc("A port or a range of ports, with the protocol: `2379-2380/tcp`."),
-        Param::list("port_forward", Kind::Dict)
+        Param::list("port_forward", ParamType::Dict)
             .options(&[
                 Param::str("port").required().doc("Port on which the traffic arrives."),
                 Param::str("proto").required().choices(&["udp", "tcp"]).doc("Protocol of the traffic."),
@@ -64,7 +64,7 @@ static SPEC: Spec = Spec::new("firewalld", "Manages services, ports, rules and z
         "target",
     ]])
     .required_by(&[("interface", &["zone"]), ("target", &["zone"])])
-    .world();
+    .visible_to_others();
 
 impl Module for Firewalld {
     fn spec(&self) -> &'static Spec {

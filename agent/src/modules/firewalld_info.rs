@@ -2,7 +2,7 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 use quorate_value::{Dict, Value, dict};
 
 /// The `firewalld_info` module.
@@ -14,7 +14,7 @@ static SPEC: Spec = Spec::new("firewalld_info", "Returns the zones of firewalld 
         Param::bool("active_zones")
             .default_bool(false)
             .doc("Returns only zones that have interfaces or sources."),
-        Param::list("zones", Kind::Str).doc("Returns only these zones."),
+        Param::list("zones", ParamType::Str).doc("Returns only these zones."),
     ]);
 
 impl Module for FirewalldInfo {

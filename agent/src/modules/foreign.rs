@@ -9,8 +9,8 @@
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::protocol::hash_from_hex;
-use crate::spec::{Check, Param, Spec};
-use crate::system::process::{RunError, errno, write_program};
+use crate::spec::{CheckSupport, Param, Spec};
+use crate::system::process::{CommandFailure, errno, write_program};
 use crate::system::scratch::Scratch;
 use crate::system::shlex;
 use quorate_value::{Dict, JsonStyle, Value, dict, from_json_str, str_of, to_json};
@@ -31,8 +31,8 @@ static SPEC: Spec =
             Param::str("_name").hidden().doc("The module's name; set by the controller."),
             Param::raw("_arguments").hidden().doc("The task's arguments; set by the controller."),
         ])
-        .check(Check::Full)
-        .world();
+        .check(CheckSupport::Full)
+        .visible_to_others();
 
 impl Module for Foreign {
     fn spec(&self) -> &'static Spec {
@@ -89,8 +89,8 @@ impl Module for Foreign {
             argv.push(file.into());
         }
         let output = ctx.command(argv).run(&ctx.cancel).map_err(|error| match error {
-            RunError::Cancelled => Failure::new("cancelled"),
-            RunError::Start(error) if error.kind() == std::io::ErrorKind::NotFound => {
+            CommandFailure::Cancelled => Failure::new("cancelled"),
+            CommandFailure::Start(error) if error.kind() == std::io::ErrorKind::NotFound => {
                 let interpreter = text.and_then(interpreter).unwrap_or_else(|| name.clone());
                 Failure::new(format!("The module interpreter '{interpreter}' was not found."))
                     .with("rc", 127i64)

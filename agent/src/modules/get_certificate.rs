@@ -6,10 +6,10 @@
 use super::crypto::{BACKEND, COLLECTION};
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Check, Kind, Param, Spec};
+use crate::spec::{CheckSupport, Param, ParamType, Spec};
 use crate::system::pki::cert::Certificate;
-use crate::system::pki::handshake::{self, Shown};
-use crate::system::pki::{Trouble, chain, oid, show, times};
+use crate::system::pki::handshake::{self, ServerCertificates};
+use crate::system::pki::{PkiError, chain, oid, show, times};
 use crate::system::process::errno;
 use crate::system::resolve;
 use base64::Engine as _;
@@ -22,7 +22,7 @@ use std::time::Duration;
 pub struct GetCertificate;
 
 static SPEC: Spec = Spec::new("get_certificate", "Returns the certificate that a server presents.")
-    .world()
+    .visible_to_others()
     .collection(COLLECTION)
     .params(&[
         Param::str("host").required().doc("The server: a host name or an IP address."),
@@ -33,54 +33,64 @@ static SPEC: Spec = Spec::new("get_certificate", "Returns the certificate that a
         Param::str("server_name").doc("Server name to request (SNI), if it is not `host`."),
         Param::int("timeout").default_int(10).doc("Seconds to wait for the server."),
         Param::str("starttls").choices(&["mysql"]).doc("Protocol to use before TLS starts (STARTTLS)."),
-        Param::list("ciphers", Kind::Str).doc("Not supported: the list of ciphers is fixed."),
+        Param::list("ciphers", ParamType::Str).doc("Not supported: the list of ciphers is fixed."),
         Param::bool("asn1_base64").default_bool(true).doc("Return the extensions in Base64, not as text."),
-        Param::list("tls_ctx_options", Kind::Raw).doc("Not supported: the module does not use OpenSSL."),
+        Param::list("tls_ctx_options", ParamType::Raw).doc("Not supported: the module does not use OpenSSL."),
         Param::bool("get_certificate_chain").default_bool(false).doc("Also return the certificate chain, as sent by the server and as verified."),
         BACKEND,
     ])
-    .check(Check::None);
+    .check(CheckSupport::None);
+
+/// Why there is no connection on which TLS could start.
+#[derive(Debug, thiserror::Error)]
+enum ConnectError {
+    #[error("invalid port {0}")]
+    Port(i64),
+    #[error("{}", errno(.0))]
+    Io(#[from] std::io::Error),
+    #[error("the proxy refused the connection: {0}")]
+    Proxy(String),
+}
 
 /// Connects to the server, through the proxy if there is one, up to the start of TLS.
-fn connect(args: &Args) -> Result<TcpStream, String> {
+fn connect(args: &Args) -> Result<TcpStream, ConnectError> {
     let seconds = args.int("timeout").unwrap_or(10).max(1) as u64;
     let timeout = Duration::from_secs(seconds);
     let port = |name: &str| {
         let number = args.int(name).unwrap_or_default();
-        u16::try_from(number).map_err(|_| format!("invalid port {number}"))
+        u16::try_from(number).map_err(|_| ConnectError::Port(number))
     };
     let (host, number) = match args.str("proxy_host") {
         Some(proxy) => (proxy, port("proxy_port")?),
         None => (args.text("host"), port("port")?),
     };
-    let mut stream = resolve::connect(host, number, timeout).map_err(|error| errno(&error))?;
-    let io = |error: std::io::Error| errno(&error);
-    stream.set_read_timeout(Some(timeout)).map_err(io)?;
-    stream.set_write_timeout(Some(timeout)).map_err(io)?;
+    let mut stream = resolve::connect(host, number, timeout)?;
+    stream.set_read_timeout(Some(timeout))?;
+    stream.set_write_timeout(Some(timeout))?;
     if args.has("proxy_host") {
         let request = format!("CONNECT {}:{} HTTP/1.0\r\n\r\n", args.text("host"), port("port")?);
-        stream.write_all(request.as_bytes()).map_err(io)?;
+        stream.write_all(request.as_bytes())?;
         let mut answer = Vec::new();
         // read byte by byte, since the data after the empty line already comes from the server
         while !answer.ends_with(b"\r\n\r\n") && answer.len() < 1 << 16 {
             let mut byte = [0];
-            stream.read_exact(&mut byte).map_err(io)?;
+            stream.read_exact(&mut byte)?;
             answer.push(byte[0]);
         }
         let line = String::from_utf8_lossy(&answer).lines().next().unwrap_or_default().to_owned();
         if line.split(' ').nth(1) != Some("200") {
-            return Err(format!("the proxy refused the connection: {line}"));
+            return Err(ConnectError::Proxy(line));
         }
     }
     if args.str("starttls") == Some("mysql") {
         let mut header = [0; 4];
-        stream.read_exact(&mut header).map_err(io)?;
+        stream.read_exact(&mut header)?;
         let length = usize::from(header[0]) | usize::from(header[1]) << 8 | usize::from(header[2]) << 16;
         let mut initial_packet = vec![0; length.min(1 << 16)];
-        stream.read_exact(&mut initial_packet).map_err(io)?;
+        stream.read_exact(&mut initial_packet)?;
         let mut request = vec![32, 0, 0, 1, 0x85, 0xae, 0x7f, 0, 0, 0, 0, 1, 0x21];
         request.resize(36, 0);
-        stream.write_all(&request).map_err(io)?;
+        stream.write_all(&request)?;
     }
     Ok(stream)
 }
@@ -92,7 +102,7 @@ fn name_fields(certificate: &Certificate, subject: bool) -> Dict {
         .collect()
 }
 
-fn facts(certificate: &Certificate, base64: bool) -> Result<Dict, Trouble> {
+fn facts(certificate: &Certificate, base64: bool) -> Result<Dict, PkiError> {
     let extensions: Vec<Value> = certificate
         .extensions
         .iter()
@@ -155,9 +165,9 @@ impl Module for GetCertificate {
             |why: String| Failure::new(format!("Failed to get cert from {host}:{port}, error: {why}"));
         let is_address = host.parse::<IpAddr>().is_ok();
         let server_name = args.nonempty("server_name").or(Some(host).filter(|_| !is_address));
-        let mut stream = connect(args).map_err(failed)?;
-        let Shown { certificates, holds_key } =
-            handshake::look(&mut stream, server_name).map_err(|trouble| failed(trouble.0))?;
+        let mut stream = connect(args).map_err(|error| failed(error.to_string()))?;
+        let ServerCertificates { certificates, holds_key } =
+            handshake::read_certificates(&mut stream, server_name).map_err(|trouble| failed(trouble.0))?;
         let mut verified = certificates.clone();
         if let Some(roots) = roots {
             let refuse = |why: &str| {

@@ -10,9 +10,9 @@ mod checksum;
 use super::web;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
-use crate::system::files::{self, Algorithm, Wanted};
-use crate::system::http::{self, Request, Response, Url};
+use crate::spec::{Param, ParamType, Spec};
+use crate::system::files::{self, Algorithm, WantedAttributes};
+use crate::system::http::{self, HttpRequest, HttpResponse, Url};
 use checksum::Checksum;
 use quorate_value::Value;
 use std::fs::File;
@@ -24,7 +24,7 @@ use std::time::Instant;
 /// The `get_url` module.
 pub struct GetUrl;
 
-static SPEC: Spec = Spec::new("get_url", "Downloads a file.").world().files().params(&[
+static SPEC: Spec = Spec::new("get_url", "Downloads a file.").visible_to_others().files().params(&[
     web::common(0),
     Param::path("dest").required().doc("Path to save the file to. In an existing directory, the file keeps its name."),
     Param::bool("backup").default_bool(false).doc("Keep a copy of the previous file."),
@@ -33,7 +33,7 @@ static SPEC: Spec = Spec::new("get_url", "Downloads a file.").world().files().pa
         "Expected checksum: `ALGORITHM:SUM`, or `ALGORITHM:URL` with the URL of a checksum file. If the existing file has this checksum, it is not downloaded again.",
     ),
     Param::int("timeout").default_int(10).doc("Seconds without any data after which the request fails."),
-    Param::new("headers", Kind::Dict).doc("Additional HTTP headers."),
+    Param::new("headers", ParamType::Dict).doc("Additional HTTP headers."),
     Param::str("url_username").aliases(&["username"]).doc("User name for the server."),
     web::common(13),
     Param::bool("force")
@@ -120,7 +120,7 @@ impl Task<'_> {
         self.save(&request, response, &dest, checksum.as_ref())
     }
 
-    fn checksum(&self, request: &Request) -> Result<Option<Checksum>, Failure> {
+    fn checksum(&self, request: &HttpRequest) -> Result<Option<Checksum>, Failure> {
         let args = self.args;
         let Some(text) = args.nonempty("checksum") else { return Ok(None) };
         let bad = |error: &dyn std::error::Error| {
@@ -130,7 +130,7 @@ impl Task<'_> {
         };
         let (algorithm, sum) = Checksum::split(text).map_err(|error| bad(&error))?;
         let sum = if sum.contains("://") {
-            let request = Request { url: sum.to_owned(), ..request.clone() };
+            let request = HttpRequest { url: sum.to_owned(), ..request.clone() };
             let mut response = self.fetch(&request, args.text("dest"))?;
             let mut list = String::new();
             (&mut response.body)
@@ -147,7 +147,7 @@ impl Task<'_> {
         Checksum::new(algorithm, &sum).map(Some).map_err(|error| bad(&error))
     }
 
-    fn fetch(&self, request: &Request, dest: &str) -> Result<Response, Failure> {
+    fn fetch(&self, request: &HttpRequest, dest: &str) -> Result<HttpResponse, Failure> {
         if let Some(url) = Url::parse(&request.url).filter(|url| url.scheme == "file") {
             return local_file(&url).map_err(|error| {
                 let error = crate::system::process::errno(&error);
@@ -166,7 +166,7 @@ impl Task<'_> {
 
     /// The result if the file is not downloaded. Its owner and mode may still change.
     fn keep_file(&self, dest: &str, msg: &str, status: Option<i64>) -> Result<Outcome, Failure> {
-        let changed = self.args.wanted().apply(dest, self.ctx, None)?;
+        let changed = self.args.wanted_attributes().apply(dest, self.ctx, None)?;
         let outcome = Outcome::changed_if(changed)
             .with("url", self.args.text("url"))
             .with("dest", dest)
@@ -181,8 +181,8 @@ impl Task<'_> {
     /// Downloads the content, checks it, and replaces the file if it differs.
     fn save(
         &self,
-        request: &Request,
-        mut response: Response,
+        request: &HttpRequest,
+        mut response: HttpResponse,
         dest: &str,
         checksum: Option<&Checksum>,
     ) -> Result<Outcome, Failure> {
@@ -225,17 +225,17 @@ impl Task<'_> {
             {
                 outcome.set("backup_file", copy);
             }
-            downloaded.copy_to(dest, &args.wanted())?;
+            downloaded.copy_to(dest, &args.wanted_attributes())?;
         }
         if Path::new(dest).exists() {
-            changed |= args.wanted().apply(dest, self.ctx, None)?;
+            changed |= args.wanted_attributes().apply(dest, self.ctx, None)?;
         }
         outcome.set_changed(changed);
         let status = (response.url.scheme != "file").then(|| i64::from(response.status));
         Ok(outcome.with("status_code", status).with("elapsed", self.elapsed()).msg(message))
     }
 
-    fn download(&self, response: &mut Response, dest: &str) -> Result<TemporaryFile, Failure> {
+    fn download(&self, response: &mut HttpResponse, dest: &str) -> Result<TemporaryFile, Failure> {
         let directory = match self.args.nonempty("tmp_dest") {
             Some(directory) if !Path::new(directory).is_dir() => {
                 let what = if Path::new(directory).exists() { "not a directory" } else { "does not exist" };
@@ -251,16 +251,16 @@ impl Task<'_> {
     }
 }
 
-fn local_file(url: &Url) -> io::Result<Response> {
+fn local_file(url: &Url) -> io::Result<HttpResponse> {
     let file = File::open(url.file_path())?;
     let length = file.metadata()?.len();
-    Ok(Response {
+    Ok(HttpResponse {
         status: 200,
         reason: "OK".into(),
         headers: vec![("Content-Length".into(), length.to_string())],
         url: url.clone(),
         endless: false,
-        body: http::Body::of(file),
+        body: http::ResponseBody::of(file),
     })
 }
 
@@ -282,7 +282,7 @@ impl TemporaryFile {
         let path = directory.join(format!(".quorate-download-{}-{number}", std::process::id()));
         let opened = File::options().write(true).read(true).create_new(true).mode(0o600).open(&path);
         let file =
-            opened.map_err(|error| files::trouble("could not create", &path.to_string_lossy(), &error))?;
+            opened.map_err(|error| files::io_failure("could not create", &path.to_string_lossy(), &error))?;
         Ok(TemporaryFile { path, file })
     }
 
@@ -313,16 +313,16 @@ impl TemporaryFile {
     fn with_extension(mut self, extension: &str) -> Result<TemporaryFile, Failure> {
         let named = self.path.with_extension(extension);
         std::fs::rename(&self.path, &named)
-            .map_err(|error| files::trouble("could not rename", &self.path.to_string_lossy(), &error))?;
+            .map_err(|error| files::io_failure("could not rename", &self.path.to_string_lossy(), &error))?;
         self.path = named;
         Ok(self)
     }
 
     /// Copies the file to its destination, which is replaced atomically.
-    fn copy_to(&self, dest: &str, wanted: &Wanted) -> Result<(), Failure> {
+    fn copy_to(&self, dest: &str, wanted: &WantedAttributes) -> Result<(), Failure> {
         let mut replacement = files::Replacement::of(dest, wanted)?;
         let copy = File::open(&self.path).and_then(|mut from| io::copy(&mut from, replacement.file()));
-        copy.map_err(|error| files::trouble("could not write", dest, &error))?;
+        copy.map_err(|error| files::io_failure("could not write", dest, &error))?;
         replacement.commit()
     }
 }

@@ -11,7 +11,7 @@ mod repository;
 
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
-use crate::spec::{Kind, Lit, Param, Spec};
+use crate::spec::{ConstValue, Param, ParamType, Spec};
 use quorate_value::{Value, dict};
 use repository::Repository;
 use std::path::Path;
@@ -20,7 +20,7 @@ use std::path::Path;
 pub struct Git;
 
 static SPEC: Spec = Spec::new("git", "Clones a git repository, or updates the working copy to a version.")
-    .world()
+    .visible_to_others()
     .params(&[
         Param::path("dest").doc("Directory of the working copy. Required unless `clone` is false."),
         Param::str("repo")
@@ -38,9 +38,9 @@ static SPEC: Spec = Spec::new("git", "Clones a git repository, or updates the wo
         Param::bool("clone").default_bool(true).doc("Creates the working copy if it does not exist."),
         Param::bool("update").default_bool(true).doc("Fetches new commits into an existing working copy."),
         Param::bool("verify_commit").default_bool(false).doc("Requires a valid signature of the commit."),
-        Param::list("gpg_allowlist", Kind::Str)
+        Param::list("gpg_allowlist", ParamType::Str)
             .deprecated_aliases(&[("gpg_whitelist", "2.21", "ansible.builtin")])
-            .default(Lit::List(&[]))
+            .default(ConstValue::List(&[]))
             .doc("Fingerprints of the keys that `verify_commit` accepts. If empty, it accepts any key."),
         Param::bool("accept_hostkey")
             .default_bool(false)

@@ -6,7 +6,7 @@
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
 use crate::spec::{Param, RequiredIf, Spec};
-use crate::system::files::{self, Wanted};
+use crate::system::files::{self, WantedAttributes};
 use crate::system::process::{Output, errno};
 use crate::system::scratch::Scratch;
 use quorate_value::Value;
@@ -134,7 +134,7 @@ fn write_value(args: &Args, ctx: &Ctx, directory: &str, verb: &str) -> Result<Ou
         let at = new.windows(PLACEHOLDER.len()).position(|part| part == PLACEHOLDER.as_bytes());
         let at = at.ok_or_else(|| Failure::new(format!("git did not set {name} in a copy of {shown}")))?;
         let new = [&new[..at], quote(args.text("value")).as_bytes(), &new[at + PLACEHOLDER.len()..]].concat();
-        files::write(&shown, &new, &Wanted::default())?;
+        files::write(&shown, &new, &WantedAttributes::default())?;
     }
     Ok(output)
 }

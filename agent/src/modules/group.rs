@@ -6,7 +6,7 @@
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, RequiredIf, Spec};
-use crate::system::users::{self, Group};
+use crate::system::users::{self, UserGroup};
 
 /// The `group` module.
 pub struct GroupModule;
@@ -69,7 +69,7 @@ impl Module for GroupModule {
     }
 }
 
-fn find_group(name: &str, local: bool) -> Option<Group> {
+fn find_group(name: &str, local: bool) -> Option<UserGroup> {
     if local {
         users::groups().into_iter().find(|group| group.name == name)
     } else {
@@ -104,7 +104,7 @@ fn apply(ctx: &Ctx, name: &str, words: &[String]) -> Result<(), Failure> {
 }
 
 /// The command that changes the group as requested; `None` if nothing has to change.
-fn command(args: &Args, existing: Option<&Group>, toolset: Toolset) -> Option<Vec<String>> {
+fn command(args: &Args, existing: Option<&UserGroup>, toolset: Toolset) -> Option<Vec<String>> {
     let prefix = if toolset == Toolset::Libuser { "l" } else { "" };
     let name = args.text("name").to_owned();
     let gid = args.int("gid");
@@ -145,7 +145,7 @@ fn command(args: &Args, existing: Option<&Group>, toolset: Toolset) -> Option<Ve
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::args::{Place, check, parse_kv};
+    use crate::args::{CheckedOn, check, parse_kv};
 
     #[rustfmt::skip] // read in columns
     #[test]
@@ -168,9 +168,9 @@ mod tests {
             ("name=g gid=7 system=yes",              "",        BusyBox, "addgroup -g 7 -S g"),
             ("name=g state=absent",                  "g:x:5:",  BusyBox, "delgroup g"),
         ] {
-            let checked = check(&SPEC, "group", &parse_kv(task).unwrap(), Place::Host(&[]));
+            let checked = check(&SPEC, "group", &parse_kv(task).unwrap(), CheckedOn::Host(&[]));
             let args = Args::new(checked.args, &SPEC);
-            let made = command(&args, Group::parse(line).as_ref(), toolset);
+            let made = command(&args, UserGroup::parse(line).as_ref(), toolset);
             assert_eq!(made.unwrap_or_default().join(" "), expected, "{task} with {line:?}");
         }
     }

@@ -5,15 +5,15 @@
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::facts::{Host, platform::platform, service_manager::service_manager};
-use crate::system::files::{self, Wanted};
+use crate::system::facts::{FactSource, platform::platform, service_manager::service_manager};
+use crate::system::files::{self, WantedAttributes};
 use quorate_value::{Dict, dict};
 use std::time::Duration;
 
 /// The `hostname` module.
 pub struct Hostname;
 
-static SPEC: Spec = Spec::new("hostname", "Sets the hostname.").world().diff().params(&[
+static SPEC: Spec = Spec::new("hostname", "Sets the hostname.").visible_to_others().diff().params(&[
     Param::str("name").operand().required().doc("The new hostname."),
     Param::str("use")
         .choices(&[
@@ -30,7 +30,7 @@ impl Module for Hostname {
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let name = args.text("name");
-        let host = Host::here(&ctx.environment, Duration::from_secs(10));
+        let host = FactSource::here(&ctx.environment, Duration::from_secs(10));
         let systemd = match args.str("use") {
             Some("systemd") => true,
             Some("freebsd" | "macos" | "macosx" | "darwin" | "openbsd" | "solaris") => {
@@ -70,7 +70,7 @@ impl Module for Hostname {
                 ]);
                 ctx.run_ok(&command, "hostnamectl could not set the hostname")?;
             } else {
-                files::write(file, format!("{name}\n").as_bytes(), &Wanted::default())?;
+                files::write(file, format!("{name}\n").as_bytes(), &WantedAttributes::default())?;
                 rustix::system::sethostname(name.as_bytes()).map_err(|error| {
                     Failure::new(format!("could not set the hostname of the running system: {error}"))
                 })?;

@@ -43,7 +43,8 @@ impl Module for Htpasswd {
         let present = args.text("state") == "present";
         let exists = Path::new(path).exists();
         let text = if exists {
-            std::fs::read_to_string(path).map_err(|error| files::trouble("could not read", path, &error))?
+            std::fs::read_to_string(path)
+                .map_err(|error| files::io_failure("could not read", path, &error))?
         } else {
             String::new()
         };
@@ -99,7 +100,7 @@ impl Module for Htpasswd {
             changed = false;
             format!("{name} not present")
         };
-        let wanted = args.wanted();
+        let wanted = args.wanted_attributes();
         if (changed || cleaned) && !ctx.check {
             if !exists {
                 edit::make_parent(path)?;

@@ -2,10 +2,10 @@
 //!
 //! **Invariant:** only lines of the task's option or section change. Comments and empty lines stay as they are.
 
-use super::edit::{self, Text};
+use super::edit::{self, FileText};
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 
 use quorate_value::{Value, str_of};
 use std::path::Path;
@@ -19,18 +19,18 @@ static SPEC: Spec = Spec::new("ini_file", "Sets or removes an option or a sectio
         Param::path("path").required().aliases(&["dest"]).doc("The file to change."),
         Param::str("section")
             .doc("Name of the section. Without one, the task changes the lines before the first section."),
-        Param::list("section_has_values", Kind::Dict)
+        Param::list("section_has_values", ParamType::Dict)
             .options(&[
                 Param::str("option").required().doc("Name of an option that the section must have."),
                 Param::str("value").doc("Value of the option."),
-                Param::list("values", Kind::Str).doc("Values of the option."),
+                Param::list("values", ParamType::Str).doc("Values of the option."),
             ])
             .doc("If several sections have the same name, selects the one with these options."),
         Param::str("option")
             .aliases(&["name"])
             .doc("Name of the option. Without one, the task manages the whole section."),
         Param::str("value").doc("Value of the option. Required unless `allow_no_value` is true."),
-        Param::list("values", Kind::Str).doc("Several values of the option, each on a separate line."),
+        Param::list("values", ParamType::Str).doc("Several values of the option, each on a separate line."),
         Param::bool("backup").default_bool(false).doc("Keeps a copy of the previous file."),
         Param::str("state")
             .choices(&["absent", "present"])
@@ -77,7 +77,7 @@ impl Module for IniFile {
                 "Parameter 'value(s)' must be defined if state=present and allow_no_value=False.",
             ));
         }
-        let text = Text::read(path, exists)?;
+        let text = FileText::read(path, exists)?;
         let change = Change::of(args, &text);
         let mut lines = edit::lines(&text.text);
         let msg = change.apply(&mut lines);
@@ -89,7 +89,7 @@ impl Module for IniFile {
             if changed && !ctx.check { text.replace(path, &after, exists, args, ctx)? } else { None };
         let mut outcome =
             Outcome::changed_if(changed).msg(msg).with("path", path).with("diff", Value::from(diff));
-        if Path::new(path).exists() && args.wanted().apply(path, ctx, None)? {
+        if Path::new(path).exists() && args.wanted_attributes().apply(path, ctx, None)? {
             outcome.set_changed(true);
         }
         if let Some(copy) = backup {
@@ -114,7 +114,7 @@ struct Change {
 }
 
 impl Change {
-    fn of(args: &Args, text: &Text) -> Change {
+    fn of(args: &Args, text: &FileText) -> Change {
         let adapt = |name: &str| args.str(name).map(|value| text.adapt(value));
         let mut values: Vec<String> = args.strings("values").iter().map(|value| text.adapt(value)).collect();
         values.extend(adapt("value"));
@@ -364,9 +364,9 @@ mod tests {
     fn edit(before: &str, given: Dict) -> (String, &'static str) {
         let mut all = dict! {"path" => "/x"};
         all.update(&given);
-        let checked = crate::args::check(&SPEC, "ini_file", &all, crate::args::Place::Controller);
+        let checked = crate::args::check(&SPEC, "ini_file", &all, crate::args::CheckedOn::Controller);
         assert_eq!(checked.error, None);
-        let change = Change::of(&Args::new(checked.args, &SPEC), &Text::of(Vec::new()));
+        let change = Change::of(&Args::new(checked.args, &SPEC), &FileText::of(Vec::new()));
         let mut lines = edit::lines(before);
         let msg = change.apply(&mut lines);
         (lines.concat(), msg)

@@ -60,8 +60,8 @@ impl Module for InterfacesFile {
         if present && args.has("option") && !args.has("value") {
             return Err(Failure::new("Value must be set if option is defined and state is 'present'"));
         }
-        let before =
-            std::fs::read_to_string(path).map_err(|error| files::trouble("could not read", path, &error))?;
+        let before = std::fs::read_to_string(path)
+            .map_err(|error| files::io_failure("could not read", path, &error))?;
         let mut lines = edit::lines(&before);
         if let (Some(iface), Some(option)) = (args.str("iface"), args.str("option")) {
             let change = OptionChange {
@@ -78,7 +78,7 @@ impl Module for InterfacesFile {
         let after = lines.concat();
         let changed = after != before;
         let mut outcome = Outcome::changed_if(changed).with("dest", path).with("ifaces", interfaces(&lines));
-        let wanted = args.wanted();
+        let wanted = args.wanted_attributes();
         if changed && !ctx.check {
             if args.bool("backup")
                 && let Some(copy) = files::backup(path)?

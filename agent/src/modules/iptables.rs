@@ -5,7 +5,7 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Lit, Param, RequiredIf, Spec};
+use crate::spec::{ConstValue, Param, ParamType, RequiredIf, Spec};
 use crate::system::process::Output;
 use quorate_value::Value;
 
@@ -40,11 +40,11 @@ static SPEC: Spec =
             Param::str("to_source").doc("New source address, for `jump: SNAT`."),
             Param::str("destination").doc("Destination addresses."),
             Param::str("to_destination").doc("New destination address, for `jump: DNAT`."),
-            Param::list("match", Kind::Str).default(Lit::List(&[])).doc("Match extensions to load, such as `comment`."),
-            Param::new("tcp_flags", Kind::Dict)
+            Param::list("match", ParamType::Str).default(ConstValue::List(&[])).doc("Match extensions to load, such as `comment`."),
+            Param::new("tcp_flags", ParamType::Dict)
                 .options(&[
-                    Param::list("flags", Kind::Str).doc("Flags to check."),
-                    Param::list("flags_set", Kind::Str).doc("Flags that must be set. The other flags in `flags` must be unset."),
+                    Param::list("flags", ParamType::Str).doc("Flags to check."),
+                    Param::list("flags_set", ParamType::Str).doc("Flags that must be set. The other flags in `flags` must be unset."),
                 ])
                 .doc("TCP flags to check, and which of them must be set."),
             Param::str("jump").doc("What to do with the packet: a target, such as `ACCEPT`, or a chain."),
@@ -63,12 +63,12 @@ static SPEC: Spec =
             Param::str("set_counters").doc("Packet and byte counters of the new rule."),
             Param::str("source_port").doc("Source port, or range of ports."),
             Param::str("destination_port").doc("Destination port, or range of ports."),
-            Param::list("destination_ports", Kind::Str).default(Lit::List(&[])).doc("Several destination ports or ranges."),
+            Param::list("destination_ports", ParamType::Str).default(ConstValue::List(&[])).doc("Several destination ports or ranges."),
             Param::str("to_ports").doc("New destination port or range, for `jump: REDIRECT`."),
             Param::str("set_dscp_mark").doc("DSCP value to set in the packet."),
             Param::str("set_dscp_mark_class").doc("DSCP class to set in the packet."),
             Param::str("comment").doc("Comment to store in the rule."),
-            Param::list("ctstate", Kind::Str).default(Lit::List(&[])).doc("Connection states to match, such as `ESTABLISHED`."),
+            Param::list("ctstate", ParamType::Str).default(ConstValue::List(&[])).doc("Connection states to match, such as `ESTABLISHED`."),
             Param::str("src_range").doc("A range of source addresses."),
             Param::str("dst_range").doc("A range of destination addresses."),
             Param::str("match_set").doc("Name of an `ipset` set to match."),
@@ -99,7 +99,7 @@ static SPEC: Spec =
             RequiredIf::bool("flush", false, &["chain"]),
         ])
         .required_by(&[("set_dscp_mark", &["jump"]), ("set_dscp_mark_class", &["jump"])])
-        .world();
+        .visible_to_others();
 
 impl Module for Iptables {
     fn spec(&self) -> &'static Spec {
@@ -349,7 +349,7 @@ mod tests {
     use quorate_value::{Dict, dict};
 
     fn words(given: Dict) -> String {
-        let checked = crate::args::check(&SPEC, "iptables", &given, crate::args::Place::Controller);
+        let checked = crate::args::check(&SPEC, "iptables", &given, crate::args::CheckedOn::Controller);
         assert_eq!(checked.error, None);
         rule_args(&Args::new(checked.args, &SPEC)).join(" ")
     }

@@ -3,7 +3,7 @@
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::protocol::hash_from_hex;
-use crate::spec::{Check, Kind, Param, Spec};
+use crate::spec::{CheckSupport, Param, ParamType, Spec};
 use quorate_value::{Value, dict};
 
 /// The `_kept` module.
@@ -11,11 +11,13 @@ pub struct Kept;
 
 static SPEC: Spec = Spec::new("_kept", "Returns the results of tasks from interrupted runs.")
     .params(&[
-        Param::list("seals", Kind::Str).hidden().doc("IDs of the interrupted runs; set by the controller."),
+        Param::list("seals", ParamType::Str)
+            .hidden()
+            .doc("IDs of the interrupted runs; set by the controller."),
         Param::bool("take_over").hidden().doc("Ends the helpers of these runs first; set by the controller."),
     ])
-    .check(Check::Full)
-    .world();
+    .check(CheckSupport::Full)
+    .visible_to_others();
 
 impl Module for Kept {
     fn spec(&self) -> &'static Spec {
@@ -27,9 +29,9 @@ impl Module for Kept {
         let seals: Vec<[u8; 32]> =
             seals.iter().filter_map(|seal| hash_from_hex(seal.as_str().unwrap_or_default())).collect();
         if args.bool("take_over") {
-            crate::kept::take_over(&seals);
+            crate::result_store::take_over(&seals);
         }
-        let found = crate::kept::read(&seals).into_iter();
+        let found = crate::result_store::read(&seals).into_iter();
         let entries: Vec<Value> = found
             .map(|(name, result)| Value::dict(dict! {"name" => name, "result" => Value::dict(result)}))
             .collect();

@@ -3,7 +3,7 @@
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::files::{self, Wanted};
+use crate::system::files::{self, WantedAttributes};
 use quorate_value::{Dict, Value, dict};
 
 /// The `kernel_blacklist` module.
@@ -33,7 +33,7 @@ impl Module for KernelBlacklist {
         let read = std::fs::read_to_string(path);
         let missing = read.as_ref().is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound);
         let text = match read {
-            Err(error) if !missing => return Err(files::trouble("could not read", path, &error)),
+            Err(error) if !missing => return Err(files::io_failure("could not read", path, &error)),
             read => read.unwrap_or_default(),
         };
         let before: Vec<String> = text.lines().map(str::to_owned).collect();
@@ -53,7 +53,7 @@ impl Module for KernelBlacklist {
             if !after.is_empty() {
                 text.push('\n');
             }
-            files::write(path, text.as_bytes(), &Wanted::default())?;
+            files::write(path, text.as_bytes(), &WantedAttributes::default())?;
         }
         let list = |lines: &[String]| lines.iter().map(String::as_str).collect::<Value>();
         let mut outcome = Outcome::changed_if(differs || missing)

@@ -5,7 +5,7 @@
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::files::{self, Wanted};
+use crate::system::files::{self, WantedAttributes};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_value::Value;
@@ -52,7 +52,7 @@ impl Module for KnownHosts {
         let before = match std::fs::read_to_string(path) {
             Ok(text) => Some(text),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => None,
-            Err(error) => return Err(files::trouble("could not read", path, &error)),
+            Err(error) => return Err(files::io_failure("could not read", path, &error)),
         };
         let text = before.as_deref().unwrap_or("");
         let after = if present {
@@ -73,7 +73,7 @@ impl Module for KnownHosts {
                     parent.display()
                 )));
             }
-            files::write(path, after.as_bytes(), &Wanted::default())?;
+            files::write(path, after.as_bytes(), &WantedAttributes::default())?;
         }
         let mut outcome = Outcome::changed_if(changed);
         if !(ctx.check && changed) {

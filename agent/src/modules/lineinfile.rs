@@ -1,11 +1,11 @@
 //! `lineinfile`: manages a line of a text file.
 
-use super::edit::{self, Text};
+use super::edit::{self, FileText};
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
 
-use crate::system::regex::{Flags, Match, Regex, RegexError};
+use crate::system::regex::{Regex, RegexError, RegexFlags, RegexMatch};
 use quorate_value::{Dict, Value};
 use std::path::Path;
 
@@ -103,8 +103,8 @@ enum Edit {
 }
 
 impl Search {
-    fn of(args: &Args, text: &Text) -> Result<Search, Failure> {
-        let compile = |pattern: &str| Regex::new(&text.adapt(pattern), Flags::default());
+    fn of(args: &Args, text: &FileText) -> Result<Search, Failure> {
+        let compile = |pattern: &str| Regex::new(&text.adapt(pattern), RegexFlags::default());
         let insert = match (args.str("insertafter"), args.str("insertbefore")) {
             (Some("EOF") | None, None) => Insert::End,
             (Some("BOF"), _) | (_, Some("BOF")) => Insert::Begin,
@@ -127,7 +127,7 @@ fn trim_newline(line: &str) -> &str {
 
 /// Replaces a matching line or inserts a new one.
 fn edit_lines(lines: &mut Vec<String>, line: &str, search: &Search) -> Result<Edit, RegexError> {
-    let mut matched: Option<(usize, Option<Match>)> = None;
+    let mut matched: Option<(usize, Option<RegexMatch>)> = None;
     for (number, current) in lines.iter().enumerate() {
         let found = match (&search.regexp, &search.text) {
             (Some(regexp), _) => regexp.search(current)?.map(Some),
@@ -208,7 +208,7 @@ fn present(path: &str, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
     if !exists && !args.bool("create") {
         return Err(Failure::new(format!("Destination {path} does not exist !")).with("rc", 257i64));
     }
-    let text = Text::read(path, exists)?;
+    let text = FileText::read(path, exists)?;
     let mut lines = edit::lines(&text.text);
     let search = Search::of(args, &text)?;
     let edited = edit_lines(&mut lines, &text.adapt(line), &search)?;
@@ -228,7 +228,7 @@ fn absent(path: &str, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
     if !Path::new(path).exists() {
         return Ok(Outcome::ok().msg("file not present"));
     }
-    let text = Text::read(path, true)?;
+    let text = FileText::read(path, true)?;
     let search = Search::of(args, &text)?;
     let line = args.str("line").map(|line| text.adapt(line));
     let (mut remaining, mut found) = (String::new(), Vec::new());
@@ -253,7 +253,7 @@ fn finish(
     path: &str,
     args: &Args,
     ctx: &Ctx,
-    text: &Text,
+    text: &FileText,
     after: &str,
     changed: bool,
     msg: &str,
@@ -269,7 +269,7 @@ fn finish(
             .with("diff", Value::from(diff)));
     }
     let (changed, msg, attributes): (bool, String, Dict) =
-        edit::settle(path, &args.wanted(), changed, msg, ctx)?;
+        edit::settle(path, &args.wanted_attributes(), changed, msg, ctx)?;
     Ok(Outcome::changed_if(changed)
         .msg(msg)
         .with("backup", backup)

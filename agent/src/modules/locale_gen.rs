@@ -2,8 +2,8 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
-use crate::system::files::{self, Wanted};
+use crate::spec::{Param, ParamType, Spec};
+use crate::system::files::{self, WantedAttributes};
 use quorate_value::{Value, dict};
 use std::path::Path;
 
@@ -12,7 +12,7 @@ pub struct LocaleGen;
 
 static SPEC: Spec =
     Spec::new("locale_gen", "Generates and removes locales.").collection("community.general").params(&[
-        Param::list("name", Kind::Str).required().doc("The locales, such as `de_CH.UTF-8`."),
+        Param::list("name", ParamType::Str).required().doc("The locales, such as `de_CH.UTF-8`."),
         Param::str("state")
             .choices(&["absent", "present"])
             .default_str("present")
@@ -43,7 +43,7 @@ impl Module for LocaleGen {
             return Err(fail(format!("{FILE} is missing. Is the package \"locales\" installed?")));
         }
         let read = |path: &str| {
-            std::fs::read_to_string(path).map_err(|error| files::trouble("could not read", path, &error))
+            std::fs::read_to_string(path).map_err(|error| files::io_failure("could not read", path, &error))
         };
         let text = read(FILE)?;
         let supported =
@@ -66,7 +66,7 @@ impl Module for LocaleGen {
         if differs && !ctx.check {
             let after = changed_file(&text, &names, present);
             if after != text {
-                files::write(FILE, after.as_bytes(), &Wanted::default())?;
+                files::write(FILE, after.as_bytes(), &WantedAttributes::default())?;
             }
             let output = ctx.run(&ctx.command([ctx.program("locale-gen")?]).env("LC_ALL", "C"))?;
             if !output.ok() {

@@ -2,7 +2,7 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, RequiredIf, Spec};
+use crate::spec::{Param, ParamType, RequiredIf, Spec};
 use crate::system::files::real_path;
 use crate::system::process::Output;
 use crate::system::shlex;
@@ -15,7 +15,9 @@ static SPEC: Spec = Spec::new("lvg", "Creates, changes or removes an LVM volume 
     .collection("community.general")
     .params(&[
         Param::str("vg").operand().required().doc("Name of the volume group."),
-        Param::list("pvs", Kind::Str).operand().doc("Devices for the physical volumes of the volume group."),
+        Param::list("pvs", ParamType::Str)
+            .operand()
+            .doc("Devices for the physical volumes of the volume group."),
         Param::str("pesize")
             .default_str("4")
             .doc("Size of the physical extents, in megabytes or with a unit."),
@@ -38,7 +40,7 @@ static SPEC: Spec = Spec::new("lvg", "Creates, changes or removes an LVM volume 
             .doc("Removes physical volumes that are not in `pvs`."),
     ])
     .required_if(&[RequiredIf::bool("reset_pv_uuid", true, &["pvs"])])
-    .world();
+    .visible_to_others();
 
 impl Module for Lvg {
     fn spec(&self) -> &'static Spec {

@@ -4,7 +4,7 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 use crate::system::process::Output;
 use crate::system::shlex;
 
@@ -28,12 +28,12 @@ static SPEC: Spec = Spec::new("lvol", "Creates, changes or removes an LVM logica
         Param::bool("shrink").default_bool(true).doc("Shrinks the volume if it is larger than `size`."),
         Param::bool("active").default_bool(true).doc("Whether the volume should be active."),
         Param::str("snapshot").operand().doc("Name of a snapshot to create from the volume."),
-        Param::list("pvs", Kind::Str).operand().doc("Devices on which to create the volume."),
+        Param::list("pvs", ParamType::Str).operand().doc("Devices on which to create the volume."),
         Param::bool("resizefs").default_bool(false).doc("Resizes the file system together with the volume."),
         Param::str("thinpool").operand().doc("Name of the thin pool."),
     ])
     .required_one_of(&[&["lv", "thinpool"]])
-    .world();
+    .visible_to_others();
 
 impl Module for Lvol {
     fn spec(&self) -> &'static Spec {

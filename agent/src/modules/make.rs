@@ -2,7 +2,7 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 use quorate_value::{Value, str_of};
 
 /// The `make` module.
@@ -12,8 +12,8 @@ static SPEC: Spec = Spec::new("make", "Runs targets of a makefile.")
     .collection("community.general")
     .params(&[
         Param::str("target").doc("Target to build."),
-        Param::list("targets", Kind::Str).doc("Several targets to build."),
-        Param::new("params", Kind::Dict)
+        Param::list("targets", ParamType::Str).doc("Several targets to build."),
+        Param::new("params", ParamType::Dict)
             .doc("Variables for `make`, by name. One without a value is passed as its name only."),
         Param::path("chdir").required().doc("Directory of the makefile."),
         Param::path("file").doc("Path of the makefile, if it does not have a default name."),
@@ -21,7 +21,7 @@ static SPEC: Spec = Spec::new("make", "Runs targets of a makefile.")
         Param::int("jobs").doc("Maximum number of parallel jobs."),
     ])
     .mutually_exclusive(&[&["target", "targets"]])
-    .world();
+    .visible_to_others();
 
 impl Module for Make {
     fn spec(&self) -> &'static Spec {

@@ -3,7 +3,7 @@
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::files::{self, Wanted};
+use crate::system::files::{self, WantedAttributes};
 use std::path::Path;
 
 /// The `modprobe` module.
@@ -92,13 +92,13 @@ fn persist(args: &Args, ctx: &Ctx) -> Result<bool, Failure> {
         if should_exist && current.as_deref() != Some(&text) {
             changed = true;
             if !ctx.check {
-                files::write(&path, text.as_bytes(), &Wanted::default())?;
+                files::write(&path, text.as_bytes(), &WantedAttributes::default())?;
             }
         } else if !should_exist && !wanted && current.is_some() && Path::new(&path).exists() {
             changed = true;
             if !ctx.check {
                 std::fs::remove_file(&path)
-                    .map_err(|error| files::trouble("could not remove", &path, &error))?;
+                    .map_err(|error| files::io_failure("could not remove", &path, &error))?;
             }
         }
     }

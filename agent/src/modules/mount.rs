@@ -6,7 +6,7 @@ use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, RequiredIf, Spec};
 use crate::system::facts::hardware::mount_entries;
-use crate::system::files::{self, Wanted};
+use crate::system::files::{self, WantedAttributes};
 use crate::system::process::{Command, Output, errno};
 use crate::system::scratch::Scratch;
 use quorate_value::dict;
@@ -16,7 +16,7 @@ use std::path::Path;
 pub struct Mount;
 
 static SPEC: Spec = Spec::new("mount", "Mounts and unmounts file systems, and manages their entries in `fstab`.")
-    .world()
+    .visible_to_others()
     .collection("ansible.posix")
     .params(&[
         Param::path("path").required().aliases(&["name"]).doc("The mount point."),
@@ -144,7 +144,7 @@ impl Task<'_> {
         let before = match std::fs::read_to_string(self.fstab) {
             Ok(text) => text,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
-            Err(error) => return Err(files::trouble("could not read", self.fstab, &error)),
+            Err(error) => return Err(files::io_failure("could not read", self.fstab, &error)),
         };
         let after = change(&before);
         if after == before {
@@ -156,7 +156,7 @@ impl Task<'_> {
             {
                 self.backup = copy;
             }
-            files::write(self.fstab, after.as_bytes(), &Wanted::default())?;
+            files::write(self.fstab, after.as_bytes(), &WantedAttributes::default())?;
         }
         Ok(true)
     }
@@ -287,7 +287,7 @@ impl Task<'_> {
         }
         // restore `fstab` and remove the new directory if the file system cannot be mounted
         if written {
-            files::write(self.fstab, before.as_bytes(), &Wanted::default())?;
+            files::write(self.fstab, before.as_bytes(), &WantedAttributes::default())?;
         }
         if created {
             std::fs::remove_dir(self.entry.path).ok(); // the failure below has the error that matters

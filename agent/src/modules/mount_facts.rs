@@ -2,7 +2,7 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 use crate::system::clock;
 use crate::system::facts::hardware::mount_entries;
 use crate::system::glob::fnmatch;
@@ -16,13 +16,14 @@ const DYNAMIC: &[&str] = &["/etc/mtab", "/proc/mounts", "/etc/mnttab"];
 const STATIC: &[&str] = &["/etc/fstab", "/etc/vfstab", "/etc/filesystems"];
 
 static SPEC: Spec = Spec::new("mount_facts", "Returns the mounted file systems.").params(&[
-    Param::list("sources", Kind::Str).doc("Sources to read: files, `mount`, `all`, `dynamic` or `static`."),
+    Param::list("sources", ParamType::Str)
+        .doc("Sources to read: files, `mount`, `all`, `dynamic` or `static`."),
     Param::raw("mount_binary")
         .default_str("mount")
         .doc("Program for the source `mount`. If empty, this source is skipped."),
-    Param::list("devices", Kind::Str).doc("Patterns of the devices to return."),
-    Param::list("fstypes", Kind::Str).doc("Patterns of the file system types to return."),
-    Param::new("timeout", Kind::Float).doc("Maximum number of seconds to spend on reading the mounts."),
+    Param::list("devices", ParamType::Str).doc("Patterns of the devices to return."),
+    Param::list("fstypes", ParamType::Str).doc("Patterns of the file system types to return."),
+    Param::new("timeout", ParamType::Float).doc("Maximum number of seconds to spend on reading the mounts."),
     Param::str("on_timeout")
         .choices(&["error", "warn", "ignore"])
         .default_str("error")

@@ -4,8 +4,8 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Lit, Param, Spec};
-use crate::system::mysql::{self, LOGIN, Login, Server, ident, literal};
+use crate::spec::{ConstValue, Param, ParamType, Spec};
+use crate::system::mysql::{self, LOGIN, MysqlConnection, MysqlLogin, ident, literal};
 use crate::system::shlex::quote;
 use quorate_value::Value;
 
@@ -15,11 +15,11 @@ pub struct MysqlDb;
 static SPEC: Spec =
     Spec::new("mysql_db", "Creates, dumps, imports or removes MySQL and MariaDB databases.")
         .collection("community.mysql")
-        .world()
+        .visible_to_others()
         .params(
             &const {
                 mysql::with_login::<21, { 21 + LOGIN }>([
-            Param::list("name", Kind::Str)
+            Param::list("name", ParamType::Str)
                 .required()
                 .aliases(&["db"])
                 .doc("Name of the database, or a list of names. `all` is possible for dumps and imports."),
@@ -34,8 +34,8 @@ static SPEC: Spec =
             Param::path("target").doc("Path of the dump file. With the extension `.gz`, `.bz2`, `.xz` or `.zst`, it is compressed."),
             Param::bool("single_transaction").default_bool(false).doc("Dump in one transaction."),
             Param::bool("quick").default_bool(true).doc("Dump tables row by row, without loading them into memory."),
-            Param::list("ignore_tables", Kind::Str)
-                .default(Lit::List(&[]))
+            Param::list("ignore_tables", ParamType::Str)
+                .default(ConstValue::List(&[]))
                 .doc("Tables to leave out of a dump, as `database.table`."),
             Param::bool("hex_blob").default_bool(false).doc("Dump binary columns in hexadecimal."),
             Param::bool("force").default_bool(false).doc("Continue after an SQL error."),
@@ -87,7 +87,7 @@ impl Module for MysqlDb {
                 "name is not allowed to equal 'all' unless state equals import, or dump.",
             ));
         }
-        let mut server = Login::of(args, None)?.server(args, ctx)?;
+        let mut server = MysqlLogin::of(args, None)?.server(args, ctx)?;
         if !args.bool("sql_log_bin") {
             server.query("SET SESSION sql_log_bin = 0").map_err(|trouble| mysql::failed("", &trouble))?;
         }
@@ -167,7 +167,12 @@ fn create_statement(args: &Args, name: &str) -> String {
     statement
 }
 
-fn run_statements(server: &mut Server, ctx: &Ctx, statements: &[String], what: &str) -> Result<(), Failure> {
+fn run_statements(
+    server: &mut MysqlConnection,
+    ctx: &Ctx,
+    statements: &[String],
+    what: &str,
+) -> Result<(), Failure> {
     for statement in statements.iter().filter(|_| !ctx.check) {
         server.query(statement).map_err(|trouble| mysql::failed(what, &trouble))?;
     }
@@ -186,7 +191,7 @@ fn client_command(args: &Args, ctx: &Ctx, names: [&str; 2]) -> Result<String, Fa
         Some(program) => program,
         None => ctx.program(names[1])?,
     };
-    let login = Login::of(args, None)?;
+    let login = MysqlLogin::of(args, None)?;
     let mut words = vec![program];
     if let Some(file) = &login.file {
         let kind = if args.bool("restrict_config_file") { "file" } else { "extra-file" };
@@ -293,7 +298,7 @@ fn compressor(target: &str) -> Option<&'static str> {
 }
 
 fn run_shell(args: &Args, ctx: &Ctx, command: &Command) -> Result<String, Failure> {
-    let login = Login::of(args, None)?;
+    let login = MysqlLogin::of(args, None)?;
     let mut run = ctx.command(["/bin/sh", "-c", &command.script]);
     if !login.password.is_empty() {
         run = run.env("MYSQL_PWD", login.password);

@@ -2,8 +2,8 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Check, Kind, Param, Spec};
-use crate::system::mysql::{self, LOGIN, Login, literal};
+use crate::spec::{CheckSupport, Param, ParamType, Spec};
+use crate::system::mysql::{self, LOGIN, MysqlLogin, literal};
 use crate::system::sql;
 use quorate_value::{Value, repr, str_of};
 
@@ -12,19 +12,20 @@ pub struct MysqlQuery;
 
 static SPEC: Spec = Spec::new("mysql_query", "Runs queries on a MySQL or MariaDB server.")
     .collection("community.mysql")
-    .world()
-    .check(Check::None)
+    .visible_to_others()
+    .check(CheckSupport::None)
     .params(
         &const {
             mysql::with_login::<6, { 6 + LOGIN }>([
                 Param::raw("query").required().doc("A query, or a list of queries."),
-                Param::list("positional_args", Kind::Raw).doc("Values for each `%s` of the query."),
-                Param::new("named_args", Kind::Dict).doc("Values for each `%(name)s` of the query."),
+                Param::list("positional_args", ParamType::Raw).doc("Values for each `%s` of the query."),
+                Param::new("named_args", ParamType::Dict).doc("Values for each `%(name)s` of the query."),
                 Param::str("login_db").doc("Database to use."),
                 Param::bool("single_transaction")
                     .default_bool(false)
                     .doc("Run all queries in one transaction, instead of committing each one."),
-                Param::new("session_vars", Kind::Dict).doc("Session variables to set before the queries."),
+                Param::new("session_vars", ParamType::Dict)
+                    .doc("Session variables to set before the queries."),
             ])
         },
     )
@@ -49,7 +50,7 @@ impl Module for MysqlQuery {
                 )));
             }
         };
-        let mut server = Login::of(args, args.nonempty("login_db"))?.server(args, ctx)?;
+        let mut server = MysqlLogin::of(args, args.nonempty("login_db"))?.server(args, ctx)?;
         let values = args.value("positional_args").or(args.value("named_args")).map_or("None".into(), repr);
         let failure = |query: &str, why: &str| {
             Failure::new(format!("Cannot execute SQL '{query}' args [{values}]: {why}"))

@@ -8,9 +8,9 @@ mod privileges;
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
-use crate::system::mysql::{self, LOGIN, Login, Server, Trouble, literal};
-use account::Account;
+use crate::spec::{Param, ParamType, Spec};
+use crate::system::mysql::{self, LOGIN, MysqlConnection, MysqlError, MysqlLogin, literal};
+use account::MysqlAccount;
 use privileges::{Privileges, keeps_case};
 use quorate_value::Value;
 
@@ -19,7 +19,7 @@ pub struct MysqlUser;
 
 static SPEC: Spec = Spec::new("mysql_user", "Creates, changes or removes MySQL and MariaDB accounts.")
     .collection("community.mysql")
-    .world()
+    .visible_to_others()
     .params(
         &const {
             mysql::with_login::<25, { 25 + LOGIN }>([
@@ -35,7 +35,7 @@ static SPEC: Spec = Spec::new("mysql_user", "Creates, changes or removes MySQL a
                 Param::raw("priv").doc("Privileges: `db.table:SELECT,INSERT/db2.*:ALL`, or a mapping from tables to privileges."),
                 Param::bool("append_privs").default_bool(false).doc("Keep existing privileges that are not in `priv`."),
                 Param::bool("subtract_privs").default_bool(false).doc("Revoke the privileges in `priv`."),
-                Param::new("tls_requires", Kind::Dict).doc("TLS requirements for connections: `SSL`, `X509`, `SUBJECT`, `ISSUER`, `CIPHER`. If not set, the account has none."),
+                Param::new("tls_requires", ParamType::Dict).doc("TLS requirements for connections: `SSL`, `X509`, `SUBJECT`, `ISSUER`, `CIPHER`. If not set, the account has none."),
                 Param::bool("sql_log_bin").default_bool(true).doc("Whether to write the change to the binary log."),
                 Param::bool("check_implicit_admin").default_bool(false).doc("First try to log in as `root` without a password."),
                 Param::str("update_password")
@@ -47,9 +47,9 @@ static SPEC: Spec = Spec::new("mysql_user", "Creates, changes or removes MySQL a
                 Param::str("plugin_hash_string").no_log().doc("Password hash for the plug-in, stored as it is."),
                 Param::str("plugin_auth_string").no_log().doc("Password from which the plug-in computes the hash."),
                 Param::str("salt").no_log().doc("Salt for the hash of `plugin_auth_string`: 20 characters, only with caching_sha2_password and sha256_password. Without it, each run sets the password again."),
-                Param::new("resource_limits", Kind::Dict).doc("Limits such as `MAX_USER_CONNECTIONS: 5`."),
+                Param::new("resource_limits", ParamType::Dict).doc("Limits such as `MAX_USER_CONNECTIONS: 5`."),
                 Param::bool("force_context").default_bool(false).doc("Use the database `mysql` for all statements, so that replication filters apply to them."),
-                Param::new("session_vars", Kind::Dict).doc("Session variables to set before the other statements."),
+                Param::new("session_vars", ParamType::Dict).doc("Session variables to set before the other statements."),
                 Param::bool("column_case_sensitive")
                     .doc("Keep the case of column names in `priv`. Default: true if the module is called as `ansible.mysql.mysql_user`, otherwise false."),
                 Param::str("password_expire")
@@ -57,7 +57,7 @@ static SPEC: Spec = Spec::new("mysql_user", "Creates, changes or removes MySQL a
                     .no_log_false()
                     .doc("When the password expires."),
                 Param::int("password_expire_interval").no_log_false().doc("Number of days after which the password expires, with `password_expire: interval`."),
-                Param::new("attributes", Kind::Dict).doc("User attributes, on MySQL 8. A null value removes the attribute."),
+                Param::new("attributes", ParamType::Dict).doc("User attributes, on MySQL 8. A null value removes the attribute."),
                 Param::bool("locked").doc("Whether the account should be locked."),
             ])
         },
@@ -83,8 +83,9 @@ impl Module for MysqlUser {
             Some(value) => Some(Privileges::from_task(value, keeps_case(args, &ctx.module))?),
             None => None,
         };
-        let mut server = Login::of(args, args.bool("force_context").then_some("mysql"))?.server(args, ctx)?;
-        let failed = |trouble: Trouble| mysql::failed("", &trouble);
+        let mut server =
+            MysqlLogin::of(args, args.bool("force_context").then_some("mysql"))?.server(args, ctx)?;
+        let failed = |trouble: MysqlError| mysql::failed("", &trouble);
         if !args.bool("sql_log_bin") {
             server.query("SET SESSION sql_log_bin = 0").map_err(failed)?;
         }
@@ -113,7 +114,7 @@ impl Module for MysqlUser {
             if args.bool("host_all") {
                 return Err(Failure::new("host_all parameter cannot be used when adding a user"));
             }
-            let account = Account { name, host: args.text("host").to_lowercase() };
+            let account = MysqlAccount { name, host: args.text("host").to_lowercase() };
             let uses_task_password = account.create(&mut session, wanted.as_ref())?;
             let password = if ctx.check { Value::Null } else { Value::Bool(uses_task_password) };
             return Ok(outcome(args, true, "User added", password, Value::Null));
@@ -121,7 +122,7 @@ impl Module for MysqlUser {
         let (mut msg, mut password, mut changed) = ("User unchanged".to_owned(), false, false);
         let mut attributes = Value::Null;
         for host in hosts {
-            let result = Account { name, host }.update(&mut session, wanted.as_ref())?;
+            let result = MysqlAccount { name, host }.update(&mut session, wanted.as_ref())?;
             changed |= result.changed;
             password |= result.password;
             attributes =
@@ -144,14 +145,14 @@ fn outcome(args: &Args, changed: bool, msg: &str, password: Value, attributes: V
 
 /// The connection to the server, and the task.
 struct Session<'a> {
-    server: Server,
+    server: MysqlConnection,
     args: &'a Args,
     ctx: &'a Ctx,
 }
 
 impl Session<'_> {
     /// Runs a statement that changes something. Does nothing in check mode.
-    fn change(&mut self, statement: &str) -> Result<(), Trouble> {
+    fn change(&mut self, statement: &str) -> Result<(), MysqlError> {
         if self.ctx.check { Ok(()) } else { self.server.query(statement).map(drop) }
     }
 }

@@ -5,14 +5,14 @@
 //! **Invariant:** the private key's file has its final mode before it has content: 0600 unless the task sets another
 //! one. A key that cannot be read is only replaced if the task allows it.
 
-use super::crypto::{COLLECTION, Target, need_directory, read};
+use super::crypto::{COLLECTION, ManagedFile, need_directory, read};
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::files::{self, Kind};
-use crate::system::pki::key::{Curve, KeySpec, PrivateKey, Secret};
-use crate::system::pki::keyfile::{self, Format};
-use crate::system::pki::{Trouble, openssh, pem};
+use crate::system::files::{self, FileKind};
+use crate::system::pki::key::{Curve, KeySpec, PrivateKey, SecretBytes};
+use crate::system::pki::keyfile::{self, KeyFormat};
+use crate::system::pki::{PkiError, openssh, pem};
 use quorate_value::{Dict, dict};
 use zeroize::Zeroizing;
 
@@ -111,15 +111,15 @@ fn load(content: &[u8], passphrase: Option<&str>) -> Option<Pair> {
         let (key, comment) = openssh::load(&block.data, passphrase).ok()?;
         return Some(Pair { key, comment, format: "ssh" });
     }
-    let format = if keyfile::format_of(content) == Format::Pkcs8 { "pkcs8" } else { "pkcs1" };
+    let format = if keyfile::format_of(content) == KeyFormat::Pkcs8 { "pkcs8" } else { "pkcs1" };
     Some(Pair { key: keyfile::load(content, passphrase).ok()?, comment: String::new(), format })
 }
 
-fn encode(args: &Args, key: &PrivateKey, comment: &str) -> Result<Secret, Trouble> {
+fn encode(args: &Args, key: &PrivateKey, comment: &str) -> Result<SecretBytes, PkiError> {
     let passphrase = args.nonempty("passphrase");
     match args.text("private_key_format") {
-        "pkcs1" => keyfile::save(key, Format::Pkcs1, passphrase),
-        "pkcs8" => keyfile::save(key, Format::Pkcs8, passphrase),
+        "pkcs1" => keyfile::save(key, KeyFormat::Pkcs1, passphrase),
+        "pkcs8" => keyfile::save(key, KeyFormat::Pkcs8, passphrase),
         _ => openssh::save(key, comment, passphrase),
     }
 }
@@ -146,7 +146,7 @@ fn kind_of(key: &PrivateKey) -> &'static str {
 }
 
 /// The facts about a key pair for results and diffs.
-fn facts(pair: &Pair) -> Result<Dict, Trouble> {
+fn facts(pair: &Pair) -> Result<Dict, PkiError> {
     let public = pair.key.public()?;
     Ok(dict! {
         "size" => size_of(&pair.key),
@@ -157,7 +157,7 @@ fn facts(pair: &Pair) -> Result<Dict, Trouble> {
     })
 }
 
-fn diff_side(pair: Option<&Pair>) -> Result<Dict, Trouble> {
+fn diff_side(pair: Option<&Pair>) -> Result<Dict, PkiError> {
     let Some(pair) = pair else { return Ok(Dict::new()) };
     let mut shown = facts(pair)?;
     let line = openssh::public_line(&pair.key.public()?)?;
@@ -181,7 +181,7 @@ impl Module for OpensshKeypair {
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let path = args.text("path");
         need_directory(path)?;
-        if Kind::at(path) == Kind::Directory {
+        if FileKind::at(path) == FileKind::Directory {
             return Err(Failure::new(format!("{path} is a directory. Please specify a path to a file.")));
         }
         let (spec, size) = key_spec(args)?;
@@ -190,8 +190,8 @@ impl Module for OpensshKeypair {
             return Err(Failure::new(msg));
         }
         let public_path = format!("{path}.pub");
-        let private = Target { path, args, mode: Some("0600") };
-        let public = Target { path: &public_path, args, mode: None };
+        let private = ManagedFile { path, args, mode: Some("0600") };
+        let public = ManagedFile { path: &public_path, args, mode: None };
         let passphrase = args.nonempty("passphrase");
         let existing = read(path)?.map(Zeroizing::new);
         let line = read(&public_path)?.map(|content| String::from_utf8_lossy(&content).into_owned());
@@ -227,7 +227,7 @@ impl Module for OpensshKeypair {
             (_, None) => return Err(Failure::new(UNREADABLE)),
             (_, Some(pair)) => {
                 let format = args.text("private_key_format");
-                let fits = pair.key.fits(spec) && (format == "auto" || format == pair.format);
+                let fits = pair.key.matches(spec) && (format == "auto" || format == pair.format);
                 match regenerate {
                     _ if fits => false,
                     "never" => false,
@@ -241,7 +241,7 @@ impl Module for OpensshKeypair {
             let key = PrivateKey::generate(spec)?;
             let comment = args.text("comment").to_owned();
             let content = encode(args, &key, &comment)?;
-            files::write(path, &content, &private.wanted())?;
+            files::write(path, &content, &private.wanted_attributes())?;
             let format = match args.text("private_key_format") {
                 "pkcs1" => "pkcs1",
                 "pkcs8" => "pkcs8",
@@ -257,7 +257,7 @@ impl Module for OpensshKeypair {
                     pair.comment = comment.to_owned();
                     if pair.format == "ssh" {
                         let content = openssh::save(&pair.key, comment, passphrase)?;
-                        files::write(path, &content, &private.wanted())?;
+                        files::write(path, &content, &private.wanted_attributes())?;
                     }
                 }
             }
@@ -266,7 +266,7 @@ impl Module for OpensshKeypair {
             if line.as_ref().is_none_or(|line| line.trim_end() != wanted) {
                 changed = true;
                 if !ctx.check {
-                    let mut attributes = public.wanted();
+                    let mut attributes = public.wanted_attributes();
                     if attributes.mode.is_none() {
                         attributes.mode = Some("0644".into());
                     }
@@ -275,7 +275,7 @@ impl Module for OpensshKeypair {
             }
         }
         for target in [&private, &public] {
-            changed |= target.settle(ctx)?;
+            changed |= target.apply_attributes(ctx)?;
         }
         let details = match &pair {
             Some(pair) => facts(pair)?,

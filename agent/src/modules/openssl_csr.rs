@@ -4,12 +4,12 @@
 //!
 //! **Invariant:** an existing request with the task's fields and the same key is replaced only if `force` is set.
 
-use super::crypto::request::{self, Wanted, request_params};
-use super::crypto::{COLLECTION, Target, content, need_directory, read, with_copy};
+use super::crypto::request::{self, WantedRequest, request_params};
+use super::crypto::{COLLECTION, ManagedFile, content, need_directory, read, with_copy};
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, RequiredIf, Rules, Spec};
-use crate::system::pki::cert::Request;
+use crate::spec::{Param, ParamRules, ParamType, RequiredIf, Spec};
+use crate::system::pki::cert::SigningRequest;
 use quorate_value::Dict;
 
 /// The `openssl_csr` module.
@@ -43,8 +43,8 @@ impl Module for OpensslCsr {
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let path = args.text("path");
         need_directory(path)?;
-        let target = Target { path, args, mode: None };
-        let wanted = Wanted::of(args)?;
+        let target = ManagedFile { path, args, mode: None };
+        let wanted = WantedRequest::of(args)?;
         if args.text("state") == "absent" {
             let (changed, copy) = target.remove(ctx)?;
             let outcome = Outcome::changed_if(changed)
@@ -55,20 +55,20 @@ impl Module for OpensslCsr {
         }
         let key = wanted.key()?;
         let existing = read(path)?;
-        let up_to_date = match existing.as_ref().and_then(|content| Request::load(content).ok()) {
-            Some(request) => wanted.fits(&request, &key)?,
+        let up_to_date = match existing.as_ref().and_then(|content| SigningRequest::load(content).ok()) {
+            Some(request) => wanted.matches(&request, &key)?,
             None => false,
         };
         // In check mode, the request is also created, so that invalid parameters are an error there, too.
-        let made = if up_to_date && !args.bool("force") { None } else { Some(wanted.make(&key)?.to_pem()) };
-        let before = request::side(existing.as_deref());
+        let made = if up_to_date && !args.bool("force") { None } else { Some(wanted.create(&key)?.to_pem()) };
+        let before = request::diff_side(existing.as_deref());
         let (mut after, mut copy, mut now) = (before.clone(), None, existing);
         if let (Some(made), false) = (&made, ctx.check) {
             copy = target.write(made.as_bytes())?;
-            after = request::side(Some(made.as_bytes()));
+            after = request::diff_side(Some(made.as_bytes()));
             now = Some(made.clone().into_bytes());
         }
-        let changed = target.settle(ctx)? || made.is_some();
+        let changed = target.apply_attributes(ctx)? || made.is_some();
         let mut outcome = Outcome::changed_if(changed)
             .with_all(wanted.facts())
             .with("filename", path)

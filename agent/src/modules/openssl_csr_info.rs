@@ -1,12 +1,12 @@
 //! `openssl_csr_info`: the fields of a certificate signing request.
 
-use super::crypto::{BACKEND, COLLECTION, described};
+use super::crypto::{BACKEND, COLLECTION, info_input};
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::pki::cert::Request;
+use crate::system::pki::cert::SigningRequest;
 use crate::system::pki::general::Encoding;
-use crate::system::pki::show::{self, Prints};
+use crate::system::pki::show::{self, FingerprintSet};
 
 /// The `openssl_csr_info` module.
 pub struct OpensslCsrInfo;
@@ -35,8 +35,9 @@ impl Module for OpensslCsrInfo {
     }
 
     fn run(&self, args: &Args, _: &Ctx) -> Result<Outcome, Failure> {
-        let request = Request::load(&described(args, "CSR")?)?;
-        let facts = show::request(&request, Encoding::named(args.text("name_encoding")), Prints::All)?;
+        let request = SigningRequest::load(&info_input(args, "CSR")?)?;
+        let facts =
+            show::request(&request, Encoding::named(args.text("name_encoding")), FingerprintSet::All)?;
         if !request.is_valid() {
             return Err(Failure::new("CSR signature is invalid!").with_all(facts));
         }

@@ -2,12 +2,12 @@
 //!
 //! In: subject, names, key usage, the private key, and optionally an existing request. Out: a request.
 
-use super::crypto::request::{self, Wanted, request_params};
+use super::crypto::request::{self, WantedRequest, request_params};
 use super::crypto::{COLLECTION, content};
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Rules, Spec};
-use crate::system::pki::cert::Request;
+use crate::spec::{Param, ParamRules, ParamType, Spec};
+use crate::system::pki::cert::SigningRequest;
 
 /// The `openssl_csr_pipe` module.
 pub struct OpensslCsrPipe;
@@ -30,19 +30,19 @@ impl Module for OpensslCsrPipe {
     }
 
     fn run(&self, args: &Args, _: &Ctx) -> Result<Outcome, Failure> {
-        let wanted = Wanted::of(args)?;
+        let wanted = WantedRequest::of(args)?;
         let key = wanted.key()?;
         let existing = args.str("content").map(str::as_bytes);
-        let up_to_date = match existing.and_then(|content| Request::load(content).ok()) {
-            Some(request) => wanted.fits(&request, &key)?,
+        let up_to_date = match existing.and_then(|content| SigningRequest::load(content).ok()) {
+            Some(request) => wanted.matches(&request, &key)?,
             None => false,
         };
-        let before = request::side(existing);
+        let before = request::diff_side(existing);
         let now = match existing {
             Some(existing) if up_to_date => existing.to_vec(),
-            _ => wanted.make(&key)?.to_pem().into_bytes(),
+            _ => wanted.create(&key)?.to_pem().into_bytes(),
         };
-        let after = request::side(Some(&now));
+        let after = request::diff_side(Some(&now));
         Ok(Outcome::changed_if(!up_to_date)
             .with_all(wanted.facts())
             .with("csr", content(&now, false))

@@ -2,11 +2,11 @@
 //!
 //! In: a size in bits. Out: whether parameters were generated: a safe prime of that size, and the generator 2.
 
-use super::crypto::{COLLECTION, Target, content, read, with_copy};
+use super::crypto::{COLLECTION, ManagedFile, content, read, with_copy};
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::pki::{Trouble, der, key, pem};
+use crate::system::pki::{PkiError, der, key, pem};
 use quorate_value::Value;
 
 /// The `openssl_dhparam` module.
@@ -49,9 +49,9 @@ fn size_of(content: &[u8]) -> Option<usize> {
     Some(prime.len() * 8 - prime.first()?.leading_zeros() as usize)
 }
 
-fn generate(size: usize) -> Result<String, Trouble> {
+fn generate(size: usize) -> Result<String, PkiError> {
     if size < 512 {
-        return Err(Trouble::new("DH key_size must be at least 512 bits"));
+        return Err(PkiError::new("DH key_size must be at least 512 bits"));
     }
     let prime = key::safe_prime(size)?;
     Ok(pem::write(LABEL, &[], &der::sequence(&[der::unsigned(&prime), der::small(2)])))
@@ -72,7 +72,7 @@ impl Module for OpensslDhparam {
             return Err(Failure::new(msg).with("name", directory));
         }
         let size = usize::try_from(args.int("size").unwrap_or_default()).unwrap_or_default();
-        let target = Target { path, args, mode: None };
+        let target = ManagedFile { path, args, mode: None };
         let facts =
             |changed: bool| Outcome::changed_if(changed).with("size", size as i64).with("filename", path);
         if args.text("state") == "absent" {
@@ -99,7 +99,7 @@ impl Module for OpensslDhparam {
             copy = target.write(&made)?;
             now = Some(made);
         }
-        let mut outcome = facts(target.settle(ctx)? || !up_to_date);
+        let mut outcome = facts(target.apply_attributes(ctx)? || !up_to_date);
         if args.bool("return_content") {
             outcome.set("dhparams", now.map_or(Value::Null, |now| content(&now, false)));
         }

@@ -3,17 +3,17 @@
 //! **Invariant:** the file has its final mode before it has content: 0400 unless the task sets another one.
 
 use super::crypto::{
-    BACKEND, COLLECTION, Target, need_directory, private_key, python_error, read, with_copy,
+    BACKEND, COLLECTION, ManagedFile, need_directory, private_key, python_error, read, with_copy,
 };
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, RequiredIf, Spec};
+use crate::spec::{Param, ParamType, RequiredIf, Spec};
 use crate::system::files;
 use crate::system::pki::cert::Certificate;
-use crate::system::pki::key::Secret;
-use crate::system::pki::keyfile::{self, Format};
-use crate::system::pki::pkcs12::{self, Protection, Store};
-use crate::system::pki::{Trouble, pem};
+use crate::system::pki::key::SecretBytes;
+use crate::system::pki::keyfile::{self, KeyFormat};
+use crate::system::pki::pkcs12::{self, KeyStore, Protection};
+use crate::system::pki::{PkiError, pem};
 use base64::Engine as _;
 use quorate_value::Str;
 use zeroize::Zeroizing;
@@ -31,10 +31,10 @@ static SPEC: Spec = Spec::new(
         .choices(&["export", "parse"])
         .default_str("export")
         .doc("`export` creates a PKCS#12 file from PEM files, `parse` converts a PKCS#12 file to PEM."),
-    Param::list("other_certificates", Kind::Path)
+    Param::list("other_certificates", ParamType::Path)
         .aliases(&["ca_certificates"])
         .doc("`export`: files with further certificates, such as those of the CAs."),
-    Param::list("other_certificates_content", Kind::Str).doc("`export`: further certificates as text."),
+    Param::list("other_certificates_content", ParamType::Str).doc("`export`: further certificates as text."),
     Param::bool("other_certificates_parse_all")
         .default_bool(false)
         .doc("`export`: reads all certificates of each file in `other_certificates`, not only the first."),
@@ -93,14 +93,14 @@ fn others(args: &Args) -> Result<Vec<Certificate>, Failure> {
         }
         let blocks = if pem::is_pem(&content) { pem::parse(&content)? } else { Vec::new() };
         for block in blocks.iter().filter(|block| block.label == "CERTIFICATE") {
-            all.push(Certificate::read(&block.data).map_err(Trouble::from)?);
+            all.push(Certificate::read(&block.data).map_err(PkiError::from)?);
         }
     }
     Ok(all)
 }
 
 /// The content that the file should have.
-fn wanted(args: &Args) -> Result<Store, Failure> {
+fn wanted(args: &Args) -> Result<KeyStore, Failure> {
     if !args.has("friendly_name") {
         return Err(Failure::new("Friendly_name is required"));
     }
@@ -111,8 +111,12 @@ fn wanted(args: &Args) -> Result<Store, Failure> {
         (None, Some(path)) => Some(Certificate::load(&read_file(path)?)?),
         (None, None) => None,
     };
-    let store =
-        Store { key, certificate, name: args.str("friendly_name").map(str::to_owned), others: others(args)? };
+    let store = KeyStore {
+        key,
+        certificate,
+        name: args.str("friendly_name").map(str::to_owned),
+        others: others(args)?,
+    };
     if let (Some(key), Some(certificate)) = (&store.key, &store.certificate)
         && key.public()? != certificate.public
     {
@@ -124,10 +128,10 @@ fn wanted(args: &Args) -> Result<Store, Failure> {
     Ok(store)
 }
 
-fn same(existing: &Store, wanted: &Store) -> Result<bool, Trouble> {
-    let public = |store: &Store| store.key.as_ref().map(|key| key.public()).transpose();
-    let certificate = |store: &Store| store.certificate.as_ref().map(|c| c.signed.der.clone());
-    let others = |store: &Store| {
+fn same(existing: &KeyStore, wanted: &KeyStore) -> Result<bool, PkiError> {
+    let public = |store: &KeyStore| store.key.as_ref().map(|key| key.public()).transpose();
+    let certificate = |store: &KeyStore| store.certificate.as_ref().map(|c| c.signed.der.clone());
+    let others = |store: &KeyStore| {
         let mut all: Vec<_> = store.others.iter().map(|other| other.signed.der.clone()).collect();
         all.sort();
         all
@@ -140,11 +144,11 @@ fn same(existing: &Store, wanted: &Store) -> Result<bool, Trouble> {
 }
 
 /// The key and the certificates of a file, as PEM.
-fn as_pem(store: &Store) -> Result<Secret, Trouble> {
+fn as_pem(store: &KeyStore) -> Result<SecretBytes, PkiError> {
     let mut out = Zeroizing::new(Vec::new());
     if let Some(key) = &store.key {
-        let old =
-            keyfile::save(key, Format::Pkcs1, None).or_else(|_| keyfile::save(key, Format::Pkcs8, None))?;
+        let old = keyfile::save(key, KeyFormat::Pkcs1, None)
+            .or_else(|_| keyfile::save(key, KeyFormat::Pkcs8, None))?;
         out.extend_from_slice(&old);
     }
     for certificate in store.certificate.iter().chain(&store.others) {
@@ -161,7 +165,7 @@ impl Module for OpensslPkcs12 {
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let path = args.text("path");
         need_directory(path)?;
-        let target = Target { path, args, mode: Some("0400") };
+        let target = ManagedFile { path, args, mode: Some("0400") };
         let facts = |changed: bool| {
             let outcome = Outcome::changed_if(changed).with("filename", path);
             match args.value("privatekey_path") {
@@ -205,7 +209,7 @@ impl Module for OpensslPkcs12 {
             copy = target.write(&made)?;
             now = Some(made);
         }
-        let mut outcome = facts(target.settle(ctx)? || !up_to_date);
+        let mut outcome = facts(target.apply_attributes(ctx)? || !up_to_date);
         if let Ok(metadata) = std::fs::metadata(path) {
             outcome.set("mode", format!("0{:03o}", files::permission_bits(&metadata)));
         }

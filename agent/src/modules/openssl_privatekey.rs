@@ -4,8 +4,8 @@
 //!
 //! **Invariant:** the file has its final mode before it has content: 0600 unless the task sets another one.
 
-use super::crypto::privatekey::{self, Step, Wanted, privatekey_params};
-use super::crypto::{COLLECTION, Target, need_directory, read, with_copy};
+use super::crypto::privatekey::{self, KeyAction, WantedKey, privatekey_params};
+use super::crypto::{COLLECTION, ManagedFile, need_directory, read, with_copy};
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
 use crate::spec::{Param, RequiredIf, Spec};
@@ -40,33 +40,33 @@ impl Module for OpensslPrivatekey {
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let path = args.text("path");
         need_directory(path)?;
-        let target = Target { path, args, mode: Some("0600") };
+        let target = ManagedFile { path, args, mode: Some("0600") };
         if args.text("state") == "absent" {
             let (changed, copy) = target.remove(ctx)?;
             let outcome = Outcome::changed_if(changed)
-                .with_all(privatekey::basics(args))
+                .with_all(privatekey::facts_without_key(args))
                 .with("filename", path)
                 .diff(Diff::dicts(Dict::new(), Dict::new()));
             return Ok(with_copy(outcome, copy));
         }
-        let wanted = Wanted::of(args)?;
+        let wanted = WantedKey::of(args)?;
         let existing = read(path)?.map(zeroize::Zeroizing::new);
         let mut key = existing.as_ref().and_then(|content| wanted.load(content));
         let step = wanted.decide(existing.as_ref().map(|content| content.as_slice()), key.as_ref())?;
-        let before = wanted.side(existing.as_ref().map(|content| content.as_slice()));
+        let before = wanted.diff_side(existing.as_ref().map(|content| content.as_slice()));
         let (mut after, mut copy, mut content) = (before.clone(), None, existing);
-        if step != Step::Keep && !ctx.check {
-            if step == Step::Generate {
+        if step != KeyAction::Keep && !ctx.check {
+            if step == KeyAction::Generate {
                 key = Some(wanted.generate()?);
             }
             if let Some(key) = &key {
-                let written = wanted.written(key)?;
+                let written = wanted.file_content(key)?;
                 copy = target.write(&written)?;
-                after = wanted.side(Some(&written));
+                after = wanted.diff_side(Some(&written));
                 content = Some(written);
             }
         }
-        let changed = target.settle(ctx)? || step != Step::Keep;
+        let changed = target.apply_attributes(ctx)? || step != KeyAction::Keep;
         let mut outcome = Outcome::changed_if(changed)
             .with_all(wanted.facts(key.as_ref()))
             .with("filename", path)
@@ -74,7 +74,7 @@ impl Module for OpensslPrivatekey {
         if args.bool("return_content") {
             outcome.set(
                 "privatekey",
-                content.map_or_else(Default::default, |content| privatekey::returned(&content)),
+                content.map_or_else(Default::default, |content| privatekey::result_content(&content)),
             );
         }
         Ok(with_copy(outcome, copy))

@@ -2,12 +2,12 @@
 //!
 //! **Invariant:** the private numbers of the key are only returned if the task requests them.
 
-use super::crypto::{BACKEND, COLLECTION, described};
+use super::crypto::{BACKEND, COLLECTION, info_input};
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
 use crate::system::pki::keyfile;
-use crate::system::pki::show::{self, Prints};
+use crate::system::pki::show::{self, FingerprintSet};
 use quorate_value::{Value, dict};
 
 /// The `openssl_privatekey_info` module.
@@ -40,11 +40,11 @@ impl Module for OpensslPrivatekeyInfo {
             dict! {"can_load_key" => load, "can_parse_key" => parse, "key_is_consistent" => Value::Null}
         };
         let content =
-            described(args, "private key").map_err(|failure| failure.with_all(state(false, false)))?;
+            info_input(args, "private key").map_err(|failure| failure.with_all(state(false, false)))?;
         let key = keyfile::load(&content, args.nonempty("passphrase"))
             .map_err(|error| Failure::from(error).with_all(state(true, false)))?;
         let mut outcome =
-            Outcome::ok().with_all(state(true, true)).with_all(show::private_key(&key, Prints::All)?);
+            Outcome::ok().with_all(state(true, true)).with_all(show::private_key(&key, FingerprintSet::All)?);
         if args.bool("check_consistency") {
             let consistent = key.is_consistent();
             if consistent == Some(false) {

@@ -3,7 +3,7 @@
 //! **Invariant:** the key is only returned if it is new or if the task requests it, and it is marked as secret.
 
 use super::crypto::COLLECTION;
-use super::crypto::privatekey::{self, Step, Wanted, privatekey_params};
+use super::crypto::privatekey::{self, KeyAction, WantedKey, privatekey_params};
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
 use crate::spec::{Param, RequiredIf, Spec};
@@ -31,7 +31,7 @@ impl Module for OpensslPrivatekeyPipe {
     }
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
-        let wanted = Wanted::of(args)?;
+        let wanted = WantedKey::of(args)?;
         let existing =
             match args.str("content") {
                 Some(text) if args.bool("content_base64") => {
@@ -46,25 +46,25 @@ impl Module for OpensslPrivatekeyPipe {
         let content = existing.as_ref().map(|content| content.as_slice());
         let mut key = content.and_then(|content| wanted.load(content));
         let step = wanted.decide(content, key.as_ref())?;
-        let before = wanted.side(content);
+        let before = wanted.diff_side(content);
         let mut after = before.clone();
         let mut shown =
-            existing.filter(|_| args.bool("return_current_key") || (ctx.check && step != Step::Keep));
-        if step != Step::Keep && !ctx.check {
-            if step == Step::Generate {
+            existing.filter(|_| args.bool("return_current_key") || (ctx.check && step != KeyAction::Keep));
+        if step != KeyAction::Keep && !ctx.check {
+            if step == KeyAction::Generate {
                 key = Some(wanted.generate()?);
             }
             if let Some(key) = &key {
-                let written = wanted.written(key)?;
-                after = wanted.side(Some(&written));
+                let written = wanted.file_content(key)?;
+                after = wanted.diff_side(Some(&written));
                 shown = Some(written);
             }
         }
         if let Some(shown) = shown {
             // Masking the value of `content` would also hide the requested key.
-            ctx.reveal("privatekey", privatekey::returned(&shown));
+            ctx.reveal("privatekey", privatekey::result_content(&shown));
         }
-        Ok(Outcome::changed_if(step != Step::Keep)
+        Ok(Outcome::changed_if(step != KeyAction::Keep)
             .with_all(wanted.facts(key.as_ref()))
             .diff(Diff::dicts(before, after)))
     }

@@ -1,13 +1,15 @@
 //! `openssl_publickey`: the public key of a private key, in a file.
 
-use super::crypto::{BACKEND, COLLECTION, Target, content, need_directory, private_key, read, with_copy};
+use super::crypto::{
+    BACKEND, COLLECTION, ManagedFile, content, need_directory, private_key, read, with_copy,
+};
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
 use crate::spec::{Param, RequiredIf, Spec};
-use crate::system::pki::der::Reader;
+use crate::system::pki::der::DerReader;
 use crate::system::pki::key::PublicKey;
-use crate::system::pki::show::{self, Prints};
-use crate::system::pki::{Trouble, openssh, pem};
+use crate::system::pki::show::{self, FingerprintSet};
+use crate::system::pki::{PkiError, openssh, pem};
 use quorate_value::{Dict, Value, dict};
 
 /// The `openssl_publickey` module.
@@ -38,14 +40,14 @@ static SPEC: Spec = Spec::new("openssl_publickey", "Writes the public key of a p
     .diff();
 
 /// Reads a public key from PEM.
-pub fn parse(content: &[u8]) -> Result<PublicKey, Trouble> {
+pub fn parse(content: &[u8]) -> Result<PublicKey, PkiError> {
     let blocks = pem::parse(content)?;
     let block = blocks.iter().find(|block| block.label == "PUBLIC KEY").ok_or_else(|| {
-        Trouble::new(
+        PkiError::new(
             "Valid PEM but no BEGIN PUBLIC KEY/END PUBLIC KEY delimiters. Are you sure this is a public key?",
         )
     })?;
-    Ok(PublicKey::read(&mut Reader::new(&block.data))?)
+    Ok(PublicKey::read(&mut DerReader::new(&block.data))?)
 }
 
 /// The facts about a file's content for diffs.
@@ -57,7 +59,7 @@ fn diff_side(content: Option<&[u8]>) -> Dict {
             "can_parse_key" => true,
             "type" => key.kind(),
             "public_data" => show::public_data(&key),
-            "fingerprints" => show::fingerprints(&key.der, Prints::One),
+            "fingerprints" => show::fingerprints(&key.der, FingerprintSet::One),
         },
     }
 }
@@ -78,7 +80,7 @@ impl Module for OpensslPublickey {
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let path = args.text("path");
         need_directory(path)?;
-        let target = Target { path, args, mode: None };
+        let target = ManagedFile { path, args, mode: None };
         let facts = dict! {
             "privatekey" => args.value("privatekey_path").cloned().unwrap_or_default(),
             "filename" => path,
@@ -109,10 +111,10 @@ impl Module for OpensslPublickey {
             after = diff_side(Some(text.as_bytes()));
             now = Some(text.into_bytes());
         }
-        let changed = target.settle(ctx)? || !up_to_date;
+        let changed = target.apply_attributes(ctx)? || !up_to_date;
         let mut outcome = Outcome::changed_if(changed).with_all(facts).diff(Diff::dicts(before, after));
         if now.is_some() {
-            outcome.set("fingerprint", show::fingerprints(&public.der, Prints::All));
+            outcome.set("fingerprint", show::fingerprints(&public.der, FingerprintSet::All));
         }
         if args.bool("return_content") {
             outcome.set("publickey", now.map_or(Value::Null, |now| content(&now, false)));

@@ -1,11 +1,11 @@
 //! `openssl_publickey_info`: the type and the numbers of a public key.
 
-use super::crypto::{BACKEND, COLLECTION, described};
+use super::crypto::{BACKEND, COLLECTION, info_input};
 use super::openssl_publickey::parse;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::pki::show::{self, Prints};
+use crate::system::pki::show::{self, FingerprintSet};
 
 /// The `openssl_publickey_info` module.
 pub struct OpensslPublickeyInfo;
@@ -26,11 +26,11 @@ impl Module for OpensslPublickeyInfo {
     }
 
     fn run(&self, args: &Args, _: &Ctx) -> Result<Outcome, Failure> {
-        let key = parse(&described(args, "public key")?)
+        let key = parse(&info_input(args, "public key")?)
             .map_err(|trouble| Failure::new(format!("Error while deserializing key: {trouble}")))?;
         Ok(Outcome::ok()
             .with("type", key.kind())
             .with("public_data", show::public_data(&key))
-            .with("fingerprints", show::fingerprints(&key.der, Prints::All)))
+            .with("fingerprints", show::fingerprints(&key.der, FingerprintSet::All)))
     }
 }

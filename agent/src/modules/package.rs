@@ -5,7 +5,7 @@
 use crate::args::{self, Args};
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::facts::{Host, distribution::distribution, packages::package_manager};
+use crate::system::facts::{FactSource, distribution::distribution, packages::package_manager};
 use quorate_value::{Dict, Value};
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use std::time::Duration;
 pub struct Package;
 
 static SPEC: Spec = Spec::new("package", "Installs and removes packages with the host's package manager.")
-    .world()
+    .visible_to_others()
     .diff()
     .any_params()
     .params(&[
@@ -51,7 +51,7 @@ impl Module for Package {
             .filter(|(key, value)| key.as_str() != Some("use") && !value.is_null())
             .map(|(key, value)| (key.clone(), value.clone()))
             .collect();
-        let checked = args::check(module.spec(), name, &given, ctx.place());
+        let checked = args::check(module.spec(), name, &given, ctx.checked_on());
         if let Some(complaint) = checked.error {
             return Err(Failure::new(complaint.msg));
         }
@@ -62,7 +62,7 @@ impl Module for Package {
 
 /// The host's package manager, by Ansible's name.
 pub(crate) fn find(ctx: &Ctx) -> String {
-    let host = Host::here(&ctx.environment, Duration::from_secs(10));
+    let host = FactSource::here(&ctx.environment, Duration::from_secs(10));
     let facts = distribution(&host);
     package_manager(&host, facts.get("os_family").and_then(Value::as_str).unwrap_or_default())
 }

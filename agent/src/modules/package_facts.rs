@@ -2,9 +2,9 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Lit, Param, Spec};
+use crate::spec::{ConstValue, Param, ParamType, Spec};
 use crate::system::apt;
-use crate::system::dpkg::Packages;
+use crate::system::dpkg::DpkgDatabase;
 use quorate_value::{Dict, Value, dict};
 use std::collections::{BTreeMap, HashMap};
 
@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, HashMap};
 pub struct PackageFacts;
 
 static SPEC: Spec = Spec::new("package_facts", "Returns the installed packages as facts.").params(&[
-    Param::list("manager", Kind::Str).default(Lit::List(&["auto"])).doc(
+    Param::list("manager", ParamType::Str).default(ConstValue::List(&["auto"])).doc(
         "Package managers to query: `apt`, `rpm` (also `dnf`, `yum`, `zypper`), `apk`, \
          `pacman`; `auto` tries all of them.",
     ),
@@ -88,16 +88,16 @@ fn add(found: &mut PackagesByName, name: &str, entry: Dict) {
 }
 
 fn apt_packages(ctx: &Ctx) -> Result<PackagesByName, Failure> {
-    let packages = Packages::read(ctx)?;
+    let packages = DpkgDatabase::read(ctx)?;
     let installed: Vec<_> = packages.iter().filter(|package| package.is_installed()).collect();
     let origins = if ctx.which("apt-cache").is_some() {
         let mut names: Vec<&str> = installed.iter().map(|package| package.name.as_str()).collect();
         names.sort_unstable();
         names.dedup();
-        let sources = source_origins(&apt::ask(ctx, &["policy"], None)?);
+        let sources = source_origins(&apt::run_apt_cache(ctx, &["policy"], None)?);
         let mut arguments = vec!["policy"];
         arguments.extend(names);
-        package_origins(&apt::ask(ctx, &arguments, None)?, &sources)
+        package_origins(&apt::run_apt_cache(ctx, &arguments, None)?, &sources)
     } else {
         HashMap::new()
     };

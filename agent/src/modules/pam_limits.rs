@@ -3,7 +3,7 @@
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::files::{self, Wanted};
+use crate::system::files::{self, WantedAttributes};
 
 /// The `pam_limits` module.
 pub struct PamLimits;
@@ -71,7 +71,7 @@ impl Module for PamLimits {
         let before = match std::fs::read_to_string(path) {
             Ok(text) => text,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
-            Err(error) => return Err(files::trouble("could not read", path, &error)),
+            Err(error) => return Err(files::io_failure("could not read", path, &error)),
         };
         let key = [args.text("domain"), args.text("limit_type"), args.text("limit_item")];
         let prefer = match (args.bool("use_max"), args.bool("use_min")) {
@@ -89,7 +89,7 @@ impl Module for PamLimits {
                 {
                     outcome.set("backup_file", copy);
                 }
-                files::write(path, after.as_bytes(), &Wanted::default())?;
+                files::write(path, after.as_bytes(), &WantedAttributes::default())?;
             }
             outcome = outcome.diff(Diff::texts(before, after));
         }

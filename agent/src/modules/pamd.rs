@@ -5,9 +5,9 @@
 use super::edit;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, RequiredIf, Spec};
+use crate::spec::{Param, ParamType, RequiredIf, Spec};
 use crate::system::clock;
-use crate::system::files::{self, Wanted};
+use crate::system::files::{self, WantedAttributes};
 use crate::system::process::errno;
 
 /// The `pamd` module.
@@ -29,7 +29,7 @@ static SPEC: Spec = Spec::new("pamd", "Changes the rules of a PAM service.")
         Param::str("new_control")
             .doc("Control value of the new rule, or new control value of the existing rule."),
         Param::str("new_module_path").doc("Module of the new rule, or new module of the existing rule."),
-        Param::list("module_arguments", Kind::Str)
+        Param::list("module_arguments", ParamType::Str)
             .doc("Arguments of the module. Put an argument that has spaces in square brackets."),
         Param::str("state")
             .choices(&["absent", "before", "after", "args_absent", "args_present", "updated"])
@@ -69,7 +69,7 @@ impl Module for Pamd {
                 copy = files::backup(&path)?;
             }
             let now = clock::datetime(&clock::now()).replace(' ', "T");
-            edit::write(&path, written(&lines, &now).as_bytes(), None, &Wanted::default(), ctx)?;
+            edit::write(&path, written(&lines, &now).as_bytes(), None, &WantedAttributes::default(), ctx)?;
         }
         Ok(Outcome::changed_if(count > 0)
             .with("change_count", count as i64)
@@ -232,7 +232,7 @@ mod tests {
         let mut all =
             dict! {"name" => "x", "type" => "auth", "control" => "required", "module_path" => "a.so"};
         all.update(&given);
-        let checked = crate::args::check(&SPEC, "pamd", &all, crate::args::Place::Controller);
+        let checked = crate::args::check(&SPEC, "pamd", &all, crate::args::CheckedOn::Controller);
         assert_eq!(checked.error, None);
         let mut lines: Vec<Line> = before.lines().map(Line::parse).collect();
         let count = change(&mut lines, &Args::new(checked.args, &SPEC)).unwrap();

@@ -2,7 +2,7 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, RequiredIf, Spec};
+use crate::spec::{Param, ParamType, RequiredIf, Spec};
 use quorate_value::{Dict, Value, dict};
 
 /// The `parted` module.
@@ -38,7 +38,7 @@ static SPEC: Spec = Spec::new(
     Param::str("part_end").default_str("100%").doc("End of the partition, such as `10GiB` or `100%`."),
     Param::str("fs_type").doc("File system type of a new partition. The file system itself is not created."),
     Param::str("name").doc("Name of the partition, if the partition table supports names."),
-    Param::list("flags", Kind::Str).doc("Flags to set on the partition. All others are cleared."),
+    Param::list("flags", ParamType::Str).doc("Flags to set on the partition. All others are cleared."),
     Param::str("state")
         .choices(&["absent", "info", "present"])
         .default_str("info")

@@ -3,7 +3,7 @@
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::regex::{Flags, Regex};
+use crate::system::regex::{Regex, RegexFlags};
 use quorate_value::Value;
 
 /// The `pids` module.
@@ -31,7 +31,7 @@ impl Module for Pids {
             Some(pattern) => {
                 let flagged =
                     if args.bool("ignore_case") { format!("(?i){pattern}") } else { pattern.to_owned() };
-                Some(Regex::new(&flagged, Flags::default()).map_err(|why| {
+                Some(Regex::new(&flagged, RegexFlags::default()).map_err(|why| {
                     Failure::new(format!("'{pattern}' is not a valid regular expression: {why}"))
                 })?)
             }

@@ -8,7 +8,7 @@ mod version;
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 use crate::system::process::{Command, Output};
 use crate::system::shlex;
 use quorate_value::Value;
@@ -26,7 +26,7 @@ static SPEC: Spec = Spec::new("pip", "Installs and removes Python packages.")
             .doc(
                 "Whether the packages should exist; `latest` upgrades and `forcereinstall` reinstalls them.",
             ),
-        Param::list("name", Kind::Str)
+        Param::list("name", ParamType::Str)
             .doc("Packages, optionally with a version such as `foo>=1.2`, or URLs."),
         Param::str("version").doc("Version to install, if `name` is a single package."),
         Param::str("requirements").doc("Requirements file that lists the packages."),
@@ -49,7 +49,7 @@ static SPEC: Spec = Spec::new("pip", "Installs and removes Python packages.")
     ])
     .mutually_exclusive(&[&["name", "requirements"], &["executable", "virtualenv"]])
     .required_one_of(&[&["name", "requirements"]])
-    .world();
+    .visible_to_others();
 
 impl Module for Pip {
     fn spec(&self) -> &'static Spec {
@@ -121,7 +121,7 @@ impl Module for Pip {
         }
         let compare = args.has("requirements") || sources;
         let before = if compare { Some(task.list(&pip)?.1.stdout) } else { None };
-        let command = login::Arguments::of(&argv[pip.len()..]).pass_to(task.command(&pip), ctx);
+        let command = login::PipArguments::of(&argv[pip.len()..]).pass_to(task.command(&pip), ctx);
         let output = ctx.run(&command)?;
         out += &output.stdout_text();
         err += &output.stderr_text();

@@ -5,7 +5,7 @@
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::psql::{self, LOGIN, Server, ident, literal};
+use crate::system::psql::{self, LOGIN, PsqlConnection, ident, literal};
 use crate::system::shlex;
 use quorate_value::{Value, str_of};
 
@@ -15,7 +15,7 @@ pub struct PostgresqlDb;
 static SPEC: Spec =
     Spec::new("postgresql_db", "Creates, changes, dumps, restores and removes PostgreSQL databases.")
         .collection("community.postgresql")
-        .world()
+        .visible_to_others()
         .params(
             &const {
                 psql::with_login::<17, { 17 + LOGIN }>([
@@ -73,7 +73,7 @@ impl Module for PostgresqlDb {
     }
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
-        let server = Server::of(args, ctx, args.text("maintenance_db"))?;
+        let server = PsqlConnection::of(args, ctx, args.text("maintenance_db"))?;
         match args.text("state") {
             "dump" | "restore" if ctx.check => Ok(outcome(args, false, Vec::new())),
             "dump" => dump(&server, args, ctx),
@@ -100,7 +100,12 @@ fn outcome(args: &Args, changed: bool, statements: Vec<String>) -> Outcome {
 }
 
 /// Runs statements one by one, because `CREATE DATABASE` is not allowed in a transaction.
-fn execute(server: &Server<'_>, args: &Args, ctx: &Ctx, statements: Vec<String>) -> Result<Outcome, Failure> {
+fn execute(
+    server: &PsqlConnection<'_>,
+    args: &Args,
+    ctx: &Ctx,
+    statements: Vec<String>,
+) -> Result<Outcome, Failure> {
     if statements.is_empty() || ctx.check {
         return Ok(outcome(args, !statements.is_empty(), Vec::new()));
     }
@@ -109,7 +114,7 @@ fn execute(server: &Server<'_>, args: &Args, ctx: &Ctx, statements: Vec<String>)
     Ok(outcome(args, true, statements))
 }
 
-fn read(server: &Server<'_>, args: &Args) -> Result<Option<Value>, Failure> {
+fn read(server: &PsqlConnection<'_>, args: &Args) -> Result<Option<Value>, Failure> {
     let encoding = literal(args.text("encoding"));
     let query = format!(
         "select row_to_json(x) from (select to_json(d) as d, pg_get_userbyid(d.datdba) as owner, \
@@ -217,7 +222,7 @@ fn drop_database(args: &Args, known: &Value) -> Vec<String> {
     vec![others, drop]
 }
 
-fn rename(server: &Server<'_>, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
+fn rename(server: &PsqlConnection<'_>, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
     let (name, target) = (args.text("name"), args.text("target"));
     if target.is_empty() {
         return Err(Failure::new(
@@ -278,7 +283,7 @@ fn target(args: &Args) -> Result<String, Failure> {
     Ok(here.join(format!("{}.sql", args.text("name"))).to_string_lossy().into_owned())
 }
 
-fn dump(server: &Server<'_>, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
+fn dump(server: &PsqlConnection<'_>, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
     let target = target(args)?;
     let name = shlex::quote(args.text("name"));
     // `pg_dump` would read this name as an option
@@ -307,7 +312,7 @@ fn dump(server: &Server<'_>, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure>
     shell(server, ctx, line)
 }
 
-fn restore(server: &Server<'_>, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
+fn restore(server: &PsqlConnection<'_>, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
     let target = target(args)?;
     let quoted = shlex::quote(&target);
     let format = match target.rsplit('.').next() {
@@ -334,7 +339,7 @@ fn restore(server: &Server<'_>, args: &Args, ctx: &Ctx) -> Result<Outcome, Failu
 }
 
 /// Runs a shell command for a dump or a restore, with the connection in its environment.
-fn shell(server: &Server<'_>, ctx: &Ctx, line: String) -> Result<Outcome, Failure> {
+fn shell(server: &PsqlConnection<'_>, ctx: &Ctx, line: String) -> Result<Outcome, Failure> {
     let mut command = ctx.command(["/bin/sh", "-c", line.as_str()]);
     for (name, value) in server.environment() {
         command = command.env(*name, value.as_str());
@@ -362,7 +367,7 @@ mod tests {
     fn args(given: Dict) -> Args {
         let mut all = dict! {"name" => "d"};
         all.update(&given);
-        let checked = crate::args::check(&SPEC, "postgresql_db", &all, crate::args::Place::Controller);
+        let checked = crate::args::check(&SPEC, "postgresql_db", &all, crate::args::CheckedOn::Controller);
         assert_eq!(checked.error, None);
         Args::new(checked.args, &SPEC)
     }

@@ -5,7 +5,7 @@
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::psql::{self, LOGIN, Server, ident, literal};
+use crate::system::psql::{self, LOGIN, PsqlConnection, ident, literal};
 use quorate_value::{Value, str_of};
 
 /// The `postgresql_ext` module.
@@ -13,7 +13,7 @@ pub struct PostgresqlExt;
 
 static SPEC: Spec = Spec::new("postgresql_ext", "Installs, updates and removes PostgreSQL extensions.")
     .collection("community.postgresql")
-    .world()
+    .visible_to_others()
     .params(
         &const {
             psql::with_login::<7, { 7 + LOGIN }>([
@@ -46,7 +46,7 @@ impl Module for PostgresqlExt {
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let (database, name) = (args.text("login_db"), args.text("name"));
-        let server = Server::of(args, ctx, database)?;
+        let server = PsqlConnection::of(args, ctx, database)?;
         let known = server
             .value(&format!(
                 "select json_build_object(\

@@ -5,9 +5,9 @@
 use super::postgresql_ping::version;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 use crate::system::glob::fnmatch;
-use crate::system::psql::{self, LOGIN, Server};
+use crate::system::psql::{self, LOGIN, PsqlConnection};
 use quorate_value::{Dict, Value, str_of};
 
 /// The `postgresql_info` module.
@@ -18,11 +18,11 @@ static SPEC: Spec = Spec::new(
     "Returns the version, settings, databases and roles of a PostgreSQL server.",
 )
 .collection("community.postgresql")
-.world()
+.visible_to_others()
 .params(
     &const {
         psql::with_login::<2, { 2 + LOGIN }>([
-            Param::list("filter", Kind::Str)
+            Param::list("filter", ParamType::Str)
                 .doc("Parts of the result to return, such as `roles`, with wildcards. `!` excludes a part."),
             Param::str("login_db").doc("Database to connect to."),
         ])
@@ -108,7 +108,7 @@ impl Module for PostgresqlInfo {
     }
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
-        let server = Server::of(args, ctx, args.nonempty("login_db").unwrap_or("postgres"))?;
+        let server = PsqlConnection::of(args, ctx, args.nonempty("login_db").unwrap_or("postgres"))?;
         let query_value = |query: &str| server.value(query).map_err(|trouble| trouble.failure(""));
         let filter = args.strings("filter");
         let mut outcome = Outcome::ok();
@@ -148,7 +148,7 @@ fn selects(filter: &[String], part: &str) -> bool {
     }
 }
 
-fn databases(server: &Server<'_>) -> Result<Value, Failure> {
+fn databases(server: &PsqlConnection<'_>) -> Result<Value, Failure> {
     let query = as_mapping(
         "select datname as name, json_build_object('owner', pg_get_userbyid(datdba), \
          'encoding', pg_encoding_to_char(encoding), 'collate', datcollate, 'ctype', datctype, \

@@ -3,7 +3,7 @@
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::psql::{self, LOGIN, Server, SqlError};
+use crate::system::psql::{self, LOGIN, PsqlConnection, SqlError};
 use quorate_value::{Dict, Value, dict};
 
 /// The `postgresql_ping` module.
@@ -11,7 +11,7 @@ pub struct PostgresqlPing;
 
 static SPEC: Spec = Spec::new("postgresql_ping", "Checks whether a PostgreSQL server accepts connections.")
     .collection("community.postgresql")
-    .world()
+    .visible_to_others()
     .params(
         &const {
             psql::with_login::<1, { 1 + LOGIN }>([Param::str("login_db")
@@ -26,7 +26,7 @@ impl Module for PostgresqlPing {
     }
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
-        let server = Server::of(args, ctx, args.nonempty("login_db").unwrap_or("postgres"))?;
+        let server = PsqlConnection::of(args, ctx, args.nonempty("login_db").unwrap_or("postgres"))?;
         match server.run("select version();") {
             Ok(text) => Ok(Outcome::ok()
                 .with("is_available", true)

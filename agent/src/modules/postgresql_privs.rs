@@ -7,7 +7,7 @@
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::psql::{self, LOGIN, Server, SqlError, ident, literal};
+use crate::system::psql::{self, LOGIN, PsqlConnection, SqlError, ident, literal};
 use quorate_value::{Value, str_of};
 
 /// The `postgresql_privs` module.
@@ -16,7 +16,7 @@ pub struct PostgresqlPrivs;
 static SPEC: Spec =
     Spec::new("postgresql_privs", "Grants and revokes PostgreSQL privileges and role memberships.")
         .collection("community.postgresql")
-        .world()
+        .visible_to_others()
         .params(
             &const {
                 psql::with_login::<10, { 10 + LOGIN }>([
@@ -96,7 +96,7 @@ impl Module for PostgresqlPrivs {
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let grant = Grant::of(args)?;
-        let server = Server::of(args, ctx, args.text("login_db"))?;
+        let server = PsqlConnection::of(args, ctx, args.text("login_db"))?;
         let (roles, missing) = known_roles(&server, &grant.roles)?;
         let mut outcome = Outcome::ok();
         for role in missing {
@@ -126,7 +126,7 @@ impl Module for PostgresqlPrivs {
 }
 
 /// The roles that exist, quoted for SQL, and those that are missing.
-fn known_roles(server: &Server<'_>, roles: &[String]) -> Result<(Vec<String>, Vec<String>), Failure> {
+fn known_roles(server: &PsqlConnection<'_>, roles: &[String]) -> Result<(Vec<String>, Vec<String>), Failure> {
     let names: Vec<String> = roles.iter().map(|role| literal(role)).collect();
     let query = format!("select json_agg(rolname) from pg_roles where rolname in ({})", names.join(", "));
     let found = server.value(&query).map_err(|trouble| trouble.failure(""))?;
@@ -351,7 +351,7 @@ mod tests {
     fn statements(given: Dict) -> String {
         let mut all = dict! {"login_db" => "d", "roles" => "r"};
         all.update(&given);
-        let checked = crate::args::check(&SPEC, "postgresql_privs", &all, crate::args::Place::Controller);
+        let checked = crate::args::check(&SPEC, "postgresql_privs", &all, crate::args::CheckedOn::Controller);
         assert_eq!(checked.error, None);
         match Grant::of(&Args::new(checked.args, &SPEC)) {
             Ok(grant) => grant.statements(&["\"r\"".into()]).join("; "),

@@ -9,8 +9,8 @@ mod rows;
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
-use crate::system::psql::{self, LOGIN, Server, SqlError, literal};
+use crate::spec::{Param, ParamType, Spec};
+use crate::system::psql::{self, LOGIN, PsqlConnection, SqlError, literal};
 use crate::system::sql;
 use quorate_value::{Dict, Value, repr, str_of, to_json};
 
@@ -19,14 +19,14 @@ pub struct PostgresqlQuery;
 
 static SPEC: Spec = Spec::new("postgresql_query", "Runs queries on a PostgreSQL server.")
     .collection("community.postgresql")
-    .world()
+    .visible_to_others()
     .params(
         &const {
             psql::with_login::<7, { 7 + LOGIN }>([
                 Param::raw("query").doc("Query to run, or a list of queries."),
-                Param::list("positional_args", Kind::Raw)
+                Param::list("positional_args", ParamType::Raw)
                     .doc("Values for the `%s` placeholders of the query, in order."),
-                Param::new("named_args", Kind::Dict)
+                Param::new("named_args", ParamType::Dict)
                     .doc("Values for the `%(name)s` placeholders of the query, by name."),
                 Param::str("login_db").aliases(&["db"]).doc("Database to connect to."),
                 Param::bool("autocommit")
@@ -34,7 +34,8 @@ static SPEC: Spec = Spec::new("postgresql_query", "Runs queries on a PostgreSQL 
                     .doc("Runs the queries outside a transaction, which `VACUUM` requires."),
                 Param::str("encoding")
                     .doc("Accepted for compatibility; has no effect: queries and results are in UTF-8."),
-                Param::list("search_path", Kind::Str).doc("Schemas to search for objects, in this order."),
+                Param::list("search_path", ParamType::Str)
+                    .doc("Schemas to search for objects, in this order."),
             ])
         },
     )
@@ -65,7 +66,7 @@ fn run(args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         Some(other) => vec![str_of(other)],
         None => return Err(Failure::new("missing required arguments: query")),
     };
-    let server = Server::of(args, ctx, args.nonempty("login_db").unwrap_or("postgres"))?;
+    let server = PsqlConnection::of(args, ctx, args.nonempty("login_db").unwrap_or("postgres"))?;
     let listed = repr(&queries.iter().map(String::as_str).collect::<Value>());
     let shown_args = args.value("positional_args").or(args.value("named_args")).map_or("None".into(), repr);
     let refused = |query: &str, why: &str| {
@@ -114,9 +115,9 @@ fn run(args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         },
     )?;
     let answers = rows::read(&stdout, &marker, &first_words);
-    let mut outcome = Outcome::changed_if(answers.iter().any(rows::Answer::changes));
+    let mut outcome = Outcome::changed_if(answers.iter().any(rows::QueryResult::changes));
     let last = answers.last();
-    let result = |answer: &rows::Answer| {
+    let result = |answer: &rows::QueryResult| {
         if answer.rows.is_empty() { Value::dict(Dict::new()) } else { Value::list(answer.rows.clone()) }
     };
     outcome.set("query", executed.last().map_or("", String::as_str));
@@ -306,7 +307,8 @@ mod tests {
         let filled = |query: &str, given: Dict| {
             let mut all = dict! {"query" => query};
             all.update(&given);
-            let checked = crate::args::check(&SPEC, "postgresql_query", &all, crate::args::Place::Controller);
+            let checked =
+                crate::args::check(&SPEC, "postgresql_query", &all, crate::args::CheckedOn::Controller);
             fill(query, &Args::new(checked.args, &SPEC)).unwrap_or_else(|error| error.to_string())
         };
         let list = |items: Vec<Value>| dict! {"positional_args" => items};

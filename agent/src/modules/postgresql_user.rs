@@ -4,8 +4,8 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Lit, Param, Spec};
-use crate::system::psql::{self, LOGIN, Server, SqlError, ident, literal};
+use crate::spec::{ConstValue, Param, ParamType, Spec};
+use crate::system::psql::{self, LOGIN, PsqlConnection, SqlError, ident, literal};
 use base64::Engine as _;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use md5::{Digest as _, Md5};
@@ -17,7 +17,7 @@ pub struct PostgresqlUser;
 
 static SPEC: Spec = Spec::new("postgresql_user", "Creates, changes and removes PostgreSQL roles.")
     .collection("community.postgresql")
-    .world()
+    .visible_to_others()
     .params(
         &const {
             psql::with_login::<14, { 14 + LOGIN }>([
@@ -46,8 +46,8 @@ static SPEC: Spec = Spec::new("postgresql_user", "Creates, changes and removes P
                 Param::str("expires").doc("When the password expires: a date, or `infinity`."),
                 Param::int("conn_limit").doc("Maximum number of connections of the role; -1 for no limit."),
                 Param::str("comment").doc("Comment on the role; an empty string removes it."),
-                Param::new("configuration", Kind::Dict)
-                    .default(Lit::EmptyDict)
+                Param::new("configuration", ParamType::Dict)
+                    .default(ConstValue::EmptyDict)
                     .doc("Settings for the sessions of the role, such as `work_mem`."),
                 Param::bool("reset_unspecified_configuration")
                     .default_bool(false)
@@ -68,7 +68,7 @@ impl Module for PostgresqlUser {
         let flags = flags(args.text("role_attr_flags"))?;
         let name = args.text("name");
         let database = args.nonempty("login_db").unwrap_or("postgres");
-        let server = Server::of(args, ctx, database)?;
+        let server = PsqlConnection::of(args, ctx, database)?;
         let known = read(&server, args).map_err(|trouble| trouble.failure(""))?;
         if args.text("state") == "absent" {
             return remove(&server, args, ctx, known.is_some());
@@ -153,7 +153,7 @@ fn flags(text: &str) -> Result<Vec<String>, Failure> {
 
 /// Reads the role from the server. If the user may not read the table with the passwords, the view without them is
 /// used.
-fn read(server: &Server<'_>, args: &Args) -> Result<Option<Dict>, SqlError> {
+fn read(server: &PsqlConnection<'_>, args: &Args) -> Result<Option<Dict>, SqlError> {
     let expires = match args.str("expires") {
         Some(wanted) => format!("r.rolvaliduntil is distinct from {}::timestamptz", literal(wanted)),
         None => "false".into(),
@@ -282,7 +282,7 @@ fn settings(args: &Args, known: Option<&Dict>) -> Vec<Statement> {
     statements
 }
 
-fn remove(server: &Server<'_>, args: &Args, ctx: &Ctx, exists: bool) -> Result<Outcome, Failure> {
+fn remove(server: &PsqlConnection<'_>, args: &Args, ctx: &Ctx, exists: bool) -> Result<Outcome, Failure> {
     let name = args.text("name");
     let outcome = Outcome::ok().with("user", name);
     if !exists {

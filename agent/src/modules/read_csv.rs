@@ -2,7 +2,7 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 use crate::system::process::errno;
 use quorate_value::{Dict, Key, Value};
 
@@ -15,7 +15,7 @@ static SPEC: Spec = Spec::new("read_csv", "Reads a CSV file.").collection("commu
     Param::str("key")
         .no_log_false()
         .doc("Column to use as the key. If set, the result is a mapping instead of a list."),
-    Param::list("fieldnames", Kind::Str).doc("Names of the columns. Default: the first row."),
+    Param::list("fieldnames", ParamType::Str).doc("Names of the columns. Default: the first row."),
     Param::bool("unique")
         .default_bool(true)
         .doc("Fails if two rows have the same value in the column `key`."),
@@ -53,7 +53,7 @@ impl Module for ReadCsv {
         }
         let bytes = std::fs::read(path)
             .map_err(|error| Failure::new(format!("Unable to open file: {}: '{path}'", errno(&error))))?;
-        let bytes = quorate_value::encoding::narrow(&bytes)
+        let bytes = quorate_value::encoding::to_utf8(&bytes)
             .map_err(|why| Failure::new(format!("Unable to process file: '{path}': {why}")))?;
         // Bytes that are not UTF-8 are returned unchanged.
         let text = quorate_value::raw::decode(&bytes);
@@ -105,7 +105,16 @@ fn record(names: &[String], row: &[String]) -> Dict {
     record
 }
 
-fn parse(text: &str, delimiter: char, skip: bool, strict: bool) -> Result<Vec<Vec<String>>, String> {
+/// What `strict` rejects, with the messages of Python's `csv`.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+enum CsvError {
+    #[error("'{0}' expected after '\"'")]
+    TextAfterQuote(char),
+    #[error("unexpected end of data")]
+    UnclosedQuote,
+}
+
+fn parse(text: &str, delimiter: char, skip: bool, strict: bool) -> Result<Vec<Vec<String>>, CsvError> {
     let mut rows = Vec::new();
     let (mut row, mut field): (Vec<String>, String) = (Vec::new(), String::new());
     let (mut quoted, mut begun) = (false, false);
@@ -120,7 +129,7 @@ fn parse(text: &str, delimiter: char, skip: bool, strict: bool) -> Result<Vec<Ve
                 quoted = false;
                 let after = letters.peek().copied();
                 if strict && !matches!(after, None | Some('\n' | '\r')) && after != Some(delimiter) {
-                    return Err(format!("'{delimiter}' expected after '\"'"));
+                    return Err(CsvError::TextAfterQuote(delimiter));
                 }
             }
             _ if quoted => field.push(letter),
@@ -148,7 +157,7 @@ fn parse(text: &str, delimiter: char, skip: bool, strict: bool) -> Result<Vec<Ve
         }
     }
     if quoted && strict {
-        return Err("unexpected end of data".into());
+        return Err(CsvError::UnclosedQuote);
     }
     if begun || !field.is_empty() || !row.is_empty() {
         row.push(field);

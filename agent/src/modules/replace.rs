@@ -1,11 +1,11 @@
 //! `replace`: replaces all matches of a regular expression in a text file.
 
-use super::edit::{self, Text};
+use super::edit::{self, FileText};
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
 
-use crate::system::regex::{Flags, Regex};
+use crate::system::regex::{Regex, RegexFlags};
 use quorate_value::dict;
 use std::path::Path;
 
@@ -46,7 +46,7 @@ impl Module for Replace {
         if !Path::new(path).exists() {
             return Err(Failure::new(format!("Path {path} does not exist !")).with("rc", 257i64));
         }
-        let text = Text::read(path, true)?;
+        let text = FileText::read(path, true)?;
         let adapt = |name: &str| args.str(name).map(|value| text.adapt(value));
         let section_pattern = match (adapt("after"), adapt("before")) {
             (Some(after), Some(before)) => Some(format!("{after}(?P<subsection>.*?){before}")),
@@ -57,7 +57,7 @@ impl Module for Replace {
         let (start, end) = match &section_pattern {
             None => (0, text.text.len()),
             Some(pattern) => {
-                let regex = Regex::new(pattern, Flags { dotall: true, ..Flags::default() })?;
+                let regex = Regex::new(pattern, RegexFlags { dotall: true, ..RegexFlags::default() })?;
                 let found = regex.search(&text.text)?;
                 match found.and_then(|found| found.named("subsection")) {
                     Some(section) => section,
@@ -70,8 +70,10 @@ impl Module for Replace {
                 }
             }
         };
-        let regex =
-            Regex::new(&text.adapt(args.text("regexp")), Flags { multiline: true, ..Flags::default() })?;
+        let regex = Regex::new(
+            &text.adapt(args.text("regexp")),
+            RegexFlags { multiline: true, ..RegexFlags::default() },
+        )?;
         let section = &text.text[start..end];
         let (new, count) = regex
             .substitute(&text.adapt(args.text("replace")), section)
@@ -95,7 +97,7 @@ impl Module for Replace {
         {
             outcome.set("backup_file", copy);
         }
-        let (changed, msg, _) = edit::settle(path, &args.wanted(), changed, &msg, ctx)?;
+        let (changed, msg, _) = edit::settle(path, &args.wanted_attributes(), changed, &msg, ctx)?;
         outcome.set_changed(changed);
         Ok(outcome.msg(msg).with("rc", 0i64))
     }

@@ -2,7 +2,7 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Lit, Param, Spec};
+use crate::spec::{ConstValue, Param, ParamType, Spec};
 
 /// The `rhel_rpm_ostree` module.
 pub struct RhelRpmOstree;
@@ -11,10 +11,10 @@ static SPEC: Spec =
     Spec::new("rhel_rpm_ostree", "Checks whether packages are in the image of an rpm-ostree host.")
         .collection("ansible.posix")
         .params(&[
-            Param::list("name", Kind::Str)
+            Param::list("name", ParamType::Str)
                 .operand()
                 .aliases(&["pkg"])
-                .default(Lit::List(&[]))
+                .default(ConstValue::List(&[]))
                 .doc("Packages to check."),
             Param::str("state")
                 .choices(&["absent", "installed", "latest", "present", "removed"])

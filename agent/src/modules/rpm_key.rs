@@ -3,15 +3,16 @@
 use super::web;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 use crate::system::http;
 use std::io::Read as _;
 
 /// The `rpm_key` module.
 pub struct RpmKey;
 
-static SPEC: Spec =
-    Spec::new("rpm_key", "Adds or removes a public key that rpm verifies packages with.").world().params(&[
+static SPEC: Spec = Spec::new("rpm_key", "Adds or removes a public key that rpm verifies packages with.")
+    .visible_to_others()
+    .params(&[
         Param::str("state")
             .choices(&["absent", "present"])
             .default_str("present")
@@ -20,7 +21,7 @@ static SPEC: Spec =
             .required()
             .no_log_false()
             .doc("URL or path of the key. To remove a key, its ID is enough."),
-        Param::list("fingerprint", Kind::Str).doc("Accepted fingerprints of the key."),
+        Param::list("fingerprint", ParamType::Str).doc("Accepted fingerprints of the key."),
         Param::bool("validate_certs").default_bool(true).doc("Whether the server's certificate is checked."),
     ]);
 
@@ -42,7 +43,7 @@ impl Module for RpmKey {
         } else if std::path::Path::new(key).is_file() {
             Some(
                 std::fs::read(key)
-                    .map_err(|error| crate::system::files::trouble("could not read", key, &error))?,
+                    .map_err(|error| crate::system::files::io_failure("could not read", key, &error))?,
             )
         } else {
             None
@@ -76,7 +77,7 @@ impl Module for RpmKey {
                     .ok_or_else(|| Failure::new("When importing a key, a valid file must be given"))?;
                 let path = ctx.temporary_directory()?.join(format!("rpm-key-{}", std::process::id()));
                 std::fs::write(&path, bytes).map_err(|error| {
-                    crate::system::files::trouble("could not write", &path.to_string_lossy(), &error)
+                    crate::system::files::io_failure("could not write", &path.to_string_lossy(), &error)
                 })?;
                 let output = ctx.run(&ctx.command([rpm.as_str(), "--import"]).arg(&path));
                 std::fs::remove_file(&path).ok(); // the key has been imported
@@ -101,7 +102,7 @@ fn is_id(text: &str) -> bool {
 fn download(url: &str, args: &Args, ctx: &Ctx) -> Result<Vec<u8>, Failure> {
     if let Some(path) = url.strip_prefix("file://") {
         return std::fs::read(path)
-            .map_err(|error| crate::system::files::trouble("could not read", path, &error));
+            .map_err(|error| crate::system::files::io_failure("could not read", path, &error));
     }
     let mut request = web::plain_request(ctx, url);
     request.tls.insecure = !args.bool("validate_certs");

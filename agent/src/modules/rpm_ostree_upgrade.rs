@@ -2,15 +2,15 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Check, Param, Spec};
+use crate::spec::{CheckSupport, Param, Spec};
 
 /// The `rpm_ostree_upgrade` module.
 pub struct RpmOstreeUpgrade;
 
 static SPEC: Spec = Spec::new("rpm_ostree_upgrade", "Upgrades the image of an rpm-ostree host.")
     .collection("ansible.posix")
-    .check(Check::None)
-    .world()
+    .check(CheckSupport::None)
+    .visible_to_others()
     .params(&[
         Param::str("os")
             .default_str("")

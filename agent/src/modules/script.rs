@@ -1,10 +1,10 @@
 //! `script`, the part on the host: runs a file that the controller has sent.
 
 use crate::args::Args;
-use crate::module::{Body, Ctx, Failure, Module, Outcome};
+use crate::module::{Ctx, Failure, FileContent, Module, Outcome};
 use crate::protocol::hash_from_hex;
-use crate::spec::{Check, Param, Spec};
-use crate::system::process::{RunError, errno, write_program};
+use crate::spec::{CheckSupport, Param, Spec};
+use crate::system::process::{CommandFailure, errno, write_program};
 use crate::system::scratch::Scratch;
 use crate::system::{glob, shlex};
 use std::io::{Seek as _, SeekFrom};
@@ -29,9 +29,9 @@ static SPEC: Spec = Spec::new("script", "Copies a script from the controller to 
         Param::str("_arguments").hidden().doc("Its arguments, as a shell reads them; set by the controller."),
         Param::str("_original_basename").hidden().doc("Name of the script; set by the controller."),
     ])
-    .check(Check::Partial)
+    .check(CheckSupport::Partial)
     .free_form()
-    .world();
+    .visible_to_others();
 
 impl Module for Script {
     fn spec(&self) -> &'static Spec {
@@ -74,7 +74,7 @@ impl Module for Script {
             command = command.directory(directory);
         }
         let output = command.run(&ctx.cancel).map_err(|error| match error {
-            RunError::Directory(path, error) => {
+            CommandFailure::Directory(path, error) => {
                 let why = errno(&error);
                 Failure::new(format!("The directory '{}' does not exist: {why}", path.to_string_lossy()))
             }
@@ -88,7 +88,7 @@ impl Module for Script {
 }
 
 /// Writes the script to a file that only this user can read. The file is deleted together with the [`Scratch`].
-fn write_script(body: &Body, name: &str) -> Result<(Scratch, PathBuf), Failure> {
+fn write_script(body: &FileContent, name: &str) -> Result<(Scratch, PathBuf), Failure> {
     let written = (|| {
         let mut from = body.open()?;
         let size = from.seek(SeekFrom::End(0))?;

@@ -3,7 +3,7 @@
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::files::{self, Wanted, selinux_enabled};
+use crate::system::files::{self, WantedAttributes, selinux_enabled};
 use quorate_value::dict;
 
 /// The `selinux` module.
@@ -82,7 +82,7 @@ impl Module for Selinux {
             }
         }
         if after != text && !ctx.check {
-            files::write(path, after.as_bytes(), &Wanted::default())?;
+            files::write(path, after.as_bytes(), &WantedAttributes::default())?;
         }
         if args.bool("update_kernel_param") {
             let grubby = ctx.program("grubby")?;

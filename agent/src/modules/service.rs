@@ -8,7 +8,7 @@ use super::{systemd_service, sysvinit};
 use crate::args::Args;
 use crate::module::{Ctx, Failure, FailureKind, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::facts::{Host, service_manager::service_manager};
+use crate::system::facts::{FactSource, service_manager::service_manager};
 use crate::system::process::Output;
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ pub struct Service;
 
 static SPEC: Spec =
     Spec::new("service", "Starts, stops and enables services with the host's service manager.")
-        .world()
+        .visible_to_others()
         .params(&[
             Param::str("name").required().doc("Name of the service."),
             Param::str("state").choices(&["started", "stopped", "reloaded", "restarted"]).doc(
@@ -47,7 +47,7 @@ impl Module for Service {
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let (name, state, enabled) = (args.text("name"), args.str("state"), args.flag("enabled"));
         let requested = args.text("use");
-        let found = service_manager(&Host::here(&ctx.environment, Duration::from_secs(10)));
+        let found = service_manager(&FactSource::here(&ctx.environment, Duration::from_secs(10)));
         let manager = match requested.rsplit('.').next().unwrap_or(requested) {
             "auto" | "" => found.as_str(),
             "systemd_service" => "systemd",
@@ -71,7 +71,7 @@ impl Module for Service {
             // An init script works with any other init process.
             _ => sysvinit::manage(
                 ctx,
-                &sysvinit::Request {
+                &sysvinit::WantedState {
                     name,
                     state,
                     enabled,

@@ -9,9 +9,10 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Lit, Param, Spec};
+use crate::spec::{ConstValue, Param, ParamType, Spec};
 use crate::system::facts::{
-    self, Host, distribution, hardware, network, platform, security, software, surroundings, virtualization,
+    self, FactSource, distribution, hardware, network, platform, security, software, surroundings,
+    virtualization,
 };
 use crate::system::{clock, glob, systemd};
 use quorate_value::{Dict, Value, dict};
@@ -22,15 +23,15 @@ use std::time::Duration;
 pub struct Setup;
 
 static SPEC: Spec = Spec::new("setup", "Gathers facts about a host.").params(&[
-    Param::list("gather_subset", Kind::Str).default(Lit::List(&["all"])).doc(
+    Param::list("gather_subset", ParamType::Str).default(ConstValue::List(&["all"])).doc(
         "Facts to gather: `all`, `min`, `hardware`, `network`, `virtual` and so on, or a \
          single fact. `!` before a name excludes it.",
     ),
     Param::int("gather_timeout")
         .default_int(10)
         .doc("Timeout in seconds for each command that gathers facts."),
-    Param::list("filter", Kind::Str)
-        .default(Lit::List(&[]))
+    Param::list("filter", ParamType::Str)
+        .default(ConstValue::List(&[]))
         .doc("Returns only facts whose names match one of these patterns."),
     Param::path("fact_path").default_str("/etc/ansible/facts.d").doc(
         "Directory with local facts: `*.fact` files in JSON or INI format, or programs that \
@@ -47,14 +48,14 @@ struct Collector {
     minimal: bool,
     /// Families that are gathered with this one.
     needs: &'static [&'static str],
-    collect: fn(&Host) -> Dict,
+    collect: fn(&FactSource) -> Dict,
 }
 
 const fn collector(
     name: &'static str,
     names: &'static [&'static str],
     minimal: bool,
-    collect: fn(&Host) -> Dict,
+    collect: fn(&FactSource) -> Dict,
 ) -> Collector {
     Collector { name, names, minimal, needs: &[], collect }
 }
@@ -91,17 +92,17 @@ const COLLECTORS: &[Collector] = &[
     collector("virtual", &["virtualization_type", "virtualization_role", "virtualization_tech_guest", "virtualization_tech_host"], false, virtualization::virtualization),
 ];
 
-fn chroot(_: &Host) -> Dict {
+fn chroot(_: &FactSource) -> Dict {
     dict! {"is_chroot" => systemd::is_chroot()}
 }
 
-fn package_manager(host: &Host) -> Dict {
+fn package_manager(host: &FactSource) -> Dict {
     let facts = distribution::distribution(host);
     let family = facts.get("os_family").and_then(Value::as_str).unwrap_or_default().to_owned();
     dict! {"pkg_mgr" => facts::packages::package_manager(host, &family)}
 }
 
-fn service_manager(host: &Host) -> Dict {
+fn service_manager(host: &FactSource) -> Dict {
     dict! {"service_mgr" => facts::service_manager::service_manager(host)}
 }
 
@@ -114,7 +115,7 @@ impl Module for Setup {
         let requested = args.strings("gather_subset");
         let chosen = choose(&requested)?;
         let timeout = Duration::from_secs(args.int("gather_timeout").unwrap_or(10).try_into().unwrap_or(10));
-        let host = Host::here(&ctx.environment, timeout);
+        let host = FactSource::here(&ctx.environment, timeout);
         let gathered: Vec<Dict> = std::thread::scope(|scope| {
             let host = &host;
             let families = COLLECTORS.iter().filter(|collector| chosen.contains(collector.name));
@@ -123,7 +124,7 @@ impl Module for Setup {
             // If a family panics, only its facts are missing.
             running.into_iter().map(|thread| thread.join().unwrap_or_default()).collect()
         });
-        ctx.alive()?;
+        ctx.check_cancelled()?;
         let mut outcome = Outcome::ok();
         let mut facts = Dict::new();
         if chosen.contains("local") {

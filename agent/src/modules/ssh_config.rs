@@ -6,8 +6,8 @@
 use super::edit;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
-use crate::system::files::{self, Wanted};
+use crate::spec::{Param, ParamType, Spec};
+use crate::system::files::{self, WantedAttributes};
 use crate::system::users;
 use quorate_value::{Dict, Value, dict, str_of};
 use std::path::Path;
@@ -50,7 +50,8 @@ static SPEC: Spec =
             Param::str("controlpersist").doc("`ControlPersist`: how long the shared connection stays open."),
             Param::str("dynamicforward")
                 .doc("`DynamicForward`: local port of a SOCKS proxy through the host."),
-            Param::new("other_options", Kind::Dict).doc("Other options, with their names in lower case."),
+            Param::new("other_options", ParamType::Dict)
+                .doc("Other options, with their names in lower case."),
         ])
         .mutually_exclusive(&[&["user", "ssh_config_file"], &["proxycommand", "proxyjump"]]);
 
@@ -95,7 +96,7 @@ impl Module for SshConfig {
         let before = match std::fs::read_to_string(&path) {
             Ok(text) => text,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
-            Err(error) => return Err(files::trouble("could not read", &path, &error)),
+            Err(error) => return Err(files::io_failure("could not read", &path, &error)),
         };
         let host = args.text("host");
         let mut lines = edit::lines(&before);
@@ -127,8 +128,8 @@ impl Module for SshConfig {
             let group =
                 args.str("group").map(str::to_owned).or(user.as_ref().map(|user| user.gid.to_string()));
             let mode = (!exists || user.is_some()).then(|| Value::from("0600"));
-            edit::write(&path, after.as_bytes(), None, &Wanted::default(), ctx)?;
-            Wanted { mode, owner, group, ..Wanted::default() }.apply(&path, ctx, None)?;
+            edit::write(&path, after.as_bytes(), None, &WantedAttributes::default(), ctx)?;
+            WantedAttributes { mode, owner, group, ..WantedAttributes::default() }.apply(&path, ctx, None)?;
         }
         let host_if = |this: bool| -> Value { Some(host).filter(|_| this && changed).into_iter().collect() };
         let absent = args.text("state") == "absent";

@@ -2,8 +2,8 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, RequiredIf, Spec};
-use crate::system::files::{self, Wanted};
+use crate::spec::{Param, ParamType, RequiredIf, Spec};
+use crate::system::files::{self, WantedAttributes};
 use quorate_value::Value;
 use std::path::Path;
 
@@ -13,7 +13,7 @@ pub struct Sudoers;
 static SPEC: Spec = Spec::new("sudoers", "Adds or removes a sudo rule.")
     .collection("community.general")
     .params(&[
-        Param::list("commands", Kind::Str).doc("Commands that may be run; `ALL` for all commands."),
+        Param::list("commands", ParamType::Str).doc("Commands that may be run; `ALL` for all commands."),
         Param::str("group").doc("Group that may run the commands."),
         Param::str("name").required().doc("Name of the rule's file."),
         Param::bool("noexec").default_bool(false).doc("Prevents the commands from running other programs."),
@@ -49,7 +49,7 @@ impl Module for Sudoers {
         if args.text("state") == "absent" {
             if existing.is_some() && !ctx.check {
                 std::fs::remove_file(&file)
-                    .map_err(|error| files::trouble("could not remove", &path, &error))?;
+                    .map_err(|error| files::io_failure("could not remove", &path, &error))?;
             }
             return Ok(Outcome::changed_if(existing.is_some()));
         }
@@ -73,7 +73,7 @@ impl Module for Sudoers {
             return Ok(Outcome::ok());
         }
         if !ctx.check {
-            let wanted = Wanted { mode: Some(Value::from("0440")), ..Wanted::default() };
+            let wanted = WantedAttributes { mode: Some(Value::from("0440")), ..WantedAttributes::default() };
             files::write(&path, text.as_bytes(), &wanted)?;
         }
         Ok(Outcome::changed())

@@ -26,7 +26,7 @@ static SPEC: Spec = Spec::new("supervisorctl", "Starts, stops, restarts and remo
         Param::str("signal").doc("Signal to send to the program."),
     ])
     .required_if(&[RequiredIf::str("state", "signalled", &["signal"])])
-    .world();
+    .visible_to_others();
 
 impl Module for Supervisorctl {
     fn spec(&self) -> &'static Spec {

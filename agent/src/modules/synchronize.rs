@@ -4,7 +4,7 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
-use crate::spec::{Kind, Lit, Param, Spec};
+use crate::spec::{ConstValue, Param, ParamType, Spec};
 use crate::system::shlex;
 use quorate_value::Value;
 
@@ -57,7 +57,9 @@ static SPEC: Spec = Spec::new("synchronize", "Copies files and directories with 
         Param::int("rsync_timeout")
             .default_int(0)
             .doc("Seconds without any data after which rsync fails; 0 for no limit."),
-        Param::list("rsync_opts", Kind::Str).default(Lit::List(&[])).doc("More options for rsync."),
+        Param::list("rsync_opts", ParamType::Str)
+            .default(ConstValue::List(&[]))
+            .doc("More options for rsync."),
         Param::str("_ssh_args").hidden().doc("Set by the controller."),
         Param::bool("use_ssh_args")
             .default_bool(false)
@@ -74,11 +76,11 @@ static SPEC: Spec = Spec::new("synchronize", "Copies files and directories with 
             .choices(&["pull", "push"])
             .default_str("push")
             .doc("Direction: `push` copies to the host, `pull` copies to the controller."),
-        Param::list("link_dest", Kind::Path)
+        Param::list("link_dest", ParamType::Path)
             .doc("Directories whose unchanged files are hard-linked instead of copied."),
     ])
     .diff()
-    .world();
+    .visible_to_others();
 
 impl Module for Synchronize {
     fn spec(&self) -> &'static Spec {

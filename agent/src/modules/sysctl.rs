@@ -3,7 +3,7 @@
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::files::{self, Wanted};
+use crate::system::files::{self, WantedAttributes};
 use crate::system::process::Output;
 
 /// The `sysctl` module.
@@ -51,7 +51,7 @@ impl Module for Sysctl {
         let before = match std::fs::read_to_string(path) {
             Ok(text) => text,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
-            Err(error) => return Err(files::trouble("could not read", path, &error)),
+            Err(error) => return Err(files::io_failure("could not read", path, &error)),
         };
         let after = changed_file(&before, name, wanted.as_deref());
         let file_changed = after != before;
@@ -79,7 +79,7 @@ impl Module for Sysctl {
                 }
             }
             if file_changed {
-                files::write(path, after.as_bytes(), &Wanted::default())?;
+                files::write(path, after.as_bytes(), &WantedAttributes::default())?;
             }
             if args.bool("reload") && (file_changed || stale || kernel_changed) {
                 let output = call(&["-p", path])?;

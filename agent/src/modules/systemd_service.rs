@@ -10,7 +10,7 @@
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::systemd::{self, Manager, property};
+use crate::system::systemd::{self, Systemctl, property};
 use quorate_value::{Dict, Value};
 use std::time::{Duration, Instant};
 
@@ -22,7 +22,7 @@ pub struct SystemdService;
 
 static SPEC: Spec = Spec::new("systemd_service", "Starts, stops, enables and masks systemd units.")
     .aliases(&["systemd"])
-    .world()
+    .visible_to_others()
     .params(&[
         Param::str("name")
             .aliases(&["service", "unit"])
@@ -84,7 +84,7 @@ impl Module for SystemdService {
     }
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
-        let manager = Manager::of(ctx, args.text("scope"), args.bool("no_block"), args.bool("force"))?;
+        let manager = Systemctl::of(ctx, args.text("scope"), args.bool("no_block"), args.bool("force"))?;
         reload(&manager, args, ctx)?;
         let Some(unit) = args.str("name") else {
             return Ok(Outcome::ok().with("name", Value::Null).with("status", Dict::new()));
@@ -102,7 +102,7 @@ pub(super) fn run_as_service(
     state: Option<&str>,
     enabled: Option<bool>,
 ) -> Result<Outcome, Failure> {
-    let manager = Manager::of(ctx, "system", false, false)?;
+    let manager = Systemctl::of(ctx, "system", false, false)?;
     manage(&manager, ctx, unit, Request { state, enabled, masked: None })
 }
 
@@ -115,7 +115,7 @@ pub(super) fn run_unit(
     enabled: Option<bool>,
     no_block: bool,
 ) -> Result<Outcome, Failure> {
-    let manager = Manager::of(ctx, "system", no_block, false)?;
+    let manager = Systemctl::of(ctx, "system", no_block, false)?;
     let mut before = Dict::new();
     if !ctx.check {
         let shown = manager.call_on("show", unit, &["-p", "NeedDaemonReload", "-p", "MainPID"])?;
@@ -140,7 +140,7 @@ pub(super) fn run_unit(
 
 /// Waits until a unit's old process has ended. A busy host may begin to stop it many seconds after the request, and
 /// until then the process responds like one that has been restarted.
-fn wait_for_end(manager: &Manager<'_>, ctx: &Ctx, unit: &str, process: &str) -> Result<(), Failure> {
+fn wait_for_end(manager: &Systemctl<'_>, ctx: &Ctx, unit: &str, process: &str) -> Result<(), Failure> {
     if matches!(process, "" | "0") {
         return Ok(());
     }
@@ -160,7 +160,7 @@ fn wait_for_end(manager: &Manager<'_>, ctx: &Ctx, unit: &str, process: &str) -> 
     }
 }
 
-fn manage(manager: &Manager<'_>, ctx: &Ctx, unit: &str, request: Request<'_>) -> Result<Outcome, Failure> {
+fn manage(manager: &Systemctl<'_>, ctx: &Ctx, unit: &str, request: Request<'_>) -> Result<Outcome, Failure> {
     if let Some(glob) = unit.chars().find(|c| "*?[".contains(*c)) {
         return Err(Failure::new(format!(
             "This module does not currently support using glob patterns, found '{glob}' in service name: {unit}"
@@ -191,7 +191,7 @@ fn manage(manager: &Manager<'_>, ctx: &Ctx, unit: &str, request: Request<'_>) ->
     Ok(outcome)
 }
 
-fn reload(manager: &Manager<'_>, args: &Args, ctx: &Ctx) -> Result<(), Failure> {
+fn reload(manager: &Systemctl<'_>, args: &Args, ctx: &Ctx) -> Result<(), Failure> {
     for (request, verb) in [("daemon_reload", "daemon-reload"), ("daemon_reexec", "daemon-reexec")] {
         if !args.bool(request) || ctx.check {
             continue;
@@ -205,7 +205,7 @@ fn reload(manager: &Manager<'_>, args: &Args, ctx: &Ctx) -> Result<(), Failure> 
     Ok(())
 }
 
-fn observe(manager: &Manager<'_>, unit: &str, request: Request<'_>) -> Result<UnitState, Failure> {
+fn observe(manager: &Systemctl<'_>, unit: &str, request: Request<'_>) -> Result<UnitState, Failure> {
     let mut seen = UnitState { found: systemd::has_init_script(unit), ..UnitState::default() };
     let scripted = seen.found;
     let shown = manager.call_on("show", unit, &[])?;
@@ -291,7 +291,7 @@ fn changes<'a>(
     Ok((planned, Some(reported)))
 }
 
-fn apply(manager: &Manager<'_>, unit: &str, change: Change) -> Result<(), Failure> {
+fn apply(manager: &Systemctl<'_>, unit: &str, change: Change) -> Result<(), Failure> {
     let verb = match change {
         Change::Mask(true) => "mask",
         Change::Mask(false) => "unmask",

@@ -6,7 +6,7 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 use crate::system::process::Output;
 use crate::system::{shlex, systemd};
 use quorate_value::{Dict, Value, dict};
@@ -16,7 +16,7 @@ use std::time::Duration;
 pub struct Sysvinit;
 
 static SPEC: Spec = Spec::new("sysvinit", "Starts, stops and enables System V init scripts.")
-    .world()
+    .visible_to_others()
     .params(&[
         Param::str("name").operand().required().aliases(&["service"]).doc("Name of the init script."),
         Param::str("state")
@@ -27,7 +27,7 @@ static SPEC: Spec = Spec::new("sysvinit", "Starts, stops and enables System V in
         Param::str("pattern")
             .doc("Text that identifies the running process, instead of the script's `status` command."),
         Param::str("arguments").aliases(&["args"]).doc("More arguments for the script."),
-        Param::list("runlevels", Kind::Str)
+        Param::list("runlevels", ParamType::Str)
             .doc("Runlevels to enable the service in. Default: those of the script."),
         Param::bool("daemonize")
             .default_bool(false)
@@ -36,7 +36,7 @@ static SPEC: Spec = Spec::new("sysvinit", "Starts, stops and enables System V in
     .required_one_of(&[&["state", "enabled"]]);
 
 /// The requested state of a service.
-pub(super) struct Request<'a> {
+pub(super) struct WantedState<'a> {
     pub(super) name: &'a str,
     pub(super) state: Option<&'a str>,
     pub(super) enabled: Option<bool>,
@@ -57,7 +57,7 @@ impl Module for Sysvinit {
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         manage(
             ctx,
-            &Request {
+            &WantedState {
                 name: args.text("name"),
                 state: args.str("state"),
                 enabled: args.flag("enabled"),
@@ -73,7 +73,7 @@ impl Module for Sysvinit {
 }
 
 /// Brings a service into the requested state.
-pub(super) fn manage(ctx: &Ctx, request: &Request<'_>) -> Result<Outcome, Failure> {
+pub(super) fn manage(ctx: &Ctx, request: &WantedState<'_>) -> Result<Outcome, Failure> {
     let name = request.name;
     if !systemd::has_init_script(name) {
         return Err(super::service::not_found(name, request.missing));
@@ -146,7 +146,7 @@ fn verbs(state: &str, running: bool) -> &'static [&'static str] {
     }
 }
 
-fn call(ctx: &Ctx, request: &Request<'_>, verb: &str) -> Result<Output, Failure> {
+fn call(ctx: &Ctx, request: &WantedState<'_>, verb: &str) -> Result<Output, Failure> {
     let more = shlex::split(request.arguments)?;
     let name = request.name;
     let script = ["/etc/init.d", "/etc/rc.d/init.d"]
@@ -168,7 +168,7 @@ fn call(ctx: &Ctx, request: &Request<'_>, verb: &str) -> Result<Output, Failure>
     ctx.run(&command.args(more).env("LC_ALL", "C"))
 }
 
-fn is_running(ctx: &Ctx, request: &Request<'_>) -> Result<bool, Failure> {
+fn is_running(ctx: &Ctx, request: &WantedState<'_>) -> Result<bool, Failure> {
     if let Some(pattern) = request.pattern {
         let own = std::process::id().to_string();
         let processes = std::fs::read_dir("/proc").into_iter().flatten().flatten();
@@ -198,7 +198,7 @@ fn says_running(rc: i32, printed: &str) -> bool {
     }
 }
 
-fn enable(ctx: &Ctx, request: &Request<'_>, want: bool) -> Result<Output, Failure> {
+fn enable(ctx: &Ctx, request: &WantedState<'_>, want: bool) -> Result<Output, Failure> {
     let name = request.name;
     let run = |words: &[&str]| ctx.run(&ctx.command(words.iter().copied()).env("LC_ALL", "C"));
     let output = if let Some(program) = ctx.which("update-rc.d") {

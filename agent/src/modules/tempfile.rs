@@ -2,7 +2,7 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Check, Param, Spec};
+use crate::spec::{CheckSupport, Param, Spec};
 use crate::system::process::errno;
 use std::io::{ErrorKind, Read as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
@@ -21,7 +21,7 @@ static SPEC: Spec =
             Param::str("prefix").default_str("ansible.").doc("Start of the name."),
             Param::str("suffix").default_str("").doc("End of the name."),
         ])
-        .check(Check::None);
+        .check(CheckSupport::None);
 
 impl Module for TempFile {
     fn spec(&self) -> &'static Spec {

@@ -3,7 +3,7 @@
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
 use crate::spec::{Param, Spec};
-use crate::system::files::{self, Wanted};
+use crate::system::files::{self, WantedAttributes};
 use quorate_value::Dict;
 use std::path::Path;
 
@@ -94,9 +94,9 @@ fn set_without_systemd(args: &Args, ctx: &Ctx) -> Result<(), Failure> {
         let temporary = format!("/etc/.localtime-{}", std::process::id());
         let linked = std::os::unix::fs::symlink(&target, &temporary)
             .and_then(|()| std::fs::rename(&temporary, "/etc/localtime"));
-        linked.map_err(|error| files::trouble("could not write", "/etc/localtime", &error))?;
+        linked.map_err(|error| files::io_failure("could not write", "/etc/localtime", &error))?;
         if Path::new("/etc/timezone").exists() {
-            files::write("/etc/timezone", format!("{name}\n").as_bytes(), &Wanted::default())?;
+            files::write("/etc/timezone", format!("{name}\n").as_bytes(), &WantedAttributes::default())?;
         }
     }
     if let Some(clock) = args.str("hwclock") {

@@ -65,7 +65,7 @@ static SPEC: Spec = Spec::new("ufw", "Manages the rules, default policies and st
     ])
     .required_one_of(&[&["state", "default", "rule", "logging"]])
     .required_by(&[("interface", &["direction"])])
-    .world();
+    .visible_to_others();
 
 impl Module for Ufw {
     fn spec(&self) -> &'static Spec {

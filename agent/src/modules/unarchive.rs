@@ -9,14 +9,14 @@ mod options;
 mod program;
 
 use crate::args::Args;
-use crate::module::{Body, Ctx, Failure, Module, Outcome};
+use crate::module::{Ctx, Failure, FileContent, Module, Outcome};
 use crate::protocol::hash_from_hex;
-use crate::spec::{Kind, Lit, Param, Spec};
-use crate::system::archive::{self, Format, Member};
-use crate::system::files::Wanted;
+use crate::spec::{ConstValue, Param, ParamType, Spec};
+use crate::system::archive::{self, ArchiveEntry, ArchiveFormat};
+use crate::system::files::WantedAttributes;
 use crate::system::glob;
 use crate::system::process::errno;
-use options::Options;
+use options::UnpackOptions;
 use quorate_value::{Value, dict};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ use std::path::{Path, PathBuf};
 pub struct Unarchive;
 
 static SPEC: Spec = Spec::new("unarchive", "Unpacks an archive into a directory on the host.")
-    .world()
+    .visible_to_others()
     .params(&[
         Param::path("src")
             .required()
@@ -39,14 +39,14 @@ static SPEC: Spec = Spec::new("unarchive", "Unpacks an archive into a directory 
         Param::bool("keep_newer")
             .default_bool(false)
             .doc("Keeps existing files that are newer than those in the archive."),
-        Param::list("exclude", Kind::Str)
-            .default(Lit::List(&[]))
+        Param::list("exclude", ParamType::Str)
+            .default(ConstValue::List(&[]))
             .doc("Files to leave out, as names or patterns."),
-        Param::list("include", Kind::Str)
-            .default(Lit::List(&[]))
+        Param::list("include", ParamType::Str)
+            .default(ConstValue::List(&[]))
             .doc("Files to unpack, as names or patterns. All others are left out."),
-        Param::list("extra_opts", Kind::Str)
-            .default(Lit::List(&[]))
+        Param::list("extra_opts", ParamType::Str)
+            .default(ConstValue::List(&[]))
             .doc("More options for `tar` or `unzip`."),
         Param::int("io_buffer_size").default_int(65536).doc("Accepted for compatibility; has no effect."),
         Param::bool("validate_certs").default_bool(true).doc("Accepted for compatibility; has no effect."),
@@ -84,12 +84,12 @@ impl Module for Unarchive {
 struct Job<'a> {
     args: &'a Args,
     ctx: &'a Ctx,
-    body: Body,
+    body: FileContent,
     src: String,
     dest: String,
-    format: Format,
-    options: Options,
-    wanted: Wanted,
+    format: ArchiveFormat,
+    options: UnpackOptions,
+    wanted: WantedAttributes,
 }
 
 impl<'a> Job<'a> {
@@ -100,7 +100,7 @@ impl<'a> Job<'a> {
                 let hash = hash_from_hex(hash).ok_or_else(|| Failure::new("`_content` is not a digest"))?;
                 (ctx.content(&hash)?, args.str("_source").unwrap_or(args.text("src")).to_owned())
             }
-            None => (Body::File(PathBuf::from(args.text("src"))), args.text("src").to_owned()),
+            None => (FileContent::File(PathBuf::from(args.text("src"))), args.text("src").to_owned()),
         };
         if src.contains("://") && !args.has("_content") {
             return Err(Failure::new(format!(
@@ -129,8 +129,8 @@ impl<'a> Job<'a> {
             archive::recognise(&mut *reader).map_err(|error| unknown(errno(&error)))?.ok_or_else(|| {
                 unknown("The file is neither a tar (plain, gzip, bzip2, xz, zstd) nor a zip archive.".into())
             })?;
-        let options = Options::parse(&args.strings("extra_opts"), format, args);
-        Ok(Job { args, ctx, body, src, dest, format, options, wanted: args.wanted() })
+        let options = UnpackOptions::parse(&args.strings("extra_opts"), format, args);
+        Ok(Job { args, ctx, body, src, dest, format, options, wanted: args.wanted_attributes() })
     }
 
     fn run(self) -> Result<Outcome, Failure> {
@@ -138,10 +138,10 @@ impl<'a> Job<'a> {
             return program::run(&self);
         }
         let mut unpacked = Unpacked::default();
-        let mut report = compare::Report::default();
+        let mut report = compare::ItemizedChanges::default();
         self.each(&mut |member, path, content| {
             unpacked.add(member, path);
-            if self.format == Format::Zip {
+            if self.format == ArchiveFormat::Zip {
                 unpacked.add_top_directory(&self.dest, path);
             }
             report.compare(&self, member, path, content)
@@ -166,7 +166,7 @@ impl<'a> Job<'a> {
                     dict! {"cmd" => Value::list([]), "rc" => 0i64, "out" => "", "err" => ""},
                 );
             }
-            if self.format == Format::Zip {
+            if self.format == ArchiveFormat::Zip {
                 outcome.set("diff", dict! {"prepared" => report.itemized()});
             }
         }
@@ -181,10 +181,10 @@ impl<'a> Job<'a> {
     /// Calls `visit` for each member that the task selects, with the member's path on the host.
     fn each(
         &self,
-        visit: &mut dyn FnMut(&Member, &Path, &mut dyn std::io::Read) -> std::io::Result<()>,
+        visit: &mut dyn FnMut(&ArchiveEntry, &Path, &mut dyn std::io::Read) -> std::io::Result<()>,
     ) -> Result<(), Failure> {
         let reader = self.body.open().map_err(|error| self.failure(&error))?;
-        archive::each(self.format, reader, &mut |member, content| {
+        archive::for_each_entry(self.format, reader, &mut |member, content| {
             if self.ctx.cancel.is_cancelled() {
                 return Err(std::io::Error::other("cancelled"));
             }
@@ -231,7 +231,7 @@ impl Unpacked {
         }
     }
 
-    fn add(&mut self, member: &Member, path: &Path) {
+    fn add(&mut self, member: &ArchiveEntry, path: &Path) {
         self.names.push(member.name.clone());
         self.paths.insert(path.components().collect());
     }

@@ -10,10 +10,10 @@ use super::web;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::protocol::hash_from_hex;
-use crate::spec::{Check, Kind, Lit, Param, Spec};
+use crate::spec::{CheckSupport, ConstValue, Param, ParamType, Spec};
 use crate::system::files;
 use crate::system::glob;
-use crate::system::http::{self, Redirects, Request, Response, Trouble};
+use crate::system::http::{self, HttpError, HttpRequest, HttpResponse, Redirects};
 use quorate_value::{Dict, Value, from_json_str, to_json};
 use std::io::Read as _;
 use std::path::Path;
@@ -23,8 +23,8 @@ use std::time::Instant;
 pub struct Uri;
 
 static SPEC: Spec = Spec::new("uri", "Sends an HTTP request and returns the response.")
-    .check(Check::None)
-    .world()
+    .check(CheckSupport::None)
+    .visible_to_others()
     .files()
     .params(&[
         web::common(0),
@@ -49,11 +49,11 @@ static SPEC: Spec = Spec::new("uri", "Sends an HTTP request and returns the resp
             .doc("Which redirects to follow; `safe` follows those of GET and HEAD requests only."),
         Param::path("creates").doc("Path or pattern. If it exists, no request is sent."),
         Param::path("removes").doc("Path or pattern. If it does not exist, no request is sent."),
-        Param::list("status_code", Kind::Int)
-            .default(Lit::List(&["200"]))
+        Param::list("status_code", ParamType::Int)
+            .default(ConstValue::List(&["200"]))
             .doc("Status codes that count as success."),
         Param::int("timeout").default_int(30).doc("Seconds without any data after which the request fails."),
-        Param::new("headers", Kind::Dict).default(Lit::EmptyDict).doc("More request headers."),
+        Param::new("headers", ParamType::Dict).default(ConstValue::EmptyDict).doc("More request headers."),
         Param::path("unix_socket").doc("Unix socket to connect to instead of the URL's host."),
         Param::bool("remote_src").default_bool(false).doc("Whether `src` is on the host."),
         Param::path("ca_path").doc("File with the CA certificates to trust instead of the system's."),
@@ -90,8 +90,8 @@ impl Module for Uri {
         let elapsed = start.elapsed().as_secs() as i64;
         match result {
             Ok(response) => conclude(args, ctx, &request, response, elapsed),
-            Err(Trouble::Cancelled) => Err(Failure::new("cancelled")),
-            Err(error @ Trouble::Url(_)) => {
+            Err(HttpError::Cancelled) => Err(Failure::new("cancelled")),
+            Err(error @ HttpError::Url(_)) => {
                 Err(web::failure(&error).with("status", -1i64).with("url", args.text("url")))
             }
             Err(error) => Err(Failure::new(format!(
@@ -110,7 +110,7 @@ fn listed(codes: &[String]) -> String {
     format!("[{}]", codes.join(", "))
 }
 
-fn prepare(args: &Args, ctx: &Ctx) -> Result<Request, Failure> {
+fn prepare(args: &Args, ctx: &Ctx) -> Result<HttpRequest, Failure> {
     let mut request = web::request(args, ctx)?;
     request.method = args.text("method").to_uppercase();
     request.tls.ca_path = args.str("ca_path").map(str::to_owned);
@@ -158,8 +158,8 @@ fn header_key(name: &str) -> String {
 fn conclude(
     args: &Args,
     ctx: &Ctx,
-    request: &Request,
-    mut response: Response,
+    request: &HttpRequest,
+    mut response: HttpResponse,
     elapsed: i64,
 ) -> Result<Outcome, Failure> {
     let url = response.url.text();
@@ -228,9 +228,9 @@ fn conclude(
             dest.to_owned()
         };
         if !unchanged {
-            files::write(&path, &bytes, &args.wanted())?;
+            files::write(&path, &bytes, &args.wanted_attributes())?;
         }
-        let adjusted = args.wanted().apply(&path, ctx, None)?;
+        let adjusted = args.wanted_attributes().apply(&path, ctx, None)?;
         outcome.set_changed(!unchanged || adjusted);
         outcome.set("path", path);
     }
@@ -252,7 +252,7 @@ fn decode(bytes: &[u8], kind: &str) -> String {
     }
 }
 
-fn cookies(response: &Response) -> (Dict, String) {
+fn cookies(response: &HttpResponse) -> (Dict, String) {
     let mut found = Dict::new();
     for (_, value) in response.headers.iter().filter(|(name, _)| name.eq_ignore_ascii_case("set-cookie")) {
         if let Some((name, value)) = value.split(';').next().and_then(|pair| pair.split_once('=')) {

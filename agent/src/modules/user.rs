@@ -12,11 +12,11 @@ mod ssh_key;
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 use crate::system::process::Output;
 use crate::system::shadow::{self, Shadow};
 use crate::system::users::{self, User};
-use commands::{Account, Command, Commands};
+use commands::{AccountCommand, AccountCommands, UserAccount};
 use rustix::fs::{Gid, Uid};
 use std::fs;
 use std::io;
@@ -35,7 +35,7 @@ static SPEC: Spec = Spec::new("user", "Creates, changes or removes a user accoun
     Param::int("uid").doc("User ID."),
     Param::bool("non_unique").default_bool(false).doc("Allows a user ID that another account already has."),
     Param::str("group").doc("Primary group, by name or number."),
-    Param::list("groups", Kind::Str)
+    Param::list("groups", ParamType::Str)
         .doc("Supplementary groups; an empty string removes the user from all of them."),
     Param::str("comment").doc("Full name or description."),
     Param::path("home").doc("Home directory."),
@@ -85,7 +85,7 @@ static SPEC: Spec = Spec::new("user", "Creates, changes or removes a user accoun
         .choices(&["always", "on_create"])
         .default_str("always")
         .doc("`on_create` sets the password of new accounts only."),
-    Param::new("expires", Kind::Float)
+    Param::new("expires", ParamType::Float)
         .doc("When the account expires, in seconds since the Unix epoch; a negative number means never."),
     Param { no_log: Some(false), ..Param::bool("password_lock") }.doc("Locks or unlocks the password."),
     Param::bool("local")
@@ -146,7 +146,7 @@ fn absent(args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
     if ctx.check {
         return Ok(Outcome::changed());
     }
-    let words = commands::removal(args, commands::Tools::of(ctx, args.bool("local")));
+    let words = commands::removal(args, commands::AccountTools::of(ctx, args.bool("local")));
     let output = run(ctx, &words)?;
     if !output.ok() {
         return Err(command_failure(name, &output));
@@ -165,9 +165,9 @@ fn present(args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         // In check mode, its groups may not exist yet, because earlier tasks would create them.
         return Ok(Outcome::changed());
     }
-    let tools = commands::Tools::of(ctx, args.bool("local"));
+    let tools = commands::AccountTools::of(ctx, args.bool("local"));
     let groups = requested_groups(args)?;
-    let account = Account {
+    let account = UserAccount {
         shadow: user.as_ref().and_then(|_| Shadow::of(name)),
         groups: memberships(name, &groups),
         primary: requested_primary_group(args)?,
@@ -176,7 +176,7 @@ fn present(args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
     };
     let mut outcome = Outcome::ok().with("name", name).with("state", "present");
     let existed = account.user.is_some();
-    let Commands { list } = commands::decide(args, &account, &groups, tools)?;
+    let AccountCommands { list } = commands::decide(args, &account, &groups, tools)?;
     if existed {
         outcome.set("append", args.bool("append"));
         outcome.set("move_home", args.bool("move_home"));
@@ -192,8 +192,8 @@ fn present(args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         }
         for command in &list {
             let output = match command {
-                Command::Run(words) => run(ctx, words)?,
-                Command::SetPassword(hash) => shadow::set_password(ctx, name, hash)?,
+                AccountCommand::Run(words) => run(ctx, words)?,
+                AccountCommand::SetPassword(hash) => shadow::set_password(ctx, name, hash)?,
             };
             if !output.ok() {
                 return Err(command_failure(name, &output));

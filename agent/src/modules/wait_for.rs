@@ -6,8 +6,8 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Check, Kind, Lit, Param, Spec};
-use crate::system::regex::{Flags, Match, Regex};
+use crate::spec::{CheckSupport, ConstValue, Param, ParamType, Spec};
+use crate::system::regex::{Regex, RegexFlags, RegexMatch};
 use crate::system::{clock, resolve};
 use quorate_value::{Dict, Value, dict};
 use std::io::{self, Read as _};
@@ -19,8 +19,8 @@ use std::time::{Duration, Instant};
 pub struct WaitFor;
 
 static SPEC: Spec = Spec::new("wait_for", "Waits until a port or a file is in the given state.")
-    .check(Check::None)
-    .world()
+    .check(CheckSupport::None)
+    .visible_to_others()
     .params(&[
         Param::str("host").default_str("127.0.0.1").doc("Host name or address to connect to."),
         Param::int("timeout").default_int(300).doc(
@@ -29,8 +29,8 @@ static SPEC: Spec = Spec::new("wait_for", "Waits until a port or a file is in th
         Param::int("connect_timeout").default_int(5).doc("Timeout in seconds for each connection attempt."),
         Param::int("delay").default_int(0).doc("Seconds to wait before the first check."),
         Param::int("port").doc("Port to check."),
-        Param::list("active_connection_states", Kind::Str)
-            .default(Lit::List(&[
+        Param::list("active_connection_states", ParamType::Str)
+            .default(ConstValue::List(&[
                 "ESTABLISHED",
                 "FIN_WAIT1",
                 "FIN_WAIT2",
@@ -49,7 +49,8 @@ static SPEC: Spec = Spec::new("wait_for", "Waits until a port or a file is in th
                 "`started`/`present`: the port is open or the file exists; `stopped`/`absent`: the \
                  opposite; `drained`: the port has no active connections.",
             ),
-        Param::list("exclude_hosts", Kind::Str).doc("Hosts whose connections do not count for `drained`."),
+        Param::list("exclude_hosts", ParamType::Str)
+            .doc("Hosts whose connections do not count for `drained`."),
         Param::int("sleep").default_int(1).doc("Seconds between checks."),
         Param::str("msg").doc("Message to return if the wait times out."),
     ]);
@@ -92,7 +93,7 @@ impl<'a> Wait<'a> {
                 return failure(&format!("unknown active_connection_state ({name}) defined"));
             }
         }
-        let flags = Flags { multiline: true, dotall: false };
+        let flags = RegexFlags { multiline: true, dotall: false };
         let pattern = args.str("search_regex").map(|pattern| Regex::new(pattern, flags)).transpose();
         let pattern = pattern.map_err(|why| Failure::new(format!("Invalid regular expression: {why}")))?;
         let start = Instant::now();
@@ -132,13 +133,13 @@ impl<'a> Wait<'a> {
     }
 
     /// Repeats a check until it succeeds, or fails after the timeout. Returns the match if there is a pattern.
-    fn until(&self, check: impl Fn() -> Result<CheckResult, Failure>) -> Result<Option<Match>, Failure> {
+    fn until(&self, check: impl Fn() -> Result<CheckResult, Failure>) -> Result<Option<RegexMatch>, Failure> {
         // The first checks follow each other quickly, so that a service that starts immediately does not delay the task
         // by a second.
         let longest = seconds(self.args, "sleep");
         let mut pause = Duration::from_millis(50);
         loop {
-            self.ctx.alive()?;
+            self.ctx.check_cancelled()?;
             match check()? {
                 CheckResult::Done => return Ok(None),
                 CheckResult::Found(found) => return Ok(Some(found)),
@@ -200,7 +201,7 @@ impl<'a> Wait<'a> {
         let mut received = Vec::new();
         let mut chunk = [0; 1024];
         while Instant::now() < self.end {
-            self.ctx.alive()?;
+            self.ctx.check_cancelled()?;
             let left = self.end.saturating_duration_since(Instant::now());
             let wait = left.clamp(Duration::from_millis(1), Duration::from_millis(100));
             if stream.set_read_timeout(Some(wait)).is_err() {
@@ -248,7 +249,7 @@ impl<'a> Wait<'a> {
 enum CheckResult {
     NotYet,
     Done,
-    Found(Match),
+    Found(RegexMatch),
 }
 
 impl From<bool> for CheckResult {
@@ -270,7 +271,7 @@ fn seconds(args: &Args, name: &str) -> Duration {
 }
 
 /// The groups of a match, in the form of Ansible's result.
-fn captured(found: &Match) -> (Vec<Value>, Dict) {
+fn captured(found: &RegexMatch) -> (Vec<Value>, Dict) {
     (found.groups().map(Value::from).collect(), found.named_groups().collect())
 }
 

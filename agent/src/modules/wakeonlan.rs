@@ -17,7 +17,7 @@ static SPEC: Spec = Spec::new("wakeonlan", "Wakes up a machine with a Wake-on-LA
             .doc("Address to send the packet to, usually a broadcast address."),
         Param::int("port").default_int(7).doc("UDP port to send the packet to."),
     ])
-    .world();
+    .visible_to_others();
 
 impl Module for Wakeonlan {
     fn spec(&self) -> &'static Spec {

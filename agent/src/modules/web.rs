@@ -2,8 +2,8 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure};
-use crate::spec::{Kind, Lit, Param};
-use crate::system::http::{Redirects, Request, Response, Tls, Trouble};
+use crate::spec::{ConstValue, Param, ParamType};
+use crate::system::http::{HttpError, HttpRequest, HttpResponse, Redirects, TlsOptions};
 use quorate_value::str_of;
 use std::collections::HashMap;
 use std::time::{Duration, SystemTime};
@@ -24,9 +24,9 @@ pub(super) const fn common(nth: usize) -> Param {
         Param::path("client_cert").doc("Client certificate, in PEM. The file may also contain the key."),
         Param::path("client_key").doc("Key of the client certificate, in PEM."),
         Param::bool("use_gssapi").default_bool(false).doc("Not supported: a task that sets it fails."),
-        Param::list("ciphers", Kind::Str).doc("Not supported: a task that sets it fails."),
-        Param::list("unredirected_headers", Kind::Str)
-            .default(Lit::List(&[]))
+        Param::list("ciphers", ParamType::Str).doc("Not supported: a task that sets it fails."),
+        Param::list("unredirected_headers", ParamType::Str)
+            .default(ConstValue::List(&[]))
             .doc("Headers to leave out after a redirect."),
         Param::bool("decompress")
             .default_bool(true)
@@ -42,7 +42,7 @@ pub(super) const fn common(nth: usize) -> Param {
 }
 
 /// Creates the request from a task's parameters.
-pub(super) fn request(args: &Args, ctx: &Ctx) -> Result<Request, Failure> {
+pub(super) fn request(args: &Args, ctx: &Ctx) -> Result<HttpRequest, Failure> {
     if args.bool("use_gssapi") {
         return Err(Failure::new("`use_gssapi` is not supported"));
     }
@@ -59,14 +59,14 @@ pub(super) fn request(args: &Args, ctx: &Ctx) -> Result<Request, Failure> {
     if args.bool("force") {
         headers.push(("Cache-Control".into(), "no-cache".into()));
     }
-    Ok(Request {
+    Ok(HttpRequest {
         headers,
         credentials: user,
         force_basic_auth: args.bool("force_basic_auth"),
         netrc: args.bool("use_netrc").then(|| netrc(ctx)).flatten(),
         unredirected: args.strings("unredirected_headers"),
         timeout: timeout(args),
-        tls: Tls {
+        tls: TlsOptions {
             any_name: false,
             insecure: !args.bool("validate_certs"),
             ca_path: None,
@@ -78,7 +78,7 @@ pub(super) fn request(args: &Args, ctx: &Ctx) -> Result<Request, Failure> {
         agent: args.text("http_agent").to_owned(),
         cancel: ctx.cancel.clone(),
         redirects: Redirects::Urllib,
-        ..Request::get(args.text("url"))
+        ..HttpRequest::get(args.text("url"))
     })
 }
 
@@ -93,13 +93,13 @@ pub(super) fn has_login(text: &str) -> bool {
 }
 
 /// A simple download, for modules that have no parameters for requests.
-pub(super) fn plain_request(ctx: &Ctx, url: &str) -> Request {
-    Request {
+pub(super) fn plain_request(ctx: &Ctx, url: &str) -> HttpRequest {
+    HttpRequest {
         timeout: Duration::from_secs(30),
         netrc: netrc(ctx),
         proxy_environment: Some(proxies(ctx)),
         cancel: ctx.cancel.clone(),
-        ..Request::get(url)
+        ..HttpRequest::get(url)
     }
 }
 
@@ -129,7 +129,7 @@ pub(super) fn modified_header(path: &str) -> Option<(String, String)> {
 }
 
 /// The file name that a server suggests.
-pub(super) fn suggested_name(response: &Response) -> Option<String> {
+pub(super) fn suggested_name(response: &HttpResponse) -> Option<String> {
     let header = response.header("content-disposition")?;
     let name = header.split(';').find_map(|part| {
         let (key, value) = part.split_once('=')?;
@@ -140,14 +140,14 @@ pub(super) fn suggested_name(response: &Response) -> Option<String> {
 }
 
 /// The failure for a request that had no response.
-pub(super) fn failure(error: &Trouble) -> Failure {
+pub(super) fn failure(error: &HttpError) -> Failure {
     Failure::new(error.to_string())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::system::http::{Body, Url};
+    use crate::system::http::{ResponseBody, Url};
 
     #[test]
     fn suggested_names_have_no_directories() {
@@ -157,13 +157,13 @@ mod tests {
             ("inline", None),
             ("attachment; filename=\"..\"", None),
         ] {
-            let response = Response {
+            let response = HttpResponse {
                 status: 200,
                 reason: String::new(),
                 headers: vec![("Content-Disposition".into(), header.into())],
                 url: Url::parse("http://h/x").unwrap(),
                 endless: false,
-                body: Body::of(std::io::empty()),
+                body: ResponseBody::of(std::io::empty()),
             };
             assert_eq!(suggested_name(&response).as_deref(), expected, "{header}");
         }

@@ -5,8 +5,8 @@
 //! **Invariant:** a certificate with the requested fields that is signed by the right key is replaced only if `force`
 //! is set. Its expiry is not checked (`x509_certificate_info` reports it).
 
-use super::crypto::certificate::{self, Wanted, certificate_params};
-use super::crypto::{COLLECTION, Target, content, need_directory, read, with_copy};
+use super::crypto::certificate::{self, WantedCertificate, certificate_params};
+use super::crypto::{COLLECTION, ManagedFile, content, need_directory, read, with_copy};
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
 use crate::spec::{Param, RequiredIf, Spec};
@@ -54,36 +54,36 @@ impl Module for X509Certificate {
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let path = args.text("path");
         need_directory(path)?;
-        let target = Target { path, args, mode: None };
+        let target = ManagedFile { path, args, mode: None };
         if args.text("state") == "absent" {
             let (changed, copy) = target.remove(ctx)?;
             let outcome =
                 Outcome::changed_if(changed).with_all(certificate::origins(args)).with("filename", path);
             return Ok(with_copy(outcome, copy));
         }
-        let wanted = Wanted::of(args)?;
+        let wanted = WantedCertificate::of(args)?;
         let existing = read(path)?;
         let found = existing.as_ref().and_then(|content| Certificate::load(content).ok());
         let up_to_date = match &found {
-            Some(found) if !args.bool("force") => wanted.fits(found)?,
+            Some(found) if !args.bool("force") => wanted.matches(found)?,
             _ => false,
         };
-        let before = certificate::side(existing.as_deref());
+        let before = certificate::diff_side(existing.as_deref());
         let (mut after, mut copy, mut text) = (before.clone(), None, existing);
         let now = match found {
             Some(found) if up_to_date => found,
             _ => {
-                let made = wanted.make()?;
+                let made = wanted.create()?;
                 if !ctx.check {
                     let pem = made.to_pem().into_bytes();
                     copy = target.write(&pem)?;
-                    after = certificate::side(Some(&pem));
+                    after = certificate::diff_side(Some(&pem));
                     text = Some(pem);
                 }
                 made
             }
         };
-        let changed = target.settle(ctx)? || !up_to_date;
+        let changed = target.apply_attributes(ctx)? || !up_to_date;
         let mut outcome = Outcome::changed_if(changed)
             .with_all(wanted.facts(&now))
             .with("filename", path)

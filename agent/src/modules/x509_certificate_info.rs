@@ -1,13 +1,13 @@
 //! `x509_certificate_info`: the fields of a certificate, and whether it is valid at given times.
 
-use super::crypto::{BACKEND, COLLECTION, described};
+use super::crypto::{BACKEND, COLLECTION, info_input};
 use super::openssl_csr_info::NAME_ENCODING;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, Spec};
+use crate::spec::{Param, ParamType, Spec};
 use crate::system::pki::cert::Certificate;
 use crate::system::pki::general::Encoding;
-use crate::system::pki::show::{self, Prints};
+use crate::system::pki::show::{self, FingerprintSet};
 use crate::system::pki::times;
 use quorate_value::{Dict, str_of};
 
@@ -19,7 +19,7 @@ static SPEC: Spec = Spec::new("x509_certificate_info", "Returns the content of a
     .params(&[
         Param::path("path").doc("File with the certificate, in PEM or DER."),
         Param::str("content").doc("The certificate as text, instead of `path`."),
-        Param::new("valid_at", Kind::Dict).doc(
+        Param::new("valid_at", ParamType::Dict).doc(
             "Times to check, by name: relative, such as `+90d`, or `YYYYMMDDHHMMSSZ`. For each \
              name, the result `valid_at` shows whether the certificate is valid at that time.",
         ),
@@ -35,7 +35,7 @@ impl Module for X509CertificateInfo {
     }
 
     fn run(&self, args: &Args, _: &Ctx) -> Result<Outcome, Failure> {
-        let content = described(args, "certificate")?;
+        let content = info_input(args, "certificate")?;
         let mut requested = Vec::new();
         for (name, at) in args.dict("valid_at").into_iter().flat_map(Dict::iter) {
             let label = format!("valid_at.{}", str_of(&name.to_value()));
@@ -52,7 +52,7 @@ impl Module for X509CertificateInfo {
         let valid: Dict =
             requested.into_iter().map(|(name, at)| (name, certificate.is_valid_at(at))).collect();
         Ok(Outcome::ok()
-            .with_all(show::certificate(&certificate, encoding, Prints::All)?)
+            .with_all(show::certificate(&certificate, encoding, FingerprintSet::All)?)
             .with("valid_at", valid))
     }
 }

@@ -1,6 +1,6 @@
 //! `x509_certificate_pipe`: a certificate that is returned and never written to disk.
 
-use super::crypto::certificate::{self, Wanted, certificate_params};
+use super::crypto::certificate::{self, WantedCertificate, certificate_params};
 use super::crypto::{COLLECTION, content};
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
@@ -34,23 +34,23 @@ impl Module for X509CertificatePipe {
     }
 
     fn run(&self, args: &Args, _: &Ctx) -> Result<Outcome, Failure> {
-        let wanted = Wanted::of(args)?;
+        let wanted = WantedCertificate::of(args)?;
         let existing = args.str("content").map(str::as_bytes);
         let found = existing.and_then(|content| Certificate::load(content).ok());
         let up_to_date = match &found {
-            Some(found) if !args.bool("force") => wanted.fits(found)?,
+            Some(found) if !args.bool("force") => wanted.matches(found)?,
             _ => false,
         };
-        let before = certificate::side(existing);
+        let before = certificate::diff_side(existing);
         let (now, text) = match (found, existing) {
             (Some(found), Some(existing)) if up_to_date => (found, existing.to_vec()),
             _ => {
-                let made = wanted.make()?;
+                let made = wanted.create()?;
                 let pem = made.to_pem().into_bytes();
                 (made, pem)
             }
         };
-        let after = certificate::side(Some(&text));
+        let after = certificate::diff_side(Some(&text));
         Ok(Outcome::changed_if(!up_to_date)
             .with_all(wanted.facts(&now))
             .with("certificate", content(&text, false))

@@ -3,18 +3,18 @@
 //! In: the CA's key and name, times, and the revoked certificates. Out: whether a list was created, and its fields.
 
 use super::crypto::{
-    BACKEND, COLLECTION, Target, content, need_directory, private_key, python_error, read, with_copy,
+    BACKEND, COLLECTION, ManagedFile, content, need_directory, private_key, python_error, read, with_copy,
 };
 use super::openssl_csr_info::NAME_ENCODING;
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, RequiredIf, Rules, Spec};
+use crate::spec::{Param, ParamRules, ParamType, RequiredIf, Spec};
 use crate::system::pki::cert::Certificate;
-use crate::system::pki::crl::{Crl, Entry};
+use crate::system::pki::crl::{Crl, RevokedCertificate};
 use crate::system::pki::general::{Encoding, GeneralName};
 use crate::system::pki::key::{Digest, PrivateKey};
-use crate::system::pki::name::{Attribute, Name};
-use crate::system::pki::{Trouble, der, from_colons, times};
+use crate::system::pki::name::{NameAttribute, X509Name};
+use crate::system::pki::{PkiError, der, from_colons, times};
 use base64::Engine as _;
 use quorate_value::{BigInt, Dict, Value, dict, repr, str_of};
 
@@ -44,9 +44,9 @@ static SPEC: Spec = Spec::new("x509_crl", "Creates a certificate revocation list
             .no_log()
             .doc("The CA's private key as text, instead of `privatekey_path`."),
         Param::str("privatekey_passphrase").no_log().doc("Passphrase of the private key."),
-        Param::new("issuer", Kind::Dict)
+        Param::new("issuer", ParamType::Dict)
             .doc("Name of the issuer, such as `CN: My CA`. A list sets the same part several times."),
-        Param::list("issuer_ordered", Kind::Dict)
+        Param::list("issuer_ordered", ParamType::Dict)
             .doc("Name of the issuer as a list of parts, such as `CN: My CA`, in this order."),
         Param::str("last_update")
             .default_str("+0s")
@@ -60,7 +60,7 @@ static SPEC: Spec = Spec::new("x509_crl", "Creates a certificate revocation list
         Param::bool("return_content")
             .default_bool(false)
             .doc("Returns the list as `crl`. A DER list is in Base64."),
-        Param::list("revoked_certificates", Kind::Dict)
+        Param::list("revoked_certificates", ParamType::Dict)
             .options(&[
                 Param::path("path").doc("File with the revoked certificate."),
                 Param::str("content").doc("The revoked certificate as text."),
@@ -68,7 +68,7 @@ static SPEC: Spec = Spec::new("x509_crl", "Creates a certificate revocation list
                 Param::str("revocation_date")
                     .default_str("+0s")
                     .doc("When the certificate was revoked: relative, or `YYYYMMDDHHMMSSZ`."),
-                Param::list("issuer", Kind::Str).doc("Issuer of the revoked certificate."),
+                Param::list("issuer", ParamType::Str).doc("Issuer of the revoked certificate."),
                 Param::bool("issuer_critical").default_bool(false).doc("Marks the issuer as critical."),
                 Param::str("reason")
                     .choices(&[
@@ -91,10 +91,10 @@ static SPEC: Spec = Spec::new("x509_crl", "Creates a certificate revocation list
                     .default_bool(false)
                     .doc("Marks the invalidity date as critical."),
             ])
-            .option_rules(Rules {
+            .option_rules(ParamRules {
                 required_one_of: &[&["path", "content", "serial_number"]],
                 mutually_exclusive: &[&["path", "content", "serial_number"]],
-                ..Rules::NONE
+                ..ParamRules::NONE
             })
             .doc("Certificates that are revoked."),
         Param::str("serial_numbers")
@@ -117,7 +117,7 @@ struct Wanted<'a> {
     args: &'a Args,
     key: PrivateKey,
     issuer: Vec<(String, String)>,
-    entries: Vec<Entry>,
+    entries: Vec<RevokedCertificate>,
     last_update: i64,
     next_update: i64,
     digest: Digest,
@@ -145,7 +145,7 @@ fn serial(args: &Args, value: &Value, at: &str) -> Result<Vec<u8>, Failure> {
             Failure::new(format!("Error while parsing {at} as a hex octet string: {trouble}"))
         })?;
         let encoded = der::unsigned(&bytes);
-        return Ok(der::one(&encoded, der::INTEGER).map_err(Trouble::from)?.body.to_vec());
+        return Ok(der::one(&encoded, der::INTEGER).map_err(PkiError::from)?.body.to_vec());
     }
     let number = match value {
         Value::Int(number) => Some(BigInt::from(*number)),
@@ -161,7 +161,7 @@ fn serial(args: &Args, value: &Value, at: &str) -> Result<Vec<u8>, Failure> {
     })
 }
 
-fn entry(args: &Args, given: &Args, number: usize, now: i64) -> Result<Entry, Failure> {
+fn entry(args: &Args, given: &Args, number: usize, now: i64) -> Result<RevokedCertificate, Failure> {
     let at = |name: &str| format!("revoked_certificates[{number}].{name}");
     let from_certificate = |content: &[u8]| -> Result<Vec<u8>, Failure> {
         let certificate = Certificate::load(content).map_err(|trouble| {
@@ -186,8 +186,10 @@ fn entry(args: &Args, given: &Args, number: usize, now: i64) -> Result<Entry, Fa
     } else {
         None
     };
-    let reason =
-        given.str("reason").and_then(Entry::reason).map(|reason| (reason, given.bool("reason_critical")));
+    let reason = given
+        .str("reason")
+        .and_then(RevokedCertificate::reason)
+        .map(|reason| (reason, given.bool("reason_critical")));
     let invalidity = match given.str("invalidity_date") {
         Some(text) => {
             Some((times::parse(text, &at("invalidity_date"), now)?, given.bool("invalidity_date_critical")))
@@ -195,7 +197,7 @@ fn entry(args: &Args, given: &Args, number: usize, now: i64) -> Result<Entry, Fa
         None => None,
     };
     let date = times::parse(given.text("revocation_date"), &at("revocation_date"), now)?;
-    Ok(Entry { serial, date, issuer, reason, invalidity })
+    Ok(RevokedCertificate { serial, date, issuer, reason, invalidity })
 }
 
 impl<'a> Wanted<'a> {
@@ -221,30 +223,30 @@ impl<'a> Wanted<'a> {
         Ok(Wanted { args, key, issuer, entries, last_update, next_update, digest })
     }
 
-    fn name(&self) -> Result<Name, Trouble> {
+    fn name(&self) -> Result<X509Name, PkiError> {
         let parts: Result<Vec<_>, _> =
-            self.issuer.iter().map(|(key, value)| Attribute::named(key, value)).collect();
-        Ok(Name::of(parts?))
+            self.issuer.iter().map(|(key, value)| NameAttribute::named(key, value)).collect();
+        Ok(X509Name::of(parts?))
     }
 
     /// An entry in the form for comparisons, which has no date if timestamps are ignored.
-    fn compared(&self, entry: &Entry) -> Entry {
+    fn compared(&self, entry: &RevokedCertificate) -> RevokedCertificate {
         let date = if self.args.bool("ignore_timestamps") { 0 } else { entry.date };
-        Entry { date, ..entry.clone() }
+        RevokedCertificate { date, ..entry.clone() }
     }
 
-    fn has(&self, list: &[Entry], entry: &Entry) -> bool {
+    fn has(&self, list: &[RevokedCertificate], entry: &RevokedCertificate) -> bool {
         let entry = self.compared(entry);
         list.iter().any(|other| self.compared(other) == entry)
     }
 
-    fn fits(&self, existing: &Crl) -> Result<bool, Trouble> {
+    fn fits(&self, existing: &Crl) -> Result<bool, PkiError> {
         let times = self.args.bool("ignore_timestamps")
             || (existing.last_update == self.last_update && existing.next_update == Some(self.next_update));
         let (algorithm, _) = self.key.sign(self.digest, &[])?;
         let name = self.name()?;
         let ordered = self.args.has("issuer_ordered");
-        let sorted = |name: &Name| {
+        let sorted = |name: &X509Name| {
             let mut parts: Vec<_> = name.attributes().map(|a| (a.oid.clone(), a.value.clone())).collect();
             parts.sort();
             parts
@@ -261,7 +263,7 @@ impl<'a> Wanted<'a> {
             && existing.signed.is_signed_by(&self.key.public()?)?)
     }
 
-    fn make(&self, existing: Option<&Crl>) -> Result<Crl, Trouble> {
+    fn make(&self, existing: Option<&Crl>) -> Result<Crl, PkiError> {
         let mut entries = Vec::new();
         if let Some(existing) = existing.filter(|_| self.args.text("crl_mode") == "update") {
             let old = existing.entries.iter().filter(|entry| !self.has(&self.entries, entry));
@@ -314,7 +316,7 @@ impl Module for X509Crl {
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let path = args.text("path");
         need_directory(path)?;
-        let target = Target { path, args, mode: None };
+        let target = ManagedFile { path, args, mode: None };
         let facts = dict! {
             "filename" => path,
             "privatekey" => args.value("privatekey_path").cloned().unwrap_or_default(),
@@ -349,7 +351,7 @@ impl Module for X509Crl {
             }
             details = Some(list.show(Encoding::named(args.text("name_encoding")), true)?);
         }
-        let changed = target.settle(ctx)? || !keep;
+        let changed = target.apply_attributes(ctx)? || !keep;
         let mut outcome = Outcome::changed_if(changed)
             .with_all(facts)
             .with_all(details.unwrap_or_else(|| wanted.planned()))

@@ -1,6 +1,6 @@
 //! `x509_crl_info`: the fields of a certificate revocation list.
 
-use super::crypto::{COLLECTION, described};
+use super::crypto::{COLLECTION, info_input};
 use super::openssl_csr_info::NAME_ENCODING;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
@@ -35,7 +35,7 @@ impl Module for X509CrlInfo {
             Some(text) => base64::engine::general_purpose::STANDARD
                 .decode(text.split_whitespace().collect::<String>())
                 .map_err(|error| Failure::new(format!("Error while Base64 decoding content: {error}")))?,
-            None => described(args, "CRL")?,
+            None => info_input(args, "CRL")?,
         };
         let list = Crl::load(&content)
             .map_err(|trouble| Failure::new(format!("Error while decoding CRL: {trouble}")))?;

@@ -9,12 +9,12 @@ mod xpath;
 use super::edit;
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
-use crate::spec::{Kind, Lit, Param, RequiredIf, Spec};
+use crate::spec::{ConstValue, Param, ParamType, RequiredIf, Spec};
 use crate::system::files;
 use quorate_value::{Dict, Value, dict, str_of};
 use std::path::Path;
-use tree::{Attribute, Id, Name, Tree};
-use xpath::{At, Expr, Finder, Found, Step, Test};
+use tree::{NodeId, XmlAttribute, XmlName, XmlTree};
+use xpath::{LocationStep, NodeTest, XpathEvaluator, XpathExpr, XpathItem, XpathValue};
 
 /// The `xml` module.
 pub struct Xml;
@@ -27,8 +27,8 @@ static SPEC: Spec = Spec::new("xml", "Changes or returns elements, text and attr
             .doc("XML document as text, instead of `path`. The result contains the changed document."),
         Param::str("xpath")
             .doc("XPath 1.0 expression that selects nodes. Missing elements of a simple path are created."),
-        Param::new("namespaces", Kind::Dict)
-            .default(Lit::EmptyDict)
+        Param::new("namespaces", ParamType::Dict)
+            .default(ConstValue::EmptyDict)
             .doc("Namespaces by the prefixes that `xpath` uses for them."),
         Param::str("state")
             .choices(&["absent", "present"])
@@ -37,8 +37,8 @@ static SPEC: Spec = Spec::new("xml", "Changes or returns elements, text and attr
             .doc("Whether the selected nodes should exist."),
         Param::str("attribute").doc("Attribute to set to `value`."),
         Param::raw("value").doc("Text for the selected elements, or for their `attribute`."),
-        Param::list("add_children", Kind::Raw).doc("Child elements to add after the existing ones."),
-        Param::list("set_children", Kind::Raw).doc("Child elements that replace the existing ones."),
+        Param::list("add_children", ParamType::Raw).doc("Child elements to add after the existing ones."),
+        Param::list("set_children", ParamType::Raw).doc("Child elements that replace the existing ones."),
         Param::bool("count").default_bool(false).doc("Returns the number of matches."),
         Param::bool("print_match").default_bool(false).doc("Returns the paths of the matches."),
         Param::bool("pretty_print").default_bool(false).doc("Writes each element on a separate line."),
@@ -91,9 +91,9 @@ impl Module for Xml {
             Some(path) if !Path::new(path).is_file() => {
                 return Err(Failure::new(format!("The target XML source '{path}' does not exist.")));
             }
-            Some(path) => {
-                decode(&std::fs::read(path).map_err(|error| files::trouble("could not read", path, &error))?)
-            }
+            Some(path) => decode(
+                &std::fs::read(path).map_err(|error| files::io_failure("could not read", path, &error))?,
+            ),
             None => args.text("xmlstring").to_owned(),
         };
         let namespaces: Vec<(String, String)> = args
@@ -109,7 +109,7 @@ impl Module for Xml {
             })?),
             None => None,
         };
-        let mut tree = Tree::parse(&source).map_err(|error| {
+        let mut tree = XmlTree::parse(&source).map_err(|error| {
             Failure::new(format!("Error while parsing document: {} ({error})", path.unwrap_or("xml_string")))
         })?;
         let pretty = args.bool("pretty_print");
@@ -147,7 +147,7 @@ impl Module for Xml {
         let Some(path) = path else {
             return Ok(outcome.with("xmlstring", tree.write(pretty)));
         };
-        let wanted = args.wanted();
+        let wanted = args.wanted_attributes();
         if changed && !ctx.check {
             if args.bool("backup")
                 && let Some(copy) = files::backup(path)?
@@ -178,9 +178,9 @@ fn decode(bytes: &[u8]) -> String {
 /// A task's XPath and document.
 struct Job<'a> {
     xpath: &'a str,
-    expr: &'a Expr,
+    expr: &'a XpathExpr,
     namespaces: &'a [(String, String)],
-    tree: &'a mut Tree,
+    tree: &'a mut XmlTree,
 }
 
 impl Job<'_> {
@@ -192,17 +192,20 @@ impl Job<'_> {
         Failure::new(format!("Xpath {} does not reference a node!", self.xpath))
     }
 
-    fn find(&self) -> Result<Vec<At>, Failure> {
-        match Finder::new(self.tree, self.namespaces).find(self.expr).map_err(|error| self.failure(&error))? {
-            Found::Nodes(nodes) => Ok(nodes),
+    fn find(&self) -> Result<Vec<XpathItem>, Failure> {
+        match XpathEvaluator::new(self.tree, self.namespaces)
+            .find(self.expr)
+            .map_err(|error| self.failure(&error))?
+        {
+            XpathValue::Nodes(nodes) => Ok(nodes),
             _ => Err(self.no_node()),
         }
     }
 
-    fn elements(&self) -> Result<Vec<Id>, Failure> {
+    fn elements(&self) -> Result<Vec<NodeId>, Failure> {
         let element = |at| match at {
-            At::Node(id) => self.tree.as_element(id).map(|_| id),
-            At::Attribute(..) => None,
+            XpathItem::Node(id) => self.tree.as_element(id).map(|_| id),
+            XpathItem::Attribute(..) => None,
         };
         Ok(self.find()?.into_iter().filter_map(element).collect())
     }
@@ -241,10 +244,10 @@ impl Job<'_> {
         Ok(Some(dict! {"matches" => matches, "count" => count, "msg" => count}))
     }
 
-    fn path_of(&self, at: At) -> String {
+    fn path_of(&self, at: XpathItem) -> String {
         match at {
-            At::Node(id) => self.tree.path(id),
-            At::Attribute(id, place) => {
+            XpathItem::Node(id) => self.tree.path(id),
+            XpathItem::Attribute(id, place) => {
                 let attribute = self.tree.as_element(id).and_then(|element| element.attributes.get(place));
                 let name = attribute.map(|attribute| attribute.name.written()).unwrap_or_default();
                 format!("{}/@{name}", self.tree.path(id))
@@ -296,12 +299,12 @@ impl Job<'_> {
         // Starts with the last one, so that the positions of the others stay valid.
         for &at in found.iter().rev() {
             match at {
-                At::Attribute(id, place) => {
+                XpathItem::Attribute(id, place) => {
                     if let Some(element) = self.tree.as_element_mut(id) {
                         element.attributes.remove(place);
                     }
                 }
-                At::Node(id) => {
+                XpathItem::Node(id) => {
                     let why = match self.tree.parent(id) {
                         _ if self.tree.is_text(id) => "it is text, not an element",
                         None | Some(0) => "it is at the top level of the document",
@@ -322,16 +325,17 @@ impl Job<'_> {
 
     /// Replaces the elements below the selected ones, unless they are equal to the requested ones. Text before them
     /// stays.
-    fn set_children(&mut self, children: &[Id]) -> Result<bool, Failure> {
+    fn set_children(&mut self, children: &[NodeId]) -> Result<bool, Failure> {
         let elements = self.elements()?;
         if elements.is_empty() && !self.find()?.is_empty() {
             return Err(self.no_node());
         }
-        let shown =
-            |tree: &Tree, ids: &[Id]| -> Vec<String> { ids.iter().map(|&id| tree.fragment(id)).collect() };
+        let shown = |tree: &XmlTree, ids: &[NodeId]| -> Vec<String> {
+            ids.iter().map(|&id| tree.fragment(id)).collect()
+        };
         let mut changed = false;
         for &id in &elements {
-            let now: Vec<Id> =
+            let now: Vec<NodeId> =
                 self.tree.children(id).iter().copied().filter(|&child| !self.tree.is_text(child)).collect();
             if shown(self.tree, &now) != shown(self.tree, children) {
                 now.into_iter().for_each(|child| self.tree.remove(child));
@@ -346,7 +350,7 @@ impl Job<'_> {
         Ok(changed)
     }
 
-    fn add_children(&mut self, children: &[Id], before: bool, after: bool) -> Result<bool, Failure> {
+    fn add_children(&mut self, children: &[NodeId], before: bool, after: bool) -> Result<bool, Failure> {
         let elements = self.elements()?;
         let (Some(&first), Some(&last), false) = (elements.first(), elements.last(), children.is_empty())
         else {
@@ -374,21 +378,21 @@ impl Job<'_> {
         Ok(true)
     }
 
-    fn insert(&mut self, parent: Id, at: usize, children: &[Id]) {
+    fn insert(&mut self, parent: NodeId, at: usize, children: &[NodeId]) {
         self.tree.insert(parent, at, children);
         children.iter().for_each(|&child| self.tree.reuse_prefixes(child));
     }
 
     /// Creates the elements that the task describes. They have no parent yet.
-    fn children(&mut self, given: &[Value], xml: bool) -> Result<Vec<Id>, Failure> {
+    fn children(&mut self, given: &[Value], xml: bool) -> Result<Vec<NodeId>, Failure> {
         given
             .iter()
             .map(|child| if xml { self.parse_child(&text(child)?) } else { self.child(child) })
             .collect()
     }
 
-    fn parse_child(&mut self, text: &str) -> Result<Id, Failure> {
-        let other = Tree::parse(text)
+    fn parse_child(&mut self, text: &str) -> Result<NodeId, Failure> {
+        let other = XmlTree::parse(text)
             .map_err(|error| Failure::new(format!("Error while parsing child element: {error}")))?;
         let root = other.root().expect("a document without an element is not parsed");
         Ok(self.tree.copy_from(&other, root))
@@ -396,7 +400,7 @@ impl Job<'_> {
 
     /// Creates a child from a name, or from a name with its text or with a dictionary: attributes, `+value` for the
     /// text, and `_` for elements below.
-    fn child(&mut self, given: &Value) -> Result<Id, Failure> {
+    fn child(&mut self, given: &Value) -> Result<NodeId, Failure> {
         let Value::Dict(given) = given else {
             let name = self.parse_name(&text(given)?, false)?;
             return Ok(self.tree.add_element(name));
@@ -423,7 +427,7 @@ impl Job<'_> {
                             str_of(value)
                         )));
                     };
-                    let below: Result<Vec<Id>, Failure> =
+                    let below: Result<Vec<NodeId>, Failure> =
                         below.iter().map(|child| self.child(child)).collect();
                     let end = self.tree.children(id).len();
                     self.tree.insert(id, end, &below?);
@@ -439,13 +443,13 @@ impl Job<'_> {
     }
 
     /// Parses `name`, `{namespace}name`, or for attributes `prefix:name` with a prefix from `namespaces`.
-    fn parse_name(&self, text: &str, attribute: bool) -> Result<Name, Failure> {
+    fn parse_name(&self, text: &str, attribute: bool) -> Result<XmlName, Failure> {
         let (namespace, local) = match text.strip_prefix('{').and_then(|rest| rest.split_once('}')) {
             Some((namespace, local)) => (namespace.to_owned(), local),
             None => match text.split_once(':').filter(|_| attribute) {
                 Some((prefix, local)) => {
                     let namespace =
-                        Finder::new(self.tree, self.namespaces).namespace(prefix).map(str::to_owned);
+                        XpathEvaluator::new(self.tree, self.namespaces).namespace(prefix).map(str::to_owned);
                     (namespace.map_err(|why| Failure::new(format!("{why} '{prefix}' in {text}")))?, local)
                 }
                 None => (String::new(), text),
@@ -456,13 +460,14 @@ impl Job<'_> {
         if !(first && plain) {
             return Err(Failure::new(format!("Invalid tag name '{text}'")));
         }
-        Ok(Name { prefix: String::new(), local: local.to_owned(), namespace })
+        Ok(XmlName { prefix: String::new(), local: local.to_owned(), namespace })
     }
 
     /// Sets an attribute of an element. An existing attribute only gets the new value with `replace`.
-    fn set_attribute(&mut self, id: Id, mut name: Name, value: &str, replace: bool) -> bool {
+    fn set_attribute(&mut self, id: NodeId, mut name: XmlName, value: &str, replace: bool) -> bool {
         let Some(element) = self.tree.as_element_mut(id) else { return false };
-        let same = |it: &&mut Attribute| it.name.namespace == name.namespace && it.name.local == name.local;
+        let same =
+            |it: &&mut XmlAttribute| it.name.namespace == name.namespace && it.name.local == name.local;
         if let Some(attribute) = element.attributes.iter_mut().find(same) {
             let differs = replace && attribute.value != value;
             if differs {
@@ -472,7 +477,7 @@ impl Job<'_> {
         }
         name.prefix = self.tree.declare(id, &name.namespace, true);
         if let Some(element) = self.tree.as_element_mut(id) {
-            element.attributes.push(Attribute { name, value: value.to_owned() });
+            element.attributes.push(XmlAttribute { name, value: value.to_owned() });
         }
         true
     }
@@ -485,18 +490,18 @@ impl Job<'_> {
         }
         let cannot =
             |xpath: &str| Failure::new(format!("Can't process Xpath {xpath} in order to spawn nodes!"));
-        let Expr::Path(path) = self.expr else { return Err(cannot(self.xpath)) };
+        let XpathExpr::Path(path) = self.expr else { return Err(cannot(self.xpath)) };
         let start = if path.absolute { 0 } else { self.tree.root().unwrap_or(0) };
         let mut parents = Vec::new();
         let mut existing = 0;
         for count in (usize::from(!path.absolute)..path.steps.len()).rev() {
-            let found = Finder::new(self.tree, self.namespaces)
-                .walk(vec![At::Node(start)], &path.steps[..count])
+            let found = XpathEvaluator::new(self.tree, self.namespaces)
+                .walk(vec![XpathItem::Node(start)], &path.steps[..count])
                 .map_err(|error| self.failure(&error))?;
             parents = found
                 .into_iter()
                 .filter_map(|at| match at {
-                    At::Node(id) if self.tree.as_element(id).is_some() => Some(id),
+                    XpathItem::Node(id) if self.tree.as_element(id).is_some() => Some(id),
                     _ => None,
                 })
                 .collect();
@@ -509,7 +514,7 @@ impl Job<'_> {
         // `//name` does not say where a missing element belongs, and a document has only one root element.
         let anywhere = existing > 0 && path.steps[existing - 1].axis != "child";
         let Some(&parent) = parents.last().filter(|_| !anywhere) else { return Err(cannot(self.xpath)) };
-        if let [Step { axis: "attribute", test: Test::Name(prefix, local), predicates }] = new
+        if let [LocationStep { axis: "attribute", test: NodeTest::Name(prefix, local), predicates }] = new
             && predicates.is_empty()
             && local != "*"
         {
@@ -542,15 +547,15 @@ impl Job<'_> {
         Ok(true)
     }
 
-    fn step_name(&self, prefix: &str, local: &str) -> Result<Name, Failure> {
+    fn step_name(&self, prefix: &str, local: &str) -> Result<XmlName, Failure> {
         let namespace = match prefix {
             "" => String::new(),
-            prefix => Finder::new(self.tree, self.namespaces)
+            prefix => XpathEvaluator::new(self.tree, self.namespaces)
                 .namespace(prefix)
                 .map_err(|error| self.failure(&error))?
                 .to_owned(),
         };
-        Ok(Name { prefix: String::new(), local: local.to_owned(), namespace })
+        Ok(XmlName { prefix: String::new(), local: local.to_owned(), namespace })
     }
 }
 
@@ -565,36 +570,37 @@ struct Plan<'a> {
 
 /// The plan for a step of a path. `None` if the step has anything but names, and conditions for the value of an
 /// attribute or of the text.
-fn plan(step: &Step, last: bool) -> Option<Plan<'_>> {
-    let Test::Name(prefix, local) = &step.test else { return None };
+fn plan(step: &LocationStep, last: bool) -> Option<Plan<'_>> {
+    let NodeTest::Name(prefix, local) = &step.test else { return None };
     let attribute = step.axis == "attribute" && last && step.predicates.is_empty();
     if local == "*" || !(attribute || step.axis == "child") {
         return None;
     }
     let mut plan = Plan { prefix, local, attribute, attributes: Vec::new(), text: None };
-    let mut todo: Vec<&Expr> = step.predicates.iter().rev().collect();
+    let mut todo: Vec<&XpathExpr> = step.predicates.iter().rev().collect();
     while let Some(condition) = todo.pop() {
         let (path, value) = match condition {
-            Expr::Binary("and", left, right) => {
+            XpathExpr::Binary("and", left, right) => {
                 todo.extend([&**right, &**left]);
                 continue;
             }
-            Expr::Binary("=", left, right) => match (&**left, &**right) {
-                (Expr::Path(path), Expr::Text(value)) | (Expr::Text(value), Expr::Path(path)) => {
-                    (path, value.as_str())
-                }
+            XpathExpr::Binary("=", left, right) => match (&**left, &**right) {
+                (XpathExpr::Path(path), XpathExpr::Text(value))
+                | (XpathExpr::Text(value), XpathExpr::Path(path)) => (path, value.as_str()),
                 _ => return None,
             },
-            Expr::Path(path) => (path, ""),
+            XpathExpr::Path(path) => (path, ""),
             _ => return None,
         };
         let [step] = path.steps.as_slice() else { return None };
         match (step.axis, &step.test) {
             _ if path.absolute || !step.predicates.is_empty() => return None,
-            ("attribute", Test::Name(prefix, local)) if local != "*" => {
+            ("attribute", NodeTest::Name(prefix, local)) if local != "*" => {
                 plan.attributes.push((prefix, local, value))
             }
-            ("child", Test::Text) | ("self", Test::Node) if !value.is_empty() => plan.text = Some(value),
+            ("child", NodeTest::Text) | ("self", NodeTest::Node) if !value.is_empty() => {
+                plan.text = Some(value)
+            }
             _ => return None,
         }
     }

@@ -4,8 +4,8 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Diff, Failure, Module, Outcome};
-use crate::spec::{Kind, Param, RequiredIf, Spec};
-use crate::system::files::{self, Wanted};
+use crate::spec::{Param, ParamType, RequiredIf, Spec};
+use crate::system::files::{self, WantedAttributes};
 use quorate_value::{Value, str_of};
 use std::path::Path;
 
@@ -16,7 +16,7 @@ static SPEC: Spec = Spec::new("yum_repository", "Adds or removes a yum or dnf re
     .params(&[
         Param::str("bandwidth")
             .doc("Available bandwidth in bytes per second; `throttle` may be a percentage of it."),
-        Param::list("baseurl", Kind::Str).doc("URLs of the repository."),
+        Param::list("baseurl", ParamType::Str).doc("URLs of the repository."),
         Param::str("cost")
             .doc("Relative cost of the repository. Repositories with a lower cost are preferred."),
         Param::bool("countme").doc("Reports the age of this system to the repository, anonymously."),
@@ -27,14 +27,14 @@ static SPEC: Spec = Spec::new("yum_repository", "Adds or removes a yum or dnf re
         Param::str("description").doc("Human-readable name of the repository."),
         Param::bool("enabled").doc("Whether the repository is used."),
         Param::bool("enablegroups").doc("Whether the package groups of the repository can be used."),
-        Param::list("exclude", Kind::Str).aliases(&["excludepkgs"]).doc("Packages to ignore."),
+        Param::list("exclude", ParamType::Str).aliases(&["excludepkgs"]).doc("Packages to ignore."),
         Param::str("failovermethod")
             .choices(&["roundrobin", "priority"])
             .doc("Order in which URLs are tried: random (`roundrobin`) or as listed (`priority`)."),
         Param::str("file").doc("Name of the file, without `.repo`. Default: `name`."),
         Param::str("gpgcakey").no_log_false().doc("URL of the CA's GPG key."),
         Param::bool("gpgcheck").doc("Whether the signatures of packages are checked."),
-        Param::list("gpgkey", Kind::Str)
+        Param::list("gpgkey", ParamType::Str)
             .no_log_false()
             .doc("URLs of the GPG keys that packages are signed with."),
         Param::bool("module_hotfixes").doc("Disables modular filtering for the repository."),
@@ -42,7 +42,7 @@ static SPEC: Spec = Spec::new("yum_repository", "Adds or removes a yum or dnf re
             .choices(&["all", "packages", "none"])
             .doc("Which downloads HTTP caches may store."),
         Param::str("include").doc("Another configuration file to include."),
-        Param::list("includepkgs", Kind::Str).doc("Packages to use. All others are ignored."),
+        Param::list("includepkgs", ParamType::Str).doc("Packages to use. All others are ignored."),
         Param::str("ip_resolve")
             .choices(&["4", "6", "IPv4", "IPv6", "whatever"])
             .doc("IP version for name resolution."),
@@ -116,7 +116,7 @@ impl Module for YumRepository {
         let before = match std::fs::read_to_string(&path) {
             Ok(text) => text,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
-            Err(error) => return Err(files::trouble("Problem reading file", &path, &error)),
+            Err(error) => return Err(files::io_failure("Problem reading file", &path, &error)),
         };
         let present = args.text("state") == "present";
         let mut sections = parse(&before);
@@ -127,17 +127,17 @@ impl Module for YumRepository {
         }
         let shown_after = sorted_text(&sections);
         let mut changed = shown_before != shown_after;
-        let wanted = args.wanted();
+        let wanted = args.wanted_attributes();
         if changed && !ctx.check {
             if sections.is_empty() {
                 std::fs::remove_file(&path)
-                    .map_err(|error| files::trouble("Cannot remove empty repo file", &path, &error))?;
+                    .map_err(|error| files::io_failure("Cannot remove empty repo file", &path, &error))?;
             } else {
                 let text = to_text(&sections, "\n\t");
                 files::write(
                     &path,
                     text.as_bytes(),
-                    &Wanted { unsafe_writes: wanted.unsafe_writes, ..Wanted::default() },
+                    &WantedAttributes { unsafe_writes: wanted.unsafe_writes, ..WantedAttributes::default() },
                 )?;
             }
         }

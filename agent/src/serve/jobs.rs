@@ -36,12 +36,12 @@ struct State {
     /// Waiting jobs, by the ID of the job that they wait for.
     waiting: BTreeMap<u64, Vec<(u64, Job)>>,
     running: HashMap<u64, Cancel>,
-    /// Running jobs that run to their end even if the connection ends ([`crate::kept::Keep::ends`]).
+    /// Running jobs that run to their end even if the connection ends ([`crate::result_store::StoreRequest::ends`]).
     must_end: HashSet<u64>,
     /// Whether each ended job has succeeded, for jobs with [`Job::after`].
     succeeded: HashMap<u64, bool>,
     stopped: bool,
-    /// Whether a job with [`crate::kept::Keep::ends`] has begun, so that another helper may take over.
+    /// Whether a job with [`crate::result_store::StoreRequest::ends`] has begun, so that another helper may take over.
     can_be_taken_over: bool,
 }
 
@@ -135,13 +135,13 @@ impl Jobs {
         }
     }
 
-    /// Kills the running jobs and starts no more. Returns when the jobs with [`crate::kept::Keep::ends`] have ended.
+    /// Kills the running jobs and starts no more. Returns when the jobs with [`crate::result_store::StoreRequest::ends`] have ended.
     pub(crate) fn stop(&self) {
         let mut state = self.shared.state();
         state.stopped = true;
         state.ready.clear();
         state.waiting.clear();
-        crate::kept::controller_left();
+        crate::result_store::controller_left();
         let State { running, must_end, .. } = &mut *state;
         running.iter().filter(|(id, _)| !must_end.contains(id)).for_each(|(_, cancel)| cancel.cancel());
         drop(state);
@@ -160,7 +160,7 @@ impl Jobs {
             state = self.shared.ended.wait(state).unwrap_or_else(PoisonError::into_inner);
         }
         drop(state);
-        while !crate::kept::is_taken_over() {
+        while !crate::result_store::is_taken_over() {
             std::thread::sleep(std::time::Duration::from_millis(250));
         }
         self.stop();

@@ -1,13 +1,13 @@
 //! Receives file content from the controller.
 //!
-//! In: pieces of content. Out: a [`Body`] for each job that fetches it. Content is requested once, even if several jobs
+//! In: pieces of content. Out: a [`FileContent`] for each job that fetches it. Content is requested once, even if several jobs
 //! need it at the same time.
 //!
 //! **Invariant:** a job gets only content whose hash is correct.
 
 use super::Replies;
-use crate::module::{Body, ContentError, ContentProvider, Spool};
-use crate::protocol::{Content, Hash, Reply, Sums};
+use crate::module::{ContentError, ContentProvider, FileContent, Spool};
+use crate::protocol::{Content, ContentChecksums, Hash, Reply};
 use crate::system::process::{Cancel, errno};
 use crate::system::scratch::Scratch;
 use std::collections::HashMap;
@@ -38,11 +38,11 @@ struct State {
 }
 
 /// What follows a piece of content.
-pub(crate) enum Next {
+pub(crate) enum AfterChunk {
     /// More pieces.
     More,
     /// Nothing; the checksums are those that the controller has sent for large content.
-    End(Option<Sums>),
+    End(Option<ContentChecksums>),
 }
 
 enum Available {
@@ -64,7 +64,7 @@ struct Transfer {
     path_hint: Option<PathBuf>,
     received: u64,
     digest: blake3::Hasher,
-    done: Option<Result<Body, ContentError>>,
+    done: Option<Result<FileContent, ContentError>>,
 }
 
 impl Spools {
@@ -84,7 +84,7 @@ impl Spools {
         announced: bool,
         path_hint: Option<&Path>,
         cancel: &Cancel,
-    ) -> Result<Body, ContentError> {
+    ) -> Result<FileContent, ContentError> {
         let mut state = self.state();
         // look at the transfers first, since they count the announced fetches
         let mut must_request = match state.transfers.get_mut(hash) {
@@ -162,7 +162,7 @@ impl Spools {
     }
 
     /// Receives a piece.
-    pub(crate) fn receive(&self, hash: &Hash, offset: u64, data: &[u8], next: Next) {
+    pub(crate) fn receive(&self, hash: &Hash, offset: u64, data: &[u8], next: AfterChunk) {
         if self.state().receive(hash, offset, data, next) {
             self.arrived.notify_all();
         }
@@ -172,7 +172,7 @@ impl Spools {
     pub(crate) fn receive_all(&self, all: &[Content]) {
         let mut state = self.state();
         for Content { hash, data } in all {
-            state.receive(hash, 0, data, Next::End(None));
+            state.receive(hash, 0, data, AfterChunk::End(None));
         }
         drop(state);
         self.arrived.notify_all();
@@ -219,15 +219,17 @@ impl State {
     }
 
     /// Receives a piece. Returns whether the transfer has ended.
-    fn receive(&mut self, hash: &Hash, offset: u64, data: &[u8], next: Next) -> bool {
+    fn receive(&mut self, hash: &Hash, offset: u64, data: &[u8], next: AfterChunk) -> bool {
         let Some(mut transfer) = self.transfers.remove(hash) else { return false };
         if transfer.done.is_none() {
             match (self.store(&mut transfer, offset, data), next) {
                 (Err(error), _) => {
                     transfer.done = Some(Err(ContentError::Unwritable(errno(&error))));
                 }
-                (Ok(()), Next::End(sums)) => transfer.done = Some(self.complete(hash, &mut transfer, sums)),
-                (Ok(()), Next::More) => {}
+                (Ok(()), AfterChunk::End(sums)) => {
+                    transfer.done = Some(self.complete(hash, &mut transfer, sums))
+                }
+                (Ok(()), AfterChunk::More) => {}
             }
         }
         let done = transfer.done.is_some();
@@ -278,18 +280,18 @@ impl State {
         &mut self,
         hash: &Hash,
         transfer: &mut Transfer,
-        sums: Option<Sums>,
-    ) -> Result<Body, ContentError> {
+        sums: Option<ContentChecksums>,
+    ) -> Result<FileContent, ContentError> {
         let received_hash: Hash = std::mem::take(&mut transfer.digest).finalize().into();
         let body = if let Some((spool, file)) = transfer.file.take() {
             drop(file);
             let spool = Arc::new(spool.with_sums(sums));
             self.available.insert(*hash, Available::File(Arc::downgrade(&spool)));
-            Body::Spooled(spool)
+            FileContent::Spooled(spool)
         } else {
             let bytes: Arc<[u8]> = std::mem::take(&mut transfer.memory).into();
             self.available.insert(*hash, Available::Memory(Arc::downgrade(&bytes)));
-            Body::Memory(bytes)
+            FileContent::Memory(bytes)
         };
         // only now and then, since this visits all entries
         if self.available.len().is_power_of_two() {
@@ -300,10 +302,10 @@ impl State {
 }
 
 impl Available {
-    fn body(&self) -> Option<Body> {
+    fn body(&self) -> Option<FileContent> {
         match self {
-            Available::Memory(bytes) => bytes.upgrade().map(Body::Memory),
-            Available::File(spool) => spool.upgrade().map(Body::Spooled),
+            Available::Memory(bytes) => bytes.upgrade().map(FileContent::Memory),
+            Available::File(spool) => spool.upgrade().map(FileContent::Spooled),
         }
     }
 }
@@ -338,11 +340,11 @@ impl JobContent {
 }
 
 impl ContentProvider for JobContent {
-    fn fetch(&self, hash: &Hash, cancel: &Cancel) -> Result<Body, ContentError> {
+    fn fetch(&self, hash: &Hash, cancel: &Cancel) -> Result<FileContent, ContentError> {
         self.spools.fetch(self.id, hash, self.take_announced(hash), None, cancel)
     }
 
-    fn fetch_at(&self, hash: &Hash, path: &Path, cancel: &Cancel) -> Result<Body, ContentError> {
+    fn fetch_at(&self, hash: &Hash, path: &Path, cancel: &Cancel) -> Result<FileContent, ContentError> {
         self.spools.fetch(self.id, hash, self.take_announced(hash), Some(path), cancel)
     }
 

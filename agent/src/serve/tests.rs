@@ -245,7 +245,7 @@ fn large_content_is_written_directly_to_its_destination() {
         dict! {"dest" => dest, "_content" => crate::protocol::hex(&hash), "_size" => bytes.len(), "_original_basename" => "x"}
     };
     let end = |data: Vec<u8>, offset: usize| {
-        let sums = Some(crate::protocol::Sums { sha1: "sha1".into(), md5: "md5".into() });
+        let sums = Some(crate::protocol::ContentChecksums { sha1: "sha1".into(), md5: "md5".into() });
         Request::Content { hash, offset: offset as u64, data, last: true, sums }
     };
     helper.run(1, "copy", copy("big"), None);

@@ -59,9 +59,23 @@ impl Tunnels {
     }
 }
 
-fn connect(host: &str, port: u16) -> Result<TcpStream, String> {
-    let addresses = (host, port).to_socket_addrs().map_err(|error| format!("{host}: {error}"))?;
-    let mut last = format!("no address found for {host}");
+/// Why a tunnel cannot be opened.
+#[derive(Debug, thiserror::Error)]
+enum TunnelError {
+    #[error("{0}: {1}")]
+    Resolve(String, std::io::Error),
+    #[error("no address found for {0}")]
+    NoAddress(String),
+    #[error("{0}: {1}")]
+    Connect(std::net::SocketAddr, std::io::Error),
+    #[error(transparent)]
+    Socket(#[from] std::io::Error),
+}
+
+fn connect(host: &str, port: u16) -> Result<TcpStream, TunnelError> {
+    let addresses =
+        (host, port).to_socket_addrs().map_err(|error| TunnelError::Resolve(host.to_owned(), error))?;
+    let mut last = TunnelError::NoAddress(host.to_owned());
     for address in addresses {
         match TcpStream::connect_timeout(&address, CONNECT_TIMEOUT) {
             Ok(stream) => {
@@ -69,7 +83,7 @@ fn connect(host: &str, port: u16) -> Result<TcpStream, String> {
                 stream.set_nodelay(true).ok();
                 return Ok(stream);
             }
-            Err(error) => last = format!("{address}: {error}"),
+            Err(error) => last = TunnelError::Connect(address, error),
         }
     }
     Err(last)
@@ -78,11 +92,11 @@ fn connect(host: &str, port: u16) -> Result<TcpStream, String> {
 fn run_tunnel(replies: &Replies, id: u64, host: &str, port: u16, commands: &Receiver<Command>) {
     let closed = |error| replies.send(&Reply::TunnelClosed { id, error });
     let (mut stream, mut back) = match connect(host, port).and_then(|stream| {
-        let back = stream.try_clone().map_err(|error| error.to_string())?;
+        let back = stream.try_clone()?;
         Ok((stream, back))
     }) {
         Ok(pair) => pair,
-        Err(error) => return closed(Some(error)),
+        Err(error) => return closed(Some(error.to_string())),
     };
     replies.send(&Reply::TunnelOpened { id });
     let answers = replies.clone();

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 /// What `apt-cache policy` prints about a package.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Policy {
+pub struct AptPolicy {
     /// The version that would be installed.
     pub candidate: Option<String>,
     /// All versions, best first, each with its priority.
@@ -18,13 +18,13 @@ pub struct Policy {
 }
 
 /// Parses the output of `apt-cache policy` by package name. Packages that no repository offers are missing.
-pub fn parse_policy(text: &str) -> HashMap<String, Policy> {
+pub fn parse_policy(text: &str) -> HashMap<String, AptPolicy> {
     let mut all = HashMap::new();
-    let mut current: Option<(String, Policy)> = None;
+    let mut current: Option<(String, AptPolicy)> = None;
     for line in text.lines() {
         if !line.starts_with(' ') {
             all.extend(current.take());
-            current = line.strip_suffix(':').map(|name| (name.to_owned(), Policy::default()));
+            current = line.strip_suffix(':').map(|name| (name.to_owned(), AptPolicy::default()));
             continue;
         }
         let Some((_, policy)) = &mut current else { continue };
@@ -56,7 +56,7 @@ pub fn parse_providers(text: &str) -> Vec<String> {
 }
 
 /// Runs `apt-cache` and returns its standard output. Its standard error and exit status are ignored.
-pub fn ask(ctx: &Ctx, arguments: &[&str], release: Option<&str>) -> Result<String, Failure> {
+pub fn run_apt_cache(ctx: &Ctx, arguments: &[&str], release: Option<&str>) -> Result<String, Failure> {
     let mut command = ctx.command([ctx.program("apt-cache")?]).env("LC_ALL", "C");
     if let Some(release) = release {
         command = command.args(["-o".to_owned(), format!("APT::Default-Release={release}")]);
@@ -65,13 +65,17 @@ pub fn ask(ctx: &Ctx, arguments: &[&str], release: Option<&str>) -> Result<Strin
 }
 
 /// The versions that apt's lists have of these packages.
-pub fn policy(ctx: &Ctx, names: &[&str], release: Option<&str>) -> Result<HashMap<String, Policy>, Failure> {
+pub fn policy(
+    ctx: &Ctx,
+    names: &[&str],
+    release: Option<&str>,
+) -> Result<HashMap<String, AptPolicy>, Failure> {
     if names.is_empty() {
         return Ok(HashMap::new());
     }
     let mut arguments = vec!["policy"];
     arguments.extend(names);
-    Ok(parse_policy(&ask(ctx, &arguments, release)?))
+    Ok(parse_policy(&run_apt_cache(ctx, &arguments, release)?))
 }
 
 /// A command of a program of the apt family that never prompts.
@@ -192,7 +196,7 @@ impl PackageSpec {
 
     /// The version to install: apt's candidate if it meets the requirement, otherwise the version with the highest
     /// priority that does, and of several such versions the newest.
-    pub fn choose(&self, policy: &Policy) -> Option<String> {
+    pub fn choose(&self, policy: &AptPolicy) -> Option<String> {
         match &self.version {
             None => policy.candidate.clone(),
             Some(_) => {
@@ -235,7 +239,7 @@ mod tests {
         let tree = &all["tree"];
         assert_eq!(tree.candidate.as_deref(), Some("2.1.0-2"));
         assert_eq!(tree.versions, [("2.1.0-2".into(), 500), ("2.1.0-1".into(), 100)]);
-        assert_eq!(all["mta"], Policy::default());
+        assert_eq!(all["mta"], AptPolicy::default());
         assert!(!all.contains_key("nonesuch"));
     }
 
@@ -249,7 +253,7 @@ mod tests {
     #[rustfmt::skip] // aligned as a table
     #[test]
     fn package_specs_choose_versions() {
-        let offered = Policy {
+        let offered = AptPolicy {
             candidate: Some("1.3-1".into()),
             versions: vec![("1.3-1".into(), 500), ("1.2-2".into(), 500), ("1.2-1".into(), 500), ("2.0-1".into(), 100)],
         };

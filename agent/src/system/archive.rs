@@ -1,18 +1,18 @@
 //! Reading archives: tar, plain or compressed by gzip, bzip2, xz or zstd, and zip.
 //!
-//! In: a reader. Out: [`Member`]s, one after the other, with their content.
+//! In: a reader. Out: [`ArchiveEntry`]s, one after the other, with their content.
 //!
 //! **Invariant:** nothing is written here, and memory is never allocated according to sizes that an archive states.
 
 mod zip;
 
-use crate::module::Reader;
+use crate::module::SeekRead;
 use std::cell::Cell;
 use std::io::{self, BufReader, Read, SeekFrom};
 
 /// The format of an archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Format {
+pub enum ArchiveFormat {
     /// Uncompressed tar.
     Tar,
     /// tar in gzip.
@@ -27,23 +27,23 @@ pub enum Format {
     Zip,
 }
 
-impl Format {
+impl ArchiveFormat {
     /// Name of the class that handles this format in Ansible's `unarchive` module, as it appears in results.
     pub fn handler(self) -> &'static str {
         match self {
-            Format::Tar => "TarArchive",
-            Format::Gzip => "TgzArchive",
-            Format::Bzip2 => "TarBzipArchive",
-            Format::Xz => "TarXzArchive",
-            Format::Zstd => "TarZstdArchive",
-            Format::Zip => "ZipArchive",
+            ArchiveFormat::Tar => "TarArchive",
+            ArchiveFormat::Gzip => "TgzArchive",
+            ArchiveFormat::Bzip2 => "TarBzipArchive",
+            ArchiveFormat::Xz => "TarXzArchive",
+            ArchiveFormat::Zstd => "TarZstdArchive",
+            ArchiveFormat::Zip => "ZipArchive",
         }
     }
 }
 
 /// The type of a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Kind {
+pub enum EntryKind {
     /// A regular file.
     File,
     /// A directory.
@@ -58,11 +58,11 @@ pub enum Kind {
 
 /// One member of an archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Member {
+pub struct ArchiveEntry {
     /// Name, as in the archive.
     pub name: String,
     /// Type.
-    pub kind: Kind,
+    pub kind: EntryKind,
     /// Permission bits, if the archive has them.
     pub mode: Option<u32>,
     /// Owner, if the archive has one.
@@ -87,27 +87,27 @@ pub struct Owner {
 }
 
 /// Called for each member, with its content.
-pub type Visit<'a> = &'a mut dyn FnMut(&Member, &mut dyn Read) -> io::Result<()>;
+pub type EntryVisitor<'a> = &'a mut dyn FnMut(&ArchiveEntry, &mut dyn Read) -> io::Result<()>;
 
 /// Detects the format of an archive by its first bytes. `None` if it is not an archive.
-pub fn recognise(from: &mut dyn Reader) -> io::Result<Option<Format>> {
+pub fn recognise(from: &mut dyn SeekRead) -> io::Result<Option<ArchiveFormat>> {
     let mut head = Vec::new();
     from.seek(SeekFrom::Start(0))?;
     (&mut *from).take(512).read_to_end(&mut head)?;
     from.seek(SeekFrom::Start(0))?;
     let starts = |magic: &[u8]| head.starts_with(magic);
     Ok(if starts(&[0x1f, 0x8b]) {
-        Some(Format::Gzip)
+        Some(ArchiveFormat::Gzip)
     } else if starts(b"BZh") {
-        Some(Format::Bzip2)
+        Some(ArchiveFormat::Bzip2)
     } else if starts(&[0xfd, b'7', b'z', b'X', b'Z', 0]) {
-        Some(Format::Xz)
+        Some(ArchiveFormat::Xz)
     } else if starts(&[0x28, 0xb5, 0x2f, 0xfd]) {
-        Some(Format::Zstd)
+        Some(ArchiveFormat::Zstd)
     } else if starts(b"PK\x03\x04") || starts(b"PK\x05\x06") {
-        Some(Format::Zip)
+        Some(ArchiveFormat::Zip)
     } else if is_tar_header(&head) {
-        Some(Format::Tar)
+        Some(ArchiveFormat::Tar)
     } else {
         None
     })
@@ -130,18 +130,22 @@ fn is_tar_header(head: &[u8]) -> bool {
 }
 
 /// Calls `visit` for each member, in the order of the archive.
-pub fn each(format: Format, from: Box<dyn Reader>, visit: Visit<'_>) -> io::Result<()> {
+pub fn for_each_entry(
+    format: ArchiveFormat,
+    from: Box<dyn SeekRead>,
+    visit: EntryVisitor<'_>,
+) -> io::Result<()> {
     match format {
-        Format::Zip => zip::each(from, visit),
-        Format::Tar => each_tar(BufReader::new(from), visit),
-        Format::Gzip => each_tar(flate2::read::MultiGzDecoder::new(BufReader::new(from)), visit),
-        Format::Bzip2 => each_tar(bzip2::read::MultiBzDecoder::new(BufReader::new(from)), visit),
-        Format::Zstd => {
+        ArchiveFormat::Zip => zip::each(from, visit),
+        ArchiveFormat::Tar => each_tar(BufReader::new(from), visit),
+        ArchiveFormat::Gzip => each_tar(flate2::read::MultiGzDecoder::new(BufReader::new(from)), visit),
+        ArchiveFormat::Bzip2 => each_tar(bzip2::read::MultiBzDecoder::new(BufReader::new(from)), visit),
+        ArchiveFormat::Zstd => {
             let decoder =
                 ruzstd::decoding::StreamingDecoder::new(BufReader::new(from)).map_err(io::Error::other)?;
             each_tar(decoder, visit)
         }
-        Format::Xz => {
+        ArchiveFormat::Xz => {
             each_tar(lzma_rust2::XzReader::new_mem_limit(BufReader::new(from), true, XZ_MEMORY), visit)
         }
     }
@@ -168,7 +172,7 @@ impl<R: Read> Read for Limited<'_, R> {
     }
 }
 
-fn each_tar(from: impl Read, visit: Visit<'_>) -> io::Result<()> {
+fn each_tar(from: impl Read, visit: EntryVisitor<'_>) -> io::Result<()> {
     let left = Cell::new(MAX_HEADERS);
     let mut archive = tar::Archive::new(Limited { from, left: &left });
     for entry in archive.entries()? {
@@ -183,22 +187,24 @@ fn each_tar(from: impl Read, visit: Visit<'_>) -> io::Result<()> {
             Ok(String::from_utf8_lossy(&name).into_owned())
         };
         let kind = match header.entry_type() {
-            tar::EntryType::Regular | tar::EntryType::Continuous | tar::EntryType::GNUSparse => Kind::File,
-            tar::EntryType::Directory => Kind::Directory,
-            tar::EntryType::Symlink => Kind::Link(link()?),
-            tar::EntryType::Link => Kind::Hard(link()?),
+            tar::EntryType::Regular | tar::EntryType::Continuous | tar::EntryType::GNUSparse => {
+                EntryKind::File
+            }
+            tar::EntryType::Directory => EntryKind::Directory,
+            tar::EntryType::Symlink => EntryKind::Link(link()?),
+            tar::EntryType::Link => EntryKind::Hard(link()?),
             tar::EntryType::XGlobalHeader => {
                 left.set(MAX_HEADERS.saturating_add(stored));
                 continue;
             }
-            _ => Kind::Special,
+            _ => EntryKind::Special,
         };
         let text =
             |bytes: Option<&[u8]>| bytes.map(|b| String::from_utf8_lossy(b).into_owned()).unwrap_or_default();
         let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
         // Old archives write directories as files whose names end with a slash.
-        let kind = if kind == Kind::File && name.ends_with('/') { Kind::Directory } else { kind };
-        let member = Member {
+        let kind = if kind == EntryKind::File && name.ends_with('/') { EntryKind::Directory } else { kind };
+        let member = ArchiveEntry {
             name,
             kind,
             mode: Some(header.mode()? & 0o7777),
@@ -223,10 +229,10 @@ fn each_tar(from: impl Read, visit: Visit<'_>) -> io::Result<()> {
 mod tests {
     use super::*;
 
-    fn names(format: Format, bytes: &[u8]) -> Vec<String> {
+    fn names(format: ArchiveFormat, bytes: &[u8]) -> Vec<String> {
         let mut names = Vec::new();
         let reader = Box::new(io::Cursor::new(bytes.to_vec()));
-        each(format, reader, &mut |member, content| {
+        for_each_entry(format, reader, &mut |member, content| {
             let mut text = String::new();
             content.read_to_string(&mut text)?;
             names.push(format!("{}={text}", member.name));
@@ -259,11 +265,11 @@ mod tests {
         let zstd =
             ruzstd::encoding::compress_to_vec(plain.as_slice(), ruzstd::encoding::CompressionLevel::Fastest);
         for (format, bytes) in [
-            (Format::Tar, plain.clone()),
-            (Format::Gzip, gzip.finish().unwrap()),
-            (Format::Bzip2, bzip.finish().unwrap()),
-            (Format::Xz, xz.finish().unwrap()),
-            (Format::Zstd, zstd),
+            (ArchiveFormat::Tar, plain.clone()),
+            (ArchiveFormat::Gzip, gzip.finish().unwrap()),
+            (ArchiveFormat::Bzip2, bzip.finish().unwrap()),
+            (ArchiveFormat::Xz, xz.finish().unwrap()),
+            (ArchiveFormat::Zstd, zstd),
         ] {
             assert_eq!(recognise(&mut io::Cursor::new(bytes.clone())).unwrap(), Some(format));
             assert_eq!(names(format, &bytes), ["a/b=one"], "{format:?}");
@@ -286,7 +292,7 @@ mod tests {
             }
             let mut count = 0;
             let archive = Box::new(io::Cursor::new(builder.into_inner().unwrap()));
-            each(Format::Tar, archive, &mut |_, _| {
+            for_each_entry(ArchiveFormat::Tar, archive, &mut |_, _| {
                 count += 1;
                 Ok(())
             })

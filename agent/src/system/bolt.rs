@@ -20,7 +20,7 @@ const LEAF: u16 = 0x02;
 const IS_BUCKET: u32 = 0x01;
 
 /// An entry of a bucket.
-pub struct Entry<'a> {
+pub struct BucketEntry<'a> {
     /// Its key.
     pub key: &'a [u8],
     /// Value.
@@ -33,10 +33,14 @@ pub struct Entry<'a> {
 /// Maximum depth of a tree. Real trees have three or four levels.
 const MAX_DEPTH: usize = 32;
 
-type Visit<'a> = &'a mut dyn FnMut(&Entry<'_>) -> Result<()>;
+type Visit<'a> = &'a mut dyn FnMut(&BucketEntry<'_>) -> Result<()>;
 
 /// Calls `visit` for each entry of a top-level bucket, in the order of the keys.
-pub fn each(file: &File, bucket: &str, mut visit: impl FnMut(&Entry<'_>) -> Result<()>) -> Result<()> {
+pub fn for_each_entry(
+    file: &File,
+    bucket: &str,
+    mut visit: impl FnMut(&BucketEntry<'_>) -> Result<()>,
+) -> Result<()> {
     let size = file.metadata()?.len();
     let (page_size, root) = newest_meta(file)?;
     let tree = Tree { file, size, page_size, pages_left: Cell::new(size / page_size) };
@@ -124,7 +128,7 @@ impl Tree<'_> {
                 let part = |from: usize, to: usize| {
                     page.get(from..to).ok_or_else(|| damaged("an entry extends beyond its page"))
                 };
-                visit(&Entry {
+                visit(&BucketEntry {
                     key: part(key, middle)?,
                     value: part(middle, middle + word(3)?)?,
                     offset: offset + middle as u64,
@@ -248,7 +252,7 @@ mod tests {
             let mut file = tempfile::tempfile().unwrap();
             file.write_all(bytes).unwrap();
             let mut count = 0;
-            each(&file, "key", |_| {
+            for_each_entry(&file, "key", |_| {
                 count += 1;
                 Ok(())
             })

@@ -18,18 +18,32 @@ pub fn limit(seconds: f64) -> Duration {
     Duration::try_from_secs_f64(seconds.max(0.0)).unwrap_or(MAX_WAIT).min(MAX_WAIT)
 }
 
-/// A pause in seconds. Rejects what Python's `time.sleep` rejects, with the same message.
-pub fn pause(seconds: f64) -> Result<Duration, &'static str> {
-    if seconds.is_nan() {
-        return Err("Invalid value NaN (not a number)");
-    }
-    whole_pause(seconds).map_err(|_| "timestamp out of range for platform time_t")
+/// Why a number is not the length of a pause, with the messages of Python's `time.sleep`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum PauseError {
+    /// The float is NaN.
+    #[error("Invalid value NaN (not a number)")]
+    NotANumber,
+    /// The float is too large.
+    #[error("timestamp out of range for platform time_t")]
+    FloatTooLarge,
+    /// The integer is too large.
+    #[error("timestamp too large to convert to C _PyTime_t")]
+    IntegerTooLarge,
 }
 
-/// A pause in whole seconds. Rejects what Python's `time.sleep` rejects for integers, with the same message.
-pub fn whole_pause(seconds: f64) -> Result<Duration, &'static str> {
+/// A pause in seconds. Rejects what Python's `time.sleep` rejects.
+pub fn pause(seconds: f64) -> Result<Duration, PauseError> {
+    if seconds.is_nan() {
+        return Err(PauseError::NotANumber);
+    }
+    whole_pause(seconds).map_err(|_| PauseError::FloatTooLarge)
+}
+
+/// A pause in whole seconds. Rejects what Python's `time.sleep` rejects for integers.
+pub fn whole_pause(seconds: f64) -> Result<Duration, PauseError> {
     let time = Duration::try_from_secs_f64(seconds.max(0.0)).ok().filter(|time| *time <= MAX_WAIT);
-    time.ok_or("timestamp too large to convert to C _PyTime_t")
+    time.ok_or(PauseError::IntegerTooLarge)
 }
 
 /// The host's time zone.

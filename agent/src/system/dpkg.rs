@@ -44,25 +44,25 @@ impl Package {
 }
 
 /// All packages in dpkg's database by name. A name has several if they have different architectures.
-pub struct Packages(HashMap<String, Vec<Package>>);
+pub struct DpkgDatabase(HashMap<String, Vec<Package>>);
 
-impl Packages {
+impl DpkgDatabase {
     /// Reads the packages of this host.
-    pub fn read(ctx: &Ctx) -> Result<Packages, Failure> {
+    pub fn read(ctx: &Ctx) -> Result<DpkgDatabase, Failure> {
         let pending = std::fs::read_dir("/var/lib/dpkg/updates")
             .is_ok_and(|mut entries| entries.any(|entry| entry.is_ok_and(|e| e.file_name() != "tmp.i")));
         if !pending && let Ok(bytes) = std::fs::read("/var/lib/dpkg/status") {
-            return Ok(Packages::parse(&String::from_utf8_lossy(&bytes)));
+            return Ok(DpkgDatabase::parse(&String::from_utf8_lossy(&bytes)));
         }
         let format = "Package: ${Package}\nArchitecture: ${Architecture}\nVersion: ${Version}\nStatus: ${Status}\n\
                       Section: ${Section}\nSource: ${Source}\nProvides: ${Provides}\n\n";
         let query = ctx.program("dpkg-query")?;
         let output = ctx.run(&ctx.command([query.as_str(), "-W", "-f", format]).env("LC_ALL", "C"))?;
-        Ok(Packages::parse(&output.stdout_text()))
+        Ok(DpkgDatabase::parse(&output.stdout_text()))
     }
 
     /// Parses the stanzas of a status file.
-    pub fn parse(text: &str) -> Packages {
+    pub fn parse(text: &str) -> DpkgDatabase {
         let mut all: HashMap<String, Vec<Package>> = HashMap::new();
         for stanza in text.split("\n\n") {
             let mut package = Package::default();
@@ -84,7 +84,7 @@ impl Packages {
                 all.entry(package.name.clone()).or_default().push(package);
             }
         }
-        Packages(all)
+        DpkgDatabase(all)
     }
 
     /// The package `NAME` or `NAME:ARCH`. Without `ARCH`, it is the host's architecture; `any` accepts each.
@@ -200,7 +200,7 @@ mod tests {
              Description: x\n a: b\n\nPackage: libc6\nStatus: install ok installed\nArchitecture: foreign\nVersion: 2\n\n\
              Package: gone\nStatus: deinstall ok config-files\nArchitecture: all\nVersion: 1\n"
         );
-        let packages = Packages::parse(&text);
+        let packages = DpkgDatabase::parse(&text);
         assert!(packages.get("tree").is_some_and(Package::is_installed));
         assert!(packages.get(&format!("tree:{native}")).is_some());
         assert!(packages.get("libc6").is_none(), "another architecture is another package");

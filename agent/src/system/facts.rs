@@ -1,6 +1,6 @@
 //! Facts about a host. Each file gathers one family from files and system calls, and rarely runs a program.
 //!
-//! In: a [`Host`], which is a directory tree and, for the current host, also the running system. Out: mappings with
+//! In: a [`FactSource`], which is a directory tree and, for the current host, also the running system. Out: mappings with
 //! Ansible's names, without their prefix `ansible_`.
 //!
 //! **Invariant:** gathering facts changes nothing, and a file that is missing or invalid is never an error.
@@ -25,21 +25,21 @@ use std::time::Duration;
 
 /// The source of the facts: this host, or in tests a directory with files of another host.
 #[derive(Debug, Clone)]
-pub struct Host {
+pub struct FactSource {
     root: PathBuf,
     environment: Vec<(String, String)>,
     timeout: Duration,
 }
 
-impl Host {
+impl FactSource {
     /// This host. Programs run with `environment` and are ended after `timeout`.
     pub fn here(environment: &[(String, String)], timeout: Duration) -> Self {
-        Host { root: "/".into(), environment: environment.to_vec(), timeout }
+        FactSource { root: "/".into(), environment: environment.to_vec(), timeout }
     }
 
     /// A directory tree with files of a host. No programs are run.
     pub fn at(root: impl Into<PathBuf>) -> Self {
-        Host { root: root.into(), environment: Vec::new(), timeout: Duration::from_secs(1) }
+        FactSource { root: root.into(), environment: Vec::new(), timeout: Duration::from_secs(1) }
     }
 
     /// Whether this is the current host, so that system calls and programs describe it.

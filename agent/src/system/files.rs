@@ -10,8 +10,8 @@ mod mode;
 mod replace;
 mod times;
 
-pub use attributes::{DiffSides, Wanted, attribute_flags, attribute_names, generation, read_flags};
-pub use label::{context as selinux_context, enabled as selinux_enabled, keep as keep_label};
+pub use attributes::{DiffSides, WantedAttributes, attribute_flags, attribute_names, generation, read_flags};
+pub use label::{context as selinux_context, copy_label as keep_label, enabled as selinux_enabled};
 pub use mode::{parse_mode, umask};
 pub use replace::{Replacement, backup, create_numbered, remove_tree, rename_or_copy, replace_link, write};
 pub use times::set_times;
@@ -27,7 +27,7 @@ use std::path::Path;
 
 /// The type of a path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub enum FileKind {
     /// The path does not exist.
     Absent,
     /// A regular file with one name, or a special file such as a device or socket.
@@ -40,34 +40,34 @@ pub enum Kind {
     Hard,
 }
 
-impl Kind {
+impl FileKind {
     /// Ansible's name for the type.
     pub fn name(self) -> &'static str {
         match self {
-            Kind::Absent => "absent",
-            Kind::File => "file",
-            Kind::Directory => "directory",
-            Kind::Link => "link",
-            Kind::Hard => "hard",
+            FileKind::Absent => "absent",
+            FileKind::File => "file",
+            FileKind::Directory => "directory",
+            FileKind::Link => "link",
+            FileKind::Hard => "hard",
         }
     }
 
     /// The type that is in these metadata, which must be those of the path itself and not of a link's target.
-    pub fn of(metadata: &Metadata) -> Kind {
+    pub fn of(metadata: &Metadata) -> FileKind {
         if metadata.file_type().is_symlink() {
-            Kind::Link
+            FileKind::Link
         } else if metadata.is_dir() {
-            Kind::Directory
+            FileKind::Directory
         } else if metadata.nlink() > 1 && !metadata.file_type().is_fifo() {
-            Kind::Hard
+            FileKind::Hard
         } else {
-            Kind::File
+            FileKind::File
         }
     }
 
     /// The type of `path` itself: links are not followed.
-    pub fn at(path: impl AsRef<Path>) -> Kind {
-        std::fs::symlink_metadata(path).map_or(Kind::Absent, |metadata| Kind::of(&metadata))
+    pub fn at(path: impl AsRef<Path>) -> FileKind {
+        std::fs::symlink_metadata(path).map_or(FileKind::Absent, |metadata| FileKind::of(&metadata))
     }
 }
 
@@ -170,7 +170,7 @@ pub fn content_hash(path: impl AsRef<Path>) -> io::Result<Hash> {
 }
 
 /// Whether the path is a file with this content. If `size` is known, a file of another size is not hashed.
-pub fn holds(path: impl AsRef<Path>, hash: &Hash, size: Option<u64>) -> bool {
+pub fn has_content(path: impl AsRef<Path>, hash: &Hash, size: Option<u64>) -> bool {
     std::fs::metadata(&path).is_ok_and(|it| it.is_file() && size.is_none_or(|size| size == it.len()))
         && content_hash(path).is_ok_and(|found| found == *hash)
 }
@@ -186,7 +186,7 @@ pub fn describe(path: &str, into: &mut Dict) {
     into.insert("owner", user_name(metadata.uid()));
     into.insert("group", group_name(metadata.gid()));
     into.insert("mode", format!("0{:03o}", permission_bits(&metadata)));
-    into.insert("state", Kind::of(&metadata).name());
+    into.insert("state", FileKind::of(&metadata).name());
     if selinux_enabled() {
         into.insert("secontext", selinux_context(path.as_ref()).map(Value::from));
     }
@@ -225,7 +225,7 @@ pub fn real_path(path: &str) -> String {
 }
 
 /// A failure whose message has what could not be done, the path, and the system's error.
-pub fn trouble(what: &str, path: &str, error: &io::Error) -> Failure {
+pub fn io_failure(what: &str, path: &str, error: &io::Error) -> Failure {
     Failure::new(format!("{what} {path}: {}", errno(error))).with("path", path)
 }
 

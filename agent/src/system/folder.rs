@@ -12,7 +12,7 @@ const STACK: usize = 8 << 20;
 
 /// The directory in which the closure runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Place {
+pub enum WorkingDirectory {
     /// The requested directory.
     There,
     /// The process's directory, because the system does not support a separate directory for a thread.
@@ -22,9 +22,9 @@ pub enum Place {
 }
 
 /// Calls `work` in the directory if this is possible, and passes it the place in which it runs.
-pub fn within<T: Send>(directory: &Path, work: impl FnOnce(Place) -> T + Send) -> T {
+pub fn within<T: Send>(directory: &Path, work: impl FnOnce(WorkingDirectory) -> T + Send) -> T {
     if std::env::current_dir().is_ok_and(|current| current == directory) {
-        return work(Place::There);
+        return work(WorkingDirectory::There);
     }
     // The thread takes `work`. If no thread could be started, it is called here.
     let slot = std::sync::Mutex::new(Some(work));
@@ -37,17 +37,21 @@ pub fn within<T: Send>(directory: &Path, work: impl FnOnce(Place) -> T + Send) -
             .map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
         match done {
             Ok(Some(result)) => result,
-            _ => take().expect("only a thread that ran has taken it")(Place::Elsewhere),
+            _ => take().expect("only a thread that ran has taken it")(WorkingDirectory::Elsewhere),
         }
     })
 }
 
-fn enter(directory: &Path) -> Place {
+fn enter(directory: &Path) -> WorkingDirectory {
     // SAFETY: the thread gets a separate working directory, root directory and umask, but no separate file descriptors.
     if unsafe { rustix::thread::unshare_unsafe(rustix::thread::UnshareFlags::FS) }.is_err() {
-        return Place::Elsewhere;
+        return WorkingDirectory::Elsewhere;
     }
-    if std::env::set_current_dir(directory).is_ok() { Place::There } else { Place::Closed }
+    if std::env::set_current_dir(directory).is_ok() {
+        WorkingDirectory::There
+    } else {
+        WorkingDirectory::Closed
+    }
 }
 
 #[cfg(test)]
@@ -73,10 +77,10 @@ mod tests {
         });
         for ((place, found), dir) in [first, second].into_iter().zip(&dirs) {
             // A container may forbid `unshare`.
-            let expected = if place == Place::There { dir.path() } else { here.as_path() };
+            let expected = if place == WorkingDirectory::There { dir.path() } else { here.as_path() };
             assert_eq!(found, expected.canonicalize().unwrap());
         }
         assert_eq!(std::env::current_dir().unwrap(), here);
-        assert!(!within(Path::new("/no/such/place"), |place| place == Place::There));
+        assert!(!within(Path::new("/no/such/place"), |place| place == WorkingDirectory::There));
     }
 }

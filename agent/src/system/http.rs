@@ -1,7 +1,7 @@
 //! A small HTTP client: one request per connection, redirects, authentication, proxies, Unix sockets, and TLS if it was
 //! built with the feature `https`.
 //!
-//! In: a [`Request`]. Out: a [`Response`] whose body is read on demand, or a [`Trouble`] with ansible-core's
+//! In: a [`HttpRequest`]. Out: a [`HttpResponse`] whose body is read on demand, or a [`HttpError`] with ansible-core's
 //! message.
 //!
 //! **Invariant:** names are resolved by `resolve`, never by the C library; a redirect to another host never passes on
@@ -18,14 +18,14 @@ mod tls;
 mod url;
 
 pub use auth::credentials_from_netrc;
-pub use body::Body;
+pub use body::ResponseBody;
 pub use url::Url;
 
 use crate::system::process::Cancel;
 use std::collections::HashMap;
 use std::io::{self, Write as _};
 use std::time::Duration;
-pub use stream::Stream;
+pub use stream::HttpStream;
 
 /// Which redirects are followed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,7 +42,7 @@ pub enum Redirects {
 
 /// How the server's certificate is checked, and which certificate the client has.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Tls {
+pub struct TlsOptions {
     /// Accept any certificate.
     pub insecure: bool,
     /// Accept a trusted certificate for any host name.
@@ -57,7 +57,7 @@ pub struct Tls {
 
 /// An HTTP request.
 #[derive(Clone)]
-pub struct Request {
+pub struct HttpRequest {
     /// `GET`, `POST`, …
     pub method: String,
     /// URL.
@@ -79,7 +79,7 @@ pub struct Request {
     /// Maximum time without any progress.
     pub timeout: Duration,
     /// Settings for TLS.
-    pub tls: Tls,
+    pub tls: TlsOptions,
     /// Unix socket to connect to instead of the URL's host.
     pub unix_socket: Option<String>,
     /// Variables that select a proxy (`http_proxy`, …). `None`: no proxy is used.
@@ -92,10 +92,10 @@ pub struct Request {
     pub cancel: Cancel,
 }
 
-impl Request {
+impl HttpRequest {
     /// A plain GET with the defaults of Ansible's modules.
     pub fn get(url: &str) -> Self {
-        Request {
+        HttpRequest {
             method: "GET".into(),
             url: url.into(),
             headers: Vec::new(),
@@ -106,7 +106,7 @@ impl Request {
             redirects: Redirects::Urllib,
             unredirected: Vec::new(),
             timeout: Duration::from_secs(10),
-            tls: Tls::default(),
+            tls: TlsOptions::default(),
             unix_socket: None,
             proxy_environment: None,
             decompress: true,
@@ -121,7 +121,7 @@ impl Request {
 }
 
 /// An HTTP response.
-pub struct Response {
+pub struct HttpResponse {
     /// Status code.
     pub status: u16,
     /// Text after the status code.
@@ -133,10 +133,10 @@ pub struct Response {
     /// Whether too many redirects were followed, so that this one was not.
     pub endless: bool,
     /// Body, which is read on demand.
-    pub body: Body,
+    pub body: ResponseBody,
 }
 
-impl Response {
+impl HttpResponse {
     /// The value of a header; the last one if there are several.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers
@@ -169,7 +169,7 @@ impl Response {
 
 /// Why a request has no response.
 #[derive(Debug, thiserror::Error)]
-pub enum Trouble {
+pub enum HttpError {
     /// The URL is invalid.
     #[error("unknown url type: '{0}'")]
     Url(String),
@@ -187,26 +187,26 @@ pub enum Trouble {
     Cancelled,
 }
 
-impl Trouble {
+impl HttpError {
     /// The error after a failure on an open connection.
-    fn broken(error: &io::Error, cancel: &Cancel) -> Trouble {
+    fn broken(error: &io::Error, cancel: &Cancel) -> HttpError {
         if cancel.is_cancelled() {
-            return Trouble::Cancelled;
+            return HttpError::Cancelled;
         }
         match error.kind() {
-            io::ErrorKind::TimedOut | io::ErrorKind::WouldBlock => Trouble::Broken("timed out".into()),
+            io::ErrorKind::TimedOut | io::ErrorKind::WouldBlock => HttpError::Broken("timed out".into()),
             io::ErrorKind::UnexpectedEof => {
-                Trouble::Nonsense("Remote end closed connection without response".into())
+                HttpError::Nonsense("Remote end closed connection without response".into())
             }
-            _ => Trouble::Broken(crate::system::process::errno(error)),
+            _ => HttpError::Broken(crate::system::process::errno(error)),
         }
     }
 }
 
 /// Sends the request, follows redirects as configured, and returns the response.
-pub fn fetch(request: &Request) -> Result<Response, Trouble> {
+pub fn fetch(request: &HttpRequest) -> Result<HttpResponse, HttpError> {
     let mut request = request.clone();
-    let mut url = Url::parse(&request.url).ok_or_else(|| Trouble::Url(request.url.clone()))?;
+    let mut url = Url::parse(&request.url).ok_or_else(|| HttpError::Url(request.url.clone()))?;
     if let Some((user, password)) = url.take_credentials() {
         request.credentials = Some((user, password));
         request.force_basic_auth = true;
@@ -224,11 +224,11 @@ pub fn fetch(request: &Request) -> Result<Response, Trouble> {
         redirect(&mut request, &response, &url, &target);
         url = target;
     }
-    Err(Trouble::Broken("too many redirects".into()))
+    Err(HttpError::Broken("too many redirects".into()))
 }
 
 /// The target of a redirect, if it is to be followed.
-fn redirect_target(request: &Request, response: &Response, url: &Url) -> Option<Url> {
+fn redirect_target(request: &HttpRequest, response: &HttpResponse, url: &Url) -> Option<Url> {
     if !matches!(response.status, 301 | 302 | 303 | 307 | 308) {
         return None;
     }
@@ -244,7 +244,7 @@ fn redirect_target(request: &Request, response: &Response, url: &Url) -> Option<
 }
 
 /// Changes the request to the one for a redirect's target.
-fn redirect(request: &mut Request, response: &Response, from: &Url, to: &Url) {
+fn redirect(request: &mut HttpRequest, response: &HttpResponse, from: &Url, to: &Url) {
     let keeps = matches!(response.status, 307 | 308);
     if !keeps {
         let becomes_get = match response.status {
@@ -271,7 +271,7 @@ fn redirect(request: &mut Request, response: &Response, from: &Url, to: &Url) {
 }
 
 /// Sends a request. If the server demands credentials, sends it again with them.
-fn send_with_credentials(request: &Request, url: &Url) -> Result<Response, Trouble> {
+fn send_with_credentials(request: &HttpRequest, url: &Url) -> Result<HttpResponse, HttpError> {
     let credentials =
         request.credentials.clone().or_else(|| credentials_from_netrc(request.netrc.as_deref()?, &url.host));
     let at_once =
@@ -294,12 +294,12 @@ fn send_with_credentials(request: &Request, url: &Url) -> Result<Response, Troub
 }
 
 /// Sends a request on a new connection.
-fn send(request: &Request, url: &Url, authorization: Option<&str>) -> Result<Response, Trouble> {
+fn send(request: &HttpRequest, url: &Url, authorization: Option<&str>) -> Result<HttpResponse, HttpError> {
     let proxy = request.proxy_environment.as_ref().and_then(|variables| proxy::proxy_for(url, variables));
-    let mut stream = Stream::open(request, url, proxy.as_ref())?;
+    let mut stream = HttpStream::open(request, url, proxy.as_ref())?;
     let plain_proxy = proxy.filter(|_| url.scheme == "http" && request.unix_socket.is_none());
     let head = head(request, url, authorization, plain_proxy.as_ref())?;
-    let broken = |error: io::Error| Trouble::broken(&error, &request.cancel);
+    let broken = |error: io::Error| HttpError::broken(&error, &request.cancel);
     let sent = stream.write_all(head.as_bytes()).and_then(|()| match &request.body {
         Some(body) => stream.write_all(body),
         None => Ok(()),
@@ -315,16 +315,16 @@ fn send(request: &Request, url: &Url, authorization: Option<&str>) -> Result<Res
 
 /// The request line and the headers.
 fn head(
-    request: &Request,
+    request: &HttpRequest,
     url: &Url,
     authorization: Option<&str>,
     proxy: Option<&proxy::Proxy>,
-) -> Result<String, Trouble> {
+) -> Result<String, HttpError> {
     let target = if proxy.is_some() { url.text() } else { url.target() };
     let mut head = format!("{} {target} HTTP/1.1\r\nAccept-Encoding: identity\r\n", request.method);
     let mut add_header = |name: &str, value: &str| {
         if name.contains(['\r', '\n', ':']) || value.contains(['\r', '\n']) {
-            return Err(Trouble::Broken(format!("Invalid header value {value:?}")));
+            return Err(HttpError::Broken(format!("Invalid header value {value:?}")));
         }
         head.push_str(name);
         head.push_str(": ");
@@ -396,7 +396,7 @@ mod tests {
         format!("HTTP/1.1 {head}\r\nContent-Length: {}\r\n\r\n{body}", body.len())
     }
 
-    fn read(response: &mut Response) -> String {
+    fn read(response: &mut HttpResponse) -> String {
         let mut text = String::new();
         response.body.read_to_string(&mut text).unwrap();
         text
@@ -413,7 +413,7 @@ mod tests {
             ("HTTP/1.1 204 No Content\r\n\r\n".to_owned(), ""),
         ] {
             let (url, _server) = serve(vec![answer.clone()]);
-            let mut response = fetch(&Request::get(&url)).unwrap();
+            let mut response = fetch(&HttpRequest::get(&url)).unwrap();
             assert_eq!(read(&mut response), expected, "{answer}");
         }
     }
@@ -422,7 +422,7 @@ mod tests {
     fn post_without_a_body_sends_content_length() {
         for (method, length) in [("POST", true), ("PUT", true), ("GET", false), ("DELETE", false)] {
             let (url, server) = serve(vec![answer("200 OK", "")]);
-            fetch(&Request { method: method.into(), ..Request::get(&url) }).unwrap();
+            fetch(&HttpRequest { method: method.into(), ..HttpRequest::get(&url) }).unwrap();
             let head = server.join().unwrap().remove(0);
             assert_eq!(head.contains("Content-Length: 0\r\n"), length, "{method}");
             assert!(!head.contains("Content-Type"), "{method}");
@@ -432,7 +432,7 @@ mod tests {
     #[test]
     fn a_body_that_is_cut_short_is_an_error() {
         let (url, _server) = serve(vec!["HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nshort".into()]);
-        let mut response = fetch(&Request::get(&url)).unwrap();
+        let mut response = fetch(&HttpRequest::get(&url)).unwrap();
         let error = response.body.read_to_end(&mut Vec::new()).unwrap_err();
         assert_eq!(error.to_string(), "IncompleteRead(5 bytes read, 95 more expected)");
     }
@@ -442,11 +442,11 @@ mod tests {
         for (status, method, sent) in [("303 See", "GET", false), ("307 Temporary", "POST", true)] {
             let there = answer(&format!("{status}\r\nLocation: /b?x=1"), "");
             let (url, server) = serve(vec![there, answer("200 OK", "done")]);
-            let request = Request {
+            let request = HttpRequest {
                 method: "POST".into(),
                 body: Some(b"data".to_vec()),
                 redirects: Redirects::All,
-                ..Request::get(&format!("{url}/a"))
+                ..HttpRequest::get(&format!("{url}/a"))
             };
             let mut response = fetch(&request).unwrap();
             assert_eq!(read(&mut response), "done");
@@ -462,7 +462,7 @@ mod tests {
         let (other, other_server) = serve(vec![answer("200 OK", "")]);
         let away = answer(&format!("302 Found\r\nLocation: {other}/"), "");
         let (url, server) = serve(vec![challenge, away]);
-        let request = Request { credentials: Some(("u".into(), "p".into())), ..Request::get(&url) };
+        let request = HttpRequest { credentials: Some(("u".into(), "p".into())), ..HttpRequest::get(&url) };
         assert_eq!(fetch(&request).unwrap().status, 200);
         let heads = server.join().unwrap();
         assert!(!heads[0].contains("Authorization"));
@@ -474,7 +474,7 @@ mod tests {
     fn endless_redirects_are_detected() {
         let circle = || answer("302 Found\r\nLocation: /", "");
         let (url, _server) = serve((0..6).map(|_| circle()).collect());
-        let response = fetch(&Request::get(&url)).unwrap();
+        let response = fetch(&HttpRequest::get(&url)).unwrap();
         assert!(response.endless && response.message().contains("infinite loop"));
     }
 
@@ -489,12 +489,12 @@ mod tests {
             (refused.as_str(), "Request failed: <urlopen error [Errno 111] Connection refused>"),
             ("ftp://127.0.0.1/x", "Request failed: <urlopen error unknown url type: ftp>"),
         ] {
-            let error = fetch(&Request::get(url)).err().unwrap();
+            let error = fetch(&HttpRequest::get(url)).err().unwrap();
             assert_eq!(error.to_string(), expected, "{url}");
         }
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let silent = format!("http://{}", listener.local_addr().unwrap());
-        let request = Request { timeout: Duration::from_millis(50), ..Request::get(&silent) };
+        let request = HttpRequest { timeout: Duration::from_millis(50), ..HttpRequest::get(&silent) };
         assert_eq!(fetch(&request).err().unwrap().to_string(), "Connection failure: timed out");
     }
 
@@ -502,7 +502,8 @@ mod tests {
     fn headers_with_line_breaks_are_refused() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
-        let request = Request { headers: vec![("X".into(), "a\r\nEvil: 1".into())], ..Request::get(&url) };
+        let request =
+            HttpRequest { headers: vec![("X".into(), "a\r\nEvil: 1".into())], ..HttpRequest::get(&url) };
         assert!(fetch(&request).err().unwrap().to_string().contains("Invalid header value"));
     }
 }

@@ -9,13 +9,13 @@ mod auth;
 mod login;
 mod wire;
 
-pub use login::{LOGIN, Login, with_login};
+pub use login::{LOGIN, MysqlLogin, with_login};
 
 use crate::module::{Ctx, Failure};
-use crate::system::http::Stream;
+use crate::system::http::HttpStream;
 use quorate_value::{Dict, Value, repr};
 use std::io::{BufReader, Read as _, Write as _};
-use wire::{Bytes, Column};
+use wire::{Column, PacketReader};
 
 /// Maximum size of a result, in bytes. Tasks cannot return more.
 const MAX_ANSWER: usize = 128 << 20;
@@ -31,26 +31,26 @@ mod capability {
 /// An error of the server or of the connection.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("({code}, {})", repr(&Value::from(text.as_str())))]
-pub struct Trouble {
+pub struct MysqlError {
     /// MySQL's error number.
     pub code: u16,
     /// The message.
     pub text: String,
 }
 
-impl Trouble {
+impl MysqlError {
     fn new(code: u16, text: impl Into<String>) -> Self {
-        Trouble { code, text: text.into() }
+        MysqlError { code, text: text.into() }
     }
 
     fn lost(error: &std::io::Error) -> Self {
-        Trouble::new(2013, format!("Lost connection to MySQL server during query ({error})"))
+        MysqlError::new(2013, format!("Lost connection to MySQL server during query ({error})"))
     }
 }
 
 /// The result of a statement.
 #[derive(Debug, Default)]
-pub struct Answer {
+pub struct StatementResult {
     columns: Vec<Column>,
     rows: Vec<Vec<Option<Vec<u8>>>>,
     affected: u64,
@@ -58,7 +58,7 @@ pub struct Answer {
     pub warnings: u16,
 }
 
-impl Answer {
+impl StatementResult {
     /// Number of rows that the statement returned or changed.
     pub fn count(&self) -> u64 {
         if self.columns.is_empty() { self.affected } else { self.rows.len() as u64 }
@@ -88,24 +88,24 @@ impl Answer {
 }
 
 /// An open connection.
-pub struct Server {
-    stream: BufReader<Stream>,
+pub struct MysqlConnection {
+    stream: BufReader<HttpStream>,
     sequence: u8,
     version: String,
     /// Passwords may be sent as plain text, because the connection uses TLS or a Unix socket.
     private: bool,
 }
 
-impl Server {
+impl MysqlConnection {
     /// Connects and authenticates.
-    pub fn connect(login: &Login, ctx: &Ctx) -> Result<Server, Trouble> {
+    pub fn connect(login: &MysqlLogin, ctx: &Ctx) -> Result<MysqlConnection, MysqlError> {
         let (stream, private) = login.open(ctx)?;
         let mut server =
-            Server { stream: BufReader::new(stream), sequence: 0, version: String::new(), private };
+            MysqlConnection { stream: BufReader::new(stream), sequence: 0, version: String::new(), private };
         let handshake = server.packet()?;
-        let mut handshake = Bytes::new(&handshake);
+        let mut handshake = PacketReader::new(&handshake);
         if handshake.byte()? != 10 {
-            return Err(Trouble::new(2007, "Protocol mismatch"));
+            return Err(MysqlError::new(2007, "Protocol mismatch"));
         }
         server.version = handshake.until_zero()?;
         handshake.take(4)?;
@@ -132,21 +132,22 @@ impl Server {
         let mut reply = [&wanted.to_le_bytes()[..], &(1u32 << 30).to_le_bytes(), &[45], &[0; 23]].concat();
         if let Some(tls) = &login.tls {
             if wanted & capability::TLS == 0 {
-                return Err(Trouble::new(
+                return Err(MysqlError::new(
                     2026,
                     "SSL connection error: SSL is required but the server doesn't support it",
                 ));
             }
             server.send(&reply)?;
-            let Server { stream, sequence, version, .. } = server;
+            let MysqlConnection { stream, sequence, version, .. } = server;
             let secured = stream.into_inner().secure(tls, &login.host, &ctx.cancel);
             let stream = secured.map_err(|why| login.unreachable(&why.to_string()))?;
-            server = Server { stream: BufReader::new(stream), sequence, version, private: true };
+            server = MysqlConnection { stream: BufReader::new(stream), sequence, version, private: true };
         }
         reply.extend(login.user.as_bytes());
         reply.push(0);
         let secret = auth::scramble(&plugin, &login.password, &salt, server.private).unwrap_or_default();
-        reply.push(u8::try_from(secret.len()).map_err(|_| Trouble::new(2059, "the password is too long"))?);
+        reply
+            .push(u8::try_from(secret.len()).map_err(|_| MysqlError::new(2059, "the password is too long"))?);
         reply.extend(&secret);
         if let Some(database) = login.database.as_ref().filter(|_| wanted & capability::DATABASE != 0) {
             reply.extend(database.as_bytes());
@@ -161,17 +162,22 @@ impl Server {
         Ok(server)
     }
 
-    fn authenticate(&mut self, mut plugin: String, mut salt: Vec<u8>, password: &str) -> Result<(), Trouble> {
+    fn authenticate(
+        &mut self,
+        mut plugin: String,
+        mut salt: Vec<u8>,
+        password: &str,
+    ) -> Result<(), MysqlError> {
         loop {
             let answer = self.packet()?;
             match answer.split_first() {
                 Some((0, _)) => return Ok(()),
                 Some((0xfe, rest)) => {
-                    let mut rest = Bytes::new(rest);
+                    let mut rest = PacketReader::new(rest);
                     plugin = rest.until_zero().unwrap_or_else(|_| "mysql_old_password".into());
                     salt = rest.rest().iter().copied().take(20).collect();
                     let secret = auth::scramble(&plugin, password, &salt, self.private).ok_or_else(|| {
-                        Trouble::new(2059, format!("Authentication plugin '{plugin}' not configured"))
+                        MysqlError::new(2059, format!("Authentication plugin '{plugin}' not configured"))
                     })?;
                     self.send(&secret)?;
                 }
@@ -183,7 +189,7 @@ impl Server {
                 Some((1, [4])) => self.send(&[2])?,
                 Some((1, key)) => {
                     let secret = auth::encrypted(password, &salt, key).ok_or_else(|| {
-                        Trouble::new(2061, format!("Authentication plugin '{plugin}' sent no public key"))
+                        MysqlError::new(2061, format!("Authentication plugin '{plugin}' sent no public key"))
                     })?;
                     self.send(&secret)?;
                 }
@@ -204,7 +210,7 @@ impl Server {
     }
 
     /// Runs one statement.
-    pub fn query(&mut self, statement: &str) -> Result<Answer, Trouble> {
+    pub fn query(&mut self, statement: &str) -> Result<StatementResult, MysqlError> {
         self.sequence = 0;
         self.send(&[&[3], quorate_value::raw::encode(statement).as_slice()].concat())?;
         let (answer, mut more) = self.read_answer()?;
@@ -215,31 +221,32 @@ impl Server {
         Ok(answer)
     }
 
-    fn read_answer(&mut self) -> Result<(Answer, bool), Trouble> {
+    fn read_answer(&mut self) -> Result<(StatementResult, bool), MysqlError> {
         const MORE_RESULTS: u16 = 8;
         let head = self.packet()?;
-        let mut bytes = Bytes::new(&head);
+        let mut bytes = PacketReader::new(&head);
         let columns = match head.first() {
             Some(0) => {
                 bytes.byte()?;
                 let affected = bytes.number()?;
                 bytes.number()?;
                 let status = bytes.short()?;
-                let answer = Answer { affected, warnings: bytes.short()?, ..Answer::default() };
+                let answer =
+                    StatementResult { affected, warnings: bytes.short()?, ..StatementResult::default() };
                 return Ok((answer, status & MORE_RESULTS != 0));
             }
             Some(0xfb) => {
                 // Answers the server's request for a file with an empty one, and skips the result.
                 self.send(&[])?;
                 self.packet()?;
-                return Err(Trouble::new(
+                return Err(MysqlError::new(
                     2068,
                     "LOAD DATA LOCAL INFILE file request rejected due to restrictions on access.",
                 ));
             }
             _ => bytes.number()?,
         };
-        let mut answer = Answer::default();
+        let mut answer = StatementResult::default();
         for _ in 0..columns {
             let column = self.packet()?;
             answer.columns.push(Column::read(&column)?);
@@ -249,21 +256,21 @@ impl Server {
         loop {
             let row = self.packet()?;
             if row.first() == Some(&0xfe) && row.len() < 9 {
-                let mut end = Bytes::new(&row[1..]);
+                let mut end = PacketReader::new(&row[1..]);
                 answer.warnings = end.short()?;
                 return Ok((answer, end.short()? & MORE_RESULTS != 0));
             }
             size += row.len();
             if size > MAX_ANSWER {
-                return Err(Trouble::new(2027, "the result is larger than 128 MB: select fewer rows"));
+                return Err(MysqlError::new(2027, "the result is larger than 128 MB: select fewer rows"));
             }
-            let mut row = Bytes::new(&row);
+            let mut row = PacketReader::new(&row);
             let fields: Result<_, _> = answer.columns.iter().map(|_| row.field()).collect();
             answer.rows.push(fields?);
         }
     }
 
-    fn send(&mut self, bytes: &[u8]) -> Result<(), Trouble> {
+    fn send(&mut self, bytes: &[u8]) -> Result<(), MysqlError> {
         const MAX_PACKET: usize = 0xff_ffff;
         let mut rest = bytes;
         loop {
@@ -272,35 +279,35 @@ impl Server {
             head[3] = self.sequence;
             self.sequence = self.sequence.wrapping_add(1);
             let packet = [&head, now].concat();
-            self.stream.get_mut().write_all(&packet).map_err(|error| Trouble::lost(&error))?;
+            self.stream.get_mut().write_all(&packet).map_err(|error| MysqlError::lost(&error))?;
             if now.len() < MAX_PACKET {
-                return self.stream.get_mut().flush().map_err(|error| Trouble::lost(&error));
+                return self.stream.get_mut().flush().map_err(|error| MysqlError::lost(&error));
             }
             rest = later;
         }
     }
 
     /// Reads the next packet. If the server sends an error, it is returned as one.
-    fn packet(&mut self) -> Result<Vec<u8>, Trouble> {
+    fn packet(&mut self) -> Result<Vec<u8>, MysqlError> {
         let mut all = Vec::new();
         loop {
             let mut head = [0; 4];
-            self.stream.read_exact(&mut head).map_err(|error| Trouble::lost(&error))?;
+            self.stream.read_exact(&mut head).map_err(|error| MysqlError::lost(&error))?;
             let size = u32::from_le_bytes([head[0], head[1], head[2], 0]) as usize;
             self.sequence = head[3].wrapping_add(1);
             if all.len() + size > MAX_ANSWER {
-                return Err(Trouble::new(2020, "Got packet bigger than 'max_allowed_packet' bytes"));
+                return Err(MysqlError::new(2020, "Got packet bigger than 'max_allowed_packet' bytes"));
             }
             let from = all.len();
             all.resize(from + size, 0);
-            self.stream.read_exact(&mut all[from..]).map_err(|error| Trouble::lost(&error))?;
+            self.stream.read_exact(&mut all[from..]).map_err(|error| MysqlError::lost(&error))?;
             if size < 0xff_ffff {
                 break;
             }
         }
         match all.split_first() {
             Some((0xff, rest)) => {
-                let mut rest = Bytes::new(rest);
+                let mut rest = PacketReader::new(rest);
                 let code = rest.short()?;
                 let text = String::from_utf8_lossy(rest.rest()).into_owned();
                 // After the handshake, the message starts with `#` and an SQL state of five characters.
@@ -308,7 +315,7 @@ impl Server {
                     Some(rest) => rest.get(5..).unwrap_or_default().to_owned(),
                     None => text,
                 };
-                Err(Trouble { code, text })
+                Err(MysqlError { code, text })
             }
             _ => Ok(all),
         }
@@ -316,7 +323,7 @@ impl Server {
 }
 
 /// A failure whose message has the error in the form of the original modules.
-pub fn failed(what: &str, trouble: &Trouble) -> Failure {
+pub fn failed(what: &str, trouble: &MysqlError) -> Failure {
     Failure::new(format!("{what}{trouble}"))
 }
 
@@ -354,7 +361,7 @@ mod tests {
 
     #[test]
     fn errors_are_printed_as_by_python() {
-        let error = Trouble::new(1045, "Access denied for user 'x'@'localhost'");
+        let error = MysqlError::new(1045, "Access denied for user 'x'@'localhost'");
         assert_eq!(error.to_string(), r#"(1045, "Access denied for user 'x'@'localhost'")"#);
     }
 }

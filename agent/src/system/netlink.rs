@@ -1,6 +1,6 @@
 //! Reads addresses and routes from the kernel, over a netlink socket.
 //!
-//! In: requests. Out: [`Address`]es and [`Route`]s. This replaces a dozen runs of `ip`, which need not be installed.
+//! In: requests. Out: [`InterfaceAddress`]es and [`Route`]s. This replaces a dozen runs of `ip`, which need not be installed.
 //!
 //! **Invariant:** reads only. A reply that is truncated or invalid is skipped.
 
@@ -20,7 +20,7 @@ const SECONDARY: u32 = 1;
 
 /// An address of an interface.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Address {
+pub struct InterfaceAddress {
     /// Number of the interface.
     pub interface: u32,
     /// Address of the interface.
@@ -59,7 +59,7 @@ pub struct Route {
 }
 
 /// All addresses, in the kernel's order.
-pub fn addresses() -> io::Result<Vec<Address>> {
+pub fn addresses() -> io::Result<Vec<InterfaceAddress>> {
     let replies = request(GET_ADDRESSES, DUMP, &[0; 8])?;
     Ok(replies.iter().filter_map(|message| parse_address(message)).collect())
 }
@@ -192,7 +192,7 @@ fn ip(bytes: &[u8]) -> Option<IpAddr> {
     }
 }
 
-fn parse_address(message: &[u8]) -> Option<Address> {
+fn parse_address(message: &[u8]) -> Option<InterfaceAddress> {
     let (mut local, mut address, mut broadcast, mut label) = (None, None, None, None);
     let mut flags = u32::from(*message.get(2)?);
     for (kind, value) in attributes(message.get(8..)?) {
@@ -206,7 +206,7 @@ fn parse_address(message: &[u8]) -> Option<Address> {
         }
     }
     let own = local.or(address)?;
-    Some(Address {
+    Some(InterfaceAddress {
         interface: number(message, 4)?,
         local: own,
         peer: address.filter(|address| *address != own),

@@ -8,8 +8,8 @@
 //! In: `member/snap/db`, created from a snapshot. Out: the same file, in which those keys have other names of the same
 //! length, so that no data moves. All members of a cluster get the same change.
 
-use crate::system::bolt::{self, Entry};
-use crate::system::wal::{self, Part};
+use crate::system::bolt::{self, BucketEntry};
+use crate::system::wal::{self, ProtobufField};
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Result;
@@ -27,7 +27,7 @@ const HIDDEN: &[u8] = b"-";
 pub fn hide_outdated(database: &Path, check: bool) -> Result<Vec<String>> {
     let file = File::options().read(true).write(!check).open(database)?;
     let (mut folders, mut found) = (BTreeSet::new(), Vec::new());
-    bolt::each(&file, "key", |entry| {
+    bolt::for_each_entry(&file, "key", |entry| {
         let Some((key, offset)) = key_of(entry) else { return Ok(()) };
         let Some((folder, name)) = key.rsplit_once('/') else { return Ok(()) };
         if name == MARK {
@@ -50,8 +50,10 @@ pub fn hide_outdated(database: &Path, check: bool) -> Result<Vec<String>> {
 
 /// The key in an entry of etcd's bucket `key`, and its offset in the file. It is the first field of a
 /// `mvccpb.KeyValue`.
-fn key_of<'a>(entry: &Entry<'a>) -> Option<(&'a str, u64)> {
-    let Some((1, Part::Bytes(key))) = wal::fields(entry.value).into_iter().next() else { return None };
+fn key_of<'a>(entry: &BucketEntry<'a>) -> Option<(&'a str, u64)> {
+    let Some((1, ProtobufField::Bytes(key))) = wal::fields(entry.value).into_iter().next() else {
+        return None;
+    };
     let before = key.as_ptr().addr() - entry.value.as_ptr().addr();
     Some((std::str::from_utf8(key).ok()?, entry.offset + before as u64))
 }
@@ -70,7 +72,7 @@ mod tests {
 
     fn keys(database: &Path) -> Vec<String> {
         let mut keys = Vec::new();
-        bolt::each(&File::open(database).unwrap(), "key", |entry| {
+        bolt::for_each_entry(&File::open(database).unwrap(), "key", |entry| {
             keys.push(key_of(entry).unwrap().0.to_owned());
             Ok(())
         })

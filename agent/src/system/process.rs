@@ -131,7 +131,7 @@ impl Output {
 
 /// Why a program has no output.
 #[derive(Debug, thiserror::Error)]
-pub enum RunError {
+pub enum CommandFailure {
     /// The program could not be started.
     #[error("{}", errno(.0))]
     Start(#[source] io::Error),
@@ -253,17 +253,17 @@ impl Command {
     }
 
     /// Runs the program to its end, and cannot be cancelled.
-    pub fn run_quietly(&self) -> Result<Output, RunError> {
+    pub fn run_quietly(&self) -> Result<Output, CommandFailure> {
         self.run(&Cancel::default())
     }
 
     /// Runs the program until it ends or the job is cancelled.
-    pub fn run(&self, cancel: &Cancel) -> Result<Output, RunError> {
+    pub fn run(&self, cancel: &Cancel) -> Result<Output, CommandFailure> {
         if cancel.is_cancelled() {
-            return Err(RunError::Cancelled);
+            return Err(CommandFailure::Cancelled);
         }
         let mut command = self.prepare()?;
-        let mut child = start(&mut command).map_err(RunError::Start)?;
+        let mut child = start(&mut command).map_err(CommandFailure::Start)?;
         let group = Pid::from_child(&child);
         cancel.add_group(group);
         // Becomes readable when the program ends. Kernels before 5.3 do not support it; then the state is checked every
@@ -291,19 +291,22 @@ impl Command {
             }
         })();
         cancel.remove_group(group);
-        let ended: std::process::ExitStatus = ended.map_err(|error: io::Error| RunError::Io(error))?;
+        let ended: std::process::ExitStatus = ended.map_err(|error: io::Error| CommandFailure::Io(error))?;
         if cancel.is_cancelled() {
-            return Err(RunError::Cancelled);
+            return Err(CommandFailure::Cancelled);
         }
         output.rc = ended.code().unwrap_or_else(|| -ended.signal().unwrap_or(1));
         if output.dropped > 0 {
-            return Err(RunError::TooMuch { wrote: LARGEST_OUTPUT as u64 + output.dropped, rc: output.rc });
+            return Err(CommandFailure::TooMuch {
+                wrote: LARGEST_OUTPUT as u64 + output.dropped,
+                rc: output.rc,
+            });
         }
         Ok(output)
     }
 
-    fn prepare(&self) -> Result<std::process::Command, RunError> {
-        let missing = || RunError::Start(io::Error::from_raw_os_error(2));
+    fn prepare(&self) -> Result<std::process::Command, CommandFailure> {
+        let missing = || CommandFailure::Start(io::Error::from_raw_os_error(2));
         let program = self.executable.as_ref().or(self.argv.first()).ok_or_else(missing)?;
         let program = self.find(program).ok_or_else(missing)?;
         let mut command = if let Some(mask) = self.umask {
@@ -326,7 +329,7 @@ impl Command {
             if let Err(error) = std::fs::read_dir(directory)
                 && error.kind() != io::ErrorKind::PermissionDenied
             {
-                return Err(RunError::Directory(directory.clone(), error));
+                return Err(CommandFailure::Directory(directory.clone(), error));
             }
             command.current_dir(directory);
         }
@@ -503,7 +506,7 @@ mod tests {
         };
         assert!(read("abcd", &mut output) && read("efghi", &mut output) && read("j", &mut output));
         assert_eq!((output.stdout.as_slice(), output.dropped), (b"abcd".as_slice(), 6));
-        let words = RunError::TooMuch { wrote: 200 << 20, rc: 0 }.to_string();
+        let words = CommandFailure::TooMuch { wrote: 200 << 20, rc: 0 }.to_string();
         assert!(words.contains("wrote 200 MB") && words.contains("at most 128 MB"), "{words}");
     }
 
@@ -512,7 +515,7 @@ mod tests {
         let none = Command::new(["no-such-program-here"]).run_quietly().unwrap_err();
         assert_eq!(none.to_string(), "[Errno 2] No such file or directory");
         let nowhere = Command::new(["true"]).directory("/no/such/place").run_quietly().unwrap_err();
-        assert!(matches!(nowhere, RunError::Directory(..)));
+        assert!(matches!(nowhere, CommandFailure::Directory(..)));
     }
 
     #[test]
@@ -535,12 +538,12 @@ mod tests {
         let waiting = std::thread::spawn(move || slow.run(&other));
         std::thread::sleep(Duration::from_millis(50));
         cancel.cancel();
-        assert!(matches!(waiting.join().unwrap(), Err(RunError::Cancelled)));
+        assert!(matches!(waiting.join().unwrap(), Err(CommandFailure::Cancelled)));
     }
 
     #[test]
     fn command_uses_its_own_path_variable() {
         let found = Command::new(["sh", "-c", "true"]).env("PATH", "/nowhere").run_quietly();
-        assert!(matches!(found, Err(RunError::Start(_))));
+        assert!(matches!(found, Err(CommandFailure::Start(_))));
     }
 }

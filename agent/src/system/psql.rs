@@ -7,7 +7,7 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure};
-use crate::spec::{Kind, Lit, Param, joined};
+use crate::spec::{ConstValue, Param, ParamType, joined};
 use crate::system::process::{Output, errno};
 use crate::system::scratch::Scratch;
 use quorate_value::{Value, from_json_str, str_of};
@@ -38,8 +38,8 @@ pub const fn with_login<const OWN: usize, const ALL: usize>(own: [Param; OWN]) -
             .doc("File with the CA certificates to check the server's certificate against."),
         Param::path("ssl_cert").doc("File with the client certificate."),
         Param::path("ssl_key").doc("File with the key of the client certificate."),
-        Param::new("connect_params", Kind::Dict)
-            .default(Lit::EmptyDict)
+        Param::new("connect_params", ParamType::Dict)
+            .default(ConstValue::EmptyDict)
             .doc("More libpq connection parameters. They override the other parameters."),
         Param::str("session_role").doc("Role to switch to after connecting."),
         Param::bool("trust_input")
@@ -50,7 +50,7 @@ pub const fn with_login<const OWN: usize, const ALL: usize>(own: [Param; OWN]) -
 }
 
 /// A server, a database and a user.
-pub struct Server<'a> {
+pub struct PsqlConnection<'a> {
     ctx: &'a Ctx,
     program: String,
     environment: Vec<(&'static str, String)>,
@@ -90,9 +90,9 @@ impl SqlError {
     }
 }
 
-impl<'a> Server<'a> {
+impl<'a> PsqlConnection<'a> {
     /// Reads the connection from the task's parameters.
-    pub fn of(args: &Args, ctx: &'a Ctx, database: &str) -> Result<Server<'a>, Failure> {
+    pub fn of(args: &Args, ctx: &'a Ctx, database: &str) -> Result<PsqlConnection<'a>, Failure> {
         let host = args.text("login_host");
         let socket = args.text("login_unix_socket");
         let host = if matches!(host, "" | "localhost") && !socket.is_empty() { socket } else { host };
@@ -127,16 +127,16 @@ impl<'a> Server<'a> {
             }
         }
         let role = args.nonempty("session_role").map(str::to_owned);
-        Ok(Server { ctx, program: ctx.program("psql")?, environment, more, secrets, role })
+        Ok(PsqlConnection { ctx, program: ctx.program("psql")?, environment, more, secrets, role })
     }
 
     /// The same connection, but with another database.
     #[must_use]
-    pub fn database(&self, name: &str) -> Server<'a> {
+    pub fn database(&self, name: &str) -> PsqlConnection<'a> {
         let mut environment = self.environment.clone();
         environment.retain(|(key, _)| *key != "PGDATABASE");
         environment.push(("PGDATABASE", name.to_owned()));
-        Server {
+        PsqlConnection {
             ctx: self.ctx,
             program: self.program.clone(),
             environment,

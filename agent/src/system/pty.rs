@@ -15,7 +15,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 /// What to do after the program has printed something.
-pub enum Turn {
+pub enum PtyAction {
     /// Wait for more output.
     Wait,
     /// Type this. The next call gets only the output that follows.
@@ -26,7 +26,7 @@ pub enum Turn {
 
 /// The result of a program on a terminal.
 #[derive(Debug, Default)]
-pub struct Talk {
+pub struct PtyOutput {
     /// All output.
     pub printed: Vec<u8>,
     /// Exit status; `None` if the program was stopped.
@@ -37,13 +37,13 @@ pub struct Talk {
 
 /// Runs a program on a terminal, and passes its output to `answer`. `timeout` is the maximum time until something is
 /// typed, and starts again after that.
-pub fn talk(
+pub fn run_on_terminal(
     mut command: Command,
     echo: bool,
     timeout: Option<Duration>,
     cancel: &Cancel,
-    answer: &mut dyn FnMut(&[u8]) -> Turn,
-) -> io::Result<Talk> {
+    answer: &mut dyn FnMut(&[u8]) -> PtyAction,
+) -> io::Result<PtyOutput> {
     let master = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC)?;
     grantpt(&master)?;
     unlockpt(&master)?;
@@ -60,19 +60,19 @@ pub fn talk(
     let mut child = super::process::start(&mut command)?;
     drop(command);
     drop(slave);
-    let mut talk = Talk::default();
+    let mut output = PtyOutput::default();
     let mut settled = 0;
     let mut deadline = timeout.map(super::clock::deadline);
     let ended = loop {
         if cancel.is_cancelled() {
             break None;
         }
-        if read(&master, &mut talk.printed)? {
-            match answer(&talk.printed[settled..]) {
-                Turn::Wait => {}
-                Turn::Stop => break None,
-                Turn::Type(bytes) => {
-                    settled = talk.printed.len();
+        if read(&master, &mut output.printed)? {
+            match answer(&output.printed[settled..]) {
+                PtyAction::Wait => {}
+                PtyAction::Stop => break None,
+                PtyAction::Type(bytes) => {
+                    settled = output.printed.len();
                     deadline = timeout.map(super::clock::deadline);
                     write(&master, &bytes)?;
                 }
@@ -80,15 +80,15 @@ pub fn talk(
             continue;
         }
         if let Some(status) = child.try_wait()? {
-            while read(&master, &mut talk.printed)? {}
+            while read(&master, &mut output.printed)? {}
             break Some(status);
         }
         if deadline.is_some_and(|at| Instant::now() > at) {
-            talk.timed_out = true;
+            output.timed_out = true;
             break None;
         }
     };
-    talk.rc = match ended {
+    output.rc = match ended {
         Some(status) => Some(status.code().unwrap_or_else(|| -status.signal().unwrap_or(1))),
         None => {
             // Closing the terminal ends the session, but the program itself may ignore that.
@@ -97,7 +97,7 @@ pub fn talk(
             None
         }
     };
-    Ok(talk)
+    Ok(output)
 }
 
 /// Reads available output, and waits up to 20 ms for it. Returns whether there was any.
@@ -139,10 +139,10 @@ mod tests {
         let mut command = Command::new("sh");
         command.args(["-c", "printf 'Name: '; read x; echo got $x; exit 3"]);
         let mut answer = |seen: &[u8]| {
-            if seen.ends_with(b"Name: ") { Turn::Type(b"bob\n".to_vec()) } else { Turn::Wait }
+            if seen.ends_with(b"Name: ") { PtyAction::Type(b"bob\n".to_vec()) } else { PtyAction::Wait }
         };
         let timeout = Some(Duration::from_secs(20));
-        let talk = talk(command, false, timeout, &Cancel::default(), &mut answer).unwrap();
+        let talk = run_on_terminal(command, false, timeout, &Cancel::default(), &mut answer).unwrap();
         assert_eq!(
             (String::from_utf8(talk.printed).unwrap().as_str(), talk.rc),
             ("Name: got bob\r\n", Some(3))
@@ -154,7 +154,8 @@ mod tests {
         let mut command = Command::new("sleep");
         command.arg("60");
         let timeout = Some(Duration::from_millis(100));
-        let talk = talk(command, false, timeout, &Cancel::default(), &mut |_| Turn::Wait).unwrap();
+        let talk =
+            run_on_terminal(command, false, timeout, &Cancel::default(), &mut |_| PtyAction::Wait).unwrap();
         assert!(talk.timed_out && talk.rc.is_none());
     }
 }

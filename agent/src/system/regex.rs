@@ -11,7 +11,7 @@ use quorate_value::str_repr;
 
 /// `re.MULTILINE` and `re.DOTALL`.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Flags {
+pub struct RegexFlags {
     /// `^` and `$` match at every line.
     pub multiline: bool,
     /// `.` matches newlines too.
@@ -68,12 +68,12 @@ pub struct Regex(fancy_regex::Regex);
 
 /// One match: byte offsets and text of its groups.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Match {
+pub struct RegexMatch {
     groups: Vec<Option<(usize, usize, String)>>,
     names: Vec<(String, usize)>,
 }
 
-impl Match {
+impl RegexMatch {
     /// Offset of the start, in bytes.
     pub fn start(&self) -> usize {
         self.groups.first().and_then(Option::as_ref).map_or(0, |group| group.0)
@@ -174,7 +174,7 @@ impl Match {
 
 impl Regex {
     /// Compiles a pattern as `re.compile(pattern, flags)`.
-    pub fn new(pattern: &str, flags: Flags) -> Result<Regex, RegexError> {
+    pub fn new(pattern: &str, flags: RegexFlags) -> Result<Regex, RegexError> {
         let wrong = |problem: String| RegexError::Pattern { pattern: pattern.to_owned(), problem };
         let dollar = if flags.multiline { Dollar::Plain } else { Dollar::BeforeLastNewline };
         let translated = translate(pattern, dollar).map_err(|error| wrong(error.to_string()))?;
@@ -192,13 +192,13 @@ impl Regex {
     }
 
     /// The first match at or after `from`.
-    pub fn search_from(&self, text: &str, from: usize) -> Result<Option<Match>, RegexError> {
+    pub fn search_from(&self, text: &str, from: usize) -> Result<Option<RegexMatch>, RegexError> {
         let found = self.0.captures_from_pos(text, from)?;
         Ok(found.map(|captures| self.to_match(&captures)))
     }
 
     /// `re.search`.
-    pub fn search(&self, text: &str) -> Result<Option<Match>, RegexError> {
+    pub fn search(&self, text: &str) -> Result<Option<RegexMatch>, RegexError> {
         self.search_from(text, 0)
     }
 
@@ -213,8 +213,8 @@ impl Regex {
         Ok(self.search(text)?.is_some_and(|found| found.start() == 0))
     }
 
-    fn to_match(&self, captures: &Captures<'_, str>) -> Match {
-        Match {
+    fn to_match(&self, captures: &Captures<'_, str>) -> RegexMatch {
+        RegexMatch {
             groups: captures
                 .iter()
                 .map(|group| group.map(|group| (group.start(), group.end(), group.as_str().to_owned())))
@@ -271,7 +271,7 @@ fn check_template(template: &str) -> Result<(), RegexError> {
 mod tests {
     use super::*;
 
-    const LINES: Flags = Flags { multiline: true, dotall: false };
+    const LINES: RegexFlags = RegexFlags { multiline: true, dotall: false };
 
     fn sub(pattern: &str, template: &str, text: &str) -> String {
         Regex::new(pattern, LINES).unwrap().substitute(template, text).unwrap().0
@@ -291,7 +291,7 @@ mod tests {
     #[test]
     fn anchors_and_classes_match_python() {
         let found = |pattern: &str, text: &str| {
-            Regex::new(pattern, Flags::default()).unwrap().found_in(text).unwrap()
+            Regex::new(pattern, RegexFlags::default()).unwrap().found_in(text).unwrap()
         };
         for (pattern, text, expected) in [
             ("^a$", "a\n", true),
@@ -314,6 +314,6 @@ mod tests {
         ] {
             assert_eq!(found(pattern, text), expected, "{pattern} in {text:?}");
         }
-        assert!(Regex::new("(", Flags::default()).is_err());
+        assert!(Regex::new("(", RegexFlags::default()).is_err());
     }
 }

@@ -13,13 +13,13 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 /// `systemctl`, with the options for all its calls.
-pub struct Manager<'a> {
+pub struct Systemctl<'a> {
     ctx: &'a Ctx,
     program: String,
     options: Vec<&'static str>,
 }
 
-impl<'a> Manager<'a> {
+impl<'a> Systemctl<'a> {
     /// The manager of a scope: `system`, `user` or `global`.
     pub fn of(ctx: &'a Ctx, scope: &str, no_block: bool, force: bool) -> Result<Self, Failure> {
         let mut options = Vec::new();
@@ -30,7 +30,7 @@ impl<'a> Manager<'a> {
         });
         options.extend(no_block.then_some("--no-block"));
         options.extend(force.then_some("--force"));
-        Ok(Manager { ctx, program: ctx.program("systemctl")?, options })
+        Ok(Systemctl { ctx, program: ctx.program("systemctl")?, options })
     }
 
     /// The program and its options, for messages.

@@ -28,7 +28,7 @@ pub struct User {
 
 /// A line of `group`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Group {
+pub struct UserGroup {
     /// Name.
     pub name: String,
     /// Password field.
@@ -56,13 +56,18 @@ impl User {
     }
 }
 
-impl Group {
+impl UserGroup {
     /// Parses a line of `group`. `None` for comments, NIS lines and invalid lines.
-    pub fn parse(line: &str) -> Option<Group> {
+    pub fn parse(line: &str) -> Option<UserGroup> {
         let fields: Vec<_> = line.split(':').collect();
         let [name, password, gid, members, ..] = fields.as_slice() else { return None };
         let members = members.split(',').filter(|m| !m.is_empty()).map(str::to_owned).collect();
-        Some(Group { name: (*name).into(), password: (*password).into(), gid: gid.parse().ok()?, members })
+        Some(UserGroup {
+            name: (*name).into(),
+            password: (*password).into(),
+            gid: gid.parse().ok()?,
+            members,
+        })
     }
 }
 
@@ -104,8 +109,8 @@ pub fn users() -> Vec<User> {
 }
 
 /// All local groups.
-pub fn groups() -> Vec<Group> {
-    read_lines("/etc/group").iter().filter_map(|line| Group::parse(line)).collect()
+pub fn groups() -> Vec<UserGroup> {
+    read_lines("/etc/group").iter().filter_map(|line| UserGroup::parse(line)).collect()
 }
 
 /// The user with this name, local or from NSS.
@@ -123,21 +128,21 @@ pub fn by_uid(uid: u32) -> Option<User> {
 }
 
 /// The group with this name, local or from NSS.
-pub fn group_by_name(name: &str) -> Option<Group> {
+pub fn group_by_name(name: &str) -> Option<UserGroup> {
     groups().into_iter().find(|group| group.name == name).or_else(|| {
-        let group = Group::parse(&getent("group", name)?)?;
+        let group = UserGroup::parse(&getent("group", name)?)?;
         (group.name == name).then_some(group)
     })
 }
 
 /// The group with this ID, local or from NSS.
-pub fn group_by_gid(gid: u32) -> Option<Group> {
+pub fn group_by_gid(gid: u32) -> Option<UserGroup> {
     let local = groups().into_iter().find(|group| group.gid == gid);
-    local.or_else(|| Group::parse(&getent("group", &gid.to_string())?))
+    local.or_else(|| UserGroup::parse(&getent("group", &gid.to_string())?))
 }
 
 /// The user as whom this process runs.
-pub fn own() -> Option<User> {
+pub fn current() -> Option<User> {
     by_uid(rustix::process::geteuid().as_raw())
 }
 
@@ -150,9 +155,9 @@ mod tests {
         let user = User::parse("etcd:x:997:995:etcd user:/var/lib/etcd:/usr/sbin/nologin").unwrap();
         assert_eq!((user.uid, user.gid, user.home.as_str()), (997, 995, "/var/lib/etcd"));
         assert_eq!(User::parse("+@netgroup::::::").map(|u| u.name), None);
-        let group = Group::parse("adm:x:4:syslog,me").unwrap();
+        let group = UserGroup::parse("adm:x:4:syslog,me").unwrap();
         assert_eq!(group.members, ["syslog", "me"]);
-        assert_eq!(Group::parse("g:x:9:").unwrap().members, [""; 0]);
+        assert_eq!(UserGroup::parse("g:x:9:").unwrap().members, [""; 0]);
     }
 
     #[test]

@@ -23,7 +23,7 @@ const SNAPSHOT: u64 = 5;
 
 /// The member to which a log belongs, and the end of the log.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-pub struct End {
+pub struct WalEnd {
     /// ID of the member that wrote the log.
     pub member: u64,
     /// ID of the member's cluster.
@@ -38,12 +38,12 @@ pub struct End {
 }
 
 /// The end of a log. `None` if there is no log, or if it cannot be read.
-pub fn end(directory: &Path) -> Option<End> {
+pub fn end(directory: &Path) -> Option<WalEnd> {
     let mut files = segments(directory).ok()?;
-    let mut found = End::open(&files.pop()?)?;
+    let mut found = WalEnd::open(&files.pop()?)?;
     // A segment that was created a moment ago has no entry yet. The last entry is in the segment before.
     while found.term == 0 {
-        let Some(before) = files.pop().and_then(|before| End::open(&before)) else { break };
+        let Some(before) = files.pop().and_then(|before| WalEnd::open(&before)) else { break };
         (found.term, found.index) = (before.term, found.index.max(before.index));
     }
     Some(found)
@@ -62,7 +62,7 @@ fn segments(directory: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-impl End {
+impl WalEnd {
     /// The end of the previous segment, from the name of this one.
     fn before(segment: &Path) -> Option<Self> {
         let (_, first) = segment.file_stem()?.to_str()?.rsplit_once('-')?;
@@ -115,7 +115,7 @@ impl End {
 
 /// Marks every entry of a log as committed. Also makes the member a voter if it was a learner, since etcd cannot create
 /// a cluster from a learner. Returns the old and the new end of the log, which are equal if there was nothing to do.
-pub fn commit(directory: &Path) -> io::Result<(End, End)> {
+pub fn commit(directory: &Path) -> io::Result<(WalEnd, WalEnd)> {
     let mut files = segments(directory)?;
     let newest = files.pop().ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "no log file found"))?;
     let mut tail = Tail::read(&newest)?;
@@ -145,18 +145,22 @@ pub fn commit(directory: &Path) -> io::Result<(End, End)> {
         io::Error::new(io::ErrorKind::InvalidData, "the index of the last entry is invalid")
     })?;
     let change = message(&[
-        (1, Part::Number(0)),
-        (2, Part::Number(0)), // add a voter
-        (3, Part::Number(end.member)),
-        (4, Part::Bytes(format!("{{\"id\":{},\"isPromote\":true}}", end.member).as_bytes())),
+        (1, ProtobufField::Number(0)),
+        (2, ProtobufField::Number(0)), // add a voter
+        (3, ProtobufField::Number(end.member)),
+        (4, ProtobufField::Bytes(format!("{{\"id\":{},\"isPromote\":true}}", end.member).as_bytes())),
     ]);
     let entry = message(&[
-        (1, Part::Number(1)), // a change of the membership
-        (2, Part::Number(end.term)),
-        (3, Part::Number(last)),
-        (4, Part::Bytes(&change)),
+        (1, ProtobufField::Number(1)), // a change of the membership
+        (2, ProtobufField::Number(end.term)),
+        (3, ProtobufField::Number(last)),
+        (4, ProtobufField::Bytes(&change)),
     ]);
-    let state = message(&[(1, Part::Number(term)), (2, Part::Number(vote)), (3, Part::Number(last))]);
+    let state = message(&[
+        (1, ProtobufField::Number(term)),
+        (2, ProtobufField::Number(vote)),
+        (3, ProtobufField::Number(last)),
+    ]);
     let mut sum = tail.sum;
     let mut bytes = frame(ENTRY, &entry, &mut sum);
     bytes.extend(frame(STATE, &state, &mut sum));
@@ -168,13 +172,13 @@ pub fn commit(directory: &Path) -> io::Result<(End, End)> {
     file.write_all(&bytes)?;
     file.set_len(size.max(tail.at + bytes.len() as u64))?;
     file.sync_all()?;
-    Ok((end, End { index: last, commit: last, ..end }))
+    Ok((end, WalEnd { index: last, commit: last, ..end }))
 }
 
 /// The end of a segment, at which records can be appended. All its records match their checksums.
 #[derive(Default)]
 struct Tail {
-    end: End,
+    end: WalEnd,
     at: u64,
     /// Checksum of all records before `at`.
     sum: u32,
@@ -186,7 +190,7 @@ struct Tail {
 
 impl Tail {
     fn read(segment: &Path) -> io::Result<Self> {
-        let mut tail = Self { end: End::before(segment).unwrap_or_default(), ..Self::default() };
+        let mut tail = Self { end: WalEnd::before(segment).unwrap_or_default(), ..Self::default() };
         let mut records = Records::new(BufReader::new(File::open(segment)?));
         while let Some(record) = records.next() {
             let sum = record.checksum(tail.sum);
@@ -231,7 +235,7 @@ impl<'a> Record<'a> {
     fn parse(frame: &'a [u8]) -> Self {
         let record = fields(frame);
         let data = record.iter().find_map(|(tag, part)| match part {
-            Part::Bytes(bytes) if *tag == 3 => Some(*bytes),
+            ProtobufField::Bytes(bytes) if *tag == 3 => Some(*bytes),
             _ => None,
         });
         Self {
@@ -290,8 +294,11 @@ impl<R: Read> Records<R> {
 
 fn frame(kind: u64, data: &[u8], sum: &mut u32) -> Vec<u8> {
     *sum = extend_checksum(*sum, data);
-    let record =
-        message(&[(1, Part::Number(kind)), (2, Part::Number((*sum).into())), (3, Part::Bytes(data))]);
+    let record = message(&[
+        (1, ProtobufField::Number(kind)),
+        (2, ProtobufField::Number((*sum).into())),
+        (3, ProtobufField::Bytes(data)),
+    ]);
     let padding = (8 - record.len() % 8) % 8;
     let mark = if padding > 0 { (0x80 | padding as u64) << 56 } else { 0 };
     let mut bytes = (record.len() as u64 | mark).to_le_bytes().to_vec();
@@ -301,20 +308,20 @@ fn frame(kind: u64, data: &[u8], sum: &mut u32) -> Vec<u8> {
 }
 
 /// A field of a protobuf message.
-pub(super) enum Part<'a> {
+pub(super) enum ProtobufField<'a> {
     Number(u64),
     Bytes(&'a [u8]),
 }
 
-fn number(fields: &[(u64, Part<'_>)], which: u64) -> Option<u64> {
+fn number(fields: &[(u64, ProtobufField<'_>)], which: u64) -> Option<u64> {
     fields.iter().find_map(|(tag, part)| match part {
-        Part::Number(number) if *tag == which => Some(*number),
+        ProtobufField::Number(number) if *tag == which => Some(*number),
         _ => None,
     })
 }
 
 /// Encodes a protobuf message.
-fn message(fields: &[(u64, Part<'_>)]) -> Vec<u8> {
+fn message(fields: &[(u64, ProtobufField<'_>)]) -> Vec<u8> {
     fn write(bytes: &mut Vec<u8>, mut value: u64) {
         while value >= 0x80 {
             bytes.push(value as u8 | 0x80);
@@ -325,11 +332,11 @@ fn message(fields: &[(u64, Part<'_>)]) -> Vec<u8> {
     let mut bytes = Vec::new();
     for (tag, part) in fields {
         match part {
-            Part::Number(number) => {
+            ProtobufField::Number(number) => {
                 write(&mut bytes, tag << 3);
                 write(&mut bytes, *number);
             }
-            Part::Bytes(data) => {
+            ProtobufField::Bytes(data) => {
                 write(&mut bytes, tag << 3 | 2);
                 write(&mut bytes, data.len() as u64);
                 bytes.extend(*data);
@@ -340,7 +347,7 @@ fn message(fields: &[(u64, Part<'_>)]) -> Vec<u8> {
 }
 
 /// Decodes the fields of a protobuf message, up to the first invalid one.
-pub(super) fn fields(mut bytes: &[u8]) -> Vec<(u64, Part<'_>)> {
+pub(super) fn fields(mut bytes: &[u8]) -> Vec<(u64, ProtobufField<'_>)> {
     fn number(bytes: &mut &[u8]) -> Option<u64> {
         let mut value = 0u64;
         for shift in (0..64).step_by(7) {
@@ -357,11 +364,11 @@ pub(super) fn fields(mut bytes: &[u8]) -> Vec<(u64, Part<'_>)> {
     while !bytes.is_empty() {
         let Some(key) = number(&mut bytes) else { break };
         let part = match key & 7 {
-            0 => number(&mut bytes).map(Part::Number),
+            0 => number(&mut bytes).map(ProtobufField::Number),
             2 => number(&mut bytes).and_then(|length| {
                 let (field, rest) = bytes.split_at_checked(usize::try_from(length).ok()?)?;
                 bytes = rest;
-                Some(Part::Bytes(field))
+                Some(ProtobufField::Bytes(field))
             }),
             _ => None,
         };
@@ -379,14 +386,15 @@ mod tests {
     fn segment(records: &[(u64, &[(u64, u64)])]) -> Vec<u8> {
         let mut sum = 0;
         let record = |(kind, numbers): &(u64, &[(u64, u64)])| {
-            let parts: Vec<_> = numbers.iter().map(|(tag, number)| (*tag, Part::Number(*number))).collect();
+            let parts: Vec<_> =
+                numbers.iter().map(|(tag, number)| (*tag, ProtobufField::Number(*number))).collect();
             frame(*kind, &message(&parts), &mut sum)
         };
         records.iter().flat_map(record).collect()
     }
 
-    fn end_of(records: &[(u64, &[(u64, u64)])]) -> End {
-        End::default().read(segment(records).as_slice())
+    fn end_of(records: &[(u64, &[(u64, u64)])]) -> WalEnd {
+        WalEnd::default().read(segment(records).as_slice())
     }
 
     #[test]
@@ -397,14 +405,14 @@ mod tests {
             (STATE, &[(1, 4), (2, 1), (3, 7)]),
             (ENTRY, &[(2, 4), (3, 8)]),
         ]);
-        let whole = End { member: 0x11, cluster: 0x22, term: 4, index: 8, commit: 7 };
+        let whole = WalEnd { member: 0x11, cluster: 0x22, term: 4, index: 8, commit: 7 };
         let mut zeros = bytes.clone();
         zeros.extend(vec![0; 64]);
-        assert_eq!(End::default().read(zeros.as_slice()), whole);
-        assert_eq!(End::default().read(&bytes[..bytes.len() - 1]).index, 7, "the last frame was cut off");
+        assert_eq!(WalEnd::default().read(zeros.as_slice()), whole);
+        assert_eq!(WalEnd::default().read(&bytes[..bytes.len() - 1]).index, 7, "the last frame was cut off");
         let begun = segment(&[(METADATA, &[(1, 1)])]);
         assert_eq!(
-            End { index: 99, ..End::default() }.read(begun.as_slice()).index,
+            WalEnd { index: 99, ..WalEnd::default() }.read(begun.as_slice()).index,
             99,
             "a segment without entries begins behind the last"
         );
@@ -437,7 +445,7 @@ mod tests {
         std::fs::write(dir.path().join(FIRST), segment(&[(METADATA, &[(1, 1)]), (ENTRY, &[(2, 6), (3, 9)])]))
             .unwrap();
         std::fs::write(dir.path().join(SECOND), segment(&[(STATE, &[(1, 8), (2, 1), (3, 9)])])).unwrap();
-        assert_eq!(end(dir.path()), Some(End { term: 6, index: 9, commit: 9, ..End::default() }));
+        assert_eq!(end(dir.path()), Some(WalEnd { term: 6, index: 9, commit: 9, ..WalEnd::default() }));
     }
 
     #[test]
@@ -459,7 +467,7 @@ mod tests {
 
         let (before, after) = commit(dir.path()).unwrap();
         assert_eq!((before.index, before.commit), (8, 6));
-        assert_eq!(after, End { member: 300, cluster: 2, term: 4, index: 9, commit: 9 });
+        assert_eq!(after, WalEnd { member: 300, cluster: 2, term: 4, index: 9, commit: 9 });
         assert_eq!(end(dir.path()), Some(after));
         let written = std::fs::read(&file).unwrap();
         assert_eq!(written[..whole], bytes[..whole], "what stood there stays");
@@ -478,15 +486,27 @@ mod tests {
         let mut sum = 0;
         let mut bytes = frame(
             STATE,
-            &message(&[(1, Part::Number(4)), (2, Part::Number(9)), (3, Part::Number(7))]),
+            &message(&[
+                (1, ProtobufField::Number(4)),
+                (2, ProtobufField::Number(9)),
+                (3, ProtobufField::Number(7)),
+            ]),
             &mut sum,
         );
-        bytes.extend(frame(ENTRY, &message(&[(2, Part::Number(4)), (3, Part::Number(8))]), &mut sum));
+        bytes.extend(frame(
+            ENTRY,
+            &message(&[(2, ProtobufField::Number(4)), (3, ProtobufField::Number(8))]),
+            &mut sum,
+        ));
         let whole = bytes.len();
         let value = [7; 2000];
         bytes.extend(frame(
             ENTRY,
-            &message(&[(2, Part::Number(4)), (3, Part::Number(9)), (4, Part::Bytes(&value))]),
+            &message(&[
+                (2, ProtobufField::Number(4)),
+                (3, ProtobufField::Number(9)),
+                (4, ProtobufField::Bytes(&value)),
+            ]),
             &mut sum,
         ));
         bytes[whole + 1024..].fill(0);

@@ -1,7 +1,7 @@
 //! Tests of `copy` with the arguments that the controller sends: content by hash, directories by manifest.
 
 use super::{flag, text};
-use quorate_agent::module::{Body, ContentError, ContentProvider, run_local};
+use quorate_agent::module::{ContentError, ContentProvider, FileContent, run_local};
 use quorate_agent::protocol::{Hash, Job, hash_of, hex};
 use quorate_agent::system::files::Algorithm;
 use quorate_agent::system::process::Cancel;
@@ -17,10 +17,10 @@ struct Offer {
 }
 
 impl ContentProvider for Offer {
-    fn fetch(&self, hash: &Hash, _: &Cancel) -> Result<Body, ContentError> {
+    fn fetch(&self, hash: &Hash, _: &Cancel) -> Result<FileContent, ContentError> {
         self.requests.fetch_add(1, Ordering::Relaxed);
         let found = self.content.iter().find(|content| hash_of(content) == *hash);
-        found.map(|content| Body::Memory(Arc::from(content.as_slice()))).ok_or(ContentError::Unknown)
+        found.map(|content| FileContent::Memory(Arc::from(content.as_slice()))).ok_or(ContentError::Unknown)
     }
 }
 
@@ -87,8 +87,8 @@ fn damaged_content_is_not_written() {
     let dest = directory.path().join("x").to_string_lossy().into_owned();
     struct WrongContent;
     impl ContentProvider for WrongContent {
-        fn fetch(&self, _: &Hash, _: &Cancel) -> Result<Body, ContentError> {
-            Ok(Body::Memory(Arc::from(b"other".as_slice())))
+        fn fetch(&self, _: &Hash, _: &Cancel) -> Result<FileContent, ContentError> {
+            Ok(FileContent::Memory(Arc::from(b"other".as_slice())))
         }
     }
     let args = dict! {"dest" => dest.as_str(), "_content" => hash("wanted")};

@@ -3,7 +3,7 @@
 
 use super::run;
 use quorate_agent::system::archive;
-use quorate_agent::system::pki::cert::{Certificate, Request};
+use quorate_agent::system::pki::cert::{Certificate, SigningRequest};
 use quorate_agent::system::pki::crl::Crl;
 use quorate_agent::system::pki::general::Encoding;
 use quorate_agent::system::pki::{keyfile, pkcs12, show};
@@ -36,7 +36,7 @@ fn damaged_certificates_do_not_panic() {
     for bytes in damaged(whole) {
         let Ok(certificate) = Certificate::load(&bytes) else { continue };
         read += usize::from(certificate.subject == subject);
-        let _shown = show::certificate(&certificate, Encoding::Unicode, show::Prints::One);
+        let _shown = show::certificate(&certificate, Encoding::Unicode, show::FingerprintSet::One);
         assert_eq!(Certificate::load(certificate.to_pem().as_bytes()).unwrap(), certificate);
     }
     assert!(read > whole.len(), "most bytes are a key, a name or a signature");
@@ -45,8 +45,8 @@ fn damaged_certificates_do_not_panic() {
 #[test]
 fn damaged_requests_revocation_lists_keys_and_stores_do_not_panic() {
     for bytes in damaged(&seed("certificates/request")[1..]) {
-        let Ok(request) = Request::load(&bytes) else { continue };
-        let _shown = show::request(&request, Encoding::Unicode, show::Prints::One);
+        let Ok(request) = SigningRequest::load(&bytes) else { continue };
+        let _shown = show::request(&request, Encoding::Unicode, show::FingerprintSet::One);
     }
     for bytes in damaged(&seed("certificates/revoked")[1..]) {
         let Ok(list) = Crl::load(&bytes) else { continue };
@@ -75,7 +75,7 @@ fn damaged_archives_do_not_panic() {
         let count = |bytes: Vec<u8>| {
             let Some(format) = archive::recognise(&mut Cursor::new(&bytes))? else { return Ok(0) };
             let mut count = 0;
-            archive::each(format, Box::new(Cursor::new(bytes)), &mut |_, content| {
+            archive::for_each_entry(format, Box::new(Cursor::new(bytes)), &mut |_, content| {
                 count += 1;
                 std::io::copy(content, &mut std::io::sink()).map(drop)
             })?;

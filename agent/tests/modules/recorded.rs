@@ -6,7 +6,7 @@
 //! the comparison.
 
 use super::{check, run};
-use quorate_agent::system::regex::{Flags, Regex};
+use quorate_agent::system::regex::{Regex, RegexFlags};
 use quorate_value::{Dict, Value, from_json_str, to_json};
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
@@ -148,7 +148,7 @@ fn patterns() -> &'static [(Regex, &'static str)] {
             (r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(\.\d+)?", "TIME"),
             (r"\d:\d\d:\d\d\.\d+", "DELTA"),
         ]
-        .map(|(pattern, by)| (Regex::new(pattern, Flags::default()).unwrap(), by))
+        .map(|(pattern, by)| (Regex::new(pattern, RegexFlags::default()).unwrap(), by))
         .into()
     })
 }

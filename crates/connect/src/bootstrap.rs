@@ -6,7 +6,7 @@
 
 use super::link::Link;
 use super::process::Channel;
-use super::{Become, ConnectError, Stage, Target};
+use super::{Become, ConnectError, ConnectStage, Target};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
@@ -266,7 +266,7 @@ pub(crate) async fn start_helper(
                         // the output of login scripts
                         skipped += 1;
                         if skipped > 1000 {
-                            return Err(ConnectError::new(Stage::Helper, format!("login scripts on {} print too much to standard output", target.host))
+                            return Err(ConnectError::new(ConnectStage::Helper, format!("login scripts on {} print too much to standard output", target.host))
                                 .help("make them print nothing in sessions without a terminal"));
                         }
                     }
@@ -306,7 +306,7 @@ pub(crate) async fn start_helper(
                 escalated = true;
             }
             () = &mut limit => {
-                return Err(ConnectError::new(Stage::Helper, format!("the helper on {} did not start in time", target.host))
+                return Err(ConnectError::new(ConnectStage::Helper, format!("the helper on {} did not start in time", target.host))
                     .help("check whether a login script or a password prompt waits for input"));
             }
         }
@@ -318,7 +318,7 @@ pub(crate) async fn start_helper(
 async fn send_helper(channel: &mut Channel, arch: &str, target: &Target) -> Result<bool, ConnectError> {
     if arch != HELPER_ARCH {
         return Err(ConnectError::new(
-            Stage::Helper,
+            ConnectStage::Helper,
             format!(
                 "{} is a {arch} machine; this build of quorate has a helper for {HELPER_ARCH} only",
                 target.host
@@ -331,7 +331,7 @@ async fn send_helper(channel: &mut Channel, arch: &str, target: &Target) -> Resu
 
 fn lost(target: &Target) -> ConnectError {
     ConnectError::new(
-        Stage::Lost,
+        ConnectStage::Lost,
         format!("the connection to {} broke while the helper started", target.host),
     )
 }
@@ -347,8 +347,11 @@ fn no_directory(tried: &str, target: &Target) -> ConnectError {
         "one of these directories must belong to the user, have free space, and not be mounted noexec"
             .to_owned()
     };
-    ConnectError::new(Stage::Helper, format!("no directory on {} can hold the helper: {tried}", target.host))
-        .help(help)
+    ConnectError::new(
+        ConnectStage::Helper,
+        format!("no directory on {} can hold the helper: {tried}", target.host),
+    )
+    .help(help)
 }
 
 /// The error for a helper or a command that did not start, from what was printed.
@@ -365,7 +368,7 @@ fn explain(stderr: &str, escalation: Option<&Become>, password_sent: bool, targe
                 || lower.contains("sorry"))
         {
             return ConnectError::new(
-                Stage::Become,
+                ConnectStage::Become,
                 format!("Incorrect {method} password on {}", target.host),
             )
             .help("check the password that you entered for -K or set in `ansible_become_password`");
@@ -374,12 +377,12 @@ fn explain(stderr: &str, escalation: Option<&Become>, password_sent: bool, targe
             || lower.contains("a terminal is required")
             || lower.contains("authentication required")
         {
-            return ConnectError::new(Stage::Become, format!("Missing {method} password: {method} on {} requires one to run as {}", target.host, become_.user))
+            return ConnectError::new(ConnectStage::Become, format!("Missing {method} password: {method} on {} requires one to run as {}", target.host, become_.user))
                 .help("enter it with -K, set `ansible_become_password` (encrypted), or allow NOPASSWD for this user");
         }
         if lower.contains("not in the sudoers") || lower.contains("not allowed to") {
             return ConnectError::new(
-                Stage::Become,
+                ConnectStage::Become,
                 format!(
                     "{} may not become {} on {}: {last}",
                     target.user.as_deref().unwrap_or("the remote user"),
@@ -391,7 +394,7 @@ fn explain(stderr: &str, escalation: Option<&Become>, password_sent: bool, targe
         }
         if lower.contains("not found") || lower.contains("no such file") {
             return ConnectError::new(
-                Stage::Become,
+                ConnectStage::Become,
                 format!("`{method}` is not installed on {}: {last}", target.host),
             )
             .help("install it, choose another `become_method`, or log in as that user");
@@ -402,28 +405,33 @@ fn explain(stderr: &str, escalation: Option<&Become>, password_sent: bool, targe
         }) {
             let user = &become_.user;
             return ConnectError::new(
-                Stage::Become,
+                ConnectStage::Become,
                 format!("user `{user}` does not exist on {}: {}", target.host, line.trim()),
             )
             .help(format!("create `{user}`, or correct `become_user`"));
         }
         if lower.contains("authentication failure") {
             return ConnectError::new(
-                Stage::Become,
+                ConnectStage::Become,
                 format!("{method} on {} refused access: {last}", target.host),
             );
         }
         return ConnectError::new(
-            Stage::Become,
+            ConnectStage::Become,
             format!("running as {} with {method} on {} failed: {last}", become_.user, target.host),
         );
     }
     if lower.contains("no space left") {
-        return ConnectError::new(Stage::Helper, format!("no space left on {} for the helper", target.host))
-            .help(format!("free some space on {} (the helper needs about 5 MB)", target.host));
+        return ConnectError::new(
+            ConnectStage::Helper,
+            format!("no space left on {} for the helper", target.host),
+        )
+        .help(format!("free some space on {} (the helper needs about 5 MB)", target.host));
     }
-    let failed =
-        ConnectError::new(Stage::Helper, format!("the helper did not start on {}: {last}", target.host));
+    let failed = ConnectError::new(
+        ConnectStage::Helper,
+        format!("the helper did not start on {}: {last}", target.host),
+    );
     match target.kind.program() {
         Some(_) if lower.contains("executable file not found") || lower.contains("\"sh\"") => failed.help(
             "the container's image has no `sh`; to manage its etcd, run the etcd modules on another host and set `endpoints`",

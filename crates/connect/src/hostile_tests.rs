@@ -35,7 +35,7 @@ async fn with_deadline<T>(work: impl Future<Output = T>) -> T {
 }
 
 /// Runs a job on a host that completes the handshake, sends these bytes and closes its output.
-async fn run_against(bytes: Vec<u8>) -> Result<Dict, RunError> {
+async fn run_against(bytes: Vec<u8>) -> Result<Dict, JobError> {
     let (channel, mut stdin, mut stdout, _stderr) = host();
     greet(&mut stdout).await;
     let link = with_deadline(Link::handshake(channel, "evil")).await.unwrap();
@@ -87,7 +87,7 @@ async fn a_result_that_cannot_be_read_ends_the_link() {
         Vec::new(),
     ] {
         let lost = run_against(bytes).await.expect_err("there was no result");
-        assert!(matches!(lost, RunError::Lost(_)), "{lost}");
+        assert!(matches!(lost, JobError::Lost(_)), "{lost}");
     }
 }
 

@@ -19,7 +19,7 @@ mod ssh;
 pub mod ssh_config;
 
 pub use bootstrap::quote;
-pub use link::{Blob, BlobSource, IN_MEMORY, Link, OnDisk, RunError, Stream, Tunnel};
+pub use link::{Blob, BlobSource, IN_MEMORY, JobError, Link, OnDisk, Tunnel, TunnelStream};
 
 use quorate_playbook::{environment, home, os, secrets};
 use quorate_value::Str;
@@ -147,7 +147,7 @@ impl Become {
                 target.host
             ),
         };
-        ConnectError::new(Stage::Slow, message)
+        ConnectError::new(ConnectStage::Slow, message)
             .help("check for a login script that waits for input, check for an unusual password prompt, or raise `ansible_ssh_timeout`")
     }
 }
@@ -189,7 +189,7 @@ pub struct Target {
 
 /// The stage at which a connection failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Stage {
+pub enum ConnectStage {
     /// The name of the host does not resolve, or it is not valid.
     Name,
     /// The TCP connection failed.
@@ -213,7 +213,7 @@ pub enum Stage {
 #[error("{message}")]
 pub struct ConnectError {
     /// The stage that failed.
-    pub stage: Stage,
+    pub stage: ConnectStage,
     /// What happened.
     pub message: String,
     /// The next step, such as a command that shows more.
@@ -221,7 +221,7 @@ pub struct ConnectError {
 }
 
 impl ConnectError {
-    pub fn new(stage: Stage, message: impl Into<String>) -> Self {
+    pub fn new(stage: ConnectStage, message: impl Into<String>) -> Self {
         ConnectError { stage, message: message.into(), help: None }
     }
 
@@ -232,7 +232,7 @@ impl ConnectError {
 
     /// Whether Ansible would report the host as unreachable instead of the task as failed.
     pub fn is_unreachable(&self) -> bool {
-        !matches!(self.stage, Stage::Become)
+        !matches!(self.stage, ConnectStage::Become)
     }
 }
 
@@ -314,7 +314,7 @@ impl Transport {
 #[derive(Clone)]
 enum Session {
     OpenSsh(Arc<openssh::Session>),
-    Native(Arc<native::Session>),
+    Native(Arc<native::SshSession>),
 }
 
 impl Session {
@@ -330,7 +330,7 @@ impl Session {
 pub struct Pool {
     sessions: Mutex<HashMap<Target, Slot<Session>>>,
     transport: Transport,
-    native: native::Native,
+    native: native::NativeSsh,
     /// The number of hosts in the largest batch so far.
     expected: AtomicUsize,
     links: Mutex<HashMap<(Target, Option<Become>), Slot<Arc<Link>>>>,
@@ -358,7 +358,7 @@ impl Pool {
         Pool {
             sessions: Mutex::default(),
             transport: Transport::chosen(),
-            native: native::Native::default(),
+            native: native::NativeSsh::default(),
             expected: AtomicUsize::new(0),
             links: Mutex::default(),
             used: Mutex::default(),
@@ -433,7 +433,7 @@ impl Pool {
                 oldest.inspect(|(key, _)| drop(links.remove(key)))
             };
             match idle {
-                Some((_, link)) => return link.goodbye().await,
+                Some((_, link)) => return link.shut_down().await,
                 None => tokio::time::sleep(Duration::from_millis(20)).await,
             }
         }
@@ -507,7 +507,9 @@ impl Pool {
             Err(error) => {
                 // the next request may succeed: after a login that took too long, or through another controller of the
                 // fleet
-                if error.stage == Stage::Slow || (error.stage == Stage::Lost && self.fleet().is_some()) {
+                if error.stage == ConnectStage::Slow
+                    || (error.stage == ConnectStage::Lost && self.fleet().is_some())
+                {
                     self.links.lock().expect("no panic while connecting").remove(&key);
                 }
                 return Err(error);
@@ -565,7 +567,8 @@ impl Pool {
             }
             self.sessions.lock().expect("no panic while connecting").remove(target);
         }
-        Err(last.unwrap_or_else(|| ConnectError::new(Stage::Lost, "the connection to the host is lost")))
+        Err(last
+            .unwrap_or_else(|| ConnectError::new(ConnectStage::Lost, "the connection to the host is lost")))
     }
 
     /// Starts a helper over this controller's own connection to the host and returns its channel, before the handshake.
@@ -668,7 +671,7 @@ impl Pool {
             slots.filter_map(|slot| slot.get()?.as_ref().ok().cloned()).collect()
         };
         for link in gone {
-            link.goodbye().await;
+            link.shut_down().await;
         }
     }
 
@@ -685,7 +688,7 @@ impl Pool {
             }
         }
         for link in gone {
-            link.goodbye().await;
+            link.shut_down().await;
         }
     }
 
@@ -728,7 +731,7 @@ impl Pool {
         let links: Vec<_> = self.links.lock().expect("no panic while connecting").drain().collect();
         for (_, slot) in links {
             if let Some(Ok(link)) = slot.get() {
-                link.goodbye().await;
+                link.shut_down().await;
             }
         }
         if let Some(fleet) = self.fleet() {
@@ -752,7 +755,7 @@ pub fn check_names(target: &Target) -> Result<(), ConnectError> {
         };
         let name = name.escape_debug();
         return Err(ConnectError::new(
-            Stage::Name,
+            ConnectStage::Name,
             format!("{what} of {} is `{name}`, which is not a valid name", target.host),
         )
         .help("set `ansible_host` and `ansible_user` to names that do not begin with `-` and have no control characters"));

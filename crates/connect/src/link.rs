@@ -6,8 +6,10 @@
 //! (`hostile_tests.rs` checks it).
 
 use super::process::Channel;
-use super::{ConnectError, Stage, local};
-use quorate_agent::protocol::{self, Assembler, Content, Greeting, Hash, Job, Reply, Request, Sums};
+use super::{ConnectError, ConnectStage, local};
+use quorate_agent::protocol::{
+    self, Assembler, Content, ContentChecksums, Greeting, Hash, Job, Reply, Request,
+};
 use quorate_agent::system::files::Algorithm;
 use quorate_value::Dict;
 use std::collections::HashMap;
@@ -43,7 +45,7 @@ pub struct OnDisk {
     path: PathBuf,
     /// The file's version when its content was hashed; `None` if it could not be read.
     version: Option<FileVersion>,
-    sums: tokio::sync::OnceCell<Option<Sums>>,
+    sums: tokio::sync::OnceCell<Option<ContentChecksums>>,
 }
 
 /// Size and time of the last change (seconds, nanoseconds) of a file.
@@ -72,14 +74,14 @@ impl OnDisk {
 
     /// The checksums for the results, computed once for all hosts while the file is sent; `None` if it has changed
     /// since [`OnDisk::new`].
-    async fn sums(&self) -> Option<Sums> {
+    async fn sums(&self) -> Option<ContentChecksums> {
         let (path, version) = (self.path.clone(), self.version);
         let compute = move || {
             let (sha1, md5) = std::thread::scope(|scope| {
                 let md5 = scope.spawn(|| Algorithm::Md5.digest_file(&path));
                 (Algorithm::Sha1.digest_file(&path), md5.join())
             });
-            let sums = Sums { sha1: sha1.ok()?, md5: md5.ok()?.ok()? };
+            let sums = ContentChecksums { sha1: sha1.ok()?, md5: md5.ok()?.ok()? };
             (version.is_some() && Self::version_of(&path) == version).then_some(sums)
         };
         let computed = || async { tokio::task::spawn_blocking(compute).await.ok().flatten() };
@@ -104,7 +106,7 @@ const MAX_CONTENT_ANSWERS: usize = 32;
 
 /// Why a job has no result.
 #[derive(Debug, Clone, thiserror::Error)]
-pub enum RunError {
+pub enum JobError {
     /// The connection broke, or the helper exited.
     #[error("{0}")]
     Lost(ConnectError),
@@ -144,9 +146,9 @@ impl JobContent {
 }
 
 /// Registers the result of a job with `no_log` as a secret, so that later output masks it.
-fn mask_result(hidden: bool, result: Result<Dict, RunError>) -> Result<Dict, RunError> {
+fn mask_result(hidden: bool, result: Result<Dict, JobError>) -> Result<Dict, JobError> {
     if let (true, Ok(result)) = (hidden, &result) {
-        crate::secrets::of_host(|| crate::secrets::keep_result(result));
+        crate::secrets::of_host(|| crate::secrets::register_result(result));
     }
     result
 }
@@ -177,7 +179,8 @@ impl Link {
     /// Performs the handshake with a helper that has just started.
     pub(super) async fn handshake(channel: Channel, host: &str) -> Result<Self, ConnectError> {
         let Channel { mut stdin, mut stdout, mut stderr, ending } = channel;
-        let broken = |what: &str| ConnectError::new(Stage::Helper, format!("the helper on {host} {what}"));
+        let broken =
+            |what: &str| ConnectError::new(ConnectStage::Helper, format!("the helper on {host} {what}"));
         let hello =
             protocol::encode(&Request::Hello { version: protocol::VERSION }).expect("a greeting is small");
         stdin.write_all(&hello).await.map_err(|_| broken("exited before the handshake"))?;
@@ -243,7 +246,7 @@ impl Link {
         blobs: Vec<Blob>,
         sent: impl FnOnce(u64),
         withdrawn: impl Future<Output = ()>,
-    ) -> Result<Dict, RunError> {
+    ) -> Result<Dict, JobError> {
         let Some(remote) = &self.remote else { return self.run(job, blobs, None).await };
         let hidden = job.no_log;
         let module = job.module.clone();
@@ -259,25 +262,25 @@ impl Link {
             }
         };
         tracing::trace!(host = remote.host, id, module, "job ended");
-        mask_result(hidden, answer.map_err(|_| RunError::Lost(remote.lost())))
+        mask_result(hidden, answer.map_err(|_| JobError::Lost(remote.lost())))
     }
 
     /// Runs one module; after `limit`, the helper ends it.
-    pub async fn run(&self, job: Job, blobs: Vec<Blob>, limit: Option<Duration>) -> Result<Dict, RunError> {
+    pub async fn run(&self, job: Job, blobs: Vec<Blob>, limit: Option<Duration>) -> Result<Dict, JobError> {
         let hidden = job.no_log;
         mask_result(hidden, Box::pin(self.run_job(job, blobs, limit)).await)
     }
 
-    async fn run_job(&self, job: Job, blobs: Vec<Blob>, limit: Option<Duration>) -> Result<Dict, RunError> {
+    async fn run_job(&self, job: Job, blobs: Vec<Blob>, limit: Option<Duration>) -> Result<Dict, JobError> {
         let Some(remote) = &self.remote else {
             let work = local::run(job, blobs);
             return match limit {
                 None => Ok(work.await),
-                Some(limit) => tokio::time::timeout(limit, work).await.map_err(|_| RunError::TimedOut(limit)),
+                Some(limit) => tokio::time::timeout(limit, work).await.map_err(|_| JobError::TimedOut(limit)),
             };
         };
         let (id, answer) = remote.submit(job, blobs).await?;
-        let answer = async { answer.await.map_err(|_| RunError::Lost(remote.lost())) };
+        let answer = async { answer.await.map_err(|_| JobError::Lost(remote.lost())) };
         match limit {
             None => answer.await,
             Some(limit) => match tokio::time::timeout(limit, answer).await {
@@ -285,7 +288,7 @@ impl Link {
                 Err(_) => {
                     remote.take(id);
                     remote.send(&Request::Cancel { id }).await.ok();
-                    Err(RunError::TimedOut(limit))
+                    Err(JobError::TimedOut(limit))
                 }
             },
         }
@@ -295,7 +298,7 @@ impl Link {
     pub async fn read_file(
         &self,
         path: &str,
-    ) -> Result<mpsc::Receiver<Result<Vec<u8>, HostError>>, RunError> {
+    ) -> Result<mpsc::Receiver<Result<Vec<u8>, HostError>>, JobError> {
         let (chunks, receiver) = mpsc::channel(16);
         let Some(remote) = &self.remote else {
             let path = PathBuf::from(path);
@@ -328,7 +331,7 @@ impl Link {
         let id = remote.next_id.fetch_add(1, Ordering::Relaxed);
         remote.put(id, Pending::Read { chunks });
         let request = Request::Read { id, path: path.to_owned(), offset: 0 };
-        remote.send(&request).await.map_err(|_| RunError::Lost(remote.lost()))?;
+        remote.send(&request).await.map_err(|_| JobError::Lost(remote.lost()))?;
         Ok(receiver)
     }
 
@@ -375,7 +378,7 @@ impl Link {
     /// Tells the helper to delete the results that it keeps for a resumed run.
     pub async fn forget(&self) {
         match &self.remote {
-            None => quorate_agent::kept::forget(),
+            None => quorate_agent::result_store::forget(),
             Some(remote) => {
                 let sent = remote.send(&Request::Forget);
                 // a helper that does not read this keeps them for some days
@@ -385,7 +388,7 @@ impl Link {
     }
 
     /// Tells the helper to exit, and closes the connection.
-    pub async fn goodbye(&self) {
+    pub async fn shut_down(&self) {
         if let Some(remote) = &self.remote {
             tokio::time::timeout(Duration::from_millis(500), remote.send(&Request::Goodbye)).await.ok();
             remote.dead.store(true, Ordering::Release);
@@ -395,11 +398,11 @@ impl Link {
 }
 
 /// A connection that the host made, for reading and writing.
-pub type Tunnel = Pin<Box<dyn Stream>>;
+pub type Tunnel = Pin<Box<dyn TunnelStream>>;
 
 /// Anything that can be read and written.
-pub trait Stream: AsyncRead + AsyncWrite + Send {}
-impl<T: AsyncRead + AsyncWrite + Send> Stream for T {}
+pub trait TunnelStream: AsyncRead + AsyncWrite + Send {}
+impl<T: AsyncRead + AsyncWrite + Send> TunnelStream for T {}
 
 impl Remote {
     fn put(&self, id: u64, pending: Pending) {
@@ -415,7 +418,7 @@ impl Remote {
         &self,
         mut job: Job,
         blobs: Vec<Blob>,
-    ) -> Result<(u64, oneshot::Receiver<Dict>), RunError> {
+    ) -> Result<(u64, oneshot::Receiver<Dict>), JobError> {
         for blob in &blobs {
             if let BlobSource::Bytes(bytes) = &blob.source
                 && bytes.len() <= MAX_INLINE
@@ -428,7 +431,7 @@ impl Remote {
         self.put(id, Pending::Job { done, blobs: JobContent::new(blobs) });
         self.send(&Request::Run { id, job: Box::new(job) })
             .await
-            .map_err(|()| RunError::Lost(self.lost()))?;
+            .map_err(|()| JobError::Lost(self.lost()))?;
         Ok((id, answer))
     }
 
@@ -449,7 +452,7 @@ impl Remote {
     fn lost(&self) -> ConnectError {
         let text = self.stderr_text.lock().expect("no panic while reading");
         let last = text.lines().last().map(|line| format!(": {}", line.trim())).unwrap_or_default();
-        ConnectError::new(Stage::Lost, format!("the connection to {} broke{last}", self.host))
+        ConnectError::new(ConnectStage::Lost, format!("the connection to {} broke{last}", self.host))
             .help(format!("check whether {} is up, then run the same command again to continue", self.host))
     }
 }
@@ -474,7 +477,7 @@ async fn read_reply(
 async fn receive(
     remote: Arc<Remote>,
     stdout: Pin<Box<dyn AsyncRead + Send>>,
-    ending: super::process::Ending,
+    ending: super::process::ExitFuture,
 ) {
     let mut stdout = tokio::io::BufReader::with_capacity(64 * 1024, stdout);
     let mut assembler = Assembler::default();
@@ -591,7 +594,7 @@ async fn send_content(remote: &Remote, hash: Hash, blob: Option<Blob>) {
             send_bytes(remote, hash, &bytes).await;
             Ok(())
         }
-        Some(BlobSource::File(file)) => send_file(remote, hash, &file).await,
+        Some(BlobSource::File(file)) => send_file(remote, hash, &file).await.map_err(|e| file.error_text(&e)),
     };
     if let Err(why) = sent {
         remote.send(&Request::NoContent { hash, why }).await.ok();
@@ -653,7 +656,7 @@ async fn send_bytes(remote: &Remote, hash: Hash, bytes: &[u8]) {
     }
 }
 
-async fn send_file(remote: &Remote, hash: Hash, file: &Arc<OnDisk>) -> Result<(), String> {
+async fn send_file(remote: &Remote, hash: Hash, file: &Arc<OnDisk>) -> std::io::Result<()> {
     let (pieces, mut read) = mpsc::channel::<Vec<u8>>(PIECES_AHEAD);
     let reader = tokio::task::spawn_blocking({
         let path = file.path.clone();
@@ -696,8 +699,7 @@ async fn send_file(remote: &Remote, hash: Hash, file: &Arc<OnDisk>) -> Result<()
         remote.send(&Request::Content { hash, offset, data, last: true, sums }).await.ok();
     }
     drop(read);
-    let read: std::io::Result<()> = reader.await.unwrap_or_else(|e| Err(std::io::Error::other(e)));
-    read.map_err(|e| file.error_text(&e))
+    reader.await.unwrap_or_else(|e| Err(std::io::Error::other(e)))
 }
 
 #[cfg(test)]

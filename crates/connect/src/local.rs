@@ -1,7 +1,7 @@
 //! The controller as a host: runs the same modules in this process.
 
 use super::link::{Blob, BlobSource};
-use quorate_agent::module::{Body, ContentError, ContentProvider, run_local};
+use quorate_agent::module::{ContentError, ContentProvider, FileContent, run_local};
 use quorate_agent::protocol::{Hash, Job};
 use quorate_agent::system::process::Cancel;
 use quorate_value::Dict;
@@ -37,10 +37,10 @@ impl Drop for CancelOnDrop {
 struct LocalContent(HashMap<Hash, BlobSource>);
 
 impl ContentProvider for LocalContent {
-    fn fetch(&self, hash: &Hash, _: &Cancel) -> Result<Body, ContentError> {
+    fn fetch(&self, hash: &Hash, _: &Cancel) -> Result<FileContent, ContentError> {
         Ok(match self.0.get(hash).ok_or(ContentError::Unknown)? {
-            BlobSource::Bytes(bytes) => Body::Memory(bytes.clone()),
-            BlobSource::File(file) => Body::File(file.path().to_path_buf()),
+            BlobSource::Bytes(bytes) => FileContent::Memory(bytes.clone()),
+            BlobSource::File(file) => FileContent::File(file.path().to_path_buf()),
         })
     }
 }

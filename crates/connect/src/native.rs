@@ -1,15 +1,15 @@
 //! SSH in this process (`russh`), without `ssh` processes and master connections. For runs on hundreds of hosts, since
 //! starting those would be most of the work that a connection causes on this machine.
 //!
-//! In: a [`Target`] and its options from `ssh_config`. Out: a [`Session`], or `None` if OpenSSH has to connect instead.
+//! In: a [`Target`] and its options from `ssh_config`. Out: a [`SshSession`], or `None` if OpenSSH has to connect instead.
 //!
 //! **Invariant:** this module never accepts what OpenSSH would refuse. If a host key is not the known one, or
 //! authentication fails, OpenSSH tries as well, and its result counts. Only failed TCP connections and timeouts are
 //! reported without OpenSSH.
 
 use super::process::Channel;
-use super::ssh_config::{Files, SshOptions, UnknownHosts, file_of};
-use super::{ConnectError, Stage, Target};
+use super::ssh_config::{SshConfigFiles, SshOptions, UnknownHosts, file_of};
+use super::{ConnectError, ConnectStage, Target};
 use hmac::{KeyInit as _, Mac as _};
 use russh::client::{self, AuthResult};
 use russh::keys::{Algorithm, HashAlg, PrivateKey, PrivateKeyWithHashAlg, PublicKey};
@@ -35,22 +35,22 @@ const MAX_OFFERED_KEYS: usize = 5;
 
 /// Files that are read once for all hosts.
 #[derive(Default)]
-pub(super) struct Native {
+pub(super) struct NativeSsh {
     /// The configurations by the file in the arguments of `ssh`; `None` for the default files.
-    files: Mutex<HashMap<Option<String>, Arc<Files>>>,
+    files: Mutex<HashMap<Option<String>, Arc<SshConfigFiles>>>,
     keys: Mutex<HashMap<PathBuf, Option<Arc<PrivateKey>>>>,
     known: Mutex<HashMap<PathBuf, Arc<KnownHosts>>>,
 }
 
 /// A connection, which is closed when the last reference is dropped.
-pub(super) struct Session {
+pub(super) struct SshSession {
     handle: client::Handle<HostKeyVerifier>,
 }
 
-impl Native {
+impl NativeSsh {
     /// Connects. Returns `None` if OpenSSH has to connect instead.
-    pub(super) async fn open(&self, target: &Target) -> Result<Option<Session>, ConnectError> {
-        let Some(options) = self.files_of(target).way(target) else { return Ok(None) };
+    pub(super) async fn open(&self, target: &Target) -> Result<Option<SshSession>, ConnectError> {
+        let Some(options) = self.files_of(target).options_for(target) else { return Ok(None) };
         let Some(keys) = self.known_keys(&options) else { return Ok(None) };
         if keys.is_empty() && options.unknown_hosts == UnknownHosts::Refuse {
             return Ok(None);
@@ -80,10 +80,10 @@ impl Native {
         Ok(done.ok().flatten())
     }
 
-    fn files_of(&self, target: &Target) -> Arc<Files> {
+    fn files_of(&self, target: &Target) -> Arc<SshConfigFiles> {
         let file = file_of(&target.ssh_args);
         let mut files = self.files.lock().expect("no panic while reading ssh_config");
-        files.entry(file.map(str::to_owned)).or_insert_with(|| Arc::new(Files::named(file))).clone()
+        files.entry(file.map(str::to_owned)).or_insert_with(|| Arc::new(SshConfigFiles::named(file))).clone()
     }
 
     async fn handshake(
@@ -91,7 +91,7 @@ impl Native {
         stream: tokio::net::TcpStream,
         options: &SshOptions,
         keys: Vec<PublicKey>,
-    ) -> Result<Option<Session>, russh::Error> {
+    ) -> Result<Option<SshSession>, russh::Error> {
         let mut preferred = Preferred::DEFAULT;
         if !keys.is_empty() {
             // a host has keys of several types; it must present the one that is known
@@ -117,13 +117,13 @@ impl Native {
         }
         let user = match &options.user {
             Some(user) => user.clone(),
-            None => match quorate_agent::system::users::own() {
+            None => match quorate_agent::system::users::current() {
                 Some(own) => own.name,
                 None => return Ok(None),
             },
         };
         let authenticated = self.authenticate(&mut handle, options, &user).await?;
-        Ok(authenticated.then_some(Session { handle }))
+        Ok(authenticated.then_some(SshSession { handle }))
     }
 
     /// Offers the keys of the agent that are in no key file (unless `IdentitiesOnly` is set), then the key files.
@@ -403,9 +403,9 @@ impl client::Handler for HostKeyVerifier {
 }
 
 /// Starts a command over the session.
-pub(super) async fn channel(session: Arc<Session>, command: &str) -> Result<Channel, ConnectError> {
+pub(super) async fn channel(session: Arc<SshSession>, command: &str) -> Result<Channel, ConnectError> {
     let lost = |error: russh::Error| {
-        ConnectError::new(Stage::Lost, format!("the connection to the host is lost ({error})"))
+        ConnectError::new(ConnectStage::Lost, format!("the connection to the host is lost ({error})"))
             .help("check that the host is up, then run the same command again")
     };
     let channel = session.handle.channel_open_session().await.map_err(lost)?;

@@ -1,12 +1,12 @@
 //! A running command, on this machine or on a host: its three streams and its exit status.
 
-use super::{ConnectError, RawOutput, Stage};
+use super::{ConnectError, ConnectStage, RawOutput};
 use std::pin::Pin;
 use std::process::Stdio;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
 /// Resolves to the command's exit status, or to `None` if it is unknown.
-pub(crate) type Ending = Pin<Box<dyn Future<Output = Option<i32>> + Send>>;
+pub(crate) type ExitFuture = Pin<Box<dyn Future<Output = Option<i32>> + Send>>;
 
 /// How many bytes a command such as `raw` may print, so that a host cannot fill the controller's memory.
 const MAX_OUTPUT: u64 = 256 << 20;
@@ -17,7 +17,7 @@ pub(crate) struct Channel {
     pub stdout: Pin<Box<dyn AsyncRead + Send>>,
     pub stderr: Pin<Box<dyn AsyncRead + Send>>,
     /// Resolves when the command has ended. Dropping it does not end the command.
-    pub ending: Ending,
+    pub ending: ExitFuture,
 }
 
 /// Starts a program on the controller, with these environment variables in addition to the controller's own.
@@ -34,7 +34,7 @@ pub(crate) fn spawn(words: &[String], environment: &[(String, String)]) -> Resul
         .spawn()
         .map_err(|e| {
             ConnectError::new(
-                Stage::Helper,
+                ConnectStage::Helper,
                 format!("cannot start `{}`: {}", words[0], crate::os::plain_io(&e)),
             )
             .help(format!("install `{}`, or set another `ansible_connection`", words[0]))
@@ -63,14 +63,14 @@ impl Channel {
             tokio::join!(limited.0.read_to_end(&mut stdout), limited.1.read_to_end(&mut stderr), write);
         if limited.0.limit() == 0 || limited.1.limit() == 0 {
             return Err(ConnectError::new(
-                Stage::Lost,
+                ConnectStage::Lost,
                 "the command printed more output than Quorate accepts (256 MiB)",
             ));
         }
         let broken = out.is_err() || err.is_err();
         let rc = self.ending.await.unwrap_or(255);
         if broken && rc == 255 {
-            return Err(ConnectError::new(Stage::Lost, "the connection broke while the command ran"));
+            return Err(ConnectError::new(ConnectStage::Lost, "the connection broke while the command ran"));
         }
         let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
         Ok(RawOutput { rc, stdout: text(stdout), stderr: text(stderr) })

@@ -45,7 +45,7 @@ enum Line {
 
 /// The configuration files of the user and the system.
 #[derive(Debug, Clone, Default)]
-pub struct Files {
+pub struct SshConfigFiles {
     lines: Vec<Line>,
     /// Whether there is a `Match` or a line that cannot be parsed. Then only OpenSSH knows the options of any host.
     unsupported: bool,
@@ -110,11 +110,11 @@ const HARMLESS_IF: &[(&str, &str)] = &[
     ("verifyhostkeydns", "no"),
 ];
 
-impl Files {
+impl SshConfigFiles {
     /// Reads what `ssh` would read: only the file from its arguments, if there is one (`-F`; `none` for no file at
     /// all).
     pub fn named(file: Option<&str>) -> Self {
-        let mut files = Files::default();
+        let mut files = SshConfigFiles::default();
         match file {
             None => return Self::of_this_machine(),
             Some("none") => {}
@@ -129,7 +129,7 @@ impl Files {
 
     /// Reads `~/.ssh/config` and `/etc/ssh/ssh_config`, and the files that they include.
     fn of_this_machine() -> Self {
-        let mut files = Files::default();
+        let mut files = SshConfigFiles::default();
         let user = crate::home().join(".ssh");
         files.read(&user.join("config"), &user, 0);
         files.lines.push(Line::Host(vec!["*".into()]));
@@ -189,7 +189,7 @@ impl Files {
     }
 
     /// The options for a target; `None` if only OpenSSH knows them.
-    pub fn way(&self, target: &Target) -> Option<SshOptions> {
+    pub fn options_for(&self, target: &Target) -> Option<SshOptions> {
         // with a password, a second attempt by OpenSSH could lock the account
         if self.unsupported || target.password.is_some() || target.ssh_executable.is_some() {
             return None;
@@ -235,17 +235,17 @@ impl Files {
 
 /// Whether the configuration that `ssh` would read sets this option for the host.
 pub fn is_set(key: &str, args: &[String], address: &str) -> bool {
-    static FILES: std::sync::OnceLock<Files> = std::sync::OnceLock::new();
+    static FILES: std::sync::OnceLock<SshConfigFiles> = std::sync::OnceLock::new();
     let mut words = args.iter();
     while let Some(word) = words.next() {
         let Some(joined) = word.strip_prefix("-F") else { continue };
         let path = if joined.is_empty() { words.next().map(String::as_str) } else { Some(joined) };
         let path = PathBuf::from(expand_home(path.unwrap_or_default()));
-        let mut files = Files::default();
+        let mut files = SshConfigFiles::default();
         files.read(&path, &crate::home().join(".ssh"), 0);
         return files.is_set(key, address);
     }
-    FILES.get_or_init(Files::of_this_machine).is_set(key, address)
+    FILES.get_or_init(SshConfigFiles::of_this_machine).is_set(key, address)
 }
 
 /// The jump host or proxy for a host, from the arguments; an empty text if the configuration sets one.
@@ -432,9 +432,9 @@ mod tests {
     }
 
     fn options_of(text: &str, args: &str) -> Option<SshOptions> {
-        let mut files = Files::default();
+        let mut files = SshConfigFiles::default();
         files.parse(text, Path::new("/nonexistent"), 0);
-        files.way(&target(args))
+        files.options_for(&target(args))
     }
 
     #[test]
@@ -487,11 +487,17 @@ mod tests {
         let path = dir.path().join("config");
         std::fs::write(&path, "Host db*\n Port 2022\n User deploy\n").unwrap();
         let args = format!("-F {}", path.display());
-        let options = Files::named(path.to_str()).way(&target(&args)).unwrap();
+        let options = SshConfigFiles::named(path.to_str()).options_for(&target(&args)).unwrap();
         assert_eq!((options.port, options.user.as_deref()), (2022, Some("deploy")));
-        assert_eq!(Files::named(Some("/nonexistent/config")).way(&target("-F /nonexistent/config")), None);
+        assert_eq!(
+            SshConfigFiles::named(Some("/nonexistent/config")).options_for(&target("-F /nonexistent/config")),
+            None
+        );
         for nothing in ["none", "/dev/null"] {
-            assert_eq!(Files::named(Some(nothing)).way(&target("")).map(|options| options.port), Some(22));
+            assert_eq!(
+                SshConfigFiles::named(Some(nothing)).options_for(&target("")).map(|options| options.port),
+                Some(22)
+            );
         }
     }
 
@@ -501,36 +507,37 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("config");
         std::fs::write(&path, format!("Include {}\n", path.display()).repeat(10)).unwrap();
-        let files = Files::named(path.to_str());
+        let files = SshConfigFiles::named(path.to_str());
         assert!(files.lines.len() < 200, "{}", files.lines.len());
-        assert_eq!(files.way(&target("")), None);
+        assert_eq!(files.options_for(&target("")), None);
     }
 
     #[test]
     fn host_key_checking_of_ansible_cfg_applies() {
-        let mut files = Files::default();
+        let mut files = SshConfigFiles::default();
         files.parse("StrictHostKeyChecking no", Path::new("/"), 0);
         let unknown = |checking, args: &str| {
             files
-                .way(&Target { host_key_checking: checking, ..target(args) })
+                .options_for(&Target { host_key_checking: checking, ..target(args) })
                 .map(|options| options.unknown_hosts)
         };
         assert_eq!(unknown(None, ""), Some(UnknownHosts::Accept));
         assert_eq!(unknown(None, "-o StrictHostKeyChecking=yes"), Some(UnknownHosts::Refuse));
         assert_eq!(unknown(Some(true), ""), Some(UnknownHosts::Accept));
         assert_eq!(options_of("", "").map(|options| options.unknown_hosts), Some(UnknownHosts::Accept));
-        let asked = Files::default().way(&Target { host_key_checking: Some(true), ..target("") });
+        let asked =
+            SshConfigFiles::default().options_for(&Target { host_key_checking: Some(true), ..target("") });
         assert_eq!(asked.map(|options| options.unknown_hosts), Some(UnknownHosts::Refuse));
         let password = Target { password: Some("x".into()), ..target("") };
-        assert_eq!(files.way(&password), None);
+        assert_eq!(files.options_for(&password), None);
     }
 
     #[test]
     fn strict_host_key_checking_applies() {
         let checking = |text: &str| {
-            let mut files = Files::default();
+            let mut files = SshConfigFiles::default();
             files.parse(text, Path::new("/"), 0);
-            let options = files.way(&Target { host_key_checking: None, ..target("") });
+            let options = files.options_for(&Target { host_key_checking: None, ..target("") });
             (
                 files.is_set("stricthostkeychecking", "db1.example.com"),
                 options.map(|options| options.unknown_hosts),

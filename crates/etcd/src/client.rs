@@ -30,7 +30,7 @@ pub struct Deadlines {
     /// For Status, MemberList and other local reads.
     pub status: Duration,
     /// For a linearizable read. After 3 s, the member counts as not healthy now, and is queried again. A final verdict
-    /// has to wait longer than the server's timeout: see [`Deadlines::verdict`].
+    /// has to wait longer than the server's timeout: see [`Deadlines::read_timeout`].
     pub read: Duration,
     /// For requests that go through raft: membership, keys, leases, alarms, users.
     pub write: Duration,
@@ -51,26 +51,26 @@ impl Default for Deadlines {
 
 impl Deadlines {
     /// The time after which a linearizable read has failed for good: 6 s and two elections.
-    pub fn verdict(election_timeout: Duration) -> Duration {
+    pub fn read_timeout(election_timeout: Duration) -> Duration {
         Duration::from_secs(6) + 2 * election_timeout
     }
 }
 
 /// A user of etcd's authentication. `Debug` does not print the password.
 #[derive(Clone)]
-pub struct Login {
+pub struct EtcdLogin {
     user: String,
     password: Zeroizing<String>,
 }
 
-impl Login {
+impl EtcdLogin {
     /// Creates a login from a user name and a password.
     pub fn new(user: impl Into<String>, password: Zeroizing<String>) -> Self {
         Self { user: user.into(), password }
     }
 }
 
-impl fmt::Debug for Login {
+impl fmt::Debug for EtcdLogin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Login").field("user", &self.user).finish_non_exhaustive()
     }
@@ -82,7 +82,7 @@ pub struct Access {
     /// Client certificate and CA. Required for `https` endpoints.
     pub identity: Option<ClientIdentity>,
     /// Required if authentication is on and the CN of the client certificate is not a user.
-    pub login: Option<Login>,
+    pub login: Option<EtcdLogin>,
     /// Timeouts.
     pub deadlines: Deadlines,
     /// Vantage points from which to connect, tried in this order.

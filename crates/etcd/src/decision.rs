@@ -1,6 +1,6 @@
 //! Decides which steps a cluster needs next. Playbooks, modules and tests all use this decision.
 //!
-//! In: the observed cluster, the state of each host, the inventory's members ([`Situation`]), and a [`Request`]. Out:
+//! In: the observed cluster, the state of each host, the inventory's members ([`Situation`]), and a [`WantedOperation`]. Out:
 //! the remaining steps in order, or a [`Denial`] with advice.
 //!
 //! The caller carries out the first step, observes the cluster again, and calls [`Situation::decide`] with the same
@@ -15,15 +15,15 @@
 //! * The first step is taken only if the last one is possible: an obstacle to a later step is a reason not to begin.
 //! * The advice of a denial can be carried out, and it changes the situation that led to the denial.
 //!
-//! Not here: locks, and the guard's rules about when a step may run ([`guard::may`](crate::guard::may)).
+//! Not here: locks, and the guard's rules about when a step may run ([`guard::check_step`](crate::guard::check_step)).
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use crate::id::{ClusterId, MemberId};
-use crate::live::Verdict;
-use crate::observation::{Alarm, Condition, Observation, Role, SeenMember, View};
+use crate::live::Liveness;
+use crate::observation::{Alarm, ListAgreement, MemberCondition, MemberRole, Observation, SeenMember};
 use crate::observe::ClusterSpec;
 use crate::quorum::quorum;
 
@@ -59,7 +59,7 @@ pub struct Situation<'a> {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostFacts {
     /// Whether an etcd process runs, and whether there is data.
-    pub verdict: Verdict,
+    pub verdict: Liveness,
     /// The end of the write-ahead log, if there is one.
     #[serde(default)]
     pub log: Option<LogEnd>,
@@ -108,7 +108,7 @@ impl LogEnd {
 /// The operation that the caller wants to complete.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Request {
+pub enum WantedOperation {
     /// Create a new cluster on all hosts of the inventory.
     Create {
         /// IDs of the clusters whose data may be moved aside, as they were when the operation began.
@@ -154,7 +154,7 @@ pub enum Request {
 /// One step of an operation. Each step can be repeated safely.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Action {
+pub enum OperationStep {
     /// Start the member with its existing data.
     Start(String),
     /// Start these members together without data, with `initial-cluster-state: new`.
@@ -180,7 +180,7 @@ pub enum Action {
 /// Why a request is denied.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Reason {
+pub enum DenialReason {
     /// Hosts belong to different clusters.
     TwoClusters(Vec<ClusterId>),
     /// The members return different member lists, and it cannot be determined which one is right.
@@ -226,7 +226,7 @@ pub enum Reason {
 #[serde(rename_all = "snake_case")]
 pub enum Advice {
     /// Complete this request first.
-    First(Request),
+    First(WantedOperation),
     /// Make the host reachable, or remove the obstacle on it.
     Repair(String),
     /// Find out which cluster the clients use, and move the data of the others aside.
@@ -241,13 +241,13 @@ pub enum Advice {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Denial {
     /// The reason.
-    pub why: Reason,
+    pub why: DenialReason,
     /// What to do about it; the best advice comes first.
     pub advice: Vec<Advice>,
 }
 
 impl Denial {
-    fn new(why: Reason, advice: impl IntoIterator<Item = Advice>) -> Self {
+    fn new(why: DenialReason, advice: impl IntoIterator<Item = Advice>) -> Self {
         Self { why, advice: advice.into_iter().collect() }
     }
 }
@@ -267,19 +267,19 @@ enum Data {
     Unknown,
 }
 
-type Steps = Result<Vec<Action>, Denial>;
+type Steps = Result<Vec<OperationStep>, Denial>;
 
 impl Situation<'_> {
     /// Returns the remaining steps in order, or none if the request is complete.
-    pub fn decide(&self, asked: &Request) -> Steps {
+    pub fn decide(&self, asked: &WantedOperation) -> Steps {
         match asked {
-            Request::Create { replaces } => self.create(replaces),
-            Request::BringUp { hosts } => self.bring_up(hosts),
-            Request::Replace { host } => self.replace(host),
-            Request::Remove { hosts } => self.remove(hosts),
-            Request::Restart { hosts, outage } => self.restart(hosts, *outage),
-            Request::Purge { hosts } => self.purge(hosts),
-            Request::Recover { fenced, survivor } => self.recover(fenced, survivor.as_deref()),
+            WantedOperation::Create { replaces } => self.create(replaces),
+            WantedOperation::BringUp { hosts } => self.bring_up(hosts),
+            WantedOperation::Replace { host } => self.replace(host),
+            WantedOperation::Remove { hosts } => self.remove(hosts),
+            WantedOperation::Restart { hosts, outage } => self.restart(hosts, *outage),
+            WantedOperation::Purge { hosts } => self.purge(hosts),
+            WantedOperation::Recover { fenced, survivor } => self.recover(fenced, survivor.as_deref()),
         }
     }
 
@@ -291,12 +291,12 @@ impl Situation<'_> {
         self.hosts.get(host)
     }
 
-    fn verdict(&self, host: &str) -> Verdict {
-        self.facts(host).map_or(Verdict::Unknown, |facts| facts.verdict)
+    fn verdict(&self, host: &str) -> Liveness {
+        self.facts(host).map_or(Liveness::Unknown, |facts| facts.verdict)
     }
 
     fn runs(&self, host: &str) -> bool {
-        self.verdict(host) == Verdict::Live
+        self.verdict(host) == Liveness::Live
     }
 
     /// The log of a host, if it has a record of the member's votes.
@@ -307,7 +307,10 @@ impl Situation<'_> {
 
     /// The host's entry in the member list.
     fn entry(&self, host: &str) -> Option<&SeenMember> {
-        self.seen.members.iter().find(|it| it.role != Role::Unlisted && it.host.as_deref() == Some(host))
+        self.seen
+            .members
+            .iter()
+            .find(|it| it.role != MemberRole::Unlisted && it.host.as_deref() == Some(host))
     }
 
     /// Whether the member has ever run in this cluster. Until then it has not voted. etcd lists client URLs from the
@@ -323,7 +326,8 @@ impl Situation<'_> {
     /// Whether a quorum is healthy, and its members agree on the member list.
     fn has_quorum(&self) -> bool {
         let healthy = self.seen.voters().filter(|voter| Self::is_healthy(voter)).count();
-        matches!(self.seen.view, View::Agreed { .. }) && suffices(healthy, self.seen.voters().count())
+        matches!(self.seen.view, ListAgreement::Agreed { .. })
+            && suffices(healthy, self.seen.voters().count())
     }
 
     /// The IDs of all clusters that answer. If none answers, those of the data on the hosts.
@@ -339,12 +343,12 @@ impl Situation<'_> {
     }
 
     fn check_one_cluster(&self) -> Result<(), Denial> {
-        if let View::Disputed { .. } = self.seen.view {
-            return Err(Denial::new(Reason::ListsDiffer, []));
+        if let ListAgreement::Disputed { .. } = self.seen.view {
+            return Err(Denial::new(DenialReason::ListsDiffer, []));
         }
         match self.identities() {
             ids if ids.len() > 1 && holds(Rule::Identity) => {
-                Err(Denial::new(Reason::TwoClusters(ids.clone()), [Advice::Choose(ids)]))
+                Err(Denial::new(DenialReason::TwoClusters(ids.clone()), [Advice::Choose(ids)]))
             }
             _ => Ok(()),
         }
@@ -357,10 +361,10 @@ impl Situation<'_> {
                 |entry: &SeenMember| !Self::has_served(entry) && entry.id == facts.log.map(|log| log.member);
             return match facts.verdict {
                 // it has just joined, and the leader has not sent it anything yet
-                Verdict::Live if self.entry(host).is_some_and(joins) => Data::Own,
-                Verdict::Unknown => Data::Unknown,
+                Liveness::Live if self.entry(host).is_some_and(joins) => Data::Own,
+                Liveness::Unknown => Data::Unknown,
                 // it runs, but its log could not be read
-                Verdict::Live if facts.log.is_none() => Data::Own,
+                Liveness::Live if facts.log.is_none() => Data::Own,
                 _ => Data::None,
             };
         };
@@ -387,20 +391,21 @@ impl Situation<'_> {
 
     fn check_ready(&self, host: &str) -> Result<(), Denial> {
         match self.facts(host).and_then(|facts| facts.obstacle.clone()) {
-            Some(why) => {
-                Err(Denial::new(Reason::NotReady(host.to_owned(), why), [Advice::Repair(host.to_owned())]))
-            }
+            Some(why) => Err(Denial::new(
+                DenialReason::NotReady(host.to_owned(), why),
+                [Advice::Repair(host.to_owned())],
+            )),
             None => Ok(()),
         }
     }
 
     fn in_doubt(hosts: Vec<String>) -> Denial {
         let advice: Vec<Advice> = hosts.iter().cloned().map(Advice::Repair).collect();
-        Denial::new(Reason::InDoubt(hosts), advice)
+        Denial::new(DenialReason::InDoubt(hosts), advice)
     }
 
     fn is_healthy(member: &SeenMember) -> bool {
-        member.condition == Condition::Healthy
+        member.condition == MemberCondition::Healthy
     }
 
     /// The number of voters in the member list. If the list is unknown, the number in the inventory.
@@ -434,12 +439,12 @@ impl Situation<'_> {
         if self.voters() < 3 && !outage {
             let hosts = hosts.to_vec();
             return Err(Denial::new(
-                Reason::Outage,
-                [Advice::First(Request::Restart { hosts, outage: true })],
+                DenialReason::Outage,
+                [Advice::First(WantedOperation::Restart { hosts, outage: true })],
             ));
         }
         stale.sort_by_key(|host| self.entry(host).is_some_and(|entry| entry.id == self.seen.leader));
-        Ok(stale.into_iter().cloned().map(Action::Restart).collect())
+        Ok(stale.into_iter().cloned().map(OperationStep::Restart).collect())
     }
 
     /// The voters that are not healthy, except for the given ones.
@@ -454,15 +459,19 @@ impl Situation<'_> {
     fn repair_first(&self, broken: Vec<String>) -> Denial {
         let (own, others): (Vec<String>, Vec<String>) =
             broken.iter().cloned().partition(|host| self.all_hosts().contains(host));
-        let advice =
-            if own.is_empty() { Request::Remove { hosts: others } } else { Request::BringUp { hosts: own } };
-        Denial::new(Reason::Broken(broken), [Advice::First(advice)])
+        let advice = if own.is_empty() {
+            WantedOperation::Remove { hosts: others }
+        } else {
+            WantedOperation::BringUp { hosts: own }
+        };
+        Denial::new(DenialReason::Broken(broken), [Advice::First(advice)])
     }
 
     fn check_alarms(&self) -> Result<(), Denial> {
-        let raised =
-            [Alarm::Corrupt, Alarm::NoSpace].into_iter().any(|alarm| self.seen.alarmed(alarm).is_some());
-        if raised { Err(Denial::new(Reason::Alarm, [Advice::ClearAlarm])) } else { Ok(()) }
+        let raised = [Alarm::Corrupt, Alarm::NoSpace]
+            .into_iter()
+            .any(|alarm| self.seen.member_with_alarm(alarm).is_some());
+        if raised { Err(Denial::new(DenialReason::Alarm, [Advice::ClearAlarm])) } else { Ok(()) }
     }
 }
 

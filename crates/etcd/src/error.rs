@@ -219,7 +219,7 @@ impl EtcdError {
     }
 
     /// Whether the member answered with this refusal.
-    pub fn says(&self, answer: &Answer) -> bool {
+    pub fn is_answer(&self, answer: &Answer) -> bool {
         self.answer() == Some(answer)
     }
 

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use crate::endpoint::Endpoint;
 use crate::error::{Answer, EtcdError};
 use crate::id::{ClusterId, MemberId};
-use crate::observation::{Answers, ListedMember, Observation, Probe, Status};
+use crate::observation::{EndpointProbe, EndpointResponses, ListedMember, Observation, StatusResponse};
 use crate::observe::{ClusterSpec, SpecMember};
 use crate::peer_http::PeerMembers;
 
@@ -100,7 +100,7 @@ fn list(by: &Word<'_>, all: &[Word<'_>]) -> Vec<ListedMember> {
     own.split(',').map(one).collect()
 }
 
-fn probe(word: &Word<'_>, all: &[Word<'_>]) -> Probe {
+fn probe(word: &Word<'_>, all: &[Word<'_>]) -> EndpointProbe {
     let address = peer(word.host).address().clone();
     let leader = all.iter().find(|word| word.does == "leader").map(|word| word.id);
     let leader = match word.does {
@@ -110,10 +110,10 @@ fn probe(word: &Word<'_>, all: &[Word<'_>]) -> Probe {
     };
     let index = INDEX.saturating_add_signed(word.offset);
     let open = || EtcdError::Unknown { call: "Range", why: "no answer".into() };
-    let mute = |error, peer| Probe { grpc: Err(error), peer };
+    let mute = |error, peer| EndpointProbe { grpc: Err(error), peer };
     let answer = |read: Result<(), EtcdError>| {
         let mute = || EtcdError::Says { answer: Answer::NotSupportedForLearner };
-        let status = Status {
+        let status = StatusResponse {
             id: if word.does == "stranger" { MemberId::new(99) } else { word.id },
             cluster: ClusterId::new(if word.does == "other" { 0xb } else { 0xa }),
             leader,
@@ -136,8 +136,8 @@ fn probe(word: &Word<'_>, all: &[Word<'_>]) -> Probe {
         let seen =
             if word.learner && word.list.is_none() { Err(mute()) } else { Ok((word.id, list(word, all))) };
         let read = if word.learner { Err(mute()) } else { read };
-        Probe {
-            grpc: Ok(Answers { via: "controller".into(), status: Ok(status), list: seen, read }),
+        EndpointProbe {
+            grpc: Ok(EndpointResponses { via: "controller".into(), status: Ok(status), list: seen, read }),
             peer: None,
         }
     };
@@ -147,13 +147,13 @@ fn probe(word: &Word<'_>, all: &[Word<'_>]) -> Probe {
         // as etcd 3.5.28 and later answer
         "secretive" => {
             let denial = || EtcdError::Says { answer: Answer::UserNameEmpty };
-            let answers = Answers {
+            let answers = EndpointResponses {
                 via: "controller".into(),
                 status: Err(denial()),
                 list: Ok((word.id, list(word, all))),
                 read: Err(denial()),
             };
-            Probe { grpc: Ok(answers), peer: None }
+            EndpointProbe { grpc: Ok(answers), peer: None }
         }
         "denied" => mute(EtcdError::Says { answer: Answer::AuthFailed }, None),
         "forbidden" => answer(Err(EtcdError::Says { answer: Answer::PermissionDenied })),
@@ -194,9 +194,9 @@ pub(crate) fn see(text: &str) -> Observation {
             })
             .collect(),
     };
-    let probes: Vec<Probe> =
+    let probes: Vec<EndpointProbe> =
         words.iter().filter(|word| word.in_spec).map(|word| probe(word, &words)).collect();
-    let extra: BTreeMap<MemberId, Probe> =
+    let extra: BTreeMap<MemberId, EndpointProbe> =
         words.iter().filter(|word| !word.in_spec).map(|word| (word.id, probe(word, &words))).collect();
     Observation::assemble(&spec, &probes, &extra, Instant::now())
 }

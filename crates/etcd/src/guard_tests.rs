@@ -7,41 +7,41 @@ use crate::id::MemberId;
 use proptest::prelude::*;
 
 /// Parses a step: `stop h1`, `remove h2`, `learner h4`, `voter h4`, `promote h3`, `purge h1,h2`, `purge-all h1,h2`, …
-fn step(text: &str) -> Step {
+fn step(text: &str) -> ClusterChange {
     let (verb, object) = text.split_once(' ').expect("a verb and an object");
-    let target = Target::host(object);
+    let target = TargetMember::host(object);
     let hosts = || object.split(',').map(str::to_owned).collect();
     match verb {
-        "stop" => Step::Stop(target),
-        "restart" => Step::Restart(target),
-        "defrag" => Step::Defragment(target),
-        "remove" => Step::Remove(target),
-        "promote" => Step::Promote(target),
-        "update" => Step::UpdatePeer(target),
-        "learner" => Step::AddLearner { peer: crate::fixture::peer(object) },
-        "voter" => Step::AddVoter { peer: crate::fixture::peer(object) },
-        "purge" => Step::Purge { hosts: hosts() },
-        "purge-all" => Step::PurgeAll { hosts: hosts() },
+        "stop" => ClusterChange::Stop(target),
+        "restart" => ClusterChange::Restart(target),
+        "defrag" => ClusterChange::Defragment(target),
+        "remove" => ClusterChange::Remove(target),
+        "promote" => ClusterChange::Promote(target),
+        "update" => ClusterChange::UpdatePeer(target),
+        "learner" => ClusterChange::AddLearner { peer: crate::fixture::peer(object) },
+        "voter" => ClusterChange::AddVoter { peer: crate::fixture::peer(object) },
+        "purge" => ClusterChange::Purge { hosts: hosts() },
+        "purge-all" => ClusterChange::PurgeAll { hosts: hosts() },
         other => panic!("no such step: {other}"),
     }
 }
 
-fn policy(words: &str) -> Policy {
-    Policy {
+fn policy(words: &str) -> GuardPolicy {
+    GuardPolicy {
         allow_outage: words.contains("outage"),
         allow_degraded: words.contains("degraded"),
         allow_shrink: words.contains("shrink"),
         override_quorum: words.contains("override"),
-        ..Policy::default()
+        ..GuardPolicy::default()
     }
 }
 
 fn ask(cluster: &str, what: &str, words: &str, claims: &Claims) -> String {
     let seen = see(cluster);
-    match may(&step(what), &seen, claims, &policy(words), seen.taken) {
+    match check_step(&step(what), &seen, claims, &policy(words), seen.taken) {
         Err(refusal) => format!("{} {}", refusal.code(), refusal.facts()[1..].join(" | ")),
         Ok(verdict) => {
-            let Tally { healthy, voters, need } = verdict.during;
+            let VoterCount { healthy, voters, need } = verdict.during;
             format!("yes {healthy}/{voters} need {need}")
         }
     }
@@ -210,7 +210,7 @@ fn verdicts() {
     }
 }
 
-fn claim(member: u64, effect: Effect) -> Claim {
+fn claim(member: u64, effect: ClaimEffect) -> Claim {
     Claim {
         cluster: "etcd".into(),
         member: Some(MemberId::new(member)),
@@ -224,26 +224,30 @@ fn claim(member: u64, effect: Effect) -> Claim {
 fn one_slot_at_a_time() {
     let held = |claim: Claim| Claims { held: vec![claim], poisoned: None };
     let five = "h1=leader h2 h3 h4 h5";
-    assert!(ask(five, "restart h2", "", &held(claim(3, Effect::Absence))).starts_with("G0107"));
+    assert!(ask(five, "restart h2", "", &held(claim(3, ClaimEffect::Absence))).starts_with("G0107"));
     // With more slots, members that other steps may stop do not count as healthy.
     let seen = see(five);
-    let roomy = Policy { slots: 3, ..Policy::default() };
+    let roomy = GuardPolicy { slots: 3, ..GuardPolicy::default() };
     let during = |held: Vec<Claim>| {
         let claims = Claims { held, poisoned: None };
-        may(&step("restart h2"), &seen, &claims, &roomy, seen.taken).map(|verdict| verdict.during.healthy)
+        check_step(&step("restart h2"), &seen, &claims, &roomy, seen.taken)
+            .map(|verdict| verdict.during.healthy)
     };
-    assert_eq!(during(vec![claim(3, Effect::Absence)]), Ok(3));
-    let refused = during(vec![claim(3, Effect::Absence), claim(4, Effect::Absence)]).unwrap_err();
-    assert_eq!(refused.why, Why::WouldLoseQuorum { after: Tally::new(2, 5) });
+    assert_eq!(during(vec![claim(3, ClaimEffect::Absence)]), Ok(3));
+    let refused = during(vec![claim(3, ClaimEffect::Absence), claim(4, ClaimEffect::Absence)]).unwrap_err();
+    assert_eq!(refused.why, RefusalReason::WouldLoseQuorum { after: VoterCount::new(2, 5) });
     // A membership change excludes all other steps, in both directions.
-    assert_eq!(during(vec![claim(3, Effect::Membership)]).unwrap_err().code(), "G0107");
-    let claims = held(claim(3, Effect::Absence));
-    assert_eq!(may(&step("remove h2"), &seen, &claims, &roomy, seen.taken).unwrap_err().code(), "G0107");
+    assert_eq!(during(vec![claim(3, ClaimEffect::Membership)]).unwrap_err().code(), "G0107");
+    let claims = held(claim(3, ClaimEffect::Absence));
+    assert_eq!(
+        check_step(&step("remove h2"), &seen, &claims, &roomy, seen.taken).unwrap_err().code(),
+        "G0107"
+    );
 }
 
 #[test]
 fn slots_of_other_clusters_matter_only_on_a_shared_host() {
-    let other = |member| Claim { cluster: "other".into(), ..claim(member, Effect::Absence) };
+    let other = |member| Claim { cluster: "other".into(), ..claim(member, ClaimEffect::Absence) };
     let held = |claim: Claim| Claims { held: vec![claim], poisoned: None };
     assert!(ask("h1=leader h2 h3", "restart h2", "", &held(other(3))).starts_with("yes"));
     assert!(ask("h1=leader h2 h3", "restart h2", "", &held(other(2))).starts_with("G0107"));
@@ -254,7 +258,7 @@ fn old_observations_and_failed_steps_are_refused() {
     let seen = see("h1=leader h2 h3");
     let late = seen.taken + Duration::from_secs(3);
     let overridden = policy("override");
-    let stale = may(&step("restart h2"), &seen, &Claims::default(), &overridden, late).unwrap_err();
+    let stale = check_step(&step("restart h2"), &seen, &Claims::default(), &overridden, late).unwrap_err();
     assert_eq!(
         stale.to_string(),
         "restarting etcd on h2: the known state of cluster \"etcd\" is 3.0 s old, and at most 2.0 s is allowed"
@@ -274,11 +278,12 @@ fn every_refusal_has_a_code_and_advice() {
     // refusals that do not depend on the state of the cluster: old observations, and other steps
     let seen = see("h1=leader h2 h3");
     let late = seen.taken + Duration::from_secs(3);
-    let code =
-        |claims: &Claims, now| may(&step("stop h2"), &seen, claims, &policy(""), now).unwrap_err().code();
+    let code = |claims: &Claims, now| {
+        check_step(&step("stop h2"), &seen, claims, &policy(""), now).unwrap_err().code()
+    };
     said.insert(code(&Claims::default(), late).to_owned());
     said.insert(
-        code(&Claims { held: vec![claim(3, Effect::Absence)], poisoned: None }, seen.taken).to_owned(),
+        code(&Claims { held: vec![claim(3, ClaimEffect::Absence)], poisoned: None }, seen.taken).to_owned(),
     );
     said.insert(
         code(&Claims { held: vec![], poisoned: Some("h1 did not come back".into()) }, seen.taken).to_owned(),
@@ -300,7 +305,8 @@ fn every_refusal_has_a_code_and_advice() {
 fn a_refusal_has_members_numbers_and_advice() {
     let seen = see("h1=leader h2 h3=down");
     let refusal =
-        may(&step("stop h2"), &seen, &Claims::default(), &Policy::default(), seen.taken).unwrap_err();
+        check_step(&step("stop h2"), &seen, &Claims::default(), &GuardPolicy::default(), seen.taken)
+            .unwrap_err();
     assert_eq!(refusal.code(), "G0102");
     assert_eq!(refusal.to_string(), "stopping etcd on h2 would leave cluster \"etcd\" without a quorum");
     assert_eq!(
@@ -315,7 +321,8 @@ fn a_refusal_has_members_numbers_and_advice() {
     // no playbook can start a host that is off
     let seen = see("h1=leader h2 h3=gone");
     let refusal =
-        may(&step("stop h2"), &seen, &Claims::default(), &Policy::default(), seen.taken).unwrap_err();
+        check_step(&step("stop h2"), &seen, &Claims::default(), &GuardPolicy::default(), seen.taken)
+            .unwrap_err();
     assert!(refusal.way_out[0].starts_with("h3 does not answer: start that host first"), "{refusal:?}");
 }
 
@@ -324,7 +331,8 @@ fn a_refusal_names_the_contradictory_lists() {
     let facts = |cluster: &str| {
         let seen = see(cluster);
         let refusal =
-            may(&step("stop h2"), &seen, &Claims::default(), &Policy::default(), seen.taken).unwrap_err();
+            check_step(&step("stop h2"), &seen, &Claims::default(), &GuardPolicy::default(), seen.taken)
+                .unwrap_err();
         assert_eq!(
             refusal.to_string(),
             "stopping etcd on h2: the members of cluster \"etcd\" return different member lists"
@@ -346,7 +354,8 @@ fn a_refusal_names_the_contradictory_lists() {
 fn denied_access_is_not_a_dead_member() {
     let seen = see("h1=denied h2=denied h3=denied");
     let refusal =
-        may(&step("stop h2"), &seen, &Claims::default(), &Policy::default(), seen.taken).unwrap_err();
+        check_step(&step("stop h2"), &seen, &Claims::default(), &GuardPolicy::default(), seen.taken)
+            .unwrap_err();
     assert_eq!(
         refusal.way_out,
         ["authenticate with a client certificate for CN=root, or with the password of the user root"]
@@ -356,7 +365,8 @@ fn denied_access_is_not_a_dead_member() {
 #[test]
 fn an_override_is_reported() {
     let seen = see("h1=leader h2 h3=down");
-    let verdict = may(&step("stop h2"), &seen, &Claims::default(), &policy("override"), seen.taken).unwrap();
+    let verdict =
+        check_step(&step("stop h2"), &seen, &Claims::default(), &policy("override"), seen.taken).unwrap();
     assert_eq!(verdict.overridden().map(Refusal::code), Some("G0102"));
     assert_eq!(
         verdict.notes[0].to_string(),
@@ -368,7 +378,8 @@ fn an_override_is_reported() {
 fn grant_warns_if_no_further_member_may_fail() {
     let notes = |cluster: &str, what: &str| {
         let seen = see(cluster);
-        let verdict = may(&step(what), &seen, &Claims::default(), &Policy::default(), seen.taken).unwrap();
+        let verdict =
+            check_step(&step(what), &seen, &Claims::default(), &GuardPolicy::default(), seen.taken).unwrap();
         verdict.notes.iter().map(ToString::to_string).collect::<Vec<_>>()
     };
     assert_eq!(
@@ -428,7 +439,7 @@ fn cluster() -> impl Strategy<Value = String> {
 
 fn claims(upto: u64) -> impl Strategy<Value = Claims> {
     proptest::collection::vec(1..=upto, 0..3).prop_map(|ids| Claims {
-        held: ids.into_iter().map(|id| claim(id, Effect::Absence)).collect(),
+        held: ids.into_iter().map(|id| claim(id, ClaimEffect::Absence)).collect(),
         poisoned: None,
     })
 }
@@ -436,13 +447,13 @@ fn claims(upto: u64) -> impl Strategy<Value = Claims> {
 /// The number of healthy voters that would remain, and of all voters, if a healthy one is taken away and the others are
 /// no quorum.
 fn lost_quorum(seen: &Observation, who: usize, verb: &str, claims: &Claims) -> Option<(usize, usize)> {
-    let target = seen.find(&Target::host(format!("h{who}")))?;
+    let target = seen.find(&TargetMember::host(format!("h{who}")))?;
     let away = |id: Option<MemberId>| id == target.id || claims.held.iter().any(|claim| claim.member == id);
-    let max_lag = Policy::default().max_lag;
+    let max_lag = GuardPolicy::default().max_lag;
     let listed = seen.voters().count();
     let voters = if verb == "remove" { listed - 1 } else { listed };
     let stay = seen.voters().filter(|voter| voter.serves(max_lag) && !away(voter.id)).count();
-    let served = target.role == Role::Voter && target.serves(max_lag);
+    let served = target.role == MemberRole::Voter && target.serves(max_lag);
     let whole = verb == "purge" && listed == 1;
     (served && stay < quorum(voters) && !whole).then_some((stay, voters))
 }
@@ -460,8 +471,8 @@ proptest! {
         allow_degraded in any::<bool>(),
     ) {
         let seen = see(&text);
-        let policy = Policy { allow_degraded, slots, ..Policy::default() };
-        let granted = may(&step(&format!("{verb} h{who}")), &seen, &claims, &policy, seen.taken);
+        let policy = GuardPolicy { allow_degraded, slots, ..GuardPolicy::default() };
+        let granted = check_step(&step(&format!("{verb} h{who}")), &seen, &claims, &policy, seen.taken);
         if granted.is_ok() {
             let lost = lost_quorum(&seen, who, verb, &claims);
             prop_assert!(lost.is_none(), "{text}: {verb} h{who} leaves {lost:?}");
@@ -503,8 +514,8 @@ proptest! {
             words.iter().enumerate().map(word).chain(invented).collect::<Vec<_>>().join(" ")
         };
         let (text, seen) = (line(true), see(&line(true)));
-        let policy = Policy { allow_degraded: true, allow_shrink: true, ..Policy::default() };
-        if may(&step(&format!("{verb} h{who}")), &seen, &Claims::default(), &policy, seen.taken).is_ok() {
+        let policy = GuardPolicy { allow_degraded: true, allow_shrink: true, ..GuardPolicy::default() };
+        if check_step(&step(&format!("{verb} h{who}")), &seen, &Claims::default(), &policy, seen.taken).is_ok() {
             let lost = lost_quorum(&see(&line(false)), who, verb, &Claims::default());
             prop_assert!(lost.is_none(), "{text}: {verb} h{who} leaves {lost:?}");
         }
@@ -519,9 +530,9 @@ proptest! {
         allow_degraded in any::<bool>(),
     ) {
         let seen = see(&text);
-        let policy = Policy { allow_degraded, allow_shrink: true, ..Policy::default() };
+        let policy = GuardPolicy { allow_degraded, allow_shrink: true, ..GuardPolicy::default() };
         let step = step(&format!("{verb} h{who}"));
-        if let Ok(verdict) = may(&step, &seen, &Claims::default(), &policy, seen.taken) {
+        if let Ok(verdict) = check_step(&step, &seen, &Claims::default(), &policy, seen.taken) {
             prop_assert!(verdict.during.has_quorum(), "{text}: {step:?} gives {:?}", verdict.during);
             prop_assert!(seen.commits());
         }
@@ -534,9 +545,9 @@ proptest! {
         let better = text.replace("=down", "=ok").replace("=silent", "=ok").replace("=gone", "=ok");
         let after = see(&better);
         let step = step(&format!("restart h{who}"));
-        let ask = |seen: &Observation| may(&step, seen, &Claims::default(), &Policy::default(), seen.taken);
-        let target = before.find(&Target::host(format!("h{who}")));
-        let is_unhealthy = target.is_none_or(|member| member.condition != Condition::Healthy);
+        let ask = |seen: &Observation| check_step(&step, seen, &Claims::default(), &GuardPolicy::default(), seen.taken);
+        let target = before.find(&TargetMember::host(format!("h{who}")));
+        let is_unhealthy = target.is_none_or(|member| member.condition != MemberCondition::Healthy);
         if before.voters().count() > 2 && !is_unhealthy && ask(&before).is_ok() {
             prop_assert!(ask(&after).is_ok(), "{text} -> {better}: {:?}", ask(&after));
         }

@@ -8,7 +8,7 @@ pub use etcd_client::{Compare, CompareOp, PutOptions, Txn, TxnOp, TxnOpResponse}
 
 use crate::client::MemberClient;
 use crate::error::{Answer, EtcdError};
-use crate::ops::{Done, done_if};
+use crate::ops::{OperationResult, done_if};
 
 /// A key with its value and revisions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -40,7 +40,7 @@ impl LeaseId {
 
 /// The consistency of a read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Read {
+pub enum ReadConsistency {
     /// Returns every write that was acknowledged before the read began. Needs a quorum.
     Linearizable,
     /// Returns the data of this member, which may be outdated. Works without a quorum.
@@ -73,13 +73,13 @@ impl From<&etcd_client::KeyValue> for KeyValue {
 
 impl MemberClient {
     /// Returns the key, or `None` if it does not exist.
-    pub async fn get(&self, key: &[u8], read: Read) -> Result<Option<KeyValue>, EtcdError> {
+    pub async fn get(&self, key: &[u8], read: ReadConsistency) -> Result<Option<KeyValue>, EtcdError> {
         let found = self.range(key, read, None).await?;
         Ok(found.into_iter().next())
     }
 
     /// Returns all keys that begin with `prefix`, in order. An empty prefix returns every key.
-    pub async fn get_prefix(&self, prefix: &[u8], read: Read) -> Result<Vec<KeyValue>, EtcdError> {
+    pub async fn get_prefix(&self, prefix: &[u8], read: ReadConsistency) -> Result<Vec<KeyValue>, EtcdError> {
         let options = etcd_client::GetOptions::new();
         let options = if prefix.is_empty() { options.with_all_keys() } else { options.with_prefix() };
         self.range(prefix, read, Some(options)).await
@@ -88,14 +88,14 @@ impl MemberClient {
     async fn range(
         &self,
         key: &[u8],
-        read: Read,
+        read: ReadConsistency,
         options: Option<etcd_client::GetOptions>,
     ) -> Result<Vec<KeyValue>, EtcdError> {
         let mut client = self.raw();
         let options = options.unwrap_or_default();
         let options = match read {
-            Read::Linearizable => options,
-            Read::Serializable => options.with_serializable(),
+            ReadConsistency::Linearizable => options,
+            ReadConsistency::Serializable => options.with_serializable(),
         };
         let answer = self.call("Range", self.deadlines().read, client.get(key, Some(options))).await?;
         Ok(answer.kvs().iter().map(KeyValue::from).collect())
@@ -118,10 +118,10 @@ impl MemberClient {
         Ok(answer.header().map_or(0, etcd_client::ResponseHeader::revision))
     }
 
-    /// Deletes one key. Returns [`Done::Already`] if it did not exist.
-    pub async fn delete(&self, key: &[u8]) -> Result<Done, EtcdError> {
+    /// Deletes one key. Returns [`OperationResult::Already`] if it did not exist.
+    pub async fn delete(&self, key: &[u8]) -> Result<OperationResult, EtcdError> {
         let deleted = self.delete_range(key, None).await?;
-        Ok(if deleted == 0 { Done::Already } else { Done::Now })
+        Ok(if deleted == 0 { OperationResult::Already } else { OperationResult::Now })
     }
 
     /// Deletes all keys that begin with `prefix`, which must not be empty. Returns the number of deleted keys.
@@ -177,8 +177,8 @@ impl MemberClient {
         if renewed { Ok(()) } else { Err(EtcdError::Says { answer: Answer::LeaseNotFound }) }
     }
 
-    /// Revokes a lease, which deletes its keys. Returns [`Done::Already`] if the lease does not exist.
-    pub async fn lease_revoke(&self, lease: LeaseId) -> Result<Done, EtcdError> {
+    /// Revokes a lease, which deletes its keys. Returns [`OperationResult::Already`] if the lease does not exist.
+    pub async fn lease_revoke(&self, lease: LeaseId) -> Result<OperationResult, EtcdError> {
         let mut client = self.raw();
         let revoke = client.lease_revoke(lease.0);
         done_if(self.call("LeaseRevoke", self.deadlines().write, revoke).await, &Answer::LeaseNotFound)

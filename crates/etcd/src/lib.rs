@@ -3,7 +3,7 @@
 //! The main values, and the pure functions between them:
 //!
 //! * [`observe`](observe::observe) queries all members at the same time and returns an [`Observation`]: plain data.
-//! * [`guard::may`] reads an observation and a [`Step`], and grants or refuses the step, with numbers.
+//! * [`guard::check_step`] reads an observation and a [`ClusterChange`], and grants or refuses the step, with numbers.
 //! * [`settle::settled`] reads observations and decides whether a restarted member is healthy again.
 //!
 //! [`decision`] decides which steps a cluster needs, from an observation, the inventory and a request.
@@ -46,17 +46,19 @@ pub mod tls;
 #[cfg(test)]
 mod fixture;
 
-pub use client::{Access, Deadlines, Login, MemberClient};
+pub use client::{Access, Deadlines, EtcdLogin, MemberClient};
 pub use dial::{BoxStream, Dialer, DirectDialer};
 pub use endpoint::{Address, Endpoint, Scheme};
 pub use error::EtcdError;
-pub use guard::{Claim, Claims, Effect, Policy, Step, Target, Verdict, may};
+pub use guard::{
+    Claim, ClaimEffect, Claims, ClusterChange, GrantedStep, GuardPolicy, TargetMember, check_step,
+};
 pub use id::{ClusterId, MemberId};
-pub use observation::{Condition, Observation, Role, SeenMember, View};
+pub use observation::{ListAgreement, MemberCondition, MemberRole, Observation, SeenMember};
 pub use observe::{ClusterSpec, SpecMember, observe};
-pub use presence::Presence;
-pub use quorum::{Tally, Voter, quorum};
-pub use refusal::{Refusal, Why};
-pub use settle::{Expected, Timing, settled, wait_settled};
+pub use presence::IdleConnection;
+pub use quorum::{Voter, VoterCount, quorum};
+pub use refusal::{Refusal, RefusalReason};
+pub use settle::{ExpectedState, SettleTiming, settled, wait_settled};
 pub use start::{LocalDir, StartMode, decide};
 pub use tls::ClientIdentity;

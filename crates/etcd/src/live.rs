@@ -1,6 +1,6 @@
 //! Decides from collected facts whether a member runs on a host, and whether the host has its data.
 //!
-//! In: the answers of the host and of the network, each yes, no or unknown. Out: a [`Verdict`].
+//! In: the answers of the host and of the network, each yes, no or unknown. Out: a [`Liveness`].
 //!
 //! **Invariant:** `Absent` needs a "no" to every question. What could not be queried never makes a host look empty. PID
 //! files are not used.
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 /// The facts about one host. `None` means unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Facts {
+pub struct LivenessFacts {
     /// The client URL answered a gRPC Status request.
     pub grpc_answers: Option<bool>,
     /// The peer URL answered `/members`.
@@ -32,7 +32,7 @@ pub struct Facts {
 /// Whether a member runs on a host, and whether the host has its data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Verdict {
+pub enum Liveness {
     /// A member runs. Safeguards protect it.
     Live,
     /// No member runs, but there is data that belongs to one. Safeguards protect it, too.
@@ -46,9 +46,9 @@ pub enum Verdict {
     Unknown,
 }
 
-impl Verdict {
+impl Liveness {
     /// Decides from the facts of one host.
-    pub fn of(facts: Facts) -> Self {
+    pub fn of(facts: LivenessFacts) -> Self {
         let running = [facts.grpc_answers, facts.peer_answers, facts.unit_active, facts.process_holds_dir];
         if running.contains(&Some(true)) {
             return Self::Live;
@@ -75,7 +75,7 @@ impl Verdict {
     }
 }
 
-impl std::fmt::Display for Verdict {
+impl std::fmt::Display for Liveness {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
             Self::Live => "live",
@@ -93,13 +93,13 @@ mod tests {
     use proptest::prelude::*;
 
     /// Facts from `y`, `n` or `?` for: gRPC, peer, unit, process, WAL, db.
-    fn facts(text: &str) -> Facts {
+    fn facts(text: &str) -> LivenessFacts {
         let fact = |at: usize| match &text[at..=at] {
             "y" => Some(true),
             "n" => Some(false),
             _ => None,
         };
-        Facts {
+        LivenessFacts {
             grpc_answers: fact(0),
             peer_answers: fact(1),
             unit_active: fact(2),
@@ -111,44 +111,44 @@ mod tests {
     }
 
     #[rustfmt::skip] // read in columns
-    const CASES: &[(&str, Verdict)] = &[
-        ("ynnnnn", Verdict::Live),
-        ("nynnnn", Verdict::Live),     // waits to join: gRPC does not answer
-        ("nnynnn", Verdict::Live),
-        ("nnnynn", Verdict::Live),     // started manually, so the unit is not active
-        ("y?????", Verdict::Live),     // one yes is enough
-        ("nnnnyy", Verdict::Dormant),
-        ("nnnnyn", Verdict::Dormant),
-        ("nnnnny", Verdict::Remnant),
-        ("nnnnnn", Verdict::Absent),
-        ("?nnnnn", Verdict::Unknown),
-        ("nnn?yy", Verdict::Unknown),
-        ("nnnn?y", Verdict::Unknown),
-        ("nnnnn?", Verdict::Unknown),
-        ("??????", Verdict::Unknown),
+    const CASES: &[(&str, Liveness)] = &[
+        ("ynnnnn", Liveness::Live),
+        ("nynnnn", Liveness::Live),     // waits to join: gRPC does not answer
+        ("nnynnn", Liveness::Live),
+        ("nnnynn", Liveness::Live),     // started manually, so the unit is not active
+        ("y?????", Liveness::Live),     // one yes is enough
+        ("nnnnyy", Liveness::Dormant),
+        ("nnnnyn", Liveness::Dormant),
+        ("nnnnny", Liveness::Remnant),
+        ("nnnnnn", Liveness::Absent),
+        ("?nnnnn", Liveness::Unknown),
+        ("nnn?yy", Liveness::Unknown),
+        ("nnnn?y", Liveness::Unknown),
+        ("nnnnn?", Liveness::Unknown),
+        ("??????", Liveness::Unknown),
     ];
 
     #[test]
     fn verdicts() {
         for (text, expected) in CASES {
-            assert_eq!(Verdict::of(facts(text)), *expected, "{text}");
+            assert_eq!(Liveness::of(facts(text)), *expected, "{text}");
         }
     }
 
     #[test]
     fn a_log_without_entries_is_no_data() {
-        let empty = |text| Verdict::of(Facts { log_empty: true, ..facts(text) });
-        assert_eq!(empty("nnnnyy"), Verdict::Remnant);
-        assert_eq!(empty("nnynyy"), Verdict::Live, "it may be waiting for its first entry");
-        assert_eq!(empty("nnn?yy"), Verdict::Unknown);
+        let empty = |text| Liveness::of(LivenessFacts { log_empty: true, ..facts(text) });
+        assert_eq!(empty("nnnnyy"), Liveness::Remnant);
+        assert_eq!(empty("nnynyy"), Liveness::Live, "it may be waiting for its first entry");
+        assert_eq!(empty("nnn?yy"), Liveness::Unknown);
     }
 
     proptest! {
-        /// Only "no" to every question results in [`Verdict::Absent`].
+        /// Only "no" to every question results in [`Liveness::Absent`].
         #[test]
         fn absent_needs_a_no_to_every_question(text in "[yn?]{6}") {
-            let verdict = Verdict::of(facts(&text));
-            if verdict == Verdict::Absent {
+            let verdict = Liveness::of(facts(&text));
+            if verdict == Liveness::Absent {
                 prop_assert_eq!(text, "nnnnnn");
             }
         }

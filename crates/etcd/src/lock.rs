@@ -1,7 +1,7 @@
 //! A lock for operators: a key in the cluster, attached to a lease, which expires if its owner dies.
 //!
-//! In: the cluster's endpoints and a description of the owner. Out: a [`Lock`], which renews its lease through any
-//! member that answers. So it survives restarts of single members. [`Lock::is_lost`] shows whether the renewal has
+//! In: the cluster's endpoints and a description of the owner. Out: a [`EtcdLock`], which renews its lease through any
+//! member that answers. So it survives restarts of single members. [`EtcdLock::is_lost`] shows whether the renewal has
 //! failed.
 //!
 //! Not here: the lock for a cluster that does not exist yet (a file lock on the controller).
@@ -14,7 +14,7 @@ use tokio::task::JoinHandle;
 use crate::client::{Access, MemberClient};
 use crate::endpoint::Endpoint;
 use crate::error::{Answer, EtcdError};
-use crate::kv::{Compare, CompareOp, LeaseId, Read, Txn, TxnOp};
+use crate::kv::{Compare, CompareOp, LeaseId, ReadConsistency, Txn, TxnOp};
 
 /// Why the lock could not be acquired.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -31,9 +31,9 @@ pub enum LockError {
 }
 
 /// An acquired lock. Dropping it stops the renewal, so others can acquire the lock after the lease has expired.
-/// [`Lock::release`] frees it at once.
+/// [`EtcdLock::release`] frees it at once.
 #[derive(Debug)]
-pub struct Lock {
+pub struct EtcdLock {
     key: String,
     lease: LeaseId,
     endpoints: Vec<Endpoint>,
@@ -61,7 +61,7 @@ impl LeaseValidity {
     }
 }
 
-impl Lock {
+impl EtcdLock {
     /// Acquires the lock `key`, or returns its holder. `owner` is shown to other users: user, host and run. `ttl` is
     /// the lease's time to live in seconds.
     pub async fn take(
@@ -79,10 +79,10 @@ impl Lock {
         let taken = client.txn(Txn::new().when([free]).and_then([put])).await;
         let holder = match taken {
             Ok(done) if done.succeeded => None,
-            Ok(_) => Some(client.get(key.as_bytes(), Read::Linearizable).await?),
+            Ok(_) => Some(client.get(key.as_bytes(), ReadConsistency::Linearizable).await?),
             // The transaction may have succeeded: then the key has this lease.
             Err(error) if error.outcome_unknown() => {
-                match client.get(key.as_bytes(), Read::Linearizable).await {
+                match client.get(key.as_bytes(), ReadConsistency::Linearizable).await {
                     Ok(Some(kv)) if kv.lease == Some(lease) => None,
                     Ok(other) => Some(other),
                     Err(_) => return Err(error.into()),
@@ -137,7 +137,7 @@ impl Lock {
     }
 }
 
-impl Drop for Lock {
+impl Drop for EtcdLock {
     fn drop(&mut self) {
         self.renewal.abort();
     }
@@ -147,7 +147,7 @@ impl Drop for Lock {
 /// lock by now, nothing changes.
 pub async fn evict(endpoints: &[Endpoint], access: &Access, key: &str, owner: &str) -> Result<(), EtcdError> {
     let client = Box::pin(any_voter(endpoints, access)).await?;
-    match client.get(key.as_bytes(), Read::Linearizable).await? {
+    match client.get(key.as_bytes(), ReadConsistency::Linearizable).await? {
         Some(kv) if kv.value == owner.as_bytes() => match kv.lease {
             Some(lease) => client.lease_revoke(lease).await.map(drop),
             None => client.delete(key.as_bytes()).await.map(drop),
@@ -169,7 +169,7 @@ pub async fn any_voter(endpoints: &[Endpoint], access: &Access) -> Result<Member
         };
         match client.linearizable_read().await {
             Ok(_) => return Ok(client),
-            Err(error) if error.says(&Answer::PermissionDenied) => return Ok(client),
+            Err(error) if error.is_answer(&Answer::PermissionDenied) => return Ok(client),
             Err(error) => last = error,
         }
     }
@@ -199,7 +199,7 @@ async fn renew(endpoints: Vec<Endpoint>, access: Access, lease: LeaseId, validit
                     validity.renew(Some(sent));
                     break;
                 }
-                Some(Err(error)) if error.says(&Answer::LeaseNotFound) => {
+                Some(Err(error)) if error.is_answer(&Answer::LeaseNotFound) => {
                     validity.renew(None);
                     return;
                 }

@@ -1,6 +1,6 @@
 //! A copy of all keys below a prefix, which is read once and then updated by a watch.
 //!
-//! In: endpoints, an [`Access`], a prefix. Out: a receiver of [`Seen`], which is the whole state at one revision.
+//! In: endpoints, an [`Access`], a prefix. Out: a receiver of [`MirroredKeys`], which is the whole state at one revision.
 //!
 //! **Invariant:** while no member answers, the last state stays. A missing answer never looks like deleted keys.
 
@@ -23,14 +23,14 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 /// The keys below the prefix at one revision.
 #[derive(Debug, Clone, Default)]
-pub struct Seen {
+pub struct MirroredKeys {
     /// Keys and values, by the part of the key after the prefix.
     pub keys: BTreeMap<String, KeyValue>,
     /// The revision of the cluster; 0 before the first read.
     pub revision: i64,
 }
 
-impl Seen {
+impl MirroredKeys {
     /// Returns the keys that begin with `below`, without this part, and their values.
     pub fn below<'a>(&'a self, below: &'a str) -> impl Iterator<Item = (&'a str, &'a KeyValue)> {
         self.keys
@@ -42,7 +42,7 @@ impl Seen {
 /// The copy. It is updated until this value is dropped.
 #[derive(Debug)]
 pub struct Mirror {
-    seen: watch::Receiver<Arc<Seen>>,
+    seen: watch::Receiver<Arc<MirroredKeys>>,
     task: JoinHandle<()>,
 }
 
@@ -58,7 +58,7 @@ impl Mirror {
     }
 
     /// A receiver of the current state and of every later one.
-    pub fn receiver(&self) -> watch::Receiver<Arc<Seen>> {
+    pub fn receiver(&self) -> watch::Receiver<Arc<MirroredKeys>> {
         self.seen.clone()
     }
 }
@@ -69,10 +69,10 @@ impl Drop for Mirror {
     }
 }
 
-async fn read(client: &MemberClient, prefix: &str) -> Result<Seen, EtcdError> {
+async fn read(client: &MemberClient, prefix: &str) -> Result<MirroredKeys, EtcdError> {
     let (found, revision) = client.range_at(prefix.as_bytes()).await?;
     let keys = found.into_iter().filter_map(|kv| Some((name_below(&kv.key, prefix)?, kv))).collect();
-    Ok(Seen { keys, revision })
+    Ok(MirroredKeys { keys, revision })
 }
 
 fn name_below(key: &[u8], prefix: &str) -> Option<String> {
@@ -84,7 +84,7 @@ async fn follow(
     endpoints: Vec<Endpoint>,
     access: Access,
     prefix: String,
-    sender: watch::Sender<Arc<Seen>>,
+    sender: watch::Sender<Arc<MirroredKeys>>,
 ) {
     let mut client = first;
     while !sender.is_closed() {
@@ -111,7 +111,7 @@ async fn follow(
 async fn apply_events(
     client: &MemberClient,
     prefix: &str,
-    sender: &watch::Sender<Arc<Seen>>,
+    sender: &watch::Sender<Arc<MirroredKeys>>,
 ) -> Result<(), EtcdError> {
     let from = sender.borrow().revision + 1;
     let options = etcd_client::WatchOptions::new().with_prefix().with_start_revision(from);
@@ -137,7 +137,7 @@ async fn apply_events(
         if message.events().is_empty() {
             continue;
         }
-        let mut seen = Seen::clone(&sender.borrow());
+        let mut seen = MirroredKeys::clone(&sender.borrow());
         for event in message.events() {
             let Some(kv) = event.kv() else { continue };
             let Some(name) = name_below(kv.key(), prefix) else { continue };
@@ -168,7 +168,7 @@ mod tests {
         };
         let names = ["runs/a/hosts/x", "runs/a/hosts/y", "runs/a/wanted/x", "runs/ab/hosts/z", "workers/1"];
         let keys = names.iter().map(|name| ((*name).to_owned(), kv.clone())).collect();
-        let seen = Seen { keys, revision: 1 };
+        let seen = MirroredKeys { keys, revision: 1 };
         let below = |word: &str| seen.below(word).map(|(rest, _)| rest.to_owned()).collect::<Vec<_>>();
         assert_eq!(below("runs/a/hosts/"), ["x", "y"]);
         assert_eq!(below("workers/"), ["1"]);

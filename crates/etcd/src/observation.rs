@@ -1,6 +1,6 @@
 //! The state of a cluster at one moment, as plain data, and pure functions that read it.
 //!
-//! In: a [`Probe`] of each endpoint, collected by [`observe`](crate::observe::observe). Out: an [`Observation`].
+//! In: a [`EndpointProbe`] of each endpoint, collected by [`observe`](crate::observe::observe). Out: an [`Observation`].
 //!
 //! **Invariant:** no I/O, no waiting, no clock. A member list counts as agreed only if a quorum of the voters in that
 //! list has returned it, and no other member contradicts it without being outvoted ([`member_list`]).
@@ -14,10 +14,10 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 
 use crate::error::EtcdError;
-use crate::guard::Target;
+use crate::guard::TargetMember;
 use crate::id::{ClusterId, MemberId};
 use crate::peer_http::PeerMembers;
-use crate::quorum::{Tally, Voter};
+use crate::quorum::{Voter, VoterCount};
 
 mod assemble;
 pub(crate) mod member_list;
@@ -53,7 +53,7 @@ pub(crate) fn one_line(text: &str) -> String {
 
 /// The answer of one member to `Maintenance.Status`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Status {
+pub struct StatusResponse {
     /// The member that answered.
     pub id: MemberId,
     /// The cluster that it belongs to.
@@ -87,11 +87,11 @@ pub struct Status {
 
 /// The answers of one endpoint. A call that failed has its error.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Answers {
+pub struct EndpointResponses {
     /// The vantage point of the connection.
     pub via: String,
     /// The status.
-    pub status: Result<Status, EtcdError>,
+    pub status: Result<StatusResponse, EtcdError>,
     /// The member that answered, and its member list.
     pub list: Result<(MemberId, Vec<ListedMember>), EtcdError>,
     /// The result of a linearizable read. Learners do not support it.
@@ -100,9 +100,9 @@ pub struct Answers {
 
 /// The result of querying one endpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Probe {
+pub struct EndpointProbe {
     /// The answers over gRPC, or why there are none.
-    pub grpc: Result<Answers, EtcdError>,
+    pub grpc: Result<EndpointResponses, EtcdError>,
     /// The answer of the peer port, which is queried only if gRPC does not answer.
     pub peer: Option<PeerMembers>,
 }
@@ -120,7 +120,7 @@ pub struct MemberClaim {
 /// Whether the voters agree on the member list.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum View {
+pub enum ListAgreement {
     /// A quorum of the list's voters returned the same list, and nothing speaks against it.
     Agreed {
         /// Number of voters that returned the list.
@@ -148,7 +148,7 @@ pub enum View {
 /// The role of a member in the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Role {
+pub enum MemberRole {
     /// Counts for the quorum, even if it has not started yet.
     Voter,
     /// Replicates the data without a vote.
@@ -160,7 +160,7 @@ pub enum Role {
 /// The condition of a member, as seen from the controller.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Condition {
+pub enum MemberCondition {
     /// A voter that answered a linearizable read, or a learner that has a leader.
     Healthy,
     /// The process answers, but has no leader or no quorum. The reason.
@@ -185,7 +185,7 @@ pub enum Condition {
     Tls(String),
 }
 
-impl Condition {
+impl MemberCondition {
     /// Whether it is certain that no client can use this member.
     pub fn proven_dead(&self) -> bool {
         matches!(self, Self::Unstarted | Self::Joining | Self::Silent | Self::Down)
@@ -199,7 +199,7 @@ impl Condition {
     }
 }
 
-impl fmt::Display for Condition {
+impl fmt::Display for MemberCondition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Healthy => f.write_str("healthy"),
@@ -231,11 +231,11 @@ pub struct SeenMember {
     /// Client URLs in the member list.
     pub client_urls: Vec<String>,
     /// Its role in the cluster.
-    pub role: Role,
+    pub role: MemberRole,
     /// Its condition.
-    pub condition: Condition,
+    pub condition: MemberCondition,
     /// Its status, if it returned one.
-    pub status: Option<Status>,
+    pub status: Option<StatusResponse>,
     /// Number of entries between the leader's last one and the last one that this member has applied.
     pub lag: Option<u64>,
     /// The vantage point from which it answered.
@@ -257,7 +257,7 @@ impl SeenMember {
 
     /// Whether the member is healthy and at most `max_lag` entries behind the leader.
     pub fn serves(&self, max_lag: u64) -> bool {
-        self.condition == Condition::Healthy && self.lag.is_none_or(|lag| lag <= max_lag)
+        self.condition == MemberCondition::Healthy && self.lag.is_none_or(|lag| lag <= max_lag)
     }
 }
 
@@ -294,7 +294,7 @@ pub struct Observation {
     /// The IDs of all clusters that answered. More than one means that the members belong to different clusters.
     pub cluster_ids: Vec<ClusterId>,
     /// Whether the voters agree on the member list.
-    pub view: View,
+    pub view: ListAgreement,
     /// The hosts of the inventory and the entries of the member list. They are matched by peer URL, then by name.
     pub members: Vec<SeenMember>,
     /// The leader that most voters report.
@@ -310,14 +310,14 @@ pub struct Observation {
 impl Observation {
     /// Sets the time by the clock of the run.
     #[must_use]
-    pub fn stamped(mut self, unix_ms: u64) -> Self {
+    pub fn with_time(mut self, unix_ms: u64) -> Self {
         self.taken_unix_ms = Some(unix_ms);
         self
     }
 
     /// Takes over the last answers of an earlier observation, for members that do not answer now.
     #[must_use]
-    pub fn remembering(mut self, before: &Self) -> Self {
+    pub fn with_earlier_answers(mut self, before: &Self) -> Self {
         for member in &mut self.members {
             if member.last_answer.is_none() {
                 let same = |old: &&SeenMember| {
@@ -332,13 +332,13 @@ impl Observation {
 
     /// All members that count for the quorum.
     pub fn voters(&self) -> impl Iterator<Item = &SeenMember> {
-        self.members.iter().filter(|member| member.role == Role::Voter)
+        self.members.iter().filter(|member| member.role == MemberRole::Voter)
     }
 
     /// Whether members return different lists, and a member that answers or is a voter in one of them is on none of these
     /// hosts.
     pub fn is_disputed_beyond(&self, hosts: &[String]) -> bool {
-        let View::Disputed { claims } = &self.view else { return false };
+        let ListAgreement::Disputed { claims } = &self.view else { return false };
         claims.iter().any(|claim| {
             let voters = claim.list.iter().filter(|entry| !entry.learner).map(|entry| &entry.name);
             claim.by.iter().chain(voters).any(|name| !hosts.contains(name))
@@ -357,7 +357,7 @@ impl Observation {
 
     /// All learners.
     pub fn learners(&self) -> impl Iterator<Item = &SeenMember> {
-        self.members.iter().filter(|member| member.role == Role::Learner)
+        self.members.iter().filter(|member| member.role == MemberRole::Learner)
     }
 
     /// The voters, and which of them are healthy.
@@ -367,21 +367,21 @@ impl Observation {
     }
 
     /// The number of voters, of healthy ones and of needed ones.
-    pub fn tally(&self, max_lag: u64) -> Tally {
-        Tally::of(&self.votes(max_lag))
+    pub fn count_voters(&self, max_lag: u64) -> VoterCount {
+        VoterCount::of(&self.votes(max_lag))
     }
 
     /// Whether a voter has just completed a linearizable read. Then there is a quorum, even if too few voters are
     /// visible from here.
     pub fn commits(&self) -> bool {
-        self.voters().any(|member| member.condition == Condition::Healthy)
+        self.voters().any(|member| member.condition == MemberCondition::Healthy)
     }
 
     /// The voters whose hosts refuse the connection, if the other voters are not a quorum. The member `but` does not
     /// count as down, because it is about to start.
-    pub fn resting_majority(&self, but: &Target) -> Vec<String> {
+    pub fn resting_majority(&self, but: &TargetMember) -> Vec<String> {
         let excused = self.find(but).and_then(|member| member.id);
-        let rests = |voter: &&SeenMember| voter.condition == Condition::Down && voter.id != excused;
+        let rests = |voter: &&SeenMember| voter.condition == MemberCondition::Down && voter.id != excused;
         let down: Vec<String> = self.voters().filter(rests).map(SeenMember::label).collect();
         let voters = self.voters().count();
         if voters - down.len() < crate::quorum::quorum(voters) { down } else { Vec::new() }
@@ -389,19 +389,21 @@ impl Observation {
 
     /// Whether any member answered, on its client port or its peer port.
     pub fn anyone_answers(&self) -> bool {
-        self.members.iter().any(|member| member.condition.answers() || member.condition == Condition::Joining)
+        self.members
+            .iter()
+            .any(|member| member.condition.answers() || member.condition == MemberCondition::Joining)
     }
 
     /// The member that a step is about.
-    pub fn find(&self, target: &Target) -> Option<&SeenMember> {
+    pub fn find(&self, target: &TargetMember) -> Option<&SeenMember> {
         self.members.iter().find(|member| match target {
-            Target::Id(id) => member.id == Some(*id),
-            Target::Host(host) => member.host.as_deref() == Some(host),
+            TargetMember::Id(id) => member.id == Some(*id),
+            TargetMember::Host(host) => member.host.as_deref() == Some(host),
         })
     }
 
     /// The first member for which this alarm is raised.
-    pub fn alarmed(&self, alarm: Alarm) -> Option<MemberId> {
+    pub fn member_with_alarm(&self, alarm: Alarm) -> Option<MemberId> {
         self.alarms.iter().find(|(_, raised)| raised.contains(&alarm)).map(|(id, _)| *id)
     }
 
@@ -415,20 +417,21 @@ impl Observation {
 
     fn describe(&self, member: &SeenMember, now: Instant) -> String {
         let role = match member.role {
-            Role::Voter if self.leader.is_some() && member.id == self.leader => "leader",
-            Role::Voter => "voter",
-            Role::Learner => "learner",
-            Role::Unlisted => "not a member",
+            MemberRole::Voter if self.leader.is_some() && member.id == self.leader => "leader",
+            MemberRole::Voter => "voter",
+            MemberRole::Learner => "learner",
+            MemberRole::Unlisted => "not a member",
         };
         let silent_for = member.last_answer.map(|last| now.saturating_duration_since(last));
         let condition = match (&member.condition, silent_for) {
-            (Condition::Down | Condition::Unreachable(_) | Condition::Silent, Some(silent))
-                if silent >= Duration::from_secs(1) =>
-            {
-                let word = if member.condition == Condition::Silent { "SILENT" } else { "DOWN" };
+            (
+                MemberCondition::Down | MemberCondition::Unreachable(_) | MemberCondition::Silent,
+                Some(silent),
+            ) if silent >= Duration::from_secs(1) => {
+                let word = if member.condition == MemberCondition::Silent { "SILENT" } else { "DOWN" };
                 format!("{word} (no answer for {} s)", silent.as_secs())
             }
-            (Condition::Healthy, _) if member.lag.is_some_and(|lag| lag > 1000) => {
+            (MemberCondition::Healthy, _) if member.lag.is_some_and(|lag| lag > 1000) => {
                 format!("BEHIND by {} entries", member.lag.unwrap_or_default())
             }
             (condition, _) => condition.to_string(),

@@ -49,24 +49,24 @@ fn members_to_start_for_a_quorum() {
         ("h1=noread h2=gone h3=gone", ""),
         ("h1=down", ""),
     ] {
-        assert_eq!(see(cluster).resting_majority(&Target::host("h1")).join(" "), down, "{cluster}");
+        assert_eq!(see(cluster).resting_majority(&TargetMember::host("h1")).join(" "), down, "{cluster}");
     }
 }
 
 #[rustfmt::skip] // read in columns
-const VIEWS: &[(&str, View)] = &[
-    ("h1=leader h2 h3",              View::Agreed { by: 3, of: 3 }),
-    ("h1=leader h2 h3=down",         View::Agreed { by: 2, of: 3 }),
-    ("h1=noread h2=down h3=down",    View::Partial { by: 1, of: 3 }),
+const VIEWS: &[(&str, ListAgreement)] = &[
+    ("h1=leader h2 h3",              ListAgreement::Agreed { by: 3, of: 3 }),
+    ("h1=leader h2 h3=down",         ListAgreement::Agreed { by: 2, of: 3 }),
+    ("h1=noread h2=down h3=down",    ListAgreement::Partial { by: 1, of: 3 }),
     // a learner does not confirm the list, and does not count
-    ("h1=leader h2=learner",         View::Agreed { by: 1, of: 1 }),
-    ("h1=joining h2=joining h3=down", View::Partial { by: 0, of: 3 }),
-    ("h1=down h2=down h3=gone",      View::Missing),
+    ("h1=leader h2=learner",         ListAgreement::Agreed { by: 1, of: 1 }),
+    ("h1=joining h2=joining h3=down", ListAgreement::Partial { by: 0, of: 3 }),
+    ("h1=down h2=down h3=gone",      ListAgreement::Missing),
     // a member that lags behind does not confirm the list
-    ("h1=leader h2/h1,h2 h3",        View::Agreed { by: 2, of: 3 }),
-    ("h1=leader h2/h1,h2 h3=down",   View::Partial { by: 1, of: 3 }),
+    ("h1=leader h2/h1,h2 h3",        ListAgreement::Agreed { by: 2, of: 3 }),
+    ("h1=leader h2/h1,h2 h3=down",   ListAgreement::Partial { by: 1, of: 3 }),
     // a removed member still returns its last list, but is not a voter in that list
-    ("h1=leader h2 h3=out",          View::Agreed { by: 2, of: 2 }),
+    ("h1=leader h2 h3=out",          ListAgreement::Agreed { by: 2, of: 2 }),
 ];
 
 #[test]
@@ -95,8 +95,8 @@ fn two_cluster_ids_are_both_reported() {
 #[test]
 fn alarms_are_read_from_status() {
     let seen = see("h1=leader h2=full h3");
-    assert_eq!(seen.alarmed(Alarm::NoSpace), Some(MemberId::new(2)));
-    assert_eq!(seen.alarmed(Alarm::Corrupt), None);
+    assert_eq!(seen.member_with_alarm(Alarm::NoSpace), Some(MemberId::new(2)));
+    assert_eq!(seen.member_with_alarm(Alarm::Corrupt), None);
     assert_eq!(alarm("etcdserver: no leader"), None);
     assert_eq!(
         alarm("memberID:10501334649042878790 alarm:CORRUPT "),
@@ -118,14 +118,15 @@ fn members_line_has_roles_and_conditions() {
 fn how_long_a_member_has_been_silent_is_remembered() {
     let before = see("h1=leader h2 h3");
     let then = before.taken;
-    let now = see("h1=leader h2 h3=down").remembering(&before);
+    let now = see("h1=leader h2 h3=down").with_earlier_answers(&before);
     let line = now.members_line(then + Duration::from_secs(41));
     assert!(line.ends_with("h3 voter DOWN (no answer for 41 s)"), "{line}");
 }
 
 #[test]
 fn json_has_hex_ids_and_no_clock_of_this_process() {
-    let json = serde_json::to_value(see("h1=leader h2=learner h3=down").stamped(1_700_000_000_000)).unwrap();
+    let json =
+        serde_json::to_value(see("h1=leader h2=learner h3=down").with_time(1_700_000_000_000)).unwrap();
     assert_eq!(json["members"][0]["id"], "1");
     assert_eq!(json["members"][1]["role"], "learner");
     assert_eq!(json["members"][0]["condition"], "healthy");

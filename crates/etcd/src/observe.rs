@@ -16,7 +16,7 @@ use crate::client::{Access, MemberClient};
 use crate::endpoint::{Endpoint, Scheme, same_place};
 use crate::error::EtcdError;
 use crate::id::MemberId;
-use crate::observation::{Answers, ListedMember, Observation, Probe, member_list};
+use crate::observation::{EndpointProbe, EndpointResponses, ListedMember, Observation, member_list};
 use crate::peer_http::{self, PeerMembers};
 
 /// The etcd member of one host in the inventory.
@@ -85,7 +85,7 @@ pub async fn observe(spec: &ClusterSpec, access: &Access) -> Observation {
 struct QueriedMember {
     client: Option<MemberClient>,
     peer: Option<Endpoint>,
-    probe: Probe,
+    probe: EndpointProbe,
     quick: bool,
 }
 
@@ -123,7 +123,7 @@ async fn query_endpoint(client: &Endpoint, peer: Option<&Endpoint>, access: &Acc
         Either::Right((peer_members, grpc)) => (grpc.await, peer_members),
     };
     let peer_members = peer_members.filter(|_| grpc.is_err());
-    let probe = Probe { grpc, peer: peer_members };
+    let probe = EndpointProbe { grpc, peer: peer_members };
     QueriedMember { client, peer: peer.cloned(), probe, quick: started.elapsed() <= MAX_AGE }
 }
 
@@ -131,7 +131,7 @@ async fn query_member(
     client: &MemberClient,
     peer: Option<&Endpoint>,
     access: &Access,
-) -> Result<Answers, EtcdError> {
+) -> Result<EndpointResponses, EtcdError> {
     let (status, list, read) =
         tokio::join!(client.status(), client.member_list(), client.linearizable_read());
     let list = match list {
@@ -158,7 +158,12 @@ async fn query_member(
                 (other, _) => other.clone(),
             })
         }
-        _ => Ok(Answers { via: client.vantage().to_owned(), status, list, read: read.map(|_responder| ()) }),
+        _ => Ok(EndpointResponses {
+            via: client.vantage().to_owned(),
+            status,
+            list,
+            read: read.map(|_responder| ()),
+        }),
     }
 }
 

@@ -11,7 +11,7 @@ use crate::client::MemberClient;
 use crate::endpoint::Endpoint;
 use crate::error::{Answer, EtcdError};
 use crate::id::{ClusterId, MemberId};
-use crate::observation::{Alarm, ListedMember, Status, one_line};
+use crate::observation::{Alarm, ListedMember, StatusResponse, one_line};
 
 /// Timeout of a defragmentation. It blocks its member for minutes, and does not stop if the client gives up.
 const DEFRAGMENT: Duration = Duration::from_mins(10);
@@ -29,7 +29,7 @@ pub struct MemberList {
 
 /// The result of adding a member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Added {
+pub struct AddedMember {
     /// The new member's ID.
     pub id: MemberId,
     /// All members including the new one. The new member's `initial-cluster` must have exactly these.
@@ -38,7 +38,7 @@ pub struct Added {
 
 /// The role of a new member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Enter {
+pub enum JoinAs {
     /// A learner, which has no vote until it is promoted. This is the safe way.
     AsLearner,
     /// A voter, which raises the quorum before it has started.
@@ -69,12 +69,12 @@ impl MemberClient {
     }
 
     /// Returns the member's status. Works without a quorum. The leader may have died up to 2 s ago.
-    pub async fn status(&self) -> Result<Status, EtcdError> {
+    pub async fn status(&self) -> Result<StatusResponse, EtcdError> {
         let (mut client, asked) = (self.raw(), Instant::now());
         let answer = self.call("Status", self.deadlines().status, client.status()).await?;
         let header = self.header(answer.header())?;
         let bytes = |count: i64| u64::try_from(count).unwrap_or(0);
-        Ok(Status {
+        Ok(StatusResponse {
             id: MemberId::new(header.member_id()),
             cluster: ClusterId::new(header.cluster_id()),
             leader: (answer.leader() != 0).then(|| MemberId::new(answer.leader())),
@@ -116,16 +116,19 @@ impl MemberClient {
     /// Adds a member by its peer URL.
     ///
     /// If the member list already has this URL, the error is [`Answer::MemberExists`] or [`Answer::PeerUrlExists`].
-    pub async fn member_add(&self, peer: &Endpoint, enter: Enter) -> Result<Added, EtcdError> {
+    pub async fn member_add(&self, peer: &Endpoint, enter: JoinAs) -> Result<AddedMember, EtcdError> {
         let mut client = self.raw();
         let options = match enter {
-            Enter::AsLearner => Some(etcd_client::MemberAddOptions::new().with_is_learner()),
-            Enter::AsVoter => None,
+            JoinAs::AsLearner => Some(etcd_client::MemberAddOptions::new().with_is_learner()),
+            JoinAs::AsVoter => None,
         };
         let add = client.member_add([peer.to_string()], options);
         let answer = self.call("MemberAdd", self.deadlines().write, add).await?;
         let new = answer.member().ok_or_else(|| self.broken("the new member is missing"))?;
-        Ok(Added { id: MemberId::new(new.id()), members: answer.member_list().iter().map(listed).collect() })
+        Ok(AddedMember {
+            id: MemberId::new(new.id()),
+            members: answer.member_list().iter().map(listed).collect(),
+        })
     }
 
     /// Like [`MemberClient::member_add`], but tries again for up to `patience` while the cluster reports that it is
@@ -134,15 +137,16 @@ impl MemberClient {
     pub async fn member_add_patiently(
         &self,
         peer: &Endpoint,
-        enter: Enter,
+        enter: JoinAs,
         patience: Duration,
-    ) -> Result<Added, EtcdError> {
+    ) -> Result<AddedMember, EtcdError> {
         let started = Instant::now();
         loop {
             match self.member_add(peer, enter).await {
                 Err(error)
                     if started.elapsed() < patience
-                        && (error.says(&Answer::UnhealthyCluster) || error.says(&Answer::MemberNotFound)) =>
+                        && (error.is_answer(&Answer::UnhealthyCluster)
+                            || error.is_answer(&Answer::MemberNotFound)) =>
                 {
                     tokio::time::sleep(Duration::from_millis(1100)).await;
                 }
@@ -151,9 +155,9 @@ impl MemberClient {
         }
     }
 
-    /// Removes a member. The request must go to a member that stays. Returns [`Done::Already`] if the member is not in
+    /// Removes a member. The request must go to a member that stays. Returns [`OperationResult::Already`] if the member is not in
     /// the list.
-    pub async fn member_remove(&self, id: MemberId) -> Result<Done, EtcdError> {
+    pub async fn member_remove(&self, id: MemberId) -> Result<OperationResult, EtcdError> {
         let mut client = self.raw();
         let remove = client.member_remove(id.raw());
         done_if(self.call("MemberRemove", self.deadlines().write, remove).await, &Answer::MemberNotFound)
@@ -161,11 +165,15 @@ impl MemberClient {
 
     /// Like [`MemberClient::member_remove`], but tries again for up to `patience` while the cluster reports that it is
     /// unhealthy: etcd does so until every voter has been connected for 5 s.
-    pub async fn member_remove_patiently(&self, id: MemberId, patience: Duration) -> Result<Done, EtcdError> {
+    pub async fn member_remove_patiently(
+        &self,
+        id: MemberId,
+        patience: Duration,
+    ) -> Result<OperationResult, EtcdError> {
         let started = Instant::now();
         loop {
             match self.member_remove(id).await {
-                Err(error) if started.elapsed() < patience && error.says(&Answer::UnhealthyCluster) => {
+                Err(error) if started.elapsed() < patience && error.is_answer(&Answer::UnhealthyCluster) => {
                     tokio::time::sleep(Duration::from_millis(500)).await;
                 }
                 other => return other,
@@ -173,12 +181,12 @@ impl MemberClient {
         }
     }
 
-    /// Promotes a learner to a voter. The request must go to the leader. Returns [`Done::Already`] if the member is a
+    /// Promotes a learner to a voter. The request must go to the leader. Returns [`OperationResult::Already`] if the member is a
     /// voter.
     ///
     /// etcd allows this as soon as the learner has nine tenths of the leader's entries. Check with
     /// [`settled`](crate::settle::settled) first that it has caught up.
-    pub async fn member_promote(&self, id: MemberId) -> Result<Done, EtcdError> {
+    pub async fn member_promote(&self, id: MemberId) -> Result<OperationResult, EtcdError> {
         let mut client = self.raw();
         let promote = client.member_promote(id.raw());
         done_if(self.call("MemberPromote", self.deadlines().write, promote).await, &Answer::NotALearner)
@@ -191,14 +199,14 @@ impl MemberClient {
         &self,
         id: MemberId,
         patience: Duration,
-    ) -> Result<Done, EtcdError> {
+    ) -> Result<OperationResult, EtcdError> {
         let started = Instant::now();
         loop {
             match self.member_promote(id).await {
-                Err(error) if started.elapsed() < patience && error.says(&Answer::LearnerNotInSync) => {
+                Err(error) if started.elapsed() < patience && error.is_answer(&Answer::LearnerNotInSync) => {
                     let listed = self.member_list().await?.members;
                     if listed.iter().any(|member| member.id == id && !member.learner) {
-                        return Ok(Done::Already);
+                        return Ok(OperationResult::Already);
                     }
                     tokio::time::sleep(Duration::from_millis(200)).await;
                 }
@@ -273,9 +281,9 @@ impl MemberClient {
         Ok(disarmed)
     }
 
-    /// Deletes the history before `revision`, and waits until the pages are free. Returns [`Done::Already`] if it was
+    /// Deletes the history before `revision`, and waits until the pages are free. Returns [`OperationResult::Already`] if it was
     /// compacted before.
-    pub async fn compact(&self, revision: i64) -> Result<Done, EtcdError> {
+    pub async fn compact(&self, revision: i64) -> Result<OperationResult, EtcdError> {
         let mut client = self.raw();
         let options = etcd_client::CompactionOptions::new().with_physical();
         let compact = client.compact(revision, Some(options));
@@ -299,7 +307,7 @@ impl MemberClient {
 /// Whether a request changed anything.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Done {
+pub enum OperationResult {
     /// The request made the change.
     Now,
     /// The cluster already had the requested state.
@@ -307,10 +315,13 @@ pub enum Done {
 }
 
 /// Turns the error `already`, which means that the cluster has the requested state, into success.
-pub(crate) fn done_if<T>(result: Result<T, EtcdError>, already: &Answer) -> Result<Done, EtcdError> {
+pub(crate) fn done_if<T>(
+    result: Result<T, EtcdError>,
+    already: &Answer,
+) -> Result<OperationResult, EtcdError> {
     match result {
-        Ok(_) => Ok(Done::Now),
-        Err(error) if error.says(already) => Ok(Done::Already),
+        Ok(_) => Ok(OperationResult::Now),
+        Err(error) if error.is_answer(already) => Ok(OperationResult::Already),
         Err(error) => Err(error),
     }
 }

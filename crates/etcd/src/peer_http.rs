@@ -137,8 +137,8 @@ pub(crate) async fn send_request(
                 Ok(Parsed::Complete(answer)) => return Ok(Ok(answer)),
                 Ok(Parsed::CompleteIfClosed(answer)) if ended => return Ok(Ok(answer)),
                 Err(why) => return Ok(Err(why)),
-                Ok(_) if ended => return Ok(Err("the HTTP response ended early")),
-                Ok(_) if bytes.len() > LIMIT => return Ok(Err("the HTTP response is too long")),
+                Ok(_) if ended => return Ok(Err(ResponseError::EndedEarly)),
+                Ok(_) if bytes.len() > LIMIT => return Ok(Err(ResponseError::TooLong)),
                 Ok(_) => {}
             }
         }
@@ -146,9 +146,26 @@ pub(crate) async fn send_request(
     match tokio::time::timeout(access.deadlines.status, exchange).await {
         Err(_elapsed) => Err(EtcdError::Silent { address: address.clone(), after: access.deadlines.status }),
         Ok(Err(error)) => Err(EtcdError::Unreachable { address: address.clone(), why: error.to_string() }),
-        Ok(Ok(Err(why))) => Err(EtcdError::Protocol { address: address.clone(), why: why.to_owned() }),
+        Ok(Ok(Err(why))) => Err(EtcdError::Protocol { address: address.clone(), why: why.to_string() }),
         Ok(Ok(Ok(answer))) => Ok(answer),
     }
+}
+
+/// Why bytes are not an HTTP response.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+enum ResponseError {
+    #[error("not an HTTP/1.1 response")]
+    NotHttp,
+    #[error("the HTTP headers are not valid UTF-8")]
+    Headers,
+    #[error("Content-Length is not a number")]
+    Length,
+    #[error("a chunk of the HTTP response has no valid size")]
+    ChunkSize,
+    #[error("the HTTP response ended early")]
+    EndedEarly,
+    #[error("the HTTP response is too long")]
+    TooLong,
 }
 
 /// Whether a response is complete.
@@ -162,11 +179,11 @@ enum Parsed {
     Incomplete,
 }
 
-fn parse(bytes: &[u8]) -> Result<Parsed, &'static str> {
+fn parse(bytes: &[u8]) -> Result<Parsed, ResponseError> {
     let Some(end) = bytes.windows(4).position(|window| window == b"\r\n\r\n") else {
         return Ok(Parsed::Incomplete);
     };
-    let head = std::str::from_utf8(&bytes[..end]).map_err(|_| "the HTTP headers are not valid UTF-8")?;
+    let head = std::str::from_utf8(&bytes[..end]).map_err(|_| ResponseError::Headers)?;
     let body = &bytes[end + 4..];
     let mut lines = head.split("\r\n");
     let status_line = lines.next().unwrap_or_default();
@@ -174,7 +191,7 @@ fn parse(bytes: &[u8]) -> Result<Parsed, &'static str> {
         .strip_prefix("HTTP/1.")
         .and_then(|rest| rest.split(' ').nth(1))
         .and_then(|code| code.parse().ok())
-        .ok_or("not an HTTP/1.1 response")?;
+        .ok_or(ResponseError::NotHttp)?;
     let headers: Vec<_> = lines
         .filter_map(|line| line.split_once(':'))
         .map(|(key, value)| (key.trim().to_owned(), value.trim().to_owned()))
@@ -186,7 +203,7 @@ fn parse(bytes: &[u8]) -> Result<Parsed, &'static str> {
         );
     }
     if let Some(length) = answer.header("content-length") {
-        let length: usize = length.parse().map_err(|_| "Content-Length is not a number")?;
+        let length: usize = length.parse().map_err(|_| ResponseError::Length)?;
         return Ok(match body.get(..length) {
             Some(body) => Parsed::Complete(HttpAnswer { body: body.to_vec(), ..answer }),
             None => Parsed::Incomplete,
@@ -196,7 +213,7 @@ fn parse(bytes: &[u8]) -> Result<Parsed, &'static str> {
 }
 
 /// Returns the decoded body, or `None` if the last chunk has not arrived.
-fn unchunk(mut bytes: &[u8]) -> Result<Option<Vec<u8>>, &'static str> {
+fn unchunk(mut bytes: &[u8]) -> Result<Option<Vec<u8>>, ResponseError> {
     let mut body = Vec::new();
     loop {
         let Some(line) = bytes.windows(2).position(|window| window == b"\r\n") else { return Ok(None) };
@@ -205,7 +222,7 @@ fn unchunk(mut bytes: &[u8]) -> Result<Option<Vec<u8>>, &'static str> {
             .and_then(|text| {
                 usize::from_str_radix(text.split(';').next().unwrap_or_default().trim(), 16).ok()
             })
-            .ok_or("a chunk of the HTTP response has no valid size")?;
+            .ok_or(ResponseError::ChunkSize)?;
         bytes = &bytes[line + 2..];
         if size == 0 {
             return Ok(Some(body));
@@ -224,8 +241,8 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    /// Status and body; `None` if more data must follow; or a part of the error message.
-    type Outcome = Result<Option<(u16, &'static str)>, &'static str>;
+    /// Status and body; `None` if more data must follow; or the error.
+    type Outcome = Result<Option<(u16, &'static str)>, ResponseError>;
 
     #[rustfmt::skip] // read in columns
     const CASES: &[(&str, Outcome)] = &[
@@ -235,9 +252,9 @@ mod tests {
         ("HTTP/1.0 404 Not Found\r\n\r\nnope",                            Ok(Some((404, "nope")))),
         ("HTTP/1.1 200 OK\r\nContent-Length: 20\r\n\r\n{}",               Ok(None)),
         ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nff\r\n{}", Ok(None)),
-        ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n{}", Err("no valid size")),
+        ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n{}", Err(ResponseError::ChunkSize)),
         ("HTTP/1.1 200 OK\r\n",                                           Ok(None)),
-        ("SSH-2.0-x\r\n\r\n",                                             Err("not an HTTP/1.1")),
+        ("SSH-2.0-x\r\n\r\n",                                             Err(ResponseError::NotHttp)),
     ];
 
     #[test]
@@ -253,7 +270,7 @@ mod tests {
                     let seen = seen.map(|answer| (answer.status, String::from_utf8(answer.body).unwrap()));
                     assert_eq!(seen, expected.map(|(status, body)| (status, body.to_owned())), "{text:?}");
                 }
-                (Err(why), Err(part)) => assert!(why.contains(part), "{text:?}: {why}"),
+                (Err(why), Err(expected)) => assert_eq!(why, *expected, "{text:?}"),
                 (seen, _) => panic!("{text:?}: {seen:?}"),
             }
         }

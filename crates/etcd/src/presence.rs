@@ -1,6 +1,6 @@
 //! Detects when the etcd process that ran before a restart has ended.
 //!
-//! In: a member's client [`Endpoint`]. Out: a [`Presence`], which ends together with that process.
+//! In: a member's client [`Endpoint`]. Out: a [`IdleConnection`], which ends together with that process.
 //!
 //! A member that stops may answer for several more seconds, because it waits for its clients' streams on one listener
 //! after the other. A new request cannot distinguish it from the restarted member, but a connection from before the
@@ -20,12 +20,12 @@ use crate::peer_http::{request, send_request};
 const IDLE_TIME: Duration = Duration::from_secs(1);
 
 /// An idle connection to a member.
-pub struct Presence {
+pub struct IdleConnection {
     stream: BoxStream,
     question: String,
 }
 
-impl Presence {
+impl IdleConnection {
     /// Connects and sends one request. A connection without any request would delay the end of the process.
     pub async fn of(endpoint: &Endpoint, access: &Access) -> Result<Self, EtcdError> {
         let (mut stream, _dialer) = access.open(endpoint, Protocol::Http).await?;
@@ -82,7 +82,7 @@ mod tests {
             }
         });
         let endpoint = Endpoint::new(crate::endpoint::Scheme::Http, "127.0.0.1", port);
-        let mut presence = Presence::of(&endpoint, &Access::direct(None)).await.unwrap();
+        let mut presence = IdleConnection::of(&endpoint, &Access::direct(None)).await.unwrap();
         let early = tokio::time::timeout(IDLE_TIME * 3 / 2, presence.ended()).await;
         assert!(early.is_err(), "it answers, so it has not ended");
         stop.send(()).unwrap();

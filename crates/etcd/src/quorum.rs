@@ -29,7 +29,7 @@ pub struct Voter {
 
 /// The numbers of voters, of healthy ones and of needed ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct Tally {
+pub struct VoterCount {
     /// Voters in the member list, including those that have not started.
     pub voters: usize,
     /// Healthy voters.
@@ -38,7 +38,7 @@ pub struct Tally {
     pub need: usize,
 }
 
-impl Tally {
+impl VoterCount {
     /// Creates a tally of `healthy` out of `voters`.
     pub const fn new(healthy: usize, voters: usize) -> Self {
         Self { voters, healthy, need: quorum(voters) }
@@ -83,13 +83,13 @@ mod tests {
             assert_eq!(quorum(n), q, "quorum of {n}");
             assert_eq!(tolerated(n), spare, "tolerated of {n}");
             assert_eq!(tolerated(n - 1), spare_after, "tolerated of {n} - 1");
-            assert_eq!(Tally::new(n, n).spare(), spare, "spare of {n}");
+            assert_eq!(VoterCount::new(n, n).spare(), spare, "spare of {n}");
         }
     }
 
     #[test]
     fn no_voters_is_no_quorum() {
-        assert!(!Tally::of(&[]).has_quorum());
+        assert!(!VoterCount::of(&[]).has_quorum());
         assert_eq!(tolerated(0), 0);
     }
 

@@ -1,7 +1,7 @@
 //! etcd's users, roles and permissions, and the switch that enables authentication.
 //!
 //! Calls are idempotent as far as etcd's answers allow it: if something exists already, or was deleted already, the
-//! result is [`Done::Already`]. Enabling authentication in the wrong order locks out all users. The right order: create
+//! result is [`OperationResult::Already`]. Enabling authentication in the wrong order locks out all users. The right order: create
 //! `root`, grant it the role `root`, log in as `root` once, then call [`MemberClient::auth_enable`].
 
 use tonic::codegen::http::uri::PathAndQuery;
@@ -11,11 +11,11 @@ pub use etcd_client::{Permission, PermissionType};
 
 use crate::client::MemberClient;
 use crate::error::{Answer, EtcdError};
-use crate::ops::{Done, done_if};
+use crate::ops::{OperationResult, done_if};
 
 /// Whether authentication is on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Auth {
+pub enum AuthState {
     /// Requests need a user.
     Enabled,
     /// All requests are allowed.
@@ -35,15 +35,15 @@ struct AuthStatusResponse {
 
 impl MemberClient {
     /// Returns whether authentication is on. Works with and without a login, on every release.
-    pub async fn auth_status(&self) -> Result<Auth, EtcdError> {
+    pub async fn auth_status(&self) -> Result<AuthState, EtcdError> {
         match self.query_auth_status().await {
-            Ok(true) => Ok(Auth::Enabled),
-            Ok(false) => Ok(Auth::Disabled),
+            Ok(true) => Ok(AuthState::Enabled),
+            Ok(false) => Ok(AuthState::Disabled),
             // the request was refused because of missing permissions, so authentication is on
             Err(EtcdError::Says {
                 answer:
                     Answer::UserNameEmpty | Answer::UserNotFound | Answer::PermissionDenied | Answer::InvalidToken,
-            }) => Ok(Auth::Enabled),
+            }) => Ok(AuthState::Enabled),
             Err(error) if error.is_unimplemented() => self.auth_status_by_login().await,
             Err(error) => Err(error),
         }
@@ -70,13 +70,13 @@ impl MemberClient {
 
     /// For releases without AuthStatus: a login with a user that does not exist has different errors with
     /// authentication on and off.
-    async fn auth_status_by_login(&self) -> Result<Auth, EtcdError> {
+    async fn auth_status_by_login(&self) -> Result<AuthState, EtcdError> {
         let mut auth = self.raw().auth_client();
         let login = auth.authenticate("quorate-asks-whether-auth-is-on".to_owned(), "-".to_owned());
         match self.call("Authenticate", self.deadlines().read, login).await {
-            Err(error) if error.says(&Answer::AuthNotEnabled) => Ok(Auth::Disabled),
-            Ok(_) => Ok(Auth::Enabled),
-            Err(error) if error.answer().is_some() => Ok(Auth::Enabled),
+            Err(error) if error.is_answer(&Answer::AuthNotEnabled) => Ok(AuthState::Disabled),
+            Ok(_) => Ok(AuthState::Enabled),
+            Err(error) if error.answer().is_some() => Ok(AuthState::Enabled),
             Err(error) => Err(error),
         }
     }
@@ -112,7 +112,7 @@ impl MemberClient {
         let mut client = self.raw();
         match self.call("UserGet", self.deadlines().write, client.user_get(name)).await {
             Ok(answer) => Ok(Some(answer.roles().to_vec())),
-            Err(error) if error.says(&Answer::UserNotFound) => Ok(None),
+            Err(error) if error.is_answer(&Answer::UserNotFound) => Ok(None),
             Err(error) => Err(error),
         }
     }
@@ -123,7 +123,7 @@ impl MemberClient {
         &self,
         name: &str,
         password: Option<&Zeroizing<String>>,
-    ) -> Result<Done, EtcdError> {
+    ) -> Result<OperationResult, EtcdError> {
         let mut client = self.raw();
         let options = password.is_none().then(|| etcd_client::UserAddOptions::new().with_no_pwd());
         let add = client.user_add(name, password.map_or("", |secret| secret.as_str()), options);
@@ -131,7 +131,7 @@ impl MemberClient {
     }
 
     /// Deletes a user.
-    pub async fn user_delete(&self, name: &str) -> Result<Done, EtcdError> {
+    pub async fn user_delete(&self, name: &str) -> Result<OperationResult, EtcdError> {
         let mut client = self.raw();
         let delete = client.user_delete(name);
         done_if(self.call("UserDelete", self.deadlines().write, delete).await, &Answer::UserNotFound)
@@ -145,17 +145,17 @@ impl MemberClient {
     }
 
     /// Grants a role to a user.
-    pub async fn user_grant(&self, name: &str, role: &str) -> Result<Done, EtcdError> {
+    pub async fn user_grant(&self, name: &str, role: &str) -> Result<OperationResult, EtcdError> {
         if self.user(name).await?.is_some_and(|roles| roles.iter().any(|has| has == role)) {
-            return Ok(Done::Already);
+            return Ok(OperationResult::Already);
         }
         let mut client = self.raw();
         let grant = client.user_grant_role(name, role);
-        self.call("UserGrantRole", self.deadlines().write, grant).await.map(|_| Done::Now)
+        self.call("UserGrantRole", self.deadlines().write, grant).await.map(|_| OperationResult::Now)
     }
 
     /// Revokes a role from a user.
-    pub async fn user_revoke(&self, name: &str, role: &str) -> Result<Done, EtcdError> {
+    pub async fn user_revoke(&self, name: &str, role: &str) -> Result<OperationResult, EtcdError> {
         let mut client = self.raw();
         let revoke = client.user_revoke_role(name, role);
         done_if(self.call("UserRevokeRole", self.deadlines().write, revoke).await, &Answer::RoleNotGranted)
@@ -173,20 +173,20 @@ impl MemberClient {
         let mut client = self.raw();
         match self.call("RoleGet", self.deadlines().write, client.role_get(name)).await {
             Ok(answer) => Ok(Some(answer.permissions())),
-            Err(error) if error.says(&Answer::RoleNotFound) => Ok(None),
+            Err(error) if error.is_answer(&Answer::RoleNotFound) => Ok(None),
             Err(error) => Err(error),
         }
     }
 
     /// Creates a role.
-    pub async fn role_add(&self, name: &str) -> Result<Done, EtcdError> {
+    pub async fn role_add(&self, name: &str) -> Result<OperationResult, EtcdError> {
         let mut client = self.raw();
         let add = client.role_add(name);
         done_if(self.call("RoleAdd", self.deadlines().write, add).await, &Answer::RoleExists)
     }
 
     /// Deletes a role.
-    pub async fn role_delete(&self, name: &str) -> Result<Done, EtcdError> {
+    pub async fn role_delete(&self, name: &str) -> Result<OperationResult, EtcdError> {
         let mut client = self.raw();
         let delete = client.role_delete(name);
         done_if(self.call("RoleDelete", self.deadlines().write, delete).await, &Answer::RoleNotFound)
@@ -200,7 +200,12 @@ impl MemberClient {
     }
 
     /// Revokes a permission, which is identified by its exact key and range end.
-    pub async fn role_forbid(&self, name: &str, key: &[u8], range_end: &[u8]) -> Result<Done, EtcdError> {
+    pub async fn role_forbid(
+        &self,
+        name: &str,
+        key: &[u8],
+        range_end: &[u8],
+    ) -> Result<OperationResult, EtcdError> {
         let mut client = self.raw();
         let options = (!range_end.is_empty())
             .then(|| etcd_client::RoleRevokePermissionOptions::new().with_range_end(range_end));

@@ -13,12 +13,12 @@ use serde::Serialize;
 use crate::id::{ClusterId, MemberId};
 use crate::observation::member_list::describe;
 use crate::observation::{Alarm, MemberClaim};
-use crate::quorum::Tally;
+use crate::quorum::VoterCount;
 
 /// The reason for a refusal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Why {
+pub enum RefusalReason {
     /// The observation is too old to act on.
     Stale {
         /// Its age.
@@ -29,7 +29,7 @@ pub enum Why {
     /// Fewer voters than a quorum would be healthy afterwards.
     WouldLoseQuorum {
         /// The number of healthy voters after the step.
-        after: Tally,
+        after: VoterCount,
     },
     /// Fewer voters than a quorum report the same leader.
     Leaderless {
@@ -41,7 +41,7 @@ pub enum Why {
     /// The cluster does not commit now, or this controller cannot observe that it does.
     NoQuorumNow {
         /// The number of healthy voters now.
-        now: Tally,
+        now: VoterCount,
         /// A voter completed a linearizable read: there is a quorum, but this controller cannot reach it.
         commits: bool,
     },
@@ -85,7 +85,7 @@ pub enum Why {
     /// A new voter would raise the quorum before it is healthy.
     VoterBeforeLearner {
         /// The number of healthy voters after the step.
-        after: Tally,
+        after: VoterCount,
     },
     /// The learner has not caught up with the leader.
     NotInSync {
@@ -139,7 +139,7 @@ pub enum Why {
     },
 }
 
-impl Why {
+impl RefusalReason {
     /// The error code of the reason, which does not change between releases.
     pub fn code(&self) -> &'static str {
         match self {
@@ -190,7 +190,7 @@ impl Why {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Refusal {
     /// The reason.
-    pub why: Why,
+    pub why: RefusalReason,
     /// The step in messages, such as `stopping etcd on 10.10.10.11`.
     pub step: String,
     /// The cluster's name.
@@ -215,19 +215,19 @@ impl Refusal {
     pub fn facts(&self) -> Vec<String> {
         let mut lines = vec![format!("members: {}", self.members)];
         match &self.why {
-            Why::WouldLoseQuorum { after } | Why::VoterBeforeLearner { after } => {
+            RefusalReason::WouldLoseQuorum { after } | RefusalReason::VoterBeforeLearner { after } => {
                 lines.push(format!(
                     "healthy voters after this step: {} of {}, needed: {}",
                     after.healthy, after.voters, after.need
                 ));
             }
-            Why::NoQuorumNow { now, .. } => {
+            RefusalReason::NoQuorumNow { now, .. } => {
                 lines.push(format!(
                     "healthy voters now: {} of {}, needed: {}",
                     now.healthy, now.voters, now.need
                 ));
             }
-            Why::ListsDiffer { claims } => lines.extend(describe(claims)),
+            RefusalReason::ListsDiffer { claims } => lines.extend(describe(claims)),
             _ => {}
         }
         if self.vantages.iter().any(|vantage| vantage != "controller") {
@@ -242,7 +242,7 @@ impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { step, cluster, .. } = self;
         match &self.why {
-            Why::Stale { age, limit } => {
+            RefusalReason::Stale { age, limit } => {
                 let (age, limit) = (age.as_secs_f32(), limit.as_secs_f32());
                 write!(
                     f,
@@ -250,23 +250,23 @@ impl fmt::Display for Refusal {
                      allowed"
                 )
             }
-            Why::WouldLoseQuorum { .. } => {
+            RefusalReason::WouldLoseQuorum { .. } => {
                 write!(f, "{step} would leave cluster \"{cluster}\" without a quorum")
             }
-            Why::Leaderless { known_by, need } => write!(
+            RefusalReason::Leaderless { known_by, need } => write!(
                 f,
                 "{step}: cluster \"{cluster}\" has no leader that a quorum agrees on (voters that report the same \
                  leader: {known_by}, needed: {need})"
             ),
-            Why::NoQuorumNow { commits: false, .. } => {
+            RefusalReason::NoQuorumNow { commits: false, .. } => {
                 write!(f, "{step}: cluster \"{cluster}\" has no quorum, and this step would not restore it")
             }
-            Why::NoQuorumNow { commits: true, .. } => write!(
+            RefusalReason::NoQuorumNow { commits: true, .. } => write!(
                 f,
                 "{step}: cluster \"{cluster}\" has a quorum, but the controller reaches too few voters to check that \
                  it would keep it"
             ),
-            Why::TwoClusters { ids } => {
+            RefusalReason::TwoClusters { ids } => {
                 let ids: Vec<String> = ids.iter().map(ToString::to_string).collect();
                 write!(
                     f,
@@ -275,36 +275,36 @@ impl fmt::Display for Refusal {
                     ids.join(", ")
                 )
             }
-            Why::ViewDisputed { by, need } => write!(
+            RefusalReason::ViewDisputed { by, need } => write!(
                 f,
                 "{step}: the voters of cluster \"{cluster}\" do not agree on the member list (voters that report the \
                  same list: {by}, needed: {need})"
             ),
-            Why::ListsDiffer { .. } => {
+            RefusalReason::ListsDiffer { .. } => {
                 write!(f, "{step}: the members of cluster \"{cluster}\" return different member lists")
             }
-            Why::SlotHeld { holder } => {
+            RefusalReason::SlotHeld { holder } => {
                 write!(f, "{step}: another step on cluster \"{cluster}\" is under way: {holder}")
             }
-            Why::Poisoned { what } => {
+            RefusalReason::Poisoned { what } => {
                 write!(f, "{step}: an earlier step on cluster \"{cluster}\" failed: {what}")
             }
-            Why::Degraded { broken } => write!(
+            RefusalReason::Degraded { broken } => write!(
                 f,
                 "{step}: cluster \"{cluster}\" is already degraded (not healthy: {})",
                 broken.join(", ")
             ),
-            Why::Outage { voters } => {
+            RefusalReason::Outage { voters } => {
                 let members = if *voters == 1 { "only 1 voter" } else { "only 2 voters" };
                 write!(f, "{step} would make cluster \"{cluster}\" unavailable: it has {members}")
             }
-            Why::VoterBeforeLearner { .. } => {
+            RefusalReason::VoterBeforeLearner { .. } => {
                 write!(
                     f,
                     "{step} as a voter would raise the quorum of cluster \"{cluster}\" before the new member is healthy"
                 )
             }
-            Why::NotInSync { condition, lag, limit } => match lag {
+            RefusalReason::NotInSync { condition, lag, limit } => match lag {
                 Some(lag) if lag > limit => {
                     write!(
                         f,
@@ -313,25 +313,29 @@ impl fmt::Display for Refusal {
                 }
                 _ => write!(f, "{step}: the learner is not in sync with the leader ({condition})"),
             },
-            Why::AlarmRaised { alarm, member } => {
+            RefusalReason::AlarmRaised { alarm, member } => {
                 write!(f, "{step}: the alarm {alarm} is raised in cluster \"{cluster}\" (member {member})")
             }
-            Why::LastVoter => write!(f, "{step}: this member is the last voter of cluster \"{cluster}\""),
-            Why::Pending { member } => {
+            RefusalReason::LastVoter => {
+                write!(f, "{step}: this member is the last voter of cluster \"{cluster}\"")
+            }
+            RefusalReason::Pending { member } => {
                 write!(f, "{step}: {member} is still joining cluster \"{cluster}\"")
             }
-            Why::NotWhole { left } => {
+            RefusalReason::NotWhole { left } => {
                 write!(f, "{step} would leave out members of cluster \"{cluster}\": {}", left.join(", "))
             }
-            Why::InDoubt { members } => {
+            RefusalReason::InDoubt { members } => {
                 write!(
                     f,
                     "{step}: cannot determine whether these members of cluster \"{cluster}\" are running: {}",
                     members.join(", ")
                 )
             }
-            Why::UnknownMember { named } => write!(f, "{step}: cluster \"{cluster}\" has no {named}"),
-            Why::Shrinks { from, to } => {
+            RefusalReason::UnknownMember { named } => {
+                write!(f, "{step}: cluster \"{cluster}\" has no {named}")
+            }
+            RefusalReason::Shrinks { from, to } => {
                 let tolerated = crate::quorum::tolerated(*to);
                 write!(
                     f,
@@ -339,7 +343,7 @@ impl fmt::Display for Refusal {
                      {tolerated} failures"
                 )
             }
-            Why::UpdateOfLearner { version } => {
+            RefusalReason::UpdateOfLearner { version } => {
                 write!(f, "{step}: etcd {version} turns a learner into a voter when its peer URL is updated")
             }
         }

@@ -10,47 +10,47 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 
 use crate::client::Access;
-use crate::guard::Target;
+use crate::guard::TargetMember;
 use crate::id::MemberId;
-use crate::observation::{Condition, Observation, Role};
+use crate::observation::{MemberCondition, MemberRole, Observation};
 use crate::observe::{ClusterSpec, observe};
 use crate::quorum::quorum;
 
 /// The state that a member has to reach.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Expected {
+pub struct ExpectedState {
     /// The member.
-    pub member: Target,
+    pub member: TargetMember,
     /// The ID that the member must have, if it must be the same one as before.
     pub id: Option<MemberId>,
     /// Whether the member must be a voter or a learner.
-    pub role: Role,
+    pub role: MemberRole,
     /// Number of successive observations in which all conditions must hold.
     pub polls: usize,
     /// Maximum number of entries that the member may be behind the leader.
     pub max_lag: u64,
 }
 
-impl Expected {
+impl ExpectedState {
     /// A restarted voter: three observations, at most 100 entries behind.
-    pub fn voter(member: Target, id: Option<MemberId>) -> Self {
-        Self { member, id, role: Role::Voter, polls: 3, max_lag: 100 }
+    pub fn voter(member: TargetMember, id: Option<MemberId>) -> Self {
+        Self { member, id, role: MemberRole::Voter, polls: 3, max_lag: 100 }
     }
 
     /// A learner that is ready to be promoted, with the same limits.
-    pub fn learner(member: Target, id: Option<MemberId>) -> Self {
-        Self { role: Role::Learner, ..Self::voter(member, id) }
+    pub fn learner(member: TargetMember, id: Option<MemberId>) -> Self {
+        Self { role: MemberRole::Learner, ..Self::voter(member, id) }
     }
 }
 
 /// The first condition that does not hold yet.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Missing {
+pub enum UnmetCondition {
     /// The member is not in a member list that a quorum agrees on.
     NotListed,
     /// The member has another role.
-    OtherRole(Role),
+    OtherRole(MemberRole),
     /// Another member is on the host now.
     OtherId(MemberId),
     /// The member is not healthy: its condition.
@@ -72,13 +72,13 @@ pub enum Missing {
     NoQuorum(Vec<String>),
 }
 
-impl fmt::Display for Missing {
+impl fmt::Display for UnmetCondition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NotListed => f.write_str("not in a member list that a quorum agrees on"),
-            Self::OtherRole(Role::Learner) => f.write_str("still a learner"),
-            Self::OtherRole(Role::Voter) => f.write_str("already a voter"),
-            Self::OtherRole(Role::Unlisted) => f.write_str("not in the member list"),
+            Self::OtherRole(MemberRole::Learner) => f.write_str("still a learner"),
+            Self::OtherRole(MemberRole::Voter) => f.write_str("already a voter"),
+            Self::OtherRole(MemberRole::Unlisted) => f.write_str("not in the member list"),
             Self::OtherId(id) => write!(f, "replaced by member {id}"),
             Self::NotHealthy(condition) => f.write_str(condition),
             Self::Behind(lag) => write!(f, "{lag} entries behind the leader"),
@@ -98,9 +98,9 @@ impl fmt::Display for Missing {
 
 /// Decides from the last observations, oldest first. Returns `Ok` if the member has reached the expected state.
 pub fn settled<'a>(
-    expected: &Expected,
+    expected: &ExpectedState,
     polls: impl DoubleEndedIterator<Item = &'a Observation>,
-) -> Result<(), Missing> {
+) -> Result<(), UnmetCondition> {
     let mut good = 0;
     for seen in polls.rev() {
         match check_observation(expected, seen) {
@@ -112,45 +112,45 @@ pub fn settled<'a>(
             return Ok(());
         }
     }
-    Err(Missing::MorePolls(good, expected.polls))
+    Err(UnmetCondition::MorePolls(good, expected.polls))
 }
 
 /// Checks one observation.
-fn check_observation(expected: &Expected, seen: &Observation) -> Result<(), Missing> {
-    let member = seen.find(&expected.member).ok_or(Missing::NotListed)?;
-    let id = member.id.ok_or(Missing::NotListed)?;
+fn check_observation(expected: &ExpectedState, seen: &Observation) -> Result<(), UnmetCondition> {
+    let member = seen.find(&expected.member).ok_or(UnmetCondition::NotListed)?;
+    let id = member.id.ok_or(UnmetCondition::NotListed)?;
     if expected.id.is_some_and(|before| before != id) {
-        return Err(Missing::OtherId(id));
+        return Err(UnmetCondition::OtherId(id));
     }
     if member.role != expected.role {
-        return Err(Missing::OtherRole(member.role));
+        return Err(UnmetCondition::OtherRole(member.role));
     }
-    if member.condition != Condition::Healthy {
-        return Err(Missing::NotHealthy(member.condition.to_string()));
+    if member.condition != MemberCondition::Healthy {
+        return Err(UnmetCondition::NotHealthy(member.condition.to_string()));
     }
     if seen.leader_known_by < quorum(seen.voters().count()) {
-        return Err(Missing::NoLeader);
+        return Err(UnmetCondition::NoLeader);
     }
     // If authentication is on, etcd may return its status to logged-in users only. For a voter, the linearizable read
     // is enough: it completes only after the member has applied all entries that were committed when the read began.
-    if member.status.is_none() && member.role == Role::Voter {
+    if member.status.is_none() && member.role == MemberRole::Voter {
         return Ok(());
     }
     let (Some(lag), Some(status)) = (member.lag, &member.status) else {
-        return Err(Missing::NotHealthy("its Raft index is unknown".to_owned()));
+        return Err(UnmetCondition::NotHealthy("its Raft index is unknown".to_owned()));
     };
     // With many writes, the two indexes differ only because they are read at slightly different times. So a lag of a
     // thousandth of the leader's index is allowed.
     let leader_index = status.raft_applied.saturating_add(lag);
     if lag > expected.max_lag.max(leader_index / 1000) {
-        return Err(Missing::Behind(lag));
+        return Err(UnmetCondition::Behind(lag));
     }
     // A learner does not support linearizable reads. If its database is much smaller than the leader's, it is still
     // being filled.
     let leader = seen.members.iter().find(|other| other.id.is_some() && other.id == seen.leader);
     let full = leader.and_then(|leader| leader.status.as_ref()).map_or(0, |leader| leader.db_in_use);
-    if member.role == Role::Learner && full > SMALL_STORE && status.db_in_use < full / 2 {
-        return Err(Missing::StoreNotFull { has: status.db_in_use, leader: full });
+    if member.role == MemberRole::Learner && full > SMALL_STORE && status.db_in_use < full / 2 {
+        return Err(UnmetCondition::StoreNotFull { has: status.db_in_use, leader: full });
     }
     Ok(())
 }
@@ -164,7 +164,7 @@ const DEAD_AFTER: Duration = Duration::from_mins(1);
 
 /// Intervals and timeouts of [`wait_settled`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Timing {
+pub struct SettleTiming {
     /// Time between two observations.
     pub poll: Duration,
     /// Total time.
@@ -173,7 +173,7 @@ pub struct Timing {
     pub settle: Duration,
 }
 
-impl Timing {
+impl SettleTiming {
     /// Timing for a member with a database of this size in bytes: 60 s, and one more second for every 50 MB.
     pub fn for_database(bytes: u64) -> Self {
         Self {
@@ -191,17 +191,17 @@ impl Timing {
 pub async fn wait_settled(
     spec: &ClusterSpec,
     access: &Access,
-    expected: &Expected,
-    timing: Timing,
-    mut progress: impl FnMut(&Observation, Option<&Missing>),
-) -> Result<Observation, Missing> {
+    expected: &ExpectedState,
+    timing: SettleTiming,
+    mut progress: impl FnMut(&Observation, Option<&UnmetCondition>),
+) -> Result<Observation, UnmetCondition> {
     let started = Instant::now();
     let mut polls: VecDeque<Observation> = VecDeque::new();
     let mut without_quorum_since: Option<Instant> = None;
     loop {
         let seen = observe(spec, access).await;
         let seen = match polls.back() {
-            Some(before) => seen.remembering(before),
+            Some(before) => seen.with_earlier_answers(before),
             None => seen,
         };
         polls.push_back(seen);
@@ -215,7 +215,7 @@ pub async fn wait_settled(
         if down.is_empty() {
             without_quorum_since = None;
         } else if without_quorum_since.get_or_insert_with(Instant::now).elapsed() >= DEAD_AFTER {
-            return Err(Missing::NoQuorum(down));
+            return Err(UnmetCondition::NoQuorum(down));
         }
         match state {
             Ok(()) => {

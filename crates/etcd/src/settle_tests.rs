@@ -1,7 +1,7 @@
 use super::*;
 use crate::fixture::see;
 
-fn verdict(expected: &Expected, clusters: &[&str]) -> String {
+fn verdict(expected: &ExpectedState, clusters: &[&str]) -> String {
     let polls: Vec<Observation> = clusters.iter().map(|text| see(text)).collect();
     match settled(expected, polls.iter()) {
         Ok(()) => "back".to_owned(),
@@ -13,7 +13,7 @@ const FINE: &str = "h1=leader h2 h3";
 
 #[test]
 fn a_voter_is_back_after_three_good_polls() {
-    let expected = Expected::voter(Target::host("h3"), Some(MemberId::new(3)));
+    let expected = ExpectedState::voter(TargetMember::host("h3"), Some(MemberId::new(3)));
     #[rustfmt::skip] // read in columns
     let cases: &[(&[&str], &str)] = &[
         (&[FINE, FINE, FINE],                        "back"),
@@ -36,13 +36,13 @@ fn a_voter_is_back_after_three_good_polls() {
 
 #[test]
 fn another_id_is_another_member() {
-    let expected = Expected::voter(Target::host("h3"), Some(MemberId::new(0xabc)));
+    let expected = ExpectedState::voter(TargetMember::host("h3"), Some(MemberId::new(0xabc)));
     assert_eq!(verdict(&expected, &[FINE; 3]), "replaced by member 3");
 }
 
 #[test]
 fn a_learner_before_its_promotion() {
-    let expected = Expected::learner(Target::host("h2"), None);
+    let expected = ExpectedState::learner(TargetMember::host("h2"), None);
     assert_eq!(verdict(&expected, &["h1=leader h2=learner"; 3]), "back");
     assert_eq!(verdict(&expected, &["h1=leader h2=learner:ok-4000"; 3]), "4000 entries behind the leader");
     assert_eq!(verdict(&expected, &["h1=leader h2=learner:unstarted"; 3]), "NOT STARTED");

@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::endpoint::{Endpoint, same_place};
 use crate::id::MemberId;
-use crate::observation::{Condition, Observation, Role, SeenMember, View};
+use crate::observation::{ListAgreement, MemberCondition, MemberRole, Observation, SeenMember};
 
 /// The state of the member's host.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -66,11 +66,11 @@ pub fn decide(seen: &Observation, me: &LocalDir) -> StartMode {
         };
     }
     match seen.view {
-        View::Agreed { .. } => return join(seen, me),
-        View::Disputed { .. } => {
+        ListAgreement::Agreed { .. } => return join(seen, me),
+        ListAgreement::Disputed { .. } => {
             return StartMode::Refuse { why: "the members return different member lists".to_owned() };
         }
-        View::Partial { .. } | View::Missing => {}
+        ListAgreement::Partial { .. } | ListAgreement::Missing => {}
     }
     if seen.anyone_answers() {
         let why = "too few members answer for a quorum: joining or creating a cluster now could split it";
@@ -98,7 +98,8 @@ pub fn decide(seen: &Observation, me: &LocalDir) -> StartMode {
 }
 
 fn join(seen: &Observation, me: &LocalDir) -> StartMode {
-    let Some(mine) = seen.members.iter().find(|member| member.role != Role::Unlisted && is_me(member, me))
+    let Some(mine) =
+        seen.members.iter().find(|member| member.role != MemberRole::Unlisted && is_me(member, me))
     else {
         return StartMode::AddLearner;
     };
@@ -115,7 +116,7 @@ pub fn initial_cluster(seen: &Observation, me: &LocalDir) -> String {
     let mut entries: Vec<String> = seen
         .members
         .iter()
-        .filter(|member| member.role != Role::Unlisted)
+        .filter(|member| member.role != MemberRole::Unlisted)
         .flat_map(|member| {
             let name = match (is_me(member, me), member.name.is_empty(), member.id) {
                 (true, ..) => me.name.clone(),
@@ -137,7 +138,7 @@ fn is_me(member: &SeenMember, me: &LocalDir) -> bool {
 }
 
 fn is_known_down(member: &SeenMember) -> bool {
-    matches!(member.condition, Condition::Down | Condition::Unstarted)
+    matches!(member.condition, MemberCondition::Down | MemberCondition::Unstarted)
 }
 
 #[cfg(test)]

@@ -14,14 +14,14 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use crate::id::{ClusterId, MemberId};
-use crate::live::Verdict;
-use crate::observation::{Condition, Observation, Role, SeenMember, View, member_list};
+use crate::live::Liveness;
+use crate::observation::{ListAgreement, MemberCondition, MemberRole, Observation, SeenMember, member_list};
 use crate::observe::ClusterSpec;
 
 /// The change that one member needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Change {
+pub enum SyncChange {
     /// Create the cluster, together with all other hosts.
     Create,
     /// Start the member with its existing data.
@@ -36,7 +36,7 @@ pub enum Change {
     Remove,
 }
 
-impl Change {
+impl SyncChange {
     /// Whether a member loses its data or its vote.
     fn destroys(self) -> bool {
         matches!(self, Self::RemoveDead | Self::Replace | Self::Remove)
@@ -45,9 +45,9 @@ impl Change {
 
 /// One step of the plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Todo {
+pub struct SyncStep {
     /// The change.
-    pub change: Change,
+    pub change: SyncChange,
     /// The host in the inventory; empty if the member is not in the inventory.
     pub host: String,
     /// The member's ID, if it is in the member list.
@@ -64,7 +64,7 @@ pub struct Todo {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 pub struct SyncPlan {
     /// The steps in their order.
-    pub todo: Vec<Todo>,
+    pub todo: Vec<SyncStep>,
     /// Why no step may be carried out, with advice.
     pub problem: Option<String>,
     /// Differences that the plan does not change, as shown to the user.
@@ -73,9 +73,9 @@ pub struct SyncPlan {
 
 /// The desired state, except for the hosts, and the current state of the hosts.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Desired {
+pub struct DesiredState {
     /// Whether each host has a running member or data.
-    pub verdicts: BTreeMap<String, Verdict>,
+    pub verdicts: BTreeMap<String, Liveness>,
     /// The cluster that each host's data belongs to.
     pub data_of: BTreeMap<String, ClusterId>,
     /// Hosts whose members stay learners.
@@ -88,7 +88,7 @@ pub struct Desired {
 }
 
 /// Compares a cluster with its inventory, and returns the steps that are needed.
-pub fn plan(spec: &ClusterSpec, seen: &Observation, desired: &Desired) -> SyncPlan {
+pub fn plan(spec: &ClusterSpec, seen: &Observation, desired: &DesiredState) -> SyncPlan {
     let mut plan = compare(spec, seen, desired);
     plan.todo.sort_by_key(|todo| todo.change);
     let removed: Vec<&str> =
@@ -105,13 +105,13 @@ pub fn plan(spec: &ClusterSpec, seen: &Observation, desired: &Desired) -> SyncPl
     plan
 }
 
-fn compare(spec: &ClusterSpec, seen: &Observation, desired: &Desired) -> SyncPlan {
+fn compare(spec: &ClusterSpec, seen: &Observation, desired: &DesiredState) -> SyncPlan {
     let mut plan = SyncPlan::default();
     if seen.cluster_ids.len() > 1 {
         plan.problem = Some(several_clusters(seen, desired));
         return plan;
     }
-    if let View::Disputed { claims } = &seen.view {
+    if let ListAgreement::Disputed { claims } = &seen.view {
         plan.problem = Some(format!(
             "the members return different member lists. If this does not end within seconds, find out which one is \
              wrong: {}",
@@ -119,44 +119,45 @@ fn compare(spec: &ClusterSpec, seen: &Observation, desired: &Desired) -> SyncPla
         ));
         return plan;
     }
-    let verdict = |host: &str| desired.verdicts.get(host).copied().unwrap_or(Verdict::Unknown);
-    if !seen.commits() || !matches!(seen.view, View::Agreed { .. }) {
+    let verdict = |host: &str| desired.verdicts.get(host).copied().unwrap_or(Liveness::Unknown);
+    if !seen.commits() || !matches!(seen.view, ListAgreement::Agreed { .. }) {
         plan_without_quorum(spec, seen, desired, verdict, &mut plan);
         return plan;
     }
-    for member in seen.members.iter().filter(|member| member.role != Role::Unlisted) {
+    for member in seen.members.iter().filter(|member| member.role != MemberRole::Unlisted) {
         match &member.host {
             Some(host) => compare_member(member, host, verdict(host), desired, &mut plan),
             None => {
-                let dead = member.condition != Condition::Healthy;
-                let change = if dead { Change::RemoveDead } else { Change::Remove };
+                let dead = member.condition != MemberCondition::Healthy;
+                let change = if dead { SyncChange::RemoveDead } else { SyncChange::Remove };
                 let why = format!("in the member list, but not in the inventory ({})", member.condition);
                 plan.todo.push(todo(change, String::new(), Some(member), member.label(), why));
             }
         }
     }
     for host in spec.members.iter().map(|member| &member.host) {
-        let listed = seen.members.iter().any(|m| m.role != Role::Unlisted && m.host.as_ref() == Some(host));
+        let listed =
+            seen.members.iter().any(|m| m.role != MemberRole::Unlisted && m.host.as_ref() == Some(host));
         if listed {
             continue;
         }
         match verdict(host) {
-            Verdict::Absent | Verdict::Remnant => {
+            Liveness::Absent | Liveness::Remnant => {
                 let why = "in the inventory, but not in the member list".to_owned();
-                plan.todo.push(todo(Change::Add, host.clone(), None, host.clone(), why));
+                plan.todo.push(todo(SyncChange::Add, host.clone(), None, host.clone(), why));
             }
-            Verdict::Dormant => {
+            Liveness::Dormant => {
                 let why =
                     "in the inventory, but not in the member list; its old data is moved aside".to_owned();
-                plan.todo.push(todo(Change::Add, host.clone(), None, host.clone(), why));
+                plan.todo.push(todo(SyncChange::Add, host.clone(), None, host.clone(), why));
             }
-            Verdict::Live => {
+            Liveness::Live => {
                 plan.problem = Some(format!(
                     "{host} runs an etcd that is not a member of this cluster: it belongs to another cluster, or was \
                      removed from this one. If it is no longer needed, run etcd.yml -t etcd_purge -l {host}"
                 ));
             }
-            Verdict::Unknown => {
+            Liveness::Unknown => {
                 plan.problem = Some(format!(
                     "cannot add {host}: it does not answer. Start the host, or remove it from the inventory"
                 ))
@@ -166,30 +167,38 @@ fn compare(spec: &ClusterSpec, seen: &Observation, desired: &Desired) -> SyncPla
     plan
 }
 
-fn compare_member(member: &SeenMember, host: &str, verdict: Verdict, desired: &Desired, plan: &mut SyncPlan) {
+fn compare_member(
+    member: &SeenMember,
+    host: &str,
+    verdict: Liveness,
+    desired: &DesiredState,
+    plan: &mut SyncPlan,
+) {
     let learner = desired.learners.iter().any(|learner| learner == host);
     let mut push = |change, why: &str| {
         plan.todo.push(todo(change, host.to_owned(), Some(member), host.to_owned(), why.to_owned()));
     };
     if member.name.is_empty() {
-        return push(Change::Add, "announced, but never started");
+        return push(SyncChange::Add, "announced, but never started");
     }
-    let serves = member.condition == Condition::Healthy;
+    let serves = member.condition == MemberCondition::Healthy;
     match (serves, verdict) {
-        (true, _) if member.role == Role::Learner && !learner => push(Change::Add, "still a learner"),
-        (true, _) if member.role == Role::Voter && learner => {
+        (true, _) if member.role == MemberRole::Learner && !learner => {
+            push(SyncChange::Add, "still a learner")
+        }
+        (true, _) if member.role == MemberRole::Voter && learner => {
             plan.notes.push(format!(
                 "{host} is a voter, but the inventory lists it as a learner: to make it a learner, remove it and add \
                  it again"
             ));
         }
         (true, _) => {}
-        (false, Verdict::Dormant) => push(Change::Start, "has its data, but is not running"),
-        (false, Verdict::Absent | Verdict::Remnant) => push(Change::Replace, "its data is lost"),
-        (false, Verdict::Live) => {
+        (false, Liveness::Dormant) => push(SyncChange::Start, "has its data, but is not running"),
+        (false, Liveness::Absent | Liveness::Remnant) => push(SyncChange::Replace, "its data is lost"),
+        (false, Liveness::Live) => {
             plan.notes.push(format!("{host} is running, but not healthy: {}", member.condition))
         }
-        (false, Verdict::Unknown) => {
+        (false, Liveness::Unknown) => {
             plan.notes.push(format!("{host} does not answer, so it is not changed: {}", member.condition));
         }
     }
@@ -199,12 +208,12 @@ fn compare_member(member: &SeenMember, host: &str, verdict: Verdict, desired: &D
 fn plan_without_quorum(
     spec: &ClusterSpec,
     seen: &Observation,
-    desired: &Desired,
-    verdict: impl Fn(&str) -> Verdict,
+    desired: &DesiredState,
+    verdict: impl Fn(&str) -> Liveness,
     plan: &mut SyncPlan,
 ) {
     let hosts = || spec.members.iter().map(|member| member.host.clone());
-    if hosts().all(|host| matches!(verdict(&host), Verdict::Absent | Verdict::Remnant))
+    if hosts().all(|host| matches!(verdict(&host), Liveness::Absent | Liveness::Remnant))
         && !seen.anyone_answers()
     {
         if let Some(snapshot) = &desired.snapshot {
@@ -213,20 +222,21 @@ fn plan_without_quorum(
         }
         for host in hosts() {
             let why = "no host has any data: the cluster is created".to_owned();
-            plan.todo.push(todo(Change::Create, host.clone(), None, host, why));
+            plan.todo.push(todo(SyncChange::Create, host.clone(), None, host, why));
         }
         return;
     }
-    let stopped: Vec<String> = hosts().filter(|host| verdict(host) == Verdict::Dormant).collect();
-    let with_data = hosts().filter(|host| matches!(verdict(host), Verdict::Dormant | Verdict::Live)).count();
+    let stopped: Vec<String> = hosts().filter(|host| verdict(host) == Liveness::Dormant).collect();
+    let with_data =
+        hosts().filter(|host| matches!(verdict(host), Liveness::Dormant | Liveness::Live)).count();
     if stopped.is_empty() || with_data < crate::quorum::quorum(spec.members.len()) {
-        let running = hosts().filter(|host| verdict(host) == Verdict::Live).count();
+        let running = hosts().filter(|host| verdict(host) == Liveness::Live).count();
         plan.problem = Some(no_quorum(spec.members.len(), with_data, running, seen));
         return;
     }
     for host in stopped {
         let why = "has its data, but is not running".to_owned();
-        plan.todo.push(todo(Change::Start, host.clone(), None, host, why));
+        plan.todo.push(todo(SyncChange::Start, host.clone(), None, host, why));
     }
 }
 
@@ -242,7 +252,7 @@ fn refuse_empty_cluster(cluster: &str, snapshot: &str) -> String {
 /// The message if the cluster has no quorum and cannot be started. Members that run but cannot be reached, for example
 /// because of wrong certificates, do not count as lost.
 fn no_quorum(members: usize, with_data: usize, running: usize, seen: &Observation) -> String {
-    if seen.members.iter().any(|member| matches!(member.condition, Condition::Tls(_))) {
+    if seen.members.iter().any(|member| matches!(member.condition, MemberCondition::Tls(_))) {
         return "the members are running, but the TLS handshake with them fails: the certificates are wrong, not the data. etcd-cert.yml shows what is wrong with them".into();
     }
     if running > members / 2 {
@@ -257,7 +267,7 @@ fn no_quorum(members: usize, with_data: usize, running: usize, seen: &Observatio
 
 /// The message if members belong to different clusters. If most hosts have data of the same cluster, the others
 /// probably run a snapshot that was restored only there.
-fn several_clusters(seen: &Observation, desired: &Desired) -> String {
+fn several_clusters(seen: &Observation, desired: &DesiredState) -> String {
     let count = |id: &ClusterId| desired.data_of.values().filter(|other| *other == id).count();
     if let Some(most) = desired.data_of.values().find(|id| count(id) > desired.data_of.len() / 2) {
         let others = desired.data_of.iter().filter(|(_, id)| *id != most).map(|(host, _)| host.as_str());
@@ -279,9 +289,15 @@ fn several_clusters(seen: &Observation, desired: &Desired) -> String {
     )
 }
 
-fn todo(change: Change, host: String, member: Option<&SeenMember>, name: String, why: String) -> Todo {
+fn todo(
+    change: SyncChange,
+    host: String,
+    member: Option<&SeenMember>,
+    name: String,
+    why: String,
+) -> SyncStep {
     let peer = member.and_then(|member| member.peer_urls.first().cloned()).unwrap_or_default();
-    Todo { change, host, id: member.and_then(|member| member.id), name, peer, why }
+    SyncStep { change, host, id: member.and_then(|member| member.id), name, peer, why }
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use crate::observe::SpecMember;
 
 /// The plan for a cluster in the fixture's notation, and an inventory with verdicts: `h1=live h2=absent`.
 fn plan_for(cluster: &str, inventory: &str, allow: usize) -> String {
-    let mut desired = Desired { allow_destroy: allow, ..Desired::default() };
+    let mut desired = DesiredState { allow_destroy: allow, ..DesiredState::default() };
     let mut members = Vec::new();
     for word in inventory.split_whitespace() {
         let (host, verdict) = word.split_once('=').expect("host=verdict");
@@ -14,11 +14,11 @@ fn plan_for(cluster: &str, inventory: &str, allow: usize) -> String {
             desired.learners.push(host.to_owned());
         }
         let verdict = match verdict {
-            "live" => Verdict::Live,
-            "dormant" => Verdict::Dormant,
-            "remnant" => Verdict::Remnant,
-            "absent" => Verdict::Absent,
-            _ => Verdict::Unknown,
+            "live" => Liveness::Live,
+            "dormant" => Liveness::Dormant,
+            "remnant" => Liveness::Remnant,
+            "absent" => Liveness::Absent,
+            _ => Liveness::Unknown,
         };
         desired.verdicts.insert(host.to_owned(), verdict);
         let client: Endpoint = format!("http://{host}:2379").parse().unwrap();
@@ -94,8 +94,8 @@ fn no_empty_cluster_hides_the_loss_of_one_that_has_a_snapshot() {
         peer: peer(host),
     });
     let spec = ClusterSpec { name: "etcd".into(), members: members.into() };
-    let verdicts = ["h1", "h2"].map(|host| (host.to_owned(), Verdict::Absent));
-    let mut desired = Desired { verdicts: verdicts.into(), ..Desired::default() };
+    let verdicts = ["h1", "h2"].map(|host| (host.to_owned(), Liveness::Absent));
+    let mut desired = DesiredState { verdicts: verdicts.into(), ..DesiredState::default() };
     let seen = see("h1=out:down h2=out:down");
     assert_eq!(plan(&spec, &seen, &desired).todo.len(), 2);
     desired.snapshot = Some("files/backup/etcd/etcd-20260101T000000Z.db".into());
@@ -119,8 +119,9 @@ fn a_snapshot_restored_on_one_host_is_named() {
     let mut seen = see("h1=leader h2=ok h3=ok");
     seen.cluster_ids = vec![ClusterId::new(1), ClusterId::new(2)];
     let data_of = [("h1", 1), ("h2", 1), ("h3", 2)].map(|(host, id)| (host.to_owned(), ClusterId::new(id)));
-    let problem = several_clusters(&seen, &Desired { data_of: data_of.into(), ..Desired::default() });
+    let problem =
+        several_clusters(&seen, &DesiredState { data_of: data_of.into(), ..DesiredState::default() });
     assert!(problem.starts_with("h3 runs a separate cluster"), "{problem}");
-    let problem = several_clusters(&seen, &Desired::default());
+    let problem = several_clusters(&seen, &DesiredState::default());
     assert!(problem.starts_with("the members belong to different clusters"), "{problem}");
 }

@@ -6,7 +6,7 @@
 //! ms.
 #![expect(clippy::print_stdout, clippy::unwrap_used, reason = "a benchmark prints its table")]
 
-use quorate_inventory::{Inventory, Options, Show};
+use quorate_inventory::{Inventory, InventoryOptions, ShowOptions};
 use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
@@ -117,13 +117,13 @@ fn main() {
     ] {
         let source = [path.to_string_lossy().into_owned()];
         let load = || {
-            let loaded = Inventory::load(&source, Options::default());
+            let loaded = Inventory::load(&source, InventoryOptions::default());
             assert!(loaded.failures.is_empty(), "{:?}", loaded.failures);
             loaded.inventory
         };
         let loading = best(|| drop(load()));
         let graph = best(|| {
-            let graph = load().show_graph(None, &Show::default()).unwrap();
+            let graph = load().show_graph(None, &ShowOptions::default()).unwrap();
             assert!(graph.lines().count() > HOSTS);
         });
         let variables = best(|| {

@@ -4,7 +4,7 @@
 //! In: the data of sources, and changes during a run. Out: an [`Inventory`] with consistent members, depths and group
 //! sets.
 
-use crate::error::{InventoryError, Warning};
+use crate::error::{InventoryError, InventoryWarning};
 use crate::merge::GroupSet;
 use crate::model::{FIRST_IMPLICIT, Group, GroupId, Host, HostId, Inventory, LOCALHOST};
 use crate::options::GroupNames;
@@ -67,11 +67,17 @@ impl Inventory {
         match self.options.group_names {
             _ if valid => {}
             GroupNames::Ignore => {}
-            GroupNames::Never => self.warnings.push(Warning::GroupName { name: name.to_owned(), span }),
+            GroupNames::Never => {
+                self.warnings.push(InventoryWarning::GroupName { name: name.to_owned(), span })
+            }
             GroupNames::Silently | GroupNames::Always => {
                 let to = safe_group_name(name);
                 if self.options.group_names == GroupNames::Always {
-                    self.warnings.push(Warning::GroupRenamed { name: name.to_owned(), to: to.clone(), span });
+                    self.warnings.push(InventoryWarning::GroupRenamed {
+                        name: name.to_owned(),
+                        to: to.clone(),
+                        span,
+                    });
                 }
                 return Ok(self.group_named(&to, span));
             }
@@ -125,7 +131,7 @@ impl Inventory {
             }
             match first {
                 Some(first) => {
-                    self.warnings.push(Warning::SecondLocalhost { first, second: name.to_string() });
+                    self.warnings.push(InventoryWarning::SecondLocalhost { first, second: name.to_string() });
                 }
                 None => self.localhost = OnceLock::from(id),
             }
@@ -206,12 +212,10 @@ impl Inventory {
     ) -> Result<(), InventoryError> {
         if let Some(group) = self.group_id(&self.host(host).name) {
             let host = self.host(host).name.to_string();
-            if !self
-                .warnings
-                .iter()
-                .any(|warning| matches!(warning, Warning::HostVarsToGroup { name, .. } if *name == host))
-            {
-                self.warnings.push(Warning::HostVarsToGroup { name: host, span });
+            if !self.warnings.iter().any(
+                |warning| matches!(warning, InventoryWarning::HostVarsToGroup { name, .. } if *name == host),
+            ) {
+                self.warnings.push(InventoryWarning::HostVarsToGroup { name: host, span });
             }
             return self.set_group_var(group, name, value, span);
         }
@@ -250,7 +254,7 @@ impl Inventory {
 
     fn check_variable_name(&mut self, name: &Key, span: Span) {
         if !is_variable_name(name) {
-            self.warnings.push(Warning::VariableName { name: name.json_text().into_owned(), span });
+            self.warnings.push(InventoryWarning::VariableName { name: name.json_text().into_owned(), span });
         }
     }
 
@@ -366,7 +370,7 @@ impl Inventory {
             .map(ToString::to_string)
             .collect();
         shared.sort_unstable();
-        self.warnings.extend(shared.into_iter().map(|name| Warning::GroupAndHost { name }));
+        self.warnings.extend(shared.into_iter().map(|name| InventoryWarning::GroupAndHost { name }));
     }
 }
 

@@ -274,7 +274,7 @@ impl From<YamlError> for InventoryError {
 
 /// A failed attempt to read a source with one plugin.
 #[derive(Debug, Clone)]
-pub struct Attempt {
+pub struct FailedAttempt {
     /// Ansible's name of the plugin: `yaml`, `ini`, `script`, `toml`, `auto`.
     pub plugin: &'static str,
     /// The errors; never empty.
@@ -287,7 +287,7 @@ pub struct SourceFailure {
     /// The source as given; a path is absolute.
     pub source: String,
     /// The failed attempts. The plugin that fits the file best comes first.
-    pub attempts: Vec<Attempt>,
+    pub attempts: Vec<FailedAttempt>,
 }
 
 impl SourceFailure {
@@ -298,7 +298,7 @@ impl SourceFailure {
                 .iter()
                 .position(|known| *known == plugin)
         };
-        let mut attempts: Vec<&Attempt> = self.attempts.iter().collect();
+        let mut attempts: Vec<&FailedAttempt> = self.attempts.iter().collect();
         attempts.sort_by_key(|attempt| order(attempt.plugin));
         attempts
             .into_iter()
@@ -324,7 +324,7 @@ impl SourceFailure {
 
 /// Something that works, but is probably a mistake. `Display` gives Ansible's message if Ansible has one.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Warning {
+pub enum InventoryWarning {
     /// No source could be read.
     #[error("No inventory was parsed, only implicit localhost is available")]
     NothingParsed,
@@ -468,7 +468,7 @@ pub enum Warning {
     },
     /// A warning from the YAML parser.
     #[error("{0}")]
-    Yaml(quorate_yaml::Warning),
+    Yaml(quorate_yaml::YamlWarning),
     /// `group_vars` or `host_vars` is a file.
     #[error("Found {name} that is not a directory, skipping: {}", path.display())]
     NotADirectory {
@@ -505,22 +505,22 @@ pub enum Warning {
     },
 }
 
-impl Warning {
+impl InventoryWarning {
     /// The position to show, if the warning has one.
     pub fn span(&self) -> Option<Span> {
         let span = match self {
-            Warning::GroupName { span, .. }
-            | Warning::GroupRenamed { span, .. }
-            | Warning::NotAGroup { span, .. }
-            | Warning::UnknownKey { span, .. }
-            | Warning::NotAMapping { span, .. }
-            | Warning::UnknownOption { span, .. }
-            | Warning::RangeAsName { span, .. }
-            | Warning::VariableName { span, .. }
-            | Warning::CommentInValue { span, .. }
-            | Warning::HostVarsToGroup { span, .. }
-            | Warning::NotUtf8 { span, .. } => *span,
-            Warning::Yaml(warning) => warning.span(),
+            InventoryWarning::GroupName { span, .. }
+            | InventoryWarning::GroupRenamed { span, .. }
+            | InventoryWarning::NotAGroup { span, .. }
+            | InventoryWarning::UnknownKey { span, .. }
+            | InventoryWarning::NotAMapping { span, .. }
+            | InventoryWarning::UnknownOption { span, .. }
+            | InventoryWarning::RangeAsName { span, .. }
+            | InventoryWarning::VariableName { span, .. }
+            | InventoryWarning::CommentInValue { span, .. }
+            | InventoryWarning::HostVarsToGroup { span, .. }
+            | InventoryWarning::NotUtf8 { span, .. } => *span,
+            InventoryWarning::Yaml(warning) => warning.span(),
             _ => return None,
         };
         span.is_known().then_some(span)
@@ -529,10 +529,10 @@ impl Warning {
     /// Known names that are similar to the wrong one.
     pub fn nearest(&self) -> &[String] {
         match self {
-            Warning::NoMatch { nearest, .. }
-            | Warning::UnknownKey { nearest, .. }
-            | Warning::UnknownOption { nearest, .. }
-            | Warning::NotAMapping { nearest, .. } => nearest,
+            InventoryWarning::NoMatch { nearest, .. }
+            | InventoryWarning::UnknownKey { nearest, .. }
+            | InventoryWarning::UnknownOption { nearest, .. }
+            | InventoryWarning::NotAMapping { nearest, .. } => nearest,
             _ => &[],
         }
     }

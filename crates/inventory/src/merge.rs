@@ -10,9 +10,9 @@
 //! **Invariant:** [`Inventory::host_vars`] has the value of the definition that wins according to
 //! [`Inventory::explain`]. Checked in `tests/it/laws.rs`.
 
-use crate::error::{InventoryError, Warning};
+use crate::error::{InventoryError, InventoryWarning};
 use crate::model::{GroupId, HostId, Inventory};
-use crate::var_files::{FileVars, Kind};
+use crate::var_files::{FileVars, VarsDirectory};
 use crate::vars::{HashBehaviour, Vars, combine_into};
 use quorate_value::{Dict, Key, Span, Value};
 use std::collections::HashSet;
@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 /// A value that is computed once, or the error.
-pub(crate) type Shared<T> = Result<Arc<T>, Arc<InventoryError>>;
+pub(crate) type Memoized<T> = Result<Arc<T>, Arc<InventoryError>>;
 
 /// What hosts in exactly the same groups have in common.
 #[derive(Debug)]
@@ -29,12 +29,12 @@ pub(crate) struct GroupSet {
     pub(crate) groups: Arc<[GroupId]>,
     /// `group_names`.
     pub(crate) names: Value,
-    pub(crate) merged: OnceLock<Shared<Dict>>,
+    pub(crate) merged: OnceLock<Memoized<Dict>>,
 }
 
 /// A level of precedence, lowest first. The numbers are those of Ansible's documentation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Level {
+pub enum PrecedenceLevel {
     /// Group variables in an inventory file or script.
     InventoryGroup = 3,
     /// `group_vars/all` next to the inventory.
@@ -53,24 +53,24 @@ pub enum Level {
     PlaybookHostVars = 10,
 }
 
-impl Level {
+impl PrecedenceLevel {
     /// The number in Ansible's list of 22.
     pub fn number(self) -> u8 {
         self as u8
     }
 }
 
-impl std::fmt::Display for Level {
+impl std::fmt::Display for PrecedenceLevel {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
-            Level::InventoryGroup => "inventory group variables",
-            Level::InventoryGroupVarsAll => "inventory group_vars/all",
-            Level::PlaybookGroupVarsAll => "playbook group_vars/all",
-            Level::InventoryGroupVars => "inventory group_vars",
-            Level::PlaybookGroupVars => "playbook group_vars",
-            Level::InventoryHost => "inventory host variables",
-            Level::InventoryHostVars => "inventory host_vars",
-            Level::PlaybookHostVars => "playbook host_vars",
+            PrecedenceLevel::InventoryGroup => "inventory group variables",
+            PrecedenceLevel::InventoryGroupVarsAll => "inventory group_vars/all",
+            PrecedenceLevel::PlaybookGroupVarsAll => "playbook group_vars/all",
+            PrecedenceLevel::InventoryGroupVars => "inventory group_vars",
+            PrecedenceLevel::PlaybookGroupVars => "playbook group_vars",
+            PrecedenceLevel::InventoryHost => "inventory host variables",
+            PrecedenceLevel::InventoryHostVars => "inventory host_vars",
+            PrecedenceLevel::PlaybookHostVars => "playbook host_vars",
         })
     }
 }
@@ -79,7 +79,7 @@ impl std::fmt::Display for Level {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Definition {
     /// The level of precedence.
-    pub level: Level,
+    pub level: PrecedenceLevel,
     /// The group or host for which the variable is defined.
     pub owner: Arc<str>,
     /// The value.
@@ -94,8 +94,8 @@ pub struct Definition {
 
 /// Variables of one level for one group or host.
 enum Layer<'a> {
-    Inventory(Level, &'a Arc<str>, &'a Vars),
-    File(Level, &'a Arc<str>, Arc<FileVars>),
+    Inventory(PrecedenceLevel, &'a Arc<str>, &'a Vars),
+    File(PrecedenceLevel, &'a Arc<str>, Arc<FileVars>),
 }
 
 impl Layer<'_> {
@@ -188,12 +188,12 @@ impl Inventory {
                 errors.push(error);
             }
         };
-        for base in self.bases() {
+        for base in self.vars_directories() {
             for group in self.groups.keys() {
-                record(self.files.of(base, Kind::Group, group).map(drop));
+                record(self.files.of(base, VarsDirectory::Group, group).map(drop));
             }
             for host in self.hosts.keys() {
-                record(self.files.of(base, Kind::Host, host).map(drop));
+                record(self.files.of(base, VarsDirectory::Host, host).map(drop));
             }
         }
         errors
@@ -207,7 +207,7 @@ impl Inventory {
     }
 
     /// Warnings about the variable files that were read so far. Each is returned only once.
-    pub fn take_vars_warnings(&self) -> Vec<Warning> {
+    pub fn take_vars_warnings(&self) -> Vec<InventoryWarning> {
         self.files.take_warnings()
     }
 
@@ -215,8 +215,8 @@ impl Inventory {
     pub fn group_vars(&self, group: GroupId) -> Result<Dict, Arc<InventoryError>> {
         let entry = self.group(group);
         let mut merged = entry.vars.values().clone();
-        for base in self.bases() {
-            for file in self.files.of(base, Kind::Group, &entry.name)?.iter() {
+        for base in self.vars_directories() {
+            for file in self.files.of(base, VarsDirectory::Group, &entry.name)?.iter() {
                 combine_into(&mut merged, file.vars.values(), self.options.hash_behaviour);
             }
         }
@@ -232,7 +232,7 @@ impl Inventory {
         Ok(merged)
     }
 
-    fn merge_host(&self, host: HostId) -> Shared<Dict> {
+    fn merge_host(&self, host: HostId) -> Memoized<Dict> {
         let set = self.set_of(host);
         let base = set.merged.get_or_init(|| self.merge_groups(&set.groups)).clone()?;
         let layers = self.host_layers(host)?;
@@ -246,7 +246,7 @@ impl Inventory {
         Ok(Arc::new(merged))
     }
 
-    fn merge_groups(&self, groups: &[GroupId]) -> Shared<Dict> {
+    fn merge_groups(&self, groups: &[GroupId]) -> Memoized<Dict> {
         let mut merged = Dict::new();
         for layer in self.group_layers(groups)? {
             combine_into(&mut merged, layer.vars().values(), self.options.hash_behaviour);
@@ -262,21 +262,21 @@ impl Inventory {
         for group in all.iter().chain(&others) {
             let group = self.group(*group);
             if !group.vars.is_empty() {
-                layers.push(Layer::Inventory(Level::InventoryGroup, &group.name, &group.vars));
+                layers.push(Layer::Inventory(PrecedenceLevel::InventoryGroup, &group.name, &group.vars));
             }
         }
         let inventories: Vec<&Path> = self.inventory_bases().collect();
         let playbook: Vec<&Path> = self.options.playbook_dir.iter().map(PathBuf::as_path).collect();
         for (level, bases, groups) in [
-            (Level::InventoryGroupVarsAll, &inventories, &all[..]),
-            (Level::PlaybookGroupVarsAll, &playbook, &all[..]),
-            (Level::InventoryGroupVars, &inventories, &others[..]),
-            (Level::PlaybookGroupVars, &playbook, &others[..]),
+            (PrecedenceLevel::InventoryGroupVarsAll, &inventories, &all[..]),
+            (PrecedenceLevel::PlaybookGroupVarsAll, &playbook, &all[..]),
+            (PrecedenceLevel::InventoryGroupVars, &inventories, &others[..]),
+            (PrecedenceLevel::PlaybookGroupVars, &playbook, &others[..]),
         ] {
             for base in bases {
                 for group in groups {
                     let name = &self.group(*group).name;
-                    let files = self.files.of(base, Kind::Group, name)?;
+                    let files = self.files.of(base, VarsDirectory::Group, name)?;
                     layers.extend(files.iter().map(|file| Layer::File(level, name, file.clone())));
                 }
             }
@@ -288,15 +288,15 @@ impl Inventory {
         let host = self.host(id);
         let mut layers = Vec::new();
         if !host.vars.is_empty() {
-            layers.push(Layer::Inventory(Level::InventoryHost, &host.name, &host.vars));
+            layers.push(Layer::Inventory(PrecedenceLevel::InventoryHost, &host.name, &host.vars));
         }
         let playbook = self.options.playbook_dir.iter().map(PathBuf::as_path);
         let bases = self
             .inventory_bases()
-            .map(|base| (Level::InventoryHostVars, base))
-            .chain(playbook.map(|base| (Level::PlaybookHostVars, base)));
+            .map(|base| (PrecedenceLevel::InventoryHostVars, base))
+            .chain(playbook.map(|base| (PrecedenceLevel::PlaybookHostVars, base)));
         for (level, base) in bases {
-            let files = self.files.of(base, Kind::Host, &host.name)?;
+            let files = self.files.of(base, VarsDirectory::Host, &host.name)?;
             layers.extend(files.iter().map(|file| Layer::File(level, &host.name, file.clone())));
         }
         Ok(layers)
@@ -312,7 +312,7 @@ impl Inventory {
     }
 
     /// Directories that can contain `group_vars/` and `host_vars/`: those of the inventory, then that of the playbook.
-    pub(crate) fn bases(&self) -> impl Iterator<Item = &Path> {
+    pub(crate) fn vars_directories(&self) -> impl Iterator<Item = &Path> {
         self.inventory_bases().chain(self.options.playbook_dir.as_deref())
     }
 }

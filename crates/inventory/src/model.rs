@@ -7,9 +7,9 @@
 //!
 //! Not here: precedence of variables (`merge`), host patterns (`pattern`).
 
-use crate::error::Warning;
-use crate::merge::{GroupSet, Shared};
-use crate::options::Options;
+use crate::error::InventoryWarning;
+use crate::merge::{GroupSet, Memoized};
+use crate::options::InventoryOptions;
 use crate::var_files::VarFiles;
 use crate::vars::Vars;
 use indexmap::{IndexMap, IndexSet};
@@ -40,11 +40,11 @@ pub struct Host {
     pub(crate) vars: Vars,
     pub(crate) implicit: bool,
     /// The source that defined it first.
-    pub(crate) source: Option<Arc<Source>>,
+    pub(crate) source: Option<Arc<InventorySource>>,
     pub(crate) span: Span,
     /// Index into `Inventory::sets`.
     pub(crate) set: usize,
-    pub(crate) merged: OnceLock<Shared<Dict>>,
+    pub(crate) merged: OnceLock<Memoized<Dict>>,
 }
 
 impl Host {
@@ -69,7 +69,7 @@ impl Host {
     }
 
     /// The source that defined it first.
-    pub fn source(&self) -> Option<&Source> {
+    pub fn source(&self) -> Option<&InventorySource> {
         self.source.as_deref()
     }
 }
@@ -131,7 +131,7 @@ impl Group {
 
 /// A source of hosts and groups.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Source {
+pub struct InventorySource {
     /// The absolute path, or the list of hosts as given.
     pub text: String,
     /// The directory whose `group_vars/` and `host_vars/` are used; `None` for lists of hosts.
@@ -147,18 +147,18 @@ pub struct Inventory {
     /// The host that `localhost`, `127.0.0.1` and `::1` refer to if no host has that exact name.
     pub(crate) localhost: OnceLock<HostId>,
     pub(crate) sets: IndexMap<Vec<GroupId>, GroupSet>,
-    pub(crate) sources: Vec<Arc<Source>>,
-    pub(crate) options: Options,
+    pub(crate) sources: Vec<Arc<InventorySource>>,
+    pub(crate) options: InventoryOptions,
     pub(crate) files: VarFiles,
-    pub(crate) warnings: Vec<Warning>,
+    pub(crate) warnings: Vec<InventoryWarning>,
     /// The source that is being read; new hosts refer to it.
-    pub(crate) current_source: Option<Arc<Source>>,
+    pub(crate) current_source: Option<Arc<InventorySource>>,
     pub(crate) magic_groups: OnceLock<Value>,
 }
 
 impl Inventory {
     /// An inventory that contains only `all`, `ungrouped` and the implicit localhost.
-    pub fn new(options: Options) -> Self {
+    pub fn new(options: InventoryOptions) -> Self {
         let mut inventory = Inventory {
             groups: IndexMap::new(),
             hosts: IndexMap::new(),
@@ -235,12 +235,12 @@ impl Inventory {
     }
 
     /// The sources, in the given order.
-    pub fn sources(&self) -> impl Iterator<Item = &Source> {
+    pub fn sources(&self) -> impl Iterator<Item = &InventorySource> {
         self.sources.iter().map(Arc::as_ref)
     }
 
     /// The options of the inventory.
-    pub fn options(&self) -> &Options {
+    pub fn options(&self) -> &InventoryOptions {
         &self.options
     }
 

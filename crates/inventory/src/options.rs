@@ -6,21 +6,21 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// An error of the caller's vault or template engine; it becomes part of an [`InventoryError`](crate::InventoryError).
-pub type Cause = Box<dyn std::error::Error + Send + Sync>;
+pub type CallerError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Decrypts files that are encrypted with Ansible Vault.
 pub trait Decrypt: Send + Sync {
     /// The plain text of an encrypted file.
-    fn decrypt(&self, text: &[u8], path: &Path) -> Result<String, Cause>;
+    fn decrypt(&self, text: &[u8], path: &Path) -> Result<String, CallerError>;
 }
 
 /// Evaluates the expressions of `constructed` and `generator` sources.
 pub trait Templates: Send + Sync {
     /// The value of a Jinja expression without braces, such as `var1 + var2`.
-    fn expression(&self, expression: &Str, variables: &Arc<Dict>) -> Result<Value, Cause>;
+    fn expression(&self, expression: &Str, variables: &Arc<Dict>) -> Result<Value, CallerError>;
 
     /// The value of a template, such as `{{ operation }}_{{ application }}`.
-    fn template(&self, template: &Str, variables: &Arc<Dict>) -> Result<Value, Cause>;
+    fn template(&self, template: &Str, variables: &Arc<Dict>) -> Result<Value, CallerError>;
 }
 
 /// What to do with group names that are not variable names (`TRANSFORM_INVALID_GROUP_CHARS`).
@@ -39,7 +39,7 @@ pub enum GroupNames {
 
 /// A plugin that reads sources (`INVENTORY_ENABLED`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Plugin {
+pub enum InventoryPlugin {
     /// A list of hosts: `a,b`.
     HostList,
     /// A list of hosts with ranges: `web[1:3],db`.
@@ -60,22 +60,22 @@ pub enum Plugin {
     Generator,
 }
 
-impl Plugin {
+impl InventoryPlugin {
     /// All plugins, with their names in Ansible.
-    pub const NAMES: [(&'static str, Plugin); 9] = [
-        ("host_list", Plugin::HostList),
-        ("advanced_host_list", Plugin::AdvancedHostList),
-        ("script", Plugin::Script),
-        ("auto", Plugin::Auto),
-        ("yaml", Plugin::Yaml),
-        ("ini", Plugin::Ini),
-        ("toml", Plugin::Toml),
-        ("constructed", Plugin::Constructed),
-        ("generator", Plugin::Generator),
+    pub const NAMES: [(&'static str, InventoryPlugin); 9] = [
+        ("host_list", InventoryPlugin::HostList),
+        ("advanced_host_list", InventoryPlugin::AdvancedHostList),
+        ("script", InventoryPlugin::Script),
+        ("auto", InventoryPlugin::Auto),
+        ("yaml", InventoryPlugin::Yaml),
+        ("ini", InventoryPlugin::Ini),
+        ("toml", InventoryPlugin::Toml),
+        ("constructed", InventoryPlugin::Constructed),
+        ("generator", InventoryPlugin::Generator),
     ];
 
     /// The plugin of this name, with or without `ansible.builtin.`.
-    pub fn named(name: &str) -> Option<Plugin> {
+    pub fn named(name: &str) -> Option<InventoryPlugin> {
         let short = name.strip_prefix("ansible.builtin.").or_else(|| name.strip_prefix("ansible.legacy."));
         let short = short.unwrap_or(name);
         Self::NAMES.iter().find(|(known, _)| *known == short).map(|(_, plugin)| *plugin)
@@ -89,9 +89,9 @@ impl Plugin {
 
 /// Options of an inventory.
 #[derive(Clone)]
-pub struct Options {
+pub struct InventoryOptions {
     /// Enabled plugins, in the order in which they are tried.
-    pub enabled: Vec<Plugin>,
+    pub enabled: Vec<InventoryPlugin>,
     /// The directory whose `group_vars/` and `host_vars/` belong to the playbook.
     pub playbook_dir: Option<PathBuf>,
     /// How values from several levels are combined.
@@ -116,17 +116,17 @@ pub struct Options {
     pub templates: Option<Arc<dyn Templates>>,
 }
 
-impl Default for Options {
+impl Default for InventoryOptions {
     fn default() -> Self {
         let owned = |list: &[&str]| list.iter().map(|item| (*item).to_owned()).collect();
-        Options {
+        InventoryOptions {
             enabled: vec![
-                Plugin::HostList,
-                Plugin::Script,
-                Plugin::Auto,
-                Plugin::Yaml,
-                Plugin::Ini,
-                Plugin::Toml,
+                InventoryPlugin::HostList,
+                InventoryPlugin::Script,
+                InventoryPlugin::Auto,
+                InventoryPlugin::Yaml,
+                InventoryPlugin::Ini,
+                InventoryPlugin::Toml,
             ],
             playbook_dir: None,
             hash_behaviour: HashBehaviour::Replace,
@@ -145,7 +145,7 @@ impl Default for Options {
     }
 }
 
-impl std::fmt::Debug for Options {
+impl std::fmt::Debug for InventoryOptions {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Options")
             .field("enabled", &self.enabled)

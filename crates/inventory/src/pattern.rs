@@ -7,7 +7,7 @@
 //!
 //! Not here: host ranges of inventory files (`range`).
 
-use crate::error::{Warning, nearest};
+use crate::error::{InventoryWarning, nearest};
 use crate::model::{HostId, Inventory, LOCALHOST};
 use crate::range::split_port;
 use indexmap::IndexSet;
@@ -17,11 +17,11 @@ use std::path::{Path, PathBuf};
 
 /// The hosts that match a pattern.
 #[derive(Debug, Clone, Default)]
-pub struct Selection {
+pub struct HostSelection {
     /// The hosts in Ansible's order.
     pub hosts: Vec<HostId>,
     /// Warnings about parts that matched nothing or have an old form.
-    pub warnings: Vec<Warning>,
+    pub warnings: Vec<InventoryWarning>,
     /// Errors of invalid parts. Ansible stops at the first one.
     pub errors: Vec<PatternError>,
 }
@@ -165,17 +165,17 @@ fn split_at_colons(text: &str) -> Vec<&str> {
 
 impl Inventory {
     /// The hosts that match the text of a pattern.
-    pub fn select(&self, pattern: &str) -> Selection {
+    pub fn select(&self, pattern: &str) -> HostSelection {
         self.select_patterns(&split_pattern(pattern), None)
     }
 
     /// The hosts that match a pattern, restricted by a limit.
-    pub fn select_within(&self, pattern: &str, limit: Option<&Limit>) -> Selection {
+    pub fn select_within(&self, pattern: &str, limit: Option<&Limit>) -> HostSelection {
         self.select_patterns(&split_pattern(pattern), limit)
     }
 
     /// The hosts that match `hosts:` of a play, which is a string or a list of strings.
-    pub fn select_value(&self, patterns: &Value, limit: Option<&Limit>) -> Selection {
+    pub fn select_value(&self, patterns: &Value, limit: Option<&Limit>) -> HostSelection {
         let patterns: Vec<String> = match patterns {
             Value::List(items) => {
                 items.iter().flat_map(|item| split_pattern(&quorate_value::str_of(item))).collect()
@@ -186,18 +186,18 @@ impl Inventory {
     }
 
     /// The hosts that match several patterns together, restricted by a limit.
-    pub fn select_patterns(&self, patterns: &[String], limit: Option<&Limit>) -> Selection {
-        let mut selection = Selection::default();
+    pub fn select_patterns(&self, patterns: &[String], limit: Option<&Limit>) -> HostSelection {
+        let mut selection = HostSelection::default();
         let mut hosts = self.evaluate(patterns, &mut selection);
         if let Some(limit) = limit {
             let within: HashSet<HostId> =
                 self.evaluate(&limit.patterns, &mut selection).into_iter().collect();
             hosts.retain(|host| within.contains(host));
         }
-        Selection { hosts, ..selection }
+        HostSelection { hosts, ..selection }
     }
 
-    fn evaluate(&self, patterns: &[String], selection: &mut Selection) -> Vec<HostId> {
+    fn evaluate(&self, patterns: &[String], selection: &mut HostSelection) -> Vec<HostId> {
         let starts =
             |c: char| patterns.iter().map(String::as_str).filter(move |pattern| pattern.starts_with(c));
         let mut plain: Vec<&str> = patterns
@@ -224,7 +224,7 @@ impl Inventory {
     }
 
     /// The hosts that match one pattern, without regard to a leading `&` or `!`.
-    fn match_pattern(&self, pattern: &str, selection: &mut Selection) -> Vec<HostId> {
+    fn match_pattern(&self, pattern: &str, selection: &mut HostSelection) -> Vec<HostId> {
         if let Some(index) = self.hosts.get_index_of(pattern) {
             return vec![HostId(index as u32)];
         }
@@ -244,7 +244,7 @@ impl Inventory {
         chosen
     }
 
-    fn match_names(&self, pattern: &str, selection: &mut Selection) -> Vec<HostId> {
+    fn match_names(&self, pattern: &str, selection: &mut HostSelection) -> Vec<HostId> {
         let matcher = match Matcher::new(pattern) {
             Ok(matcher) => matcher,
             Err(problem) => {
@@ -271,7 +271,7 @@ impl Inventory {
         if hosts.is_empty() && !any_group && pattern != "all" {
             let names = self.groups.keys().chain(self.hosts.keys()).map(AsRef::as_ref);
             let nearest = if pattern.starts_with('~') { Vec::new() } else { nearest(pattern, names) };
-            selection.warnings.push(Warning::NoMatch { pattern: pattern.to_owned(), nearest });
+            selection.warnings.push(InventoryWarning::NoMatch { pattern: pattern.to_owned(), nearest });
         }
         hosts
     }
@@ -299,7 +299,10 @@ impl Subscript {
     }
 }
 
-fn split_subscript<'a>(pattern: &'a str, warnings: &mut Vec<Warning>) -> (&'a str, Option<Subscript>) {
+fn split_subscript<'a>(
+    pattern: &'a str,
+    warnings: &mut Vec<InventoryWarning>,
+) -> (&'a str, Option<Subscript>) {
     let none = (pattern, None);
     if pattern.starts_with('~') {
         return none;
@@ -323,7 +326,7 @@ fn split_subscript<'a>(pattern: &'a str, warnings: &mut Vec<Warning>) -> (&'a st
         return none;
     }
     if inside[at..].starts_with('-') {
-        warnings.push(Warning::OldSubscript { pattern: pattern.to_owned() });
+        warnings.push(InventoryWarning::OldSubscript { pattern: pattern.to_owned() });
     }
     let subscript = match last {
         "" => Subscript::Slice(number(first), usize::MAX),
@@ -350,7 +353,7 @@ enum Glob {
 
 /// Why a regular expression is invalid.
 #[derive(Debug, thiserror::Error)]
-pub enum RegexError {
+pub enum InvalidRegex {
     /// Python's `re` would reject it.
     #[error(transparent)]
     Syntax(#[from] quorate_value::pattern::SyntaxError),
@@ -360,13 +363,13 @@ pub enum RegexError {
 }
 
 /// Compiles a regular expression with Python's syntax.
-pub fn regex(expression: &str) -> Result<fancy_regex::Regex, RegexError> {
+pub fn regex(expression: &str) -> Result<fancy_regex::Regex, InvalidRegex> {
     let translated = quorate_value::pattern::translate(expression, quorate_value::pattern::Dollar::Plain)?;
     Ok(fancy_regex::Regex::new(&translated).map_err(Box::new)?)
 }
 
 impl Matcher {
-    fn new(pattern: &str) -> Result<Matcher, RegexError> {
+    fn new(pattern: &str) -> Result<Matcher, InvalidRegex> {
         if let Some(expression) = pattern.strip_prefix('~') {
             // Compiled separately first, so that errors do not refer to the text that is added around it.
             regex(expression)?;

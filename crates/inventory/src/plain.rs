@@ -1,6 +1,6 @@
 //! Reads common YAML line by line, without the YAML parser: block mappings of simple scalars.
 //!
-//! In: text. Out: a [`Tree`] equal to what `quorate-yaml` reads from the same text, with the same positions; `None` if
+//! In: text. Out: a [`PlainValue`] equal to what `quorate-yaml` reads from the same text, with the same positions; `None` if
 //! the text is not simple enough. Single entries with lists, flow collections, block scalars or tags are read by
 //! `quorate-yaml`.
 //!
@@ -21,40 +21,40 @@ use std::collections::HashMap;
 
 /// A value with the positions of its keys.
 #[derive(Debug, Clone)]
-pub(crate) enum Tree {
+pub(crate) enum PlainValue {
     /// A scalar and its start.
     Scalar(Value, Span),
     /// A mapping and its start.
-    Map(Vec<Entry>, Span),
+    Map(Vec<PlainEntry>, Span),
     /// A node that `quorate-yaml` read from a part of the text, and the number of lines before that part.
     Node(Node, u32),
 }
 
 /// A key and its value.
 #[derive(Debug, Clone)]
-pub(crate) struct Entry {
+pub(crate) struct PlainEntry {
     pub(crate) key: Key,
     /// The start of the key.
     pub(crate) span: Span,
-    pub(crate) value: Tree,
+    pub(crate) value: PlainValue,
 }
 
 fn shift_span(span: Span, lines: u32) -> Span {
     if span.line == 0 { span } else { Span { line: span.line + lines, ..span } }
 }
 
-impl Tree {
+impl PlainValue {
     /// The entries, if this is a mapping.
-    pub(crate) fn entries(&self) -> Option<Cow<'_, [Entry]>> {
+    pub(crate) fn entries(&self) -> Option<Cow<'_, [PlainEntry]>> {
         match self {
-            Tree::Map(entries, _) => Some(Cow::Borrowed(entries)),
-            Tree::Scalar(..) => None,
-            Tree::Node(node, lines) => {
+            PlainValue::Map(entries, _) => Some(Cow::Borrowed(entries)),
+            PlainValue::Scalar(..) => None,
+            PlainValue::Node(node, lines) => {
                 let mapping = node.as_mapping()?;
-                let entries = mapping.iter().map(|(key, entry)| Entry {
+                let entries = mapping.iter().map(|(key, entry)| PlainEntry {
                     key: key.clone(),
                     span: shift_span(entry.key.span, *lines),
-                    value: Tree::Node(entry.value.clone(), *lines),
+                    value: PlainValue::Node(entry.value.clone(), *lines),
                 });
                 Some(Cow::Owned(entries.collect()))
             }
@@ -62,9 +62,9 @@ impl Tree {
     }
 
     /// The entries if this is a mapping; otherwise the tree itself.
-    pub(crate) fn into_entries(self) -> Result<Vec<Entry>, Tree> {
+    pub(crate) fn into_entries(self) -> Result<Vec<PlainEntry>, PlainValue> {
         match self {
-            Tree::Map(entries, _) => Ok(entries),
+            PlainValue::Map(entries, _) => Ok(entries),
             other => other.entries().map(Cow::into_owned).ok_or(other),
         }
     }
@@ -72,52 +72,52 @@ impl Tree {
     /// The value that Ansible would load.
     pub(crate) fn into_value(self) -> Value {
         match self {
-            Tree::Scalar(value, _) => value,
-            Tree::Map(entries, _) => Value::dict(
+            PlainValue::Scalar(value, _) => value,
+            PlainValue::Map(entries, _) => Value::dict(
                 entries.into_iter().map(|entry| (entry.key, entry.value.into_value())).collect::<Dict>(),
             ),
-            Tree::Node(node, 0) => node.to_value(),
-            Tree::Node(node, lines) => shift_value(&node.to_value(), lines),
+            PlainValue::Node(node, 0) => node.to_value(),
+            PlainValue::Node(node, lines) => shift_value(&node.to_value(), lines),
         }
     }
 
     /// The start of the value.
     pub(crate) fn span(&self) -> Span {
         match self {
-            Tree::Scalar(_, span) | Tree::Map(_, span) => *span,
-            Tree::Node(node, lines) => shift_span(node.span, *lines),
+            PlainValue::Scalar(_, span) | PlainValue::Map(_, span) => *span,
+            PlainValue::Node(node, lines) => shift_span(node.span, *lines),
         }
     }
 
     /// The text, if the value is a string.
     pub(crate) fn as_str(&self) -> Option<&str> {
         match self {
-            Tree::Scalar(value, _) => value.as_str(),
-            Tree::Map(..) => None,
-            Tree::Node(node, _) => node.as_str(),
+            PlainValue::Scalar(value, _) => value.as_str(),
+            PlainValue::Map(..) => None,
+            PlainValue::Node(node, _) => node.as_str(),
         }
     }
 
     /// Whether the value is null.
     pub(crate) fn is_null(&self) -> bool {
         match self {
-            Tree::Scalar(value, _) => value.is_null(),
-            Tree::Map(..) => false,
-            Tree::Node(node, _) => node.is_null(),
+            PlainValue::Scalar(value, _) => value.is_null(),
+            PlainValue::Map(..) => false,
+            PlainValue::Node(node, _) => node.is_null(),
         }
     }
 
     /// Whether the value is a list.
     pub(crate) fn is_list(&self) -> bool {
-        matches!(self, Tree::Node(node, _) if matches!(node.kind, NodeKind::Sequence(_)))
+        matches!(self, PlainValue::Node(node, _) if matches!(node.kind, NodeKind::Sequence(_)))
     }
 
     /// Describes the value in a message.
     pub(crate) fn describe(&self) -> &'static str {
         match self {
-            Tree::Node(node, _) => node.describe(),
-            Tree::Map(..) => "a mapping",
-            Tree::Scalar(value, _) => quorate_yaml::describe_scalar(value),
+            PlainValue::Node(node, _) => node.describe(),
+            PlainValue::Map(..) => "a mapping",
+            PlainValue::Scalar(value, _) => quorate_yaml::describe_scalar(value),
         }
     }
 }
@@ -135,7 +135,7 @@ fn shift_value(value: &Value, lines: u32) -> Value {
 }
 
 /// Reads a text whose root is a mapping; `None` if it is not simple enough.
-pub(crate) fn read(text: &str, file: FileId) -> Option<Tree> {
+pub(crate) fn read(text: &str, file: FileId) -> Option<PlainValue> {
     if !characters_are_plain(text) {
         return None;
     }
@@ -246,7 +246,7 @@ impl<'a> Reader<'a> {
         Span::new(self.file, line.number, (line.indent + column) as u32 + 1)
     }
 
-    fn mapping(&mut self, indent: usize, depth: u32) -> Option<Tree> {
+    fn mapping(&mut self, indent: usize, depth: u32) -> Option<PlainValue> {
         if depth > MAX_DEPTH {
             return None;
         }
@@ -259,7 +259,7 @@ impl<'a> Reader<'a> {
         // The values of `seen_in` before this mapping. They are restored at its end, since an outer mapping may have
         // the same keys.
         let mut before: Vec<u32> = Vec::with_capacity(shape.len());
-        let mut entries: Vec<Entry> = Vec::with_capacity(shape.len());
+        let mut entries: Vec<PlainEntry> = Vec::with_capacity(shape.len());
         self.mappings += 1;
         let mapping = self.mappings;
         let start = self.peek()?;
@@ -287,13 +287,13 @@ impl<'a> Reader<'a> {
             keys.push(known);
             let span = self.span(&line, 0);
             let value = self.value(&line, after, depth)?;
-            entries.push(Entry { key, span, value });
+            entries.push(PlainEntry { key, span, value });
         }
         for (known, seen) in keys.iter().zip(before) {
             self.seen_in[known.number] = seen;
         }
         self.shapes[depth_index] = keys;
-        Some(Tree::Map(entries, start))
+        Some(PlainValue::Map(entries, start))
     }
 
     fn known_key(&mut self, text: &'a str) -> KnownKey<'a> {
@@ -310,7 +310,7 @@ impl<'a> Reader<'a> {
         known.clone()
     }
 
-    fn value(&mut self, line: &Line<'a>, after: usize, depth: u32) -> Option<Tree> {
+    fn value(&mut self, line: &Line<'a>, after: usize, depth: u32) -> Option<PlainValue> {
         let rest = &line.text[after..];
         let blank = rest.len() - rest.trim_start_matches(' ').len();
         let offset = after + blank;
@@ -323,7 +323,7 @@ impl<'a> Reader<'a> {
                     return None;
                 }
                 let span = self.span(line, offset);
-                Tree::Scalar(Value::Str(Str::written(inside, span)), span)
+                PlainValue::Scalar(Value::Str(Str::written(inside, span)), span)
             }
             Some(b'{') => match self.flow(line, offset, text) {
                 Some(tree) => tree,
@@ -340,7 +340,7 @@ impl<'a> Reader<'a> {
                     return None;
                 }
                 let span = self.span(line, offset);
-                Tree::Scalar(scalar(text, span)?, span)
+                PlainValue::Scalar(scalar(text, span)?, span)
             }
         };
         self.skip(line);
@@ -352,7 +352,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads the value on the lines below its key; null if there is none.
-    fn value_below(&mut self, line: &Line<'a>, after: usize, depth: u32) -> Option<Tree> {
+    fn value_below(&mut self, line: &Line<'a>, after: usize, depth: u32) -> Option<PlainValue> {
         let (at, number) = (self.at, self.number);
         self.skip(line);
         let next = self.peek();
@@ -362,12 +362,12 @@ impl<'a> Reader<'a> {
                 self.read_with_parser(line)
             }
             Some(next) if next.indent > line.indent => self.mapping(next.indent, depth + 1),
-            _ => Some(Tree::Scalar(Value::Null, self.span(line, after))),
+            _ => Some(PlainValue::Scalar(Value::Null, self.span(line, after))),
         }
     }
 
     /// Reads the lines of a key and its value with `quorate-yaml`.
-    fn read_with_parser(&mut self, line: &Line<'a>) -> Option<Tree> {
+    fn read_with_parser(&mut self, line: &Line<'a>) -> Option<PlainValue> {
         let lines_before = line.number - 1;
         self.skip(line);
         let mut items = None;
@@ -387,17 +387,17 @@ impl<'a> Reader<'a> {
         }
         let mapping = document.root.as_mapping()?;
         let (_, entry) = mapping.iter().next().filter(|_| mapping.len() == 1)?;
-        Some(Tree::Node(entry.value.clone(), lines_before))
+        Some(PlainValue::Node(entry.value.clone(), lines_before))
     }
 
     /// Reads `{ name: value, … }` on one line, if it contains only words and numbers.
-    fn flow(&mut self, line: &Line<'a>, offset: usize, text: &'a str) -> Option<Tree> {
+    fn flow(&mut self, line: &Line<'a>, offset: usize, text: &'a str) -> Option<PlainValue> {
         let end = text.find('}')?;
         if !is_comment_or_nothing(&text[end + 1..]) {
             return None;
         }
         let inside = &text[1..end];
-        let mut entries: Vec<Entry> = Vec::new();
+        let mut entries: Vec<PlainEntry> = Vec::new();
         let mut at = offset + 1;
         if !inside.trim_matches(' ').is_empty() {
             for part in inside.split(',') {
@@ -423,11 +423,11 @@ impl<'a> Reader<'a> {
                     return None;
                 }
                 let span = self.span(line, value_start);
-                let value = Tree::Scalar(scalar(value, span)?, span);
-                entries.push(Entry { key, span: self.span(line, start), value });
+                let value = PlainValue::Scalar(scalar(value, span)?, span);
+                entries.push(PlainEntry { key, span: self.span(line, start), value });
             }
         }
-        Some(Tree::Map(entries, self.span(line, offset)))
+        Some(PlainValue::Map(entries, self.span(line, offset)))
     }
 }
 
@@ -519,7 +519,7 @@ mod tests {
     use quorate_value::repr;
 
     /// Writes everything that must be the same in both results.
-    fn dump_tree(tree: &Tree, out: &mut String) {
+    fn dump_tree(tree: &PlainValue, out: &mut String) {
         match tree.entries() {
             Some(entries) => {
                 for entry in entries.iter() {
@@ -559,7 +559,7 @@ mod tests {
         assert!(document.warnings.is_empty(), "{:?}\n{text}", document.warnings);
         let (mut ours, mut theirs) = (String::new(), String::new());
         dump_tree(&tree, &mut ours);
-        dump_tree(&Tree::Node(document.root, 0), &mut theirs);
+        dump_tree(&PlainValue::Node(document.root, 0), &mut theirs);
         assert_eq!(ours, theirs, "\n---\n{text}\n---");
         true
     }

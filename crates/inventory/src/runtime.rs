@@ -1,6 +1,6 @@
 //! Changes to an inventory during a run: `add_host`, `group_by`.
 
-use crate::error::{InventoryError, Warning};
+use crate::error::{InventoryError, InventoryWarning};
 use crate::model::{GroupId, HostId, Inventory};
 use quorate_value::{Dict, Span};
 use std::sync::OnceLock;
@@ -78,7 +78,7 @@ impl Inventory {
     }
 
     /// Warnings about changes during the run. Each is returned only once.
-    pub fn take_warnings(&mut self) -> Vec<Warning> {
+    pub fn take_warnings(&mut self) -> Vec<InventoryWarning> {
         std::mem::take(&mut self.warnings)
     }
 

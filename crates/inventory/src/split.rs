@@ -13,10 +13,10 @@ pub(crate) struct Word<'a> {
 
 /// A quote that is not closed, or a backslash at the end, with its column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Unclosed(pub(crate) u32);
+pub(crate) struct UnclosedQuote(pub(crate) u32);
 
 /// Splits a line. Outside quotes, `#` starts a comment, even inside a word.
-pub(crate) fn words(line: &str) -> Result<Vec<Word<'_>>, Unclosed> {
+pub(crate) fn words(line: &str) -> Result<Vec<Word<'_>>, UnclosedQuote> {
     if line.is_ascii() && !line.bytes().any(|b| matches!(b, b'\'' | b'"' | b'\\' | b'#')) {
         return Ok(plain_words(line));
     }
@@ -37,7 +37,7 @@ pub(crate) fn words(line: &str) -> Result<Vec<Word<'_>>, Unclosed> {
                 match chars.next() {
                     Some((_, '\'')) => break,
                     Some((_, c)) => word.push(c),
-                    None => return Err(Unclosed(column)),
+                    None => return Err(UnclosedQuote(column)),
                 }
             },
             '"' => loop {
@@ -46,15 +46,15 @@ pub(crate) fn words(line: &str) -> Result<Vec<Word<'_>>, Unclosed> {
                     Some((_, '\\')) => match chars.next() {
                         Some((_, c @ ('"' | '\\'))) => word.push(c),
                         Some((_, c)) => word.extend(['\\', c]),
-                        None => return Err(Unclosed(column)),
+                        None => return Err(UnclosedQuote(column)),
                     },
                     Some((_, c)) => word.push(c),
-                    None => return Err(Unclosed(column)),
+                    None => return Err(UnclosedQuote(column)),
                 }
             },
             '\\' => match chars.next() {
                 Some((_, c)) => word.push(c),
-                None => return Err(Unclosed(column)),
+                None => return Err(UnclosedQuote(column)),
             },
             c => word.push(c),
         }
@@ -94,7 +94,7 @@ mod tests {
             let found: Vec<_> = words(line).unwrap().into_iter().map(|w| w.text).collect();
             assert_eq!(found, *expected, "{line}");
         }
-        assert_eq!(words("h 'x"), Err(Unclosed(2)));
+        assert_eq!(words("h 'x"), Err(UnclosedQuote(2)));
         assert_eq!(words("h é=1 x").unwrap()[2].column, 6);
     }
 }

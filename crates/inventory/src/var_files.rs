@@ -6,9 +6,9 @@
 //! **Invariant:** a file of a host or group that is not requested is never opened: an encrypted file without its
 //! password does not fail a run that does not need it.
 
-use crate::error::{InventoryError, Warning};
-use crate::options::{Decrypt, Options};
-use crate::plain::{self, Entry, Tree};
+use crate::error::{InventoryError, InventoryWarning};
+use crate::options::{Decrypt, InventoryOptions};
+use crate::plain::{self, PlainEntry, PlainValue};
 use crate::vars::{HashBehaviour, Vars};
 use quorate_value::{FileId, Str};
 use std::collections::{BTreeMap, HashMap};
@@ -19,16 +19,16 @@ const VAULT_HEADER: &[u8] = b"$ANSIBLE_VAULT";
 
 /// Whether a directory is for groups or for hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Kind {
+pub(crate) enum VarsDirectory {
     Group,
     Host,
 }
 
-impl Kind {
+impl VarsDirectory {
     fn directory(self) -> &'static str {
         match self {
-            Kind::Group => "group_vars",
-            Kind::Host => "host_vars",
+            VarsDirectory::Group => "group_vars",
+            VarsDirectory::Host => "host_vars",
         }
     }
 }
@@ -53,7 +53,7 @@ pub(crate) struct VarFiles {
     decrypt: Option<Arc<dyn Decrypt>>,
     listings: RwLock<HashMap<PathBuf, Listing>>,
     read: RwLock<HashMap<PathBuf, Read>>,
-    warnings: Mutex<Vec<Warning>>,
+    warnings: Mutex<Vec<InventoryWarning>>,
 }
 
 impl std::fmt::Debug for VarFiles {
@@ -63,7 +63,7 @@ impl std::fmt::Debug for VarFiles {
 }
 
 impl VarFiles {
-    pub(crate) fn new(options: &Options) -> Self {
+    pub(crate) fn new(options: &InventoryOptions) -> Self {
         VarFiles {
             extensions: options.vars_extensions.clone(),
             behaviour: options.hash_behaviour,
@@ -75,7 +75,7 @@ impl VarFiles {
     }
 
     /// The variables for a group or host from the files below `base`, in the order in which they are merged.
-    pub(crate) fn of(&self, base: &Path, kind: Kind, name: &str) -> Files {
+    pub(crate) fn of(&self, base: &Path, kind: VarsDirectory, name: &str) -> Files {
         let directory = base.join(kind.directory());
         let listing = self.listing(&directory, Some(kind));
         // A host name can be text from another host, so it must not lead to files in other directories.
@@ -104,15 +104,15 @@ impl VarFiles {
     }
 
     /// Warnings since the last call.
-    pub(crate) fn take_warnings(&self) -> Vec<Warning> {
+    pub(crate) fn take_warnings(&self) -> Vec<InventoryWarning> {
         std::mem::take(&mut *self.warnings.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    fn warn(&self, warning: Warning) {
+    fn warn(&self, warning: InventoryWarning) {
         self.warnings.lock().unwrap_or_else(PoisonError::into_inner).push(warning);
     }
 
-    fn listing(&self, directory: &Path, kind: Option<Kind>) -> Listing {
+    fn listing(&self, directory: &Path, kind: Option<VarsDirectory>) -> Listing {
         if let Some(known) = self.listings.read().unwrap_or_else(PoisonError::into_inner).get(directory) {
             return known.clone();
         }
@@ -132,7 +132,10 @@ impl VarFiles {
             && directory.exists()
             && !directory.is_dir()
         {
-            self.warn(Warning::NotADirectory { name: kind.directory(), path: directory.to_path_buf() });
+            self.warn(InventoryWarning::NotADirectory {
+                name: kind.directory(),
+                path: directory.to_path_buf(),
+            });
         }
         let found = Arc::new(found);
         let mut listings = self.listings.write().unwrap_or_else(PoisonError::into_inner);
@@ -195,15 +198,15 @@ impl VarFiles {
             None => {
                 let document = quorate_yaml::parse(&text, file)?;
                 for warning in document.warnings {
-                    self.warn(Warning::Yaml(warning));
+                    self.warn(InventoryWarning::Yaml(warning));
                 }
-                Tree::Node(document.root, 0)
+                PlainValue::Node(document.root, 0)
             }
         };
         let mut vars = Vars::new();
         match tree.into_entries() {
             Ok(entries) => {
-                let entry = |entry: Entry| {
+                let entry = |entry: PlainEntry| {
                     let value = entry.value.into_value();
                     let value =
                         if vaulted { value.map_text(&|text: &Str| text.clone().secret()) } else { value };

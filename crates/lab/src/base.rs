@@ -7,9 +7,9 @@
 //! controller neither loses the build nor allows a second one at the same time.
 
 use crate::command::{program, tail};
-use crate::error::At;
+use crate::error::IoContext;
 use crate::paths::Paths;
-use crate::state::State;
+use crate::state::LabState;
 use crate::{LabError, Result, paths, release};
 use serde::{Deserialize, Serialize};
 use std::fs;
@@ -84,14 +84,14 @@ const FINISH: &str = include_str!("../assets/finish-base.sh");
 
 /// A base image, which may not be built yet.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Base {
+pub struct BaseImage {
     pub path: PathBuf,
     pub flavour: Flavour,
     /// The code name of its release, such as `trixie`.
     pub release: String,
 }
 
-impl Base {
+impl BaseImage {
     /// Returns the path of an image, which may not be built yet. Without `release`, the image has this machine's
     /// release.
     pub fn locate(flavour: Flavour, release: Option<&str>) -> Result<Self> {
@@ -120,7 +120,7 @@ impl Base {
         let data_dir = paths::data_dir()?;
         let used: Vec<PathBuf> = crate::Lab::list()
             .iter()
-            .filter_map(|lab| State::read(&Paths::new(lab).ok()?).ok()?)
+            .filter_map(|lab| LabState::read(&Paths::new(lab).ok()?).ok()?)
             .flat_map(|state| state.bases())
             .collect();
         let Ok(entries) = fs::read_dir(&data_dir) else { return Ok(()) };

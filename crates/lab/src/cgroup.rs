@@ -2,7 +2,7 @@
 //!
 //! **Invariant:** only processes in the lab's cgroup are ever signalled, so a reused PID cannot cause harm.
 
-use crate::error::At;
+use crate::error::IoContext;
 use crate::{LabError, Result, paths};
 use std::fs;
 use std::path::{Path, PathBuf};

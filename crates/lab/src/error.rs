@@ -145,17 +145,17 @@ impl LabError {
 }
 
 /// Adds the action and the path to an I/O error.
-pub(crate) trait At<T> {
+pub(crate) trait IoContext<T> {
     fn at(self, action: &'static str, path: impl Into<PathBuf>) -> crate::Result<T>;
 }
 
-impl<T> At<T> for std::io::Result<T> {
+impl<T> IoContext<T> for std::io::Result<T> {
     fn at(self, action: &'static str, path: impl Into<PathBuf>) -> crate::Result<T> {
         self.map_err(|source| LabError::Io { action, path: path.into(), source })
     }
 }
 
-impl<T> At<T> for rustix::io::Result<T> {
+impl<T> IoContext<T> for rustix::io::Result<T> {
     fn at(self, action: &'static str, path: impl Into<PathBuf>) -> crate::Result<T> {
         self.map_err(|errno| LabError::Io { action, path: path.into(), source: errno.into() })
     }

@@ -2,10 +2,10 @@
 
 use crate::address::host_network;
 use crate::command::{program, run, tail};
-use crate::error::At;
+use crate::error::IoContext;
 use crate::paths::{NETNS, Paths};
 use crate::seed::machine_id;
-use crate::state::{Host, State, make_private};
+use crate::state::{LabHost, LabState, make_private};
 use crate::{LabError, Result, cgroup, preflight};
 use std::fs;
 use std::io::Read;
@@ -16,22 +16,22 @@ use std::time::{Duration, Instant};
 
 /// The cgroup of a host. Below it, `launcher` has the process that creates the network and reboots, and `machine` the
 /// machine.
-pub(crate) fn cgroup_of(paths: &Paths, host: &Host) -> Result<PathBuf> {
+pub(crate) fn cgroup_of(paths: &Paths, host: &LabHost) -> Result<PathBuf> {
     Ok(cgroup::labs()?.join(&paths.lab).join(host.id()))
 }
 
 /// The cgroup that the machine's systemd manages.
-pub(crate) fn payload(paths: &Paths, host: &Host) -> Result<PathBuf> {
+pub(crate) fn payload(paths: &Paths, host: &LabHost) -> Result<PathBuf> {
     Ok(cgroup_of(paths, host)?.join("machine/payload"))
 }
 
 /// Whether the host has any process, also while it boots.
-pub(crate) fn is_on(paths: &Paths, host: &Host) -> Result<bool> {
+pub(crate) fn is_on(paths: &Paths, host: &LabHost) -> Result<bool> {
     Ok(cgroup::has_processes(&cgroup_of(paths, host)?))
 }
 
 /// The PID of the machine's init process, in the PID namespace of this machine.
-pub(crate) fn leader(paths: &Paths, host: &Host) -> Result<i32> {
+pub(crate) fn leader(paths: &Paths, host: &LabHost) -> Result<i32> {
     let scope = payload(paths, host)?.join("init.scope");
     let is_init = |pid: &i32| {
         fs::read_to_string(format!("/proc/{pid}/status")).is_ok_and(|status| {
@@ -43,7 +43,7 @@ pub(crate) fn leader(paths: &Paths, host: &Host) -> Result<i32> {
 }
 
 /// Starts the boot of a host that is off, and returns at once. The host's processes continue after this process ends.
-pub(crate) fn start(paths: &Paths, state: &State, host: &Host) -> Result<()> {
+pub(crate) fn start(paths: &Paths, state: &LabState, host: &LabHost) -> Result<()> {
     let id = host.id();
     let cg = cgroup_of(paths, host)?;
     cgroup::make(&cg.join("launcher"))?;
@@ -92,14 +92,14 @@ pub(crate) fn start(paths: &Paths, state: &State, host: &Host) -> Result<()> {
 }
 
 /// The additional login of the host, unless the base image has it.
-fn users(host: &Host) -> String {
+fn users(host: &LabHost) -> String {
     let known = ["root", "admin", "dba", "plain"];
     host.spec.user.clone().filter(|user| !known.contains(&user.as_str())).unwrap_or_default()
 }
 
 /// Waits until the host's sshd sends its banner. This must run in a separate thread, because it enters the lab's
 /// network namespace.
-pub(crate) fn wait_ready(paths: &Paths, host: &Host, limit: Duration) -> Result<()> {
+pub(crate) fn wait_ready(paths: &Paths, host: &LabHost, limit: Duration) -> Result<()> {
     let namespace = paths.netns_path();
     let file = fs::File::open(&namespace).at("open", &namespace)?;
     let kind = Some(rustix::thread::LinkNameSpaceType::Network);
@@ -134,14 +134,14 @@ fn sends_ssh_banner(address: SocketAddr) -> bool {
         && &banner == b"SSH-"
 }
 
-fn boot_error(paths: &Paths, host: &Host, why: &str) -> LabError {
+fn boot_error(paths: &Paths, host: &LabHost, why: &str) -> LabError {
     let log = paths.host_log(&host.id());
     LabError::Boot { host: host.spec.name.clone(), why: why.to_owned(), tail: tail(&log, 12), log }
 }
 
 /// Switches a host off like a power failure: all its processes are killed at once, and its network is removed. The disk
 /// stays.
-pub(crate) fn power_off(paths: &Paths, state: &State, host: &Host) -> Result<()> {
+pub(crate) fn power_off(paths: &Paths, state: &LabState, host: &LabHost) -> Result<()> {
     let cg = cgroup_of(paths, host)?;
     cgroup::kill(&cg)?;
     unplug(paths, &host.id(), &host.port())?;

@@ -3,11 +3,11 @@
 //! Not here: the faults (`fault::commands`).
 
 use crate::command::{program, run, run_with_input};
-use crate::error::At;
+use crate::error::IoContext;
 use crate::fault::{self, Peer};
 use crate::paths::{self, NETNS, Paths};
-use crate::state::{Host, Lock, State, make_private};
-use crate::{Base, Disk, Flavour, HostAddress, HostSpec, HostStatus, LabError, Result};
+use crate::state::{LabHost, LabLock, LabState, make_private};
+use crate::{BaseImage, DiskSpec, Flavour, HostAddress, HostSpec, LabError, MachineStatus, Result};
 use crate::{address, cgroup, host, preflight, release, seed, status};
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -28,7 +28,7 @@ pub struct UpOptions {
     pub flavour: Flavour,
     /// Code name of the release for new hosts. Default: the release of the lab's other hosts, or of this machine.
     pub release: Option<String>,
-    pub disk: Disk,
+    pub disk: DiskSpec,
     /// Virtual IPs that move between hosts. No host gets them, but they are reachable.
     pub reserved: Vec<IpAddr>,
     /// Maximum time until ssh answers on a new host.
@@ -42,7 +42,7 @@ impl Default for UpOptions {
         Self {
             flavour: Flavour::Full,
             release: None,
-            disk: Disk::default(),
+            disk: DiskSpec::default(),
             reserved: Vec::new(),
             boot_limit: Duration::from_mins(2),
             project: None,
@@ -52,7 +52,7 @@ impl Default for UpOptions {
 
 /// The progress of `up` and `reset`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Progress {
+pub enum UpProgress {
     /// The base image is being built, by this process or by another one. Repeated with the time so far.
     BuildingBase { elapsed: Duration },
     /// The base image exists.
@@ -65,7 +65,7 @@ pub enum Progress {
 
 /// Facts about a lab that is up.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Summary {
+pub struct LabSummary {
     pub lab: String,
     pub hosts: Vec<(String, Vec<HostAddress>)>,
     /// The controller's addresses in the lab's network.
@@ -78,7 +78,7 @@ pub struct Summary {
     pub booted: usize,
 }
 
-impl Summary {
+impl LabSummary {
     /// The same facts as variables for a shell to evaluate.
     pub fn env(&self) -> String {
         let hosts: Vec<String> = self.hosts.iter().map(|(name, a)| format!("{name}={}", a[0].ip)).collect();
@@ -145,23 +145,23 @@ impl Lab {
         &self,
         specs: &[HostSpec],
         options: &UpOptions,
-        progress: &mut dyn FnMut(Progress),
-    ) -> Result<Summary> {
+        progress: &mut dyn FnMut(UpProgress),
+    ) -> Result<LabSummary> {
         if specs.is_empty() {
             return Err(LabError::NoHosts);
         }
         address::assign(specs, &options.reserved)?;
         preflight::check()?;
-        let release = match (&options.release, State::read(&self.paths)?) {
+        let release = match (&options.release, LabState::read(&self.paths)?) {
             (None, Some(state)) => state.release().map(str::to_owned),
             (release, _) => release.clone(),
         };
-        let base = Base::ensure(options.flavour, release.as_deref(), &mut |elapsed| {
-            progress(Progress::BuildingBase { elapsed });
+        let base = BaseImage::ensure(options.flavour, release.as_deref(), &mut |elapsed| {
+            progress(UpProgress::BuildingBase { elapsed });
         })?;
-        progress(Progress::BaseReady { path: base.path.clone() });
+        progress(UpProgress::BaseReady { path: base.path.clone() });
 
-        let _lock = Lock::take(&self.paths)?;
+        let _lock = LabLock::take(&self.paths)?;
         let state = self.merge(specs, options, base)?;
         self.create_network(&state)?;
         let lab_key = seed::lab_key(&self.paths)?;
@@ -177,7 +177,7 @@ impl Lab {
         self.update_hosts_files(&state)?;
 
         let names: Vec<&str> = specs.iter().map(|s| s.name.as_str()).collect();
-        let wanted: Vec<&Host> =
+        let wanted: Vec<&LabHost> =
             state.hosts.iter().filter(|h| names.contains(&h.spec.name.as_str())).collect();
         let booted = self.boot(&state, &wanted, options.boot_limit, progress)?;
         self.reapply_faults(&state)?;
@@ -185,8 +185,8 @@ impl Lab {
     }
 
     /// The new state of the lab, with these hosts added.
-    fn merge(&self, specs: &[HostSpec], options: &UpOptions, base: Base) -> Result<State> {
-        let old = State::read(&self.paths)?;
+    fn merge(&self, specs: &[HostSpec], options: &UpOptions, base: BaseImage) -> Result<LabState> {
+        let old = LabState::read(&self.paths)?;
         if let Some(theirs) = old.as_ref().and_then(|state| state.project.as_ref())
             && options.project.as_ref().is_some_and(|ours| ours != theirs)
         {
@@ -228,7 +228,7 @@ impl Lab {
         }
         // a new host or virtual IP may have an address that the controller or a host without a fixed address already
         // uses
-        let moved = |old: &State| {
+        let moved = |old: &LabState| {
             let hosts = old.hosts.iter().zip(&addresses.hosts).find(|(h, a)| h.addresses != **a);
             hosts.map(|(h, _)| h.spec.name.clone()).or_else(|| {
                 let kept = old.controller.iter().all(|a| addresses.controller.contains(a));
@@ -239,9 +239,10 @@ impl Lab {
             return Err(LabError::HostChanged { host });
         }
         let hosts = all.into_iter().zip(addresses.hosts).zip(bases).enumerate();
-        let hosts =
-            hosts.map(|(index, ((spec, addresses), base))| Host { spec, index, addresses, base }).collect();
-        let new = |base: Base| State {
+        let hosts = hosts
+            .map(|(index, ((spec, addresses), base))| LabHost { spec, index, addresses, base })
+            .collect();
+        let new = |base: BaseImage| LabState {
             base: base.path,
             disks: self.paths.disks.clone(),
             disk: options.disk,
@@ -262,11 +263,11 @@ impl Lab {
                 new(base)
             }
         };
-        Ok(State { hosts, controller: addresses.controller, reserved, ..state })
+        Ok(LabState { hosts, controller: addresses.controller, reserved, ..state })
     }
 
     /// Creates the network namespace, the bridge, the cgroup and the scripts, as far as they do not exist.
-    fn create_network(&self, state: &State) -> Result<()> {
+    fn create_network(&self, state: &LabState) -> Result<()> {
         let (netns, paths) = (self.paths.netns(), &self.paths);
         if !paths.netns_path().exists() {
             run("ip", &["netns", "add", &netns])?;
@@ -300,7 +301,7 @@ impl Lab {
     }
 
     /// Adds the names of new hosts to `/etc/hosts` on the running hosts.
-    fn update_hosts_files(&self, state: &State) -> Result<()> {
+    fn update_hosts_files(&self, state: &LabState) -> Result<()> {
         for host in &state.hosts {
             let Ok(leader) = host::leader(&self.paths, host) else { continue };
             let path = PathBuf::from(format!("/proc/{leader}/root/etc/hosts"));
@@ -319,10 +320,10 @@ impl Lab {
     /// Boots all hosts that are off at the same time, and waits until ssh answers on each host.
     fn boot(
         &self,
-        state: &State,
-        hosts: &[&Host],
+        state: &LabState,
+        hosts: &[&LabHost],
         limit: Duration,
-        progress: &mut dyn FnMut(Progress),
+        progress: &mut dyn FnMut(UpProgress),
     ) -> Result<usize> {
         let mut booted = 0;
         for host in hosts {
@@ -331,7 +332,7 @@ impl Lab {
             }
             host::power_off(&self.paths, state, host)?;
             host::start(&self.paths, state, host)?;
-            progress(Progress::Booting { host: host.spec.name.clone() });
+            progress(UpProgress::Booting { host: host.spec.name.clone() });
             booted += 1;
         }
         let started = Instant::now();
@@ -353,7 +354,7 @@ impl Lab {
             let mut first_error = None;
             for (host, after, ready) in receiver {
                 match ready {
-                    Ok(()) => progress(Progress::Ready { host, after }),
+                    Ok(()) => progress(UpProgress::Ready { host, after }),
                     Err(e) => first_error = first_error.or(Some(e)),
                 }
             }
@@ -362,7 +363,7 @@ impl Lab {
     }
 
     /// Whether a fault prevents the host from answering. Then `up` does not wait for it.
-    fn is_kept_from_answering(&self, state: &State, host: &Host) -> bool {
+    fn is_kept_from_answering(&self, state: &LabState, host: &LabHost) -> bool {
         let frozen = host::payload(&self.paths, host).is_ok_and(|cg| cgroup::is_frozen(&cg));
         frozen
             || state
@@ -372,7 +373,7 @@ impl Lab {
     }
 
     /// Applies the faults of the state again, if they need a process or a kernel setting that no longer exists.
-    fn reapply_faults(&self, state: &State) -> Result<()> {
+    fn reapply_faults(&self, state: &LabState) -> Result<()> {
         fault::cut::apply(&self.paths, state)?;
         for (name, ms) in &state.delays {
             let host = state.host(&self.paths, name)?;
@@ -389,8 +390,8 @@ impl Lab {
         Ok(())
     }
 
-    fn summary(&self, state: &State, booted: usize) -> Summary {
-        Summary {
+    fn summary(&self, state: &LabState, booted: usize) -> LabSummary {
+        LabSummary {
             lab: self.name().to_owned(),
             hosts: state.hosts.iter().map(|h| (h.spec.name.clone(), h.addresses.clone())).collect(),
             controller: state.controller.clone(),
@@ -402,20 +403,20 @@ impl Lab {
         }
     }
 
-    pub(crate) fn state(&self) -> Result<State> {
+    pub(crate) fn state(&self) -> Result<LabState> {
         if !rustix::process::geteuid().is_root() {
             return Err(LabError::NotRoot);
         }
-        State::read(&self.paths)?.ok_or_else(|| LabError::NoSuchLab { lab: self.name().to_owned() })
+        LabState::read(&self.paths)?.ok_or_else(|| LabError::NoSuchLab { lab: self.name().to_owned() })
     }
 
     /// Returns the same facts as `up`.
-    pub fn describe(&self) -> Result<Summary> {
+    pub fn describe(&self) -> Result<LabSummary> {
         self.state().map(|state| self.summary(&state, 0))
     }
 
     /// Returns the current status of all hosts, which are queried at the same time.
-    pub fn status(&self) -> Result<Vec<HostStatus>> {
+    pub fn status(&self) -> Result<Vec<MachineStatus>> {
         let state = self.state()?;
         std::thread::scope(|scope| {
             let asked: Vec<_> =
@@ -430,13 +431,13 @@ impl Lab {
         &self,
         names: &[String],
         release: Option<&str>,
-        progress: &mut dyn FnMut(Progress),
-    ) -> Result<Summary> {
+        progress: &mut dyn FnMut(UpProgress),
+    ) -> Result<LabSummary> {
         preflight::check()?;
         self.state()?;
-        let _lock = Lock::take(&self.paths)?;
+        let _lock = LabLock::take(&self.paths)?;
         let mut state = self.state()?;
-        let mut chosen: Vec<Host> = Vec::new();
+        let mut chosen: Vec<LabHost> = Vec::new();
         for name in names {
             chosen.push(state.host(&self.paths, name)?.clone());
         }
@@ -446,8 +447,8 @@ impl Lab {
         if release.is_some() {
             for host in &mut chosen {
                 let flavour = host.base.as_ref().map_or(Flavour::Full, |base| base.flavour);
-                let mut tick = |elapsed| progress(Progress::BuildingBase { elapsed });
-                host.base = Some(Base::ensure(flavour, release, &mut tick)?);
+                let mut tick = |elapsed| progress(UpProgress::BuildingBase { elapsed });
+                host.base = Some(BaseImage::ensure(flavour, release, &mut tick)?);
             }
         }
         self.create_network(&state)?;
@@ -466,13 +467,13 @@ impl Lab {
             }
         }
         state.write(&self.paths)?;
-        let hosts: Vec<&Host> = chosen.iter().collect();
+        let hosts: Vec<&LabHost> = chosen.iter().collect();
         let booted = self.boot(&state, &hosts, UpOptions::default().boot_limit, progress)?;
         self.reapply_faults(&state)?;
         Ok(self.summary(&state, booted))
     }
 
-    fn wipe(&self, state: &State, host: &Host) -> Result<()> {
+    fn wipe(&self, state: &LabState, host: &LabHost) -> Result<()> {
         host::power_off(&self.paths, state, host)?;
         let image = state.disks.join(host.id()).join("disk.img");
         match fs::remove_file(&image) {
@@ -486,10 +487,10 @@ impl Lab {
         if !rustix::process::geteuid().is_root() {
             return Err(LabError::NotRoot);
         }
-        let lock = Lock::take(&self.paths)?;
+        let lock = LabLock::take(&self.paths)?;
         // Everything is found by the lab's name, not by its state, so that the remains of an interrupted `up` or `down`
         // are removed, too.
-        let disks = State::read(&self.paths).ok().flatten().map_or(self.paths.disks.clone(), |s| s.disks);
+        let disks = LabState::read(&self.paths).ok().flatten().map_or(self.paths.disks.clone(), |s| s.disks);
         let labs = cgroup::labs()?;
         let cg = labs.join(self.name());
         leave_cgroup(&cg)?;

@@ -34,12 +34,12 @@ mod state;
 mod status;
 
 pub use address::HostAddress;
-pub use base::{Base, Flavour};
+pub use base::{BaseImage, Flavour};
 pub use error::LabError;
-pub use lab::{Lab, Progress, Summary, UpOptions};
+pub use lab::{Lab, LabSummary, UpOptions, UpProgress};
 pub use preflight::{HOST_PACKAGES, check};
-pub use spec::{Disk, HostSpec};
-pub use status::{HostStatus, Power};
+pub use spec::{DiskSpec, HostSpec};
+pub use status::{MachineStatus, Power};
 
 /// The result of all fallible functions in this crate.
 pub type Result<T> = std::result::Result<T, LabError>;

@@ -6,7 +6,7 @@
 //! Not here: parsing apt's source files (`base`).
 
 use crate::command::program;
-use crate::error::At;
+use crate::error::IoContext;
 use crate::{LabError, Result};
 use std::fs;
 use std::path::Path;

@@ -4,9 +4,9 @@
 //! SSH host keys stay the same after a reset, so `known_hosts` stays valid.
 
 use crate::command::{run, run_with_input};
-use crate::error::At;
+use crate::error::IoContext;
 use crate::paths::Paths;
-use crate::state::{Host, State, make_private};
+use crate::state::{LabHost, LabState, make_private};
 use crate::{Result, address};
 use std::fs;
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt, chown};
@@ -40,7 +40,7 @@ fn make_key(path: &Path, comment: &str) -> Result<()> {
 }
 
 /// Writes the seed of one host. Existing SSH host keys are kept.
-pub(crate) fn write(paths: &Paths, state: &State, host: &Host, lab_key: &str) -> Result<()> {
+pub(crate) fn write(paths: &Paths, state: &LabState, host: &LabHost, lab_key: &str) -> Result<()> {
     let disk = paths.host_disk(&host.id());
     make_private(&disk)?;
     let seed = disk.join("seed");
@@ -71,13 +71,13 @@ pub(crate) fn write(paths: &Paths, state: &State, host: &Host, lab_key: &str) ->
 const STOCK_HOSTS: &str = "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n";
 
 /// Inserts the lab's lines into the content of a hosts file.
-pub(crate) fn hosts_file(state: &State, old: &str) -> String {
+pub(crate) fn hosts_file(state: &LabState, old: &str) -> String {
     let hosts: Vec<_> = state.hosts.iter().map(|h| (&h.spec, h.addresses.as_slice())).collect();
     address::replace_block(old, &address::hosts_block(&hosts, &state.controller))
 }
 
 /// The machine ID of a host. It does not change, so after a reset it is the same machine with a new disk.
-pub(crate) fn machine_id(paths: &Paths, host: &Host) -> String {
+pub(crate) fn machine_id(paths: &Paths, host: &LabHost) -> String {
     let text = format!("quorate-lab\n{}\n{}\n", paths.lab, host.id());
     // the digest only has to give different names different IDs; `sha256sum` exists wherever systemd-nspawn does
     let digest = run_with_input("sha256sum", &[] as &[&str], &text).unwrap_or_default();
@@ -86,7 +86,7 @@ pub(crate) fn machine_id(paths: &Paths, host: &Host) -> String {
 }
 
 /// Writes the files for the controller: host names, `known_hosts`, and an ssh configuration.
-pub(crate) fn write_controller(paths: &Paths, state: &State) -> Result<()> {
+pub(crate) fn write_controller(paths: &Paths, state: &LabState) -> Result<()> {
     let stock = fs::read_to_string("/etc/hosts").unwrap_or_else(|_| STOCK_HOSTS.to_owned());
     write_file(&paths.hosts_file(), &hosts_file(state, &stock), 0o644, 0)?;
     write_file(&paths.run.join("resolv.conf"), "# A lab has no name server.\n", 0o644, 0)?;

@@ -62,18 +62,10 @@ impl HostSpec {
     }
 
     pub(crate) fn check(&self) -> Result<()> {
-        let bad = |why| Err(LabError::BadHostName { name: self.name.clone(), why });
-        if self.name.is_empty() {
-            return bad("it is empty");
-        }
         if self.name.parse::<IpAddr>().is_err() {
-            check_name(&self.name).or_else(bad)?;
+            check_name(&self.name)?;
         }
-        for alias in &self.aliases {
-            if let Err(why) = check_name(alias) {
-                return Err(LabError::BadHostName { name: alias.clone(), why });
-            }
-        }
+        self.aliases.iter().try_for_each(|alias| check_name(alias))?;
         if let Some(user) = &self.user {
             let fine = user.len() <= 32
                 && user.starts_with(|c: char| c.is_ascii_lowercase() || c == '_')
@@ -86,30 +78,34 @@ impl HostSpec {
     }
 }
 
-fn check_name(name: &str) -> std::result::Result<(), &'static str> {
+fn check_name(name: &str) -> Result<()> {
+    let bad = |why| Err(LabError::BadHostName { name: name.to_owned(), why });
+    if name.is_empty() {
+        return bad("it is empty");
+    }
     if name.len() > 64 {
-        return Err("it is longer than 64 characters");
+        return bad("it is longer than 64 characters");
     }
     if !name.chars().all(|c| c.is_ascii_alphanumeric() || c == '.' || c == '-' || c == '_') {
-        return Err("only letters, digits, dots, dashes and underscores can be a host's name");
+        return bad("only letters, digits, dots, dashes and underscores can be a host's name");
     }
     if !name.starts_with(|c: char| c.is_ascii_alphanumeric()) {
-        return Err("it has to begin with a letter or a digit");
+        return bad("it has to begin with a letter or a digit");
     }
     if name == "localhost" || name == "controller" {
-        return Err("that name is taken by the machine itself");
+        return bad("that name is taken by the machine itself");
     }
     Ok(())
 }
 
 /// The disk of every host. It is a sparse image, so it takes only the space of the data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Disk {
+pub struct DiskSpec {
     /// Size in MiB.
     pub mebibytes: u32,
 }
 
-impl Default for Disk {
+impl Default for DiskSpec {
     fn default() -> Self {
         Self { mebibytes: 8192 }
     }

@@ -3,10 +3,10 @@
 //! The state does not say whether a host runs, because its cgroup shows that.
 
 use crate::address::HostAddress;
-use crate::error::At;
+use crate::error::IoContext;
 use crate::fault::{Cut, Fill};
 use crate::paths::Paths;
-use crate::{Base, Disk, HostSpec, LabError, Result};
+use crate::{BaseImage, DiskSpec, HostSpec, LabError, Result};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -16,13 +16,13 @@ use std::path::{Path, PathBuf};
 
 /// The state that later commands need.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct State {
+pub(crate) struct LabState {
     pub(crate) base: PathBuf,
     pub(crate) disks: PathBuf,
-    pub(crate) disk: Disk,
+    pub(crate) disk: DiskSpec,
     pub(crate) controller: Vec<HostAddress>,
     pub(crate) reserved: Vec<IpAddr>,
-    pub(crate) hosts: Vec<Host>,
+    pub(crate) hosts: Vec<LabHost>,
     pub(crate) cuts: Vec<Cut>,
     pub(crate) fills: Vec<Fill>,
     /// Delay of each host in milliseconds, in each direction.
@@ -36,16 +36,16 @@ pub(crate) struct State {
 
 /// One host of the lab.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Host {
+pub(crate) struct LabHost {
     pub(crate) spec: HostSpec,
     pub(crate) index: usize,
     pub(crate) addresses: Vec<HostAddress>,
     /// The image that the host boots from, if it differs from the lab's.
     #[serde(default)]
-    pub(crate) base: Option<Base>,
+    pub(crate) base: Option<BaseImage>,
 }
 
-impl Host {
+impl LabHost {
     pub(crate) fn id(&self) -> String {
         self.spec.id(self.index)
     }
@@ -65,7 +65,7 @@ impl Host {
     }
 }
 
-impl State {
+impl LabState {
     /// The directories of all images that the lab's hosts boot from.
     pub(crate) fn bases(&self) -> Vec<PathBuf> {
         let others = self.hosts.iter().filter_map(|host| Some(host.base.as_ref()?.path.clone()));
@@ -78,7 +78,7 @@ impl State {
     }
 
     /// The directory of the image that a host boots from.
-    pub(crate) fn base_of<'a>(&'a self, host: &'a Host) -> &'a Path {
+    pub(crate) fn base_of<'a>(&'a self, host: &'a LabHost) -> &'a Path {
         host.base.as_ref().map_or(&self.base, |base| &base.path)
     }
 
@@ -104,9 +104,9 @@ impl State {
         fs::rename(&new, paths.state()).at("write", paths.state())
     }
 
-    pub(crate) fn host(&self, paths: &Paths, name: &str) -> Result<&Host> {
+    pub(crate) fn host(&self, paths: &Paths, name: &str) -> Result<&LabHost> {
         // a host can be given by any of its names or addresses
-        let named = |h: &&Host| {
+        let named = |h: &&LabHost| {
             h.spec.name == name
                 || h.spec.hostname() == name
                 || h.spec.aliases.iter().any(|a| a == name)
@@ -121,11 +121,11 @@ impl State {
 }
 
 /// The lock of a lab, which is held while the lab changes. Dropping it releases the lock.
-pub(crate) struct Lock {
+pub(crate) struct LabLock {
     _file: File,
 }
 
-impl Lock {
+impl LabLock {
     /// Waits for the lock. Creates the lab's directory before, accessible only to root.
     pub(crate) fn take(paths: &Paths) -> Result<Self> {
         let path = paths.run.join("lock");
@@ -154,18 +154,20 @@ pub(crate) fn make_private(path: &Path) -> Result<()> {
 
 /// A lab for unit tests: hosts with these names at 10.0.0.10 and up.
 #[cfg(test)]
-pub(crate) fn sample(names: &[&str]) -> State {
+pub(crate) fn sample(names: &[&str]) -> LabState {
     let specs: Vec<HostSpec> =
         (10..).zip(names).map(|(n, name)| HostSpec::new(*name, format!("10.0.0.{n}").parse().ok())).collect();
     let addresses = crate::address::assign(&specs, &[]).expect("the sample is sound");
     let hosts = specs.into_iter().zip(addresses.hosts).enumerate();
-    State {
+    LabState {
         base: "/base".into(),
         disks: "/disks".into(),
-        disk: Disk::default(),
+        disk: DiskSpec::default(),
         controller: addresses.controller,
         reserved: Vec::new(),
-        hosts: hosts.map(|(index, (spec, addresses))| Host { spec, index, addresses, base: None }).collect(),
+        hosts: hosts
+            .map(|(index, (spec, addresses))| LabHost { spec, index, addresses, base: None })
+            .collect(),
         cuts: Vec::new(),
         fills: Vec::new(),
         delays: BTreeMap::new(),

@@ -2,7 +2,7 @@
 
 use crate::command::{finish, program};
 use crate::paths::Paths;
-use crate::state::{Host, State};
+use crate::state::{LabHost, LabState};
 use crate::{HostAddress, Result, cgroup, host};
 use std::fs;
 use std::time::Duration;
@@ -32,7 +32,7 @@ impl Power {
 
 /// The current status of one host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct HostStatus {
+pub struct MachineStatus {
     pub name: String,
     pub addresses: Vec<HostAddress>,
     pub power: Power,
@@ -44,7 +44,7 @@ pub struct HostStatus {
     pub faults: Vec<String>,
 }
 
-pub(crate) fn of(paths: &Paths, state: &State, host: &Host) -> Result<HostStatus> {
+pub(crate) fn of(paths: &Paths, state: &LabState, host: &LabHost) -> Result<MachineStatus> {
     let payload = host::payload(paths, host)?;
     let leader = host::leader(paths, host).ok();
     let power = match leader {
@@ -54,7 +54,7 @@ pub(crate) fn of(paths: &Paths, state: &State, host: &Host) -> Result<HostStatus
         Some(_) => Power::On,
     };
     let running = leader.filter(|_| power == Power::On);
-    Ok(HostStatus {
+    Ok(MachineStatus {
         name: host.spec.name.clone(),
         addresses: host.addresses.clone(),
         power,

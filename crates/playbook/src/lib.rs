@@ -40,12 +40,12 @@ pub fn without_detours(path: PathBuf) -> PathBuf {
     if !path.components().any(|part| part == std::path::Component::ParentDir) {
         return path;
     }
-    let direct = straight(&std::path::absolute(&path).unwrap_or_else(|_| path.clone()));
+    let direct = normalize_path(&std::path::absolute(&path).unwrap_or_else(|_| path.clone()));
     if direct.exists() { direct } else { path }
 }
 
 /// Removes `x/..` from a path without checking what exists.
-pub fn straight(path: &Path) -> PathBuf {
+pub fn normalize_path(path: &Path) -> PathBuf {
     let mut straight = PathBuf::new();
     for part in path.components() {
         if part == std::path::Component::ParentDir {

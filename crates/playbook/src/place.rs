@@ -1,6 +1,6 @@
 //! Whether this process acts on the real hosts, or in a lab that simulates them.
 //!
-//! In: the network namespace of the process. Out: a [`Place`], which is stored with runs, plans and cached facts.
+//! In: the network namespace of the process. Out: a [`RunLocation`], which is stored with runs, plans and cached facts.
 //!
 //! **Invariant:** only the network decides, not the environment variables: in a lab, the same address is another
 //! machine.
@@ -14,43 +14,45 @@ use std::sync::OnceLock;
 /// The place where a run happens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Place {
+pub enum RunLocation {
     /// The network of this machine, with the real hosts.
     Hosts,
     /// The lab with this name.
     Lab(String),
 }
 
-impl Place {
+impl RunLocation {
     /// The place of this process.
-    pub fn here() -> &'static Place {
-        static HERE: OnceLock<Place> = OnceLock::new();
+    pub fn here() -> &'static RunLocation {
+        static HERE: OnceLock<RunLocation> = OnceLock::new();
         HERE.get_or_init(|| {
-            lab_of(Path::new("/proc/self/ns/net"), Path::new("/run/netns")).map_or(Place::Hosts, Place::Lab)
+            lab_of(Path::new("/proc/self/ns/net"), Path::new("/run/netns"))
+                .map_or(RunLocation::Hosts, RunLocation::Lab)
         })
     }
 
     /// If `what` was made in another place than `here`: an error message, with the way to run `command` where it was
     /// made.
-    pub fn refuses(&self, here: &Place, what: &str, command: &str) -> Option<String> {
+    pub fn mismatch_message(&self, here: &RunLocation, what: &str, command: &str) -> Option<String> {
         if self == here {
             return None;
         }
         let lab = |name: &str| if name == "lab" { String::new() } else { format!(" -n {}", quote(name)) };
-        let leave = if matches!(here, Place::Lab(_)) { "run it outside this lab:" } else { "run it there:" };
+        let leave =
+            if matches!(here, RunLocation::Lab(_)) { "run it outside this lab:" } else { "run it there:" };
         let command = match self {
-            Place::Hosts => format!("{leave}  {command}"),
-            Place::Lab(name) => format!("{leave}  quorate lab exec{} -- {command}", lab(name)),
+            RunLocation::Hosts => format!("{leave}  {command}"),
+            RunLocation::Lab(name) => format!("{leave}  quorate lab exec{} -- {command}", lab(name)),
         };
         Some(format!("{what} was made {self}, but this command would run {here}\n  {command}"))
     }
 }
 
-impl std::fmt::Display for Place {
+impl std::fmt::Display for RunLocation {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Place::Hosts => f.write_str("on the real hosts"),
-            Place::Lab(name) => write!(f, "in the lab `{name}`"),
+            RunLocation::Hosts => f.write_str("on the real hosts"),
+            RunLocation::Lab(name) => write!(f, "in the lab `{name}`"),
         }
     }
 }
@@ -89,14 +91,14 @@ mod tests {
 
     #[test]
     fn error_for_another_place_has_the_right_command() {
-        let (lab, drill) = (Place::Lab("lab".into()), Place::Lab("drill".into()));
-        assert_eq!(lab.refuses(&lab, "run ab", "x"), None);
+        let (lab, drill) = (RunLocation::Lab("lab".into()), RunLocation::Lab("drill".into()));
+        assert_eq!(lab.mismatch_message(&lab, "run ab", "x"), None);
         assert_eq!(
-            drill.refuses(&Place::Hosts, "run ab", "quorate play --resume ab").unwrap(),
+            drill.mismatch_message(&RunLocation::Hosts, "run ab", "quorate play --resume ab").unwrap(),
             "run ab was made in the lab `drill`, but this command would run on the real hosts\n  run it there:  quorate lab exec -n drill -- quorate play --resume ab"
         );
         assert_eq!(
-            Place::Hosts.refuses(&lab, "the plan", "quorate play --plan p.json").unwrap(),
+            RunLocation::Hosts.mismatch_message(&lab, "the plan", "quorate play --plan p.json").unwrap(),
             "the plan was made on the real hosts, but this command would run in the lab `lab`\n  run it outside this lab:  quorate play --plan p.json"
         );
     }

@@ -21,13 +21,15 @@ pub use no_log::{hide_job, is_hidden_job, value_at, without_hidden};
 use named::{SecretKind, is_common, is_mixed, is_name, is_value};
 use quorate_value::{Dict, Key, Str, Value};
 use quorate_yaml::{Node, NodeKind};
-use search::{Search, Seed, seeds};
+use search::{SecretSearch, Seed, seeds};
 use std::borrow::Cow;
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
-pub use vaulted::{keep_file_text, keep_rendered, keep_tasks, keep_values, open, open_value, values};
+pub use vaulted::{
+    open, open_value, register_file_text, register_rendered, register_tasks, register_values, values,
+};
 
 /// The text that replaces a secret.
 pub const STARS: &str = "********";
@@ -57,7 +59,7 @@ pub fn masks_plain() -> bool {
 }
 
 /// From now on, collects plain secrets even if the output shows them: [`scrub_recorded`] masks them.
-pub fn find_plain() {
+pub fn collect_plain() {
     HAS_JOURNAL.store(true, Ordering::Release);
 }
 
@@ -90,7 +92,7 @@ const MAX_SECRETS: usize = 100_000;
 
 /// Masks the plain text of a vault, or of one encrypted value: the whole text, and each of its lines that is
 /// distinctive.
-pub fn keep(text: &str) {
+pub fn register(text: &str) {
     let text = text.trim();
     let lines = text.lines().map(str::trim);
     learn(std::iter::once(text).chain(lines).filter(|text| is_distinctive(text)));
@@ -98,45 +100,45 @@ pub fn keep(text: &str) {
 
 /// Masks something that was entered or set as a password: the whole text, however simple it is, if it has at least six
 /// characters.
-pub fn keep_password(text: &str) {
+pub fn register_password(text: &str) {
     learn(std::iter::once(text.trim_end_matches(['\r', '\n'])).filter(|text| text.chars().count() >= 6));
 }
 
 /// Masks a password from a file, or the default of a prompt, unless it is a common word.
-pub fn keep_written_password(text: &str) {
+pub fn register_written_password(text: &str) {
     learn(std::iter::once(text.trim()).filter(|text| is_value(SecretKind::Password, text)));
 }
 
 /// Masks plain variables with names like passwords or tokens.
-pub fn keep_named(vars: &Dict) {
+pub fn register_named(vars: &Dict) {
     if !collects_plain() {
         return;
     }
     let known = named::source_count();
-    let keep = || {
+    let register_all = || {
         let all = with_contexts(vars, NameContext::Unnamed);
-        all.for_each(|(_, value, context)| keep_named_value(value, context));
+        all.for_each(|(_, value, context)| register_named_value(value, context));
     };
-    keep();
+    register_all();
     // The value of a password can be another variable that was skipped.
     if named::source_count() > known {
-        keep();
+        register_all();
     }
 }
 
 /// Masks a variable that a template has read, if its name is that of a secret: its value may be from other variables or
 /// a lookup.
-pub fn keep_variable(name: &str, value: &str) {
+pub fn register_variable(name: &str, value: &str) {
     if collects_plain()
         && let Some(named) = named::kind(name)
     {
-        keep_named_text(value, NameContext::Value(named));
+        register_named_text(value, NameContext::Value(named));
     }
 }
 
 /// Masks a file on the controller, if its name or that of its folder suggests secrets: `files/secrets/root`,
 /// `db_password.txt`.
-pub fn keep_file(path: &std::path::Path, text: &str) {
+pub fn register_file(path: &std::path::Path, text: &str) {
     let is_named = |path: &std::path::Path| {
         path.file_stem().and_then(std::ffi::OsStr::to_str).is_some_and(|name| named::kind(name).is_some())
     };
@@ -146,15 +148,15 @@ pub fn keep_file(path: &std::path::Path, text: &str) {
 }
 
 /// Masks all values in a YAML file that have the name of a password or a token.
-pub fn keep_written(node: &Node) {
+pub fn register_written(node: &Node) {
     fn walk(node: &Node, context: NameContext) {
         match &node.kind {
             NodeKind::Scalar(scalar)
                 if matches!(scalar.value, Value::Null | Value::Bool(_) | Value::Vault(_)) => {}
             NodeKind::Scalar(scalar) => {
-                keep_keys(&scalar.value);
-                keep_named_text(scalar.text(), context);
-                keep_beside_names(scalar.text());
+                register_keys(&scalar.value);
+                register_named_text(scalar.text(), context);
+                register_beside_names(scalar.text());
             }
             NodeKind::Sequence(items) => items.iter().for_each(|item| walk(item, context)),
             NodeKind::Mapping(entries) => {
@@ -231,16 +233,17 @@ fn with_contexts(entries: &Dict, around: NameContext) -> impl Iterator<Item = (&
     entries.iter().map(move |(key, item)| (key, item, NameContext::of_entry(key, named, around)))
 }
 
-fn keep_named_value(value: &Value, context: NameContext) {
+fn register_named_value(value: &Value, context: NameContext) {
     match value {
         Value::Null | Value::Bool(_) | Value::Vault(_) => {}
-        Value::Str(text) => keep_named_text(text.as_str(), context),
-        Value::List(items) => items.iter().for_each(|item| keep_named_value(item, context)),
+        Value::Str(text) => register_named_text(text.as_str(), context),
+        Value::List(items) => items.iter().for_each(|item| register_named_value(item, context)),
         Value::Dict(entries) => {
-            with_contexts(entries, context).for_each(|(_, item, context)| keep_named_value(item, context));
+            with_contexts(entries, context)
+                .for_each(|(_, item, context)| register_named_value(item, context));
         }
         _ if matches!(context, NameContext::Unnamed) => {}
-        number => keep_named_text(&quorate_value::str_of(number), context),
+        number => register_named_text(&quorate_value::str_of(number), context),
     }
 }
 
@@ -255,7 +258,7 @@ fn is_secret(text: &str, context: NameContext) -> bool {
     }
 }
 
-fn keep_named_text(text: &str, context: NameContext) {
+fn register_named_text(text: &str, context: NameContext) {
     if matches!(context, NameContext::Value(SecretKind::Password) | NameContext::Passwords) {
         named::record_source(text);
     }
@@ -292,7 +295,7 @@ pub fn without_named(values: &Dict) -> Dict {
             Value::Str(text) => is_hidden(text, context),
             Value::Int(_) | Value::Big(_) | Value::Float(_) => {
                 let text = quorate_value::str_of(value);
-                text.len() >= 4 && (is_hidden(&text, context) || holds(&text))
+                text.len() >= 4 && (is_hidden(&text, context) || contains_secret(&text))
             }
             _ => false,
         };
@@ -319,64 +322,64 @@ fn is_hidden(text: &str, context: NameContext) -> bool {
 const CENSORED: [&str; 2] = ["VALUE_SPECIFIED_IN_NO_LOG_PARAMETER", "NOT_LOGGING_PASSWORD"];
 
 /// Masks variables that a task with `no_log` sets.
-pub fn keep_facts(vars: &Dict) {
+pub fn register_facts(vars: &Dict) {
     if collects_plain() {
-        vars.values().for_each(keep_mixed);
+        vars.values().for_each(register_mixed);
     }
 }
 
-fn for_each_string(value: &Value, keep: &mut impl FnMut(&str)) {
+fn for_each_string(value: &Value, visit: &mut impl FnMut(&str)) {
     match value {
-        Value::Str(text) => keep(text.as_str()),
-        Value::List(items) => items.iter().for_each(|item| for_each_string(item, keep)),
-        Value::Dict(entries) => entries.values().for_each(|item| for_each_string(item, keep)),
+        Value::Str(text) => visit(text.as_str()),
+        Value::List(items) => items.iter().for_each(|item| for_each_string(item, visit)),
+        Value::Dict(entries) => entries.values().for_each(|item| for_each_string(item, visit)),
         _ => {}
     }
 }
 
-fn keep_mixed(value: &Value) {
-    for_each_string(value, &mut keep_output);
+fn register_mixed(value: &Value) {
+    for_each_string(value, &mut register_output);
 }
 
 /// Masks hidden output: lines without spaces that look like secrets, words in other lines that look generated, and
 /// values with the name of a secret in JSON.
-fn keep_output(text: &str) {
+fn register_output(text: &str) {
     learn_plain(text.lines().map(str::trim).filter(|line| is_mixed(line)));
     learn_plain(text.lines().filter(|line| line.contains(char::is_whitespace)).flat_map(named::generated));
-    keep_json(text);
+    register_json(text);
 }
 
 /// Masks the values with the name of a secret in JSON.
-fn keep_json(text: &str) {
+fn register_json(text: &str) {
     if text.trim_start().starts_with(['{', '['])
         && let Ok(value) = quorate_value::from_json_str(text)
     {
-        keep_named_value(&value, NameContext::Unnamed);
+        register_named_value(&value, NameContext::Unnamed);
     }
 }
 
 /// Masks the entries with names of secrets in a value that a template has parsed.
-pub fn keep_parsed(value: &Value) {
+pub fn register_parsed(value: &Value) {
     if collects_plain() {
-        keep_named_value(value, NameContext::Unnamed);
+        register_named_value(value, NameContext::Unnamed);
     }
 }
 
 /// Masks the arguments and loop items of a task with `no_log`: words that look generated are secrets, wherever a later
 /// task uses them.
-pub fn keep_hidden(value: &Value) {
+pub fn register_hidden(value: &Value) {
     if collects_plain() {
         match value {
             Value::Str(text) => learn_plain(named::generated(text.as_str())),
-            Value::List(items) => items.iter().for_each(keep_hidden),
-            Value::Dict(entries) => keep_hidden_entries(entries),
+            Value::List(items) => items.iter().for_each(register_hidden),
+            Value::Dict(entries) => register_hidden_entries(entries),
             _ => {}
         }
     }
 }
 
-/// Like [`keep_hidden`], for all arguments of a task.
-pub fn keep_hidden_entries(entries: &Dict) {
+/// Like [`register_hidden`], for all arguments of a task.
+pub fn register_hidden_entries(entries: &Dict) {
     /// Arguments that say what a task is about. Sorted for the binary search.
     const SUBJECTS: [&str; 12] = [
         "ansible_facts",
@@ -393,51 +396,53 @@ pub fn keep_hidden_entries(entries: &Dict) {
         "user",
     ];
     let is_subject = |key: &Key| key.as_str().is_some_and(|name| SUBJECTS.binary_search(&name).is_ok());
-    entries.iter().filter(|(key, _)| !is_subject(key)).for_each(|(_, value)| keep_hidden(value));
+    entries.iter().filter(|(key, _)| !is_subject(key)).for_each(|(_, value)| register_hidden(value));
 }
 
 /// Masks the result of a task with `no_log`: its output is secret, wherever a later task uses it.
-pub fn keep_result(result: &Dict) {
+pub fn register_result(result: &Dict) {
     if collects_plain() {
         for name in ["stdout", "stderr", "content", "json", "value"] {
             if let Some(value) = result.get(name) {
-                keep_mixed(value);
+                register_mixed(value);
             }
         }
         // Its messages, and the arguments that are part of the result.
-        keep_hidden_entries(result);
+        register_hidden_entries(result);
         // `slurp` returns the content of files in Base64.
         if let Some(text) =
             result.get("content").and_then(Value::as_str).filter(|_| result.contains_key("encoding"))
             && let Ok(plain) = base64::Engine::decode(&base64::engine::general_purpose::STANDARD, text)
         {
-            keep_output(&String::from_utf8_lossy(&plain));
+            register_output(&String::from_utf8_lossy(&plain));
         }
-        keep_named(result);
+        register_named(result);
     }
 }
 
 /// Masks a file that a task with `no_log` has written on the controller.
-pub fn keep_hidden_file(path: &std::path::Path) {
+pub fn register_hidden_file(path: &std::path::Path) {
     if collects_plain()
         && std::fs::metadata(path).is_ok_and(|file| file.len() <= MAX_TEXT_LENGTH as u64)
         && let Ok(text) = std::fs::read_to_string(path)
     {
-        keep_output(&text);
+        register_output(&text);
     }
 }
 
 /// Masks the value of an option that has `no_log` in a role's specification.
-pub fn keep_option(value: &Value) {
+pub fn register_option(value: &Value) {
     if collects_plain() {
-        for_each_string(value, &mut |text| keep_named_text(text, NameContext::Value(SecretKind::Password)));
+        for_each_string(value, &mut |text| {
+            register_named_text(text, NameContext::Value(SecretKind::Password))
+        });
     }
 }
 
 /// Masks secrets in what a task shows: private keys, and `PASSWORD=value` or `password: value`, as in environments,
 /// configurations, JSON and URLs.
-pub fn keep_shown(value: &Value) {
-    keep_keys(value);
+pub fn register_shown(value: &Value) {
+    register_keys(value);
     if !collects_plain() {
         return;
     }
@@ -446,24 +451,24 @@ pub fn keep_shown(value: &Value) {
         if text.len() > MAX_TEXT_LENGTH || !(named::may_have_names(text) || text.contains("\\u")) {
             return;
         }
-        keep_json(text);
+        register_json(text);
         learn_plain(beside::secrets(text).into_iter());
     });
 }
 
 /// Masks the secrets beside their names in a text: `--password x`.
-fn keep_beside_names(text: &str) {
+fn register_beside_names(text: &str) {
     if text.len() <= MAX_TEXT_LENGTH && named::may_have_names(text) {
         learn_plain(beside::secrets(text).into_iter());
     }
 }
 
 /// Masks private keys in a value. Their lines are secrets wherever they occur, also one by one.
-pub fn keep_keys(value: &Value) {
+pub fn register_keys(value: &Value) {
     match value {
         Value::Str(text) => {
             if let Some(plain) = decode_key(text) {
-                keep_keys(&Value::from(plain));
+                register_keys(&Value::from(plain));
             }
             let mut rest = text.as_str();
             while let Some(end) = end_of_key_header(rest) {
@@ -482,10 +487,10 @@ pub fn keep_keys(value: &Value) {
                 if inside && !header {
                     learn_key(std::iter::once(line.trim()));
                 }
-                keep_keys(item);
+                register_keys(item);
             }
         }
-        Value::Dict(entries) => entries.values().for_each(keep_keys),
+        Value::Dict(entries) => entries.values().for_each(register_keys),
         _ => {}
     }
 }
@@ -520,7 +525,7 @@ fn is_distinctive(text: &str) -> bool {
     text.chars().count() >= 8 && !text.starts_with("-----") && !text.starts_with("#!") && !is_common(text)
 }
 
-type Searches = Arc<[Arc<Search>]>;
+type Searches = Arc<[Arc<SecretSearch>]>;
 
 struct Known {
     all: BTreeSet<String>,
@@ -530,7 +535,7 @@ struct Known {
     pending: Vec<Seed>,
     /// The prepared searches, the largest first. A run adds secrets all the time: the search for thousands of texts is
     /// not prepared again for one more.
-    searches: Vec<Arc<Search>>,
+    searches: Vec<Arc<SecretSearch>>,
 }
 
 /// A set of secrets, and the search for them.
@@ -547,9 +552,9 @@ thread_local! {
 }
 
 /// Adds secrets from data that a host may have chosen: results of tasks, and what templates make of them.
-pub fn of_host(keep: impl FnOnce()) {
+pub fn of_host(register_all: impl FnOnce()) {
     let before = IS_FROM_HOST.replace(true);
-    keep();
+    register_all();
     IS_FROM_HOST.set(before);
 }
 
@@ -661,7 +666,7 @@ fn mask_parameters(text: &str) -> Cow<'_, str> {
 }
 
 /// Whether a text contains a secret of this run.
-pub fn holds(text: &str) -> bool {
+pub fn contains_secret(text: &str) -> bool {
     scrub(text) != text
 }
 
@@ -703,7 +708,7 @@ const MAX_MARKED: usize = 4096;
 /// no known secret, or nothing else, all of it is replaced.
 pub fn without_marked(text: &str) -> Cow<'_, str> {
     let found = find_all(text, &[&MASKED, &FROM_HOSTS]);
-    if found.is_empty() || found == [0..text.trim_end().len()] || text.len() > MAX_MARKED {
+    if found.is_empty() || found.first() == Some(&(0..text.trim_end().len())) || text.len() > MAX_MARKED {
         return STARS.into();
     }
     without_parts(text)
@@ -736,23 +741,23 @@ fn masked_by(text: &mut Cow<'_, str>, mask: impl Fn(&str) -> Cow<'_, str>) {
 /// Masks a line of a source for an excerpt, before the line is shortened. The file may be invalid YAML, so its secrets
 /// may not be known yet.
 pub fn excerpt(line: &str) -> Cow<'_, str> {
-    keep_line(line);
+    register_line(line);
     scrub_own(line)
 }
 
 /// Like [`excerpt`], but keeps the number of bytes, so that positions in the line stay valid.
 pub fn excerpt_in_place(line: &str) -> Cow<'_, str> {
-    keep_line(line);
+    register_line(line);
     replaced(line, &[&MASKED], |secret| "*".repeat(secret.len()))
 }
 
 /// Masks the secrets of a file that is not YAML, before the file is shown.
-pub fn keep_source(text: &str) {
-    text.lines().for_each(keep_line);
+pub fn register_source(text: &str) {
+    text.lines().for_each(register_line);
 }
 
 /// Masks secrets in `name: value`, `name = value` and `name=value`, wherever they are in a line.
-fn keep_line(line: &str) {
+fn register_line(line: &str) {
     if !collects_plain() {
         return;
     }
@@ -760,18 +765,18 @@ fn keep_line(line: &str) {
     let entries = line.split(['{', '}', ',']).filter_map(|part| part.split_once([':', '=']));
     let words = line.split_whitespace().filter_map(|word| word.split_once('='));
     for (name, value) in entries.chain(words) {
-        keep_variable(&bare(name), &bare(value));
+        register_variable(&bare(name), &bare(value));
     }
-    keep_beside_names(line);
+    register_beside_names(line);
 }
 
 /// Masks the secrets in an invalid list of `name=value`, before a message quotes a part of it. Without quotes, or
 /// without a closing quote, any word after the name can be part of the password.
-pub fn keep_pairs(text: &str) {
+pub fn register_pairs(text: &str) {
     if collects_plain()
         && let Some(at) = first_secret_of(text)
     {
-        keep_line(text);
+        register_line(text);
         let words = text[at..].split_whitespace().filter(|word| !word.contains('='));
         learn_plain(
             words
@@ -917,7 +922,7 @@ impl Store {
             seeds.extend(smaller.seeds.iter().cloned());
         }
         if !seeds.is_empty() {
-            known.searches.push(Arc::new(Search::new(seeds)));
+            known.searches.push(Arc::new(SecretSearch::new(seeds)));
         }
         let searches: Searches = known.searches.iter().cloned().collect();
         *self.search.write().unwrap_or_else(PoisonError::into_inner) = Some(searches.clone());
@@ -943,14 +948,14 @@ mod tests {
         assert_eq!(scrub("nothing learnt"), "nothing learnt");
         let named =
             quorate_value::dict! {"db_password" => "hunter2", "pin" => 483_920_i64, "user" => "dba-01"};
-        keep_values(&Value::dict(named));
-        keep("a&b<c>9'Q\"z\\x");
-        keep("t0p-Secret\n");
-        keep("-----BEGIN KEY-----\nMIIBVgIBADANBgkq\n-----END KEY-----\n");
-        keep("qu\"ote\\d-9ü");
-        keep_password("simple");
-        keep("postgres");
-        keep("5432");
+        register_values(&Value::dict(named));
+        register("a&b<c>9'Q\"z\\x");
+        register("t0p-Secret\n");
+        register("-----BEGIN KEY-----\nMIIBVgIBADANBgkq\n-----END KEY-----\n");
+        register("qu\"ote\\d-9ü");
+        register_password("simple");
+        register("postgres");
+        register("5432");
         for (text, shown) in [
             ("p=t0p-Secret;", "p=********;"),
             (r#"{"a": "qu\"ote\\d-9ü"}"#, r#"{"a": "********"}"#),
@@ -973,22 +978,24 @@ mod tests {
             assert_eq!(scrub(text), shown);
         }
         // Added later, and overlapping a known secret.
-        keep("Secret-and-m0re");
+        register("Secret-and-m0re");
         assert_eq!(scrub("p=t0p-Secret-and-m0re; t0p-Secret"), "p=********; ********");
     }
 
     #[test]
     fn plain_secrets_that_output_shows_are_not_in_journals() {
-        find_plain();
+        collect_plain();
         let vars = quorate_value::dict! {
             "license_password" => "Owner: joe\nno\nthe second line\n",
             "cookies_string" => "lang=de; session=Ck1TokenOf; theme=dark",
         };
-        keep_named(&vars);
-        keep_shown(&Value::from(r#"{"user": "joe", "access_token": "Json2Token"}"#));
-        keep_shown(&Value::from("get http://db/?user=joe&password=Query3Word"));
-        keep_pairs("host api_token=Bear 4Token5 port=2379 Sentence6");
-        keep_hidden_entries(&quorate_value::dict! {"msg" => "it is Hidden-7-Word", "name" => "Etcd-7-Name"});
+        register_named(&vars);
+        register_shown(&Value::from(r#"{"user": "joe", "access_token": "Json2Token"}"#));
+        register_shown(&Value::from("get http://db/?user=joe&password=Query3Word"));
+        register_pairs("host api_token=Bear 4Token5 port=2379 Sentence6");
+        register_hidden_entries(
+            &quorate_value::dict! {"msg" => "it is Hidden-7-Word", "name" => "Etcd-7-Name"},
+        );
         let text = "+  the second line, Owner: joe, no, Ck1TokenOf, Json2Token, Query3Word, 4Token5, Sentence6, Hidden-7-Word, Etcd-7-Name";
         assert_eq!(scrub(text), text, "commands by Ansible's names show what Ansible shows");
         let shown = format!("+  {}no, {}Etcd-7-Name", "********, ".repeat(2), "********, ".repeat(6));
@@ -1019,10 +1026,10 @@ mod tests {
             assert_eq!(scrub(&shown), shown, "what is masked stays as it is");
         }
         assert_eq!(scrub("no PRIVATE KEY----- here"), "no PRIVATE KEY----- here");
-        keep_keys(&Value::from(key.as_str()));
+        register_keys(&Value::from(key.as_str()));
         assert_eq!(scrub("+AQEFAASCBKcwggSjAgEAAoIB"), "+********");
         let read = "LS0tLS1CRUdJTiBQUklWQVRFIEtFWS0tLS0tCkZyb21CYXNlNjRDb250ZW50MQotLS0tLUVORCBQUklWQVRFIEtFWS0tLS0tCg==";
-        keep_keys(&Value::from(read));
+        register_keys(&Value::from(read));
         assert_eq!(scrub("+FromBase64Content1"), "+********");
     }
 

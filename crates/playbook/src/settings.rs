@@ -7,7 +7,7 @@
 mod ini;
 mod keys;
 
-pub use keys::{KEYS, Key, Shape};
+pub use keys::{KEYS, SettingKey, SettingType};
 
 pub use ini::IniError;
 
@@ -19,7 +19,7 @@ use std::path::{Component, Path, PathBuf};
 
 /// The source of a value.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub enum Source {
+pub enum SettingSource {
     /// The setting is not set: this is the default.
     #[default]
     Default,
@@ -56,7 +56,7 @@ struct Setting {
     text: String,
     /// The items of a list.
     items: Vec<String>,
-    source: Source,
+    source: SettingSource,
 }
 
 /// Why the settings cannot be read.
@@ -86,13 +86,24 @@ pub enum SettingsError {
         /// The environment variable or the file that contains the value.
         from: String,
         /// What is wrong with the value.
-        problem: String,
+        problem: InvalidValue,
     },
+}
+
+/// Why a text is not a value of its setting.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidValue {
+    /// The setting needs an integer.
+    #[error("Invalid value provided for 'integer': '{0}'")]
+    NotInteger(String),
+    /// The setting needs one of these choices.
+    #[error("'{0}' is not one of {choices}", choices = .1.join(", "))]
+    NotAChoice(String, &'static [&'static str]),
 }
 
 /// How a warning about a host pattern is handled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Mismatch {
+pub enum PatternMismatch {
     /// It is shown.
     Warned,
     /// It is an error, and ends the run.
@@ -103,12 +114,14 @@ pub enum Mismatch {
 
 impl Settings {
     /// How this warning is handled. `HOST_PATTERN_MISMATCH` decides for patterns that match no host.
-    pub fn mismatch(&self, warning: &quorate_inventory::Warning) -> Mismatch {
+    pub fn mismatch(&self, warning: &quorate_inventory::InventoryWarning) -> PatternMismatch {
         match self.text("HOST_PATTERN_MISMATCH") {
-            _ if !matches!(warning, quorate_inventory::Warning::NoMatch { .. }) => Mismatch::Warned,
-            "error" => Mismatch::Refused,
-            "ignore" => Mismatch::Silent,
-            _ => Mismatch::Warned,
+            _ if !matches!(warning, quorate_inventory::InventoryWarning::NoMatch { .. }) => {
+                PatternMismatch::Warned
+            }
+            "error" => PatternMismatch::Refused,
+            "ignore" => PatternMismatch::Silent,
+            _ => PatternMismatch::Warned,
         }
     }
 
@@ -128,37 +141,40 @@ impl Settings {
         let base = file.as_ref().and_then(|f| f.parent()).unwrap_or(cwd).to_path_buf();
         let mut values: HashMap<&'static str, Setting> = HashMap::new();
         // The home directory first: default paths can be inside it.
-        let (home, others): (Vec<&Key>, Vec<&Key>) = KEYS.iter().partition(|key| key.name == "ANSIBLE_HOME");
+        let (home, others): (Vec<&SettingKey>, Vec<&SettingKey>) =
+            KEYS.iter().partition(|key| key.name == "ANSIBLE_HOME");
         for key in home.into_iter().chain(others) {
             // An empty number or path is not a value: `ansible-config init` writes these for settings that are not set.
-            let is_set = |value: &str| !value.is_empty() || !matches!(key.shape, Shape::Number | Shape::Path);
+            let is_set = |value: &str| {
+                !value.is_empty() || !matches!(key.shape, SettingType::Number | SettingType::Path)
+            };
             let from_env = key.env.iter().find_map(|name| {
-                env(name).filter(|value| is_set(value)).map(|value| (value, Source::Env(name)))
+                env(name).filter(|value| is_set(value)).map(|value| (value, SettingSource::Env(name)))
             });
             let from_file = || {
                 let entry = key.ini.iter().find_map(|(section, name)| ini.get(section, name))?;
                 let entry = Some(entry).filter(|entry| is_set(&entry.value))?;
-                Some((entry.value.clone(), Source::File(file.clone().unwrap_or_default())))
+                Some((entry.value.clone(), SettingSource::File(file.clone().unwrap_or_default())))
             };
             let (raw, source) = from_env.or_else(from_file).unwrap_or_else(|| {
-                let moved = values.get("ANSIBLE_HOME").filter(|home| home.source != Source::Default);
+                let moved = values.get("ANSIBLE_HOME").filter(|home| home.source != SettingSource::Default);
                 let default = match moved {
-                    Some(home) if matches!(key.shape, Shape::Path | Shape::PathSpec) => {
+                    Some(home) if matches!(key.shape, SettingType::Path | SettingType::PathSpec) => {
                         key.default.replace("~/.ansible", &home.text)
                     }
                     _ => key.default.to_owned(),
                 };
-                (default, Source::Default)
+                (default, SettingSource::Default)
             });
-            let from_file = matches!(source, Source::File(_));
+            let from_file = matches!(source, SettingSource::File(_));
             let reader = Reader { env, cwd, base: if from_file { &base } else { cwd }, from_file };
             let setting =
                 reader.read(key, &raw).map(|(text, items)| Setting { text, items, source: source.clone() });
             let setting = setting.map_err(|problem| {
                 let from = match &source {
-                    Source::Env(name) => format!("env: {name}"),
-                    Source::File(path) => path.display().to_string(),
-                    Source::Default => "default".to_owned(),
+                    SettingSource::Env(name) => format!("env: {name}"),
+                    SettingSource::File(path) => path.display().to_string(),
+                    SettingSource::Default => "default".to_owned(),
                 };
                 SettingsError::Value { name: key.name, from, problem }
             })?;
@@ -234,25 +250,27 @@ impl Settings {
     }
 
     /// The source of a value.
-    pub fn source(&self, name: &str) -> &Source {
-        self.values.get(name).map_or(&Source::Default, |setting| &setting.source)
+    pub fn source(&self, name: &str) -> &SettingSource {
+        self.values.get(name).map_or(&SettingSource::Default, |setting| &setting.source)
     }
 }
 
-fn typed(key: &Key, text: &str, items: &[String]) -> Value {
+fn typed(key: &SettingKey, text: &str, items: &[String]) -> Value {
     match key.shape {
-        Shape::List | Shape::PathList | Shape::PathSpec => items.iter().map(Value::from).collect(),
+        SettingType::List | SettingType::PathList | SettingType::PathSpec => {
+            items.iter().map(Value::from).collect()
+        }
         _ if text.is_empty() => Value::Null,
-        Shape::Number => text.parse::<i64>().map_or_else(|_| Value::from(text), Value::from),
-        Shape::Flag => Value::Bool(is_true(text)),
-        Shape::Text | Shape::Path => Value::from(text),
+        SettingType::Number => text.parse::<i64>().map_or_else(|_| Value::from(text), Value::from),
+        SettingType::Flag => Value::Bool(is_true(text)),
+        SettingType::Text | SettingType::Path => Value::from(text),
     }
 }
 
-impl Key {
+impl SettingKey {
     /// The default value in its type. Paths are not expanded.
     pub fn default_value(&self) -> Value {
-        let separator = if self.shape == Shape::PathSpec { ':' } else { ',' };
+        let separator = if self.shape == SettingType::PathSpec { ':' } else { ',' };
         let items: Vec<String> =
             self.default.split(separator).filter(|item| !item.is_empty()).map(str::to_owned).collect();
         typed(self, self.default, &items)
@@ -264,8 +282,8 @@ fn is_true(text: &str) -> bool {
     matches!(text.trim().to_lowercase().as_str(), "y" | "yes" | "on" | "1" | "true" | "t")
 }
 
-fn is_path(shape: Shape) -> bool {
-    matches!(shape, Shape::Path | Shape::PathList | Shape::PathSpec)
+fn is_path(shape: SettingType) -> bool {
+    matches!(shape, SettingType::Path | SettingType::PathList | SettingType::PathSpec)
 }
 
 /// Converts texts to values of each type.
@@ -281,31 +299,33 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     /// The text and the items of a value, or why the value is invalid.
-    fn read(&self, key: &Key, raw: &str) -> Result<(String, Vec<String>), String> {
+    fn read(&self, key: &SettingKey, raw: &str) -> Result<(String, Vec<String>), InvalidValue> {
         let items = |items: Vec<String>, separator: &str| Ok((items.join(separator), items));
         let text = match key.shape {
-            Shape::Text if self.from_file => unquoted(raw).to_owned(),
-            Shape::Text | Shape::Flag => raw.to_owned(),
-            Shape::Number | Shape::Path if raw.is_empty() => String::new(),
-            Shape::Number => match whole_number(raw) {
+            SettingType::Text if self.from_file => unquoted(raw).to_owned(),
+            SettingType::Text | SettingType::Flag => raw.to_owned(),
+            SettingType::Number | SettingType::Path if raw.is_empty() => String::new(),
+            SettingType::Number => match whole_number(raw) {
                 Some(number) => number.to_string(),
-                None => return Err(format!("Invalid value provided for 'integer': '{raw}'")),
+                None => return Err(InvalidValue::NotInteger(raw.to_owned())),
             },
-            Shape::Path => self.path(raw),
+            SettingType::Path => self.path(raw),
             // An empty list, not a list with one empty item.
-            Shape::List | Shape::PathList | Shape::PathSpec if raw.is_empty() && key.default.is_empty() => {
+            SettingType::List | SettingType::PathList | SettingType::PathSpec
+                if raw.is_empty() && key.default.is_empty() =>
+            {
                 String::new()
             }
-            Shape::List => {
+            SettingType::List => {
                 return items(raw.split(',').map(|word| unquoted(word.trim()).to_owned()).collect(), ",");
             }
-            Shape::PathList => {
+            SettingType::PathList => {
                 return items(raw.split(',').map(|path| self.path(path.trim())).collect(), ",");
             }
-            Shape::PathSpec => return items(raw.split(':').map(|path| self.path(path)).collect(), ":"),
+            SettingType::PathSpec => return items(raw.split(':').map(|path| self.path(path)).collect(), ":"),
         };
         if !key.choices.is_empty() && !key.choices.contains(&text.as_str()) {
-            return Err(format!("'{text}' is not one of {}", key.choices.join(", ")));
+            return Err(InvalidValue::NotAChoice(text, key.choices));
         }
         Ok((text, Vec::new()))
     }
@@ -463,7 +483,7 @@ mod tests {
         let settings = Settings::load(&env, Path::new("/")).unwrap();
         assert_eq!(settings.number("DEFAULT_FORKS"), Some(20));
         assert_eq!(settings.number("DEFAULT_TIMEOUT"), Some(7));
-        assert_eq!(settings.source("DEFAULT_TIMEOUT"), &Source::Env("ANSIBLE_TIMEOUT"));
+        assert_eq!(settings.source("DEFAULT_TIMEOUT"), &SettingSource::Env("ANSIBLE_TIMEOUT"));
         assert_eq!(settings.paths("DEFAULT_ROLES_PATH"), [dir.path().join("roles"), PathBuf::from("/x")]);
         assert_eq!(settings.text("DEFAULT_STRATEGY"), "linear");
     }

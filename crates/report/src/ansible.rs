@@ -1,7 +1,7 @@
 //! Output in the format of the `default` callback of ansible-core 2.19.
 
-use super::display::{self, Look, Tone};
-use super::{Counts, ErrorChain, Event, Outcome, Reader, Recap, Status, diff};
+use super::display::{self, OutputStyle, Tone};
+use super::{Counts, ErrorChain, Event, EventSink, Recap, ReportedResult, Status, diff};
 use crate::program::{Step, StepId};
 use indexmap::IndexMap;
 use quorate_value::{Dict, JsonStyle, Span, Value, dict, source_of, str_of};
@@ -59,7 +59,7 @@ impl RecapLayout {
         rows
     }
 
-    fn row(&self, look: Look, host: &str, counts: &Counts) -> String {
+    fn row(&self, look: OutputStyle, host: &str, counts: &Counts) -> String {
         let tone = if counts.is_bad() {
             Tone::Error
         } else if counts.changed > 0 {
@@ -139,8 +139,8 @@ impl Default for OutputOptions {
 }
 
 /// Prints in the format of the `default` callback.
-pub struct Ansible {
-    look: Look,
+pub struct DefaultCallback {
+    look: OutputStyle,
     options: OutputOptions,
     /// The banner of the current task, if none of its results has been shown yet.
     pending_banner: Option<String>,
@@ -156,10 +156,10 @@ pub struct Ansible {
     shared_failures: IndexMap<(String, String), Vec<String>>,
 }
 
-impl Ansible {
+impl DefaultCallback {
     /// Creates a reader that prints to the terminal.
-    pub fn new(look: Look, options: OutputOptions) -> Self {
-        Ansible {
+    pub fn new(look: OutputStyle, options: OutputOptions) -> Self {
+        DefaultCallback {
             look,
             options,
             pending_banner: None,
@@ -186,7 +186,7 @@ impl Ansible {
         display::event_out(&self.look.paint(tone, text));
     }
 
-    fn host(outcome: &Outcome) -> String {
+    fn host(outcome: &ReportedResult) -> String {
         match &outcome.delegate {
             Some(delegate) => format!("{} -> {delegate}", outcome.host),
             None => outcome.host.to_string(),
@@ -284,12 +284,12 @@ impl Ansible {
 
     fn warn(&mut self, text: &str) {
         if self.shown_texts.insert(text.to_owned()) {
-            let text = display::harmless(text);
+            let text = display::escape_controls(text);
             display::event_err(&self.look.paint(Tone::Warning, &format!("[WARNING]: {text}")));
         }
     }
 
-    fn show_diff(&mut self, outcome: &Outcome) {
+    fn show_diff(&mut self, outcome: &ReportedResult) {
         let is = |key: &str| outcome.result.get(key).is_some_and(Value::is_truthy);
         // `changed_when: false` also suppresses the difference
         let wanted = is("_ansible_diff") && is("changed");
@@ -342,7 +342,7 @@ impl Ansible {
         }
     }
 
-    fn record_failure(&mut self, step: &Step, outcome: &Outcome) {
+    fn record_failure(&mut self, step: &Step, outcome: &ReportedResult) {
         let failed = matches!(outcome.status, Status::Failed | Status::Unreachable) && !outcome.ignored;
         if self.options.merges && failed {
             // failures that differ only in the host's name are the same
@@ -370,7 +370,7 @@ impl Ansible {
         }
     }
 
-    fn failure(&mut self, step: &Step, outcome: &Outcome, looped: bool) {
+    fn failure(&mut self, step: &Step, outcome: &ReportedResult, looped: bool) {
         if let Some(banner) = self.pending_banner.take() {
             self.banner(&banner);
         }
@@ -420,7 +420,7 @@ impl Ansible {
         }
     }
 
-    fn result(&mut self, step: &Step, outcome: &Outcome, looped: bool) {
+    fn result(&mut self, step: &Step, outcome: &ReportedResult, looped: bool) {
         if matches!(step.module(), "include_tasks" | "include_role")
             && outcome.status == Status::Ok
             && !looped
@@ -463,7 +463,7 @@ impl Ansible {
         }
     }
 
-    fn item(&mut self, step: &Step, label: &str, outcome: &Outcome) {
+    fn item(&mut self, step: &Step, label: &str, outcome: &ReportedResult) {
         let host = Self::host(outcome);
         let mut result = (*outcome.result).clone();
         clean_result(&mut result, step);
@@ -628,7 +628,7 @@ fn task_path(step: &Step) -> Option<String> {
     Some(format!("task path: {}:{}", path.display(), step.task.span.line))
 }
 
-impl Reader for Ansible {
+impl EventSink for DefaultCallback {
     fn event(&mut self, event: &Event) {
         match event {
             Event::PlaybookStarted { path, plays } => {
@@ -781,7 +781,7 @@ mod tests {
 
     #[test]
     fn recap_fits_the_width_of_the_terminal() {
-        let look = Look { colour: false, columns: 79 };
+        let look = OutputStyle { colour: false, columns: 79 };
         let counts = Counts { ok: 55, changed: 18, skipped: 39, ..Counts::default() };
         let (short, long) = ("10.10.10.10".to_owned(), "node-010.dc1.example.com".to_owned());
         let row =

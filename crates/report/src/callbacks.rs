@@ -5,7 +5,7 @@
 
 use super::display;
 use super::junit::escape as xml;
-use super::{Event, Outcome, Reader, Recap, Status};
+use super::{Event, EventSink, Recap, ReportedResult, Status};
 use crate::program::{Step, StepId};
 use indexmap::IndexMap;
 use quorate_value::{Dict, JsonStyle, Value, dict, source_of, str_of};
@@ -18,7 +18,7 @@ use std::time::Instant;
 pub const BESIDE: [&str; 4] = ["timer", "profile_tasks", "junit", "tree"];
 
 /// Creates the reader for a name in `callbacks_enabled`; `None` if it is not supported.
-pub fn beside(name: &str, columns: usize) -> Option<Box<dyn Reader>> {
+pub fn additional(name: &str, columns: usize) -> Option<Box<dyn EventSink>> {
     Some(match name.rsplit('.').next().unwrap_or(name) {
         "timer" => Box::new(Timer { began: Instant::now(), columns }),
         "profile_tasks" => Box::new(ProfileTasks::new(columns)),
@@ -29,7 +29,7 @@ pub fn beside(name: &str, columns: usize) -> Option<Box<dyn Reader>> {
 }
 
 /// Creates the reader that writes the last result of each host to a file in this directory.
-pub fn tree(dir: PathBuf) -> Box<dyn Reader> {
+pub fn tree(dir: PathBuf) -> Box<dyn EventSink> {
     Box::new(Tree { dir })
 }
 
@@ -78,7 +78,7 @@ fn utc_now() -> String {
 
 /// The `json` callback: prints one JSON document at the end.
 #[derive(Default)]
-pub struct Json {
+pub struct JsonCallback {
     plays: Vec<(Dict, Vec<JsonTask>)>,
 }
 
@@ -90,8 +90,8 @@ struct JsonTask {
     hosts: Dict,
 }
 
-impl Json {
-    fn result(&mut self, step: &Step, outcome: &Outcome) {
+impl JsonCallback {
+    fn result(&mut self, step: &Step, outcome: &ReportedResult) {
         let Some((_, tasks)) = self.plays.last_mut() else { return };
         let Some(task) = tasks.iter_mut().rev().find(|task| task.step == step.id) else { return };
         let mut result = without_internal_keys(&outcome.result);
@@ -159,7 +159,7 @@ impl Json {
     }
 }
 
-impl Reader for Json {
+impl EventSink for JsonCallback {
     fn event(&mut self, event: &Event) {
         match event {
             Event::PlayStarted { name, .. } => {
@@ -198,7 +198,7 @@ struct Timer {
     columns: usize,
 }
 
-impl Reader for Timer {
+impl EventSink for Timer {
     fn event(&mut self, event: &Event) {
         if matches!(event, Event::Finished(_)) {
             let all = self.began.elapsed().as_secs();
@@ -254,7 +254,7 @@ impl ProfileTasks {
     }
 }
 
-impl Reader for ProfileTasks {
+impl EventSink for ProfileTasks {
     fn event(&mut self, event: &Event) {
         match event {
             Event::TaskStarted { step, title, .. } => {
@@ -288,7 +288,7 @@ struct Tree {
     dir: PathBuf,
 }
 
-impl Reader for Tree {
+impl EventSink for Tree {
     fn event(&mut self, event: &Event) {
         let Event::Result { outcome, .. } = event else { return };
         let mut result = without_internal_keys(&outcome.result);
@@ -341,7 +341,7 @@ impl Junit {
             .is_some_and(|v| matches!(v.to_lowercase().as_str(), "true" | "yes" | "1" | "on" | "y" | "t"))
     }
 
-    fn add_case(&mut self, step: &Step, outcome: &Outcome) {
+    fn add_case(&mut self, step: &Step, outcome: &ReportedResult) {
         let implicit = step.implicit && step.module() == "gather_facts";
         if implicit
             && crate::environment("JUNIT_INCLUDE_SETUP_TASKS_IN_REPORT")
@@ -441,7 +441,7 @@ impl Junit {
     }
 }
 
-impl Reader for Junit {
+impl EventSink for Junit {
     fn event(&mut self, event: &Event) {
         match event {
             Event::PlaybookStarted { path, .. } => {

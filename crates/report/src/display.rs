@@ -33,14 +33,14 @@ pub enum Tone {
 
 /// The look of the output.
 #[derive(Debug, Clone, Copy)]
-pub struct Look {
+pub struct OutputStyle {
     /// Whether to use colours.
     pub colour: bool,
     /// The width of a banner, in columns.
     pub columns: usize,
 }
 
-impl Look {
+impl OutputStyle {
     /// Detects the look for standard output. Colours are used on a terminal unless `no_colour` is set, and always with
     /// `force`.
     pub fn detect(no_colour: bool, force: bool) -> Self {
@@ -52,7 +52,7 @@ impl Look {
             })
             .flatten()
             .unwrap_or(0);
-        Look { colour: force || (terminal && !no_colour), columns: columns.saturating_sub(1).max(79) }
+        OutputStyle { colour: force || (terminal && !no_colour), columns: columns.saturating_sub(1).max(79) }
     }
 
     /// Adds the colour for a tone, to each line separately. Without colours, the text stays as it is.
@@ -203,7 +203,7 @@ pub fn out_with_secrets(text: &str) {
     line(&displayable(text));
 }
 
-/// Prints a line about an event. Secrets from hosts are masked already, by [`Event::harmless`](super::Event::harmless).
+/// Prints a line about an event. Secrets from hosts are masked already, by [`Event::sanitize`](super::Event::sanitize).
 pub(crate) fn event_out(text: &str) {
     let text = &*displayable(&crate::secrets::scrub_own(text)).into_owned();
     line(text);
@@ -232,7 +232,7 @@ pub fn prompt(text: &str) {
 /// at some time. Bytes that are not UTF-8 become question marks.
 fn displayable(text: &str) -> std::borrow::Cow<'_, str> {
     use quorate_value::raw;
-    if !raw::holds(text) {
+    if !raw::has_invalid_bytes(text) {
         return escape_control_characters(text);
     }
     warning("Non UTF-8 encoded data replaced with \"?\" while displaying text to stdout/stderr.");
@@ -241,7 +241,7 @@ fn displayable(text: &str) -> std::borrow::Cow<'_, str> {
 }
 
 /// Escapes all control characters, including colour codes. For names and output of hosts.
-pub fn harmless(text: &str) -> std::borrow::Cow<'_, str> {
+pub fn escape_controls(text: &str) -> std::borrow::Cow<'_, str> {
     if text.chars().all(is_printable) {
         return text.into();
     }
@@ -252,15 +252,15 @@ pub fn harmless(text: &str) -> std::borrow::Cow<'_, str> {
     out.into()
 }
 
-/// Like [`harmless`], but also escapes line ends. For names and warnings, which take one line of output: with a line
+/// Like [`escape_controls`], but also escapes line ends. For names and warnings, which take one line of output: with a line
 /// end in them, a host could forge lines.
 pub fn one_line(text: &str) -> std::borrow::Cow<'_, str> {
     let text = text.trim_end_matches(['\n', '\r']);
     let ends = ['\n', '\u{2028}', '\u{2029}'];
     if !text.contains(ends) {
-        return harmless(text);
+        return escape_controls(text);
     }
-    harmless(text)
+    escape_controls(text)
         .replace('\n', "\u{240a}")
         .replace('\u{2028}', "\\u2028")
         .replace('\u{2029}', "\\u2029")
@@ -356,7 +356,8 @@ pub fn warning(text: &str) {
     static SEEN: OnceLock<Mutex<HashSet<String>>> = OnceLock::new();
     let seen = SEEN.get_or_init(Mutex::default);
     if seen.lock().expect("no panic while printing").insert(text.to_owned()) {
-        err(&Look::detect(true, false).paint(Tone::Warning, &format!("[WARNING]: {}", harmless(text))));
+        err(&OutputStyle::detect(true, false)
+            .paint(Tone::Warning, &format!("[WARNING]: {}", escape_controls(text))));
     }
 }
 
@@ -364,7 +365,7 @@ static LOG: OnceLock<Mutex<std::fs::File>> = OnceLock::new();
 
 /// Writes all output to this file, too (`log_path`).
 pub fn log_to(path: &std::path::Path) -> std::io::Result<()> {
-    let file = super::file::open(path, super::file::Existing::Append)?;
+    let file = super::file::open(path, super::file::IfExists::Append)?;
     LOG.set(Mutex::new(file)).ok();
     Ok(())
 }
@@ -381,7 +382,7 @@ pub fn log(text: &str) {
     } else {
         "INFO"
     };
-    let user = quorate_agent::system::users::own().map(|user| user.name).unwrap_or_default();
+    let user = quorate_agent::system::users::current().map(|user| user.name).unwrap_or_default();
     let text = text.trim_start_matches('\n');
     if text.is_empty() {
         return;
@@ -433,7 +434,7 @@ mod tests {
             assert_eq!(escape_control_characters(text), shown);
             assert_eq!(displayable(text), shown);
         }
-        assert_eq!(harmless("a\x1b[31mred\r\nb\tc"), "a␛[31mred\nb\tc", "nor coloured by a host");
+        assert_eq!(escape_controls("a\x1b[31mred\r\nb\tc"), "a␛[31mred\nb\tc", "nor coloured by a host");
     }
 
     #[test]

@@ -1,5 +1,5 @@
 //! Files with results of hosts. Only the user can read them, from the moment of their creation, and they are never
-//! written through a symbolic link. Log files are less strict: see [`Existing::Append`].
+//! written through a symbolic link. Log files are less strict: see [`IfExists::Append`].
 //!
 //! In: a path from the user. Out: an open file, or the reason why it is not safe to write there.
 
@@ -10,7 +10,7 @@ use std::path::Path;
 
 /// What to do with a file that exists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Existing {
+pub enum IfExists {
     /// Replace its content, and remove the access of other users.
     Replace,
     /// Append to it. Its owner and mode stay as they are, since others may need to read a log. A symbolic link is
@@ -23,9 +23,9 @@ pub enum Existing {
 /// # Errors
 /// The file is a symbolic link or belongs to another user, or its directory belongs to another user and every user may
 /// replace files in it.
-pub fn open(path: &Path, existing: Existing) -> io::Result<File> {
+pub fn open(path: &Path, existing: IfExists) -> io::Result<File> {
     let mut options = OpenOptions::new();
-    options.write(true).append(existing == Existing::Append);
+    options.write(true).append(existing == IfExists::Append);
     if path.starts_with("/dev") || path.starts_with("/proc") {
         return options.open(path);
     }
@@ -35,14 +35,14 @@ pub fn open(path: &Path, existing: Existing) -> io::Result<File> {
     if let Ok(existing_file) = std::fs::symlink_metadata(path) {
         let trusted_owner = existing_file.uid() == user || existing_file.uid() == 0;
         match existing {
-            Existing::Append if existing_file.is_symlink() && trusted_owner => {
+            IfExists::Append if existing_file.is_symlink() && trusted_owner => {
                 return options.create(true).mode(0o600).open(std::fs::canonicalize(path)?);
             }
             _ if existing_file.is_symlink() => {
                 return Err(io::Error::other("it is a symbolic link; use the path that it points to"));
             }
             // its owner, or another user through a hard link, could read the new content
-            Existing::Replace
+            IfExists::Replace
                 if existing_file.is_file() && (existing_file.uid() != user || existing_file.nlink() > 1) =>
             {
                 std::fs::remove_file(path)?;
@@ -53,7 +53,7 @@ pub fn open(path: &Path, existing: Existing) -> io::Result<File> {
     let no_links = i32::try_from(rustix::fs::OFlags::NOFOLLOW.bits()).unwrap_or_default();
     let file = options.create(true).mode(0o600).custom_flags(no_links).open(path)?;
     let meta = file.metadata()?;
-    if meta.is_file() && existing == Existing::Replace {
+    if meta.is_file() && existing == IfExists::Replace {
         if meta.uid() != user {
             return Err(io::Error::other("it belongs to another user"));
         }
@@ -73,7 +73,7 @@ pub fn write(path: &Path, text: &str) -> io::Result<()> {
     if let Some(folder) = path.parent().filter(|folder| !folder.as_os_str().is_empty() && !folder.exists()) {
         std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
     }
-    io::Write::write_all(&mut open(path, Existing::Replace)?, text.as_bytes())
+    io::Write::write_all(&mut open(path, IfExists::Replace)?, text.as_bytes())
 }
 
 fn check_folder(folder: &Path) -> io::Result<()> {
@@ -113,14 +113,14 @@ mod tests {
         assert_eq!(std::fs::read_to_string(at("other-name")).unwrap(), "longer than before");
         // a log keeps its mode
         std::fs::set_permissions(at("other-name"), std::fs::Permissions::from_mode(0o640)).unwrap();
-        open(&at("link"), Existing::Append).unwrap().write_all(b".").unwrap();
-        open(&at("other-name"), Existing::Append).unwrap().write_all(b".").unwrap();
+        open(&at("link"), IfExists::Append).unwrap().write_all(b".").unwrap();
+        open(&at("other-name"), IfExists::Append).unwrap().write_all(b".").unwrap();
         assert_eq!(std::fs::read_to_string(at("other-name")).unwrap(), "longer than before..");
         assert_eq!(mode(&at("other-name")), 0o640);
         // a pipe as in the shell's `>(…)`
         let (mut reader, writer) = std::io::pipe().unwrap();
         let fd = std::os::fd::AsRawFd::as_raw_fd(&writer);
-        open(Path::new(&format!("/dev/fd/{fd}")), Existing::Replace).unwrap().write_all(b"e").unwrap();
+        open(Path::new(&format!("/dev/fd/{fd}")), IfExists::Replace).unwrap().write_all(b"e").unwrap();
         drop(writer);
         let mut text = String::new();
         reader.read_to_string(&mut text).unwrap();

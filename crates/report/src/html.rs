@@ -8,8 +8,8 @@ mod context;
 mod members;
 
 use super::Status;
-use super::record::{Cell, RunRecord, TaskRecord, word};
-use crate::program::critical::{self, Piece};
+use super::record::{HostResult, RunRecord, TaskRecord, word};
+use crate::program::critical::{self, TimedTask};
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::fmt::Write as _;
@@ -115,7 +115,7 @@ pub fn page(run: &RunRecord, command: &str) -> String {
     out
 }
 
-fn cells(run: &RunRecord) -> impl Iterator<Item = (&TaskRecord, &Arc<str>, &Cell)> {
+fn cells(run: &RunRecord) -> impl Iterator<Item = (&TaskRecord, &Arc<str>, &HostResult)> {
     run.plays
         .iter()
         .flat_map(|play| &play.tasks)
@@ -130,7 +130,7 @@ fn task_title(task: &TaskRecord) -> Cow<'_, str> {
     }
 }
 
-fn is_bad(cell: &Cell) -> bool {
+fn is_bad(cell: &HostResult) -> bool {
     matches!(cell.status, Status::Failed | Status::Unreachable) && !cell.ignored
 }
 
@@ -301,7 +301,7 @@ fn chart_row(out: &mut String, number: usize, name: &str) -> f64 {
 }
 
 fn chart(out: &mut String, run: &RunRecord) {
-    let mut rows: indexmap::IndexMap<&Arc<str>, Vec<(&TaskRecord, &Cell)>> = indexmap::IndexMap::new();
+    let mut rows: indexmap::IndexMap<&Arc<str>, Vec<(&TaskRecord, &HostResult)>> = indexmap::IndexMap::new();
     for (task, host, cell) in cells(run) {
         rows.entry(host).or_default().push((task, cell));
     }
@@ -310,7 +310,7 @@ fn chart(out: &mut String, run: &RunRecord) {
     }
     let all = rows.len();
     if all > TIMELINE_ROWS {
-        let weight = |cells: &Vec<(&TaskRecord, &Cell)>| {
+        let weight = |cells: &Vec<(&TaskRecord, &HostResult)>| {
             let bad = cells.iter().any(|(_, cell)| is_bad(cell));
             (bad, cells.iter().map(|(_, cell)| cell.to - cell.from).sum::<u64>())
         };
@@ -368,7 +368,7 @@ fn critical_path(out: &mut String, run: &RunRecord) {
             for (host, cell) in &task.hosts {
                 let next = numbers.len();
                 let number = *numbers.entry(host).or_insert(next);
-                pieces.push(Piece {
+                pieces.push(TimedTask {
                     stage: (play, cell.barriers),
                     host: number,
                     from: cell.from,
@@ -439,8 +439,9 @@ fn tasks(out: &mut String, run: &RunRecord) {
 }
 
 fn results(out: &mut String, task: &TaskRecord) {
-    let worth_showing =
-        |cell: &Cell| is_bad(cell) || cell.ignored || !cell.diff.is_empty() || cell.status == Status::Changed;
+    let worth_showing = |cell: &HostResult| {
+        is_bad(cell) || cell.ignored || !cell.diff.is_empty() || cell.status == Status::Changed
+    };
     let mut shown = 0;
     let mut quiet: indexmap::IndexMap<&str, Vec<&str>> = indexmap::IndexMap::new();
     for (host, cell) in &task.hosts {
@@ -500,7 +501,7 @@ mod tests {
     }
 
     fn run(hosts: usize, tasks: usize) -> RunRecord {
-        let cell = |n: usize| Cell {
+        let cell = |n: usize| HostResult {
             status: if n % 50 == 7 { Status::Changed } else { Status::Ok },
             ignored: false,
             from: n as u64,
@@ -536,7 +537,7 @@ mod tests {
         let mut run = run(1, 1);
         run.plays[0].tasks[0].1.title = "<script>alert(1)</script>".into();
         let host: Arc<str> = Arc::from("\"><img src=x>");
-        let cell = Cell {
+        let cell = HostResult {
             status: Status::Failed,
             ignored: false,
             from: 0,
@@ -603,12 +604,12 @@ mod tests {
 
     #[test]
     fn members_are_shown_as_observed() {
-        use super::super::record::{Earlier, MemberState, Origin, Sighting};
+        use super::super::record::{ClusterSample, EarlierRun, MemberState, Origin};
         let mut run = run(3, 1);
         let host: Arc<str> = Arc::from("host0001");
         let cell = run.plays[0].tasks[0].1.hosts.get_mut(&host).unwrap();
         (cell.from, cell.to) = (900, 1800);
-        let seen = |at: u64, third: MemberState, healthy: usize| Sighting {
+        let seen = |at: u64, third: MemberState, healthy: usize| ClusterSample {
             at,
             cluster: "<etcd>".into(),
             members: vec![
@@ -627,7 +628,7 @@ mod tests {
             seen(1000, MemberState::Away, 2),
             seen(1500, MemberState::Voter, 3),
         ];
-        run.earlier = Some(Earlier {
+        run.earlier = Some(EarlierRun {
             id: "7f3a".into(),
             at: 0,
             took: 12_500,
@@ -665,9 +666,9 @@ mod tests {
 
     #[test]
     fn starting_clusters_have_not_lost_members() {
-        use super::super::record::{Clock, MemberState, Sighting};
-        let clock = Clock::default();
-        let seen = |members: usize, healthy: usize| Sighting {
+        use super::super::record::{ClusterSample, MemberState, StepClock};
+        let clock = StepClock::default();
+        let seen = |members: usize, healthy: usize| ClusterSample {
             at: 0,
             cluster: "etcd".into(),
             members: (0..members).map(|n| (format!("m{n}"), MemberState::Voter)).collect(),
@@ -678,7 +679,7 @@ mod tests {
         };
         let summary = |looks: &[(usize, usize)]| {
             for (members, healthy) in looks {
-                clock.saw(seen(*members, *healthy), &HashMap::new());
+                clock.record_cluster(seen(*members, *healthy), &HashMap::new());
             }
             let mut run = run(3, 1);
             run.sightings = clock.sightings();

@@ -3,7 +3,7 @@
 //! In: a [`RunRecord`]. Out: text. Ansible's `junit` callback, which has another format, is in `callbacks`.
 
 use super::Status;
-use super::record::{Cell, RunRecord, TaskRecord};
+use super::record::{HostResult, RunRecord, TaskRecord};
 use std::fmt::Write as _;
 
 /// Escapes text for XML 1.0. Control characters, U+FFFE and U+FFFF are removed, since XML does not allow them.
@@ -15,7 +15,7 @@ fn seconds(ms: u64) -> String {
     format!("{}.{:03}", ms / 1000, ms % 1000)
 }
 
-fn case(out: &mut String, task: &TaskRecord, host: &str, cell: &Cell) {
+fn case(out: &mut String, task: &TaskRecord, host: &str, cell: &HostResult) {
     let class = if task.place.is_empty() { task.module.as_str() } else { task.place.as_str() };
     let _ = write!(
         out,
@@ -61,7 +61,7 @@ pub fn page(run: &RunRecord) -> String {
             .iter()
             .flat_map(|(_, task)| task.hosts.iter().map(move |(host, cell)| (task, host, cell)))
             .collect();
-        let count = |is: &dyn Fn(&Cell) -> bool| cells.iter().filter(|(.., cell)| is(cell)).count();
+        let count = |is: &dyn Fn(&HostResult) -> bool| cells.iter().filter(|(.., cell)| is(cell)).count();
         let took: u64 = cells.iter().map(|(.., cell)| cell.to.saturating_sub(cell.from)).sum();
         let _ = writeln!(
             out,
@@ -91,7 +91,7 @@ mod tests {
 
     #[test]
     fn a_case_for_each_task_on_each_host() {
-        let cell = |status, message: &str| Cell {
+        let cell = |status, message: &str| HostResult {
             status,
             ignored: false,
             from: 100,
@@ -100,7 +100,7 @@ mod tests {
             diff: String::new(),
             barriers: Default::default(),
         };
-        let hosts: IndexMap<Arc<str>, Cell> = [
+        let hosts: IndexMap<Arc<str>, HostResult> = [
             (Arc::from("a"), cell(Status::Changed, "")),
             (Arc::from("b"), cell(Status::Failed, "no \"room\" <here>\n\u{1b}[2J& there")),
             (Arc::from("c"), cell(Status::Unreachable, "gone")),

@@ -1,6 +1,6 @@
 //! The output of a run: events in, text out.
 //!
-//! In: [`Event`]s in the order of Ansible's linear strategy. Out: Ansible's output format ([`Ansible`]), and the
+//! In: [`Event`]s in the order of Ansible's linear strategy. Out: Ansible's output format ([`DefaultCallback`]), and the
 //! formats of the other readers.
 //!
 //! **Invariant:** a reader decides nothing and cannot influence the run.
@@ -21,9 +21,9 @@ pub mod record;
 
 use quorate_playbook::{environment, home, playbook, program, secrets};
 
-pub use ansible::{Ansible, OutputOptions, origin, origin_below};
-pub use live::{Live, Running};
-pub use minimal::{ADHOC, Minimal};
+pub use ansible::{DefaultCallback, OutputOptions, origin, origin_below};
+pub use live::{LiveView, RunningSteps};
+pub use minimal::{ADHOC, MinimalCallback};
 
 use crate::program::Step;
 use indexmap::IndexMap;
@@ -71,7 +71,7 @@ pub enum Status {
 
 /// A result of a task, or of one item of its loop.
 #[derive(Debug, Clone)]
-pub struct Outcome {
+pub struct ReportedResult {
     /// The host.
     pub host: Arc<str>,
     /// The host that the task was delegated to, as shown in output.
@@ -223,7 +223,7 @@ pub enum Event {
         /// The item's label.
         label: Str,
         /// The item's result.
-        outcome: Outcome,
+        outcome: ReportedResult,
     },
     /// The task's `until` is not met yet, so the task will be repeated.
     Retry {
@@ -232,7 +232,7 @@ pub enum Event {
         /// The number of retries left.
         left: i64,
         /// The result of the last attempt.
-        outcome: Outcome,
+        outcome: ReportedResult,
     },
     /// A task has ended on a host.
     Result {
@@ -241,7 +241,7 @@ pub enum Event {
         /// Whether the task has a loop. If so, its items have been reported before.
         looped: bool,
         /// The task's result.
-        outcome: Outcome,
+        outcome: ReportedResult,
     },
     /// A dynamic include has added tasks.
     Included {
@@ -280,7 +280,7 @@ pub enum Event {
         text: String,
     },
     /// Result of `--probe`: for how long clients of a cluster could not read or write.
-    Probed(std::sync::Arc<probed::Probed>),
+    Probed(std::sync::Arc<probed::ProbeResults>),
     /// The run has ended.
     Finished(Recap),
     /// One of several playbooks has ended. The recap has the counts so far.
@@ -291,14 +291,14 @@ impl Event {
     /// Makes the event safe for terminals and files: replaces control characters in names, messages and items of hosts,
     /// and masks secrets in text that came from hosts. The program's own words are not masked.
     #[must_use]
-    pub fn harmless(mut self) -> Self {
+    pub fn sanitize(mut self) -> Self {
         let plain = |text: &mut String| {
-            if let std::borrow::Cow::Owned(shown) = display::harmless(text) {
+            if let std::borrow::Cow::Owned(shown) = display::escape_controls(text) {
                 *text = shown;
             }
         };
         let label = |label: &mut Str| {
-            if let std::borrow::Cow::Owned(shown) = display::harmless(label.as_str()) {
+            if let std::borrow::Cow::Owned(shown) = display::escape_controls(label.as_str()) {
                 *label = Str::from(shown);
             }
             if let std::borrow::Cow::Owned(masked) = crate::secrets::scrub(label.as_str()) {
@@ -322,8 +322,8 @@ impl Event {
             // do not
             Event::TaskStarted { step, title, .. } => {
                 let written = step.task.name.as_ref().is_some_and(|name| name.contains('\n'));
-                *title =
-                    if written { display::harmless(title) } else { display::one_line(title) }.into_owned();
+                *title = if written { display::escape_controls(title) } else { display::one_line(title) }
+                    .into_owned();
                 if step.task.name.as_ref().is_some_and(Str::is_template) {
                     mask(title);
                 }
@@ -370,9 +370,9 @@ impl Recap {
     }
 }
 
-impl Outcome {
+impl ReportedResult {
     fn harmless(&mut self) {
-        crate::secrets::of_host(|| self.result.values().for_each(crate::secrets::keep_shown));
+        crate::secrets::of_host(|| self.result.values().for_each(crate::secrets::register_shown));
         let host = display::one_line(&self.host);
         if *host != *self.host {
             self.host = Arc::from(&*host);
@@ -391,11 +391,11 @@ impl Outcome {
             && chain
                 .links
                 .iter()
-                .any(|(text, _)| matches!(display::harmless(text), std::borrow::Cow::Owned(_)))
+                .any(|(text, _)| matches!(display::escape_controls(text), std::borrow::Cow::Owned(_)))
         {
             let chain = Arc::make_mut(chain);
             for (text, _) in &mut chain.links {
-                *text = display::harmless(text).into_owned();
+                *text = display::escape_controls(text).into_owned();
             }
         }
         if crate::secrets::hosts_have_secrets() {
@@ -454,7 +454,7 @@ fn masked_entry(name: &Key, value: &Value) -> (Key, Value) {
 }
 
 /// Receives the events of a run.
-pub trait Reader: Send {
+pub trait EventSink: Send {
     /// Handles an event.
     fn event(&mut self, event: &Event);
 }

@@ -1,16 +1,16 @@
 //! The live view of a terminal. Finished tasks scroll, one line each. Below them are the running tasks with their hosts
 //! and durations, and the states of the clusters.
 //!
-//! In: events, and the steps that are really running ([`Running`]). Out: lines that scroll, and the lines of a region
+//! In: events, and the steps that are really running ([`RunningSteps`]). Out: lines that scroll, and the lines of a region
 //! below them, which is redrawn. [`View`] is pure: the time and the size of the terminal are arguments.
 //!
 //! **Invariant:** colours never carry information that the text lacks, and no line is wider than the terminal.
 
 use super::ansible::origin;
-use super::display::{self, Look, Tone};
+use super::display::{self, OutputStyle, Tone};
 use super::probed::ProbeLine;
-use super::record::{MemberState, Sighting};
-use super::{Ansible, Event, Outcome, OutputOptions, Reader, Status, diff};
+use super::record::{ClusterSample, MemberState};
+use super::{DefaultCallback, Event, EventSink, OutputOptions, ReportedResult, Status, diff};
 use crate::program::{Step, StepId};
 use indexmap::IndexMap;
 use quorate_value::{Value, str_of};
@@ -33,7 +33,7 @@ const CHANGES: usize = 12;
 
 /// The steps that are running at the moment, independent of the order in which results are reported.
 #[derive(Default)]
-pub struct Running {
+pub struct RunningSteps {
     inner: Mutex<RunningState>,
 }
 
@@ -42,7 +42,7 @@ struct RunningState {
     work: IndexMap<(StepId, Arc<str>), Work>,
     /// Durations of steps that have ended but have not been reported yet.
     took: std::collections::HashMap<(StepId, Arc<str>), Duration>,
-    clusters: IndexMap<String, Sighting>,
+    clusters: IndexMap<String, ClusterSample>,
     probe: Option<Box<dyn Fn() -> Vec<ProbeLine> + Send>>,
     hosts: usize,
 }
@@ -53,7 +53,7 @@ struct Work {
     waits: Option<&'static str>,
 }
 
-impl Running {
+impl RunningSteps {
     fn lock(&self) -> std::sync::MutexGuard<'_, RunningState> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -90,7 +90,7 @@ impl Running {
     }
 
     /// Records the latest state of a cluster.
-    pub fn cluster(&self, mut seen: Sighting) {
+    pub fn cluster(&self, mut seen: ClusterSample) {
         let mut state = self.lock();
         // a cluster of which no member ran is starting until all its voters are healthy
         let none = seen.members.is_empty();
@@ -173,7 +173,7 @@ struct EventTime {
 
 /// The state of the live view.
 struct View {
-    look: Look,
+    look: OutputStyle,
     signs: Signs,
     diffs: bool,
     playbook: String,
@@ -189,7 +189,7 @@ struct View {
 }
 
 impl View {
-    fn new(look: Look, unicode: bool, diffs: bool, run: Option<String>) -> Self {
+    fn new(look: OutputStyle, unicode: bool, diffs: bool, run: Option<String>) -> Self {
         View {
             look,
             signs: if unicode { UNICODE } else { ASCII },
@@ -278,7 +278,7 @@ impl View {
     }
 
     /// Adds the messages of a result to its task: errors, differences and warnings.
-    fn add_messages(&mut self, item: Option<&str>, outcome: &Outcome) {
+    fn add_messages(&mut self, item: Option<&str>, outcome: &ReportedResult) {
         let Some(open) = &mut self.open else { return };
         let host = match &outcome.delegate {
             Some(delegate) => format!("{} -> {delegate}", outcome.host),
@@ -306,7 +306,7 @@ impl View {
         }
     }
 
-    fn result(&mut self, step: &Arc<Step>, looped: bool, outcome: &Outcome, took: Duration) {
+    fn result(&mut self, step: &Arc<Step>, looped: bool, outcome: &ReportedResult, took: Duration) {
         // for a loop, this has been done for each item
         if !looped {
             self.add_messages(None, outcome);
@@ -337,7 +337,7 @@ impl View {
     }
 
     /// Records what a result has changed: a file, a unit, a user or a group. If that is unknown, records the task.
-    fn record_change(&mut self, step: &Arc<Step>, outcome: &Outcome, item: Option<&str>) {
+    fn record_change(&mut self, step: &Arc<Step>, outcome: &ReportedResult, item: Option<&str>) {
         if outcome.status != Status::Changed {
             return;
         }
@@ -512,7 +512,7 @@ impl View {
     /// The lines of the region below the lines that scroll.
     fn region(
         &self,
-        running: &Running,
+        running: &RunningSteps,
         tick: usize,
         now: Instant,
         columns: usize,
@@ -598,7 +598,7 @@ impl View {
         self.row(spin, &role, &title, &tail, columns, widest)
     }
 
-    fn cluster(&self, name: &str, cluster: &Sighting, columns: usize) -> String {
+    fn cluster(&self, name: &str, cluster: &ClusterSample, columns: usize) -> String {
         let mut parts = Vec::new();
         let mut before = "";
         for (host, member) in &cluster.members {
@@ -715,7 +715,7 @@ fn split_role(title: &str) -> (String, String) {
 }
 
 /// The text that `debug` prints.
-fn debug_text(outcome: &Outcome) -> Option<String> {
+fn debug_text(outcome: &ReportedResult) -> Option<String> {
     let hidden = ["changed", "failed", "invocation", "skipped"];
     let shown = |value: &Value| match value {
         Value::Str(text) => text.as_str().to_owned(),
@@ -764,7 +764,7 @@ pub(super) fn without_host(text: &str, host: &str) -> String {
 }
 
 /// Describes a failure: the message, the last lines of the command's output, the position, and advice.
-pub(super) fn describe_failure(outcome: &Outcome) -> String {
+pub(super) fn describe_failure(outcome: &ReportedResult) -> String {
     let mut out = match &outcome.error {
         Some(chain) if !chain.links.is_empty() => {
             let words: Vec<&str> = chain.links.iter().map(|(text, _)| text.trim_end_matches('.')).collect();
@@ -883,23 +883,23 @@ fn truncate_text(text: &str, columns: usize, dots: &str) -> String {
 }
 
 /// The reader that shows the live view.
-pub struct Live {
+pub struct LiveView {
     view: Arc<Mutex<View>>,
-    running: Arc<Running>,
+    running: Arc<RunningSteps>,
     began: Instant,
-    inner: Ansible,
+    inner: DefaultCallback,
     stopped: Arc<AtomicBool>,
     drawer: Option<std::thread::JoinHandle<()>>,
 }
 
-impl Live {
+impl LiveView {
     /// Starts the view. A thread redraws its region until the run has ended.
     pub fn new(
-        look: Look,
+        look: OutputStyle,
         options: OutputOptions,
         diffs: bool,
         run: Option<String>,
-        running: Arc<Running>,
+        running: Arc<RunningSteps>,
     ) -> Self {
         let view = Arc::new(Mutex::new(View::new(look, display::unicode(), diffs, run)));
         let stopped = Arc::new(AtomicBool::new(false));
@@ -919,11 +919,11 @@ impl Live {
                 }
             })
         };
-        Live {
+        LiveView {
             view,
             running,
             began: Instant::now(),
-            inner: Ansible::new(look, OutputOptions { fits: true, ..options }),
+            inner: DefaultCallback::new(look, OutputOptions { fits: true, ..options }),
             stopped,
             drawer: Some(drawer),
         }
@@ -960,13 +960,13 @@ impl Live {
     }
 }
 
-impl Drop for Live {
+impl Drop for LiveView {
     fn drop(&mut self) {
         self.stop();
     }
 }
 
-impl Reader for Live {
+impl EventSink for LiveView {
     fn event(&mut self, event: &Event) {
         let (columns, _) = display::size();
         let at = {

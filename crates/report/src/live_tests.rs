@@ -2,22 +2,22 @@
 
 use super::*;
 use crate::playbook::Task;
-use crate::program::{Context, steps::implicit_step};
+use crate::program::{StepContext, steps::implicit_step};
 use quorate_value::{Dict, Span, dict};
 
 const WIDE: usize = 99;
 
 fn view(unicode: bool) -> View {
-    View::new(Look { colour: false, columns: 79 }, unicode, false, Some("7f3a".into()))
+    View::new(OutputStyle { colour: false, columns: 79 }, unicode, false, Some("7f3a".into()))
 }
 
 fn step(name: &str) -> Arc<Step> {
     let task = Task::plain(name, "ansible.builtin.copy", Dict::new(), Span::default());
-    implicit_step(task, &Arc::new(Context::default()), Vec::new())
+    implicit_step(task, &Arc::new(StepContext::default()), Vec::new())
 }
 
-fn outcome(host: &str, status: Status, message: &str) -> Outcome {
-    Outcome {
+fn outcome(host: &str, status: Status, message: &str) -> ReportedResult {
+    ReportedResult {
         host: Arc::from(host),
         delegate: None,
         status,
@@ -53,7 +53,7 @@ impl Scenario {
         self.printed.extend(self.view.event(event, &at, self.columns));
     }
 
-    fn task(&mut self, title: &str, results: &[Outcome]) {
+    fn task(&mut self, title: &str, results: &[ReportedResult]) {
         let step = step(title);
         self.emit(&Event::TaskStarted { step: step.clone(), title: title.into(), check: false });
         for outcome in results {
@@ -98,7 +98,7 @@ etcd.yml · etcd (3 hosts) · run 7f3a
 fn hosts_with_the_same_failure_share_a_message() {
     let mut stage = Scenario::new(79, true, 300);
     let hosts: Vec<String> = (0..300).map(|n| format!("node-{n:03}.example")).collect();
-    let all: Vec<Outcome> = hosts
+    let all: Vec<ReportedResult> = hosts
         .iter()
         .map(|host| match host.as_str() {
             "node-007.example" => outcome(host, Status::Failed, "another trouble"),
@@ -139,7 +139,7 @@ fn signs_are_ascii_on_a_plain_terminal() {
 
 #[test]
 fn running_tasks_are_shown_with_host_and_duration() {
-    let running = Running::default();
+    let running = RunningSteps::default();
     let (write, restart) = (step("Write"), step("Restart etcd"));
     let hosts: Vec<Arc<str>> = (10..13).map(|n| Arc::from(format!("10.10.10.{n}"))).collect();
     for host in &hosts {
@@ -150,7 +150,7 @@ fn running_tasks_are_shown_with_host_and_duration() {
     running.begin(&write, &hosts[0]);
     running.lock().clusters.insert(
         "etcd".into(),
-        Sighting {
+        ClusterSample {
             at: 0,
             cluster: "etcd".into(),
             members: vec![
@@ -187,7 +187,7 @@ fn running_tasks_are_shown_with_host_and_duration() {
 /// A cluster that is being created is not shown as one without quorum.
 #[test]
 fn a_cluster_without_members_has_not_lost_its_quorum() {
-    let seen = Sighting {
+    let seen = ClusterSample {
         at: 0,
         cluster: "etcd".into(),
         members: vec![],
@@ -202,10 +202,10 @@ fn a_cluster_without_members_has_not_lost_its_quorum() {
 /// Members that start one after another are not shown as lost; a member that is lost later is.
 #[test]
 fn starting_members_are_not_lost_members() {
-    let running = Running::default();
+    let running = RunningSteps::default();
     let shown = |healthy: usize, voters: usize| {
         let state = |n: usize| if n < healthy { MemberState::Voter } else { MemberState::Away };
-        running.cluster(Sighting {
+        running.cluster(ClusterSample {
             at: 0,
             cluster: "etcd".into(),
             members: (0..voters).map(|n| (format!("m{n}"), state(n))).collect(),
@@ -256,7 +256,7 @@ fn changes_are_listed_with_their_hosts() {
         crate::program::steps::implicit_step(task, &Arc::default(), Vec::new())
     };
     let mut view = view(true);
-    let changed = |host: &str, result: quorate_value::Dict| Outcome {
+    let changed = |host: &str, result: quorate_value::Dict| ReportedResult {
         result: Arc::new(result),
         ..outcome(host, Status::Changed, "")
     };

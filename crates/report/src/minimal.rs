@@ -1,8 +1,8 @@
 //! Output of ad-hoc commands in the format of the `minimal` and `oneline` callbacks.
 
-use super::display::{self, Look, Tone};
-use super::{ErrorChain, Event, Outcome, OutputOptions, Reader, Status, ansible, diff};
-use crate::playbook::Kw;
+use super::display::{self, OutputStyle, Tone};
+use super::{ErrorChain, Event, EventSink, OutputOptions, ReportedResult, Status, ansible, diff};
+use crate::playbook::InheritedKeyword;
 use crate::program::Step;
 use quorate_value::{Dict, JsonStyle, Span, Value, dict, repr, source_of, str_of};
 use std::path::Path;
@@ -11,8 +11,8 @@ use std::path::Path;
 pub const ADHOC: &str = "<command line>";
 
 /// Prints in the format of the `minimal` callback, or of `oneline`.
-pub struct Minimal {
-    look: Look,
+pub struct MinimalCallback {
+    look: OutputStyle,
     options: OutputOptions,
     one_line: bool,
     /// Whether to print advice on failures, and not ansible-core's error messages.
@@ -44,10 +44,10 @@ fn shorten(text: &str) -> String {
     out + REST
 }
 
-impl Minimal {
+impl MinimalCallback {
     /// Creates a reader that prints to the terminal.
-    pub fn new(look: Look, options: OutputOptions, one_line: bool, show_help: bool) -> Self {
-        Minimal {
+    pub fn new(look: OutputStyle, options: OutputOptions, one_line: bool, show_help: bool) -> Self {
+        MinimalCallback {
             look,
             options,
             one_line,
@@ -107,7 +107,7 @@ impl Minimal {
             let or = |value: Option<&Value>, otherwise| value.cloned().unwrap_or(Value::Int(otherwise));
             let whole = dict! {
                 "action" => task.action.written.clone(), "args" => task.action.args.clone(),
-                "timeout" => or(task.keywords.get(Kw::Timeout), 0),
+                "timeout" => or(task.keywords.get(InheritedKeyword::Timeout), 0),
                 "async_val" => or(task.async_seconds.as_ref(), 0), "poll" => or(task.poll.as_ref(), 15),
             };
             text.push_str(&format!(
@@ -121,7 +121,7 @@ impl Minimal {
         }
     }
 
-    fn result(&mut self, outcome: &Outcome, step: &Step) {
+    fn result(&mut self, outcome: &ReportedResult, step: &Step) {
         let host = &outcome.host;
         let mut result = (*outcome.result).clone();
         // `minimal` prints only the message or variable of `debug`; `oneline` prints the whole result
@@ -195,7 +195,7 @@ fn text(result: &Dict, key: &str) -> String {
     result.get(key).map(str_of).unwrap_or_default()
 }
 
-impl Reader for Minimal {
+impl EventSink for MinimalCallback {
     fn event(&mut self, event: &Event) {
         match event {
             Event::Result { step, outcome, .. } => {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 /// A change that a task makes to the play, besides its result.
 #[derive(Debug, Clone)]
-pub enum Effect {
+pub enum PlayEffect {
     /// `set_fact`: sets variables of a host.
     Set {
         /// The host.
@@ -49,7 +49,7 @@ pub enum Effect {
         parents: Vec<String>,
     },
     /// A dynamic include of tasks or of a role.
-    Expand(Box<Expand>),
+    Expand(Box<RenderedInclude>),
     /// `set_stats`: sets statistics.
     Stats {
         /// The values.
@@ -65,7 +65,7 @@ pub enum Effect {
 
 /// A dynamic include, with its templates rendered.
 #[derive(Debug, Clone)]
-pub struct Expand {
+pub struct RenderedInclude {
     /// The rendered arguments.
     pub args: Dict,
     /// Variables that only the included tasks see, such as `item`.
@@ -76,7 +76,7 @@ pub struct Expand {
 
 /// The outcome of a task on a host.
 #[derive(Debug, Clone)]
-pub struct Done {
+pub struct TaskResult {
     /// The status.
     pub status: Status,
     /// The whole result, including internal keys; see [`registered`].
@@ -86,7 +86,7 @@ pub struct Done {
     /// Whether it is a failure that `ignore_errors` or `ignore_unreachable` covers.
     pub ignored: bool,
     /// Changes to the play.
-    pub effects: Vec<Effect>,
+    pub effects: Vec<PlayEffect>,
     /// The error messages of a failure, with their positions.
     pub error: Option<Arc<ErrorChain>>,
     /// The host that the task was delegated to, as shown in output.
@@ -97,10 +97,10 @@ pub struct Done {
     pub register: Option<String>,
 }
 
-impl Done {
+impl TaskResult {
     /// The outcome of a task that failed before it did anything.
     pub fn failure(result: Dict, error: ErrorChain) -> Self {
-        Done {
+        TaskResult {
             status: Status::Failed,
             result: Arc::new(result),
             looped: false,

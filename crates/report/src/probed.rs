@@ -39,7 +39,7 @@ pub struct Outage {
 
 /// Results of all requests of one kind.
 #[derive(Debug, Clone, Default)]
-pub struct Tally {
+pub struct RequestCounts {
     /// Number of successful requests.
     pub count: u64,
     /// Duration of the slowest request that was not an outage, in milliseconds.
@@ -59,7 +59,7 @@ pub struct ProbeLine {
     pub outage: bool,
 }
 
-impl Tally {
+impl RequestCounts {
     /// Total duration of all outages, in milliseconds.
     pub fn total(&self) -> u64 {
         self.outages.iter().map(|outage| outage.took).sum()
@@ -140,18 +140,18 @@ fn seconds(ms: u64) -> String {
 
 /// The results for a cluster.
 #[derive(Debug, Clone)]
-pub struct Probed {
+pub struct ProbeResults {
     /// The cluster's name.
     pub cluster: String,
     /// Reads.
-    pub reads: Tally,
+    pub reads: RequestCounts,
     /// Writes.
-    pub writes: Tally,
+    pub writes: RequestCounts,
 }
 
-impl Probed {
+impl ProbeResults {
     /// The results of both kinds of requests.
-    pub fn tallies(&self) -> [(ProbeKind, &Tally); 2] {
+    pub fn tallies(&self) -> [(ProbeKind, &RequestCounts); 2] {
         [(ProbeKind::Read, &self.reads), (ProbeKind::Write, &self.writes)]
     }
 
@@ -167,7 +167,7 @@ mod tests {
 
     #[test]
     fn waiting_requests_are_reported_at_once() {
-        let mut tally = Tally::default();
+        let mut tally = RequestCounts::default();
         assert_eq!(tally.now(ProbeKind::Write), "no write yet");
         tally.note(0, Duration::from_millis(3), String::new, false);
         assert_eq!(tally.now(ProbeKind::Write), "writes without a gap");
@@ -183,7 +183,7 @@ mod tests {
 
     #[test]
     fn report_matches_the_measurement() {
-        let mut tally = Tally::default();
+        let mut tally = RequestCounts::default();
         assert_eq!(tally.sentence(ProbeKind::Read), "no client could read during the whole run");
         tally.note(0, Duration::from_millis(3), String::new, false);
         tally.note(100, Duration::from_millis(250), String::new, false);

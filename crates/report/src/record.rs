@@ -5,7 +5,7 @@
 //! **Invariant:** a record contains nothing that the terminal would not show. Secrets are masked and `no_log` results
 //! are censored before. Of a result, only the message, the difference (if requested) and the position are kept.
 
-use super::{Counts, Event, Outcome, Reader, Status, diff};
+use super::{Counts, Event, EventSink, ReportedResult, Status, diff};
 use crate::program::{Step, StepId};
 use indexmap::IndexMap;
 use quorate_value::{Value, str_of};
@@ -23,10 +23,10 @@ type StepTimes = (u64, u64, u32);
 /// Records when steps began and ended on hosts, independent of the order in which results are reported. Also records
 /// the states of clusters.
 #[derive(Debug)]
-pub struct Clock {
+pub struct StepClock {
     began: Instant,
     spans: Mutex<HashMap<(StepId, Arc<str>), StepTimes>>,
-    sightings: Mutex<Vec<Sighting>>,
+    sightings: Mutex<Vec<ClusterSample>>,
     /// Clusters that had no running member when they were first observed, until all their voters are healthy.
     starting: Mutex<HashSet<String>>,
 }
@@ -46,7 +46,7 @@ pub enum MemberState {
 
 /// The state of a cluster at a point in time.
 #[derive(Debug, Clone)]
-pub struct Sighting {
+pub struct ClusterSample {
     /// Milliseconds since the run began.
     pub at: u64,
     /// The cluster's name.
@@ -69,7 +69,7 @@ fn sort_members(members: &mut [(String, MemberState)]) {
     members.sort_by(|(a, _), (b, _)| (a.len(), a).cmp(&(b.len(), b)));
 }
 
-impl Sighting {
+impl ClusterSample {
     /// Summarises an observation. The time is set later. `known` has the hosts of members, by member ID and by
     /// `CLUSTER/NAME`, from earlier observations; this one adds to it.
     pub fn of(
@@ -92,7 +92,7 @@ impl Sighting {
                 MemberState::Away
             } else if seen.leader.is_some() && member.id == seen.leader {
                 MemberState::Leader
-            } else if member.role == quorate_etcd::Role::Learner {
+            } else if member.role == quorate_etcd::MemberRole::Learner {
                 MemberState::Learner
             } else {
                 MemberState::Voter
@@ -101,13 +101,13 @@ impl Sighting {
         let mut members: Vec<(String, MemberState)> = seen
             .members
             .iter()
-            .filter(|member| member.role != quorate_etcd::Role::Unlisted)
+            .filter(|member| member.role != quorate_etcd::MemberRole::Unlisted)
             .map(|member| (label(member), state(member)))
             .collect();
         sort_members(&mut members);
         let voters = seen.voters().count();
         let healthy = seen.voters().filter(|voter| voter.serves(max_lag)).count();
-        Sighting {
+        ClusterSample {
             at: 0,
             cluster: cluster.to_owned(),
             members,
@@ -119,7 +119,7 @@ impl Sighting {
     }
 
     /// Whether another observation shows the same state.
-    pub fn same_as(&self, other: &Sighting) -> bool {
+    pub fn same_as(&self, other: &ClusterSample) -> bool {
         (&self.cluster, &self.members, self.healthy, self.voters)
             == (&other.cluster, &other.members, other.healthy, other.voters)
     }
@@ -127,7 +127,7 @@ impl Sighting {
 
 /// An earlier run of the same playbook, and the differences.
 #[derive(Debug, Clone, Default)]
-pub struct Earlier {
+pub struct EarlierRun {
     /// The ID of the run, as shown to the user.
     pub id: String,
     /// When it began, in seconds since 1970.
@@ -157,9 +157,9 @@ pub struct Origin {
     pub hosts: Vec<Arc<str>>,
 }
 
-impl Default for Clock {
+impl Default for StepClock {
     fn default() -> Self {
-        Clock {
+        StepClock {
             began: Instant::now(),
             spans: Mutex::default(),
             sightings: Mutex::default(),
@@ -168,7 +168,7 @@ impl Default for Clock {
     }
 }
 
-impl Clock {
+impl StepClock {
     fn now(&self) -> u64 {
         self.began.elapsed().as_millis() as u64
     }
@@ -189,7 +189,7 @@ impl Clock {
 
     /// Records the state of a cluster. `known` has the hosts of members by `CLUSTER/NAME`: earlier observations may
     /// have had only the members' names, which are now replaced.
-    pub fn saw(&self, mut seen: Sighting, known: &HashMap<String, String>) {
+    pub fn record_cluster(&self, mut seen: ClusterSample, known: &HashMap<String, String>) {
         seen.at = self.now();
         let mut all = self.sightings.lock().unwrap_or_else(PoisonError::into_inner);
         for last in all.iter_mut().filter(|last| last.cluster == seen.cluster) {
@@ -219,7 +219,7 @@ impl Clock {
     }
 
     /// The recorded states of clusters.
-    pub(super) fn sightings(&self) -> Vec<Sighting> {
+    pub(super) fn sightings(&self) -> Vec<ClusterSample> {
         self.sightings.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -235,7 +235,7 @@ impl Clock {
 
 /// The result of a task on a host.
 #[derive(Debug, Clone)]
-pub struct Cell {
+pub struct HostResult {
     /// The status.
     pub status: Status,
     /// Whether it is a failure that the task ignores.
@@ -264,7 +264,7 @@ pub struct TaskRecord {
     /// Its tags.
     pub tags: Vec<String>,
     /// Results by host, in the order in which they were reported.
-    pub hosts: IndexMap<Arc<str>, Cell>,
+    pub hosts: IndexMap<Arc<str>, HostResult>,
 }
 
 /// A play, or a batch of its hosts.
@@ -292,11 +292,11 @@ pub struct RunRecord {
     /// The messages of steps that the guard refused.
     pub refusals: Vec<String>,
     /// Results of `--probe`.
-    pub probes: Vec<Arc<super::probed::Probed>>,
+    pub probes: Vec<Arc<super::probed::ProbeResults>>,
     /// States of the clusters over time.
-    pub sightings: Vec<Sighting>,
+    pub sightings: Vec<ClusterSample>,
     /// The previous run of the same playbook.
-    pub earlier: Option<Earlier>,
+    pub earlier: Option<EarlierRun>,
     /// Where variables were defined.
     pub origins: Vec<Origin>,
     /// Counts by host.
@@ -309,13 +309,13 @@ pub struct RunRecord {
 pub struct Recorder {
     /// The record so far.
     pub record: Arc<Mutex<RunRecord>>,
-    clock: Arc<Clock>,
+    clock: Arc<StepClock>,
     lines: Option<std::fs::File>,
 }
 
 impl Recorder {
     /// Creates a recorder. If there is a file for JSON lines, each event is written to it at once.
-    pub fn new(clock: Arc<Clock>, lines: Option<std::fs::File>) -> Self {
+    pub fn new(clock: Arc<StepClock>, lines: Option<std::fs::File>) -> Self {
         let at = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
         let record = Arc::new(Mutex::new(RunRecord { at, ..RunRecord::default() }));
         let mut recorder = Recorder { record, clock, lines };
@@ -333,7 +333,7 @@ impl Recorder {
         }
     }
 
-    fn result(&mut self, step: &Arc<Step>, outcome: &Outcome) {
+    fn result(&mut self, step: &Arc<Step>, outcome: &ReportedResult) {
         let (from, to, barriers) = self.clock.take(step.id, &outcome.host);
         let failed = matches!(outcome.status, Status::Failed | Status::Unreachable);
         let message = match (&outcome.error, failed) {
@@ -359,7 +359,7 @@ impl Recorder {
         };
         let wanted = outcome.result.get("_ansible_diff").is_some_and(Value::is_truthy);
         let shown = outcome.result.get("diff").filter(|_| wanted).map(diff::render).unwrap_or_default();
-        let cell = Cell {
+        let cell = HostResult {
             status: outcome.status,
             ignored: outcome.ignored,
             from,
@@ -391,7 +391,7 @@ pub fn word(status: Status) -> &'static str {
     }
 }
 
-impl Reader for Recorder {
+impl EventSink for Recorder {
     fn event(&mut self, event: &Event) {
         let shared = self.record.clone();
         let record = || shared.lock().unwrap_or_else(PoisonError::into_inner);
@@ -429,7 +429,7 @@ impl Reader for Recorder {
                 self.write_event(serde_json::json!({"event": "refused", "text": text}));
             }
             Event::Probed(probed) => {
-                let probe_summary = |tally: &super::probed::Tally| {
+                let probe_summary = |tally: &super::probed::RequestCounts| {
                     let outages: Vec<serde_json::Value> = tally
                         .outages
                         .iter()
@@ -480,17 +480,17 @@ impl Reader for Recorder {
 mod tests {
     use super::*;
     use crate::playbook::Task;
-    use crate::program::{Context, steps::implicit_step};
+    use crate::program::{StepContext, steps::implicit_step};
     use quorate_value::{Dict, Span, dict};
     use std::collections::BTreeSet;
 
     #[test]
     fn events_are_recorded_and_match_the_schema() {
-        let clock = Arc::new(Clock::default());
+        let clock = Arc::new(StepClock::default());
         let file = tempfile::NamedTempFile::new().unwrap();
         let mut recorder = Recorder::new(clock.clone(), Some(file.reopen().unwrap()));
         let task = Task::plain("Write", "ansible.builtin.copy", Dict::new(), Span::default());
-        let step = implicit_step(task, &Arc::new(Context::default()), vec!["conf".into()]);
+        let step = implicit_step(task, &Arc::new(StepContext::default()), vec!["conf".into()]);
         let host: Arc<str> = Arc::from("a");
         recorder.event(&Event::PlaybookStarted { path: "p.yml".into(), plays: 1 });
         recorder.event(&Event::PlayStarted { name: "etcd".into(), check: false });
@@ -501,7 +501,7 @@ mod tests {
             "failed" => true, "msg" => "no room", "_ansible_diff" => true,
             "diff" => dict! {"before" => "a\n", "after" => "b\n"},
         };
-        let outcome = Outcome {
+        let outcome = ReportedResult {
             host: host.clone(),
             delegate: None,
             status: Status::Failed,
@@ -512,8 +512,9 @@ mod tests {
         recorder.event(&Event::Result { step, looped: false, outcome });
         let mut recap = super::super::Recap::default();
         recap.hosts.insert(host.clone(), Counts { failed: 1, ..Counts::default() });
-        let tally = crate::probed::Tally::default();
-        let probed = crate::probed::Probed { cluster: "etcd".into(), reads: tally.clone(), writes: tally };
+        let tally = crate::probed::RequestCounts::default();
+        let probed =
+            crate::probed::ProbeResults { cluster: "etcd".into(), reads: tally.clone(), writes: tally };
         recorder.event(&Event::Probed(Arc::new(probed)));
         recorder.event(&Event::Finished(recap));
         let record = recorder.record.lock().unwrap().clone();
@@ -545,8 +546,8 @@ mod tests {
 
     #[test]
     fn cluster_states_begin_with_the_first_member_and_use_host_names() {
-        let clock = Clock::default();
-        let seen = |members: &[&str]| Sighting {
+        let clock = StepClock::default();
+        let seen = |members: &[&str]| ClusterSample {
             at: 0,
             cluster: "etcd".into(),
             members: members.iter().map(|name| ((*name).to_owned(), MemberState::Voter)).collect(),
@@ -556,11 +557,11 @@ mod tests {
             starting: false,
         };
         let mut known = HashMap::new();
-        clock.saw(seen(&[]), &known);
-        clock.saw(seen(&["etcd-1", "10.10.10.11"]), &known);
+        clock.record_cluster(seen(&[]), &known);
+        clock.record_cluster(seen(&["etcd-1", "10.10.10.11"]), &known);
         known.insert("etcd/etcd-1".to_owned(), "10.10.10.10".to_owned());
-        clock.saw(seen(&["10.10.10.10", "10.10.10.11"]), &known);
-        clock.saw(seen(&[]), &known);
+        clock.record_cluster(seen(&["10.10.10.10", "10.10.10.11"]), &known);
+        clock.record_cluster(seen(&[]), &known);
         let all = clock.sightings.lock().unwrap();
         let names: Vec<Vec<&str>> =
             all.iter().map(|seen| seen.members.iter().map(|(name, _)| name.as_str()).collect()).collect();

@@ -1,7 +1,7 @@
 //! Renders templates over 10,000 items and prints the times. Usage: `bench TEMPLATES.json`, a mapping of names to
 //! templates.
 
-use quorate_template::{Context, Engine};
+use quorate_template::{Engine, RenderContext};
 use quorate_value::{Span, Str, Value, dict};
 use std::io::Write as _;
 
@@ -22,7 +22,7 @@ fn main() -> std::io::Result<()> {
         "items_" => items.trusted(), "scheme" => "https",
         "suffix" => Str::written("{{ scheme }}-x", Span::default()),
     };
-    let (engine, ctx) = (Engine::default(), Context::new(&scope));
+    let (engine, ctx) = (Engine::default(), RenderContext::new(&scope));
     let mut out = std::io::stdout().lock();
     for (name, template) in templates.as_dict().into_iter().flatten() {
         let text = Str::written(template.as_str().unwrap_or(""), Span::default());

@@ -2,7 +2,7 @@
 //!
 //! Usage: `eval VARS.json < templates`. In a line that begins with `N:`, `\n` means a newline.
 
-use quorate_template::{Context, Engine};
+use quorate_template::{Engine, RenderContext};
 use quorate_value::{Span, Str, Value};
 use std::io::{BufRead as _, Write as _};
 
@@ -13,7 +13,7 @@ fn main() -> std::io::Result<()> {
     let empty = quorate_value::Dict::new();
     let scope = vars.as_dict().unwrap_or(&empty);
     let engine = Engine::default();
-    let ctx = Context::new(scope);
+    let ctx = RenderContext::new(scope);
     let mut out = std::io::stdout().lock();
     for line in std::io::stdin().lock().lines() {
         let line = line?;

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 /// What a template reads: variables, lookups, plug-ins and other templates.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Reads {
+pub struct TemplateReads {
     /// Names of variables.
     pub names: BTreeSet<Arc<str>>,
     /// Paths below variables, such as `["hostvars", "db1", "port"]`. A step that is computed is `None`.
@@ -24,7 +24,7 @@ pub struct Reads {
     pub templates: bool,
 }
 
-impl Reads {
+impl TemplateReads {
     /// Whether the result is always the same.
     pub fn is_constant(&self) -> bool {
         const VARYING: [&str; 3] = ["random", "shuffle", "password_hash"];
@@ -38,7 +38,7 @@ impl Reads {
     }
 
     /// Adds what `other` reads.
-    pub fn add(&mut self, other: &Reads) {
+    pub fn add(&mut self, other: &TemplateReads) {
         self.names.extend(other.names.iter().cloned());
         self.paths.extend(other.paths.iter().cloned());
         self.lookups.extend(other.lookups.iter().cloned());
@@ -52,8 +52,8 @@ impl Reads {
 const GLOBALS: [&str; 9] =
     ["range", "dict", "namespace", "cycler", "joiner", "omit", "undef", "super", "self"];
 
-pub(crate) fn reads_of_tree(tree: &Tree) -> Reads {
-    let mut walk = Walk { reads: Reads::default(), scopes: vec![BTreeSet::new()] };
+pub(crate) fn reads_of_tree(tree: &SyntaxTree) -> TemplateReads {
+    let mut walk = Walk { reads: TemplateReads::default(), scopes: vec![BTreeSet::new()] };
     walk.body(&tree.body);
     for block in tree.blocks.values() {
         walk.scoped(|walk| walk.body(&block.body));
@@ -61,19 +61,19 @@ pub(crate) fn reads_of_tree(tree: &Tree) -> Reads {
     walk.reads
 }
 
-pub(crate) fn reads_of_expr(expr: &Expr) -> Reads {
-    let mut walk = Walk { reads: Reads::default(), scopes: vec![BTreeSet::new()] };
+pub(crate) fn reads_of_expr(expr: &Expr) -> TemplateReads {
+    let mut walk = Walk { reads: TemplateReads::default(), scopes: vec![BTreeSet::new()] };
     walk.expr(expr);
     walk.reads
 }
 
-pub(crate) fn reads_of_value(engine: &Engine, value: &Value) -> Result<Reads> {
-    let mut reads = Reads::default();
+pub(crate) fn reads_of_value(engine: &Engine, value: &Value) -> Result<TemplateReads> {
+    let mut reads = TemplateReads::default();
     collect(engine, value, &mut reads)?;
     Ok(reads)
 }
 
-fn collect(engine: &Engine, value: &Value, reads: &mut Reads) -> Result<()> {
+fn collect(engine: &Engine, value: &Value, reads: &mut TemplateReads) -> Result<()> {
     match value {
         Value::Str(text) if text.is_template() => reads.add(engine.compile(text)?.reads()),
         Value::List(items) => items.iter().try_for_each(|item| collect(engine, item, reads))?,
@@ -84,7 +84,7 @@ fn collect(engine: &Engine, value: &Value, reads: &mut Reads) -> Result<()> {
 }
 
 struct Walk {
-    reads: Reads,
+    reads: TemplateReads,
     /// Names that the template itself sets, for each scope.
     scopes: Vec<BTreeSet<Arc<str>>>,
 }
@@ -106,11 +106,11 @@ impl Walk {
         self.scopes.iter().any(|scope| scope.contains(name))
     }
 
-    fn target(&mut self, target: &Target) {
+    fn target(&mut self, target: &AssignTarget) {
         match target {
-            Target::Name(name) => self.bind(name),
-            Target::Attr(name, ..) => self.name(name),
-            Target::Tuple(targets, _) => targets.iter().for_each(|target| self.target(target)),
+            AssignTarget::Name(name) => self.bind(name),
+            AssignTarget::Attr(name, ..) => self.name(name),
+            AssignTarget::Tuple(targets, _) => targets.iter().for_each(|target| self.target(target)),
         }
     }
 
@@ -389,7 +389,7 @@ mod tests {
     use super::*;
     use quorate_value::{Span, Str};
 
-    fn reads(text: &str) -> Reads {
+    fn reads(text: &str) -> TemplateReads {
         Engine::default().compile(&Str::written(text, Span::default())).unwrap().reads().clone()
     }
 

@@ -4,7 +4,7 @@
 //! `eval`.
 
 use crate::filters::Filter;
-use crate::tests::Test;
+use crate::jinja_tests::Test;
 use quorate_value::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -146,10 +146,10 @@ pub(crate) struct TestCall {
 
 /// The target of an assignment.
 #[derive(Debug, Clone)]
-pub(crate) enum Target {
+pub(crate) enum AssignTarget {
     Name(Arc<str>),
     Attr(Arc<str>, Arc<str>, Loc),
-    Tuple(Vec<Target>, Loc),
+    Tuple(Vec<AssignTarget>, Loc),
 }
 
 #[derive(Debug, Clone)]
@@ -166,7 +166,7 @@ pub(crate) struct Macro {
 
 #[derive(Debug, Clone)]
 pub(crate) struct For {
-    pub(crate) target: Target,
+    pub(crate) target: AssignTarget,
     pub(crate) iter: Expr,
     pub(crate) filter: Option<Expr>,
     pub(crate) body: Vec<Stmt>,
@@ -176,7 +176,7 @@ pub(crate) struct For {
 }
 
 #[derive(Debug, Clone)]
-pub(crate) struct Include {
+pub(crate) struct IncludeStmt {
     pub(crate) template: Expr,
     pub(crate) ignore_missing: bool,
     pub(crate) with_context: bool,
@@ -208,15 +208,15 @@ pub(crate) enum Stmt {
     Print(Expr),
     For(Arc<For>),
     If(Vec<(Expr, Vec<Stmt>)>, Vec<Stmt>),
-    Set(Target, Expr),
-    SetBlock(Target, Vec<FilterCall>, Vec<Stmt>),
+    Set(AssignTarget, Expr),
+    SetBlock(AssignTarget, Vec<FilterCall>, Vec<Stmt>),
     Macro(Arc<Macro>),
     CallBlock(Expr, Arc<Macro>),
     FilterBlock(Vec<FilterCall>, Vec<Stmt>),
-    With(Vec<(Target, Expr)>, Vec<Stmt>),
+    With(Vec<(AssignTarget, Expr)>, Vec<Stmt>),
     Block(Arc<str>, bool),
     Extends(Expr),
-    Include(Box<Include>, Loc),
+    Include(Box<IncludeStmt>, Loc),
     Import(Box<Import>, Loc),
     Do(Expr),
     Break,
@@ -225,7 +225,7 @@ pub(crate) enum Stmt {
 
 /// A whole template.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Tree {
+pub(crate) struct SyntaxTree {
     pub(crate) body: Vec<Stmt>,
     pub(crate) blocks: BTreeMap<Arc<str>, Arc<BlockDef>>,
     pub(crate) extends: bool,

@@ -1,10 +1,10 @@
 //! Dates and durations like those of Python's `datetime`: in the proleptic Gregorian calendar, and without an offset
 //! from UTC unless the input had one.
 //!
-//! Not here: the current time and the local time zone, which come from [`crate::World`].
+//! Not here: the current time and the local time zone, which come from [`crate::Surroundings`].
 
 use crate::error::{Error, Result};
-use quorate_value::date::Parts;
+use quorate_value::date::DateParts;
 use quorate_value::{Str, Value};
 use std::fmt::Write as _;
 
@@ -110,7 +110,7 @@ impl DateTime {
         if !text.is_date() {
             return None;
         }
-        let parts = Parts::of(text)?;
+        let parts = DateParts::of(text)?;
         let ([year, month, day], [hour, minute, second, micro]) =
             (parts.date, parts.time.unwrap_or_default());
         let moment = DateTime::of([year, month, day, hour, minute, second, micro], parts.offset).ok()?;
@@ -209,7 +209,7 @@ impl DateTime {
     pub(crate) fn repr(&self) -> String {
         let [year, month, day, hour, minute, second, micro] = self.parts();
         let time = (!self.date_only).then_some([hour, minute, second, micro]);
-        Parts { date: [year, month, day], time, offset: self.offset }.repr()
+        DateParts { date: [year, month, day], time, offset: self.offset }.repr()
     }
 
     /// `strftime` with glibc's directives and flags. `zone` has the clock's name and offset, for a time without an

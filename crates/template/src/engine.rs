@@ -1,16 +1,16 @@
 //! The entry point of this crate: compiles templates, keeps them, and renders them.
 //!
-//! An [`Engine`] is shared by all threads. A rendering runs on one thread, with the variables and the [`crate::World`]
-//! of a [`Context`]. **Invariant:** text that is not trusted is never compiled here.
+//! An [`Engine`] is shared by all threads. A rendering runs on one thread, with the variables and the [`crate::Surroundings`]
+//! of a [`RenderContext`]. **Invariant:** text that is not trusted is never compiled here.
 
-use crate::analysis::{Reads, reads_of_expr, reads_of_tree, reads_of_value};
-use crate::ast::{Expr, Loc, Tree};
-use crate::error::{Error, Kind, Place, Result};
-use crate::eval::{Env, Frame, Out, Vm};
-use crate::host::{Context, Source};
-use crate::lexer::Style;
+use crate::analysis::{TemplateReads, reads_of_expr, reads_of_tree, reads_of_value};
+use crate::ast::{Expr, Loc, SyntaxTree};
+use crate::error::{Error, Result, TemplateErrorKind, TemplatePosition};
+use crate::eval::{Env, Frame, RenderOutput, Vm};
+use crate::host::{RenderContext, TemplateSource};
+use crate::lexer::TemplateSyntax;
 use crate::parser::{parse_bare, parse_template};
-use crate::rt::{Realm, V};
+use crate::rt::{RenderScope, V};
 use quorate_value::{Span, Str, Value, str_of};
 use std::collections::HashMap;
 use std::rc::Rc;
@@ -18,11 +18,11 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 /// Options of an engine.
 #[derive(Debug, Clone, Default)]
-pub struct Options {
+pub struct EngineOptions {
     /// `ALLOW_BROKEN_CONDITIONALS`: whether the result of a condition may be something other than a boolean.
     pub allow_broken_conditionals: bool,
     /// The style of templates in YAML. `jinja2_extensions` change it.
-    pub style: Style,
+    pub style: TemplateSyntax,
 }
 
 /// A compiled template or expression. Immutable, shared between threads.
@@ -32,17 +32,17 @@ pub struct Template {
     /// The byte at which the template begins, after a header.
     begin: usize,
     name: Option<Arc<str>>,
-    style: Arc<Style>,
+    style: Arc<TemplateSyntax>,
     /// The line end for newlines at the end of the result. A header does not change it.
     newline: Arc<str>,
     code: Code,
     renders_literals: bool,
-    reads: Reads,
+    reads: TemplateReads,
 }
 
 #[derive(Debug)]
 enum Code {
-    Tree(Tree),
+    Tree(SyntaxTree),
     Expr(Expr),
 }
 
@@ -58,12 +58,12 @@ impl Template {
     }
 
     /// Its style.
-    pub fn style(&self) -> &Style {
+    pub fn style(&self) -> &TemplateSyntax {
         &self.style
     }
 
     /// What it reads: variables, lookups, other templates.
-    pub fn reads(&self) -> &Reads {
+    pub fn reads(&self) -> &TemplateReads {
         &self.reads
     }
 
@@ -72,8 +72,8 @@ impl Template {
         self.reads.is_constant()
     }
 
-    pub(crate) fn tree(&self) -> &Tree {
-        static EMPTY: std::sync::LazyLock<Tree> = std::sync::LazyLock::new(Tree::default);
+    pub(crate) fn tree(&self) -> &SyntaxTree {
+        static EMPTY: std::sync::LazyLock<SyntaxTree> = std::sync::LazyLock::new(SyntaxTree::default);
         match &self.code {
             Code::Tree(tree) => tree,
             Code::Expr(_) => &EMPTY,
@@ -91,8 +91,8 @@ impl Template {
         self.renders_literals
     }
 
-    pub(crate) fn place(&self, loc: Loc) -> Place {
-        Place {
+    pub(crate) fn place(&self, loc: Loc) -> TemplatePosition {
+        TemplatePosition {
             template: self.name.clone(),
             origin: Span::default(),
             text: Arc::clone(&self.text),
@@ -121,23 +121,23 @@ const MAX_CACHED: usize = 50_000;
 
 /// Compiles and renders templates.
 pub struct Engine {
-    options: Options,
-    style: Arc<Style>,
+    options: EngineOptions,
+    style: Arc<TemplateSyntax>,
     templates: RwLock<Cache>,
     expressions: RwLock<Cache>,
     conditions: RwLock<Cache>,
-    files: RwLock<HashMap<(Arc<str>, Arc<str>, Style, bool), Arc<Template>>>,
+    files: RwLock<HashMap<(Arc<str>, Arc<str>, TemplateSyntax, bool), Arc<Template>>>,
 }
 
 impl Default for Engine {
     fn default() -> Self {
-        Engine::new(Options::default())
+        Engine::new(EngineOptions::default())
     }
 }
 
 impl Engine {
     /// Creates an engine without compiled templates.
-    pub fn new(options: Options) -> Self {
+    pub fn new(options: EngineOptions) -> Self {
         let style = Arc::new(options.style.clone());
         Engine {
             options,
@@ -150,7 +150,7 @@ impl Engine {
     }
 
     /// The options of this engine.
-    pub fn options(&self) -> &Options {
+    pub fn options(&self) -> &EngineOptions {
         &self.options
     }
 
@@ -175,7 +175,7 @@ impl Engine {
                 Code::Tree(parse_template(&text, &own, begin)?)
             }
             Form::Expression | Form::Condition => {
-                let style = Style { escapes_in_output: true, ..(*self.style).clone() };
+                let style = TemplateSyntax { escapes_in_output: true, ..(*self.style).clone() };
                 Code::Expr(parse_bare(&text, &style)?)
             }
         };
@@ -224,16 +224,25 @@ impl Engine {
     }
 
     /// Compiles a template file.
-    pub fn compile_source(&self, source: &Source, style: &Style) -> Result<Arc<Template>> {
+    pub fn compile_source(&self, source: &TemplateSource, style: &TemplateSyntax) -> Result<Arc<Template>> {
         self.compile_file(source, style, true)
     }
 
     /// Compiles a template file that another one includes. A header in it is ordinary text.
-    pub(crate) fn compile_part(&self, source: &Source, style: &Style) -> Result<Arc<Template>> {
+    pub(crate) fn compile_part(
+        &self,
+        source: &TemplateSource,
+        style: &TemplateSyntax,
+    ) -> Result<Arc<Template>> {
         self.compile_file(source, style, false)
     }
 
-    fn compile_file(&self, source: &Source, style: &Style, header: bool) -> Result<Arc<Template>> {
+    fn compile_file(
+        &self,
+        source: &TemplateSource,
+        style: &TemplateSyntax,
+        header: bool,
+    ) -> Result<Arc<Template>> {
         let text = source.text.shared().cloned().unwrap_or_else(|| Arc::from(""));
         let key = (Arc::clone(&source.name), Arc::clone(&text), style.clone(), header);
         if let Some(found) = self.files.read().unwrap_or_else(PoisonError::into_inner).get(&key) {
@@ -268,7 +277,7 @@ impl Engine {
 
     /// Renders all templates in a value. `omit` is removed from lists and mappings, but returned if it is the whole
     /// result.
-    pub fn render_value(&self, value: &Value, ctx: &Context) -> Result<Value> {
+    pub fn render_value(&self, value: &Value, ctx: &RenderContext) -> Result<Value> {
         match value {
             Value::Str(text) if !text.is_template() => return Ok(value.clone()),
             Value::Null | Value::Bool(_) | Value::Int(_) | Value::Big(_) | Value::Float(_) | Value::Omit => {
@@ -278,40 +287,60 @@ impl Engine {
         }
         let vm = Vm::new(self, *ctx);
         let result = match value {
-            Value::Str(text) => vm.render_nested(text, &Realm::Root).and_then(|found| vm.finalize(&found)),
-            other => vm.finish_shared(other, &Realm::Root, 0),
+            Value::Str(text) => {
+                vm.render_nested(text, &RenderScope::Root).and_then(|found| vm.finalize(&found))
+            }
+            other => vm.finish_shared(other, &RenderScope::Root, 0),
         };
         result.map_err(|error| self.explain(error, ctx))
     }
 
     /// Renders a string and returns the native value. Text without a template is returned unchanged.
-    pub fn render_str(&self, text: &Str, ctx: &Context) -> Result<Value> {
+    pub fn render_str(&self, text: &Str, ctx: &RenderContext) -> Result<Value> {
         self.render_value(&Value::Str(text.clone()), ctx)
     }
 
     /// Renders a template file. The result is text, or a native value if the template consists of a single expression.
     ///
     /// A first line `#jinja2: key: value, ...` changes the style.
-    pub fn render_file(&self, source: &Source, style: &Style, ctx: &Context) -> Result<Value> {
+    pub fn render_file(
+        &self,
+        source: &TemplateSource,
+        style: &TemplateSyntax,
+        ctx: &RenderContext,
+    ) -> Result<Value> {
         check_trusted(&source.text)?;
         let vm = Vm::new(self, *ctx);
         self.render_source(&vm, source, style).map_err(|error| self.explain(error, ctx))
     }
 
     /// Renders a template file as text, as the `template` module writes it.
-    pub fn render_text(&self, source: &Source, style: &Style, ctx: &Context) -> Result<Str> {
+    pub fn render_text(
+        &self,
+        source: &TemplateSource,
+        style: &TemplateSyntax,
+        ctx: &RenderContext,
+    ) -> Result<Str> {
         Ok(match self.render_file(source, style, ctx)? {
             Value::Str(text) => text,
             Value::Null => Str::default(),
             Value::Omit => {
-                return Err(Error::new(Kind::Omitted, "A template was resolved to an Omit scalar."));
+                return Err(Error::new(
+                    TemplateErrorKind::Omitted,
+                    "A template was resolved to an Omit scalar.",
+                ));
             }
             other if other.holds_secret() => Str::from(str_of(&other)).secret(),
             other => Str::from(str_of(&other)),
         })
     }
 
-    pub(crate) fn render_source(&self, vm: &Vm, source: &Source, style: &Style) -> Result<Value> {
+    pub(crate) fn render_source(
+        &self,
+        vm: &Vm,
+        source: &TemplateSource,
+        style: &TemplateSyntax,
+    ) -> Result<Value> {
         let template = self.compile_source(source, style)?;
         let plain = |tag: &String| tag.is_empty() || !source.text.contains(tag.as_str());
         let style = template.style();
@@ -326,9 +355,9 @@ impl Engine {
             return Ok(Value::Str(if source.text.is_secret() { text.secret() } else { text }));
         }
         let top = Rc::new(Env::default());
-        let frame = Frame::new(&template, Realm::Root, Rc::clone(&top), source.text.span());
+        let frame = Frame::new(&template, RenderScope::Root, Rc::clone(&top), source.text.span());
         let (value, secret) = vm.track_secrets(|| {
-            let mut out = Out::default();
+            let mut out = RenderOutput::default();
             vm.run_body(&frame, &top, &mut out)?;
             Ok(out.finish())
         })?;
@@ -338,7 +367,7 @@ impl Engine {
     }
 
     /// Evaluates a bare expression.
-    pub fn eval_expression(&self, text: &Str, ctx: &Context) -> Result<Value> {
+    pub fn eval_expression(&self, text: &Str, ctx: &RenderContext) -> Result<Value> {
         let template = self.compile_expression(text)?;
         let vm = Vm::new(self, *ctx);
         let result = self.expression(&vm, &template, text.span());
@@ -351,18 +380,18 @@ impl Engine {
 
     fn expression(&self, vm: &Vm, template: &Arc<Template>, origin: Span) -> Result<(V, bool)> {
         let top = Rc::new(Env::default());
-        let frame = Frame::new(template, Realm::Root, Rc::clone(&top), origin);
+        let frame = Frame::new(template, RenderScope::Root, Rc::clone(&top), origin);
         vm.track_secrets(|| match template.expr() {
             Some(expr) => vm.eval(expr, &frame, &top),
-            None => vm.run_template(template, Realm::Root, origin),
+            None => vm.run_template(template, RenderScope::Root, origin),
         })
     }
 
     /// Evaluates a condition: `when`, `failed_when`, `changed_when`, `until`, `that`.
     ///
     /// A boolean is returned as it is, and text is evaluated as a bare expression. The result must be a boolean, unless
-    /// [`Options::allow_broken_conditionals`] is set.
-    pub fn condition(&self, condition: &Value, ctx: &Context) -> Result<bool> {
+    /// [`EngineOptions::allow_broken_conditionals`] is set.
+    pub fn condition(&self, condition: &Value, ctx: &RenderContext) -> Result<bool> {
         let vm = Vm::new(self, *ctx);
         self.eval_condition(&vm, condition).map_err(|error| {
             let error = as_expression_error(error);
@@ -384,10 +413,10 @@ impl Engine {
             other => {
                 let message = "Conditional expressions must be strings.";
                 if !broken {
-                    return Err(Error::new(Kind::Conditional, message));
+                    return Err(Error::new(TemplateErrorKind::Conditional, message));
                 }
                 vm.deprecated(message);
-                let value = vm.finish_shared(other, &Realm::Root, 0)?;
+                let value = vm.finish_shared(other, &RenderScope::Root, 0)?;
                 return Ok(value.is_truthy());
             }
         };
@@ -395,7 +424,7 @@ impl Engine {
         if trimmed.is_empty() {
             if !broken {
                 let message = "Empty conditional expressions are not allowed.";
-                return Err(Error::new(Kind::Conditional, message));
+                return Err(Error::new(TemplateErrorKind::Conditional, message));
             }
             vm.deprecated("Empty conditional expression was evaluated as True.");
             return Ok(true);
@@ -408,7 +437,7 @@ impl Engine {
             || (open.into_iter().any(|tag| trimmed.starts_with(tag.as_str()))
                 && close.into_iter().any(|tag| trimmed.ends_with(tag.as_str())));
         let found = if is_template {
-            let found = vm.render_nested(text, &Realm::Root)?;
+            let found = vm.render_nested(text, &RenderScope::Root)?;
             match vm.finalize(&found)? {
                 Value::Str(inner) => {
                     check_trusted(&inner)?;
@@ -430,7 +459,9 @@ impl Engine {
         };
         match found {
             Value::Bool(flag) => Ok(flag),
-            Value::Omit => Err(Error::new(Kind::Omitted, "A template was resolved to an Omit scalar.")),
+            Value::Omit => {
+                Err(Error::new(TemplateErrorKind::Omitted, "A template was resolved to an Omit scalar."))
+            }
             other => {
                 let truth = other.is_truthy();
                 let written = other.as_text().map(Str::span).filter(|span| span.is_known());
@@ -441,7 +472,7 @@ impl Engine {
                     written.unwrap_or(text.span())
                 );
                 if !broken {
-                    return Err(Error::new(Kind::Conditional, message));
+                    return Err(Error::new(TemplateErrorKind::Conditional, message));
                 }
                 vm.deprecated(message);
                 Ok(truth)
@@ -450,12 +481,12 @@ impl Engine {
     }
 
     /// What the templates in a value read.
-    pub fn reads(&self, value: &Value) -> Result<Reads> {
+    pub fn reads(&self, value: &Value) -> Result<TemplateReads> {
         reads_of_value(self, value)
     }
 
     /// Adds existing names that are similar to a missing variable.
-    fn explain(&self, error: Error, ctx: &Context) -> Error {
+    fn explain(&self, error: Error, ctx: &RenderContext) -> Error {
         match error.name() {
             Some(name) if error.is_undefined() && error.similar().is_empty() => {
                 let similar = crate::analysis::similar_names(name, ctx.scope.names());
@@ -476,8 +507,10 @@ pub(crate) fn normalize_line_ends(text: &Arc<str>) -> Arc<str> {
 
 fn as_expression_error(error: Error) -> Error {
     match error.kind() {
-        Kind::Runtime if error.via().is_empty() => error.with_kind(Kind::ExpressionRuntime),
-        Kind::Undecryptable => error.with_kind(Kind::UndecryptableExpression),
+        TemplateErrorKind::Runtime if error.via().is_empty() => {
+            error.with_kind(TemplateErrorKind::ExpressionRuntime)
+        }
+        TemplateErrorKind::Undecryptable => error.with_kind(TemplateErrorKind::UndecryptableExpression),
         _ => error,
     }
 }
@@ -486,5 +519,5 @@ fn check_trusted(text: &Str) -> Result<()> {
     if text.is_trusted() {
         return Ok(());
     }
-    Err(Error::new(Kind::Untrusted, "Encountered untrusted template or expression."))
+    Err(Error::new(TemplateErrorKind::Untrusted, "Encountered untrusted template or expression."))
 }

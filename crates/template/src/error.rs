@@ -13,24 +13,24 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// The kind of a plug-in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Plugin {
+pub enum PluginKind {
     Filter,
     Test,
 }
 
-impl Plugin {
+impl PluginKind {
     /// The kind as a word.
     pub fn word(self) -> &'static str {
         match self {
-            Plugin::Filter => "filter",
-            Plugin::Test => "test",
+            PluginKind::Filter => "filter",
+            PluginKind::Test => "test",
         }
     }
 }
 
 /// The kind of an error.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Kind {
+pub enum TemplateErrorKind {
     /// The template has a syntax error.
     Syntax,
     /// An expression (`when`, `that`, ...) has a syntax error.
@@ -67,7 +67,7 @@ pub enum Kind {
 
 /// A position in a template.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Place {
+pub struct TemplatePosition {
     /// The template's name, if it is a file.
     pub template: Option<Arc<str>>,
     /// The position in a source file at which the template's text begins, if it is known.
@@ -80,7 +80,7 @@ pub struct Place {
     pub end: usize,
 }
 
-impl Place {
+impl TemplatePosition {
     /// Line and column in the template's text, both counted from 1, the column in characters.
     pub fn position(&self) -> (u32, u32) {
         let before = self.text.get(..self.start.min(self.text.len())).unwrap_or(&self.text);
@@ -97,7 +97,7 @@ impl Place {
 
 /// A variable through which the error was reached.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Via {
+pub struct ErrorOrigin {
     /// The variable's name; `None` for an element of a list or mapping.
     pub variable: Option<Arc<str>>,
     /// The position of the variable's template.
@@ -110,20 +110,20 @@ pub struct Error(Box<Inner>);
 
 #[derive(Clone)]
 struct Inner {
-    kind: Kind,
+    kind: TemplateErrorKind,
     detail: String,
-    place: Option<Place>,
+    place: Option<TemplatePosition>,
     name: Option<Arc<str>>,
-    plugin: Option<(Plugin, Arc<str>)>,
+    plugin: Option<(PluginKind, Arc<str>)>,
     similar: Vec<String>,
-    via: Vec<Via>,
+    via: Vec<ErrorOrigin>,
     secret: bool,
     intro: &'static str,
 }
 
 impl Error {
     /// Creates an error without a position.
-    pub fn new(kind: Kind, detail: impl Into<String>) -> Self {
+    pub fn new(kind: TemplateErrorKind, detail: impl Into<String>) -> Self {
         Error(Box::new(Inner {
             kind,
             detail: detail.into(),
@@ -139,12 +139,12 @@ impl Error {
 
     /// Creates an error that Python would raise while the template runs.
     pub fn runtime(detail: impl Into<String>) -> Self {
-        Error::new(Kind::Runtime, detail)
+        Error::new(TemplateErrorKind::Runtime, detail)
     }
 
     /// Creates an error about something undefined.
     pub fn undefined(detail: impl Into<String>) -> Self {
-        Error::new(Kind::Undefined, detail)
+        Error::new(TemplateErrorKind::Undefined, detail)
     }
 
     /// Creates the error that the variable `name` does not exist.
@@ -155,13 +155,13 @@ impl Error {
     }
 
     /// The kind of the error.
-    pub fn kind(&self) -> &Kind {
+    pub fn kind(&self) -> &TemplateErrorKind {
         &self.0.kind
     }
 
     /// Whether the error is about something undefined.
     pub fn is_undefined(&self) -> bool {
-        self.0.kind == Kind::Undefined
+        self.0.kind == TemplateErrorKind::Undefined
     }
 
     /// The message without Ansible's introduction. It must not be shown if [`Error::is_secret`] is true.
@@ -175,7 +175,7 @@ impl Error {
     }
 
     /// The position of the error.
-    pub fn place(&self) -> Option<&Place> {
+    pub fn place(&self) -> Option<&TemplatePosition> {
         self.0.place.as_ref()
     }
 
@@ -185,7 +185,7 @@ impl Error {
     }
 
     /// The filter or test that does not exist.
-    pub fn unknown_plugin(&self) -> Option<(Plugin, &str)> {
+    pub fn unknown_plugin(&self) -> Option<(PluginKind, &str)> {
         self.0.plugin.as_ref().map(|(plugin, name)| (*plugin, &**name))
     }
 
@@ -195,7 +195,7 @@ impl Error {
     }
 
     /// The variables through which the error was reached, innermost first.
-    pub fn via(&self) -> &[Via] {
+    pub fn via(&self) -> &[ErrorOrigin] {
         &self.0.via
     }
 
@@ -206,7 +206,7 @@ impl Error {
 
     /// Sets the position, if there is none yet.
     #[must_use]
-    pub fn at(mut self, place: impl FnOnce() -> Place) -> Self {
+    pub fn at(mut self, place: impl FnOnce() -> TemplatePosition) -> Self {
         if self.0.place.is_none() {
             self.0.place = Some(place());
         }
@@ -237,7 +237,7 @@ impl Error {
 
     /// Adds a variable through which the error was reached.
     #[must_use]
-    pub fn through(mut self, via: Via) -> Self {
+    pub fn through(mut self, via: ErrorOrigin) -> Self {
         self.0.via.push(via);
         self
     }
@@ -251,7 +251,7 @@ impl Error {
 
     /// Sets the filter or test that does not exist.
     #[must_use]
-    pub fn without(mut self, plugin: Plugin, name: Arc<str>) -> Self {
+    pub fn without(mut self, plugin: PluginKind, name: Arc<str>) -> Self {
         self.0.plugin = Some((plugin, name));
         self
     }
@@ -265,7 +265,7 @@ impl Error {
 
     /// Changes the kind.
     #[must_use]
-    pub fn with_kind(mut self, kind: Kind) -> Self {
+    pub fn with_kind(mut self, kind: TemplateErrorKind) -> Self {
         self.0.kind = kind;
         self
     }
@@ -289,40 +289,42 @@ impl std::fmt::Display for Error {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         // names of variables are not secret, but any other message may quote a value
         let detail = match self.0.kind {
-            Kind::Undefined | Kind::Syntax | Kind::ExpressionSyntax | Kind::NoPlugin | Kind::Recursion => {
-                self.0.detail.as_str()
-            }
+            TemplateErrorKind::Undefined
+            | TemplateErrorKind::Syntax
+            | TemplateErrorKind::ExpressionSyntax
+            | TemplateErrorKind::NoPlugin
+            | TemplateErrorKind::Recursion => self.0.detail.as_str(),
             _ if self.0.secret => "<message hidden: it may contain a secret>",
             _ => self.0.detail.as_str(),
         };
         f.write_str(self.0.intro)?;
         match &self.0.kind {
-            Kind::Syntax => write!(f, "Syntax error in template: {detail}"),
-            Kind::ExpressionSyntax => match &self.0.place {
+            TemplateErrorKind::Syntax => write!(f, "Syntax error in template: {detail}"),
+            TemplateErrorKind::ExpressionSyntax => match &self.0.place {
                 Some(place) if ["{{", "{%", "{#"].iter().any(|tag| place.text.contains(tag)) => write!(
                     f,
                     "Syntax error in expression. Template delimiters are not supported in expressions: {detail}"
                 ),
                 _ => write!(f, "Syntax error in expression: {detail}"),
             },
-            Kind::ExpressionRuntime => write!(f, "Error rendering expression: {detail}"),
-            Kind::Runtime => write!(f, "Error rendering template: {detail}"),
-            Kind::Undecryptable => {
+            TemplateErrorKind::ExpressionRuntime => write!(f, "Error rendering expression: {detail}"),
+            TemplateErrorKind::Runtime => write!(f, "Error rendering template: {detail}"),
+            TemplateErrorKind::Undecryptable => {
                 write!(f, "Error rendering template: Attempt to use undecryptable variable: {detail}")
             }
-            Kind::UndecryptableExpression => {
+            TemplateErrorKind::UndecryptableExpression => {
                 write!(f, "Error rendering expression: Attempt to use undecryptable variable: {detail}")
             }
-            Kind::Filter(name) => write!(f, "The filter plugin '{name}' failed: {detail}"),
-            Kind::Test(name) => write!(f, "The test plugin '{name}' failed: {detail}"),
-            Kind::Lookup(name) => write!(f, "The lookup plugin '{name}' failed: {detail}"),
-            Kind::Recursion => write!(f, "Recursive loop detected in template: {detail}"),
-            Kind::Undefined
-            | Kind::NoPlugin
-            | Kind::Conditional
-            | Kind::Omitted
-            | Kind::Vault
-            | Kind::Untrusted => f.write_str(detail),
+            TemplateErrorKind::Filter(name) => write!(f, "The filter plugin '{name}' failed: {detail}"),
+            TemplateErrorKind::Test(name) => write!(f, "The test plugin '{name}' failed: {detail}"),
+            TemplateErrorKind::Lookup(name) => write!(f, "The lookup plugin '{name}' failed: {detail}"),
+            TemplateErrorKind::Recursion => write!(f, "Recursive loop detected in template: {detail}"),
+            TemplateErrorKind::Undefined
+            | TemplateErrorKind::NoPlugin
+            | TemplateErrorKind::Conditional
+            | TemplateErrorKind::Omitted
+            | TemplateErrorKind::Vault
+            | TemplateErrorKind::Untrusted => f.write_str(detail),
         }
     }
 }
@@ -346,8 +348,13 @@ mod tests {
 
     #[test]
     fn positions_count_characters() {
-        let place =
-            Place { template: None, origin: Span::default(), text: Arc::from("ä\nöx"), start: 5, end: 6 };
+        let place = TemplatePosition {
+            template: None,
+            origin: Span::default(),
+            text: Arc::from("ä\nöx"),
+            start: 5,
+            end: 6,
+        };
         assert_eq!(place.position(), (2, 2));
         assert_eq!(place.snippet(), "x");
     }

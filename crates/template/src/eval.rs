@@ -9,17 +9,17 @@ mod convert;
 mod expr;
 mod stmt;
 
-pub(crate) use call::Args;
-pub(crate) use convert::{MAX_ITEMS, MAX_TEXT, Out, check_size};
+pub(crate) use call::ArgValues;
+pub(crate) use convert::{MAX_ITEMS, MAX_TEXT, RenderOutput, check_size};
 pub(crate) use expr::{EMBEDDED, missing};
 
 use crate::ast::{BlockDef, Loc};
 use crate::engine::{Engine, Template};
-use crate::error::{Error, Kind, Place, Result, Via};
+use crate::error::{Error, ErrorOrigin, Result, TemplateErrorKind, TemplatePosition};
 use crate::globals;
-use crate::host::{Context, Layered, Notice, Scope, Source, Var};
-use crate::lexer::Style;
-use crate::rt::{List, Map, Native, Realm, V};
+use crate::host::{Layered, Notice, RenderContext, Scope, TemplateSource, Var};
+use crate::lexer::TemplateSyntax;
+use crate::rt::{List, Map, NativeObject, RenderScope, V};
 use quorate_value::{Dict, Span, Str, Value};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, HashMap};
@@ -39,7 +39,7 @@ thread_local! {
 /// One rendering.
 pub(crate) struct Vm<'a> {
     pub(crate) engine: &'a Engine,
-    pub(crate) ctx: Context<'a>,
+    pub(crate) ctx: RenderContext<'a>,
     /// Whether a secret has been read. [`Vm::track_secrets`] finds this out for a part of the rendering.
     secret: Cell<bool>,
     /// Whether something was read that may be different next time.
@@ -65,7 +65,7 @@ enum Cycle {
 /// A template that is being rendered.
 pub(crate) struct Frame {
     pub(crate) template: Arc<Template>,
-    pub(crate) realm: Realm,
+    pub(crate) realm: RenderScope,
     resolved: RefCell<Vec<(Arc<str>, V)>>,
     pub(crate) blocks: Rc<RefCell<Blocks>>,
     /// The variables of the top level, for blocks and macros.
@@ -132,7 +132,7 @@ impl Env {
 }
 
 impl Frame {
-    pub(crate) fn new(template: &Arc<Template>, realm: Realm, top: Rc<Env>, origin: Span) -> Rc<Frame> {
+    pub(crate) fn new(template: &Arc<Template>, realm: RenderScope, top: Rc<Env>, origin: Span) -> Rc<Frame> {
         Rc::new(Frame {
             template: Arc::clone(template),
             realm,
@@ -143,8 +143,8 @@ impl Frame {
         })
     }
 
-    pub(crate) fn place(&self, loc: Loc) -> Place {
-        Place { origin: self.origin, ..self.template.place(loc) }
+    pub(crate) fn place(&self, loc: Loc) -> TemplatePosition {
+        TemplatePosition { origin: self.origin, ..self.template.place(loc) }
     }
 }
 
@@ -168,7 +168,7 @@ fn stack_position() -> usize {
 }
 
 impl<'a> Vm<'a> {
-    pub(crate) fn new(engine: &'a Engine, ctx: Context<'a>) -> Self {
+    pub(crate) fn new(engine: &'a Engine, ctx: RenderContext<'a>) -> Self {
         let here = stack_position();
         let known = STACK_BASE.get();
         let outermost = known == 0;
@@ -201,7 +201,7 @@ impl<'a> Vm<'a> {
     /// Returns an error if the stack space is nearly used up.
     pub(crate) fn check_stack(&self) -> Result<()> {
         if stack_position() < self.stack_limit {
-            return Err(Error::new(Kind::Recursion, "maximum recursion depth exceeded"));
+            return Err(Error::new(TemplateErrorKind::Recursion, "maximum recursion depth exceeded"));
         }
         Ok(())
     }
@@ -305,14 +305,14 @@ impl<'a> Vm<'a> {
 
     /// Converts a shared value for the running template. A string that is a template is rendered now, and the elements
     /// of containers when they are read.
-    pub(crate) fn load_value(&self, value: &Value, realm: &Realm) -> Result<V> {
+    pub(crate) fn load_value(&self, value: &Value, realm: &RenderScope) -> Result<V> {
         Ok(match value {
             Value::Str(text) => {
                 if text.is_secret() {
                     self.record_secret_read();
                 }
-                if matches!(realm, Realm::Done) || !text.is_template() {
-                    V::done(value)
+                if matches!(realm, RenderScope::Done) || !text.is_template() {
+                    V::from_finished(value)
                 } else {
                     return self.render_lazily(text, realm);
                 }
@@ -325,30 +325,30 @@ impl<'a> Vm<'a> {
                 let plain = plain.secret().vaulted().at(vaulted.span());
                 return self.load_value(&Value::Str(plain), realm);
             }
-            other => V::done(other),
+            other => V::from_finished(other),
         })
     }
 
     /// Renders a trusted template. An error is raised only when the value is used.
-    fn render_lazily(&self, text: &Str, realm: &Realm) -> Result<V> {
+    fn render_lazily(&self, text: &Str, realm: &RenderScope) -> Result<V> {
         match self.render_nested(text, realm) {
             Ok(value) => Ok(value),
             Err(error) => Ok(V::Undefined(Rc::new(error))),
         }
     }
 
-    pub(crate) fn render_nested(&self, text: &Str, realm: &Realm) -> Result<V> {
+    pub(crate) fn render_nested(&self, text: &Str, realm: &RenderScope) -> Result<V> {
         self.check_stack()?;
         let template = self.engine.compile_text(text)?;
         let scope = match realm {
-            Realm::Foreign(scope) => Rc::as_ptr(scope).cast::<u8>() as usize,
-            Realm::Root | Realm::Done | Realm::Empty => 0,
+            RenderScope::Foreign(scope) => Rc::as_ptr(scope).cast::<u8>() as usize,
+            RenderScope::Root | RenderScope::Done | RenderScope::Empty => 0,
         };
         let id = (text.as_str().as_ptr() as usize, scope);
         {
             let active = self.active.borrow();
             if active.contains(&id) || active.len() >= MAX_NESTING {
-                return Err(Error::new(Kind::Recursion, "maximum recursion depth exceeded")
+                return Err(Error::new(TemplateErrorKind::Recursion, "maximum recursion depth exceeded")
                     .at(|| template.place(Loc::default())));
             }
         }
@@ -373,10 +373,15 @@ impl<'a> Vm<'a> {
     }
 
     /// Runs a template and returns its native result.
-    pub(crate) fn run_template(&self, template: &Arc<Template>, realm: Realm, origin: Span) -> Result<V> {
+    pub(crate) fn run_template(
+        &self,
+        template: &Arc<Template>,
+        realm: RenderScope,
+        origin: Span,
+    ) -> Result<V> {
         let top = Rc::new(Env::default());
         let frame = Frame::new(template, realm, Rc::clone(&top), origin);
-        let mut out = Out::default();
+        let mut out = RenderOutput::default();
         self.run_body(&frame, &top, &mut out)?;
         Ok(out.finish())
     }
@@ -395,12 +400,14 @@ impl<'a> Vm<'a> {
             V::Str(text) if secret => V::Str(text.secret().untrusted()),
             // a result that looks like a template is data from now on
             V::Str(text) if text.is_template() => V::Str(text.untrusted()),
-            V::Native(native) if secret && matches!(&*native, Native::Bytes(_) | Native::Group(..)) => {
+            V::Native(native)
+                if secret && matches!(&*native, NativeObject::Bytes(_) | NativeObject::Group(..)) =>
+            {
                 let value = self.finalize(&V::Native(native))?;
-                V::done(&value.map_text(&|text| text.clone().secret()))
+                V::from_finished(&value.map_text(&|text| text.clone().secret()))
             }
             V::List(_) | V::Dict(_) | V::Tuple(_) if secret => {
-                V::done(&self.finalize(&value)?.map_text(&|text| text.clone().secret()))
+                V::from_finished(&self.finalize(&value)?.map_text(&|text| text.clone().secret()))
             }
             other => other,
         })
@@ -422,13 +429,13 @@ impl<'a> Vm<'a> {
             return Ok(found);
         }
         if &**name == "self" {
-            return Ok(V::native(Native::Blocks(Rc::clone(frame))));
+            return Ok(V::native(NativeObject::Blocks(Rc::clone(frame))));
         }
         Ok(V::Undefined(Rc::new(Error::unknown_variable(name).at(|| frame.place(loc)))))
     }
 
     /// Renders a variable of the caller.
-    pub(crate) fn variable(&self, name: &str, realm: &Realm) -> Result<Option<V>> {
+    pub(crate) fn variable(&self, name: &str, realm: &RenderScope) -> Result<Option<V>> {
         let found = self.rendered_variable(name, realm)?;
         match &found {
             Some(V::Str(text)) => self.ctx.world.read(name, text),
@@ -438,28 +445,28 @@ impl<'a> Vm<'a> {
         Ok(found)
     }
 
-    fn rendered_variable(&self, name: &str, realm: &Realm) -> Result<Option<V>> {
+    fn rendered_variable(&self, name: &str, realm: &RenderScope) -> Result<Option<V>> {
         let bound = match realm {
-            Realm::Foreign(scope) => scope.get(name),
-            Realm::Root | Realm::Done => self.ctx.scope.get(name),
-            Realm::Empty => None,
+            RenderScope::Foreign(scope) => scope.get(name),
+            RenderScope::Root | RenderScope::Done => self.ctx.scope.get(name),
+            RenderScope::Empty => None,
         };
         let (value, realm) = match bound {
             None => return Ok(None),
             Some(Var::Object(object)) => return Ok(Some(V::Object(object))),
             Some(Var::Lazy(value)) => {
-                (value, if matches!(realm, Realm::Done) { Realm::Root } else { realm.clone() })
+                (value, if matches!(realm, RenderScope::Done) { RenderScope::Root } else { realm.clone() })
             }
-            Some(Var::LazyIn(value, scope)) => (value, Realm::Foreign(scope)),
-            Some(Var::Final(value)) => (value, Realm::Done),
+            Some(Var::LazyIn(value, scope)) => (value, RenderScope::Foreign(scope)),
+            Some(Var::Final(value)) => (value, RenderScope::Done),
         };
         let Value::Str(text) = &value else {
             return self.load_value(&value, &realm).map(Some);
         };
-        if !text.is_template() || matches!(realm, Realm::Done) {
+        if !text.is_template() || matches!(realm, RenderScope::Done) {
             return self.load_value(&value, &realm).map(Some);
         }
-        let own = matches!(realm, Realm::Root);
+        let own = matches!(realm, RenderScope::Root);
         if own && let Some(found) = self.rendered.borrow().get(name) {
             if matches!(found, V::Str(text) if text.is_secret()) {
                 self.record_secret_read();
@@ -469,7 +476,7 @@ impl<'a> Vm<'a> {
         let impure = self.impure.replace(false);
         let result = self.render_nested(text, &realm);
         let pure = !self.impure.replace(impure || self.impure.get());
-        let via = || Via { variable: Some(Arc::from(name)), defined: text.span() };
+        let via = || ErrorOrigin { variable: Some(Arc::from(name)), defined: text.span() };
         match result {
             Ok(V::Undefined(error)) => Ok(Some(V::Undefined(Rc::new((*error).clone().through(via()))))),
             Ok(found) => {
@@ -484,22 +491,30 @@ impl<'a> Vm<'a> {
     }
 
     /// Converts a variable from a scope or an object of the caller.
-    pub(crate) fn bound(&self, var: Var, realm: &Realm) -> Result<V> {
+    pub(crate) fn bound(&self, var: Var, realm: &RenderScope) -> Result<V> {
         match var {
             Var::Object(object) => Ok(V::Object(object)),
             Var::Lazy(value) => self.load_value(&value, realm),
-            Var::LazyIn(value, scope) => self.load_value(&value, &Realm::Foreign(scope)),
-            Var::Final(value) => self.load_value(&value, &Realm::Done),
+            Var::LazyIn(value, scope) => self.load_value(&value, &RenderScope::Foreign(scope)),
+            Var::Final(value) => self.load_value(&value, &RenderScope::Done),
         }
     }
 
     /// Renders a template file. The variables in `over` take precedence over the caller's.
-    pub(crate) fn render_file(&self, source: &Source, style: &Style, over: &Dict) -> Result<Value> {
+    pub(crate) fn render_file(
+        &self,
+        source: &TemplateSource,
+        style: &TemplateSyntax,
+        over: &Dict,
+    ) -> Result<Value> {
         if !source.text.is_trusted() {
-            return Err(Error::new(Kind::Untrusted, "Encountered untrusted template or expression."));
+            return Err(Error::new(
+                TemplateErrorKind::Untrusted,
+                "Encountered untrusted template or expression.",
+            ));
         }
         let scope = Layered { over, under: self.ctx.scope };
-        let vm = Vm::new(self.engine, Context { scope: &scope, world: self.ctx.world });
+        let vm = Vm::new(self.engine, RenderContext { scope: &scope, world: self.ctx.world });
         let value = self.engine.render_source(&vm, source, style)?;
         if value.holds_secret() {
             self.record_secret_read();
@@ -508,11 +523,11 @@ impl<'a> Vm<'a> {
     }
 
     /// The names of all variables in a realm.
-    pub(crate) fn names(&self, realm: &Realm) -> Vec<Arc<str>> {
+    pub(crate) fn names(&self, realm: &RenderScope) -> Vec<Arc<str>> {
         match realm {
-            Realm::Foreign(scope) => Scope::names(&**scope),
-            Realm::Root | Realm::Done => self.ctx.scope.names(),
-            Realm::Empty => Vec::new(),
+            RenderScope::Foreign(scope) => Scope::names(&**scope),
+            RenderScope::Root | RenderScope::Done => self.ctx.scope.names(),
+            RenderScope::Empty => Vec::new(),
         }
     }
 }

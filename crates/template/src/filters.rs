@@ -26,7 +26,7 @@ pub(crate) use protomatter::tags;
 pub(crate) use serial::read_json;
 
 use crate::error::Result;
-use crate::eval::{Args, Vm};
+use crate::eval::{ArgValues, Vm};
 use crate::rt::V;
 use std::collections::HashMap;
 use std::sync::LazyLock;
@@ -37,7 +37,7 @@ pub(crate) struct Filter {
     /// Whether it is called with undefined arguments. If not, its result is undefined, too.
     pub(crate) accepts_undefined: bool,
     /// `None` for a plug-in of the main program.
-    pub(crate) run: Option<fn(&Vm, Args) -> Result<V>>,
+    pub(crate) run: Option<fn(&Vm, ArgValues) -> Result<V>>,
 }
 
 impl std::fmt::Debug for Filter {
@@ -47,7 +47,7 @@ impl std::fmt::Debug for Filter {
 }
 
 /// An entry for a filter that does not accept undefined arguments.
-const fn filter(name: &'static str, run: fn(&Vm, Args) -> Result<V>) -> Filter {
+const fn filter(name: &'static str, run: fn(&Vm, ArgValues) -> Result<V>) -> Filter {
     Filter { name, accepts_undefined: false, run: Some(run) }
 }
 

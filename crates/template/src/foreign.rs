@@ -1,16 +1,16 @@
 //! Filters and tests that are missing in this crate but exist in the main program: plug-ins in another language.
 //!
-//! In: a name that is in no table. Out: a filter or a test like all others, which [`crate::World::plugin`] runs.
+//! In: a name that is in no table. Out: a filter or a test like all others, which [`crate::Surroundings::plugin`] runs.
 //! **Invariant:** a plug-in is looked up when a template is parsed. If it is found, it stays known until the process
 //! ends.
 
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
+use crate::eval::{ArgValues, Vm};
 use crate::filters::Filter;
 use crate::host::LookupCall;
+use crate::jinja_tests::Test;
 use crate::lookups::LookupCaller;
-use crate::rt::{Realm, V};
-use crate::tests::Test;
+use crate::rt::{RenderScope, V};
 use quorate_value::{Dict, Value, str_repr};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
@@ -63,7 +63,7 @@ pub(crate) fn test(name: &str) -> Option<&'static Test> {
 }
 
 /// Runs a filter or a test of the main program.
-pub(crate) fn run(vm: &Vm, kind: &str, name: &str, args: Args) -> Result<V> {
+pub(crate) fn run(vm: &Vm, kind: &str, name: &str, args: ArgValues) -> Result<V> {
     vm.record_impure_read();
     let mut options = Dict::new();
     for (key, value) in &args.named {
@@ -71,7 +71,7 @@ pub(crate) fn run(vm: &Vm, kind: &str, name: &str, args: Args) -> Result<V> {
     }
     let terms = args.pos.iter().map(|value| vm.finalize(value)).collect::<Result<Vec<Value>>>()?;
     let call = LookupCall { name: Arc::from(name), terms, options };
-    let caller = LookupCaller { vm, realm: Realm::Root };
+    let caller = LookupCaller { vm, realm: RenderScope::Root };
     let found = vm
         .ctx
         .world
@@ -80,5 +80,5 @@ pub(crate) fn run(vm: &Vm, kind: &str, name: &str, args: Args) -> Result<V> {
     if found.holds_secret() {
         vm.record_secret_read();
     }
-    Ok(V::done(&found))
+    Ok(V::from_finished(&found))
 }

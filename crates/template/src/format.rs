@@ -1,9 +1,9 @@
 //! Python's two kinds of formatting: `'%05.2f' % x` and `'{:>8,}'.format(x)`.
 
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
+use crate::eval::{ArgValues, Vm};
 use crate::ops::{self, Num};
-use crate::rt::{Native, V};
+use crate::rt::{NativeObject, V};
 use num_bigint::BigInt;
 use num_traits::{FromPrimitive as _, Signed as _, ToPrimitive as _};
 use quorate_value::{Str, float_repr, str_repr};
@@ -425,7 +425,7 @@ pub(crate) fn format_value(vm: &Vm, value: &V, text: &str) -> Result<String> {
         return vm.to_str(value);
     }
     if let V::Native(native) = value
-        && let Native::Date(date) = &**native
+        && let NativeObject::Date(date) = &**native
     {
         return Ok(date.strftime(text, None));
     }
@@ -516,12 +516,12 @@ fn float_spec(spec: &Spec, number: f64) -> Result<String> {
 }
 
 /// `text.format(...)`
-pub(crate) fn braces(vm: &Vm, text: &Str, args: &Args) -> Result<String> {
+pub(crate) fn braces(vm: &Vm, text: &Str, args: &ArgValues) -> Result<String> {
     let mut auto = 0;
     braces_inner(vm, text, args, &mut auto, 0)
 }
 
-fn braces_inner(vm: &Vm, text: &str, args: &Args, auto: &mut i64, depth: usize) -> Result<String> {
+fn braces_inner(vm: &Vm, text: &str, args: &ArgValues, auto: &mut i64, depth: usize) -> Result<String> {
     if depth > 2 {
         return Err(Error::runtime("Max string recursion exceeded"));
     }
@@ -562,7 +562,7 @@ fn braces_inner(vm: &Vm, text: &str, args: &Args, auto: &mut i64, depth: usize) 
     Ok(out)
 }
 
-fn field(vm: &Vm, field: &str, args: &Args, auto: &mut i64, depth: usize) -> Result<String> {
+fn field(vm: &Vm, field: &str, args: &ArgValues, auto: &mut i64, depth: usize) -> Result<String> {
     // the name ends at the first `!` or `:` that is not in brackets
     let mut bracket = false;
     let split = field.find(|c: char| {

@@ -2,11 +2,11 @@
 
 use crate::dates::DateTime;
 use crate::error::{Error, Result};
-use crate::eval::{Args, Env, Frame, Vm};
+use crate::eval::{ArgValues, Env, Frame, Vm};
 use crate::lookups;
-use crate::methods::whole;
+use crate::methods::integer_argument;
 use crate::ops;
-use crate::rt::{Cycler, Joiner, Map, Namespace, Native, Range, V};
+use crate::rt::{Cycler, Joiner, Map, Namespace, NativeObject, Range, V};
 use indexmap::IndexMap;
 use quorate_value::{Key, Str};
 use std::cell::{Cell, RefCell};
@@ -18,7 +18,7 @@ pub(crate) struct Global {
     pub(crate) type_name: &'static str,
     /// Whether it is called with undefined arguments. If not, its result is undefined, too.
     pub(crate) accepts_undefined: bool,
-    pub(crate) run: fn(&Vm, Args, &Rc<Frame>, &Rc<Env>) -> Result<V>,
+    pub(crate) run: fn(&Vm, ArgValues, &Rc<Frame>, &Rc<Env>) -> Result<V>,
 }
 
 static GLOBALS: [Global; 10] = [
@@ -40,11 +40,11 @@ pub(crate) fn find(name: &str) -> Option<V> {
         return Some(V::Omit);
     }
     let global = GLOBALS.iter().find(|global| global.name == name)?;
-    Some(V::native(Native::Global(global)))
+    Some(V::native(NativeObject::Global(global)))
 }
 
-fn range(_: &Vm, args: Args, _: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
-    let number = |value: &V| whole(value);
+fn range(_: &Vm, args: ArgValues, _: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
+    let number = |value: &V| integer_argument(value);
     let (start, stop, step) = match args.pos.as_slice() {
         [stop] => (0, number(stop)?, 1),
         [start, stop] => (number(start)?, number(stop)?, 1),
@@ -60,7 +60,7 @@ fn range(_: &Vm, args: Args, _: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
     Ok(V::Range(Range { start, stop, step }))
 }
 
-fn dict(vm: &Vm, args: Args, _: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
+fn dict(vm: &Vm, args: ArgValues, _: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
     let mut out = IndexMap::new();
     if let Some(first) = args.pos.first() {
         out.extend(ops::entries_of(vm, first)?);
@@ -69,7 +69,7 @@ fn dict(vm: &Vm, args: Args, _: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
     Ok(V::Dict(Rc::new(Map::own(out))))
 }
 
-fn now(vm: &Vm, args: Args, _: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
+fn now(vm: &Vm, args: ArgValues, _: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
     let [utc, format] = args.bind("_now", ["utc", "fmt"], 0)?;
     vm.record_impure_read();
     let utc = utc.map_or(Ok(false), |utc| vm.truth(&utc))?;
@@ -78,12 +78,12 @@ fn now(vm: &Vm, args: Args, _: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
     let shift = if utc { 0 } else { i128::from(offset) * 1_000_000 };
     let date = DateTime::naive(unix + shift);
     match format {
-        None | Some(V::Null) => Ok(V::native(Native::Date(date))),
+        None | Some(V::Null) => Ok(V::native(NativeObject::Date(date))),
         Some(format) => Ok(V::text(date.strftime(&vm.to_text(&format)?, None))),
     }
 }
 
-fn undef(vm: &Vm, args: Args, _: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
+fn undef(vm: &Vm, args: ArgValues, _: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
     let [hint] = args.bind("_undef", ["hint"], 0)?;
     let hint = match hint {
         None | Some(V::Null) => Str::new("Mandatory variable has not been overridden"),
@@ -92,7 +92,7 @@ fn undef(vm: &Vm, args: Args, _: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
     Ok(V::Undefined(Rc::new(Error::undefined(hint.as_str()))))
 }
 
-fn namespace(vm: &Vm, args: Args, _: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
+fn namespace(vm: &Vm, args: ArgValues, _: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
     let mut attributes = Vec::new();
     if let Some(first) = args.pos.first() {
         for (key, value) in ops::entries_of(vm, first)? {
@@ -102,18 +102,18 @@ fn namespace(vm: &Vm, args: Args, _: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
         }
     }
     attributes.extend(args.named);
-    Ok(V::native(Native::Namespace(Namespace(RefCell::new(attributes)))))
+    Ok(V::native(NativeObject::Namespace(Namespace(RefCell::new(attributes)))))
 }
 
-fn cycler(_: &Vm, args: Args, _: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
+fn cycler(_: &Vm, args: ArgValues, _: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
     if args.pos.is_empty() {
         return Err(Error::runtime("at least one item has to be provided"));
     }
-    Ok(V::native(Native::Cycler(Cycler { items: args.pos, at: Cell::new(0) })))
+    Ok(V::native(NativeObject::Cycler(Cycler { items: args.pos, at: Cell::new(0) })))
 }
 
-fn joiner(_: &Vm, args: Args, _: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
+fn joiner(_: &Vm, args: ArgValues, _: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
     let [separator] = args.bind("joiner", ["sep"], 0)?;
     let separator = separator.unwrap_or_else(|| V::str(", "));
-    Ok(V::native(Native::Joiner(Joiner { separator, used: Cell::new(false) })))
+    Ok(V::native(NativeObject::Joiner(Joiner { separator, used: Cell::new(false) })))
 }

@@ -1,10 +1,10 @@
 //! The interfaces to the caller: its variables ([`Scope`], [`Object`]), and everything outside of templates
-//! ([`World`]).
+//! ([`Surroundings`]).
 //!
 //! **Invariant:** nothing here or elsewhere in this crate opens a file, reads the environment or starts a process.
 
-use crate::error::{Error, Kind, Result};
-use crate::lexer::Style;
+use crate::error::{Error, Result, TemplateErrorKind};
+use crate::lexer::TemplateSyntax;
 use quorate_value::{Dict, Key, Str, Value};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -96,7 +96,7 @@ pub trait Object {
 
 /// The text of a template file.
 #[derive(Debug, Clone)]
-pub struct Source {
+pub struct TemplateSource {
     /// Its path, for messages and for relative names in it.
     pub name: Arc<str>,
     /// The text, with its marks.
@@ -127,7 +127,7 @@ pub trait Caller {
 
     /// Renders a template file. The variables in `over` take precedence over the caller's. The result is text, or a
     /// native value if the template consists of a single expression.
-    fn render_file(&self, source: &Source, style: &Style, over: &Dict) -> Result<Value>;
+    fn render_file(&self, source: &TemplateSource, style: &TemplateSyntax, over: &Dict) -> Result<Value>;
 }
 
 /// A message for the user, in addition to the result.
@@ -140,7 +140,7 @@ pub enum Notice {
 }
 
 /// Everything outside of a template. Each method has a default: it does nothing, or returns nothing or a clear error.
-pub trait World {
+pub trait Surroundings {
     /// Runs a lookup that reads files, commands or configuration. `None` if it does not exist.
     ///
     /// Text in its result is data. Mark it with [`Str::secret`] if it is secret.
@@ -162,7 +162,7 @@ pub trait World {
     }
 
     /// Finds the template for `include`, `import` and `extends`, relative to the template `from`.
-    fn template(&self, name: &str, from: Option<&str>) -> Result<Option<Source>> {
+    fn template(&self, name: &str, from: Option<&str>) -> Result<Option<TemplateSource>> {
         let _ = (name, from);
         Ok(None)
     }
@@ -170,19 +170,19 @@ pub trait World {
     /// Decrypts a vaulted string.
     fn decrypt(&self, vaulted: &str) -> Result<Str> {
         let _ = vaulted;
-        Err(Error::new(Kind::Undecryptable, "Attempting to decrypt but no vault secrets found."))
+        Err(Error::new(TemplateErrorKind::Undecryptable, "Attempting to decrypt but no vault secrets found."))
     }
 
     /// Encrypts text with a password, for the `vault` filter.
-    fn encrypt(&self, request: &Encrypt<'_>) -> Result<String> {
+    fn encrypt(&self, request: &EncryptRequest<'_>) -> Result<String> {
         let _ = request;
-        Err(Error::new(Kind::Vault, "the filter `vault` is not available here"))
+        Err(Error::new(TemplateErrorKind::Vault, "the filter `vault` is not available here"))
     }
 
     /// Decrypts text with a password, for the `unvault` filter.
     fn decrypt_with(&self, vaulted: &str, password: &str, vault_id: Option<&str>) -> Result<Str> {
         let _ = (vaulted, password, vault_id);
-        Err(Error::new(Kind::Vault, "the filter `unvault` is not available here"))
+        Err(Error::new(TemplateErrorKind::Vault, "the filter `unvault` is not available here"))
     }
 
     /// The current time in microseconds since 1970 began in UTC.
@@ -201,7 +201,7 @@ pub trait World {
     }
 
     /// Access to the controller's files, for filters and tests that need it.
-    fn files(&self) -> Option<&dyn Files> {
+    fn files(&self) -> Option<&dyn FileAccess> {
         None
     }
 
@@ -248,7 +248,7 @@ pub trait World {
 
 /// The arguments of the `vault` filter.
 #[derive(Clone, Copy)]
-pub struct Encrypt<'a> {
+pub struct EncryptRequest<'a> {
     /// The plain text.
     pub plain: &'a str,
     /// The password.
@@ -260,7 +260,7 @@ pub struct Encrypt<'a> {
 }
 
 /// Access to the controller's files.
-pub trait Files {
+pub trait FileAccess {
     /// Whether the path exists. Follows symbolic links.
     fn exists(&self, path: &Path) -> bool;
     /// Whether it is a regular file. Follows symbolic links.
@@ -286,27 +286,27 @@ pub trait Files {
 }
 
 /// A world in which every method has its default.
-pub struct Nowhere;
+pub struct NoSurroundings;
 
-impl World for Nowhere {}
+impl Surroundings for NoSurroundings {}
 
 /// The variables and the world for a rendering.
 #[derive(Clone, Copy)]
-pub struct Context<'a> {
+pub struct RenderContext<'a> {
     /// The variables.
     pub scope: &'a dyn Scope,
     /// Everything outside of the template.
-    pub world: &'a dyn World,
+    pub world: &'a dyn Surroundings,
 }
 
-impl<'a> Context<'a> {
-    /// A context with these variables, in which no other method of [`World`] does anything.
+impl<'a> RenderContext<'a> {
+    /// A context with these variables, in which no other method of [`Surroundings`] does anything.
     pub fn new(scope: &'a dyn Scope) -> Self {
-        Context { scope, world: &Nowhere }
+        RenderContext { scope, world: &NoSurroundings }
     }
 
     /// The same variables with this world.
-    pub fn with_world(self, world: &'a dyn World) -> Self {
-        Context { world, ..self }
+    pub fn with_world(self, world: &'a dyn Surroundings) -> Self {
+        RenderContext { world, ..self }
     }
 }

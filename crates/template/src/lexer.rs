@@ -1,17 +1,17 @@
 //! Splits the text of a template into tokens: delimiters, whitespace control, strings and numbers as in Jinja2.
 //!
-//! In: text and a [`Style`]. Out: [`Token`]s with byte spans into the text.
+//! In: text and a [`TemplateSyntax`]. Out: [`Token`]s with byte spans into the text.
 //!
 //! Not here: the grammar (`parser`).
 
-use crate::error::{Error, Kind, Place, Result};
+use crate::error::{Error, Result, TemplateErrorKind, TemplatePosition};
 use num_bigint::BigInt;
 use quorate_value::{Span, Str, Value, str_repr};
 use std::sync::Arc;
 
 /// The syntax of a template: delimiters, whitespace, extensions. The `template` module and `#jinja2:` can change it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct Style {
+pub struct TemplateSyntax {
     /// `{%`
     pub block_start: String,
     /// `%}`
@@ -45,10 +45,10 @@ pub struct Style {
     pub loop_controls: bool,
 }
 
-impl Default for Style {
+impl Default for TemplateSyntax {
     /// The style of templates in YAML.
     fn default() -> Self {
-        Style {
+        TemplateSyntax {
             block_start: "{%".into(),
             block_end: "%}".into(),
             variable_start: "{{".into(),
@@ -68,19 +68,19 @@ impl Default for Style {
     }
 }
 
-impl Style {
+impl TemplateSyntax {
     /// The style of template files, for the `template` module and lookup.
     pub fn file() -> Self {
-        Style { escapes_in_output: true, ..Style::default() }
+        TemplateSyntax { escapes_in_output: true, ..TemplateSyntax::default() }
     }
 
     /// The style after a first line `#jinja2: key: value, ...`, and the byte at which the template begins after it.
-    pub(crate) fn with_header(&self, text: &str) -> Result<(Style, usize)> {
+    pub(crate) fn with_header(&self, text: &str) -> Result<(TemplateSyntax, usize)> {
         let mut style = self.clone();
         if !text.starts_with(Str::TEMPLATE_HEADER) {
             return Ok((style, 0));
         }
-        let bad = |what: String| Error::new(Kind::Syntax, what);
+        let bad = |what: String| Error::new(TemplateErrorKind::Syntax, what);
         let Some(end) = text.find('\n') else {
             return Err(bad("Missing newline after '#jinja2:' override.".to_owned()));
         };
@@ -141,7 +141,7 @@ fn split_pairs(text: &str) -> Vec<&str> {
 
 /// The kind of a token, with its value.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum Tok {
+pub(crate) enum TokenKind {
     Data(Arc<str>),
     VariableBegin,
     VariableEnd,
@@ -157,26 +157,26 @@ pub(crate) enum Tok {
 /// A token and its position in bytes.
 #[derive(Debug, Clone)]
 pub(crate) struct Token {
-    pub(crate) tok: Tok,
+    pub(crate) tok: TokenKind,
     pub(crate) start: usize,
     pub(crate) end: usize,
 }
 
-impl Tok {
+impl TokenKind {
     /// The kind as Jinja2's messages name it.
     pub(crate) fn describe(&self) -> String {
         match self {
-            Tok::Data(_) => "template data / text".into(),
-            Tok::VariableBegin => "begin of print statement".into(),
-            Tok::VariableEnd => "end of print statement".into(),
-            Tok::BlockBegin => "begin of statement block".into(),
-            Tok::BlockEnd => "end of statement block".into(),
-            Tok::Name(name) => name.to_string(),
-            Tok::Text(_) => "string".into(),
-            Tok::Number(Value::Float(_)) => "float".into(),
-            Tok::Number(_) => "integer".into(),
-            Tok::Op(op) => (*op).into(),
-            Tok::Eof => "end of template".into(),
+            TokenKind::Data(_) => "template data / text".into(),
+            TokenKind::VariableBegin => "begin of print statement".into(),
+            TokenKind::VariableEnd => "end of print statement".into(),
+            TokenKind::BlockBegin => "begin of statement block".into(),
+            TokenKind::BlockEnd => "end of statement block".into(),
+            TokenKind::Name(name) => name.to_string(),
+            TokenKind::Text(_) => "string".into(),
+            TokenKind::Number(Value::Float(_)) => "float".into(),
+            TokenKind::Number(_) => "integer".into(),
+            TokenKind::Op(op) => (*op).into(),
+            TokenKind::Eof => "end of template".into(),
         }
     }
 }
@@ -190,30 +190,36 @@ const OPERATORS: [&str; 27] = [
 /// Reads the tokens of the template that begins at this byte. All lines must end with `\n`.
 ///
 /// An error comes with the tokens before it, because the parser may find an earlier error in them.
-pub(crate) fn tokenize(text: &Arc<str>, style: &Style, begin: usize) -> (Vec<Token>, Option<Error>) {
-    let mut lexer =
-        Lexer { text, style, at: begin, out: Vec::new(), line_starting: true, kind: Kind::Syntax };
+pub(crate) fn tokenize(text: &Arc<str>, style: &TemplateSyntax, begin: usize) -> (Vec<Token>, Option<Error>) {
+    let mut lexer = Lexer {
+        text,
+        style,
+        at: begin,
+        out: Vec::new(),
+        line_starting: true,
+        kind: TemplateErrorKind::Syntax,
+    };
     let error = lexer.root().err();
-    lexer.push(Tok::Eof, text.len(), text.len());
+    lexer.push(TokenKind::Eof, text.len(), text.len());
     (lexer.out, error)
 }
 
 /// Reads the tokens of a bare expression, as in `when`.
-pub(crate) fn tokenize_expression(text: &Arc<str>, style: &Style) -> (Vec<Token>, Option<Error>) {
-    let kind = Kind::ExpressionSyntax;
+pub(crate) fn tokenize_expression(text: &Arc<str>, style: &TemplateSyntax) -> (Vec<Token>, Option<Error>) {
+    let kind = TemplateErrorKind::ExpressionSyntax;
     let mut lexer = Lexer { text, style, at: 0, out: Vec::new(), line_starting: true, kind };
     let error = lexer.code(None, true).err();
-    lexer.push(Tok::Eof, text.len(), text.len());
+    lexer.push(TokenKind::Eof, text.len(), text.len());
     (lexer.out, error)
 }
 
 struct Lexer<'a> {
     text: &'a Arc<str>,
-    style: &'a Style,
+    style: &'a TemplateSyntax,
     at: usize,
     out: Vec<Token>,
     line_starting: bool,
-    kind: Kind,
+    kind: TemplateErrorKind,
 }
 
 /// The kind of a tag that begins.
@@ -229,13 +235,13 @@ enum Begin {
 }
 
 impl Lexer<'_> {
-    fn push(&mut self, tok: Tok, start: usize, end: usize) {
+    fn push(&mut self, tok: TokenKind, start: usize, end: usize) {
         self.out.push(Token { tok, start, end });
     }
 
     fn fail<T>(&self, message: impl Into<String>, start: usize, end: usize) -> Result<T> {
         let text = Arc::clone(self.text);
-        let place = Place { template: None, origin: Span::default(), text, start, end };
+        let place = TemplatePosition { template: None, origin: Span::default(), text, start, end };
         Err(Error::new(self.kind.clone(), message).at(|| place))
     }
 
@@ -303,7 +309,7 @@ impl Lexer<'_> {
         }
         let newline = self.style.newline_sequence.as_str();
         let data = if newline == "\n" { Arc::from(text) } else { Arc::from(text.replace('\n', newline)) };
-        self.push(Tok::Data(data), start, end);
+        self.push(TokenKind::Data(data), start, end);
     }
 
     /// The end of the data before a tag, after whitespace control.
@@ -340,12 +346,12 @@ impl Lexer<'_> {
                     self.line_starting = false;
                 }
                 Begin::Line => {
-                    self.push(Tok::BlockBegin, tag, self.at);
+                    self.push(TokenKind::BlockBegin, tag, self.at);
                     self.code(Some(Begin::Line), true)?;
                     self.line_starting = self.text[..self.at].ends_with('\n');
                 }
                 Begin::Variable => {
-                    self.push(Tok::VariableBegin, tag, self.at);
+                    self.push(TokenKind::VariableBegin, tag, self.at);
                     self.code(Some(Begin::Variable), self.style.escapes_in_output)?;
                     self.line_starting = self.text[..self.at].ends_with('\n');
                 }
@@ -353,7 +359,7 @@ impl Lexer<'_> {
                     if let Some(body) = self.keyword_tag(self.at, "raw", false) {
                         self.raw(tag, body)?;
                     } else {
-                        self.push(Tok::BlockBegin, tag, self.at);
+                        self.push(TokenKind::BlockBegin, tag, self.at);
                         self.code(Some(Begin::Block), true)?;
                     }
                     self.line_starting = self.text[..self.at].ends_with('\n');
@@ -464,14 +470,14 @@ impl Lexer<'_> {
                 && let Some(begin) = begin
                 && let Some((length, next)) = self.tag_end(begin)
             {
-                let tok = if begin == Begin::Variable { Tok::VariableEnd } else { Tok::BlockEnd };
+                let tok = if begin == Begin::Variable { TokenKind::VariableEnd } else { TokenKind::BlockEnd };
                 self.push(tok, start, start + length);
                 self.at = next;
                 return Ok(());
             }
             if open.is_empty() && begin.is_none() && self.rest().starts_with(&self.style.variable_end) {
                 self.at += self.style.variable_end.len();
-                self.push(Tok::VariableEnd, start, self.at);
+                self.push(TokenKind::VariableEnd, start, self.at);
                 continue;
             }
             let Some(first) = self.rest().chars().next() else { return Ok(()) };
@@ -484,14 +490,14 @@ impl Lexer<'_> {
                 let length = name.find(|c: char| !(c == '_' || c.is_alphanumeric())).unwrap_or(name.len());
                 let name = Arc::from(&name[..length]);
                 self.at += length;
-                self.push(Tok::Name(name), start, self.at);
+                self.push(TokenKind::Name(name), start, self.at);
             } else {
                 let operator = OPERATORS.iter().find(|op| self.rest().starts_with(**op));
                 match operator.copied() {
                     Some(op) if op != "!" => {
                         self.balance(op, &mut open)?;
                         self.at += op.len();
-                        self.push(Tok::Op(op), start, self.at);
+                        self.push(TokenKind::Op(op), start, self.at);
                     }
                     _ => {
                         let position = self.text[..start].chars().count();
@@ -557,11 +563,15 @@ impl Lexer<'_> {
         } else {
             match unescape(body) {
                 Ok(text) => Arc::from(text),
-                Err(message) => return self.fail(message, start, end + 1),
+                Err(TruncatedEscape(letter)) => {
+                    let message =
+                        format!("'unicodeescape' codec can't decode bytes: truncated \\{letter} escape");
+                    return self.fail(message, start, end + 1);
+                }
             }
         };
         self.at = end + 1;
-        self.push(Tok::Text(value), start, end + 1);
+        self.push(TokenKind::Text(value), start, end + 1);
         Ok(())
     }
 
@@ -585,7 +595,7 @@ impl Lexer<'_> {
             }
         };
         self.at += length;
-        self.push(Tok::Number(value), start, self.at);
+        self.push(TokenKind::Number(value), start, self.at);
         Ok(())
     }
 }
@@ -647,8 +657,12 @@ fn integer_length(text: &str) -> (usize, u32) {
     (digits(text, |b| b.is_ascii_digit()), 10)
 }
 
+/// The letter of an escape such as `\x` that has too few digits.
+#[derive(Debug)]
+struct TruncatedEscape(char);
+
 /// Replaces escapes like Python's `unicode-escape`. Unknown escapes stay as they are.
-fn unescape(text: &str) -> Result<String, String> {
+fn unescape(text: &str) -> Result<String, TruncatedEscape> {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(found) = rest.find('\\') {
@@ -678,7 +692,7 @@ fn unescape(text: &str) -> Result<String, String> {
                 let code = rest.get(..width).filter(|hex| hex.bytes().all(|b| b.is_ascii_hexdigit()));
                 let code = code.and_then(|hex| u32::from_str_radix(hex, 16).ok());
                 let Some(code) = code else {
-                    return Err(format!("'unicodeescape' codec can't decode bytes: truncated \\{c} escape"));
+                    return Err(TruncatedEscape(c));
                 };
                 match (char::from_u32(code), code) {
                     (Some(c), _) => out.push(c),
@@ -711,20 +725,20 @@ fn unescape(text: &str) -> Result<String, String> {
 mod tests {
     use super::*;
 
-    fn shown(text: &str, style: &Style) -> String {
+    fn shown(text: &str, style: &TemplateSyntax) -> String {
         match tokenize(&crate::engine::normalize_line_ends(&Arc::from(text)), style, 0) {
             (_, Some(error)) => error.detail().to_owned(),
             (tokens, None) => tokens
                 .iter()
                 .map(|token| match &token.tok {
-                    Tok::Data(text) => format!("{text:?}"),
-                    Tok::Text(text) => format!("'{text}'"),
-                    Tok::Number(number) => quorate_value::repr(number),
-                    Tok::VariableBegin => "{{".into(),
-                    Tok::VariableEnd => "}}".into(),
-                    Tok::BlockBegin => "{%".into(),
-                    Tok::BlockEnd => "%}".into(),
-                    Tok::Eof => String::new(),
+                    TokenKind::Data(text) => format!("{text:?}"),
+                    TokenKind::Text(text) => format!("'{text}'"),
+                    TokenKind::Number(number) => quorate_value::repr(number),
+                    TokenKind::VariableBegin => "{{".into(),
+                    TokenKind::VariableEnd => "}}".into(),
+                    TokenKind::BlockBegin => "{%".into(),
+                    TokenKind::BlockEnd => "%}".into(),
+                    TokenKind::Eof => String::new(),
                     other => other.describe(),
                 })
                 .collect::<Vec<_>>()
@@ -734,8 +748,8 @@ mod tests {
 
     #[test]
     fn whitespace_control_removes_blanks_and_newlines() {
-        let plain = Style::default();
-        let strip = Style { lstrip_blocks: true, ..Style::default() };
+        let plain = TemplateSyntax::default();
+        let strip = TemplateSyntax { lstrip_blocks: true, ..TemplateSyntax::default() };
         for (style, text, expected) in [
             (&plain, "{% if x %}\ny\n", r#"{% if x %} "y" "#),
             (&plain, "a {%- if x -%} \n b", r#""a" {% if x %} "b" "#),
@@ -755,7 +769,7 @@ mod tests {
 
     #[test]
     fn numbers_and_strings_are_read_as_in_python() {
-        let file = Style::file();
+        let file = TemplateSyntax::file();
         for (text, expected) in [
             ("{{ 1_000 0x1F 0b11 0o17 1e3 1.5e-3 00 }}", "{{ 1000 31 3 15 1000.0 0.0015 0 }} "),
             ("{{ a.0.1 }}", "{{ a . 0 . 1 }} "),
@@ -765,7 +779,7 @@ mod tests {
         ] {
             assert_eq!(shown(text, &file), expected);
         }
-        assert_eq!(shown(r"{{ 'a\n' }}", &Style::default()), "{{ 'a\\n' }} ");
+        assert_eq!(shown(r"{{ 'a\n' }}", &TemplateSyntax::default()), "{{ 'a\\n' }} ");
     }
 
     #[test]
@@ -778,18 +792,18 @@ mod tests {
             ("{# foo", "Missing end of comment tag"),
             ("{% raw %}x", "Missing end of raw directive"),
         ] {
-            assert_eq!(shown(text, &Style::default()), expected);
+            assert_eq!(shown(text, &TemplateSyntax::default()), expected);
         }
     }
 
     #[test]
     fn delimiters_can_be_changed() {
-        let style = Style {
+        let style = TemplateSyntax {
             variable_start: "[[".into(),
             variable_end: "]]".into(),
             block_start: "<%".into(),
             block_end: "%>".into(),
-            ..Style::default()
+            ..TemplateSyntax::default()
         };
         assert_eq!(shown("{{ a }}[[ b[0] ]]<% if x %>", &style), r#""{{ a }}" {{ b [ 0 ] }} {% if x %} "#);
     }

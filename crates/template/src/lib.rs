@@ -2,27 +2,27 @@
 //! lookups.
 //!
 //! ```
-//! use quorate_template::{Context, Engine};
+//! use quorate_template::{Engine, RenderContext};
 //! use quorate_value::{Span, Str, Value, dict};
 //!
 //! let written = |text: &str| Str::written(text, Span::default());
 //! let scope = dict! { "port" => 2379i64, "url" => written("http://db1:{{ port }}") };
 //! let engine = Engine::default();
-//! let ctx = Context::new(&scope);
+//! let ctx = RenderContext::new(&scope);
 //! let value = engine.render_str(&written("{{ url }}/health"), &ctx).unwrap();
 //! assert_eq!(value, Value::from("http://db1:2379/health"));
 //! assert!(engine.condition(&written("port > 1024").into(), &ctx).unwrap());
 //! ```
 //!
 //! In: trusted text from users ([`quorate_value::Str`]), variables ([`Scope`]), and access to everything outside of the
-//! template ([`World`]).
+//! template ([`Surroundings`]).
 //! Out: native values ([`quorate_value::Value`]), or an [`Error`] with its position and cause.
 //!
 //! **Invariant:** text that is not trusted is never used as a template, and the result of a template is never rendered
 //! again. **Invariant:** nothing in this crate opens files, connections or processes.
 //!
 //! Not here: plays, hosts, connections; and lookups that read files or other things outside of the variables
-//! (`World::lookup`).
+//! (`Surroundings::lookup`).
 
 mod addresses;
 mod analysis;
@@ -39,26 +39,27 @@ mod format;
 mod globals;
 mod hashes;
 mod host;
-mod jmes;
+mod jinja_tests;
+mod jmespath;
 mod lexer;
 mod lookups;
 mod methods;
 mod ops;
 mod parser;
-mod pyre;
+mod python_regex;
 mod random;
 mod rt;
-mod tests;
 
-pub use analysis::Reads;
-pub use engine::{Engine, Options, Template};
-pub use error::{Error, Kind, Place, Plugin, Result, Via};
+pub use analysis::TemplateReads;
+pub use engine::{Engine, EngineOptions, Template};
+pub use error::{Error, ErrorOrigin, PluginKind, Result, TemplateErrorKind, TemplatePosition};
 pub use filters::{csv, password_hashed, salt_length};
 pub use foreign::more_plugins;
 pub use host::{
-    Caller, Context, Encrypt, Files, Layered, LookupCall, Notice, Nowhere, Object, Scope, Source, Var, World,
+    Caller, EncryptRequest, FileAccess, Layered, LookupCall, NoSurroundings, Notice, Object, RenderContext,
+    Scope, Surroundings, TemplateSource, Var,
 };
-pub use lexer::Style;
+pub use lexer::TemplateSyntax;
 pub use random::seeded_picks;
 
 /// The lines of a text, as Python's `str.splitlines` returns them: split at any line end, without the line ends.
@@ -73,7 +74,7 @@ pub fn filter_names() -> Vec<&'static str> {
 
 /// Names of all tests, sorted.
 pub fn test_names() -> Vec<&'static str> {
-    tests::names()
+    jinja_tests::names()
 }
 
 /// Names of the lookups that only need variables and arguments, sorted.

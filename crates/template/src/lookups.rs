@@ -1,14 +1,14 @@
 //! The functions `lookup`, `query` and `q`, and the lookups that only need variables and arguments.
 //!
-//! All other lookups run through [`crate::World::lookup`].
+//! All other lookups run through [`crate::Surroundings::lookup`].
 
 mod pure;
 
-use crate::error::{Error, Kind, Result};
-use crate::eval::{Args, Env, Frame, Vm};
-use crate::host::{Caller, LookupCall, Source};
-use crate::lexer::Style;
-use crate::rt::{Realm, V};
+use crate::error::{Error, Result, TemplateErrorKind};
+use crate::eval::{ArgValues, Env, Frame, Vm};
+use crate::host::{Caller, LookupCall, TemplateSource};
+use crate::lexer::TemplateSyntax;
+use crate::rt::{RenderScope, V};
 use quorate_value::{Dict, Str, Value};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ pub(crate) fn names() -> Vec<&'static str> {
 /// The template that calls a lookup.
 pub(crate) struct LookupCaller<'v, 'a> {
     pub(crate) vm: &'v Vm<'a>,
-    pub(crate) realm: Realm,
+    pub(crate) realm: RenderScope,
 }
 
 impl Caller for LookupCaller<'_, '_> {
@@ -39,20 +39,20 @@ impl Caller for LookupCaller<'_, '_> {
         self.vm.finish_shared(value, &self.realm, 0)
     }
 
-    fn render_file(&self, source: &Source, style: &Style, over: &Dict) -> Result<Value> {
+    fn render_file(&self, source: &TemplateSource, style: &TemplateSyntax, over: &Dict) -> Result<Value> {
         self.vm.render_file(source, style, over)
     }
 }
 
 /// `lookup(...)`: returns a single value, or text with commas.
-pub(crate) fn lookup(vm: &Vm, mut args: Args, frame: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
+pub(crate) fn lookup(vm: &Vm, mut args: ArgValues, frame: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
     let want_list = args.take("wantlist");
     let want_list = want_list.map_or(Ok(false), |flag| vm.truth(&flag))?;
     run(vm, args, frame, want_list)
 }
 
 /// `query(...)`: always returns a list.
-pub(crate) fn query(vm: &Vm, mut args: Args, frame: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
+pub(crate) fn query(vm: &Vm, mut args: ArgValues, frame: &Rc<Frame>, _: &Rc<Env>) -> Result<V> {
     args.take("wantlist");
     run(vm, args, frame, true)
 }
@@ -76,7 +76,7 @@ fn render_literal(vm: &Vm, value: V, frame: &Frame, depth: usize) -> Result<V> {
     }
 }
 
-fn run(vm: &Vm, mut args: Args, frame: &Rc<Frame>, want_list: bool) -> Result<V> {
+fn run(vm: &Vm, mut args: ArgValues, frame: &Rc<Frame>, want_list: bool) -> Result<V> {
     if args.pos.is_empty() {
         return Err(Error::runtime("_lookup() missing 1 required positional argument: 'plugin_name'"));
     }
@@ -108,10 +108,14 @@ fn run(vm: &Vm, mut args: Args, frame: &Rc<Frame>, want_list: bool) -> Result<V>
     };
     let found = match result {
         Ok(found) => found,
-        Err(error) if error.is_undefined() || *error.kind() == Kind::NoPlugin => return Err(error),
+        Err(error) if error.is_undefined() || *error.kind() == TemplateErrorKind::NoPlugin => {
+            return Err(error);
+        }
         Err(error) => {
             let error = match error.kind() {
-                Kind::Runtime => error.with_kind(Kind::Lookup(Arc::from(name.as_str()))),
+                TemplateErrorKind::Runtime => {
+                    error.with_kind(TemplateErrorKind::Lookup(Arc::from(name.as_str())))
+                }
                 _ => error,
             };
             if !quiet {
@@ -176,15 +180,16 @@ fn lookup_in_world(
     }
     let caller = LookupCaller { vm, realm: frame.realm.clone() };
     match vm.ctx.world.lookup(&call, &caller) {
-        None => {
-            Err(Error::new(Kind::NoPlugin, format!("The lookup plugin '{}' was not found.", name.as_str())))
-        }
+        None => Err(Error::new(
+            TemplateErrorKind::NoPlugin,
+            format!("The lookup plugin '{}' was not found.", name.as_str()),
+        )),
         Some(found) => {
             let found = found?;
             if found.iter().any(Value::holds_secret) {
                 vm.record_secret_read();
             }
-            Ok(found.iter().map(V::done).collect())
+            Ok(found.iter().map(V::from_finished).collect())
         }
     }
 }

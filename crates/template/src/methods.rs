@@ -10,8 +10,8 @@ pub(crate) mod text;
 pub(crate) use list::sort_by;
 
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
-use crate::rt::{Method, Native, V};
+use crate::eval::{ArgValues, Vm};
+use crate::rt::{Method, NativeObject, V};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -39,7 +39,7 @@ pub(crate) fn has(object: &V, name: &str) -> bool {
 pub(crate) fn attribute(vm: &Vm, object: &V, name: &str) -> Result<Option<V>> {
     if has(object, name) {
         let method = Method { object: object.clone(), name: Arc::from(name) };
-        return Ok(Some(V::native(Native::Method(method))));
+        return Ok(Some(V::native(NativeObject::Method(method))));
     }
     Ok(match object {
         V::Int(_) | V::Big(_) | V::Bool(_) | V::Float(_) => match name {
@@ -61,7 +61,7 @@ pub(crate) fn attribute(vm: &Vm, object: &V, name: &str) -> Result<Option<V>> {
 }
 
 /// Calls a method for which [`has`] has returned true.
-pub(crate) fn call(vm: &Vm, object: &V, name: &str, args: Args) -> Result<V> {
+pub(crate) fn call(vm: &Vm, object: &V, name: &str, args: ArgValues) -> Result<V> {
     let result = match object {
         V::Str(string) => text::call(vm, string, name, args)?,
         V::List(items) => list::call(vm, items, name, args)?,
@@ -104,7 +104,7 @@ fn number(object: &V, name: &str) -> Result<V> {
 }
 
 /// Converts an argument to an integer.
-pub(crate) fn whole(value: &V) -> Result<i64> {
+pub(crate) fn integer_argument(value: &V) -> Result<i64> {
     match value {
         V::Int(number) => Ok(*number),
         V::Bool(flag) => Ok(i64::from(*flag)),

@@ -4,7 +4,7 @@ use crate::ast::{Binary, Compare};
 use crate::dates::{DateTime, TimeDelta};
 use crate::error::{Error, Result};
 use crate::eval::{MAX_ITEMS, MAX_TEXT, Vm, check_size};
-use crate::rt::{Native, Realm, V};
+use crate::rt::{NativeObject, RenderScope, V};
 use num_bigint::BigInt;
 use num_integer::Integer as _;
 use num_traits::{Signed as _, ToPrimitive as _, Zero as _};
@@ -62,7 +62,7 @@ fn check_defined(value: &V) -> Result<()> {
 /// Like [`check_defined`], for operators that do not accept the empty result of an `if` without `else` either.
 fn check_operand(value: &V) -> Result<()> {
     match value {
-        V::Native(native) if matches!(**native, Native::Nothing(_)) => Err(native.nothing()),
+        V::Native(native) if matches!(**native, NativeObject::Nothing(_)) => Err(native.nothing()),
         other => check_defined(other),
     }
 }
@@ -166,25 +166,25 @@ pub(crate) fn binary(vm: &Vm, op: Binary, left: &V, right: &V) -> Result<V> {
 fn dates(op: Binary, left: &V, right: &V) -> Option<V> {
     let date = |value: &V| match value {
         V::Native(native) => match &**native {
-            Native::Date(date) => Some(date.clone()),
+            NativeObject::Date(date) => Some(date.clone()),
             _ => None,
         },
         _ => None,
     };
     let delta = |value: &V| match value {
         V::Native(native) => match &**native {
-            Native::Delta(delta) => Some(*delta),
+            NativeObject::Delta(delta) => Some(*delta),
             _ => None,
         },
         _ => None,
     };
-    let made = |micros: i128| V::native(Native::Delta(TimeDelta { micros }));
+    let made = |micros: i128| V::native(NativeObject::Delta(TimeDelta { micros }));
     match (op, date(left), date(right), delta(left), delta(right)) {
         (Binary::Sub, Some(a), Some(b), _, _) => Some(made(a.micros_since(&b)?)),
         (Binary::Add, Some(a), _, _, Some(d)) | (Binary::Add, _, Some(a), Some(d), _) => {
-            Some(V::native(Native::Date(DateTime::plus(&a, d.micros)?)))
+            Some(V::native(NativeObject::Date(DateTime::plus(&a, d.micros)?)))
         }
-        (Binary::Sub, Some(a), _, _, Some(d)) => Some(V::native(Native::Date(a.plus(-d.micros)?))),
+        (Binary::Sub, Some(a), _, _, Some(d)) => Some(V::native(NativeObject::Date(a.plus(-d.micros)?))),
         (Binary::Add, _, _, Some(a), Some(b)) => Some(made(a.micros + b.micros)),
         (Binary::Sub, _, _, Some(a), Some(b)) => Some(made(a.micros - b.micros)),
         (Binary::Mul, _, _, Some(a), None) => match right {
@@ -376,10 +376,10 @@ pub(crate) fn equal(vm: &Vm, a: &V, b: &V) -> Result<bool> {
         }
         (V::Range(a), V::Range(b)) => a.len() == b.len() && (a.len() == 0 || a == b),
         (V::Native(x), V::Native(y)) => match (&**x, &**y) {
-            (Native::Date(x), Native::Date(y)) => x.micros_since(y) == Some(0),
-            (Native::Delta(x), Native::Delta(y)) => x.micros == y.micros,
-            (Native::Bytes(x), Native::Bytes(y)) => x == y,
-            (Native::Group(a, b), Native::Group(c, d)) => equal(vm, a, c)? && equal(vm, b, d)?,
+            (NativeObject::Date(x), NativeObject::Date(y)) => x.micros_since(y) == Some(0),
+            (NativeObject::Delta(x), NativeObject::Delta(y)) => x.micros == y.micros,
+            (NativeObject::Bytes(x), NativeObject::Bytes(y)) => x == y,
+            (NativeObject::Group(a, b), NativeObject::Group(c, d)) => equal(vm, a, c)? && equal(vm, b, d)?,
             _ => Rc::ptr_eq(x, y),
         },
         _ => match (Num::of(a), Num::of(b)) {
@@ -428,7 +428,7 @@ pub(crate) fn order(vm: &Vm, a: &V, b: &V, sign: &str) -> Result<Option<Ordering
             return Ok(Some(x.len().cmp(&y.len())));
         }
         (V::Native(x), V::Native(y)) => match (&**x, &**y) {
-            (Native::Date(x), Native::Date(y)) => match x.micros_since(y) {
+            (NativeObject::Date(x), NativeObject::Date(y)) => match x.micros_since(y) {
                 Some(difference) => return Ok(Some(difference.cmp(&0))),
                 // compared with a date, only the day of a time counts
                 None if x.date_only != y.date_only => return Ok(Some(x.days().cmp(&y.days()))),
@@ -436,7 +436,7 @@ pub(crate) fn order(vm: &Vm, a: &V, b: &V, sign: &str) -> Result<Option<Ordering
                     return Err(Error::runtime("can't compare offset-naive and offset-aware datetimes"));
                 }
             },
-            (Native::Delta(x), Native::Delta(y)) => return Ok(Some(x.micros.cmp(&y.micros))),
+            (NativeObject::Delta(x), NativeObject::Delta(y)) => return Ok(Some(x.micros.cmp(&y.micros))),
             _ => {}
         },
         _ => {
@@ -537,7 +537,7 @@ pub(crate) fn entries_of(vm: &Vm, value: &V) -> Result<Vec<(Key, V)>> {
             let mut out = Vec::new();
             for key in object.keys() {
                 if let Some(var) = object.get(&key)? {
-                    let value = vm.bound(var, &Realm::Root)?;
+                    let value = vm.bound(var, &RenderScope::Root)?;
                     out.push((key, value));
                 }
             }
@@ -588,7 +588,7 @@ pub(crate) fn element(vm: &Vm, object: &V, index: &V) -> Result<Option<V>> {
         },
         V::Object(host) => match vm.key(index) {
             Ok(key) => match host.get(&key)? {
-                Some(var) => Some(vm.bound(var, &Realm::Root)?),
+                Some(var) => Some(vm.bound(var, &RenderScope::Root)?),
                 None => None,
             },
             Err(_) => None,
@@ -609,9 +609,9 @@ pub(crate) fn element(vm: &Vm, object: &V, index: &V) -> Result<Option<V>> {
             }
         },
         V::Native(native) => match (&**native, whole) {
-            (Native::Group(key, _), Some(0 | -2)) => Some(key.clone()),
-            (Native::Group(_, items), Some(1 | -1)) => Some(items.clone()),
-            (Native::Bytes(bytes), Some(index)) => {
+            (NativeObject::Group(key, _), Some(0 | -2)) => Some(key.clone()),
+            (NativeObject::Group(_, items), Some(1 | -1)) => Some(items.clone()),
+            (NativeObject::Bytes(bytes), Some(index)) => {
                 position(index, bytes.len()).map(|at| V::Int(i64::from(bytes[at])))
             }
             _ => None,

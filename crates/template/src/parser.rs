@@ -5,9 +5,9 @@
 mod statements;
 
 use crate::ast::*;
-use crate::error::{Error, Kind, Place, Plugin, Result};
-use crate::lexer::{Style, Tok, Token, tokenize, tokenize_expression};
-use crate::{filters, tests};
+use crate::error::{Error, PluginKind, Result, TemplateErrorKind, TemplatePosition};
+use crate::lexer::{TemplateSyntax, Token, TokenKind, tokenize, tokenize_expression};
+use crate::{filters, jinja_tests};
 use quorate_value::{Span, Str, Value, str_repr};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,13 +18,13 @@ const MAX_DEPTH: usize = 100;
 const MAX_HEIGHT: u32 = 400;
 
 /// Parses the template that begins at this byte.
-pub(crate) fn parse_template(text: &Arc<str>, style: &Style, begin: usize) -> Result<Tree> {
+pub(crate) fn parse_template(text: &Arc<str>, style: &TemplateSyntax, begin: usize) -> Result<SyntaxTree> {
     let (tokens, lexer_error) = tokenize(text, style, begin);
-    let mut parser = Parser::new(text, style, tokens, Kind::Syntax);
+    let mut parser = Parser::new(text, style, tokens, TemplateErrorKind::Syntax);
     let body = first_error(parser.subparse(&[]), lexer_error)?;
     parser.refuse_unknown_plugins()?;
     let extends = parser.extends;
-    Ok(Tree { body, blocks: parser.blocks, extends })
+    Ok(SyntaxTree { body, blocks: parser.blocks, extends })
 }
 
 /// Returns the lexer's error, unless the parser has found an earlier one.
@@ -38,11 +38,11 @@ fn first_error<T>(parsed: Result<T>, lexer_error: Option<Error>) -> Result<T> {
 }
 
 /// Parses a bare expression.
-pub(crate) fn parse_bare(text: &Arc<str>, style: &Style) -> Result<Expr> {
+pub(crate) fn parse_bare(text: &Arc<str>, style: &TemplateSyntax) -> Result<Expr> {
     let (tokens, lexer_error) = tokenize_expression(text, style);
-    let mut parser = Parser::new(text, style, tokens, Kind::ExpressionSyntax);
+    let mut parser = Parser::new(text, style, tokens, TemplateErrorKind::ExpressionSyntax);
     let parsed = parser.expression().and_then(|expr| match parser.peek() {
-        Tok::Eof => Ok(expr),
+        TokenKind::Eof => Ok(expr),
         _ => parser.fail("chunk after expression"),
     });
     let expr = first_error(parsed, lexer_error)?;
@@ -52,17 +52,17 @@ pub(crate) fn parse_bare(text: &Arc<str>, style: &Style) -> Result<Expr> {
 
 struct Parser<'a> {
     text: &'a Arc<str>,
-    style: &'a Style,
+    style: &'a TemplateSyntax,
     tokens: Vec<Token>,
     at: usize,
-    kind: Kind,
+    kind: TemplateErrorKind,
     depth: usize,
     blocks: BTreeMap<Arc<str>, Arc<BlockDef>>,
     extends: bool,
     /// How often the special names of loops and macros have been read so far.
     seen: SpecialNames,
     /// Filters and tests that do not exist, if they are certain to run.
-    unknown: Vec<(Plugin, Arc<str>, Loc)>,
+    unknown: Vec<(PluginKind, Arc<str>, Loc)>,
     tags: Vec<&'static str>,
     ends: Vec<&'static [&'static str]>,
 }
@@ -76,7 +76,12 @@ struct SpecialNames {
 }
 
 impl<'a> Parser<'a> {
-    fn new(text: &'a Arc<str>, style: &'a Style, tokens: Vec<Token>, kind: Kind) -> Self {
+    fn new(
+        text: &'a Arc<str>,
+        style: &'a TemplateSyntax,
+        tokens: Vec<Token>,
+        kind: TemplateErrorKind,
+    ) -> Self {
         Parser {
             text,
             style,
@@ -102,15 +107,15 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn peek(&self) -> &Tok {
+    fn peek(&self) -> &TokenKind {
         &self.tokens[self.at].tok
     }
 
-    fn peek_second(&self) -> &Tok {
+    fn peek_second(&self) -> &TokenKind {
         &self.tokens[(self.at + 1).min(self.tokens.len() - 1)].tok
     }
 
-    fn next(&mut self) -> Tok {
+    fn next(&mut self) -> TokenKind {
         let tok = self.tokens[self.at].tok.clone();
         if self.at + 1 < self.tokens.len() {
             self.at += 1;
@@ -134,7 +139,7 @@ impl<'a> Parser<'a> {
     }
 
     fn fail_at<T>(&self, message: impl Into<String>, loc: Loc) -> Result<T> {
-        let place = Place {
+        let place = TemplatePosition {
             template: None,
             origin: Span::default(),
             text: Arc::clone(self.text),
@@ -145,11 +150,11 @@ impl<'a> Parser<'a> {
     }
 
     fn is_op(&self, op: &str) -> bool {
-        matches!(self.peek(), Tok::Op(found) if *found == op)
+        matches!(self.peek(), TokenKind::Op(found) if *found == op)
     }
 
     fn is_name(&self, name: &str) -> bool {
-        matches!(self.peek(), Tok::Name(found) if &**found == name)
+        matches!(self.peek(), TokenKind::Name(found) if &**found == name)
     }
 
     fn skip_op(&mut self, op: &str) -> bool {
@@ -170,7 +175,7 @@ impl<'a> Parser<'a> {
 
     fn expected<T>(&self, what: &str) -> Result<T> {
         match self.peek() {
-            Tok::Eof => self.fail(format!("unexpected end of template, expected {}.", str_repr(what))),
+            TokenKind::Eof => self.fail(format!("unexpected end of template, expected {}.", str_repr(what))),
             found => {
                 self.fail(format!("expected token {}, got {}", str_repr(what), str_repr(&found.describe())))
             }
@@ -187,8 +192,8 @@ impl<'a> Parser<'a> {
 
     fn expect_name(&mut self) -> Result<Arc<str>> {
         match self.peek() {
-            Tok::Name(_) => match self.next() {
-                Tok::Name(name) => Ok(name),
+            TokenKind::Name(_) => match self.next() {
+                TokenKind::Name(name) => Ok(name),
                 _ => self.expected("name"),
             },
             _ => self.expected("name"),
@@ -272,9 +277,9 @@ impl<'a> Parser<'a> {
                     let right = Box::new(self.operators(found + 1)?);
                     let left = Box::new(left);
                     match op {
-                        Tok::Name(name) if &*name == "or" => ExprKind::Or(left, right),
-                        Tok::Name(_) => ExprKind::And(left, right),
-                        Tok::Op(op) => {
+                        TokenKind::Name(name) if &*name == "or" => ExprKind::Or(left, right),
+                        TokenKind::Name(_) => ExprKind::And(left, right),
+                        TokenKind::Op(op) => {
                             let op = match op {
                                 "+" => Binary::Add,
                                 "-" => Binary::Sub,
@@ -296,14 +301,14 @@ impl<'a> Parser<'a> {
 
     fn binary_level(&self) -> Option<u8> {
         Some(match self.peek() {
-            Tok::Name(name) => match &**name {
+            TokenKind::Name(name) => match &**name {
                 "or" => 1,
                 "and" => 2,
                 "in" => 4,
-                "not" if matches!(self.peek_second(), Tok::Name(next) if &**next == "in") => 4,
+                "not" if matches!(self.peek_second(), TokenKind::Name(next) if &**next == "in") => 4,
                 _ => return None,
             },
-            Tok::Op(op) => match *op {
+            TokenKind::Op(op) => match *op {
                 "==" | "!=" | "<" | "<=" | ">" | ">=" => 4,
                 "+" | "-" => 5,
                 "~" => 6,
@@ -318,7 +323,7 @@ impl<'a> Parser<'a> {
     /// Reads a comparison operator, if there is one.
     fn comparison(&mut self) -> Option<Compare> {
         let op = match self.peek() {
-            Tok::Op(op) => match *op {
+            TokenKind::Op(op) => match *op {
                 "==" => Compare::Eq,
                 "!=" => Compare::Ne,
                 "<" => Compare::Lt,
@@ -327,7 +332,7 @@ impl<'a> Parser<'a> {
                 ">=" => Compare::Ge,
                 _ => return None,
             },
-            Tok::Name(_) if self.binary_level() == Some(4) => {
+            TokenKind::Name(_) if self.binary_level() == Some(4) => {
                 if self.skip_name("not") {
                     Compare::NotIn
                 } else {
@@ -343,8 +348,8 @@ impl<'a> Parser<'a> {
     fn unary(&mut self, with_filter: bool) -> Result<Expr> {
         let start = self.here();
         let op = match self.peek() {
-            Tok::Op("-") => Some(Unary::Neg),
-            Tok::Op("+") => Some(Unary::Pos),
+            TokenKind::Op("-") => Some(Unary::Neg),
+            TokenKind::Op("+") => Some(Unary::Pos),
             _ => None,
         };
         let node = match op {
@@ -362,7 +367,7 @@ impl<'a> Parser<'a> {
     fn primary(&mut self) -> Result<Expr> {
         let start = self.here();
         let kind = match self.peek().clone() {
-            Tok::Name(name) => {
+            TokenKind::Name(name) => {
                 self.next();
                 match &*name {
                     "true" | "True" => ExprKind::Const(Value::Bool(true)),
@@ -380,10 +385,10 @@ impl<'a> Parser<'a> {
                     }
                 }
             }
-            Tok::Text(first) => {
+            TokenKind::Text(first) => {
                 self.next();
                 let mut joined: Option<String> = None;
-                while let Tok::Text(more) = self.peek() {
+                while let TokenKind::Text(more) = self.peek() {
                     joined.get_or_insert_with(|| first.to_string()).push_str(more);
                     self.next();
                 }
@@ -391,18 +396,18 @@ impl<'a> Parser<'a> {
                 // trusted, because a lookup renders templates in a literal argument, as in ansible-core
                 ExprKind::Const(Value::Str(text.trusted()))
             }
-            Tok::Number(number) => {
+            TokenKind::Number(number) => {
                 self.next();
                 ExprKind::Const(number)
             }
-            Tok::Op("(") => {
+            TokenKind::Op("(") => {
                 self.next();
                 let mut inner = self.one_level_deeper(|p| p.tuple(true, true))?;
                 self.expect_op(")")?;
                 inner.loc = self.since(start);
                 return Ok(inner);
             }
-            Tok::Op("[") => {
+            TokenKind::Op("[") => {
                 self.next();
                 let mut items = Vec::new();
                 while !self.is_op("]") {
@@ -417,7 +422,7 @@ impl<'a> Parser<'a> {
                 self.expect_op("]")?;
                 ExprKind::List(items)
             }
-            Tok::Op("{") => {
+            TokenKind::Op("{") => {
                 self.next();
                 let mut entries = Vec::new();
                 while !self.is_op("}") {
@@ -448,7 +453,7 @@ impl<'a> Parser<'a> {
             if !items.is_empty() {
                 self.expect_op(",")?;
             }
-            if matches!(self.peek(), Tok::VariableEnd | Tok::BlockEnd | Tok::Op(")")) {
+            if matches!(self.peek(), TokenKind::VariableEnd | TokenKind::BlockEnd | TokenKind::Op(")")) {
                 break;
             }
             items.push(item(self)?);
@@ -480,8 +485,8 @@ impl<'a> Parser<'a> {
     fn postfix(&mut self, mut node: Expr) -> Result<Expr> {
         loop {
             node = match self.peek() {
-                Tok::Op("." | "[") => self.subscript(node)?,
-                Tok::Op("(") => self.call(node)?,
+                TokenKind::Op("." | "[") => self.subscript(node)?,
+                TokenKind::Op("(") => self.call(node)?,
                 _ => return Ok(node),
             };
         }
@@ -491,15 +496,15 @@ impl<'a> Parser<'a> {
         loop {
             let start = node.loc;
             node = match self.peek() {
-                Tok::Op("|") => {
+                TokenKind::Op("|") => {
                     self.next();
                     let call = self.filter_call()?;
                     let kind = ExprKind::Filter(Box::new(node), Box::new(call));
                     self.new_expr(start, kind)?
                 }
-                Tok::Name(name) if &**name == "is" => self.test(node)?,
+                TokenKind::Name(name) if &**name == "is" => self.test(node)?,
                 // the result of a filter can be called: `x | f()()`
-                Tok::Op("(") => self.call(node)?,
+                TokenKind::Op("(") => self.call(node)?,
                 _ => return Ok(node),
             };
         }
@@ -515,11 +520,11 @@ impl<'a> Parser<'a> {
         let start = node.loc;
         if self.skip_op(".") {
             let kind = match self.peek().clone() {
-                Tok::Name(name) => {
+                TokenKind::Name(name) => {
                     self.next();
                     ExprKind::Attr(Box::new(node), name)
                 }
-                Tok::Number(number @ (Value::Int(_) | Value::Big(_))) => {
+                TokenKind::Number(number @ (Value::Int(_) | Value::Big(_))) => {
                     let loc = self.here();
                     self.next();
                     let index = self.new_expr(loc, ExprKind::Const(number))?;
@@ -607,7 +612,8 @@ impl<'a> Parser<'a> {
                     return wrong(self);
                 }
                 args.star_star = Some(self.expression()?);
-            } else if let (Tok::Name(name), Tok::Op("=")) = (self.peek().clone(), self.peek_second().clone())
+            } else if let (TokenKind::Name(name), TokenKind::Op("=")) =
+                (self.peek().clone(), self.peek_second().clone())
             {
                 if args.star_star.is_some() {
                     return wrong(self);
@@ -647,7 +653,7 @@ impl<'a> Parser<'a> {
         let loc = self.since(start);
         let filter = filters::find(&name);
         if filter.is_none() {
-            self.unknown.push((Plugin::Filter, name.clone(), loc));
+            self.unknown.push((PluginKind::Filter, name.clone(), loc));
         }
         Ok(FilterCall { name, filter, args, loc })
     }
@@ -663,8 +669,8 @@ impl<'a> Parser<'a> {
             args = self.call_args()?;
         } else {
             let takes = match self.peek() {
-                Tok::Name(next) => !matches!(&**next, "else" | "or" | "and" | "if" | "in" | "not"),
-                Tok::Text(_) | Tok::Number(_) | Tok::Op("(" | "[" | "{") => true,
+                TokenKind::Name(next) => !matches!(&**next, "else" | "or" | "and" | "if" | "in" | "not"),
+                TokenKind::Text(_) | TokenKind::Number(_) | TokenKind::Op("(" | "[" | "{") => true,
                 _ => false,
             };
             if takes {
@@ -676,9 +682,9 @@ impl<'a> Parser<'a> {
             }
         }
         let loc = self.since(at);
-        let test = tests::find(&name);
+        let test = jinja_tests::find(&name);
         if test.is_none() {
-            self.unknown.push((Plugin::Test, name.clone(), loc));
+            self.unknown.push((PluginKind::Test, name.clone(), loc));
         }
         let call = TestCall { name, test, args, negated, loc };
         self.new_expr(start, ExprKind::Test(Box::new(node), Box::new(call)))

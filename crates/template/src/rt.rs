@@ -8,8 +8,10 @@
 mod containers;
 mod native;
 
-pub(crate) use containers::{List, Map, Realm, Tuple, drop_iteratively};
-pub(crate) use native::{Cycler, Joiner, Loop, MacroObject, Method, Module, Namespace, Native};
+pub(crate) use containers::{List, Map, RenderScope, Tuple, drop_iteratively};
+pub(crate) use native::{
+    Cycler, ImportedTemplate, Joiner, LoopState, MacroObject, Method, Namespace, NativeObject,
+};
 
 use crate::dates::DateTime;
 use crate::error::{Error, Result};
@@ -38,9 +40,9 @@ pub(crate) enum V {
     /// A mapping of the caller whose values are computed when they are used.
     Object(Rc<dyn Object>),
     /// Any other Python object.
-    Native(Rc<Native>),
+    Native(Rc<NativeObject>),
     /// An element that has not been read yet. It exists only inside containers.
-    Lazy(Rc<(Value, Realm)>),
+    Lazy(Rc<(Value, RenderScope)>),
 }
 
 /// Python's `range`.
@@ -88,7 +90,7 @@ impl V {
         V::tuple(vec![a, b])
     }
 
-    pub(crate) fn native(native: Native) -> V {
+    pub(crate) fn native(native: NativeObject) -> V {
         V::Native(Rc::new(native))
     }
 
@@ -105,7 +107,7 @@ impl V {
     }
 
     /// Converts a finished value: nothing in it is rendered.
-    pub(crate) fn done(value: &Value) -> V {
+    pub(crate) fn from_finished(value: &Value) -> V {
         match value {
             Value::Null => V::Null,
             Value::Bool(flag) => V::Bool(*flag),
@@ -113,12 +115,12 @@ impl V {
             Value::Big(number) => V::Big(Arc::clone(number)),
             Value::Float(number) => V::Float(*number),
             Value::Str(text) => match DateTime::read(text) {
-                Some(date) => V::native(Native::Date(date)),
+                Some(date) => V::native(NativeObject::Date(date)),
                 None => V::Str(text.clone()),
             },
-            Value::List(items) => V::List(Rc::new(List::shared(Arc::clone(items), Realm::Done))),
-            Value::Dict(entries) => V::Dict(Rc::new(Map::shared(Arc::clone(entries), Realm::Done))),
-            Value::Vault(_) => V::Lazy(Rc::new((value.clone(), Realm::Done))),
+            Value::List(items) => V::List(Rc::new(List::shared(Arc::clone(items), RenderScope::Done))),
+            Value::Dict(entries) => V::Dict(Rc::new(Map::shared(Arc::clone(entries), RenderScope::Done))),
+            Value::Vault(_) => V::Lazy(Rc::new((value.clone(), RenderScope::Done))),
             Value::Omit => V::Omit,
         }
     }
@@ -133,7 +135,7 @@ impl V {
         match self {
             V::Undefined(error) if error.is_undefined() => Ok(true),
             V::Undefined(error) => Err((**error).clone()),
-            V::Native(native) => Ok(matches!(**native, Native::Nothing(_))),
+            V::Native(native) => Ok(matches!(**native, NativeObject::Nothing(_))),
             _ => Ok(false),
         }
     }

@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 
 /// The numbers in a date, or in a date with a time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Parts {
+pub struct DateParts {
     /// Year, month, day.
     pub date: [i64; 3],
     /// Hour, minute, second, microsecond; `None` for a date without a time.
@@ -17,15 +17,15 @@ pub struct Parts {
     pub offset: Option<i32>,
 }
 
-impl Parts {
+impl DateParts {
     /// Parses a string that is marked as a date.
-    pub fn of(text: &str) -> Option<Parts> {
+    pub fn of(text: &str) -> Option<DateParts> {
         let number = |part: &str| part.parse::<i64>().ok();
         let (date, time) =
             text.split_once([' ', 'T']).map_or((text, None), |(date, time)| (date, Some(time)));
         let mut date = date.splitn(3, '-').map(number);
         let date = [date.next()??, date.next()??, date.next()??];
-        let Some(time) = time else { return Some(Parts { date, time: None, offset: None }) };
+        let Some(time) = time else { return Some(DateParts { date, time: None, offset: None }) };
         let (clock, offset) = match time.find(['+', '-']) {
             Some(at) => (&time[..at], Some(&time[at..])),
             None => (time, None),
@@ -41,7 +41,7 @@ impl Parts {
         let (clock, micros) = clock.split_once('.').unwrap_or((clock, "0"));
         let mut clock = clock.splitn(3, ':').map(number);
         let time = [clock.next()??, clock.next()??, clock.next()??, number(micros)?];
-        Some(Parts { date, time: Some(time), offset })
+        Some(DateParts { date, time: Some(time), offset })
     }
 
     /// The date as Python's `repr()` prints it.

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 /// The encoding's name if the bytes are UTF-16 or UTF-32, recognised by the byte-order mark or by the zero bytes of
 /// ASCII characters.
-pub fn wide(bytes: &[u8]) -> Option<&'static str> {
+pub fn wide_encoding(bytes: &[u8]) -> Option<&'static str> {
     match bytes {
         [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => Some("UTF-32"),
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Some("UTF-16"),
@@ -18,8 +18,8 @@ pub fn wide(bytes: &[u8]) -> Option<&'static str> {
 ///
 /// # Errors
 /// The file begins like UTF-16 or UTF-32, but the rest is invalid in that encoding or has NUL characters.
-pub fn narrow(bytes: &[u8]) -> Result<Cow<'_, [u8]>, NotUtf8> {
-    let Some(name) = wide(bytes) else { return Ok(Cow::Borrowed(bytes)) };
+pub fn to_utf8(bytes: &[u8]) -> Result<Cow<'_, [u8]>, NotUtf8> {
+    let Some(name) = wide_encoding(bytes) else { return Ok(Cow::Borrowed(bytes)) };
     let size = if name == "UTF-32" { 4 } else { 2 };
     // the first character is a byte-order mark or ASCII, so a leading zero byte means big-endian
     let big = matches!(bytes, [0xfe, ..] | [0, ..]);
@@ -85,7 +85,7 @@ impl std::error::Error for NotUtf8 {}
 
 /// The text of a file, without its byte-order mark.
 pub fn utf8(bytes: &[u8]) -> Result<&str, NotUtf8> {
-    if let Some(name) = wide(bytes) {
+    if let Some(name) = wide_encoding(bytes) {
         return Err(NotUtf8::Wide(name));
     }
     match std::str::from_utf8(bytes) {
@@ -120,7 +120,7 @@ mod tests {
             (b"a", None),
             ("\u{feff}a".as_bytes(), None),
         ] {
-            assert_eq!(wide(bytes), name, "{bytes:?}");
+            assert_eq!(wide_encoding(bytes), name, "{bytes:?}");
         }
     }
 
@@ -141,10 +141,10 @@ mod tests {
             text.as_bytes().to_vec(),
         ];
         for file in files {
-            assert_eq!(narrow(&file).unwrap(), text.as_bytes(), "{file:?}");
+            assert_eq!(to_utf8(&file).unwrap(), text.as_bytes(), "{file:?}");
         }
         for file in [&b"\x7f\0E\0\0\0"[..], b"\xff\xfea\0b", b"\xff\xfe\0\xd8a\0"] {
-            assert_eq!(narrow(file), Err(NotUtf8::Wide("UTF-16")), "{file:?}");
+            assert_eq!(to_utf8(file), Err(NotUtf8::Wide("UTF-16")), "{file:?}");
         }
     }
 

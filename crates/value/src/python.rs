@@ -133,7 +133,7 @@ fn write_repr(out: &mut String, value: &Value) {
             let _ = write!(out, "{number}");
         }
         Value::Float(number) => out.push_str(&float_repr(*number)),
-        Value::Str(text) if text.is_date() => match crate::date::Parts::of(text) {
+        Value::Str(text) if text.is_date() => match crate::date::DateParts::of(text) {
             Some(parts) => out.push_str(&parts.repr()),
             None => out.push_str(&str_repr(text)),
         },

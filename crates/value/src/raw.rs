@@ -25,7 +25,7 @@ pub fn decode(bytes: &[u8]) -> String {
 
 /// Converts a string back to bytes.
 pub fn encode(text: &str) -> Vec<u8> {
-    if !holds(text) {
+    if !has_invalid_bytes(text) {
         return text.as_bytes().to_vec();
     }
     let mut out = Vec::with_capacity(text.len());
@@ -39,7 +39,7 @@ pub fn encode(text: &str) -> Vec<u8> {
 }
 
 /// Whether the string contains bytes of invalid UTF-8.
-pub fn holds(text: &str) -> bool {
+pub fn has_invalid_bytes(text: &str) -> bool {
     // the UTF-8 encoding of all these characters begins with these two bytes
     text.as_bytes().windows(2).any(|pair| pair == [0xf4, 0x8f]) && text.chars().any(|c| byte_of(c).is_some())
 }
@@ -64,7 +64,7 @@ mod tests {
             let text = decode(bytes);
             assert_eq!(encode(&text), bytes);
         }
-        assert!(holds(&decode(b"\xe9")) && !holds("caf\u{e9}"));
+        assert!(has_invalid_bytes(&decode(b"\xe9")) && !has_invalid_bytes("caf\u{e9}"));
         assert_eq!(decode(b"caf\xe9").chars().count(), 4);
     }
 }

@@ -80,7 +80,7 @@ pub fn read(path: &Path) -> std::io::Result<Vec<u8>> {
     // most files are small: a query of the size would cost as much as reading them
     let mut bytes = Vec::with_capacity(8 << 10);
     std::fs::File::open(path)?.take(u64::MAX).read_to_end(&mut bytes)?;
-    match crate::encoding::narrow(&bytes) {
+    match crate::encoding::to_utf8(&bytes) {
         Ok(Cow::Borrowed(_)) => Ok(bytes),
         Ok(Cow::Owned(text)) => Ok(text),
         Err(why) => Err(std::io::Error::new(std::io::ErrorKind::InvalidData, why)),

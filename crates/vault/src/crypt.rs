@@ -5,7 +5,7 @@
 //! not need it. The payload consists of three lines, one for each part, in hexadecimal.
 
 use crate::envelope::{hex, unhex};
-use crate::{Secret, VaultError};
+use crate::{VaultError, VaultPassword};
 use aes::Aes256;
 use ctr::cipher::{KeyIvInit as _, StreamCipher as _};
 use hmac::{Hmac, KeyInit as _, Mac as _};
@@ -19,7 +19,7 @@ const BLOCK: usize = 16;
 struct Keys(Zeroizing<[u8; 80]>);
 
 impl Keys {
-    fn derive(secret: &Secret, salt: &[u8]) -> Self {
+    fn derive(secret: &VaultPassword, salt: &[u8]) -> Self {
         let mut bytes = Zeroizing::new([0; 80]);
         pbkdf2::pbkdf2_hmac::<Sha256>(secret.expose(), salt, ROUNDS, &mut *bytes);
         Keys(bytes)
@@ -39,7 +39,7 @@ impl Keys {
 }
 
 /// Decrypts a payload. `None` if the HMAC does not match: the password is wrong, or the payload has changed.
-pub(crate) fn open(payload: &[u8], secret: &Secret) -> Result<Option<Zeroizing<Vec<u8>>>, VaultError> {
+pub(crate) fn open(payload: &[u8], secret: &VaultPassword) -> Result<Option<Zeroizing<Vec<u8>>>, VaultError> {
     const PARTS: VaultError = VaultError::Damaged("the salt, the HMAC or the ciphertext is missing");
     let mut parts = payload.splitn(3, |&byte| byte == b'\n').map(unhex);
     let mut part = || parts.next().flatten().ok_or(PARTS);
@@ -58,7 +58,7 @@ pub(crate) fn open(payload: &[u8], secret: &Secret) -> Result<Option<Zeroizing<V
     Ok(Some(plain))
 }
 
-pub(crate) fn seal(plain: &[u8], secret: &Secret, salt: &[u8]) -> Vec<u8> {
+pub(crate) fn seal(plain: &[u8], secret: &VaultPassword, salt: &[u8]) -> Vec<u8> {
     let keys = Keys::derive(secret, salt);
     let padding = BLOCK - plain.len() % BLOCK;
     // The capacity is reserved first: a reallocation would leave a copy of the plain text in freed memory.

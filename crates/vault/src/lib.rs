@@ -3,7 +3,7 @@
 //! In: text that starts with `$ANSIBLE_VAULT;`, and [`VaultSecrets`]. Out: decrypted bytes, which are wiped from memory
 //! when dropped; and the same in the other direction.
 //!
-//! **Invariant:** a [`Secret`] has no `Debug`, no `Display` and no serialization, and is wiped when dropped. No error
+//! **Invariant:** a [`VaultPassword`] has no `Debug`, no `Display` and no serialization, and is wiped when dropped. No error
 //! of this crate contains plain text or a password.
 //!
 //! Not here: password prompts (the caller has the terminal), `!vault` in YAML (`quorate-yaml`), and the choice of a
@@ -16,7 +16,7 @@ mod secret;
 
 pub use envelope::{VaultId, is_vault, vault_id};
 pub use error::VaultError;
-pub use secret::{Secret, SecretSource, VaultSecrets, read_password_file};
+pub use secret::{SecretSource, VaultPassword, VaultSecrets, read_password_file};
 
 use zeroize::Zeroizing;
 
@@ -37,7 +37,7 @@ pub fn decrypt(text: &str, secrets: &VaultSecrets) -> Result<Zeroizing<Vec<u8>>,
 }
 
 /// Encrypts bytes as a vault. The format is 1.2 with an id, and 1.1 without one or with `default`, as in ansible-core.
-pub fn encrypt(plain: &[u8], secret: &Secret, id: Option<&str>) -> Result<String, VaultError> {
+pub fn encrypt(plain: &[u8], secret: &VaultPassword, id: Option<&str>) -> Result<String, VaultError> {
     let mut salt = [0; crypt::SALT_BYTES];
     getrandom::fill(&mut salt).map_err(|error| VaultError::Random(error.to_string()))?;
     encrypt_with_salt(plain, secret, id, &salt)
@@ -48,7 +48,7 @@ pub fn encrypt(plain: &[u8], secret: &Secret, id: Option<&str>) -> Result<String
 /// [`encrypt`].
 pub fn encrypt_with_salt(
     plain: &[u8],
-    secret: &Secret,
+    secret: &VaultPassword,
     id: Option<&str>,
     salt: &[u8],
 ) -> Result<String, VaultError> {

@@ -8,16 +8,16 @@ use zeroize::Zeroizing;
 
 /// A vault password. It is wiped from memory when the last copy is dropped, and cannot be printed or compared.
 #[derive(Clone)]
-pub struct Secret(Arc<Zeroizing<Vec<u8>>>);
+pub struct VaultPassword(Arc<Zeroizing<Vec<u8>>>);
 
-impl Secret {
+impl VaultPassword {
     /// Creates a password. White space around it is removed, as in ansible-core.
     pub fn new(password: &[u8]) -> Result<Self, VaultError> {
         let password = password.trim_ascii();
         if password.is_empty() {
             return Err(VaultError::EmptySecret);
         }
-        Ok(Secret(Arc::new(Zeroizing::new(password.to_vec()))))
+        Ok(VaultPassword(Arc::new(Zeroizing::new(password.to_vec()))))
     }
 
     /// The password as bytes, for code that passes it to another program. Use a pipe for this, never a command line.
@@ -33,7 +33,7 @@ impl Secret {
 /// The passwords of a run, each with its vault id, in the order in which they were given.
 #[derive(Clone, Default)]
 pub struct VaultSecrets {
-    secrets: Vec<(String, Secret)>,
+    secrets: Vec<(String, VaultPassword)>,
     match_ids: bool,
 }
 
@@ -44,7 +44,7 @@ impl VaultSecrets {
     }
 
     /// Adds a password.
-    pub fn push(&mut self, id: impl Into<String>, secret: Secret) {
+    pub fn push(&mut self, id: impl Into<String>, secret: VaultPassword) {
         self.secrets.push((id.into(), secret));
     }
 
@@ -66,17 +66,17 @@ impl VaultSecrets {
     }
 
     /// The passwords, in order.
-    pub fn all(&self) -> impl Iterator<Item = &Secret> {
+    pub fn all(&self) -> impl Iterator<Item = &VaultPassword> {
         self.secrets.iter().map(|(_, secret)| secret)
     }
 
     /// The first password with an id.
-    pub fn get(&self, id: &str) -> Option<&Secret> {
+    pub fn get(&self, id: &str) -> Option<&VaultPassword> {
         self.secrets.iter().find(|(name, _)| name == id).map(|(_, secret)| secret)
     }
 
     /// The passwords to try for a vault: those with its id first, then all others unless `match_ids` excludes them.
-    pub(crate) fn candidates(&self, id: &str) -> Result<Vec<(&str, &Secret)>, VaultError> {
+    pub(crate) fn candidates(&self, id: &str) -> Result<Vec<(&str, &VaultPassword)>, VaultError> {
         if self.secrets.is_empty() {
             return Err(VaultError::NoSecrets);
         }
@@ -116,13 +116,13 @@ impl SecretSource {
 /// A script whose name without extension ends with `-client` gets the arguments `--vault-id ID`; its exit status 2
 /// means that it has no password with this id. A password file may be a vault itself; it is decrypted with the
 /// passwords in `known`.
-pub fn read_password_file(path: &Path, id: &str, known: &VaultSecrets) -> Result<Secret, VaultError> {
+pub fn read_password_file(path: &Path, id: &str, known: &VaultSecrets) -> Result<VaultPassword, VaultError> {
     let bytes = if is_executable(path)? { run_script(path, id)? } else { read_file(path)? };
     let opened = match std::str::from_utf8(&bytes).map(str::trim) {
         Ok(text) if crate::is_vault(text) => crate::decrypt(text, known)?,
         _ => bytes,
     };
-    Secret::new(&opened).map_err(|_| VaultError::EmptyPasswordFile(path.to_path_buf()))
+    VaultPassword::new(&opened).map_err(|_| VaultError::EmptyPasswordFile(path.to_path_buf()))
 }
 
 fn read_error(path: &Path) -> impl FnOnce(std::io::Error) -> VaultError {

@@ -7,11 +7,11 @@
 //!
 //! Not here: how scalars resolve (`scalar`), hints for syntax errors (`hint`).
 
-use crate::error::{Warning, YamlError};
+use crate::error::{YamlError, YamlWarning};
 use crate::hint;
-use crate::libyaml::{Event, EventKind, Mark, Parser, Properties, ScalarStyle};
-use crate::node::{Entry, Mapping, Node, NodeKind, Scalar, Sequence, Size, tag};
-use crate::scalar::{self, Kind};
+use crate::libyaml::{EventKind, Mark, Parser, Properties, ScalarStyle, YamlEvent};
+use crate::node::{Mapping, MappingEntry, Node, NodeKind, Scalar, Sequence, Size, tag};
+use crate::scalar::{self, ScalarTag};
 use quorate_value::{FileId, Key, Keyed, Span, Str, Value};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -44,7 +44,7 @@ pub struct Document {
     /// The value; null for an empty text.
     pub root: Node,
     /// Constructs that are valid, but probably mistakes.
-    pub warnings: Vec<Warning>,
+    pub warnings: Vec<YamlWarning>,
 }
 
 /// Reads all documents of a text.
@@ -85,7 +85,7 @@ struct Composer<'a> {
     anchors: HashMap<String, Anchor>,
     /// Number of nodes that aliases and merge keys have added.
     repeated: u64,
-    warnings: Vec<Warning>,
+    warnings: Vec<YamlWarning>,
     errors: Vec<YamlError>,
 }
 
@@ -103,7 +103,7 @@ struct Frame {
 
 enum Open {
     Sequence(Vec<Node>),
-    Mapping { merged: Vec<Mapping>, own: Keyed<Entry>, slot: Slot },
+    Mapping { merged: Vec<Mapping>, own: Keyed<MappingEntry>, slot: Slot },
 }
 
 /// What the next node in a mapping will be.
@@ -134,7 +134,7 @@ impl<'a> Composer<'a> {
         Span::new(self.file, mark.line.saturating_add(1), mark.column.saturating_add(1))
     }
 
-    fn next(&mut self) -> Result<Event, YamlError> {
+    fn next(&mut self) -> Result<YamlEvent, YamlError> {
         self.parser.next().map_err(|problem| hint::explain(&problem, self.text, self.file))
     }
 
@@ -182,7 +182,7 @@ impl<'a> Composer<'a> {
     fn document(&mut self) -> Result<Node, YamlError> {
         let mut frames: Vec<Frame> = Vec::new();
         loop {
-            let Event { kind, start, end } = self.next()?;
+            let YamlEvent { kind, start, end } = self.next()?;
             let span = self.span(start);
             let depth = frames.len() as u32 + 1;
             let untrusted = frames.last().map_or(!self.options.trusted, |frame| frame.untrusted);
@@ -283,8 +283,8 @@ impl<'a> Composer<'a> {
                 Slot::Value(key) => {
                     let Some(name) = self.hashable(&key, frame.start) else { return };
                     let second = key.span;
-                    if let Some(first) = own.insert(name.clone(), Entry { key, value: node }) {
-                        self.warnings.push(Warning::DuplicateKey {
+                    if let Some(first) = own.insert(name.clone(), MappingEntry { key, value: node }) {
+                        self.warnings.push(YamlWarning::DuplicateKey {
                             key: quorate_value::str_of(&name.to_value()),
                             first: first.key.span,
                             second,
@@ -462,7 +462,7 @@ impl<'a> Composer<'a> {
         };
         self.errors.extend(error);
         if matches!(tag.as_str(), tag::OMAP | tag::PAIRS) {
-            self.warnings.push(Warning::DeprecatedTag {
+            self.warnings.push(YamlWarning::DeprecatedTag {
                 tag: tag.replace(tag::PREFIX, "!!"),
                 span,
                 instead: "write a mapping",
@@ -479,11 +479,11 @@ impl<'a> Composer<'a> {
         span: Span,
         untrusted: bool,
     ) -> Result<Value, YamlError> {
-        let of_kind = |kind: Kind| match kind {
-            Kind::Str => Ok(self.text(text, span, untrusted)),
+        let of_kind = |kind: ScalarTag| match kind {
+            ScalarTag::Str => Ok(self.text(text, span, untrusted)),
             kind => scalar::construct(kind, text).map_err(|why| {
                 let error = YamlError::new(span, format!("`{text}` is {why}"));
-                if kind == Kind::Timestamp {
+                if kind == ScalarTag::Timestamp {
                     error.hint("Put it in quotes if it is a string.")
                 } else {
                     error
@@ -491,15 +491,15 @@ impl<'a> Composer<'a> {
             }),
         };
         let Some(tag) = tag else {
-            return of_kind(if implicit { scalar::resolve(text) } else { Kind::Str });
+            return of_kind(if implicit { scalar::resolve(text) } else { ScalarTag::Str });
         };
         match tag.strip_prefix(tag::PREFIX) {
-            Some("null") => return of_kind(Kind::Null),
-            Some("bool") => return of_kind(Kind::Bool),
-            Some("int") => return of_kind(Kind::Int),
-            Some("float") => return of_kind(Kind::Float),
-            Some("timestamp") => return of_kind(Kind::Timestamp),
-            Some("str" | "python/unicode") => return of_kind(Kind::Str),
+            Some("null") => return of_kind(ScalarTag::Null),
+            Some("bool") => return of_kind(ScalarTag::Bool),
+            Some("int") => return of_kind(ScalarTag::Int),
+            Some("float") => return of_kind(ScalarTag::Float),
+            Some("timestamp") => return of_kind(ScalarTag::Timestamp),
+            Some("str" | "python/unicode") => return of_kind(ScalarTag::Str),
             Some("binary") => {
                 let bytes = scalar::base64(text)
                     .ok_or_else(|| YamlError::new(span, "this `!!binary` is not valid base64"))?;
@@ -523,7 +523,7 @@ impl<'a> Composer<'a> {
                 let value = of_kind(scalar::resolve(text));
                 if tag == tag::VAULT_OLD {
                     let instead = "write `!vault`";
-                    self.warnings.push(Warning::DeprecatedTag { tag: tag.to_owned(), span, instead });
+                    self.warnings.push(YamlWarning::DeprecatedTag { tag: tag.to_owned(), span, instead });
                 }
                 match value {
                     Ok(Value::Str(text)) => Ok(Value::Vault(text)),

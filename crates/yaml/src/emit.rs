@@ -6,9 +6,9 @@
 //! Values that are shared in memory are written each time; anchors are never used. Encrypted values stay ciphertext
 //! with the tag `!vault`.
 
-use crate::libyaml::{Emitter, Layout, Output, ScalarStyle};
+use crate::libyaml::{EmitEvent, Emitter, Layout, ScalarStyle};
 use crate::node::tag;
-use crate::scalar::{self, Kind};
+use crate::scalar::{self, ScalarTag};
 use quorate_value::{Dict, Key, Str, Value, compare, float_repr};
 use std::cmp::Ordering;
 
@@ -187,7 +187,7 @@ impl Astral {
 }
 
 impl Writer<'_> {
-    fn put(&mut self, output: &Output<'_>) -> Result<(), EmitError> {
+    fn put(&mut self, output: &EmitEvent<'_>) -> Result<(), EmitError> {
         self.emitter.write(output)
     }
 
@@ -196,21 +196,21 @@ impl Writer<'_> {
             return Err(EmitError::TooDeep);
         }
         match value {
-            Value::Null => self.scalar(Kind::Null, "null"),
-            Value::Bool(flag) => self.scalar(Kind::Bool, if *flag { "true" } else { "false" }),
-            Value::Int(number) => self.scalar(Kind::Int, &number.to_string()),
-            Value::Big(number) => self.scalar(Kind::Int, &number.to_string()),
-            Value::Float(number) => self.scalar(Kind::Float, &float_text(*number)),
-            Value::Str(text) if text.is_date() => self.scalar(Kind::Timestamp, text),
-            Value::Str(text) if self.style.mark_unsafe && is_unsafe(text) => self.put(&Output::Scalar {
+            Value::Null => self.scalar(ScalarTag::Null, "null"),
+            Value::Bool(flag) => self.scalar(ScalarTag::Bool, if *flag { "true" } else { "false" }),
+            Value::Int(number) => self.scalar(ScalarTag::Int, &number.to_string()),
+            Value::Big(number) => self.scalar(ScalarTag::Int, &number.to_string()),
+            Value::Float(number) => self.scalar(ScalarTag::Float, &float_text(*number)),
+            Value::Str(text) if text.is_date() => self.scalar(ScalarTag::Timestamp, text),
+            Value::Str(text) if self.style.mark_unsafe && is_unsafe(text) => self.put(&EmitEvent::Scalar {
                 tag: tag::UNSAFE,
                 text,
                 plain: false,
                 quoted: false,
                 style: Some(ScalarStyle::SingleQuoted),
             }),
-            Value::Str(text) => self.scalar(Kind::Str, text),
-            Value::Vault(text) => self.put(&Output::Scalar {
+            Value::Str(text) => self.scalar(ScalarTag::Str, text),
+            Value::Vault(text) => self.put(&EmitEvent::Scalar {
                 tag: tag::VAULT,
                 text,
                 plain: false,
@@ -220,20 +220,20 @@ impl Writer<'_> {
             Value::Omit => Err(EmitError::Omit),
             Value::List(items) => {
                 let flow = self.flow(items.iter());
-                self.put(&Output::SequenceStart { flow })?;
+                self.put(&EmitEvent::SequenceStart { flow })?;
                 for item in items.iter() {
                     self.value(item, level + 1)?;
                 }
-                self.put(&Output::SequenceEnd)
+                self.put(&EmitEvent::SequenceEnd)
             }
             Value::Dict(entries) => {
                 let flow = self.flow(entries.values());
-                self.put(&Output::MappingStart { flow })?;
+                self.put(&EmitEvent::MappingStart { flow })?;
                 for (key, value) in self.ordered(entries) {
                     self.value(&key.to_value(), level + 1)?;
                     self.value(value, level + 1)?;
                 }
-                self.put(&Output::MappingEnd)
+                self.put(&EmitEvent::MappingEnd)
             }
         }
     }
@@ -267,25 +267,25 @@ impl Writer<'_> {
         pairs
     }
 
-    fn scalar(&mut self, kind: Kind, text: &str) -> Result<(), EmitError> {
+    fn scalar(&mut self, kind: ScalarTag, text: &str) -> Result<(), EmitError> {
         let tag = match kind {
-            Kind::Null => "tag:yaml.org,2002:null",
-            Kind::Bool => "tag:yaml.org,2002:bool",
-            Kind::Int => "tag:yaml.org,2002:int",
-            Kind::Float => "tag:yaml.org,2002:float",
-            Kind::Timestamp => "tag:yaml.org,2002:timestamp",
+            ScalarTag::Null => "tag:yaml.org,2002:null",
+            ScalarTag::Bool => "tag:yaml.org,2002:bool",
+            ScalarTag::Int => "tag:yaml.org,2002:int",
+            ScalarTag::Float => "tag:yaml.org,2002:float",
+            ScalarTag::Timestamp => "tag:yaml.org,2002:timestamp",
             _ => "tag:yaml.org,2002:str",
         };
         // A plain scalar needs no tag if its text resolves to the same kind; a quoted one, if it is a string.
         let plain = scalar::resolve(text) == kind;
-        let quoted = kind == Kind::Str;
+        let quoted = kind == ScalarTag::Str;
         let hidden = self.astral.as_mut().map(|astral| astral.hide(text));
         let text = hidden.as_deref().unwrap_or(text);
         let literal = self.style.literal_blocks && text.contains('\n');
         let tidy = (literal && self.style.tidy_blocks).then(|| tidied(text));
         let text = tidy.as_deref().unwrap_or(text);
         let style = if literal { Some(ScalarStyle::Literal) } else { self.style.default_style };
-        self.put(&Output::Scalar { tag, text, plain, quoted, style })
+        self.put(&EmitEvent::Scalar { tag, text, plain, quoted, style })
     }
 }
 

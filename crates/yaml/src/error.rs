@@ -165,7 +165,7 @@ impl std::error::Error for YamlError {}
 
 /// A construct that is valid, but probably a mistake.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Warning {
+pub enum YamlWarning {
     /// A key occurs twice in one mapping; the last value is used.
     DuplicateKey {
         /// The key as text.
@@ -186,31 +186,31 @@ pub enum Warning {
     },
 }
 
-impl Warning {
+impl YamlWarning {
     /// The position to show.
     pub fn span(&self) -> Span {
         match self {
-            Warning::DuplicateKey { second, .. } => *second,
-            Warning::DeprecatedTag { span, .. } => *span,
+            YamlWarning::DuplicateKey { second, .. } => *second,
+            YamlWarning::DeprecatedTag { span, .. } => *span,
         }
     }
 
     /// A related position, and why it is related.
     pub fn related(&self) -> Option<(Span, &'static str)> {
         match self {
-            Warning::DuplicateKey { first, .. } => Some((*first, "first set here")),
-            Warning::DeprecatedTag { .. } => None,
+            YamlWarning::DuplicateKey { first, .. } => Some((*first, "first set here")),
+            YamlWarning::DeprecatedTag { .. } => None,
         }
     }
 }
 
-impl fmt::Display for Warning {
+impl fmt::Display for YamlWarning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Warning::DuplicateKey { key, .. } => {
+            YamlWarning::DuplicateKey { key, .. } => {
                 write!(f, "the key `{key}` occurs twice in one mapping; the last value is used")
             }
-            Warning::DeprecatedTag { tag, instead, .. } => {
+            YamlWarning::DeprecatedTag { tag, instead, .. } => {
                 write!(f, "the tag `{tag}` is deprecated; {instead}")
             }
         }

@@ -1,6 +1,6 @@
 //! Reads a mapping field by field, so that unknown keys can be reported with their positions.
 
-use crate::{Entry, Mapping, Node, YamlError, did_you_mean, nearest};
+use crate::{Mapping, MappingEntry, Node, YamlError, did_you_mean, nearest};
 use quorate_value::{Key, Span};
 
 /// An unknown key.
@@ -43,7 +43,7 @@ impl<'n> Fields<'n> {
     }
 
     /// Key and value of a field, if the field exists.
-    pub fn entry(&mut self, name: &'n str) -> Option<&'n Entry> {
+    pub fn entry(&mut self, name: &'n str) -> Option<&'n MappingEntry> {
         self.know([name]);
         self.mapping.entry(name)
     }
@@ -69,7 +69,7 @@ impl<'n> Fields<'n> {
     }
 
     /// The entries whose names are not known so far, in order.
-    pub fn rest(&self) -> impl Iterator<Item = (&'n Key, &'n Entry)> {
+    pub fn rest(&self) -> impl Iterator<Item = (&'n Key, &'n MappingEntry)> {
         let known = self.known.clone();
         self.mapping.iter().filter(move |(key, _)| key.as_str().is_none_or(|name| !known.contains(&name)))
     }

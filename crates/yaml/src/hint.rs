@@ -3,7 +3,7 @@
 //! In: libyaml's error and the text. Out: a [`YamlError`] in plain words, with the correction for common mistakes:
 //! tabs, templates without quotes, a missing space after a colon, quotes that do not match, wrong indentation.
 
-use crate::libyaml::{Mark, Problem};
+use crate::libyaml::{LibyamlError, Mark};
 use crate::{Typo, YamlError};
 use quorate_value::{FileId, Span};
 
@@ -192,7 +192,7 @@ fn advice_for_line(text: &str, number: u32) -> Option<Advice> {
     None
 }
 
-fn advice_for_problem(problem: &Problem, text: &str, mark: Mark) -> Option<Advice> {
+fn advice_for_problem(problem: &LibyamlError, text: &str, mark: Mark) -> Option<Advice> {
     let shown = line(text, mark.line as usize);
     let at = |message: &str, hint: &str| Some(Advice { mark, message: message.into(), hint: hint.into() });
     let context = problem.context.as_ref();
@@ -336,7 +336,7 @@ fn context_label(what: &str) -> Option<&'static str> {
 }
 
 /// The common mistake that the line or libyaml's message indicates.
-fn typo(problem: &Problem, text: &str, mark: Mark) -> Option<Typo> {
+fn typo(problem: &LibyamlError, text: &str, mark: Mark) -> Option<Typo> {
     let line = line(text, mark.line as usize);
     let (_, value) = value(line);
     match problem.problem.as_str() {
@@ -348,7 +348,7 @@ fn typo(problem: &Problem, text: &str, mark: Mark) -> Option<Typo> {
 }
 
 /// Converts libyaml's error into the error to show.
-pub(crate) fn explain(problem: &Problem, text: &str, file: FileId) -> YamlError {
+pub(crate) fn explain(problem: &LibyamlError, text: &str, file: FileId) -> YamlError {
     let span = |mark: Mark| Span::new(file, mark.line.saturating_add(1), mark.column.saturating_add(1));
     let Some(mark) = problem.mark else {
         let mark = place_of(text, problem.offset);

@@ -30,13 +30,13 @@ mod timestamp;
 pub use compose::{Document, MAX_DEPTH, MAX_NODES, ParseOptions};
 pub use de::{Spanned, as_value};
 pub use emit::{EmitError, EmitStyle, is_unsafe, to_yaml};
-pub use error::{Typo, Warning, YamlError};
+pub use error::{Typo, YamlError, YamlWarning};
 pub use fields::{Fields, UnknownField};
 pub use hint::{MisplacedSpace, misplaced_space};
 pub use libyaml::ScalarStyle;
 pub use locate::locate;
 pub use nearest::{did_you_mean, nearest, one_typo};
-pub use node::{Entry, Mapping, Node, NodeKind, Scalar, Sequence, describe_scalar};
+pub use node::{Mapping, MappingEntry, Node, NodeKind, Scalar, Sequence, describe_scalar};
 
 use quorate_value::{FileId, Span};
 use std::path::Path;
@@ -70,7 +70,7 @@ pub fn parse_file(path: &Path, bytes: &[u8]) -> Result<Document, YamlError> {
 
 /// Converts the bytes of a file to text. The error has the position of the first byte that is not UTF-8.
 pub fn decode(bytes: &[u8], file: FileId) -> Result<&str, YamlError> {
-    if let Some(name) = quorate_value::encoding::wide(bytes) {
+    if let Some(name) = quorate_value::encoding::wide_encoding(bytes) {
         let message = format!("the file is {name}, not UTF-8");
         return Err(YamlError::new(Span::new(file, 1, 1), message).hint("Save it as UTF-8."));
     }

@@ -1,4 +1,4 @@
-//! Safe types for libyaml: reads text as [`Event`]s, and writes events as text. Only this module has unsafe code.
+//! Safe types for libyaml: reads text as [`YamlEvent`]s, and writes events as text. Only this module has unsafe code.
 //!
 //! In: UTF-8 text, or events in a valid order. Out: events with positions, or YAML text.
 //!
@@ -72,7 +72,7 @@ pub(crate) enum EventKind {
 }
 
 #[derive(Debug)]
-pub(crate) struct Event {
+pub(crate) struct YamlEvent {
     pub(crate) kind: EventKind,
     pub(crate) start: Mark,
     pub(crate) end: Mark,
@@ -80,7 +80,7 @@ pub(crate) struct Event {
 
 /// libyaml's error for text that it cannot read.
 #[derive(Debug)]
-pub(crate) struct Problem {
+pub(crate) struct LibyamlError {
     /// The message, in libyaml's words.
     pub(crate) problem: String,
     /// The position; `None` if only a byte offset is known.
@@ -114,7 +114,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Returns the next event. Must not be called after an error or the end of the stream.
-    pub(crate) fn next(&mut self) -> Result<Event, Problem> {
+    pub(crate) fn next(&mut self) -> Result<YamlEvent, LibyamlError> {
         let mut event = MaybeUninit::<sys::yaml_event_t>::uninit();
         // SAFETY: the parser is initialised and at its address; libyaml fills the event when it says ok, and the event
         // is deleted exactly once, after everything was copied out of it.
@@ -129,13 +129,13 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn problem(&self) -> Problem {
+    fn problem(&self) -> LibyamlError {
         // SAFETY: the parser is initialised; messages are static C strings or null.
         unsafe {
             let parser = &**self.raw;
             let reader = parser.error == sys::YAML_READER_ERROR;
             let context = text_at(parser.context.cast());
-            Problem {
+            LibyamlError {
                 problem: text_at(parser.problem.cast()).unwrap_or_else(|| "cannot be read".to_owned()),
                 mark: (!reader).then(|| parser.problem_mark.into()),
                 context: context.map(|context| (context, parser.context_mark.into())),
@@ -169,7 +169,7 @@ unsafe fn text_at(pointer: *const u8) -> Option<String> {
 
 /// # Safety
 /// `event` was filled by libyaml and not deleted yet.
-unsafe fn copy_event(event: &sys::yaml_event_t) -> Event {
+unsafe fn copy_event(event: &sys::yaml_event_t) -> YamlEvent {
     // SAFETY: the union's field is chosen by the event's type, as libyaml documents.
     let kind = unsafe {
         match event.type_ {
@@ -213,12 +213,12 @@ unsafe fn copy_event(event: &sys::yaml_event_t) -> Event {
             _ => EventKind::StreamEnd,
         }
     };
-    Event { kind, start: event.start_mark.into(), end: event.end_mark.into() }
+    YamlEvent { kind, start: event.start_mark.into(), end: event.end_mark.into() }
 }
 
 /// The next thing to write. The caller must keep a valid order; otherwise libyaml returns an error.
 #[derive(Debug)]
-pub(crate) enum Output<'a> {
+pub(crate) enum EmitEvent<'a> {
     /// A scalar. `plain` and `quoted` say whether the tag may be omitted in these styles.
     Scalar {
         tag: &'a str,
@@ -316,9 +316,9 @@ impl Emitter {
         String::from_utf8(bytes).map_err(|_| refused("the output is not UTF-8"))
     }
 
-    pub(crate) fn write(&mut self, output: &Output<'_>) -> Result<(), EmitError> {
+    pub(crate) fn write(&mut self, output: &EmitEvent<'_>) -> Result<(), EmitError> {
         match output {
-            Output::Scalar { tag, text, plain, quoted, style } => {
+            EmitEvent::Scalar { tag, text, plain, quoted, style } => {
                 if tag.contains('\0') {
                     return Err(refused("a tag cannot contain a NUL character"));
                 }
@@ -350,7 +350,7 @@ impl Emitter {
                     }
                 })
             }
-            Output::SequenceStart { flow } => {
+            EmitEvent::SequenceStart { flow } => {
                 let style =
                     if *flow { sys::YAML_FLOW_SEQUENCE_STYLE } else { sys::YAML_BLOCK_SEQUENCE_STYLE };
                 // SAFETY: `event` is writable; null anchor and tag mean none.
@@ -359,10 +359,10 @@ impl Emitter {
                 })
             }
             // SAFETY: `event` is writable.
-            Output::SequenceEnd => {
+            EmitEvent::SequenceEnd => {
                 self.send(|event| unsafe { sys::yaml_sequence_end_event_initialize(event).ok })
             }
-            Output::MappingStart { flow } => {
+            EmitEvent::MappingStart { flow } => {
                 let style = if *flow { sys::YAML_FLOW_MAPPING_STYLE } else { sys::YAML_BLOCK_MAPPING_STYLE };
                 // SAFETY: as for sequences.
                 self.send(|event| unsafe {
@@ -370,7 +370,7 @@ impl Emitter {
                 })
             }
             // SAFETY: `event` is writable.
-            Output::MappingEnd => {
+            EmitEvent::MappingEnd => {
                 self.send(|event| unsafe { sys::yaml_mapping_end_event_initialize(event).ok })
             }
         }

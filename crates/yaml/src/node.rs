@@ -75,7 +75,7 @@ impl std::ops::Deref for Sequence {
 
 /// A key of a mapping and its value.
 #[derive(Debug, Clone)]
-pub struct Entry {
+pub struct MappingEntry {
     /// The key as written; if it occurs twice, the one whose value is used.
     pub key: Node,
     /// The value.
@@ -85,7 +85,7 @@ pub struct Entry {
 /// The entries of a mapping in order, with merge keys expanded and duplicate keys removed.
 #[derive(Debug, Clone)]
 pub struct Mapping {
-    pub(crate) entries: Arc<Keyed<Entry>>,
+    pub(crate) entries: Arc<Keyed<MappingEntry>>,
     pub(crate) size: Size,
 }
 
@@ -96,12 +96,12 @@ impl Mapping {
     }
 
     /// Key and value nodes of a string key.
-    pub fn entry(&self, key: &str) -> Option<&Entry> {
+    pub fn entry(&self, key: &str) -> Option<&MappingEntry> {
         self.entries.get(key)
     }
 
     /// Keys with their nodes, in order.
-    pub fn iter(&self) -> impl ExactSizeIterator<Item = (&Key, &Entry)> {
+    pub fn iter(&self) -> impl ExactSizeIterator<Item = (&Key, &MappingEntry)> {
         self.entries.iter()
     }
 

@@ -10,8 +10,8 @@
 
 use crate::ScalarStyle;
 use crate::compose::{self, ParseOptions};
-use crate::node::{Entry, Mapping, Node, NodeKind, Scalar, Sequence, Size};
-use crate::scalar::{self, Kind};
+use crate::node::{Mapping, MappingEntry, Node, NodeKind, Scalar, Sequence, Size};
+use crate::scalar::{self, ScalarTag};
 use crate::simple::{
     LONGEST_KEY, MAX_DEPTH, Quoted, characters_are_plain, is_comment_or_nothing, is_item, quoted,
 };
@@ -194,7 +194,7 @@ impl<'a> Reader<'a> {
             let value = self.value(&line, key.after, indent, true, depth)?;
             size.add(node.size());
             size.add(value.size());
-            if entries.insert(name, Entry { key: node, value }).is_some() {
+            if entries.insert(name, MappingEntry { key: node, value }).is_some() {
                 return None;
             }
         }
@@ -312,7 +312,7 @@ impl<'a> Reader<'a> {
             _ if name.is_empty() => ScalarValue::Borrowed(""),
             // `keys` has only plain keys that are strings.
             _ if let Some(known) = self.keys.get(name) => ScalarValue::Key(known.clone()),
-            ScalarStyle::Plain if scalar::resolve(name) != Kind::Str => resolve_plain(name)?,
+            ScalarStyle::Plain if scalar::resolve(name) != ScalarTag::Str => resolve_plain(name)?,
             ScalarStyle::Plain => {
                 ScalarValue::Key(self.keys.entry(name).or_insert_with(|| Arc::from(name)).clone())
             }
@@ -609,12 +609,12 @@ struct ParsedKey<'a> {
 /// Resolves a plain scalar; `None` if it is invalid or has to be read by `compose`.
 fn resolve_plain(text: &str) -> Option<ScalarValue<'_>> {
     match scalar::resolve(text) {
-        Kind::Str => Some(ScalarValue::Borrowed(text)),
-        kind @ (Kind::Null | Kind::Bool | Kind::Int | Kind::Float) => {
+        ScalarTag::Str => Some(ScalarValue::Borrowed(text)),
+        kind @ (ScalarTag::Null | ScalarTag::Bool | ScalarTag::Int | ScalarTag::Float) => {
             Some(ScalarValue::Value(scalar::construct(kind, text).ok()?, text))
         }
         // Dates, `<<` and `=` have special rules.
-        Kind::Timestamp | Kind::Merge | Kind::Default => None,
+        ScalarTag::Timestamp | ScalarTag::Merge | ScalarTag::Default => None,
     }
 }
 
@@ -687,7 +687,7 @@ impl Flow<'_, '_> {
                     let value = self.node(depth + 1)?;
                     size.add(key.size());
                     size.add(value.size());
-                    if entries.insert(name, Entry { key, value }).is_some() {
+                    if entries.insert(name, MappingEntry { key, value }).is_some() {
                         return None;
                     }
                     if !self.has_next(b'}')? {

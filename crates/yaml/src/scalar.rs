@@ -1,6 +1,6 @@
 //! Resolves plain scalars of YAML 1.1 exactly as PyYAML's resolver and safe constructor do.
 //!
-//! In: the text of a scalar, and the kind that its tag requires, if it has one. Out: a [`Kind`], and a [`Value`] for
+//! In: the text of a scalar, and the kind that its tag requires, if it has one. Out: a [`ScalarTag`], and a [`Value`] for
 //! it.
 //!
 //! Checked in `tests/it/scalars.rs` against a table generated with PyYAML.
@@ -10,7 +10,7 @@ use quorate_value::{BigInt, Str, Value};
 
 /// The tags of YAML 1.1 that scalars resolve to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum ScalarTag {
     Null,
     Bool,
     Int,
@@ -23,27 +23,27 @@ pub(crate) enum Kind {
 }
 
 /// The kind of a plain scalar without a tag. The order of the checks is that of PyYAML.
-pub(crate) fn resolve(text: &str) -> Kind {
-    let Some(&first) = text.as_bytes().first() else { return Kind::Null };
+pub(crate) fn resolve(text: &str) -> ScalarTag {
+    let Some(&first) = text.as_bytes().first() else { return ScalarTag::Null };
     match first {
         b'y' | b'Y' | b'n' | b'N' | b't' | b'T' | b'f' | b'F' | b'o' | b'O' if boolean(text).is_some() => {
-            Kind::Bool
+            ScalarTag::Bool
         }
-        b'n' | b'N' | b'~' if matches!(text, "~" | "null" | "Null" | "NULL") => Kind::Null,
+        b'n' | b'N' | b'~' if matches!(text, "~" | "null" | "Null" | "NULL") => ScalarTag::Null,
         b'-' | b'+' | b'.' | b'0'..=b'9' => {
             if is_float(text) {
-                Kind::Float
+                ScalarTag::Float
             } else if is_int(text) {
-                Kind::Int
+                ScalarTag::Int
             } else if timestamp::is_timestamp(text) {
-                Kind::Timestamp
+                ScalarTag::Timestamp
             } else {
-                Kind::Str
+                ScalarTag::Str
             }
         }
-        b'<' if text == "<<" => Kind::Merge,
-        b'=' if text == "=" => Kind::Default,
-        _ => Kind::Str,
+        b'<' if text == "<<" => ScalarTag::Merge,
+        b'=' if text == "=" => ScalarTag::Default,
+        _ => ScalarTag::Str,
     }
 }
 
@@ -131,24 +131,41 @@ fn is_float(text: &str) -> bool {
     }
 }
 
-/// Constructs the value of a scalar of this kind. The error is a phrase that completes "`…` is …".
-pub(crate) fn construct(kind: Kind, text: &str) -> Result<Value, &'static str> {
+/// Why a text is not a scalar with its tag. The message completes "`…` is …".
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum ScalarError {
+    #[error("not a boolean")]
+    Bool,
+    #[error("not an integer")]
+    Int,
+    #[error("not a number")]
+    Float,
+    #[error("not a valid date or time")]
+    Timestamp,
+    #[error("only allowed as a key in a mapping")]
+    Merge,
+    #[error("not a value in YAML 1.1; put it in quotes")]
+    Default,
+}
+
+/// Constructs the value of a scalar of this kind.
+pub(crate) fn construct(kind: ScalarTag, text: &str) -> Result<Value, ScalarError> {
     match kind {
-        Kind::Null => Ok(Value::Null),
-        Kind::Bool => match text.to_ascii_lowercase().as_str() {
+        ScalarTag::Null => Ok(Value::Null),
+        ScalarTag::Bool => match text.to_ascii_lowercase().as_str() {
             "yes" | "true" | "on" => Ok(Value::Bool(true)),
             "no" | "false" | "off" => Ok(Value::Bool(false)),
-            _ => Err("not a boolean"),
+            _ => Err(ScalarError::Bool),
         },
-        Kind::Int => integer(text).map(Value::integer).ok_or("not an integer"),
-        Kind::Float => float(text).map(Value::Float).ok_or("not a number"),
-        Kind::Timestamp => {
-            let date = timestamp::python_text(text).ok_or("not a valid date or time")?;
+        ScalarTag::Int => integer(text).map(Value::integer).ok_or(ScalarError::Int),
+        ScalarTag::Float => float(text).map(Value::Float).ok_or(ScalarError::Float),
+        ScalarTag::Timestamp => {
+            let date = timestamp::python_text(text).ok_or(ScalarError::Timestamp)?;
             Ok(Value::Str(Str::from(date).dated()))
         }
-        Kind::Merge => Err("only allowed as a key in a mapping"),
-        Kind::Default => Err("not a value in YAML 1.1; put it in quotes"),
-        Kind::Str => Ok(Value::from(text)),
+        ScalarTag::Merge => Err(ScalarError::Merge),
+        ScalarTag::Default => Err(ScalarError::Default),
+        ScalarTag::Str => Ok(Value::from(text)),
     }
 }
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 /// The kinds of files in a project.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Kind {
+pub(crate) enum ProjectFileKind {
     /// Plays.
     Playbook,
     /// A list of tasks.
@@ -60,14 +60,14 @@ fn is_below(path: &Path, names: &[&str]) -> bool {
 }
 
 /// The kind of a file. `text` is its content.
-pub(crate) fn kind_of(path: &Path, text: &str) -> Kind {
+pub(crate) fn kind_of(path: &Path, text: &str) -> ProjectFileKind {
     // a file such as `globals.yml` in a role's `templates/` is YAML only after it is rendered
     let of_role = matches!(role_of(path), Some((_, "templates")));
     if of_role || path.extension().is_some_and(|ext| ext == "j2") {
-        return Kind::Template;
+        return ProjectFileKind::Template;
     }
     if is_below(path, &["group_vars", "host_vars"]) {
-        return Kind::Vars;
+        return ProjectFileKind::Vars;
     }
     let in_inventory = is_below(path, &["inventory", "inventories"]);
     if !is_yaml(path) {
@@ -75,28 +75,32 @@ pub(crate) fn kind_of(path: &Path, text: &str) -> Kind {
         let hosts = path.file_name().is_some_and(|name| name == "hosts");
         let script = text.starts_with("#!");
         let listed = ini && in_inventory && !script && !text.is_empty();
-        return if listed || (hosts && text.contains('[')) { Kind::Inventory } else { Kind::Other };
+        return if listed || (hosts && text.contains('[')) {
+            ProjectFileKind::Inventory
+        } else {
+            ProjectFileKind::Other
+        };
     }
     match role_of(path).map(|(_, part)| part) {
-        Some("tasks") => return Kind::Tasks,
-        Some("handlers") => return Kind::Handlers,
-        Some("defaults" | "vars") => return Kind::Vars,
-        Some("meta") => return Kind::Meta,
-        Some(_) => return Kind::Yaml,
+        Some("tasks") => return ProjectFileKind::Tasks,
+        Some("handlers") => return ProjectFileKind::Handlers,
+        Some("defaults" | "vars") => return ProjectFileKind::Vars,
+        Some("meta") => return ProjectFileKind::Meta,
+        Some(_) => return ProjectFileKind::Yaml,
         None => {}
     }
     by_content(text, in_inventory)
 }
 
 /// The kind of a YAML file by its lines. It need not parse, because an editor may send half-written text.
-fn by_content(text: &str, in_inventory: bool) -> Kind {
+fn by_content(text: &str, in_inventory: bool) -> ProjectFileKind {
     let lines = || {
         text.lines().filter(|line| {
             let line = line.trim();
             !(line.is_empty() || line.starts_with('#') || line == "---" || line.starts_with('%'))
         })
     };
-    let Some(first) = lines().next() else { return Kind::Yaml };
+    let Some(first) = lines().next() else { return ProjectFileKind::Yaml };
     let indent = first.len() - first.trim_start().len();
     let key = |line: &str, key: &str| {
         line.trim_start()
@@ -123,15 +127,15 @@ fn by_content(text: &str, in_inventory: bool) -> Kind {
             })
         };
         return if plays {
-            Kind::Playbook
+            ProjectFileKind::Playbook
         } else if tasks() {
-            Kind::Tasks
+            ProjectFileKind::Tasks
         } else {
-            Kind::Yaml
+            ProjectFileKind::Yaml
         };
     }
     if key(first, "plugin") && in_inventory {
-        return Kind::Inventory;
+        return ProjectFileKind::Inventory;
     }
     // the groups of an inventory, with hosts or children below each
     let groups = lines().any(|line| {
@@ -142,7 +146,7 @@ fn by_content(text: &str, in_inventory: bool) -> Kind {
             && line.contains(": {")
             && (line.contains("hosts:") || line.contains("children:"))
     });
-    if groups { Kind::Inventory } else { Kind::Yaml }
+    if groups { ProjectFileKind::Inventory } else { ProjectFileKind::Yaml }
 }
 
 /// Adds the files below a folder that may be checked: YAML, `.ini`, `.j2` and files without an extension, below 4 MiB.
@@ -176,25 +180,29 @@ mod tests {
     #[test]
     fn kinds_of_files_are_recognized() {
         for (path, text, kind) in [
-            ("site.yml", "- hosts: all\n", Kind::Playbook),
-            ("site.yml", "---\n# why\n- name: x\n  hosts: all\n", Kind::Playbook),
-            ("site.yml", "- import_playbook: a.yml\n", Kind::Playbook),
-            ("tasks/x.yml", "- name: x\n  debug:\n", Kind::Tasks),
-            ("x.yml", "- name: x\n  debug:\n- name: y\n  debug:\n- import_playbook: z\n", Kind::Tasks),
-            ("roles/a/tasks/main.yml", "", Kind::Tasks),
-            ("roles/a/tasks/deep/main.yml", "", Kind::Tasks),
-            ("roles/a/handlers/main.yml", "", Kind::Handlers),
-            ("roles/a/defaults/main.yml", "", Kind::Vars),
-            ("roles/a/meta/argument_specs.yml", "", Kind::Meta),
-            ("roles/a/templates/x.conf.j2", "", Kind::Template),
-            ("inventories/prod.yml", "all:\n  children:\n    etcd:\n", Kind::Inventory),
-            ("etcd.yml", "etcd:\n  hosts:\n    a: {}\n", Kind::Inventory),
-            ("etcd.yml", "etcd: { hosts: { a: {} } }\n", Kind::Inventory),
-            ("inventories/hosts", "[etcd]\na\n", Kind::Inventory),
-            ("inventories/group_vars/etcd.yml", "a: 1\n", Kind::Vars),
-            ("vars/x.yml", "a: 1\n", Kind::Yaml),
-            ("compose.yml", "services:\n  a:\n    image: b\n", Kind::Yaml),
-            ("README", "text", Kind::Other),
+            ("site.yml", "- hosts: all\n", ProjectFileKind::Playbook),
+            ("site.yml", "---\n# why\n- name: x\n  hosts: all\n", ProjectFileKind::Playbook),
+            ("site.yml", "- import_playbook: a.yml\n", ProjectFileKind::Playbook),
+            ("tasks/x.yml", "- name: x\n  debug:\n", ProjectFileKind::Tasks),
+            (
+                "x.yml",
+                "- name: x\n  debug:\n- name: y\n  debug:\n- import_playbook: z\n",
+                ProjectFileKind::Tasks,
+            ),
+            ("roles/a/tasks/main.yml", "", ProjectFileKind::Tasks),
+            ("roles/a/tasks/deep/main.yml", "", ProjectFileKind::Tasks),
+            ("roles/a/handlers/main.yml", "", ProjectFileKind::Handlers),
+            ("roles/a/defaults/main.yml", "", ProjectFileKind::Vars),
+            ("roles/a/meta/argument_specs.yml", "", ProjectFileKind::Meta),
+            ("roles/a/templates/x.conf.j2", "", ProjectFileKind::Template),
+            ("inventories/prod.yml", "all:\n  children:\n    etcd:\n", ProjectFileKind::Inventory),
+            ("etcd.yml", "etcd:\n  hosts:\n    a: {}\n", ProjectFileKind::Inventory),
+            ("etcd.yml", "etcd: { hosts: { a: {} } }\n", ProjectFileKind::Inventory),
+            ("inventories/hosts", "[etcd]\na\n", ProjectFileKind::Inventory),
+            ("inventories/group_vars/etcd.yml", "a: 1\n", ProjectFileKind::Vars),
+            ("vars/x.yml", "a: 1\n", ProjectFileKind::Yaml),
+            ("compose.yml", "services:\n  a:\n    image: b\n", ProjectFileKind::Yaml),
+            ("README", "text", ProjectFileKind::Other),
         ] {
             assert_eq!(kind_of(Path::new(path), text), kind, "{path} {text:?}");
         }

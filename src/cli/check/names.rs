@@ -5,7 +5,7 @@
 //! **Invariant:** no false alarms. A name that occurs anywhere as `name:`, `name=` or in quotes counts as defined, and
 //! so does one that some template uses with `is defined` or `default`. If a file is encrypted, nothing is reported.
 
-use super::files::{self, Kind};
+use super::files::{self, ProjectFileKind};
 use super::tasks;
 use crate::diag::Diag;
 use crate::vars::magic_names;
@@ -49,7 +49,10 @@ pub(super) fn check(paths: &[PathBuf], engine: &Engine, found: &mut Vec<Diag>) {
     let mut read: BTreeMap<String, Span> = BTreeMap::new();
     for path in paths {
         let Ok(Ok(text)) = quorate_value::read(path).map(String::from_utf8) else { continue };
-        if !matches!(files::kind_of(path, &text), Kind::Playbook | Kind::Tasks | Kind::Handlers) {
+        if !matches!(
+            files::kind_of(path, &text),
+            ProjectFileKind::Playbook | ProjectFileKind::Tasks | ProjectFileKind::Handlers
+        ) {
             continue;
         }
         let file = FileId::register(path, text.as_str().into());

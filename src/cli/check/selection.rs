@@ -2,7 +2,7 @@
 //!
 //! In: playbooks, and the filter of tags. Out: the places of tasks that no play will run.
 
-use crate::playbook::Entry;
+use crate::playbook::TaskEntry;
 use crate::program::TagFilter;
 use crate::run::Playbook;
 use quorate_value::{Span, Str};
@@ -33,23 +33,23 @@ struct Walk<'a> {
 }
 
 impl Walk<'_> {
-    fn entries(&mut self, entries: &[Entry], outer: &[String]) {
+    fn entries(&mut self, entries: &[TaskEntry], outer: &[String]) {
         for entry in entries {
             match entry {
-                Entry::Task(task) => {
+                TaskEntry::Task(task) => {
                     let own = &task.keywords.tags;
                     let tags =
                         if own.is_empty() { Cow::Borrowed(outer) } else { with_own(outer, own).into() };
                     let may_run = tags.iter().any(|tag| tag.contains("{{")) || self.filter.selects(&tags);
                     if may_run { &mut self.selected } else { &mut self.excluded }.insert(task.span);
                 }
-                Entry::Block(block) => {
+                TaskEntry::Block(block) => {
                     let tags = with_own(outer, &block.keywords.tags);
                     for part in [&block.body, &block.rescue, &block.always] {
                         self.entries(part, &tags);
                     }
                 }
-                Entry::Role(role) => self.entries(&role.tasks, &with_own(outer, &role.keywords.tags)),
+                TaskEntry::Role(role) => self.entries(&role.tasks, &with_own(outer, &role.keywords.tags)),
             }
         }
     }

@@ -8,9 +8,9 @@ use crate::cli::doc;
 use crate::diag::Diag;
 use crate::playbook::{Loader, kv, short_name, task_keys};
 use crate::vars::render;
-use quorate_agent::args::{Place, convert};
-use quorate_agent::spec::{Kind, Param, Spec};
-use quorate_template::{Engine, Plugin};
+use quorate_agent::args::{CheckedOn, convert};
+use quorate_agent::spec::{Param, ParamType, Spec};
+use quorate_template::{Engine, PluginKind};
 use quorate_value::{Span, Str, Value, str_of};
 use quorate_yaml::{Mapping, Node};
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -255,8 +255,11 @@ impl<'a> Lint<'a> {
         }
         let kind = param.kind;
         if !value.is_null()
-            && !matches!(kind, Kind::Raw | Kind::Json | Kind::JsonArg | Kind::Path | Kind::Str)
-            && let Err(error) = convert(kind, value, Place::Controller)
+            && !matches!(
+                kind,
+                ParamType::Raw | ParamType::Json | ParamType::JsonArg | ParamType::Path | ParamType::Str
+            )
+            && let Err(error) = convert(kind, value, CheckedOn::Controller)
         {
             self.found.push(
                 Diag::error("E0147", format!("`{}` of `{called}` must be {}", param.name, type_name(kind)))
@@ -308,11 +311,11 @@ impl<'a> Lint<'a> {
         let full = std::path::absolute(path).unwrap_or_else(|_| path.to_path_buf());
         let file = quorate_value::FileId::register(&full, text.as_str().into());
         let span = Span::new(file, 1, 1);
-        let source = quorate_template::Source {
+        let source = quorate_template::TemplateSource {
             name: full.display().to_string().into(),
             text: Str::written(&text, span),
         };
-        let compiled = self.engine.compile_source(&source, &quorate_template::Style::file());
+        let compiled = self.engine.compile_source(&source, &quorate_template::TemplateSyntax::file());
         self.syntax(compiled.err(), span);
     }
 
@@ -327,8 +330,8 @@ impl<'a> Lint<'a> {
             }
             let kind = plugin.word();
             let known = match plugin {
-                Plugin::Filter => doc::summaries::FILTERS,
-                Plugin::Test => doc::summaries::TESTS,
+                PluginKind::Filter => doc::summaries::FILTERS,
+                PluginKind::Test => doc::summaries::TESTS,
             };
             diag = match python_plugin(place, kind, name) {
                 Some(path) => diag
@@ -395,14 +398,14 @@ fn quoted(names: &[&str]) -> String {
     names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(" and ")
 }
 
-fn type_name(kind: Kind) -> &'static str {
+fn type_name(kind: ParamType) -> &'static str {
     match kind {
-        Kind::Int => "a whole number",
-        Kind::Float => "a number",
-        Kind::Bool => "true or false",
-        Kind::List => "a list",
-        Kind::Dict => "a mapping",
-        Kind::Bytes | Kind::Bits => "a size such as 10M",
+        ParamType::Int => "a whole number",
+        ParamType::Float => "a number",
+        ParamType::Bool => "true or false",
+        ParamType::List => "a list",
+        ParamType::Dict => "a mapping",
+        ParamType::Bytes | ParamType::Bits => "a size such as 10M",
         _ => "text",
     }
 }

@@ -5,7 +5,7 @@
 
 /// The effect of a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Effect {
+pub(super) enum SettingEffect {
     /// It works as in Ansible.
     Works,
     /// It is accepted, but there is nothing in Quorate that it could change.
@@ -14,11 +14,11 @@ pub(super) enum Effect {
     NotYet,
 }
 
-use Effect::{Moot, NotYet, Works};
+use SettingEffect::{Moot, NotYet, Works};
 
 /// The name, the effect and a description of each setting.
 #[rustfmt::skip] // read in columns
-pub(super) const ABOUT: &[(&str, Effect, &str)] = &[
+pub(super) const ABOUT: &[(&str, SettingEffect, &str)] = &[
     ("ALLOW_BROKEN_CONDITIONALS", Works, "Accept conditions whose result is not a boolean, as before ansible-core 2.19."),
     ("ANSIBLE_FORCE_COLOR", Works, "Use colours even if the output is not a terminal."),
     ("ANSIBLE_HOME", Works, "Directory for the user's Ansible files."),
@@ -126,7 +126,7 @@ pub(super) const ABOUT: &[(&str, Effect, &str)] = &[
 ];
 
 /// The effect and the description of a setting.
-pub(super) fn about(name: &str) -> Option<(Effect, &'static str)> {
+pub(super) fn about(name: &str) -> Option<(SettingEffect, &'static str)> {
     ABOUT.iter().find(|(known, ..)| *known == name).map(|(_, effect, text)| (*effect, *text))
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Not here: their functions (`run/actions`).
 
-use quorate_agent::spec::{Check, Kind, Lit, Param, Spec};
+use quorate_agent::spec::{CheckSupport, ConstValue, Param, ParamType, Spec};
 
 const fn action(name: &'static str, summary: &'static str, params: &'static [Param]) -> Spec {
     Spec::new(name, summary).params(params)
@@ -23,7 +23,7 @@ const IMPORT_ROLE: &[Param] = &[
 
 /// The parameters of `import_role`, and `apply`.
 const INCLUDE_ROLE: [Param; IMPORT_ROLE.len() + 1] = {
-    let mut all = [Param::new("apply", Kind::Dict).doc("Keywords for all tasks of the role."); _];
+    let mut all = [Param::new("apply", ParamType::Dict).doc("Keywords for all tasks of the role."); _];
     let mut at = 0;
     while at < IMPORT_ROLE.len() {
         all[at] = IMPORT_ROLE[at];
@@ -36,11 +36,11 @@ const INCLUDE_ROLE: [Param; IMPORT_ROLE.len() + 1] = {
 pub(super) static ACTIONS: &[Spec] = &[
     action("add_host", "Add a host to the inventory of this run", &[
         Param::str("name").required().aliases(&["host", "hostname"]).doc("Name of the host, with `:port` if needed."),
-        Param::list("groups", Kind::Str).aliases(&["group", "groupname"]).doc("Groups to add the host to; created if they do not exist. All other parameters become variables of the host."),
+        Param::list("groups", ParamType::Str).aliases(&["group", "groupname"]).doc("Groups to add the host to; created if they do not exist. All other parameters become variables of the host."),
     ])
     .any_params(),
     action("assert", "Fail unless all conditions hold", &[
-        Param::list("that", Kind::Str).required().doc("Conditions, as in `when`."),
+        Param::list("that", ParamType::Str).required().doc("Conditions, as in `when`."),
         Param::str("fail_msg").aliases(&["msg"]).doc("Message if a condition is not met."),
         Param::str("success_msg").doc("Message if all conditions are met."),
         Param::bool("quiet").default_bool(false).doc("Print nothing if all conditions are met."),
@@ -59,7 +59,7 @@ pub(super) static ACTIONS: &[Spec] = &[
     .any_params(),
     action("group_by", "Group hosts by the values of variables", &[
         Param::str("key").required().doc("Name of the group, usually a template."),
-        Param::list("parents", Kind::Str).default(Lit::List(&["all"])).doc("Parent groups of the group."),
+        Param::list("parents", ParamType::Str).default(ConstValue::List(&["all"])).doc("Parent groups of the group."),
     ]),
     action("import_playbook", "Run the plays of another file, which is read before anything runs", &[
         Param::str("_raw_params").required().doc("Path of the playbook, relative to this file. Used instead of a play, not as a task."),
@@ -73,7 +73,7 @@ pub(super) static ACTIONS: &[Spec] = &[
     action("include_role", "Run the tasks of a role, which is read when this task is reached", &INCLUDE_ROLE),
     action("include_tasks", "Run the tasks of a file, which is read when this task is reached", &[
         Param::str("file").aliases(&["_raw_params"]).required().doc("Path of the file."),
-        Param::new("apply", Kind::Dict).doc("Keywords for all tasks of the file."),
+        Param::new("apply", ParamType::Dict).doc("Keywords for all tasks of the file."),
     ])
     .free_form(),
     action("include_vars", "Read variables from files on the controller", &[
@@ -82,8 +82,8 @@ pub(super) static ACTIONS: &[Spec] = &[
         Param::str("name").doc("Name of a variable to store the variables in, as a mapping."),
         Param::int("depth").default_int(0).doc("Number of folder levels to read; 0 means all."),
         Param::str("files_matching").doc("Regular expression that file names must match."),
-        Param::list("ignore_files", Kind::Str).doc("Regular expressions for names of files to ignore."),
-        Param::list("extensions", Kind::Str).default(Lit::List(&["json", "yaml", "yml"])).doc("Extensions of the files to read."),
+        Param::list("ignore_files", ParamType::Str).doc("Regular expressions for names of files to ignore."),
+        Param::list("extensions", ParamType::Str).default(ConstValue::List(&["json", "yaml", "yml"])).doc("Extensions of the files to read."),
         Param::bool("ignore_unknown_extensions").default_bool(false).doc("Ignore files with other extensions. If false, they are an error."),
         Param::str("hash_behaviour").choices(&["replace", "merge"]).doc("Whether to replace existing mappings, or merge with them."),
     ])
@@ -111,8 +111,8 @@ pub(super) static ACTIONS: &[Spec] = &[
         Param::path("executable").doc("Shell to use instead of the login shell."),
     ])
     .free_form()
-    .check(Check::None)
-    .world(),
+    .check(CheckSupport::None)
+    .visible_to_others(),
     action("reboot", "Reboot a host and wait until it is back", &[
         Param::int("reboot_timeout").default_int(600).doc("Seconds to wait for the boot, and again for the test command."),
         Param::int("connect_timeout").doc("Seconds to wait for each connection."),
@@ -123,27 +123,27 @@ pub(super) static ACTIONS: &[Spec] = &[
         Param::str("reboot_command").doc("Command to reboot with, instead of the default one."),
         Param::str("boot_time_command").doc("Command whose output differs after each boot."),
     ])
-    .check(Check::Partial)
-    .world(),
+    .check(CheckSupport::Partial)
+    .visible_to_others(),
     action("set_fact", "Set variables of a host", &[
         Param::bool("cacheable").default_bool(false).doc("Cache the variables as facts. All other parameters are the variables to set."),
     ])
     .any_params(),
     action("set_stats", "Set variables that are shown after the run", &[
-        Param::new("data", Kind::Dict).required().doc("The variables."),
+        Param::new("data", ParamType::Dict).required().doc("The variables."),
         Param::bool("per_host").default_bool(false).doc("Keep the data of each host separately."),
         Param::bool("aggregate").default_bool(true).doc("Add to existing values instead of replacing them."),
     ]),
     action("shutdown", "Shut a host down", &[
         Param::int("delay").default_int(0).doc("Seconds to wait before the shutdown."),
         Param::str("msg").default_str("Shut down initiated by Ansible").doc("Message for the users of the host."),
-        Param::list("search_paths", Kind::Path)
-            .default(Lit::List(&["/sbin", "/usr/sbin", "/usr/local/sbin"]))
+        Param::list("search_paths", ParamType::Path)
+            .default(ConstValue::List(&["/sbin", "/usr/sbin", "/usr/local/sbin"]))
             .doc("Directories to search for the `shutdown` program."),
     ])
     .collection("community.general")
-    .check(Check::Partial)
-    .world(),
+    .check(CheckSupport::Partial)
+    .visible_to_others(),
     action("template", "Create a file from a template", &[
         Param::path("src").required().doc("Path of the template on the controller."),
         Param::path("dest").required().doc("Path of the file on the host."),
@@ -165,8 +165,8 @@ pub(super) static ACTIONS: &[Spec] = &[
     .files()
     .diff(),
     action("validate_argument_spec", "Check variables against a specification", &[
-        Param::new("argument_spec", Kind::Dict).required().doc("The specification."),
-        Param::new("provided_arguments", Kind::Dict).doc("Values that take precedence over variables."),
+        Param::new("argument_spec", ParamType::Dict).required().doc("The specification."),
+        Param::new("provided_arguments", ParamType::Dict).doc("Values that take precedence over variables."),
     ]),
     action("wait_for_connection", "Wait until a host can be reached", &[
         Param::int("timeout").default_int(600).doc("Seconds to wait."),
@@ -174,5 +174,5 @@ pub(super) static ACTIONS: &[Spec] = &[
         Param::int("sleep").default_int(1).doc("Seconds between tries."),
         Param::int("connect_timeout").default_int(5).doc("Seconds for each try."),
     ])
-    .world(),
+    .visible_to_others(),
 ];

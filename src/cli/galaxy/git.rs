@@ -1,7 +1,7 @@
 //! Clones git repositories.
 
 use crate::cli::error::CommandError;
-use quorate_agent::modules::git::login::Login;
+use quorate_agent::modules::git::login::UrlLogin;
 use std::path::Path;
 use std::process::Command;
 
@@ -11,7 +11,7 @@ pub(super) fn clone(url: &str, version: Option<&str>, into: &Path) -> Result<(),
     if version.is_some_and(|version| version.starts_with('-')) {
         return Err(CommandError::start(format!("'{}' is not a version", version.unwrap_or_default())));
     }
-    let login = Login::of(url);
+    let login = UrlLogin::of(url);
     let bare = login.as_ref().map_or(url, |login| &login.url);
     let mut command = Command::new("git");
     command.args(["clone", "--quiet", "--", bare]).arg(into);

@@ -1,7 +1,7 @@
 //! How long each host worked and waited during a run, and for which task of which host it waited longest.
 
 use super::{columns, seconds};
-use crate::journal::{Entry, RecordedRun};
+use crate::journal::{RecordedResult, RecordedRun};
 use std::collections::BTreeMap;
 
 /// Gaps between tasks below so many milliseconds are the time that the controller itself needs, not waits.
@@ -26,13 +26,13 @@ struct Times {
 }
 
 fn times(run: &RecordedRun) -> Vec<Times> {
-    let mut hosts: BTreeMap<&str, Vec<&Entry>> = BTreeMap::new();
+    let mut hosts: BTreeMap<&str, Vec<&RecordedResult>> = BTreeMap::new();
     for entry in run.entries.iter().filter(|entry| !entry.replayed) {
         hosts.entry(&entry.host).or_default().push(entry);
     }
-    let mut ends: Vec<&Entry> = hosts.values().flatten().copied().collect();
+    let mut ends: Vec<&RecordedResult> = hosts.values().flatten().copied().collect();
     ends.sort_by_key(|entry| entry.to);
-    let one = |(host, mut entries): (&str, Vec<&Entry>)| {
+    let one = |(host, mut entries): (&str, Vec<&RecordedResult>)| {
         entries.sort_by_key(|entry| (entry.from, entry.to));
         let (mut worked, mut waited, mut longest): (u64, u64, Option<Wait>) = (0, 0, None);
         let mut idle_since = entries.first().map_or(0, |entry| entry.from);
@@ -89,11 +89,11 @@ pub(super) fn table(run: &RecordedRun, all: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::journal::tests::past;
+    use crate::journal::tests::successful_tasks;
 
     #[test]
     fn host_waits_for_the_one_that_ends_last() {
-        let run = past(&[
+        let run = successful_tasks(&[
             ("a", "Install", 0, 1000),
             ("b", "Install", 0, 4000),
             ("c", "Install", 0, 2000),

@@ -2,9 +2,9 @@
 
 use super::command_line;
 use crate::cli::error::CommandError;
-use crate::journal::{End, RecordedRun};
+use crate::journal::{RecordedRun, RunEnd};
 use crate::program::StepId;
-use crate::report::record::{Cell, PlayRecord, RunRecord, TaskRecord};
+use crate::report::record::{HostResult, PlayRecord, RunRecord, TaskRecord};
 use crate::report::{Counts, file, html};
 use indexmap::IndexMap;
 use std::io::Write as _;
@@ -17,7 +17,7 @@ pub(super) fn write(run: &RecordedRun, path: &Path) -> Result<String, CommandErr
         CommandError::start(format!("cannot write {}: {}", path.display(), crate::os::plain_io(&e)))
     };
     let page = html::page(&record(run), &command_line(run));
-    let mut file = file::open(path, file::Existing::Replace).map_err(cannot)?;
+    let mut file = file::open(path, file::IfExists::Replace).map_err(cannot)?;
     file.write_all(crate::secrets::scrub(&page).as_bytes()).map_err(cannot)?;
     Ok(format!("wrote {}", path.display()))
 }
@@ -27,7 +27,7 @@ fn record(run: &RecordedRun) -> RunRecord {
     let mut plays: IndexMap<u32, PlayRecord> = IndexMap::new();
     for (number, ((play, place, ..), entries)) in super::tasks(run).into_iter().enumerate() {
         let cells = entries.iter().map(|entry| {
-            let cell = Cell {
+            let cell = HostResult {
                 status: entry.status(),
                 ignored: entry.ignored,
                 from: entry.from,
@@ -68,7 +68,7 @@ fn record(run: &RecordedRun) -> RunRecord {
         warnings: vec![
             "This report was written after the run, from its record, which lacks the differences in files, the tags and the timeline of the etcd members. `quorate play --report FILE` includes them.".into(),
         ],
-        ended: matches!(run.end, End::Status(_)),
+        ended: matches!(run.end, RunEnd::Status(_)),
         ..RunRecord::default()
     }
 }

@@ -9,7 +9,7 @@ use std::path::Path;
 use zeroize::Zeroizing;
 
 /// A CA certificate, and the certificate and key of a client.
-pub(super) struct Keys {
+pub(super) struct ClientKeys {
     pub(super) ca: Vec<u8>,
     pub(super) cert: Vec<u8>,
     pub(super) key: Zeroizing<Vec<u8>>,
@@ -227,7 +227,7 @@ impl EtcdProcess {
 
 /// A member in the cluster's member list.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Member {
+pub(super) struct FoundMember {
     pub(super) name: String,
     /// The host of its peer URL.
     pub(super) address: String,
@@ -237,12 +237,12 @@ pub(super) struct Member {
     learner: bool,
 }
 
-impl Member {
+impl FoundMember {
     pub(super) fn new(name: &str, peers: &[String], clients: &[String], learner: bool) -> Self {
         let (address, peer_port) = peers.first().map(|url| host_and_port(url)).unwrap_or_default();
         let secure = clients.iter().find(|url| url.starts_with("https://")).or_else(|| clients.first());
         let client_port = secure.map(|url| host_and_port(url).1).unwrap_or_default();
-        Member {
+        FoundMember {
             name: name.to_owned(),
             address,
             peer: peers.first().cloned().unwrap_or_default(),
@@ -310,7 +310,7 @@ struct Row {
 
 /// The cluster as the inventory will describe it.
 #[derive(Debug, Default)]
-pub(super) struct Site {
+pub(super) struct FoundCluster {
     pub(super) user: Option<String>,
     /// Whether another tool than Quorate set it up.
     pub(super) adopted: bool,
@@ -332,14 +332,14 @@ const SETTINGS: [(&str, &str, &str, &str); 8] = [
     ("etcd_token", "initial-cluster-token", "", ""),
 ];
 
-impl Site {
+impl FoundCluster {
     /// Combines the member list with the processes on the hosts.
     pub(super) fn new(
         named: Option<&str>,
-        members: &[Member],
+        members: &[FoundMember],
         processes: &BTreeMap<String, EtcdProcess>,
         failures: &BTreeMap<String, String>,
-    ) -> Result<Site, CommandError> {
+    ) -> Result<FoundCluster, CommandError> {
         let numbered: Option<Vec<(&str, u64)>> = members
             .iter()
             .map(|member| {
@@ -374,7 +374,7 @@ impl Site {
                 member.address
             )));
         }
-        let mut order: Vec<&Member> = members.iter().collect();
+        let mut order: Vec<&FoundMember> = members.iter().collect();
         order.sort_by_key(|member| {
             let numbers: Vec<u32> = member.address.split('.').filter_map(|part| part.parse().ok()).collect();
             (numbers, member.address.clone())
@@ -449,7 +449,7 @@ impl Site {
         }
         rows.sort_by_key(|row| row.seq);
         let adopted = adopted || rows.iter().any(|row| row.not_checked.is_some());
-        let mut site = Site { user: None, adopted, cluster, rows, shared: Vec::new() };
+        let mut site = FoundCluster { user: None, adopted, cluster, rows, shared: Vec::new() };
         site.share();
         Ok(site)
     }
@@ -591,12 +591,12 @@ mod tests {
     const RKE: &str = "process 812\narg /usr/local/bin/etcd\narg --name=etcd-node1\narg --data-dir=/var/lib/rancher/etcd/\narg --advertise-client-urls=https://10.0.0.1:2379\narg --initial-advertise-peer-urls=https://10.0.0.1:2380\narg --initial-cluster-token=etcd-cluster-1\narg --trusted-ca-file=/etc/kubernetes/ssl/kube-ca.pem\narg --cert-file=/etc/kubernetes/ssl/kube-etcd-10-0-0-1.pem\narg --key-file=/etc/kubernetes/ssl/kube-etcd-10-0-0-1-key.pem\narg --heartbeat-interval=500\narg --election-timeout\narg 5000\nenv ETCDCTL_CACERT=/etc/kubernetes/ssl/kube-ca.pem\nenv ETCDCTL_CERT=/etc/kubernetes/ssl/kube-etcd-10-0-0-1.pem\nenv ETCDCTL_KEY=/etc/kubernetes/ssl/kube-etcd-10-0-0-1-key.pem\ncgroup 0::/system.slice/docker-4f.scope\ndone\n";
     const HAND: &str = "process 90\narg /usr/bin/etcd\narg --config-file\narg /etc/etcd/etcd.conf\nenv ETCD_NAME=ignored\ncgroup 0::/system.slice/etcd.service\nconf name: etcd-1\nconf data-dir: /data/etcd\nconf advertise-client-urls: https://10.0.0.1:2379\nconf initial-advertise-peer-urls: https://10.0.0.1:2380\nconf initial-cluster-token: etcd\nconf listen-metrics-urls: http://127.0.0.1:2381\nconf auto-compaction-retention: \"24h\"\nconf client-transport-security:\nconf   trusted-ca-file: /etc/etcd/ca.crt\nconf   cert-file: /etc/etcd/server.crt\nconf   key-file: /etc/etcd/server.key\nours\ndone\n";
 
-    fn site(text: &str, name: &str) -> Site {
+    fn site(text: &str, name: &str) -> FoundCluster {
         let process = EtcdProcess::read(text).unwrap();
         let urls = |port: u16| [format!("https://10.0.0.1:{port}")];
-        let member = Member::new(name, &urls(2380), &urls(2379), false);
+        let member = FoundMember::new(name, &urls(2380), &urls(2379), false);
         let processes = BTreeMap::from([("node1".to_owned(), process)]);
-        Site::new(None, &[member], &processes, &BTreeMap::new()).unwrap()
+        FoundCluster::new(None, &[member], &processes, &BTreeMap::new()).unwrap()
     }
 
     #[test]
@@ -660,8 +660,8 @@ mod tests {
         let data = group.get("vars").and_then(|vars| vars.get("etcd_data")).and_then(Value::as_text).unwrap();
         assert!(data.contains("{{ lookup") && !data.is_template(), "{text}");
         // the addresses in a member list must not be patterns or options of ssh
-        let member = Member::new("a", &["https://-oProxyCommand=x:2380".to_owned()], &[], false);
-        assert!(Site::new(None, &[member], &BTreeMap::new(), &BTreeMap::new()).is_err());
+        let member = FoundMember::new("a", &["https://-oProxyCommand=x:2380".to_owned()], &[], false);
+        assert!(FoundCluster::new(None, &[member], &BTreeMap::new(), &BTreeMap::new()).is_err());
     }
 
     #[test]

@@ -3,14 +3,14 @@
 //! In: the context of the cursor, and the names in the project. Out: items for an editor.
 
 use super::index::{Index, Usage};
-use super::place::Context;
-use crate::cli::check::files::Kind;
+use super::place::CursorContext;
+use crate::cli::check::files::ProjectFileKind;
 use crate::cli::check::tasks::{entry_keys, spec_of};
 use crate::cli::doc;
 use crate::playbook::{play_keys, short_name};
 use crate::vars::magic_names;
 use lsp_types::{CompletionItem, CompletionItemKind, Documentation, MarkupContent, MarkupKind};
-use quorate_agent::spec::{Kind as Type, Param};
+use quorate_agent::spec::{Param, ParamType as Type};
 
 /// The word at a column of a line.
 pub(super) fn word_at(row: &str, column: u32) -> String {
@@ -46,13 +46,13 @@ fn item(label: &str, kind: CompletionItemKind, detail: &str, text: &str) -> Comp
 }
 
 /// The module of a task around the cursor, if the cursor is in its arguments.
-fn enclosing_module(context: &Context) -> Option<&str> {
+fn enclosing_module(context: &CursorContext) -> Option<&str> {
     let last = context.keys.last()?;
     spec_of(last).map(|_| last.as_str())
 }
 
 /// Whether the cursor is in a template or a condition.
-fn in_expression(context: &Context) -> bool {
+fn in_expression(context: &CursorContext) -> bool {
     let open = context.before.rfind("{{").or_else(|| context.before.rfind("{%"));
     let close = context.before.rfind("}}").or_else(|| context.before.rfind("%}"));
     let in_braces = open.is_some_and(|open| close.is_none_or(|close| close < open));
@@ -66,13 +66,13 @@ fn in_expression(context: &Context) -> bool {
 
 /// All completions at the cursor.
 pub(super) fn complete(
-    context: &Context,
-    kind: Kind,
+    context: &CursorContext,
+    kind: ProjectFileKind,
     index: &Index,
     hosts: &dyn Fn() -> Vec<String>,
     roles: &dyn Fn() -> Vec<String>,
 ) -> Vec<CompletionItem> {
-    if in_expression(context) || kind == Kind::Template {
+    if in_expression(context) || kind == ProjectFileKind::Template {
         return expression(context, index);
     }
     let parent = context.keys.last().map(|key| short_name(key)).unwrap_or_default();
@@ -100,16 +100,18 @@ pub(super) fn complete(
         matches!(parent, "tasks" | "pre_tasks" | "post_tasks" | "handlers" | "block" | "rescue" | "always");
     let top = context.keys.is_empty();
     match kind {
-        Kind::Playbook if top => keywords(play_keys().into_iter(), context),
-        Kind::Tasks | Kind::Handlers if top || tasks => task(context),
-        Kind::Playbook if tasks => task(context),
-        Kind::Inventory if matches!(parent, "vars") || context.keys.iter().any(|key| key == "hosts") => {
+        ProjectFileKind::Playbook if top => keywords(play_keys().into_iter(), context),
+        ProjectFileKind::Tasks | ProjectFileKind::Handlers if top || tasks => task(context),
+        ProjectFileKind::Playbook if tasks => task(context),
+        ProjectFileKind::Inventory
+            if matches!(parent, "vars") || context.keys.iter().any(|key| key == "hosts") =>
+        {
             items(&index.names(|usage| matches!(usage, Usage::Defined(2))), CompletionItemKind::VARIABLE)
         }
-        Kind::Inventory => {
+        ProjectFileKind::Inventory => {
             items(&["hosts", "children", "vars"].map(str::to_owned), CompletionItemKind::KEYWORD)
         }
-        Kind::Vars if top => {
+        ProjectFileKind::Vars if top => {
             items(&index.names(|usage| matches!(usage, Usage::Defined(2))), CompletionItemKind::VARIABLE)
         }
         _ => Vec::new(),
@@ -120,7 +122,7 @@ fn items(names: &[String], kind: CompletionItemKind) -> Vec<CompletionItem> {
     names.iter().map(|name| item(name, kind, "", "")).collect()
 }
 
-fn keywords(words: impl Iterator<Item = &'static str>, context: &Context) -> Vec<CompletionItem> {
+fn keywords(words: impl Iterator<Item = &'static str>, context: &CursorContext) -> Vec<CompletionItem> {
     words
         .filter(|word| !context.siblings.iter().any(|key| key == word))
         .map(|word| CompletionItem {
@@ -131,7 +133,7 @@ fn keywords(words: impl Iterator<Item = &'static str>, context: &Context) -> Vec
 }
 
 /// The keywords and modules for an entry in a list of tasks.
-fn task(context: &Context) -> Vec<CompletionItem> {
+fn task(context: &CursorContext) -> Vec<CompletionItem> {
     let mut all = keywords(entry_keys(), context);
     let has_module = context.siblings.iter().any(|key| spec_of(key).is_some());
     if !has_module {
@@ -170,7 +172,7 @@ fn argument(param: &'static Param) -> CompletionItem {
 fn values(
     key: &str,
     parent: &str,
-    context: &Context,
+    context: &CursorContext,
     index: &Index,
     hosts: &dyn Fn() -> Vec<String>,
     roles: &dyn Fn() -> Vec<String>,
@@ -208,7 +210,7 @@ fn values(
 }
 
 /// The variables, filters or tests that may be in an expression.
-fn expression(context: &Context, index: &Index) -> Vec<CompletionItem> {
+fn expression(context: &CursorContext, index: &Index) -> Vec<CompletionItem> {
     let before = context.before.strip_suffix(context.word.as_str()).unwrap_or(&context.before).trim_end();
     let listed = |words: &[(&'static str, &'static str)], kind| {
         words.iter().map(|(name, text)| item(name, kind, "", text)).collect::<Vec<_>>()
@@ -226,7 +228,7 @@ fn expression(context: &Context, index: &Index) -> Vec<CompletionItem> {
 }
 
 /// The description of the module or argument under the cursor, as Markdown.
-pub(super) fn about(context: &Context, word: &str) -> Option<String> {
+pub(super) fn about(context: &CursorContext, word: &str) -> Option<String> {
     if let Some(spec) = context.keys.last().and_then(|key| spec_of(key))
         && let Some(param) =
             spec.all_params().find(|param| param.name == word || param.aliases.contains(&word))

@@ -5,7 +5,7 @@
 //! Names in templates are found in the text itself, because a rename needs their exact places. Names that YAML defines
 //! are found in its nodes.
 
-use crate::cli::check::files::{self, Kind};
+use crate::cli::check::files::{self, ProjectFileKind};
 use crate::cli::check::tasks;
 use crate::playbook::is_identifier;
 use quorate_value::{FileId, Span};
@@ -50,7 +50,7 @@ impl Occurrence {
 /// The names in a file.
 #[derive(Debug, Default)]
 pub(crate) struct FileIndex {
-    pub(crate) kind: Option<Kind>,
+    pub(crate) kind: Option<ProjectFileKind>,
     pub(crate) text: Arc<str>,
     pub(crate) found: Vec<Occurrence>,
     pub(crate) tags: Vec<String>,
@@ -122,17 +122,19 @@ impl Index {
 pub(crate) fn read(path: &Path, text: &str) -> FileIndex {
     let kind = files::kind_of(path, text);
     let mut reader = Reader { text, lines: text.split('\n').collect(), found: Vec::new(), tags: Vec::new() };
-    if kind == Kind::Template {
+    if kind == ProjectFileKind::Template {
         reader.template(0, text.len());
-    } else if kind != Kind::Other && (path.extension().is_some_and(|ext| ext == "yml" || ext == "yaml")) {
+    } else if kind != ProjectFileKind::Other
+        && (path.extension().is_some_and(|ext| ext == "yml" || ext == "yaml"))
+    {
         // the file need not be registered, because no diagnostic shows its lines
         if let Ok(document) = quorate_yaml::parse(text, FileId::default()) {
             let root = &document.root;
             match kind {
-                Kind::Playbook => reader.plays(root),
-                Kind::Tasks => reader.tasks(root, false),
-                Kind::Handlers => reader.tasks(root, true),
-                Kind::Vars => {
+                ProjectFileKind::Playbook => reader.plays(root),
+                ProjectFileKind::Tasks => reader.tasks(root, false),
+                ProjectFileKind::Handlers => reader.tasks(root, true),
+                ProjectFileKind::Vars => {
                     let level = match files::role_of(path) {
                         Some((_, "defaults")) => 2,
                         Some(_) => 15,
@@ -141,13 +143,13 @@ pub(crate) fn read(path: &Path, text: &str) -> FileIndex {
                     };
                     reader.variables(root, level);
                 }
-                Kind::Inventory => reader.groups(root),
-                Kind::Meta => reader.specs(root),
-                Kind::Yaml => reader.variables(root, 14),
+                ProjectFileKind::Inventory => reader.groups(root),
+                ProjectFileKind::Meta => reader.specs(root),
+                ProjectFileKind::Yaml => reader.variables(root, 14),
                 _ => {}
             }
         }
-    } else if kind == Kind::Inventory {
+    } else if kind == ProjectFileKind::Inventory {
         reader.ini();
     }
     let Reader { found, tags, .. } = reader;

@@ -63,7 +63,7 @@ pub(crate) fn uri_of(path: &Path) -> Option<Uri> {
 
 /// The context of a cursor.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Context {
+pub(crate) struct CursorContext {
     /// Keys of the mappings around, outermost first.
     pub(crate) keys: Vec<String>,
     /// The other keys of the mapping in which the cursor is.
@@ -89,7 +89,7 @@ fn key(line: &str) -> Option<&str> {
 
 /// Finds the context of a cursor, whose line and column count from 1. It uses the indentation, because text that is
 /// being typed is often not valid YAML.
-pub(crate) fn context(text: &str, line: u32, column: u32) -> Context {
+pub(crate) fn context(text: &str, line: u32, column: u32) -> CursorContext {
     let lines: Vec<&str> = text.split('\n').collect();
     let at = (line as usize).saturating_sub(1);
     let row = lines.get(at).copied().unwrap_or_default();
@@ -140,7 +140,7 @@ pub(crate) fn context(text: &str, line: u32, column: u32) -> Context {
         }
     }
     keys.reverse();
-    Context { keys, siblings, key: written, word, before }
+    CursorContext { keys, siblings, key: written, word, before }
 }
 
 #[cfg(test)]

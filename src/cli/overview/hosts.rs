@@ -1,6 +1,6 @@
 //! Runs a script on each host, which reports what members cannot: facts about the member and about clients on the host.
 //!
-//! In: the inventory's groups `etcd`, `pgsql` and `etcd_clients`. Out: [`Answers`] by host.
+//! In: the inventory's groups `etcd`, `pgsql` and `etcd_clients`. Out: [`HostAnswers`] by host.
 //!
 //! The files in which clients have endpoints are those of the role `etcd_clients`.
 //!
@@ -8,19 +8,14 @@
 //! digests are equal.
 
 use super::super::error::CommandError;
+use super::super::host_script::{self, ScriptError};
 use super::super::init;
 use crate::connect::quote;
-use crate::playbook::{Entry, Play};
-use crate::program::TagFilter;
-use crate::report::{Event, Status};
 use crate::run::guard::cluster::GuardContext;
-use crate::run::{Playbook, Runner};
 use crate::vars::render;
 use quorate_agent::system::pki::cert::Certificate;
-use quorate_value::{FileId, Span, Str, Value, str_of};
+use quorate_value::{FileId, Value, str_of};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 /// The maximum time to wait for hosts.
@@ -38,7 +33,7 @@ pub(super) struct ClientEndpoint {
 
 /// The answer of a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Answer {
+pub(super) struct HostAnswer {
     /// When the server certificate of its member expires, in seconds since 1970.
     pub(super) certificate: Option<i64>,
     /// Its member was started with another configuration than the one that is on the host now.
@@ -54,7 +49,7 @@ pub(super) struct Answer {
 
 /// For each host, the answer, or the reason why there is none.
 #[derive(Debug, Default)]
-pub(super) struct Answers(pub(super) BTreeMap<String, Result<Answer, String>>);
+pub(super) struct HostAnswers(pub(super) BTreeMap<String, Result<HostAnswer, ScriptError>>);
 
 /// Shell script that prints a line for each fact. `$1` has the patterns of the files that may contain endpoints.
 const HOST_FACTS: &str = r#"for p in /proc/[0-9]*; do
@@ -96,61 +91,29 @@ done
 echo done"#;
 
 /// Runs the script on every host of the groups, and waits for at most [`TIMEOUT`].
-pub(super) async fn run_on_hosts(guard: &GuardContext) -> Result<Answers, CommandError> {
+pub(super) async fn run_on_hosts(guard: &GuardContext) -> Result<HostAnswers, CommandError> {
     let hosts: Vec<String> = {
         let inventory = guard.run.shared.inventory();
         let selected = inventory.select(HOSTS).hosts;
         selected.into_iter().map(|id| inventory.host_name(id).to_string()).collect()
     };
     if hosts.is_empty() {
-        return Ok(Answers::default());
+        return Ok(HostAnswers::default());
     }
     let files: Vec<String> = client_files(guard, &hosts).into_iter().collect();
     // the last argument of `sh -c` becomes `$1`
     let script = format!("sh -c {} sh {}", quote(HOST_FACTS), quote(&files.join(" ")));
-    let file = FileId::register(std::path::Path::new("<status>"), "- raw: look\n".into());
-    let span = Span::new(file, 1, 3);
-    let arguments = Value::dict(quorate_value::dict! { "_raw_params" => Value::Str(Str::new(&script)) });
-    let loader = guard.run.shared.loader();
-    let task = loader
-        .adhoc("ansible.builtin.raw", arguments, span)
-        .map_err(|diag| CommandError::from_diag(&diag, false))?;
-    let play = Play {
-        name: Some(Str::new("status")),
-        gather_facts: Some(Value::Bool(false)),
-        tasks: vec![Entry::Task(Arc::new(task))],
-        ..Play::of(span, PathBuf::from("status.yml"), Value::from(HOSTS))
-    };
-    let answers: Arc<Mutex<BTreeMap<String, Result<Answer, String>>>> = Arc::default();
-    {
-        let answers = answers.clone();
-        let mut events = guard.run.events.lock().unwrap_or_else(PoisonError::into_inner);
-        *events = Box::new(move |event| {
-            let Event::Result { outcome, .. } = event else { return };
-            let text = |name: &str| outcome.result.get(name).map(str_of).unwrap_or_default();
-            let good = matches!(outcome.status, Status::Ok | Status::Changed);
-            let answer = read(&text("stdout")).filter(|_| good).ok_or_else(|| {
-                let why = [text("msg"), text("stderr")].into_iter().find(|text| !text.trim().is_empty());
-                why.unwrap_or_else(|| "no answer".into()).trim().to_owned()
-            });
-            answers.lock().unwrap_or_else(PoisonError::into_inner).insert(outcome.host.to_string(), answer);
-        });
-    }
-    let mut runner = Runner::new(guard.run.clone(), TagFilter::default(), None, None);
-    let book = Playbook { path: "status.yml".into(), plays: vec![play] };
-    if let Ok(ended) = tokio::time::timeout(TIMEOUT, runner.playbook(&book)).await {
-        ended.map_err(|diag| CommandError::from_diag(&diag, false))?;
-    }
-    let mut answers = std::mem::take(&mut *answers.lock().unwrap_or_else(PoisonError::into_inner));
-    for host in hosts {
-        answers.entry(host).or_insert_with(|| Err(format!("no answer within {} s", TIMEOUT.as_secs())));
-    }
-    Ok(Answers(answers))
+    let mut outputs = host_script::run(&guard.run, "status", HOSTS, &script, TIMEOUT).await?;
+    let answers = hosts.into_iter().map(|host| {
+        let output = outputs.remove(&host).unwrap_or(Err(ScriptError::Timeout(TIMEOUT)));
+        (host, output.and_then(|text| read(&text).ok_or(ScriptError::NoAnswer)))
+    });
+    Ok(HostAnswers(answers.collect()))
 }
 
 /// Parses the output of the script; `None` if it is incomplete.
-fn read(text: &str) -> Option<Answer> {
-    let mut answer = Answer::default();
+fn read(text: &str) -> Option<HostAnswer> {
+    let mut answer = HostAnswer::default();
     let (mut pem, mut complete) = (String::new(), false);
     for line in text.lines().map(str::trim_end) {
         match line.split_once(' ') {

@@ -1,12 +1,12 @@
 //! Determines the state of a cluster from the answers of members and hosts, with its problems and what fixes them.
 //!
-//! In: [`Facts`]. Out: [`ClusterStatus`], with the fields of `quorate status --json` (see `docs/how-to/check.md`).
+//! In: [`ClusterFacts`]. Out: [`ClusterStatus`], with the fields of `quorate status --json` (see `docs/how-to/check.md`).
 
-use super::hosts::{Answer, Answers};
+use super::hosts::{HostAnswer, HostAnswers};
 use crate::cli::check::count;
 use crate::run::guard::cluster::Cluster;
 use quorate_etcd::observation::Alarm;
-use quorate_etcd::{Condition, Observation, Role, SeenMember};
+use quorate_etcd::{MemberCondition, MemberRole, Observation, SeenMember};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ const FULL_DATABASE: u64 = 80;
 /// The state of a cluster. The states are in order, from best to worst: the worst one determines the exit status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum State {
+pub(super) enum ClusterState {
     /// Nothing is wrong.
     Ok,
     /// Clients can write, but something has to be done.
@@ -35,7 +35,7 @@ pub(super) enum State {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(super) struct ClusterStatus {
     pub(super) cluster: String,
-    pub(super) state: State,
+    pub(super) state: ClusterState,
     pub(super) quorum: bool,
     pub(super) voters: usize,
     pub(super) healthy: usize,
@@ -48,7 +48,7 @@ pub(super) struct ClusterStatus {
     pub(super) wrong_endpoints: Vec<WrongEndpoint>,
     /// Hosts that did not answer over ssh.
     pub(super) not_checked: Vec<NotChecked>,
-    pub(super) next: Vec<Next>,
+    pub(super) next: Vec<NextStep>,
     /// None of its hosts has ever had a member.
     #[serde(skip)]
     pub(super) absent: bool,
@@ -103,7 +103,7 @@ pub(super) struct NotChecked {
 
 /// A next step for the user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(super) struct Next {
+pub(super) struct NextStep {
     /// The problem, or a possible improvement.
     pub(super) why: String,
     /// A command that fixes it.
@@ -113,12 +113,12 @@ pub(super) struct Next {
 }
 
 /// What is known about a cluster.
-pub(super) struct Facts<'a> {
+pub(super) struct ClusterFacts<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) seen: &'a Observation,
     /// The observations of all clusters of the inventory, because an endpoint of another cluster is not wrong.
     pub(super) all_clusters: &'a [&'a Observation],
-    pub(super) answers: &'a Answers,
+    pub(super) answers: &'a HostAnswers,
     /// Why healthy members may not answer, such as a missing client certificate.
     pub(super) access_problem: Option<&'a str>,
     pub(super) backup: Option<Backup>,
@@ -130,16 +130,16 @@ pub(super) struct Facts<'a> {
     pub(super) inventory: &'a str,
 }
 
-pub(super) fn judge(facts: &Facts<'_>) -> ClusterStatus {
-    let Facts { cluster, seen, answers, .. } = facts;
-    let tally = seen.tally(cluster.policy.max_lag);
+pub(super) fn judge(facts: &ClusterFacts<'_>) -> ClusterStatus {
+    let ClusterFacts { cluster, seen, answers, .. } = facts;
+    let tally = seen.count_voters(cluster.policy.max_lag);
     let mut members: Vec<MemberStatus> = seen.members.iter().map(|member| status(facts, member)).collect();
     let fastest = members.iter().filter_map(|member| member.answer_ms).min().unwrap_or_default();
     let max_delay = u64::try_from(cluster.election.as_millis() / SLOW_DIVISOR).unwrap_or(u64::MAX);
     for member in &mut members {
         member.slow = member.answer_ms.is_some_and(|ms| ms > fastest + max_delay);
     }
-    let quorate_etcd::Tally { voters, healthy, need } = tally;
+    let quorate_etcd::VoterCount { voters, healthy, need } = tally;
     let wrong_endpoints = wrong_endpoints(facts);
     let belongs = |host: &String| {
         cluster.spec.members.iter().any(|member| member.host == *host)
@@ -153,7 +153,7 @@ pub(super) fn judge(facts: &Facts<'_>) -> ClusterStatus {
         .iter()
         .filter(|(host, _)| belongs(host))
         .filter_map(|(host, answer)| {
-            let why = answer.as_ref().err()?;
+            let why = answer.as_ref().err()?.to_string();
             // only the message of ssh
             let why = why.lines().next().unwrap_or_default();
             let why = why.split_once(" via ssh: ").map_or(why, |(_, reason)| reason).to_owned();
@@ -179,10 +179,10 @@ pub(super) fn judge(facts: &Facts<'_>) -> ClusterStatus {
         due_and_advice(facts, &members, &mut next);
     }
     let state = match (quorum, known) {
-        (false, true) => State::NoQuorum,
-        (false, false) => State::Unknown,
-        _ if next.iter().any(|next| !next.advice) => State::Attention,
-        _ => State::Ok,
+        (false, true) => ClusterState::NoQuorum,
+        (false, false) => ClusterState::Unknown,
+        _ if next.iter().any(|next| !next.advice) => ClusterState::Attention,
+        _ => ClusterState::Ok,
     };
     ClusterStatus {
         cluster: cluster.name().to_owned(),
@@ -206,38 +206,41 @@ pub(super) fn judge(facts: &Facts<'_>) -> ClusterStatus {
     }
 }
 
-impl Facts<'_> {
+impl ClusterFacts<'_> {
     /// The answer of a host, if there is one.
-    fn answer(&self, host: &str) -> Option<&Answer> {
+    fn answer(&self, host: &str) -> Option<&HostAnswer> {
         self.answers.0.get(host)?.as_ref().ok()
     }
 
-    fn problem(&self, why: String, run: Option<&str>) -> Next {
-        Next { why, run: run.map(|run| format!("{run}{}", self.inventory)), advice: false }
+    fn problem(&self, why: String, run: Option<&str>) -> NextStep {
+        NextStep { why, run: run.map(|run| format!("{run}{}", self.inventory)), advice: false }
     }
 
-    fn advice(&self, why: String, run: &str) -> Next {
-        Next { advice: true, ..self.problem(why, Some(run)) }
+    fn advice(&self, why: String, run: &str) -> NextStep {
+        NextStep { advice: true, ..self.problem(why, Some(run)) }
     }
 }
 
 /// Whether a condition is that of the member, and not only the reason why it could not be queried.
-fn is_known(condition: &Condition) -> bool {
-    !matches!(condition, Condition::Unreachable(_) | Condition::Tls(_) | Condition::Denied(_))
+fn is_known(condition: &MemberCondition) -> bool {
+    !matches!(
+        condition,
+        MemberCondition::Unreachable(_) | MemberCondition::Tls(_) | MemberCondition::Denied(_)
+    )
 }
 
-fn status(facts: &Facts<'_>, member: &SeenMember) -> MemberStatus {
+fn status(facts: &ClusterFacts<'_>, member: &SeenMember) -> MemberStatus {
     let answer = member.host.as_ref().and_then(|host| facts.answer(host));
     MemberStatus {
         host: member.host.clone(),
         name: member.name.clone(),
         role: match member.role {
-            Role::Voter if member.id.is_some() && member.id == facts.seen.leader => "leader",
-            Role::Voter => "voter",
-            Role::Learner => "learner",
-            Role::Unlisted => "none",
+            MemberRole::Voter if member.id.is_some() && member.id == facts.seen.leader => "leader",
+            MemberRole::Voter => "voter",
+            MemberRole::Learner => "learner",
+            MemberRole::Unlisted => "none",
         },
-        healthy: member.role != Role::Unlisted && member.serves(facts.cluster.policy.max_lag),
+        healthy: member.role != MemberRole::Unlisted && member.serves(facts.cluster.policy.max_lag),
         condition: member.condition.to_string(),
         version: member.status.as_ref().map(|status| status.version.clone()),
         lag: member.lag,
@@ -251,14 +254,14 @@ fn status(facts: &Facts<'_>, member: &SeenMember) -> MemberStatus {
 }
 
 /// Whether no host of the cluster has ever had a member. False if a host has not answered.
-fn is_absent(facts: &Facts<'_>) -> bool {
+fn is_absent(facts: &ClusterFacts<'_>) -> bool {
     let is_bare = |host: &str| facts.answer(host).is_some_and(|answer| answer.bare);
     facts.seen.members.iter().all(|member| member.id.is_none())
         && facts.cluster.spec.members.iter().all(|member| is_bare(&member.host))
 }
 
 /// Adds what to do if clients cannot write, or if that is unknown.
-fn no_quorum(facts: &Facts<'_>, known: bool, next: &mut Vec<Next>) {
+fn no_quorum(facts: &ClusterFacts<'_>, known: bool, next: &mut Vec<NextStep>) {
     let seen = facts.seen;
     if !known {
         next.push(facts.problem(facts.access_problem.unwrap_or("no member answers").to_owned(), None));
@@ -282,7 +285,7 @@ fn no_quorum(facts: &Facts<'_>, known: bool, next: &mut Vec<Next>) {
         next.push(facts.problem("if the cluster does not exist yet, create it:".into(), Some(&create)));
         return;
     }
-    let down = seen.voters().filter(|voter| voter.condition == Condition::Down);
+    let down = seen.voters().filter(|voter| voter.condition == MemberCondition::Down);
     let down: Vec<&str> = down.filter_map(|voter| voter.host.as_deref()).collect();
     if down.is_empty() {
         next.push(facts.problem("start the hosts that do not answer".into(), None));
@@ -294,7 +297,7 @@ fn no_quorum(facts: &Facts<'_>, known: bool, next: &mut Vec<Next>) {
 }
 
 /// Adds the problems of the cluster as a whole.
-fn cluster_problems(facts: &Facts<'_>, known: bool, next: &mut Vec<Next>) {
+fn cluster_problems(facts: &ClusterFacts<'_>, known: bool, next: &mut Vec<NextStep>) {
     let seen = facts.seen;
     if !seen.commits() {
         no_quorum(facts, known, next);
@@ -307,7 +310,7 @@ fn cluster_problems(facts: &Facts<'_>, known: bool, next: &mut Vec<Next>) {
             None,
         ));
     }
-    if seen.alarmed(Alarm::NoSpace).is_some() {
+    if seen.member_with_alarm(Alarm::NoSpace).is_some() {
         next.push(facts.problem(
             "the cluster refuses writes: the database of a member has reached its quota".into(),
             Some("quorate play playbooks/etcd-alarm.yml"),
@@ -317,11 +320,11 @@ fn cluster_problems(facts: &Facts<'_>, known: bool, next: &mut Vec<Next>) {
 
 /// Adds the problems of a member.
 fn member_problems(
-    facts: &Facts<'_>,
+    facts: &ClusterFacts<'_>,
     member: &SeenMember,
     shown: &MemberStatus,
     quorum: bool,
-    next: &mut Vec<Next>,
+    next: &mut Vec<NextStep>,
 ) {
     let label = member.label();
     let Some(host) = &member.host else {
@@ -343,7 +346,7 @@ fn member_problems(
     if !quorum {
         return;
     }
-    if member.role == Role::Unlisted {
+    if member.role == MemberRole::Unlisted {
         next.push(facts.problem(
             format!("{host} is in the inventory, but not a member: delete its line, or add the member:"),
             Some(&format!("quorate add {host}")),
@@ -352,18 +355,18 @@ fn member_problems(
     }
     let replace = format!("quorate replace {host}");
     match &member.condition {
-        Condition::Healthy if !member.serves(facts.cluster.policy.max_lag) => {
+        MemberCondition::Healthy if !member.serves(facts.cluster.policy.max_lag) => {
             let behind = member.lag.unwrap_or_default();
             next.push(facts.problem(
                 format!("{host} is {behind} entries behind the leader: wait, or check its disk"),
                 None,
             ));
         }
-        Condition::Healthy => {}
-        Condition::Down if answer.is_some_and(|answer| answer.empty) => {
+        MemberCondition::Healthy => {}
+        MemberCondition::Down if answer.is_some_and(|answer| answer.empty) => {
             next.push(facts.problem(format!("{host} has lost its data"), Some(&replace)));
         }
-        Condition::Down if answer.is_some_and(|answer| answer.bare) => {
+        MemberCondition::Down if answer.is_some_and(|answer| answer.bare) => {
             next.push(facts.problem(
                 format!(
                     "{host} has no etcd configuration, as after a reinstallation: set up its member again"
@@ -371,16 +374,16 @@ fn member_problems(
                 Some("quorate sync"),
             ));
         }
-        Condition::Down | Condition::Unstarted => {
+        MemberCondition::Down | MemberCondition::Unstarted => {
             next.push(facts.problem(format!("etcd is not running on {host}"), Some("quorate sync")));
         }
-        Condition::Corrupt => {
+        MemberCondition::Corrupt => {
             next.push(facts.problem(
                 format!("the data of {host} differs from that of the other members"),
                 Some(&replace),
             ))
         }
-        Condition::Unreachable(_) | Condition::Silent => next.push(facts.problem(
+        MemberCondition::Unreachable(_) | MemberCondition::Silent => next.push(facts.problem(
             format!("{host} does not answer: start the host; if it is lost for good:"),
             Some(&replace),
         )),
@@ -397,7 +400,7 @@ fn member_problems(
 }
 
 /// Adds what is due soon, and advice.
-fn due_and_advice(facts: &Facts<'_>, members: &[MemberStatus], next: &mut Vec<Next>) {
+fn due_and_advice(facts: &ClusterFacts<'_>, members: &[MemberStatus], next: &mut Vec<NextStep>) {
     let now = now();
     let soon = members.iter().filter_map(|member| member.certificate_ends);
     if let Some(first) = soon.min().filter(|ends| *ends < now + facts.days * DAY) {
@@ -467,13 +470,13 @@ fn host_and_port(url: &str) -> &str {
 
 /// Endpoints of clients that belong to no member, but once belonged to this cluster: the inventory has the same
 /// endpoint, or the same file also has an endpoint of a member. The role `etcd_clients` uses the same rule.
-fn wrong_endpoints(facts: &Facts<'_>) -> Vec<WrongEndpoint> {
+fn wrong_endpoints(facts: &ClusterFacts<'_>) -> Vec<WrongEndpoint> {
     // without a quorum, the member list may be out of date
     if !facts.seen.commits() {
         return Vec::new();
     }
     let urls = |seen: &'_ Observation| -> BTreeSet<String> {
-        let members = seen.members.iter().filter(|member| member.role != Role::Unlisted);
+        let members = seen.members.iter().filter(|member| member.role != MemberRole::Unlisted);
         members.flat_map(|member| &member.client_urls).map(|url| host_and_port(url).to_owned()).collect()
     };
     let own = urls(facts.seen);

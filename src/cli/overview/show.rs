@@ -1,9 +1,9 @@
 //! Prints the state of clusters as text or JSON, and determines the exit status.
 
-use super::judge::{ClusterStatus, MemberStatus, State, now};
+use super::judge::{ClusterState, ClusterStatus, MemberStatus, now};
 use crate::cli::status;
 use crate::cli::units::{age, size};
-use crate::report::display::{self, Look, Tone};
+use crate::report::display::{self, OutputStyle, Tone};
 use serde::Serialize;
 use std::io::IsTerminal as _;
 use unicode_width::UnicodeWidthStr as _;
@@ -32,15 +32,15 @@ pub(super) fn json(clusters: &[ClusterStatus], pretty: bool) -> String {
 /// The exit status, which is that of the cluster with the worst state.
 pub(super) fn code(clusters: &[ClusterStatus]) -> u8 {
     match clusters.iter().map(|cluster| cluster.state).max() {
-        None | Some(State::Ok) => status::DONE,
-        Some(State::Attention) => status::CHANGES_PENDING,
-        Some(State::Unknown) => status::UNREACHABLE,
-        Some(State::NoQuorum) => status::FAILED,
+        None | Some(ClusterState::Ok) => status::DONE,
+        Some(ClusterState::Attention) => status::CHANGES_PENDING,
+        Some(ClusterState::Unknown) => status::UNREACHABLE,
+        Some(ClusterState::NoQuorum) => status::FAILED,
     }
 }
 
 /// Replaces the last output on the terminal. In a file or a pipe, adds another block.
-pub(super) fn redraw(clusters: &[ClusterStatus], look: Look, seconds: u64) {
+pub(super) fn redraw(clusters: &[ClusterStatus], look: OutputStyle, seconds: u64) {
     let text = text(clusters, look);
     if !std::io::stdout().is_terminal() {
         display::out(&format!("{text}\n"));
@@ -57,7 +57,7 @@ pub(super) fn redraw(clusters: &[ClusterStatus], look: Look, seconds: u64) {
 }
 
 /// Prints the last state in full, if the output is a terminal.
-pub(super) fn print_last(clusters: &[ClusterStatus], look: Look) {
+pub(super) fn print_last(clusters: &[ClusterStatus], look: OutputStyle) {
     if std::io::stdout().is_terminal() {
         display::region(Vec::new());
         display::out(&text(clusters, look));
@@ -65,17 +65,17 @@ pub(super) fn print_last(clusters: &[ClusterStatus], look: Look) {
 }
 
 /// A block for each cluster.
-pub(super) fn text(clusters: &[ClusterStatus], look: Look) -> String {
+pub(super) fn text(clusters: &[ClusterStatus], look: OutputStyle) -> String {
     clusters.iter().map(|cluster| block(cluster, look)).collect::<Vec<_>>().join("\n\n")
 }
 
-fn block(cluster: &ClusterStatus, look: Look) -> String {
+fn block(cluster: &ClusterStatus, look: OutputStyle) -> String {
     let (tone, head) = match cluster.state {
-        State::NoQuorum if cluster.absent => (Tone::Warning, "does not exist yet".to_owned()),
-        State::NoQuorum => (Tone::Error, "NO QUORUM".to_owned()),
-        State::Unknown => (Tone::Error, "UNKNOWN, no member answers".to_owned()),
+        ClusterState::NoQuorum if cluster.absent => (Tone::Warning, "does not exist yet".to_owned()),
+        ClusterState::NoQuorum => (Tone::Error, "NO QUORUM".to_owned()),
+        ClusterState::Unknown => (Tone::Error, "UNKNOWN, no member answers".to_owned()),
         state => {
-            let tone = if state == State::Ok { Tone::Ok } else { Tone::Warning };
+            let tone = if state == ClusterState::Ok { Tone::Ok } else { Tone::Warning };
             let may = match cluster.may_fail {
                 0 => "none may fail".to_owned(),
                 n => format!("{n} more may fail"),
@@ -114,7 +114,7 @@ fn block(cluster: &ClusterStatus, look: Look) -> String {
 }
 
 /// A table of the members. The last column is not padded.
-fn table(members: &[MemberStatus], look: Look) -> Vec<String> {
+fn table(members: &[MemberStatus], look: OutputStyle) -> Vec<String> {
     let head = ["member", "role", "release", "lag", "store", "certificate", "state"].map(str::to_owned);
     let mut rows = vec![head];
     // without a member list it is unknown which hosts are members

@@ -1,11 +1,11 @@
-use super::hosts::{Answer, Answers, ClientEndpoint};
-use super::judge::{Backup, ClusterStatus, Facts, State, judge, now};
+use super::hosts::{ClientEndpoint, HostAnswer, HostAnswers};
+use super::judge::{Backup, ClusterFacts, ClusterState, ClusterStatus, judge, now};
 use super::show;
 use crate::cli::status;
-use crate::report::display::Look;
+use crate::report::display::OutputStyle;
 use crate::run::guard::cluster::{Cluster, ELECTION, Pki};
-use quorate_etcd::observation::{ListedMember, Probe, Status};
-use quorate_etcd::{ClusterId, ClusterSpec, EtcdError, MemberId, Observation, Policy, SpecMember};
+use quorate_etcd::observation::{EndpointProbe, ListedMember, StatusResponse};
+use quorate_etcd::{ClusterId, ClusterSpec, EtcdError, GuardPolicy, MemberId, Observation, SpecMember};
 use std::collections::BTreeMap;
 use std::time::Instant;
 
@@ -24,7 +24,7 @@ fn cluster(hosts: &[&str]) -> Cluster {
         spec: spec(hosts),
         units: vec!["etcd".into()],
         data: Vec::new(),
-        policy: Policy::default(),
+        policy: GuardPolicy::default(),
         pki: Pki { ca: "ca".into(), cert: "cert".into(), key: "key".into() },
         election: ELECTION,
         fenced: Vec::new(),
@@ -48,12 +48,12 @@ fn seen(hosts: &[&str], down: &[&str]) -> Observation {
     let probe = |host: &&str| {
         if down.contains(host) || !members.contains(host) {
             let endpoint: quorate_etcd::Endpoint = format!("https://{host}:2379").parse().unwrap();
-            return Probe {
+            return EndpointProbe {
                 grpc: Err(EtcdError::Refused { address: endpoint.address().clone() }),
                 peer: None,
             };
         }
-        let status = Status {
+        let status = StatusResponse {
             id: id(host),
             cluster: ClusterId::new(7),
             leader: Some(id("a")),
@@ -69,25 +69,25 @@ fn seen(hosts: &[&str], down: &[&str]) -> Observation {
             errors: Vec::new(),
             took: std::time::Duration::ZERO,
         };
-        let answers = quorate_etcd::observation::Answers {
+        let answers = quorate_etcd::observation::EndpointResponses {
             via: "controller".into(),
             status: Ok(status),
             list: Ok((id(host), list.clone())),
             read: Ok(()),
         };
-        Probe { grpc: Ok(answers), peer: None }
+        EndpointProbe { grpc: Ok(answers), peer: None }
     };
-    let probes: Vec<Probe> = hosts.iter().map(probe).collect();
+    let probes: Vec<EndpointProbe> = hosts.iter().map(probe).collect();
     Observation::assemble(&spec(hosts), &probes, &BTreeMap::new(), Instant::now())
 }
 
-fn judged(hosts: &[&str], down: &[&str], answers: Answers) -> ClusterStatus {
+fn judged(hosts: &[&str], down: &[&str], answers: HostAnswers) -> ClusterStatus {
     let (cluster, seen) = (cluster(hosts), seen(hosts, down));
-    judge(&Facts { all_clusters: &[&seen], ..facts(&cluster, &seen, &answers) })
+    judge(&ClusterFacts { all_clusters: &[&seen], ..facts(&cluster, &seen, &answers) })
 }
 
-fn facts<'a>(cluster: &'a Cluster, seen: &'a Observation, answers: &'a Answers) -> Facts<'a> {
-    Facts {
+fn facts<'a>(cluster: &'a Cluster, seen: &'a Observation, answers: &'a HostAnswers) -> ClusterFacts<'a> {
+    ClusterFacts {
         cluster,
         seen,
         all_clusters: &[],
@@ -100,8 +100,8 @@ fn facts<'a>(cluster: &'a Cluster, seen: &'a Observation, answers: &'a Answers) 
     }
 }
 
-fn answers(hosts: &[(&str, Answer)]) -> Answers {
-    Answers(hosts.iter().map(|(host, answer)| ((*host).to_owned(), Ok(answer.clone()))).collect())
+fn answers(hosts: &[(&str, HostAnswer)]) -> HostAnswers {
+    HostAnswers(hosts.iter().map(|(host, answer)| ((*host).to_owned(), Ok(answer.clone()))).collect())
 }
 
 fn runs(status: &ClusterStatus) -> Vec<&str> {
@@ -110,11 +110,11 @@ fn runs(status: &ClusterStatus) -> Vec<&str> {
 
 #[test]
 fn healthy_cluster_has_no_next_step() {
-    let status = judged(&["a", "b", "c"], &[], Answers::default());
-    assert_eq!((status.state, status.may_fail, runs(&status)), (State::Ok, 1, vec![]));
+    let status = judged(&["a", "b", "c"], &[], HostAnswers::default());
+    assert_eq!((status.state, status.may_fail, runs(&status)), (ClusterState::Ok, 1, vec![]));
     assert_eq!(show::code(std::slice::from_ref(&status)), status::DONE);
     assert_eq!(
-        show::text(&[status], Look { colour: false, columns: 80 }),
+        show::text(&[status], OutputStyle { colour: false, columns: 80 }),
         "etcd: 3 of 3 voters healthy, 1 more may fail
   member  role    release  lag  store   certificate  state
   a       leader  3.5.16   0    25 KiB  -            healthy
@@ -126,22 +126,22 @@ fn healthy_cluster_has_no_next_step() {
 
 #[test]
 fn stopped_member_is_started_by_sync() {
-    let status = judged(&["a", "b", "c"], &["c"], Answers::default());
-    assert_eq!((status.state, status.may_fail), (State::Attention, 0));
+    let status = judged(&["a", "b", "c"], &["c"], HostAnswers::default());
+    assert_eq!((status.state, status.may_fail), (ClusterState::Attention, 0));
     assert_eq!(runs(&status), ["quorate sync -i prod.yml"]);
     assert_eq!(show::code(&[status]), status::CHANGES_PENDING);
 }
 
 #[test]
 fn member_without_data_is_replaced() {
-    let answer = Answer { empty: true, ..Answer::default() };
+    let answer = HostAnswer { empty: true, ..HostAnswer::default() };
     let status = judged(&["a", "b", "c"], &["c"], answers(&[("c", answer)]));
     assert_eq!(runs(&status), ["quorate replace c -i prod.yml"]);
 }
 
 #[test]
 fn full_disk_is_reported() {
-    let answer = Answer { full: Some(("/data/etcd".into(), 12)), ..Answer::default() };
+    let answer = HostAnswer { full: Some(("/data/etcd".into(), 12)), ..HostAnswer::default() };
     let status = judged(&["a", "b", "c"], &[], answers(&[("b", answer)]));
     assert_eq!(
         status.next[0].why,
@@ -156,34 +156,34 @@ fn slow_member_is_reported() {
     for (member, ms) in seen.members.iter_mut().zip([90, 230, 110]) {
         member.status.as_mut().unwrap().took = std::time::Duration::from_millis(ms);
     }
-    let answers = Answers::default();
+    let answers = HostAnswers::default();
     let status = judge(&facts(&cluster, &seen, &answers));
     assert_eq!(
         status.next[0].why,
         "b answers after 230 ms, slower than the others: check its network and load, and measure them:"
     );
     assert_eq!(show::code(std::slice::from_ref(&status)), status::DONE, "it serves");
-    assert!(show::text(&[status], Look { colour: false, columns: 80 }).contains("healthy, slow"));
+    assert!(show::text(&[status], OutputStyle { colour: false, columns: 80 }).contains("healthy, slow"));
 }
 
 #[test]
 fn cluster_that_does_not_exist_has_not_lost_its_quorum() {
-    let bare = Answer { bare: true, ..Answer::default() };
+    let bare = HostAnswer { bare: true, ..HostAnswer::default() };
     let hosts = ["a", "b", "c"].map(|host| (host, bare.clone()));
     let status = judged(&["a", "b", "c"], &["a", "b", "c"], answers(&hosts));
     assert_eq!(runs(&status), ["quorate play playbooks/etcd.yml -l a,b,c -i prod.yml"]);
-    let text = show::text(&[status], Look { colour: false, columns: 80 });
+    let text = show::text(&[status], OutputStyle { colour: false, columns: 80 });
     assert!(text.starts_with("etcd: does not exist yet\n"), "{text}");
 }
 
 #[test]
 fn worst_cluster_decides_the_exit_status() {
-    let well = judged(&["a", "b", "c"], &[], Answers::default());
-    let lost = judged(&["a", "b", "c"], &["a", "b", "c"], Answers::default());
+    let well = judged(&["a", "b", "c"], &[], HostAnswers::default());
+    let lost = judged(&["a", "b", "c"], &["a", "b", "c"], HostAnswers::default());
     assert_eq!(
         (lost.state, runs(&lost)),
         (
-            State::NoQuorum,
+            ClusterState::NoQuorum,
             vec![
                 "quorate play playbooks/etcd.yml -l a,b,c -t etcd_launch -i prod.yml",
                 "quorate play playbooks/etcd.yml -l a,b,c -i prod.yml"
@@ -195,7 +195,7 @@ fn worst_cluster_decides_the_exit_status() {
 
 #[test]
 fn host_without_a_member_and_member_without_a_host_are_reported() {
-    let status = judged(&["a", "b", "d"], &[], Answers::default());
+    let status = judged(&["a", "b", "d"], &[], HostAnswers::default());
     assert_eq!(runs(&status), ["quorate add d -i prod.yml", "quorate sync -i prod.yml"]);
 }
 
@@ -206,14 +206,14 @@ fn only_former_endpoints_of_this_cluster_are_wrong() {
         line,
         endpoint: endpoint.into(),
     };
-    let client = Answer {
+    let client = HostAnswer {
         client_endpoints: vec![
             endpoint(1, "a:2379", "/etc/patroni/x.yml"),
             endpoint(2, "gone:2379", "/etc/patroni/x.yml"),
             endpoint(3, "localhost:2379", "/etc/patroni/x.yml"),
             endpoint(1, "elsewhere:2379", "/etc/other.yml"),
         ],
-        ..Answer::default()
+        ..HostAnswer::default()
     };
     let status = judged(&["a", "b", "c"], &[], answers(&[("pg", client)]));
     let wrong: Vec<(u64, &str)> =
@@ -224,7 +224,8 @@ fn only_former_endpoints_of_this_cluster_are_wrong() {
 
 #[test]
 fn expiring_certificate_and_older_configuration_are_reported() {
-    let answer = Answer { certificate: Some(now() + 10 * 86400 + 60), outdated: true, ..Answer::default() };
+    let answer =
+        HostAnswer { certificate: Some(now() + 10 * 86400 + 60), outdated: true, ..HostAnswer::default() };
     let status = judged(&["a", "b", "c"], &[], answers(&[("b", answer)]));
     assert_eq!(runs(&status), ["quorate sync -i prod.yml", "quorate renew -i prod.yml"]);
     assert!(status.next.iter().any(|next| next.why == "a certificate expires in 10 days"), "{status:?}");

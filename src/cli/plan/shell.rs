@@ -8,7 +8,7 @@
 //! secrets: the comment names the variable or the file that has them. Text of hosts is quoted, or part of a comment of
 //! one line.
 
-use crate::forecast::{Item, Outlook, PlannedCall};
+use crate::forecast::{ExpectedStatus, PlanItem, PlannedCall};
 use crate::playbook::short_name;
 use indexmap::IndexMap;
 use quorate_agent::system::shlex;
@@ -16,19 +16,19 @@ use quorate_value::{Dict, Value, str_of};
 use sha2::{Digest as _, Sha256};
 
 /// The script of a whole plan, with a part for each host.
-pub(super) fn script(items: &[(Item, Vec<PlannedCall>)]) -> String {
+pub(super) fn script(items: &[(PlanItem, Vec<PlannedCall>)]) -> String {
     let mut hosts: IndexMap<String, Vec<String>> = IndexMap::new();
     for (item, calls) in items {
-        if !matches!(item.outlook, Outlook::Change | Outlook::Unknown) {
+        if !matches!(item.outlook, ExpectedStatus::Change | ExpectedStatus::Unknown) {
             continue;
         }
         for call in calls {
             let host = call.delegated.clone().unwrap_or_else(|| item.key.host.clone());
-            if item.outlook == Outlook::Change && !call.changes {
+            if item.outlook == ExpectedStatus::Change && !call.changes {
                 continue;
             }
             let mut lines = vec![comment(&format!("{}  [{}]  {}", item.title, item.module, item.key.place))];
-            if item.outlook == Outlook::Unknown {
+            if item.outlook == ExpectedStatus::Unknown {
                 lines.push("# it is unknown whether this changes anything".into());
             }
             match commands(call, item) {
@@ -37,7 +37,7 @@ pub(super) fn script(items: &[(Item, Vec<PlannedCall>)]) -> String {
                 }
                 Err(why) => {
                     lines.push(comment(&format!("NOT SCRIPTED: {why}")));
-                    if item.outlook == Outlook::Change {
+                    if item.outlook == ExpectedStatus::Change {
                         lines.push(format!(
                             "by_hand {}",
                             quoted(&one_line(&format!("{}: {why}", item.title)))
@@ -93,9 +93,47 @@ fn path_of(path: &str) -> String {
     if path.starts_with('-') { quoted(&format!("./{path}")) } else { quoted(path) }
 }
 
+/// Why the script has no commands for a task. The user has to do the task by hand.
+#[derive(Debug, thiserror::Error)]
+enum NotScripted {
+    #[error("`no_log` hides the task")]
+    Hidden,
+    /// `target` and `place` are empty, or begin with their separator.
+    #[error("the task needs a secret{target}, which a plan does not show{place}")]
+    Secret { target: String, place: String },
+    #[error("{0} contains masked text, which a plan does not show")]
+    Masked(String),
+    #[error("the arguments depend on the results of earlier tasks")]
+    UnknownArguments,
+    #[error("the argument `{0}` is not known")]
+    UnknownArgument(String),
+    #[error("whether a container or a manifest must be created again depends on earlier results")]
+    UnknownProcess,
+    #[error("the plan does not contain the new content of {0}")]
+    UnknownContent(String),
+    #[error("the plan does not contain the changes of {0}")]
+    UnknownChanges(String),
+    #[error("the last line of {0} changes: see the plan")]
+    LastLine(String),
+    #[error("copy the file {src} from the controller to {path}, for example with scp")]
+    Copy { src: String, path: String },
+    #[error("`{0}` is an option, not a name")]
+    OptionAsName(String),
+    #[error(transparent)]
+    Quotes(#[from] shlex::SplitError),
+    #[error("the text contains a NUL character, which a shell cannot handle")]
+    Nul,
+    #[error("`{0}` depends on the state of the cluster: use etcdctl by hand, one member at a time")]
+    ClusterModule(String),
+    #[error("`{0}` has no shell equivalent")]
+    OtherModule(String),
+    #[error("the task has no shell equivalent")]
+    NoCommands,
+}
+
 /// The name of a unit, a package or a user as an argument. No such name begins with `-`, so one that does is an error.
-fn name_of(name: &str) -> Result<String, String> {
-    if name.starts_with('-') { Err(format!("`{name}` is an option, not a name")) } else { Ok(quoted(name)) }
+fn name_of(name: &str) -> Result<String, NotScripted> {
+    if name.starts_with('-') { Err(NotScripted::OptionAsName(name.to_owned())) } else { Ok(quoted(name)) }
 }
 
 fn quoted(text: &str) -> String {
@@ -118,8 +156,8 @@ impl Args<'_> {
         names.iter().find_map(|name| self.0.get(*name)).filter(|value| !value.is_null()).map(str_of)
     }
 
-    fn need(&self, names: &[&str]) -> Result<String, String> {
-        self.text(names).ok_or_else(|| format!("the argument `{}` is not known", names[0]))
+    fn need(&self, names: &[&str]) -> Result<String, NotScripted> {
+        self.text(names).ok_or_else(|| NotScripted::UnknownArgument(names[0].to_owned()))
     }
 
     fn flag(&self, name: &str) -> bool {
@@ -168,7 +206,7 @@ fn ownership(args: &Args<'_>, path: &str) -> Vec<String> {
 fn ownership_of_copy(call: &PlannedCall) -> Vec<String> {
     let args = Args(&call.args);
     let copied = matches!(short_name(&call.module), "copy" | "template") && !call.hidden;
-    let path = args.text(&["dest"]).filter(|path| copied && !crate::secrets::holds(path));
+    let path = args.text(&["dest"]).filter(|path| copied && !crate::secrets::contains_secret(path));
     path.map_or_else(Vec::new, |path| ownership(&args, &path))
 }
 
@@ -272,7 +310,7 @@ fn old_lines(header: &str) -> Option<(usize, usize)> {
 
 /// The commands that start or stop a member: its unit or its container. A container that may have to be created is an
 /// error.
-fn member_process(given: &Dict, args: &Args<'_>) -> Result<Vec<String>, String> {
+fn member_process(given: &Dict, args: &Args<'_>) -> Result<Vec<String>, NotScripted> {
     let process = given.get("process").and_then(Value::as_dict);
     let text =
         |name: &str| process.and_then(|process| process.get(name)).filter(|v| !v.is_null()).map(str_of);
@@ -298,18 +336,18 @@ fn member_process(given: &Dict, args: &Args<'_>) -> Result<Vec<String>, String> 
         }
         "podman" | "docker" if state == "absent" => Ok(vec![format!("{runtime} rm -f {name}")]),
         "podman" | "docker" if state != "started" => Ok(vec![format!("{runtime} {verb} -t 60 {name}")]),
-        _ => Err("whether a container or a manifest must be created again depends on earlier results".into()),
+        _ => Err(NotScripted::UnknownProcess),
     }
 }
 
-fn commands(call: &PlannedCall, item: &Item) -> Result<Vec<String>, String> {
+fn commands(call: &PlannedCall, item: &PlanItem) -> Result<Vec<String>, NotScripted> {
     if call.hidden {
-        return Err("`no_log` hides the task".into());
+        return Err(NotScripted::Hidden);
     }
     if let Some(sources) = &call.secret {
         let text = |names: &[&str]| {
             let found = names.iter().find_map(|name| call.args.get(*name)).map(str_of);
-            found.filter(|text| !crate::secrets::holds(text))
+            found.filter(|text| !crate::secrets::contains_secret(text))
         };
         let target = text(&["dest", "path"]).map_or_else(String::new, |path| format!(" for {path}"));
         let file = text(&["src"]).map(|src| format!("the file {src} on this computer"));
@@ -319,7 +357,7 @@ fn commands(call: &PlannedCall, item: &Item) -> Result<Vec<String>, String> {
         } else {
             format!("; the secret is in {}", places.join(", "))
         };
-        return Err(format!("the task needs a secret{target}, which a plan does not show{place}"));
+        return Err(NotScripted::Secret { target, place });
     }
     let (args, diff) = (Args(&call.args), call.diff.as_str());
     // secrets in a difference are masked, so the file would get wrong content, and its digest would not match
@@ -327,7 +365,7 @@ fn commands(call: &PlannedCall, item: &Item) -> Result<Vec<String>, String> {
         || args.text(&["content"]).is_some_and(|text| text.contains(crate::secrets::STARS))
     {
         let target = args.text(&["dest", "path"]).unwrap_or_default();
-        return Err(format!("{target} contains masked text, which a plan does not show"));
+        return Err(NotScripted::Masked(target));
     }
     let module = short_name(&call.module);
     let module = module.strip_prefix("quorate.etcd.").unwrap_or(module);
@@ -336,8 +374,8 @@ fn commands(call: &PlannedCall, item: &Item) -> Result<Vec<String>, String> {
         "command" | "shell" | "raw" | "service" | "systemd" | "systemd_service" | "etcd_service"
     ) || (module == "file"
         && matches!(args.text(&["state"]).as_deref(), Some("absent" | "directory" | "link")));
-    if item.outlook == Outlook::Unknown && !needs_no_content {
-        return Err("the arguments depend on the results of earlier tasks".into());
+    if item.outlook == ExpectedStatus::Unknown && !needs_no_content {
+        return Err(NotScripted::UnknownArguments);
     }
     let mut out = Vec::new();
     match module {
@@ -348,7 +386,7 @@ fn commands(call: &PlannedCall, item: &Item) -> Result<Vec<String>, String> {
                 words => shlex::join(words),
             };
             let mut line = match module {
-                "command" => shlex::join(&shlex::split(&text).map_err(|error| error.to_string())?),
+                "command" => shlex::join(&shlex::split(&text)?),
                 _ => format!("sh -c {}", quoted(&text)),
             };
             if let Some(dir) = args.text(&["chdir"]) {
@@ -368,15 +406,13 @@ fn commands(call: &PlannedCall, item: &Item) -> Result<Vec<String>, String> {
                 Some(content) => out.push(write_command(&path, &content)),
                 None if diff.contains("@@ ") => match edit_commands(diff, &path) {
                     Some(lines) => out.extend(lines),
-                    None => return Err(format!("the last line of {path} changes: see the plan")),
+                    None => return Err(NotScripted::LastLine(path)),
                 },
                 None if diff.is_empty() && module == "copy" => {
                     let src = args.need(&["src"])?;
-                    return Err(format!(
-                        "copy the file {src} from the controller to {path}, for example with scp"
-                    ));
+                    return Err(NotScripted::Copy { src, path });
                 }
-                None => return Err(format!("the plan does not contain the new content of {path}")),
+                None => return Err(NotScripted::UnknownContent(path)),
             }
             out.extend(ownership(&args, &path));
         }
@@ -491,23 +527,21 @@ fn commands(call: &PlannedCall, item: &Item) -> Result<Vec<String>, String> {
             let path = args.need(&["path", "dest"])?;
             match edit_commands(diff, &path) {
                 Some(lines) => out.extend(lines),
-                None => return Err(format!("the plan does not contain the changes of {path}")),
+                None => return Err(NotScripted::UnknownChanges(path)),
             }
             out.extend(ownership(&args, &path));
         }
         "wait_for" | "pause" | "debug" | "set_fact" => {}
         other if other.starts_with("etcd_") => {
-            return Err(format!(
-                "`{other}` depends on the state of the cluster: use etcdctl by hand, one member at a time"
-            ));
+            return Err(NotScripted::ClusterModule(other.to_owned()));
         }
-        other => return Err(format!("`{other}` has no shell equivalent")),
+        other => return Err(NotScripted::OtherModule(other.to_owned())),
     }
     if out.is_empty() {
-        return Err("the task has no shell equivalent".into());
+        return Err(NotScripted::NoCommands);
     }
     if out.iter().any(|line| line.contains('\0')) {
-        return Err("the text contains a NUL character, which a shell cannot handle".into());
+        return Err(NotScripted::Nul);
     }
     Ok(out)
 }
@@ -530,17 +564,17 @@ mod tests {
             nth: 0,
             changes: true,
             diff: diff.into(),
-            after: crate::forecast::After::Unknown,
+            after: crate::forecast::PlannedContent::Unknown,
         }
     }
 
-    fn item(title: &str, diff: &str) -> Item {
+    fn item(title: &str, diff: &str) -> PlanItem {
         let key = PlanKey { host: "a".into(), play: 1, place: "p.yml:3:5".into(), handler: false, nth: 0 };
-        Item {
+        PlanItem {
             key,
             title: title.into(),
             module: "copy".into(),
-            outlook: Outlook::Change,
+            outlook: ExpectedStatus::Change,
             diff: diff.into(),
             before: None,
             after: None,

@@ -4,10 +4,10 @@
 use super::super::common::{CommonArgs, Project};
 use super::super::error::CommandError;
 use super::super::{history, status};
-use super::Args;
+use super::PlayArgs;
 use crate::forecast::{self, Plan};
-use crate::journal::{self, End, Flags, Inputs, Journal, RecordedRun, Resume, RunRequest};
-use crate::place::Place;
+use crate::journal::{self, ConnectionFlags, Inputs, Journal, RecordedRun, Resume, RunEnd, RunRequest};
+use crate::place::RunLocation;
 use crate::program::TagFilter;
 use crate::report::{Recap, display};
 use crate::run::{Playbook, Run};
@@ -18,13 +18,13 @@ fn out_of_date(text: String) -> CommandError {
 }
 
 /// Finds the run to resume, and completes the command line with its options.
-pub(super) fn find_run(args: &mut Args, word: &str) -> Result<RecordedRun, CommandError> {
+pub(super) fn find_run(args: &mut PlayArgs, word: &str) -> Result<RecordedRun, CommandError> {
     let past = journal::find(word).map_err(CommandError::start)?;
     let id = past.id.clone();
     same_place(past.place.as_ref(), &format!("run {id}"), &format!("quorate play --resume {id}"))?;
     match past.end {
-        End::Running => return Err(out_of_date(format!("run {id} is still running"))),
-        End::Status(0) if !args.start_over => {
+        RunEnd::Running => return Err(out_of_date(format!("run {id} is still running"))),
+        RunEnd::Status(0) if !args.start_over => {
             return Err(CommandError::start(format!(
                 "run {id} has finished, so there is nothing to resume; --start-over runs it again"
             )));
@@ -46,15 +46,15 @@ pub(super) fn find_run(args: &mut Args, word: &str) -> Result<RecordedRun, Comma
 }
 
 /// An error if a run or a plan was made in a lab and is used outside of it, or the other way round.
-fn same_place(then: Option<&Place>, what: &str, command: &str) -> Result<(), CommandError> {
-    match then.and_then(|then| then.refuses(Place::here(), what, command)) {
+fn same_place(then: Option<&RunLocation>, what: &str, command: &str) -> Result<(), CommandError> {
+    match then.and_then(|then| then.mismatch_message(RunLocation::here(), what, command)) {
         Some(why) => Err(out_of_date(why)),
         None => Ok(()),
     }
 }
 
 /// Completes the command line with the options of the earlier command. Options that differ from them are an error.
-fn complete(args: &mut Args, asked: &RunRequest, source: &str) -> Result<(), CommandError> {
+fn complete(args: &mut PlayArgs, asked: &RunRequest, source: &str) -> Result<(), CommandError> {
     let here = std::env::current_dir().unwrap_or_default();
     if here != Path::new(&asked.dir) {
         return Err(out_of_date(format!(
@@ -102,7 +102,7 @@ fn complete(args: &mut Args, asked: &RunRequest, source: &str) -> Result<(), Com
 }
 
 /// Reads a saved plan, and completes the command line with its options.
-pub(super) fn read_plan(args: &mut Args, path: &Path) -> Result<Plan, CommandError> {
+pub(super) fn read_plan(args: &mut PlayArgs, path: &Path) -> Result<Plan, CommandError> {
     let name = path.display();
     let text = std::fs::read_to_string(path)
         .map_err(|e| CommandError::start(format!("cannot read the plan {name}: {e}")))?;
@@ -130,7 +130,11 @@ pub(super) fn read_plan(args: &mut Args, path: &Path) -> Result<Plan, CommandErr
 }
 
 /// An error if the hosts have changed since the plan was made: a plan made now would have other changes.
-pub(super) fn check_plan_is_current(args: &Args, plan: &Plan, filter: TagFilter) -> Result<(), CommandError> {
+pub(super) fn check_plan_is_current(
+    args: &PlayArgs,
+    plan: &Plan,
+    filter: TagFilter,
+) -> Result<(), CommandError> {
     let mut shape = args.shape.clone();
     (shape.check, shape.diff) = (true, true);
     (shape.report, shape.events, shape.junit) = (None, None, None);
@@ -160,7 +164,7 @@ pub(super) fn check_plan_is_current(args: &Args, plan: &Plan, filter: TagFilter)
             ),
         ));
     }
-    let now: Vec<forecast::Item> = seen.items().into_iter().map(|(item, _)| item).collect();
+    let now: Vec<forecast::PlanItem> = seen.items().into_iter().map(|(item, _)| item).collect();
     let moved = forecast::plan_differences(plan, &now);
     if moved.is_empty() {
         return Ok(());
@@ -178,7 +182,7 @@ pub(super) fn check_plan_is_current(args: &Args, plan: &Plan, filter: TagFilter)
 }
 
 /// Begins the journal of the run, and passes the run the recorded results of the run that it resumes.
-pub(super) fn begin_journal(args: &Args, past: Option<&RecordedRun>, project: &Project, run: &Run) {
+pub(super) fn begin_journal(args: &PlayArgs, past: Option<&RecordedRun>, project: &Project, run: &Run) {
     if let Some(past) = past.filter(|_| !args.start_over) {
         let resume = Resume::of(past);
         display::err(&format!(
@@ -269,8 +273,8 @@ pub(super) fn end_journal(run: &Run, code: u8, recap: &Recap, ansible: bool) {
 }
 
 /// The flags of a command line that journals and plans store.
-fn flags_of(shape: &CommonArgs) -> Flags {
-    Flags {
+fn flags_of(shape: &CommonArgs) -> ConnectionFlags {
+    ConnectionFlags {
         vault_id: shape.vault_id.clone(),
         vault_password_file: shape.vault_password_file.clone(),
         user: shape.user.clone(),
@@ -290,7 +294,7 @@ fn flags_of(shape: &CommonArgs) -> Flags {
 }
 
 /// Sets the stored flags that the command line does not set.
-fn apply_flags(flags: &Flags, shape: &mut CommonArgs) {
+fn apply_flags(flags: &ConnectionFlags, shape: &mut CommonArgs) {
     fn take<T: Clone>(given: &mut Option<T>, then: &Option<T>) {
         if given.is_none() {
             given.clone_from(then);

@@ -2,8 +2,8 @@
 
 use super::{ActionCall, ActionResult};
 use crate::playbook::{Loader, is_identifier, number};
-use crate::run::Cause;
-use crate::run::task::{Effect, Expand, Failure};
+use crate::run::FailureCause;
+use crate::run::task::{PlayEffect, RenderedInclude, TaskFailure};
 use crate::vars::render;
 use quorate_agent::module::FailureKind;
 use quorate_value::{BigInt, Dict, Key, Span, Str, Value, dict, str_of};
@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// Fails if a parameter is not one of `names`, with the message of ansible-core.
-pub(super) fn check_parameters(call: &ActionCall<'_>, names: &[&str]) -> Result<(), Failure> {
+pub(super) fn check_parameters(call: &ActionCall<'_>, names: &[&str]) -> Result<(), TaskFailure> {
     let unknown: Vec<&str> = call
         .args
         .keys()
@@ -50,20 +50,20 @@ pub(super) fn check_parameters(call: &ActionCall<'_>, names: &[&str]) -> Result<
 }
 
 /// Invalid arguments, with the message of ansible-core.
-fn invalid(call: &ActionCall<'_>, message: &str) -> Failure {
+fn invalid(call: &ActionCall<'_>, message: &str) -> TaskFailure {
     task_failure(call, message.to_owned()).with_message(message)
 }
 
 /// An error that an action finds before it begins.
-fn task_failure(call: &ActionCall<'_>, message: String) -> Failure {
-    Failure::task(call.step, vec![(message, call.step.task.span)])
+fn task_failure(call: &ActionCall<'_>, message: String) -> TaskFailure {
+    TaskFailure::task(call.step, vec![(message, call.step.task.span)])
 }
 
-fn flag(call: &ActionCall<'_>, name: &str, otherwise: bool) -> Result<bool, Failure> {
+fn flag(call: &ActionCall<'_>, name: &str, otherwise: bool) -> Result<bool, TaskFailure> {
     match call.args.get(name) {
         None | Some(Value::Null) => Ok(otherwise),
         Some(value) => value.to_bool_loose().ok_or_else(|| {
-            Failure::action(format!(
+            TaskFailure::action(format!(
                 "argument '{name}' is of type {} and we were unable to convert to bool: The value '{}' is not a valid boolean.",
                 value.type_name(),
                 str_of(value)
@@ -80,9 +80,9 @@ pub(super) fn debug(call: &ActionCall<'_>) -> ActionResult {
     let mut verbosity = 0;
     if let Some(value) = call.args.get("verbosity").filter(|value| !value.is_null()) {
         let converted = quorate_agent::args::convert(
-            quorate_agent::spec::Kind::Int,
+            quorate_agent::spec::ParamType::Int,
             value,
-            quorate_agent::args::Place::Controller,
+            quorate_agent::args::CheckedOn::Controller,
         );
         match converted {
             Ok(value) => verbosity = number(&value).unwrap_or(0.0) as i64,
@@ -91,7 +91,7 @@ pub(super) fn debug(call: &ActionCall<'_>) -> ActionResult {
                     "argument 'verbosity' is of type {} and we were unable to convert to int: {why}",
                     value.type_name()
                 );
-                return Err(Failure::task(call.step, vec![(message.clone(), call.step.task.span)])
+                return Err(TaskFailure::task(call.step, vec![(message.clone(), call.step.task.span)])
                     .with_message(&message));
             }
         }
@@ -112,7 +112,7 @@ pub(super) fn debug(call: &ActionCall<'_>) -> ActionResult {
             str_of(var)
         );
         return Err(
-            Failure::task(call.step, vec![(message.clone(), call.step.task.span)]).with_message(&message)
+            TaskFailure::task(call.step, vec![(message.clone(), call.step.task.span)]).with_message(&message)
         );
     }
     // `var: "{{ omit }}"` counts as not set
@@ -124,8 +124,9 @@ pub(super) fn debug(call: &ActionCall<'_>) -> ActionResult {
         (Some(var), _) => {
             // in `var: "{{ item }}"`, the template renders to the name of a variable
             let var = match var {
-                Value::Str(text) if text.is_template() => &render::value(call.scope, var)
-                    .map_err(|e| Failure::task(call.step, vec![(e.to_string(), text.span())]).because(&e))?,
+                Value::Str(text) if text.is_template() => &render::value(call.scope, var).map_err(|e| {
+                    TaskFailure::task(call.step, vec![(e.to_string(), text.span())]).because(&e)
+                })?,
                 other => other,
             };
             let name = str_of(var);
@@ -153,7 +154,7 @@ pub(super) fn debug(call: &ActionCall<'_>) -> ActionResult {
                     Value::from(format!("<< error 1 - {text} >>"))
                 }
                 Err(error) => {
-                    return Err(Failure::task(call.step, vec![(error.to_string(), call.step.task.span)]));
+                    return Err(TaskFailure::task(call.step, vec![(error.to_string(), call.step.task.span)]));
                 }
             };
             let shown = if let Value::List(_) | Value::Dict(_) = var {
@@ -179,7 +180,7 @@ pub(super) fn fail(call: &ActionCall<'_>) -> ActionResult {
     check_parameters(call, &["msg"])?;
     let message =
         call.args.get("msg").cloned().unwrap_or_else(|| Value::from("Failed as requested from task"));
-    let mut failure = Failure::action(str_of(&message));
+    let mut failure = TaskFailure::action(str_of(&message));
     failure.links = vec![(format!("Task failed: Action failed: {}", str_of(&message)), call.step.task.span)];
     failure.result.insert("msg", message);
     Err(failure)
@@ -197,7 +198,7 @@ pub(super) fn assert(call: &ActionCall<'_>) -> ActionResult {
             if text.is_template() && text.trim().starts_with("{{") && text.trim().ends_with("}}") =>
         {
             render::value(call.scope, that)
-                .map_err(|e| Failure::task(call.step, vec![(e.to_string(), text.span())]).because(&e))?
+                .map_err(|e| TaskFailure::task(call.step, vec![(e.to_string(), text.span())]).because(&e))?
         }
         other => other.clone(),
     };
@@ -232,7 +233,7 @@ pub(super) fn assert(call: &ActionCall<'_>) -> ActionResult {
             Ok(met) => (met, Value::Bool(met)),
             Err(error) => {
                 let span = crate::playbook::span_of(condition, call.step.task.span);
-                return Err(Failure::task(call.step, vec![(error.to_string(), span)]).because(&error));
+                return Err(TaskFailure::task(call.step, vec![(error.to_string(), span)]).because(&error));
             }
         };
         if !met {
@@ -245,7 +246,7 @@ pub(super) fn assert(call: &ActionCall<'_>) -> ActionResult {
             }
             let text = result.get("msg").map(str_of).unwrap_or_default();
             let links = vec![(format!("Task failed: Action failed: {text}"), call.step.task.span)];
-            return Err(Failure { result, links, ..Failure::default() });
+            return Err(TaskFailure { result, links, ..TaskFailure::default() });
         }
     }
     let mut result =
@@ -275,18 +276,18 @@ pub(super) fn set_fact(call: &ActionCall<'_>) -> ActionResult {
                     other => format!(" of type '{}'", other.to_value().type_name()),
                 };
                 let text = format!("Invalid variable name '{}'{kind}.", other.json_text());
-                return Err(Failure::task(call.step, vec![(text, call.step.task.span)]));
+                return Err(TaskFailure::task(call.step, vec![(text, call.step.task.span)]));
             }
         }
     }
     if call.no_log {
-        crate::secrets::keep_facts(&vars);
+        crate::secrets::register_facts(&vars);
     }
     let host = facts_host(call);
     warn_about_reserved_names(call, &vars);
     let result =
         dict! {"changed" => false, "ansible_facts" => vars.clone(), "_ansible_facts_cacheable" => cacheable};
-    Ok((result, vec![Effect::Set { host, vars, cacheable }]))
+    Ok((result, vec![PlayEffect::Set { host, vars, cacheable }]))
 }
 
 /// Warns about variables whose names are reserved for keywords or functions.
@@ -308,7 +309,7 @@ fn facts_host(call: &ActionCall<'_>) -> std::sync::Arc<str> {
     let delegates = call
         .step
         .keywords
-        .get(crate::playbook::Kw::DelegateFacts)
+        .get(crate::playbook::InheritedKeyword::DelegateFacts)
         .is_some_and(|v| render::flag(call.scope, v).unwrap_or(false));
     match call.delegated {
         Some(name) if delegates => std::sync::Arc::from(name),
@@ -379,7 +380,7 @@ pub(super) fn include_vars(call: &ActionCall<'_>) -> ActionResult {
         };
         let pattern = |text: &str| {
             quorate_inventory::regex(text)
-                .map_err(|e| Failure::action(format!("`{text}` is not a valid regular expression: {e}")))
+                .map_err(|e| TaskFailure::action(format!("`{text}` is not a valid regular expression: {e}")))
         };
         let matching = text("files_matching").map(|t| pattern(&t)).transpose()?;
         let ignored = words("ignore_files", &[]).iter().map(|t| pattern(t)).collect::<Result<Vec<_>, _>>()?;
@@ -417,7 +418,7 @@ pub(super) fn include_vars(call: &ActionCall<'_>) -> ActionResult {
             Ok(path) => files.push(path),
             Err(searched) => {
                 let message = render::not_found(name.trim(), &searched);
-                return Err(include_vars_failure(call, &[], message).because(Cause::NoFile));
+                return Err(include_vars_failure(call, &[], message).because(FailureCause::NoFile));
             }
         }
     }
@@ -436,7 +437,10 @@ pub(super) fn include_vars(call: &ActionCall<'_>) -> ActionResult {
         vars = dict! {&name => vars};
     }
     if let Some(bad) = vars.keys().find(|key| !key.as_str().is_some_and(is_identifier)) {
-        return Err(Failure::action(format!("Invalid variable name in included file: {}", bad.json_text())));
+        return Err(TaskFailure::action(format!(
+            "Invalid variable name in included file: {}",
+            bad.json_text()
+        )));
     }
     if text("hash_behaviour").as_deref() == Some("merge") {
         let mut merged = Dict::new();
@@ -457,7 +461,7 @@ pub(super) fn include_vars(call: &ActionCall<'_>) -> ActionResult {
         vars = merged;
     }
     if call.no_log {
-        crate::secrets::keep_facts(&vars);
+        crate::secrets::register_facts(&vars);
     }
     warn_about_reserved_names(call, &vars);
     let listed: Value = files
@@ -476,22 +480,22 @@ pub(super) fn include_vars(call: &ActionCall<'_>) -> ActionResult {
     if files.iter().any(is_encrypted) {
         result.insert("_ansible_no_log", true);
     }
-    Ok((result, vec![Effect::Include { host: facts_host(call), vars }]))
+    Ok((result, vec![PlayEffect::Include { host: facts_host(call), vars }]))
 }
 
 /// A failure of `include_vars`, which has its text in `message` instead of `msg`.
-fn include_vars_failure(call: &ActionCall<'_>, files: &[PathBuf], message: String) -> Failure {
+fn include_vars_failure(call: &ActionCall<'_>, files: &[PathBuf], message: String) -> TaskFailure {
     let listed: Value = files.iter().map(|f| f.display().to_string()).collect();
-    Failure {
+    TaskFailure {
         result: dict! {"ansible_facts" => Dict::new(), "ansible_included_var_files" => listed, "changed" => false, "failed" => true, "message" => message},
         links: vec![("Task failed: Action failed: Unknown error.".into(), call.step.task.span)],
-        ..Failure::default()
+        ..TaskFailure::default()
     }
 }
 
 /// The variables of a file.
-fn read_vars(loader: &Loader, path: &Path) -> Result<Dict, Failure> {
-    loader.vars_file(path).map_err(|diag| Failure::action(diag.one_line()))
+fn read_vars(loader: &Loader, path: &Path) -> Result<Dict, TaskFailure> {
+    loader.vars_file(path).map_err(|diag| TaskFailure::action(diag.one_line()))
 }
 
 /// The files in a folder and, up to `depth`, in its subfolders, sorted.
@@ -565,13 +569,13 @@ pub(super) fn add_host(call: &ActionCall<'_>) -> ActionResult {
         "changed" => changed,
         "add_host" => dict! {"host_name" => &host, "groups" => Value::list(shown), "host_vars" => vars.clone()},
     };
-    Ok((result, vec![Effect::AddHost { name: host, groups, vars }]))
+    Ok((result, vec![PlayEffect::AddHost { name: host, groups, vars }]))
 }
 
 pub(super) fn group_by(call: &ActionCall<'_>) -> ActionResult {
     check_parameters(call, &["key", "parents"])?;
     let Some(key) = call.args.get("key").map(str_of) else {
-        return Err(Failure::action("the 'key' param is required when using group_by"));
+        return Err(TaskFailure::action("the 'key' param is required when using group_by"));
     };
     let clean = |name: &str| name.replace(' ', "-");
     let parents: Vec<String> =
@@ -580,26 +584,26 @@ pub(super) fn group_by(call: &ActionCall<'_>) -> ActionResult {
     let result = dict! {
         "changed" => true, "add_group" => &group, "parent_groups" => parents.iter().map(Value::from).collect::<Value>(),
     };
-    Ok((result, vec![Effect::GroupBy { host: call.host.clone(), group, parents }]))
+    Ok((result, vec![PlayEffect::GroupBy { host: call.host.clone(), group, parents }]))
 }
 
 pub(super) fn set_stats(call: &ActionCall<'_>) -> ActionResult {
     check_parameters(call, &["aggregate", "data", "per_host"])?;
     let data = match call.args.get("data") {
         Some(Value::Dict(data)) => (**data).clone(),
-        _ => return Err(Failure::action("The 'data' option needs to be a dictionary/hash")),
+        _ => return Err(TaskFailure::action("The 'data' option needs to be a dictionary/hash")),
     };
     // as in ansible-core, a value that is not a boolean counts as false
     let flag_or_false = |name: &str, otherwise: bool| flag(call, name, otherwise).unwrap_or(false);
     let (per_host, aggregate) = (flag_or_false("per_host", false), flag_or_false("aggregate", true));
     if let Some(bad) = data.keys().find(|key| !key.as_str().is_some_and(is_identifier)) {
         let message = format!("Invalid variable name '{}'.", bad.json_text());
-        return Err(Failure::task(call.step, vec![(message, call.step.task.span)]));
+        return Err(TaskFailure::task(call.step, vec![(message, call.step.task.span)]));
     }
     let stats = dict! {"data" => data.clone(), "per_host" => per_host, "aggregate" => aggregate};
     Ok((
         dict! {"changed" => false, "ansible_stats" => stats},
-        vec![Effect::Stats { data, per_host, aggregate }],
+        vec![PlayEffect::Stats { data, per_host, aggregate }],
     ))
 }
 
@@ -609,7 +613,7 @@ pub(super) async fn pause(call: &ActionCall<'_>) -> ActionResult {
     if call.args.contains_key("minutes") && call.args.contains_key("seconds") {
         return Err(invalid(call, "parameters are mutually exclusive: minutes|seconds"));
     }
-    let amount = |name: &str| -> Result<Option<f64>, Failure> {
+    let amount = |name: &str| -> Result<Option<f64>, TaskFailure> {
         match call.args.get(name) {
             None | Some(Value::Null) => Ok(None),
             Some(value) => number(value).map(Some).ok_or_else(|| {
@@ -618,7 +622,7 @@ pub(super) async fn pause(call: &ActionCall<'_>) -> ActionResult {
                     value.type_name(),
                     quorate_value::repr(value)
                 );
-                Failure::task(call.step, vec![(message.clone(), call.step.task.span)]).with_message(&message)
+                TaskFailure::task(call.step, vec![(message.clone(), call.step.task.span)]).with_message(&message)
             }),
         }
     };
@@ -646,7 +650,7 @@ pub(super) async fn pause(call: &ActionCall<'_>) -> ActionResult {
             );
             (call.emit)(crate::report::Event::Paused { text, asks: false });
             let mut left = quorate_agent::system::clock::whole_pause(wait)
-                .map_err(|why| Failure::task(call.step, vec![(why.into(), Span::default())]))?;
+                .map_err(|why| TaskFailure::task(call.step, vec![(why.to_string(), Span::default())]))?;
             while !left.is_zero() && !call.run.is_interrupted() {
                 let interval = left.min(Duration::from_millis(200));
                 tokio::time::sleep(interval).await;
@@ -667,7 +671,7 @@ pub(super) async fn pause(call: &ActionCall<'_>) -> ActionResult {
                 let line = tokio::task::spawn_blocking(move || crate::report::ask::answer(echo, ask)).await;
                 input = Str::from(line.ok().and_then(Result::ok).unwrap_or_default());
                 if !echo {
-                    crate::secrets::keep_password(&input);
+                    crate::secrets::register_password(&input);
                     input = input.secret();
                 }
             } else {
@@ -701,15 +705,15 @@ pub(super) fn expand(call: &ActionCall<'_>) -> ActionResult {
             args.insert("_raw_params", file);
         }
         if args.get("_raw_params").is_none_or(|v| v.is_null() || str_of(v).trim().is_empty()) {
-            return Err(Failure::action("No file specified for ansible.builtin.include_tasks"));
+            return Err(TaskFailure::action("No file specified for ansible.builtin.include_tasks"));
         }
         let include = str_of(args.get("_raw_params").expect("just looked"));
         // `apply` is still unrendered here: its keywords are rendered for each included task
         let mut rest = args.clone();
         rest.remove("_raw_params");
         let result = dict! {"changed" => false, "include" => include.trim(), "include_args" => rest};
-        let expand = Expand { args, locals: Dict::new(), label: None };
-        return Ok((result, vec![Effect::Expand(Box::new(expand))]));
+        let expand = RenderedInclude { args, locals: Dict::new(), label: None };
+        return Ok((result, vec![PlayEffect::Expand(Box::new(expand))]));
     }
     if !args.contains_key("name") {
         if let Some(role) = args.remove("role") {
@@ -717,18 +721,18 @@ pub(super) fn expand(call: &ActionCall<'_>) -> ActionResult {
         }
     }
     let Some(name) = args.get("name").map(str_of).filter(|n| !n.is_empty()) else {
-        return Err(Failure::action("'name' is a required field for include_role."));
+        return Err(TaskFailure::action("'name' is a required field for include_role."));
     };
     args.insert("name", name);
     let result = dict! {"changed" => false, "include_variables" => args.clone()};
-    let expand = Expand { args, locals: Dict::new(), label: None };
-    Ok((result, vec![Effect::Expand(Box::new(expand))]))
+    let expand = RenderedInclude { args, locals: Dict::new(), label: None };
+    Ok((result, vec![PlayEffect::Expand(Box::new(expand))]))
 }
 
 /// Checks the variables of the host against a role's argument specification.
 pub(super) fn validate_argument_spec(call: &ActionCall<'_>) -> ActionResult {
     let Some(Value::Dict(spec)) = call.args.get("argument_spec") else {
-        return Err(Failure::action("\"argument_spec\" arg is required in args: {}"));
+        return Err(TaskFailure::action("\"argument_spec\" arg is required in args: {}"));
     };
     let context = call.args.get("validate_args_context").cloned().unwrap_or_else(|| Value::dict(Dict::new()));
     let mut given = Dict::new();
@@ -737,7 +741,7 @@ pub(super) fn validate_argument_spec(call: &ActionCall<'_>) -> ActionResult {
         if let Some(raw) = call.scope.locals.get(&name).cloned().or_else(|| call.scope.lookup(&name)) {
             let value = render::value(call.scope, &raw).map_err(|e| {
                 let text = format!("Error while resolving value for '{name}': {e}");
-                Failure::task(call.step, vec![(text, call.step.task.span)]).because(&e)
+                TaskFailure::task(call.step, vec![(text, call.step.task.span)]).because(&e)
             })?;
             given.insert(name.as_ref(), value);
         }
@@ -756,7 +760,7 @@ pub(super) fn validate_argument_spec(call: &ActionCall<'_>) -> ActionResult {
                 "changed" => false, "failed" => true, "msg" => message, "argument_spec_data" => Value::Dict(spec.clone()),
                 "argument_errors" => errors.iter().map(Value::from).collect::<Value>(), "validate_args_context" => context,
             };
-            Err(Failure { result, links: Vec::new(), ..Failure::default() })
+            Err(TaskFailure { result, links: Vec::new(), ..TaskFailure::default() })
         }
     }
 }

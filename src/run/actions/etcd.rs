@@ -23,11 +23,11 @@ pub(crate) mod snapshot;
 mod spec;
 
 use super::{ActionCall, ActionResult, Function};
-use crate::run::Cause;
+use crate::run::FailureCause;
 use crate::run::guard::cluster::{GuardContext, Pki};
-use crate::run::task::Failure;
+use crate::run::task::TaskFailure;
 use futures::future::BoxFuture;
-use quorate_agent::args::{Args, Place, check};
+use quorate_agent::args::{Args, CheckedOn, check};
 use quorate_agent::module::FailureKind;
 use quorate_etcd::{Address, Endpoint};
 use quorate_value::{Dict, str_of};
@@ -60,39 +60,42 @@ pub(super) const FUNCTIONS: &[(&str, Function)] = &[
 ];
 
 /// Converts the result of a module to that of an action without effects.
-fn boxed<'a>(work: impl Future<Output = Result<Dict, Failure>> + Send + 'a) -> BoxFuture<'a, ActionResult> {
+fn boxed<'a>(
+    work: impl Future<Output = Result<Dict, TaskFailure>> + Send + 'a,
+) -> BoxFuture<'a, ActionResult> {
     Box::pin(async { work.await.map(|result| (result, Vec::new())) })
 }
 
 /// Checks and converts the arguments by the module's table.
-fn checked(call: &ActionCall<'_>) -> Result<Args, Failure> {
+fn checked(call: &ActionCall<'_>) -> Result<Args, TaskFailure> {
     let spec = spec::of(&call.module);
-    let checked = check(spec, &call.module, &call.args, Place::Controller);
+    let checked = check(spec, &call.module, &call.args, CheckedOn::Controller);
     match checked.error {
         None => Ok(Args::new(checked.args, spec)),
         Some(error) => {
             let hint = error.hint.map(|near| format!(" Did you mean `{near}`?")).unwrap_or_default();
-            let failure = Failure::action(format!("{}{hint}", error.msg));
-            Err(Failure { cause: error.kind.map(Cause::from), ..failure })
+            let failure = TaskFailure::action(format!("{}{hint}", error.msg));
+            Err(TaskFailure { cause: error.kind.map(FailureCause::from), ..failure })
         }
     }
 }
 
-fn required(call: &ActionCall<'_>, name: &str) -> Result<String, Failure> {
+fn required(call: &ActionCall<'_>, name: &str) -> Result<String, TaskFailure> {
     let given = call.args.get(name).filter(|value| !value.is_null()).map(str_of);
     given.ok_or_else(|| {
-        Failure::action(format!("missing required arguments: {name}")).because(FailureKind::MissingArgument)
+        TaskFailure::action(format!("missing required arguments: {name}"))
+            .because(FailureKind::MissingArgument)
     })
 }
 
 /// Parses the endpoint in the parameter `name`.
-fn endpoint(name: &str, text: &str) -> Result<Endpoint, Failure> {
-    text.parse().map_err(|error| Failure::action(format!("{name}: {error}")))
+fn endpoint(name: &str, text: &str) -> Result<Endpoint, TaskFailure> {
+    text.parse().map_err(|error| TaskFailure::action(format!("{name}: {error}")))
 }
 
 /// The paths in the parameters `ca`, `cert` and `key`.
-fn pki(call: &ActionCall<'_>) -> Result<Pki, Failure> {
-    let path = |name: &str| -> Result<PathBuf, Failure> {
+fn pki(call: &ActionCall<'_>) -> Result<Pki, TaskFailure> {
+    let path = |name: &str| -> Result<PathBuf, TaskFailure> {
         let text = required(call, name)?;
         Ok(match text.strip_prefix("~/") {
             Some(rest) => crate::home().join(rest),

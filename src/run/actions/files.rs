@@ -6,8 +6,8 @@ use super::incoming::IncomingFile;
 use super::{ActionCall, ActionResult, remote};
 use crate::connect::{Blob, BlobSource, IN_MEMORY, OnDisk};
 use crate::os::plain_io;
-use crate::run::Cause;
-use crate::run::task::Failure;
+use crate::run::FailureCause;
+use crate::run::task::TaskFailure;
 use crate::vars::render;
 use base64::Engine as _;
 use quorate_agent::protocol::{Hash, hash_of, hex};
@@ -28,21 +28,21 @@ fn flag(call: &ActionCall<'_>, name: &str) -> bool {
 
 /// The failure if a file on the controller is not found. The message in the result depends on the action, as in
 /// ansible-core.
-fn cannot_find(call: &ActionCall<'_>, name: &str, searched: &[PathBuf]) -> Failure {
+fn cannot_find(call: &ActionCall<'_>, name: &str, searched: &[PathBuf]) -> TaskFailure {
     let text = render::not_found(name, searched);
     let place = call.step.task.span;
     let mut failure = match &*call.module {
         "copy" => {
-            Failure::task(call.step, vec![(format!("Unexpected AnsibleActionFail error: {text}"), place)])
+            TaskFailure::task(call.step, vec![(format!("Unexpected AnsibleActionFail error: {text}"), place)])
         }
-        _ => Failure::task(call.step, vec![(text, place)]),
+        _ => TaskFailure::task(call.step, vec![(text, place)]),
     };
     if matches!(&*call.module, "copy" | "template" | "script")
         && let Some(text) = failure.result.get("msg").map(str_of)
     {
         failure.result.insert("msg", text.strip_prefix("Task failed: ").unwrap_or(&text));
     }
-    failure.because(Cause::NoFile)
+    failure.because(FailureCause::NoFile)
 }
 
 /// Whether the difference is requested only for the journal, because the output does not show it.
@@ -87,7 +87,7 @@ async fn to_host(call: &ActionCall<'_>, args: Dict, blobs: Vec<Blob>) -> ActionR
 }
 
 /// The content of a file on the controller, to be sent to a host.
-pub(super) async fn blob(call: &ActionCall<'_>, path: &Path) -> Result<Blob, Failure> {
+pub(super) async fn blob(call: &ActionCall<'_>, path: &Path) -> Result<Blob, TaskFailure> {
     let (hash, _, source) = content_of_one(call, path).await?;
     Ok(Blob { hash, source })
 }
@@ -98,7 +98,7 @@ pub(super) async fn put(
     mut args: Dict,
     blob: Blob,
     size: u64,
-) -> Result<Dict, Failure> {
+) -> Result<Dict, TaskFailure> {
     args.insert("_content", hex(&blob.hash));
     args.insert("_size", size);
     Ok(to_host(call, args, vec![blob]).await?.0)
@@ -117,13 +117,13 @@ fn clean_invocation(result: &mut Dict) {
 /// A cache of the hashes and contents of files on the controller. Entries are valid as long as the file does not
 /// change.
 #[derive(Debug, Default)]
-pub struct Contents {
+pub struct ContentCache {
     cached: Mutex<HashMap<PathBuf, CachedFile>>,
     /// Locked while a large file is read, so that other tasks do not read it at the same time.
     reading: tokio::sync::Mutex<()>,
 }
 
-impl Contents {
+impl ContentCache {
     fn cached(&self) -> MutexGuard<'_, HashMap<PathBuf, CachedFile>> {
         self.cached.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -173,7 +173,7 @@ fn content_of(
     call: &ActionCall<'_>,
     path: &Path,
     kept_in: KeptIn,
-) -> Result<(Hash, u64, BlobSource), Failure> {
+) -> Result<(Hash, u64, BlobSource), TaskFailure> {
     let stamp = Stamp::of(path);
     let cached = call.run.contents.cached().get(path).filter(|cached| Some(cached.stamp) == stamp).cloned();
     if let Some(cached) = cached {
@@ -201,7 +201,7 @@ fn content_of(
 }
 
 /// The same for a single file. A large file is read in a way that does not block other tasks.
-async fn content_of_one(call: &ActionCall<'_>, path: &Path) -> Result<(Hash, u64, BlobSource), Failure> {
+async fn content_of_one(call: &ActionCall<'_>, path: &Path) -> Result<(Hash, u64, BlobSource), TaskFailure> {
     if std::fs::metadata(path).is_ok_and(|meta| meta.len() > IN_MEMORY) {
         let _turn = call.run.contents.reading.lock().await;
         return tokio::task::block_in_place(|| content_of(call, path, KeptIn::Memory));
@@ -212,9 +212,10 @@ async fn content_of_one(call: &ActionCall<'_>, path: &Path) -> Result<(Hash, u64
 /// Hash, size, content if it is small, and whether the file was vaulted.
 type Content = (Hash, u64, Option<Arc<[u8]>>, bool);
 
-fn read_content(call: &ActionCall<'_>, path: &Path) -> Result<Content, Failure> {
-    let read =
-        |e: std::io::Error| Failure::action(format!("could not read {}: {}", path.display(), plain_io(&e)));
+fn read_content(call: &ActionCall<'_>, path: &Path) -> Result<Content, TaskFailure> {
+    let read = |e: std::io::Error| {
+        TaskFailure::action(format!("could not read {}: {}", path.display(), plain_io(&e)))
+    };
     let mut head = [0u8; 14];
     let vaulted = std::fs::File::open(path).map_err(read).and_then(|mut file| {
         use std::io::Read as _;
@@ -226,11 +227,11 @@ fn read_content(call: &ActionCall<'_>, path: &Path) -> Result<Content, Failure> 
         let plain =
             crate::secrets::open(&String::from_utf8_lossy(&bytes), &call.run.shared.vault).map_err(|e| {
                 match e {
-                    quorate_vault::VaultError::NoSecrets => Failure::action(format!(
+                    quorate_vault::VaultError::NoSecrets => TaskFailure::action(format!(
                         "A vault password or secret must be specified to decrypt {}",
                         path.display()
                     )),
-                    other => Failure::action(format!("{other}: {}", path.display())),
+                    other => TaskFailure::action(format!("{other}: {}", path.display())),
                 }
             })?;
         let bytes: Arc<[u8]> = plain.to_vec().into();
@@ -239,7 +240,7 @@ fn read_content(call: &ActionCall<'_>, path: &Path) -> Result<Content, Failure> 
     let size = std::fs::metadata(path).map_err(read)?.len();
     if size <= IN_MEMORY {
         let bytes: Arc<[u8]> = std::fs::read(path).map_err(read)?.into();
-        crate::secrets::keep_file(path, &String::from_utf8_lossy(&bytes[..bytes.len().min(4096)]));
+        crate::secrets::register_file(path, &String::from_utf8_lossy(&bytes[..bytes.len().min(4096)]));
         return Ok((hash_of(&bytes), bytes.len() as u64, Some(bytes), vaulted));
     }
     let hash = content_hash(path).map_err(read)?;
@@ -250,16 +251,16 @@ pub(super) async fn copy(call: &ActionCall<'_>) -> ActionResult {
     let (src, content) = (text(call, "src"), call.args.get("content").filter(|v| !v.is_null()));
     let dest = text(call, "dest");
     if src.as_ref().is_none_or(String::is_empty) && content.is_none() {
-        return Err(Failure::action("src (or content) is required"));
+        return Err(TaskFailure::action("src (or content) is required"));
     }
     if src.is_some() && content.is_some() {
-        return Err(Failure::action("src and content are mutually exclusive"));
+        return Err(TaskFailure::action("src and content are mutually exclusive"));
     }
     let Some(dest) = dest.filter(|d| !d.is_empty()) else {
-        return Err(Failure::action("dest is required"));
+        return Err(TaskFailure::action("dest is required"));
     };
     if content.is_some() && dest.ends_with('/') {
-        return Err(Failure::action("can not use content with a dir as dest"));
+        return Err(TaskFailure::action("can not use content with a dir as dest"));
     }
     let mut args = call.args.clone();
     for own in ["content", "decrypt"] {
@@ -347,12 +348,15 @@ fn add_tree(
     manifest: &mut Vec<Value>,
     blobs: &mut Vec<Blob>,
     above: &mut Vec<PathBuf>,
-) -> Result<(), Failure> {
+) -> Result<(), TaskFailure> {
     if above.len() > 100 {
-        return Err(Failure::action(format!("{} contains itself through a symbolic link", dir.display())));
+        return Err(TaskFailure::action(format!(
+            "{} contains itself through a symbolic link",
+            dir.display()
+        )));
     }
     let mut entries: Vec<_> = std::fs::read_dir(dir)
-        .map_err(|e| Failure::action(format!("could not read {}: {}", dir.display(), plain_io(&e))))?
+        .map_err(|e| TaskFailure::action(format!("could not read {}: {}", dir.display(), plain_io(&e))))?
         .filter_map(Result::ok)
         .map(|entry| entry.path())
         .collect();
@@ -390,10 +394,10 @@ fn add_tree(
 
 pub(super) async fn template(call: &ActionCall<'_>) -> ActionResult {
     let (Some(src), Some(_)) = (text(call, "src"), text(call, "dest")) else {
-        return Err(Failure::action("src and dest are required"));
+        return Err(TaskFailure::action("src and dest are required"));
     };
     if let Some(state) = call.args.get("state").filter(|v| !v.is_null()) {
-        return Err(Failure::action(format!(
+        return Err(TaskFailure::action(format!(
             "'state' cannot be specified on a template, got: {}",
             str_of(state)
         )));
@@ -401,14 +405,14 @@ pub(super) async fn template(call: &ActionCall<'_>) -> ActionResult {
     let path = render::find_file(call.scope, "templates", &src)
         .map_err(|searched| cannot_find(call, &src, &searched))?;
     if path.is_dir() {
-        return Err(Failure::action(format!(
+        return Err(TaskFailure::action(format!(
             "{} is a directory, but a template must be a file",
             path.display()
         )));
     }
     let output = render::template_file(call.scope, &path, &call.args).map_err(|error| {
         let span = render::place_of(&error).unwrap_or(call.step.task.span);
-        Failure::task(call.step, vec![(error.to_string(), span)]).because(&error)
+        TaskFailure::task(call.step, vec![(error.to_string(), span)]).because(&error)
     })?;
     let encoding = text(call, "output_encoding").unwrap_or_else(|| "utf-8".into());
     let mut args = call.args.clone();
@@ -443,19 +447,19 @@ pub(super) async fn template(call: &ActionCall<'_>) -> ActionResult {
 }
 
 /// Encodes text for a file.
-fn encoded(text: &str, encoding: &str) -> Result<Vec<u8>, Failure> {
+fn encoded(text: &str, encoding: &str) -> Result<Vec<u8>, TaskFailure> {
     let name = encoding.to_ascii_lowercase().replace(['-', '_', ' '], "");
     let utf16 = |big: bool| -> Vec<u8> {
         text.encode_utf16()
             .flat_map(|unit| if big { unit.to_be_bytes() } else { unit.to_le_bytes() })
             .collect()
     };
-    let single_byte = |byte: &dyn Fn(char) -> Option<u8>| -> Result<Vec<u8>, Failure> {
+    let single_byte = |byte: &dyn Fn(char) -> Option<u8>| -> Result<Vec<u8>, TaskFailure> {
         text.chars()
             .enumerate()
             .map(|(at, letter)| {
                 byte(letter).ok_or_else(|| {
-                    Failure::action(format!(
+                    TaskFailure::action(format!(
                         "'{encoding}' codec can't encode character '\\u{:04x}' in position {at}",
                         u32::from(letter)
                     ))
@@ -479,7 +483,7 @@ fn encoded(text: &str, encoding: &str) -> Result<Vec<u8>, Failure> {
                 u8::try_from(0x80 + at).ok()
             }),
         }),
-        _ => Err(Failure::action(format!("unknown encoding: {encoding}"))),
+        _ => Err(TaskFailure::action(format!("unknown encoding: {encoding}"))),
     }
 }
 
@@ -509,7 +513,7 @@ fn set_after_header(diff: &mut Value, path: &Path) {
 
 pub(super) async fn assemble(call: &ActionCall<'_>) -> ActionResult {
     let (Some(src), Some(_)) = (text(call, "src"), text(call, "dest")) else {
-        return Err(Failure::action("src and dest are required"));
+        return Err(TaskFailure::action("src and dest are required"));
     };
     if call.args.get("remote_src").and_then(Value::to_bool_loose).unwrap_or(true) {
         let result = remote::module(call, "ansible.builtin.assemble", call.args.clone(), Vec::new()).await?;
@@ -518,19 +522,19 @@ pub(super) async fn assemble(call: &ActionCall<'_>) -> ActionResult {
     let dir = render::find_file(call.scope, "files", &src)
         .map_err(|searched| cannot_find(call, &src, &searched))?;
     if !dir.is_dir() {
-        return Err(Failure::action(format!("Source ({src}) is not a directory")));
+        return Err(TaskFailure::action(format!("Source ({src}) is not a directory")));
     }
     let pattern = match text(call, "regexp") {
         Some(pattern) => Some(
             quorate_inventory::regex(&pattern)
-                .map_err(|e| Failure::action(format!("Invalid Regexp ({e}) in \"{pattern}\"")))?,
+                .map_err(|e| TaskFailure::action(format!("Invalid Regexp ({e}) in \"{pattern}\"")))?,
         ),
         None => None,
     };
     let hidden = flag(call, "ignore_hidden");
     let delimiter = text(call, "delimiter").map(|d| d.replace("\\n", "\n").replace("\\t", "\t"));
     let mut names: Vec<PathBuf> = std::fs::read_dir(&dir)
-        .map_err(|e| Failure::action(format!("could not read {}: {}", dir.display(), plain_io(&e))))?
+        .map_err(|e| TaskFailure::action(format!("could not read {}: {}", dir.display(), plain_io(&e))))?
         .filter_map(Result::ok)
         .map(|e| e.path())
         .filter(|path| path.is_file())
@@ -545,8 +549,9 @@ pub(super) async fn assemble(call: &ActionCall<'_>) -> ActionResult {
         {
             continue;
         }
-        let bytes = std::fs::read(path)
-            .map_err(|e| Failure::action(format!("could not read {}: {}", path.display(), plain_io(&e))))?;
+        let bytes = std::fs::read(path).map_err(|e| {
+            TaskFailure::action(format!("could not read {}: {}", path.display(), plain_io(&e)))
+        })?;
         if want_newline && i > 0 {
             assembled.push(b'\n');
         }
@@ -576,7 +581,7 @@ pub(super) async fn assemble(call: &ActionCall<'_>) -> ActionResult {
 
 pub(super) async fn unarchive(call: &ActionCall<'_>) -> ActionResult {
     let (Some(src), Some(_)) = (text(call, "src"), text(call, "dest")) else {
-        return Err(Failure::action("src (or content) and dest are required"));
+        return Err(TaskFailure::action("src (or content) and dest are required"));
     };
     let mut args = call.args.clone();
     args.remove("decrypt");
@@ -642,7 +647,7 @@ pub(super) async fn uri(call: &ActionCall<'_>) -> ActionResult {
                 let path = find(&name)?;
                 let bytes = tokio::fs::read(&path).await.map_err(|error| {
                     let why = crate::os::plain_io(&error);
-                    Failure::action(format!("could not read {}: {why}", path.display()))
+                    TaskFailure::action(format!("could not read {}: {why}", path.display()))
                 })?;
                 let field = Arc::make_mut(field);
                 field.insert("content", base64::engine::general_purpose::STANDARD.encode(bytes));
@@ -656,8 +661,8 @@ pub(super) async fn uri(call: &ActionCall<'_>) -> ActionResult {
 }
 
 /// Invalid arguments, with the message of ansible-core.
-pub(super) fn invalid(call: &ActionCall<'_>, message: &str) -> Failure {
-    Failure::task(call.step, vec![(message.to_owned(), call.step.task.span)]).with_message(message)
+pub(super) fn invalid(call: &ActionCall<'_>, message: &str) -> TaskFailure {
+    TaskFailure::task(call.step, vec![(message.to_owned(), call.step.task.span)]).with_message(message)
 }
 
 pub(super) async fn script(call: &ActionCall<'_>) -> ActionResult {
@@ -666,7 +671,7 @@ pub(super) async fn script(call: &ActionCall<'_>) -> ActionResult {
     }
     let line = text(call, "_raw_params").or_else(|| text(call, "cmd")).unwrap_or_default();
     let words = quorate_agent::system::shlex::split(&line)
-        .map_err(|e| Failure::action(format!("cannot parse the command line: {e}")))?;
+        .map_err(|e| TaskFailure::action(format!("cannot parse the command line: {e}")))?;
     let Some(name) = words.first() else {
         return Err(invalid(call, "one of the following is required: _raw_params, cmd"));
     };
@@ -712,11 +717,11 @@ pub(super) async fn fetch(call: &ActionCall<'_>) -> ActionResult {
     for (name, word) in [("src", "source"), ("dest", "dest")] {
         if call.args.get(name).is_some_and(|value| matches!(value, Value::List(_) | Value::Dict(_))) {
             let message = format!("Invalid type supplied for {word} option, it must be a string");
-            return Err(Failure::action(message));
+            return Err(TaskFailure::action(message));
         }
     }
     let (Some(source), Some(dest)) = (text(call, "src"), text(call, "dest")) else {
-        return Err(Failure::action("src and dest are required"));
+        return Err(TaskFailure::action("src and dest are required"));
     };
     if call.check {
         return Ok((
@@ -731,9 +736,9 @@ pub(super) async fn fetch(call: &ActionCall<'_>) -> ActionResult {
     let Some(Value::Dict(stat)) = stat.get("stat") else {
         let message = stat.get("msg").map_or_else(|| "cannot read the properties of the file".into(), str_of);
         if message.contains("Permission denied") {
-            return Err(Failure::action(format!("File is not readable: {source}")));
+            return Err(TaskFailure::action(format!("File is not readable: {source}")));
         }
-        return Err(Failure::action(message));
+        return Err(TaskFailure::action(message));
     };
     let problem = if !stat.get("exists").is_some_and(Value::is_truthy) {
         Some("the remote file does not exist, not transferring, ignored")
@@ -746,19 +751,19 @@ pub(super) async fn fetch(call: &ActionCall<'_>) -> ActionResult {
     };
     if let Some(problem) = problem {
         if strict {
-            return Err(Failure::action(problem));
+            return Err(TaskFailure::action(problem));
         }
         return Ok((
             dict! {"changed" => false, "failed" => false, "file" => &source, "msg" => problem},
             Vec::new(),
         ));
     }
-    let dest = quorate_agent::args::Place::Host(&[]).expand_path(&dest);
+    let dest = quorate_agent::args::CheckedOn::Host(&[]).expand_path(&dest);
     let base = call.run.shared.playbook_dir().join(&dest);
     let base = if dest.ends_with('/') { format!("{}/", base.display()) } else { base.display().to_string() };
     let path: PathBuf = fetch_path(&base, call.host, &source, flat).components().collect();
     if path.is_dir() {
-        return Err(Failure::action(if dest.ends_with('/') || !flat {
+        return Err(TaskFailure::action(if dest.ends_with('/') || !flat {
             format!(
                 "calculated dest '{}' is an existing directory, use another path that does not point to an existing directory",
                 path.display()
@@ -773,7 +778,7 @@ pub(super) async fn fetch(call: &ActionCall<'_>) -> ActionResult {
     let shown = std::path::absolute(&path).unwrap_or_else(|_| path.clone()).display().to_string();
     if !remote_sum.is_empty() && remote_sum == local_sum {
         if call.no_log {
-            crate::secrets::keep_hidden_file(&path);
+            crate::secrets::register_hidden_file(&path);
         }
         return Ok((
             dict! {"changed" => false, "md5sum" => md5_of(&path), "file" => &source, "dest" => shown, "checksum" => remote_sum},
@@ -782,7 +787,7 @@ pub(super) async fn fetch(call: &ActionCall<'_>) -> ActionResult {
     }
     let parent = path.parent().unwrap_or(Path::new("."));
     std::fs::create_dir_all(parent)
-        .map_err(|e| Failure::action(format!("cannot create {}: {}", parent.display(), plain_io(&e))))?;
+        .map_err(|e| TaskFailure::action(format!("cannot create {}: {}", parent.display(), plain_io(&e))))?;
     let link = remote::link(call).await?;
     // `stat` has expanded `~user`
     let real = stat.get("path").and_then(Value::as_str).unwrap_or(&source);
@@ -791,17 +796,17 @@ pub(super) async fn fetch(call: &ActionCall<'_>) -> ActionResult {
     let is_local = call.target.kind == crate::connect::ConnectionKind::Local;
     let real = if is_local { at_playbook.to_string_lossy() } else { real.into() };
     let mut chunks = link.read_file(&real).await.map_err(|e| remote::run_failure(call, e))?;
-    let temporary = tempfile::Builder::new()
-        .prefix(".quorate-")
-        .tempfile_in(parent)
-        .map_err(|e| Failure::action(format!("cannot write to {}: {}", parent.display(), plain_io(&e))))?;
-    let write_failed = |e: std::io::Error| Failure::action(format!("cannot write {shown}: {}", plain_io(&e)));
+    let temporary = tempfile::Builder::new().prefix(".quorate-").tempfile_in(parent).map_err(|e| {
+        TaskFailure::action(format!("cannot write to {}: {}", parent.display(), plain_io(&e)))
+    })?;
+    let write_failed =
+        |e: std::io::Error| TaskFailure::action(format!("cannot write {shown}: {}", plain_io(&e)));
     let size = stat.get("size").and_then(Value::as_int).and_then(|size| u64::try_from(size).ok());
     let mut file = IncomingFile::new(temporary.reopen().map_err(write_failed)?, size.unwrap_or(0), parent)
         .map_err(|error| write_failed(std::io::Error::other(error)))?;
     let mut digest = sha1::Sha1::default();
     while let Some(chunk) = chunks.recv().await {
-        let chunk = chunk.map_err(|why| Failure::action(format!("could not read {source}: {why}")))?;
+        let chunk = chunk.map_err(|why| TaskFailure::action(format!("could not read {source}: {why}")))?;
         sha1::Digest::update(&mut digest, &chunk);
         file.write_all(&chunk).await.map_err(write_failed)?;
     }
@@ -809,7 +814,7 @@ pub(super) async fn fetch(call: &ActionCall<'_>) -> ActionResult {
     let checksum = hex(&sha1::Digest::finalize(digest));
     let validate = call.args.get("validate_checksum").and_then(Value::to_bool_loose).unwrap_or(true);
     if validate && !remote_sum.is_empty() && checksum != remote_sum {
-        let mut failure = Failure::action("checksum mismatch");
+        let mut failure = TaskFailure::action("checksum mismatch");
         for (key, value) in [
             ("file", source.clone()),
             ("dest", shown.clone()),
@@ -834,7 +839,7 @@ pub(super) async fn fetch(call: &ActionCall<'_>) -> ActionResult {
     }
     temporary.persist(&path).map_err(|e| write_failed(e.error))?;
     if call.no_log {
-        crate::secrets::keep_hidden_file(&path);
+        crate::secrets::register_hidden_file(&path);
     }
     Ok((
         dict! {

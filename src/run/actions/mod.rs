@@ -7,14 +7,14 @@ pub mod etcd;
 mod files;
 mod incoming;
 pub(crate) mod python_modules;
-pub use files::Contents;
+pub use files::ContentCache;
 mod remote;
 pub(crate) mod rollback;
 mod synchronize;
 
 use super::Run;
 use super::ahead::PipelinedTask;
-use super::task::{Effect, Emit, Failure};
+use super::task::{Emit, PlayEffect, TaskFailure};
 use crate::connect::{Become, Target};
 use crate::forecast::CallRequest;
 use crate::program::Step;
@@ -88,12 +88,15 @@ impl ActionCall<'_> {
         let rendered = name.and_then(|name| {
             crate::vars::render::value(self.scope, &quorate_value::Value::Str(name.clone())).ok()
         });
-        rendered.map_or_else(|| self.step.title(), |name| self.step.titled(&quorate_value::str_of(&name)))
+        rendered.map_or_else(
+            || self.step.title(),
+            |name| self.step.title_with_role(&quorate_value::str_of(&name)),
+        )
     }
 }
 
 /// The result of an action, and its effects on the play.
-pub type ActionResult = Result<(Dict, Vec<Effect>), Failure>;
+pub type ActionResult = Result<(Dict, Vec<PlayEffect>), TaskFailure>;
 
 /// The module's name as written in the playbook.
 pub fn written_name(step: &Step) -> String {
@@ -198,7 +201,7 @@ async fn dispatch(call: &ActionCall<'_>) -> ActionResult {
         return function(call).await;
     }
     if module == "shell" && call.args.contains_key("expand_argument_vars") {
-        return Err(Failure::action("Unsupported parameters for (shell) module: expand_argument_vars"));
+        return Err(TaskFailure::action("Unsupported parameters for (shell) module: expand_argument_vars"));
     }
     let result = remote::module(call, &call.module_as_written, call.args.clone(), Vec::new()).await;
     result.map(|result| (result, Vec::new()))
@@ -207,14 +210,14 @@ async fn dispatch(call: &ActionCall<'_>) -> ActionResult {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::playbook::actions::{ACTIONS, Runs};
+    use crate::playbook::actions::{ACTIONS, Executor};
     use std::collections::BTreeSet;
 
     #[test]
     fn every_action_has_a_function() {
         // `async_status` is a module, but the messages of its failures are those of an action
-        let has_function = |action: &&crate::playbook::actions::Action| {
-            matches!(action.runs, Runs::Controller | Runs::Both) && action.name != "async_status"
+        let has_function = |action: &&crate::playbook::actions::ActionSpec| {
+            matches!(action.runs, Executor::Controller | Executor::Both) && action.name != "async_status"
         };
         let known: BTreeSet<&str> = ACTIONS.iter().filter(has_function).map(|action| action.name).collect();
         let implemented: BTreeSet<&str> =

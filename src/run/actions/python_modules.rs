@@ -8,7 +8,7 @@
 //! Not here: filters, tests and lookups in Python (`vars/plugins.rs`). Modules with an action plug-in are not
 //! supported.
 
-use super::{ActionCall, Failure};
+use super::{ActionCall, TaskFailure};
 use quorate_value::{Value, dict, to_json};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -34,16 +34,23 @@ pub(super) async fn pack_file(
     call: &ActionCall<'_>,
     name: &str,
     path: &Path,
-) -> Result<Option<Arc<str>>, Failure> {
+) -> Result<Option<Arc<str>>, TaskFailure> {
     pack(call, name, Some(path)).await
 }
 
 /// Packs a module of a collection. `None` if the controller has no ansible-core, or if that does not find the module.
-pub(super) async fn pack_installed(call: &ActionCall<'_>, name: &str) -> Result<Option<Arc<str>>, Failure> {
+pub(super) async fn pack_installed(
+    call: &ActionCall<'_>,
+    name: &str,
+) -> Result<Option<Arc<str>>, TaskFailure> {
     pack(call, name, None).await
 }
 
-async fn pack(call: &ActionCall<'_>, name: &str, file: Option<&Path>) -> Result<Option<Arc<str>>, Failure> {
+async fn pack(
+    call: &ActionCall<'_>,
+    name: &str,
+    file: Option<&Path>,
+) -> Result<Option<Arc<str>>, TaskFailure> {
     let Some(python) = crate::vars::python() else { return Ok(None) };
     // modules of collections are stored by name
     let path = file.unwrap_or(Path::new(name));
@@ -52,7 +59,7 @@ async fn pack(call: &ActionCall<'_>, name: &str, file: Option<&Path>) -> Result<
         return Ok(Some(found.clone()));
     }
     let failure_because = |why: &str| {
-        let mut failure = Failure::action(format!(
+        let mut failure = TaskFailure::action(format!(
             "cannot pack the Python module {name} ({}) with the ansible-core of {}: {why}",
             file.map_or_else(|| "from a collection".to_owned(), |path| path.display().to_string()),
             python.display()

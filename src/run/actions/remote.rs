@@ -1,28 +1,30 @@
 //! Runs modules on hosts; also actions that consist mainly of a module or a command: `raw`, `reboot`, `gather_facts`.
 
 use super::{ActionCall, ActionResult};
-use crate::connect::{Blob, Link, RunError};
+use crate::connect::{Blob, JobError, Link};
 use crate::playbook::number;
 use crate::run::ahead::PipelinedTask;
-use crate::run::task::{Failure, connection_failure};
+use crate::run::task::{TaskFailure, connection_failure};
 use crate::vars::render;
-use quorate_agent::kept::Keep;
 use quorate_agent::protocol::{AsyncSpec, Job, hex};
+use quorate_agent::result_store::StoreRequest;
 use quorate_agent::system::clock;
 use quorate_value::{Dict, Value, dict, str_of};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The connection to the helper for this call.
-pub(super) async fn link(call: &ActionCall<'_>) -> Result<Arc<Link>, Failure> {
+pub(super) async fn link(call: &ActionCall<'_>) -> Result<Arc<Link>, TaskFailure> {
     call.run.pool.link(call.target, call.become_).await.map_err(|error| connection_failure(call.step, &error))
 }
 
 /// The failure of a task whose helper did not answer.
-pub(super) fn run_failure(call: &ActionCall<'_>, error: RunError) -> Failure {
+pub(super) fn run_failure(call: &ActionCall<'_>, error: JobError) -> TaskFailure {
     match error {
-        RunError::Lost(error) => connection_failure(call.step, &error),
-        RunError::TimedOut(limit) => Failure::action(format!("timed out after {} seconds", limit.as_secs())),
+        JobError::Lost(error) => connection_failure(call.step, &error),
+        JobError::TimedOut(limit) => {
+            TaskFailure::action(format!("timed out after {} seconds", limit.as_secs()))
+        }
     }
 }
 
@@ -55,7 +57,7 @@ fn job_at(call: &ActionCall<'_>, target: &crate::connect::Target, name: &str, ar
 
 /// Runs a module of the helper at once, without check mode: for modules that only read, or that handle check mode
 /// themselves.
-pub(super) async fn module_now(call: &ActionCall<'_>, name: &str, args: Dict) -> Result<Dict, Failure> {
+pub(super) async fn module_now(call: &ActionCall<'_>, name: &str, args: Dict) -> Result<Dict, TaskFailure> {
     let job = Job { check: false, ..job(call, name, args) };
     link(call).await?.run(job, Vec::new(), None).await.map_err(|e| run_failure(call, e))
 }
@@ -66,7 +68,7 @@ pub(super) async fn module(
     name: &str,
     args: Dict,
     blobs: Vec<Blob>,
-) -> Result<Dict, Failure> {
+) -> Result<Dict, TaskFailure> {
     let mut result = run_module(call, name, args, blobs).await?;
     remove_internals(&mut result, quorate_agent::modules::find(name).is_none());
     quorate_agent::module::add_lines(&mut result);
@@ -114,10 +116,10 @@ async fn run_module(
     name: &str,
     args: Dict,
     blobs: Vec<Blob>,
-) -> Result<Dict, Failure> {
+) -> Result<Dict, TaskFailure> {
     // the arguments were rendered without other hosts' state: begin again
     if call.scope.view.as_ref().is_some_and(|view| view.needs_others()) {
-        return Err(Failure::default());
+        return Err(TaskFailure::default());
     }
     let short = crate::playbook::short_name(name);
     let (mut job, mut blobs) = (job(call, name, args), blobs);
@@ -130,7 +132,7 @@ async fn run_module(
             },
         };
         let Some((program, blob)) = found else {
-            let mut failure = Failure::action(format!("Quorate does not have the module {short}."));
+            let mut failure = TaskFailure::action(format!("Quorate does not have the module {short}."));
             failure.help = Some(
                 "use a module that `quorate doc -l` lists, or skip the task with `when`; to run the module itself, install ansible-core and its collection on this controller, and Python on the host"
                     .into(),
@@ -165,7 +167,7 @@ async fn run_module(
             // no new connection before the task's turn
             let Some(link) = call.run.pool.ready(call.target, call.become_) else {
                 pipelined.defer();
-                return Err(Failure::default());
+                return Err(TaskFailure::default());
             };
             link
         };
@@ -176,19 +178,19 @@ async fn run_module(
                 return Ok(result);
             }
             let fleet = call.run.pool.fleet();
-            let seal = call.run.journal.get().and_then(|journal| journal.seal());
-            let seal = fleet.map(|fleet| fleet.seal()).or(seal);
-            job.keep = seal.map(|seal| Keep { seal, name, ends: fleet.is_some() });
+            let seal = call.run.journal.get().and_then(|journal| journal.result_key());
+            let seal = fleet.map(|fleet| fleet.result_key()).or(seal);
+            job.keep = seal.map(|seal| StoreRequest { seal, name, ends: fleet.is_some() });
         } else if call.run.pool.fleet().is_some() {
             job.keep = keep_for_takeover(call);
         }
         let retry = over_fleet(call).then(|| (job.clone(), blobs.clone()));
         return match (pipelined.run(call.run, &link, job, blobs).await, retry) {
-            (Some(Err(RunError::Lost(error))), Some((job, blobs))) => {
+            (Some(Err(JobError::Lost(error))), Some((job, blobs))) => {
                 continue_after_takeover(call, job, blobs, error).await
             }
             (Some(result), _) => result.map_err(|e| run_failure(call, e)),
-            (None, _) => Err(Failure::default()),
+            (None, _) => Err(TaskFailure::default()),
         };
     }
     let mut link = link(call).await?;
@@ -196,7 +198,7 @@ async fn run_module(
         job.keep = keep_for_takeover(call);
         let retry = over_fleet(call).then(|| (job.clone(), blobs.clone()));
         return match (link.run(job, blobs, None).await, retry) {
-            (Err(RunError::Lost(error)), Some((job, blobs))) => {
+            (Err(JobError::Lost(error)), Some((job, blobs))) => {
                 continue_after_takeover(call, job, blobs, error).await
             }
             (result, _) => result.map_err(|e| run_failure(call, e)),
@@ -211,7 +213,7 @@ async fn run_module(
     }
     let deadline = clock::deadline(Duration::from_secs(limit.saturating_add(poll)));
     let pause = clock::whole_pause(poll.max(1) as f64)
-        .map_err(|why| Failure::task(call.step, vec![(why.into(), call.step.task.span)]))?;
+        .map_err(|why| TaskFailure::task(call.step, vec![(why.to_string(), call.step.task.span)]))?;
     let report = |what: &str, more: &str| {
         let host = call.host;
         call.run.emit(crate::report::Event::Verbose(0, format!("ASYNC {what} on {host}: jid={jid}{more}")));
@@ -244,8 +246,9 @@ async fn run_module(
         }
         if Instant::now() > deadline {
             report("FAILED", "");
-            let mut failure =
-                Failure::action(format!("async task did not complete within the requested time - {limit}s"));
+            let mut failure = TaskFailure::action(format!(
+                "async task did not complete within the requested time - {limit}s"
+            ));
             failure.result.insert("ansible_job_id", &jid);
             return Err(failure);
         }
@@ -259,7 +262,7 @@ fn over_fleet(call: &ActionCall<'_>) -> bool {
 
 /// Lets the host store the result of a job, so that another controller of the fleet can read it if the current one is
 /// lost. Only this run can read it.
-fn keep_for_takeover(call: &ActionCall<'_>) -> Option<Keep> {
+fn keep_for_takeover(call: &ActionCall<'_>) -> Option<StoreRequest> {
     if call.check
         || call.no_log
         || !over_fleet(call)
@@ -268,7 +271,7 @@ fn keep_for_takeover(call: &ActionCall<'_>) -> Option<Keep> {
         return None;
     }
     let name = format!("once-{}", hex(&crate::os::random::<16>().ok()?));
-    Some(Keep { seal: call.run.pool.fleet()?.seal(), name, ends: true })
+    Some(StoreRequest { seal: call.run.pool.fleet()?.result_key(), name, ends: true })
 }
 
 /// Whether a module may have another effect each time it runs.
@@ -287,7 +290,7 @@ async fn continue_after_takeover(
     job: Job,
     blobs: Vec<Blob>,
     lost: crate::connect::ConnectError,
-) -> Result<Dict, Failure> {
+) -> Result<Dict, TaskFailure> {
     use crate::connect::fleet::WorkerOutcome;
     let Some(fleet) = call.run.pool.fleet() else { return Err(connection_failure(call.step, &lost)) };
     let only_reads = call.check || crate::playbook::actions::runs_again(call.step.module());
@@ -318,7 +321,7 @@ async fn continue_after_takeover(
             WorkerOutcome::Unknown | WorkerOutcome::Never => {}
         }
         match link.run(job.clone(), blobs.clone(), None).await {
-            Err(RunError::Lost(error)) => lost = error,
+            Err(JobError::Lost(error)) => lost = error,
             result => return result.map_err(|e| run_failure(call, e)),
         }
     }
@@ -351,7 +354,7 @@ pub(super) async fn module_at(
     become_: Option<&crate::connect::Become>,
     name: &str,
     args: Dict,
-) -> Result<Dict, Failure> {
+) -> Result<Dict, TaskFailure> {
     let link =
         call.run.pool.link(target, become_).await.map_err(|error| connection_failure(call.step, &error))?;
     let job = job_at(call, target, name, args);
@@ -362,7 +365,7 @@ pub(super) async fn module_at(
 pub(super) async fn shutdown(call: &ActionCall<'_>) -> ActionResult {
     if call.target.kind == crate::connect::ConnectionKind::Local {
         let mut failure =
-            Failure::action("Running shutdown with local connection would shutdown the control node.");
+            TaskFailure::action("Running shutdown with local connection would shutdown the control node.");
         failure.result.insert("elapsed", 0i64);
         failure.result.insert("shutdown", false);
         return Err(failure);
@@ -371,7 +374,7 @@ pub(super) async fn shutdown(call: &ActionCall<'_>) -> ActionResult {
     if let Some(name) =
         call.args.keys().map(|key| key.json_text().into_owned()).find(|it| !known.contains(&it.as_str()))
     {
-        return Err(Failure::action(format!("Invalid options for community.general.shutdown: {name}")));
+        return Err(TaskFailure::action(format!("Invalid options for community.general.shutdown: {name}")));
     }
     if call.check {
         return Ok((dict! {"changed" => true, "elapsed" => 0i64, "shutdown" => true}, Vec::new()));
@@ -395,13 +398,13 @@ pub(super) async fn shutdown(call: &ActionCall<'_>) -> ActionResult {
     let command = format!("shutdown -h {when} \"{message}\"");
     match run_line(call, &line).await {
         Ok(output) if output.rc == 127 => {
-            return Err(Failure::action(format!(
+            return Err(TaskFailure::action(format!(
                 "Could not find command \"shutdown\" in search paths: {}",
                 paths.join(", ")
             )));
         }
         Ok(output) if output.rc != 0 && output.rc != 255 && output.rc != 143 => {
-            let mut failure = Failure::action(format!(
+            let mut failure = TaskFailure::action(format!(
                 "Shutdown command failed, error was: {}",
                 format!("{} {}", output.stdout.trim(), output.stderr.trim()).trim()
             ));
@@ -437,9 +440,13 @@ fn uses_ansible_libraries(text: &str) -> bool {
 
 /// Prepares a module file for the helper: arguments and content. Modules that use Ansible's libraries are packed by
 /// ansible-core first.
-async fn foreign(call: &ActionCall<'_>, name: &str, path: &std::path::Path) -> Result<(Dict, Blob), Failure> {
+async fn foreign(
+    call: &ActionCall<'_>,
+    name: &str,
+    path: &std::path::Path,
+) -> Result<(Dict, Blob), TaskFailure> {
     let bytes = std::fs::read(path).map_err(|e| {
-        Failure::action(format!("could not read {}: {}", path.display(), crate::os::plain_io(&e)))
+        TaskFailure::action(format!("could not read {}: {}", path.display(), crate::os::plain_io(&e)))
     })?;
     let packed = match std::str::from_utf8(&bytes) {
         Ok(text) if uses_ansible_libraries(text) => {
@@ -451,7 +458,7 @@ async fn foreign(call: &ActionCall<'_>, name: &str, path: &std::path::Path) -> R
         return program(call, name, packed_text(&payload), true);
     }
     if std::str::from_utf8(&bytes).is_ok_and(uses_ansible_libraries) {
-        let mut failure = Failure::action(format!(
+        let mut failure = TaskFailure::action(format!(
             "the module {name} ({}) is written in Python with Ansible's libraries, which Quorate does not copy to hosts",
             path.display()
         ));
@@ -478,7 +485,7 @@ fn program(
     name: &str,
     mut bytes: Vec<u8>,
     is_packed: bool,
-) -> Result<(Dict, Blob), Failure> {
+) -> Result<(Dict, Blob), TaskFailure> {
     if let Ok(text) = std::str::from_utf8(&bytes) {
         // `ansible_bash_interpreter` replaces the program of the first line
         if let Some(line) = text.lines().next().filter(|line| line.starts_with("#!")) {
@@ -497,7 +504,7 @@ fn program(
             if let Some(raw) = raw {
                 let wanted = crate::vars::render::value(call.scope, &raw).map_err(|e| {
                     let text = format!("Error while resolving value for '{variable}': {e}");
-                    Failure::task(call.step, vec![(text, call.step.task.span)]).because(&e)
+                    TaskFailure::task(call.step, vec![(text, call.step.task.span)]).because(&e)
                 })?;
                 let mut first = format!("#!{}", str_of(&wanted));
                 rest.iter().for_each(|word| first.push_str(&format!(" {word}")));
@@ -568,12 +575,12 @@ pub(super) async fn gather_facts(call: &ActionCall<'_>) -> ActionResult {
 }
 
 /// A fact that was gathered before, of the host on which the task runs: with `delegate_to`, that is another one.
-fn fact(call: &ActionCall<'_>, name: &str) -> Result<Option<String>, Failure> {
+fn fact(call: &ActionCall<'_>, name: &str) -> Result<Option<String>, TaskFailure> {
     let host = call.delegated.unwrap_or(call.host);
     let view = call.scope.view.as_ref();
     if host != call.host.as_ref() && view.is_some_and(|view| view.before_others()) {
         // begin again when the other host has ended the earlier tasks
-        return Err(Failure::default());
+        return Err(TaskFailure::default());
     }
     let vars = call.run.shared.host(host);
     let vars = vars.read().unwrap_or_else(std::sync::PoisonError::into_inner);
@@ -668,7 +675,7 @@ pub(super) async fn wait_for_connection(call: &ActionCall<'_>) -> ActionResult {
     let started = Instant::now();
     if delay > 0.0 {
         let delay = clock::whole_pause(delay)
-            .map_err(|why| Failure::task(call.step, vec![(why.into(), call.step.task.span)]))?;
+            .map_err(|why| TaskFailure::task(call.step, vec![(why.to_string(), call.step.task.span)]))?;
         tokio::time::sleep(delay).await;
     }
     wait_for_ping(
@@ -679,11 +686,20 @@ pub(super) async fn wait_for_connection(call: &ActionCall<'_>) -> ActionResult {
     )
     .await
     .map_err(|why| {
-        let mut failure = Failure::action(format!("timed out waiting for ping module test: {why}"));
+        let mut failure = TaskFailure::action(format!("timed out waiting for ping module test: {why}"));
         failure.result.insert("elapsed", started.elapsed().as_secs());
         failure
     })?;
     Ok((dict! {"changed" => false, "elapsed" => started.elapsed().as_secs()}, Vec::new()))
+}
+
+/// Why a host does not answer `ping`.
+#[derive(Debug, thiserror::Error)]
+enum PingError {
+    #[error(transparent)]
+    Connect(crate::connect::ConnectError),
+    #[error(transparent)]
+    Job(crate::connect::JobError),
 }
 
 /// Connects again and again until `ping` succeeds. Returns the last error if `limit` is over.
@@ -692,7 +708,7 @@ async fn wait_for_ping(
     limit: Duration,
     pause: Duration,
     connect: f64,
-) -> Result<Dict, String> {
+) -> Result<Dict, PingError> {
     let deadline = clock::deadline(limit);
     let mut target = call.target.clone();
     target.timeout = clock::limit(connect.max(1.0));
@@ -708,9 +724,9 @@ async fn wait_for_ping(
                 .await
             {
                 Ok(result) => return Ok(result),
-                Err(error) => error.to_string(),
+                Err(error) => PingError::Job(error),
             },
-            Err(error) => error.to_string(),
+            Err(error) => PingError::Connect(error),
         };
         if Instant::now() >= deadline || call.run.is_interrupted() {
             return Err(why);
@@ -730,7 +746,7 @@ async fn run_line(
 pub(super) async fn reboot(call: &ActionCall<'_>) -> ActionResult {
     if call.target.kind == crate::connect::ConnectionKind::Local {
         let mut failure =
-            Failure::action("Running reboot with local connection would reboot the control node.");
+            TaskFailure::action("Running reboot with local connection would reboot the control node.");
         failure.result.insert("elapsed", 0i64);
         failure.result.insert("rebooted", false);
         return Err(failure);
@@ -754,7 +770,7 @@ pub(super) async fn reboot(call: &ActionCall<'_>) -> ActionResult {
     let started = Instant::now();
     let before = run_line(call, &boot_id).await.map_err(|error| connection_failure(call.step, &error))?;
     if before.rc != 0 {
-        return Err(Failure::action(format!(
+        return Err(TaskFailure::action(format!(
             "failed to get host boot time info, rc: {}, stdout: {}, stderr: {}",
             before.rc, before.stdout, before.stderr
         )));
@@ -772,7 +788,7 @@ pub(super) async fn reboot(call: &ActionCall<'_>) -> ActionResult {
     call.run.pool.end_helpers(&call.target.host).await;
     match run_line(call, &line).await {
         Ok(output) if output.rc != 0 && output.rc != 255 && output.rc != 143 => {
-            let mut failure = Failure::action(format!(
+            let mut failure = TaskFailure::action(format!(
                 "Reboot command failed. Error was: '{}, {}'",
                 output.stdout.trim(),
                 output.stderr.trim()
@@ -794,7 +810,7 @@ pub(super) async fn reboot(call: &ActionCall<'_>) -> ActionResult {
             break;
         }
         if Instant::now() > deadline {
-            let mut failure = Failure::action(format!(
+            let mut failure = TaskFailure::action(format!(
                 "Timed out waiting for last boot time check (timeout={})",
                 timeout as i64
             ));
@@ -811,7 +827,7 @@ pub(super) async fn reboot(call: &ActionCall<'_>) -> ActionResult {
             break;
         }
         if Instant::now() > deadline {
-            return Err(Failure::action(format!(
+            return Err(TaskFailure::action(format!(
                 "Timed out waiting for post-reboot test command (timeout={})",
                 timeout as i64
             )));

@@ -11,7 +11,7 @@
 use super::remote;
 use super::{ActionCall, ActionResult};
 use crate::connect::{Become, Target};
-use crate::run::task::Failure;
+use crate::run::task::TaskFailure;
 use quorate_agent::protocol::hex;
 use quorate_agent::system::shlex;
 use quorate_value::{Dict, Value, dict, str_of};
@@ -26,7 +26,7 @@ const GRACE: Duration = Duration::from_secs(20);
 
 /// The blocks with `rollback_after` that hosts are in.
 #[derive(Default)]
-pub struct Switches {
+pub struct RollbackBlocks {
     armed: Mutex<HashMap<String, Armed>>,
     /// Whether a host has been rolled back.
     rolled_back: AtomicBool,
@@ -42,7 +42,7 @@ struct Armed {
     timer: Option<(Target, Option<Become>, Instant)>,
 }
 
-impl Switches {
+impl RollbackBlocks {
     fn armed(&self) -> MutexGuard<'_, HashMap<String, Armed>> {
         self.armed.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -78,8 +78,9 @@ pub(super) async fn switch(call: &ActionCall<'_>) -> ActionResult {
     match state.as_str() {
         "armed" => {
             let after = call.args.get("after").map(seconds).transpose()?.unwrap_or(60);
-            let id = crate::os::random::<8>()
-                .map_err(|e| Failure::action(format!("cannot get a random number from the system: {e}")))?;
+            let id = crate::os::random::<8>().map_err(|e| {
+                TaskFailure::action(format!("cannot get a random number from the system: {e}"))
+            })?;
             let id = hex(&id);
             call.run.switches.armed().insert(host, Armed { id, after, timer: None });
             unchanged()
@@ -101,7 +102,7 @@ pub(super) async fn switch(call: &ActionCall<'_>) -> ActionResult {
                 call.run.switches.rolled_back.store(true, Ordering::Relaxed);
                 let result = shell(call, &target, become_.as_ref(), &rollback_script(&id)).await?;
                 if rc(&result) != 0 {
-                    return Err(Failure::action(format!(
+                    return Err(TaskFailure::action(format!(
                         "the rollback failed; the timer on the host will try again: {}",
                         result.get("stderr").map(str_of).unwrap_or_default().trim()
                     )));
@@ -110,18 +111,18 @@ pub(super) async fn switch(call: &ActionCall<'_>) -> ActionResult {
                 what = format!("restored: {}", paths.split_whitespace().collect::<Vec<_>>().join(", "));
             }
             if fails {
-                return Err(Failure::action(format!(
+                return Err(TaskFailure::action(format!(
                     "a task of the block failed, and the block was rolled back ({what})"
                 )));
             }
             Ok((dict! {"changed" => true, "msg" => what}, Vec::new()))
         }
-        other => Err(Failure::action(format!("`{other}` is not a valid `state`"))),
+        other => Err(TaskFailure::action(format!("`{other}` is not a valid `state`"))),
     }
 }
 
 /// Parses a time such as `60`, `60s` or `2m`.
-fn seconds(value: &Value) -> Result<u64, Failure> {
+fn seconds(value: &Value) -> Result<u64, TaskFailure> {
     let text = str_of(value);
     let (digits, factor) = match text.trim().strip_suffix('m') {
         Some(digits) => (digits, 60),
@@ -129,7 +130,9 @@ fn seconds(value: &Value) -> Result<u64, Failure> {
     };
     let seconds = digits.trim().parse::<u64>().ok().map(|n| n * factor).filter(|n| (5..=86_400).contains(n));
     seconds.ok_or_else(|| {
-        Failure::action(format!("rollback_after: `{text}` is not a time from 5s to 24h, such as 60s or 2m"))
+        TaskFailure::action(format!(
+            "rollback_after: `{text}` is not a time from 5s to 24h, such as 60s or 2m"
+        ))
     })
 }
 
@@ -139,7 +142,7 @@ pub(crate) fn is_armed(call: &ActionCall<'_>) -> bool {
 }
 
 /// Called before every task. In a block with `rollback_after`, saves what the task will change, and restarts the timer.
-pub(crate) async fn before(call: &ActionCall<'_>) -> Result<(), Failure> {
+pub(crate) async fn before(call: &ActionCall<'_>) -> Result<(), TaskFailure> {
     if call.check || call.delegated.is_some() || call.module == "quorate_switch" {
         return Ok(());
     }
@@ -154,7 +157,7 @@ pub(crate) async fn before(call: &ActionCall<'_>) -> Result<(), Failure> {
     let result = shell(call, call.target, call.become_, &script).await?;
     if rc(&result) != 0 {
         let why = result.get("stderr").map(str_of).unwrap_or_default();
-        return Err(Failure::action(format!(
+        return Err(TaskFailure::action(format!(
             "rollback_after: cannot set the rollback timer, so the task was not run: {}",
             why.trim()
         )));
@@ -169,7 +172,7 @@ async fn shell(
     target: &Target,
     become_: Option<&Become>,
     script: &str,
-) -> Result<Dict, Failure> {
+) -> Result<Dict, TaskFailure> {
     remote::module_at(call, target, become_, "ansible.builtin.shell", dict! {"_raw_params" => script}).await
 }
 
@@ -211,7 +214,7 @@ async fn confirm(
     }
     call.run.switches.rolled_back.store(true, Ordering::Relaxed);
     let why = why.trim().lines().last().unwrap_or("the new connection came too late").to_owned();
-    Err(Failure::action(format!(
+    Err(TaskFailure::action(format!(
         "no new connection succeeded within {after} s, so {host} has restored what the block changed (last error: {why})"
     )))
 }

@@ -3,9 +3,9 @@
 use super::{ActionCall, ActionResult};
 use crate::connect::{ConnectionKind, Target, check_names};
 use crate::run::target;
-use crate::run::task::{Failure, connection_failure};
+use crate::run::task::{TaskFailure, connection_failure};
 use crate::vars::render;
-use quorate_agent::args::Place;
+use quorate_agent::args::CheckedOn;
 use quorate_agent::system::shlex;
 use quorate_value::{Dict, Str, Value, str_of};
 
@@ -15,14 +15,14 @@ pub(super) async fn synchronize(call: &ActionCall<'_>) -> ActionResult {
     let mut args = call.args.clone();
     let text = |args: &Dict, name: &str| args.get(name).filter(|v| !v.is_null()).map(str_of);
     let (Some(src), Some(dest)) = (text(&args, "src"), text(&args, "dest")) else {
-        return Err(Failure::action("synchronize requires both src and dest parameters are set"));
+        return Err(TaskFailure::action("synchronize requires both src and dest parameters are set"));
     };
     let pull = text(&args, "mode").as_deref() == Some("pull");
     // the connection to the host of the task; a host to which the task is delegated only runs `rsync`
     let (host, _) = target::resolve(call.run, call.scope, call.scope, call.step, None)
         .map_err(|problem| problem.failure(call.step))?;
     if let Some(program) = host.kind.program() {
-        return Err(Failure::action(format!(
+        return Err(TaskFailure::action(format!(
             "synchronize does not support hosts that are reached with `{program} exec`; use copy"
         )));
     }
@@ -31,7 +31,7 @@ pub(super) async fn synchronize(call: &ActionCall<'_>) -> ActionResult {
     if remote {
         check_names(&host).map_err(|error| connection_failure(call.step, &error))?;
         if host.address.contains('/') {
-            return Err(Failure::action(format!(
+            return Err(TaskFailure::action(format!(
                 "`{}` is not a host to which rsync can connect",
                 host.address
             )));
@@ -70,7 +70,7 @@ pub(super) async fn synchronize(call: &ActionCall<'_>) -> ActionResult {
         default("private_key", host.private_key.as_ref().map(|path| Value::from(path.display().to_string())));
         if let Some(become_) = call.become_ {
             if become_.method != "sudo" {
-                return Err(Failure::action(format!(
+                return Err(TaskFailure::action(format!(
                     "synchronize supports privilege escalation only with sudo, not with {}",
                     become_.method
                 )));
@@ -147,7 +147,7 @@ fn plain_path(path: &str) -> String {
 
 /// The absolute form of a path on the controller. A slash at the end is kept, since it has a meaning for `rsync`.
 fn local_path(call: &ActionCall<'_>, path: &str) -> String {
-    let path = if path.starts_with('~') { Place::Host(&[]).expand_path(path) } else { path.to_owned() };
+    let path = if path.starts_with('~') { CheckedOn::Host(&[]).expand_path(path) } else { path.to_owned() };
     if path.starts_with('/') {
         return path;
     }

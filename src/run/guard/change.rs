@@ -1,6 +1,6 @@
 //! Steps that Quorate's etcd modules take themselves: changes of the member list, and defragmentations.
 //!
-//! In: a function that returns the needed step for an observation. Out: a [`Change`], and the step may run until this
+//! In: a function that returns the needed step for an observation. Out: a [`PermittedChange`], and the step may run until this
 //! is dropped; nothing if no step is needed; or a [`RefusedStep`].
 //!
 //! **Invariant:** the same as for tasks: this run holds the cluster's lock in this process and its lock in etcd before
@@ -8,18 +8,18 @@
 //! cluster again to find out.
 
 use super::cluster::{Cluster, GuardContext};
-use super::reach::Reach;
+use super::reach::ClusterConnections;
 use super::{ClusterLock, Guard, GuardRequest, GuardState, RefusedStep};
 use crate::report::Event;
 use crate::run::actions::ActionCall;
-use quorate_etcd::guard::Note;
-use quorate_etcd::{Claim, Observation, Step};
+use quorate_etcd::guard::GrantNote;
+use quorate_etcd::{Claim, ClusterChange, Observation};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::time::Instant;
 
 /// Permission for a step. The step must be complete when this is dropped.
-pub(crate) struct Change {
+pub(crate) struct PermittedChange {
     #[expect(dead_code, reason = "held, not read: the lock is released when this is dropped")]
     held_lock: tokio::sync::OwnedMutexGuard<()>,
     shared: Arc<GuardState>,
@@ -29,7 +29,7 @@ pub(crate) struct Change {
     pub(crate) seen: Observation,
 }
 
-impl Drop for Change {
+impl Drop for PermittedChange {
     fn drop(&mut self) {
         self.shared.held.lock().unwrap_or_else(PoisonError::into_inner).retain(|claim| *claim != self.claim);
         let mut state = self.cluster_lock.state();
@@ -38,7 +38,7 @@ impl Drop for Change {
     }
 }
 
-impl Change {
+impl PermittedChange {
     /// Records that the step did not have the expected effect. No further step on this cluster is allowed in this run.
     pub(crate) fn poison(&self, what: String) {
         self.cluster_lock.poison(what);
@@ -52,16 +52,16 @@ impl Guard {
         &self,
         call: &ActionCall<'_>,
         cluster: &Cluster,
-        wanted: impl Fn(&Observation) -> Option<Step>,
-    ) -> Result<Option<Change>, RefusedStep> {
+        wanted: impl Fn(&Observation) -> Option<ClusterChange>,
+    ) -> Result<Option<PermittedChange>, RefusedStep> {
         let context =
             GuardContext { run: call.run.clone(), play: call.play.clone(), step: call.step.clone() };
         let host = call.host.to_string();
         let mut request = GuardRequest {
             call,
-            step: Step::Stop(quorate_etcd::Target::host(&host)),
+            step: ClusterChange::Stop(quorate_etcd::TargetMember::host(&host)),
             host,
-            reach: Reach::new(&context, cluster, None),
+            reach: ClusterConnections::new(&context, cluster, None),
             cluster: cluster.clone(),
             cluster_lock: self.cluster_lock(cluster.name()),
             preapproved: false,
@@ -80,7 +80,7 @@ impl Guard {
         let Some(step) = wanted(&seen) else { return Ok(None) };
         let what = step.describe(&seen);
         for note in &verdict.notes {
-            if let Note::Overridden(refusal) = note {
+            if let GrantNote::Overridden(refusal) = note {
                 let text = RefusedStep::overridden(refusal, request.reach.trouble.as_deref()).text;
                 call.run.emit(Event::Warning(text));
             } else {
@@ -98,7 +98,7 @@ impl Guard {
             holder,
         };
         self.shared.held.lock().unwrap_or_else(PoisonError::into_inner).push(claim.clone());
-        Ok(Some(Change {
+        Ok(Some(PermittedChange {
             held_lock,
             shared: self.shared.clone(),
             cluster_lock: request.cluster_lock.clone(),
@@ -112,11 +112,11 @@ impl Guard {
         &self,
         call: &ActionCall<'_>,
         cluster: &Cluster,
-        step: &Step,
+        step: &ClusterChange,
         seen: &Observation,
     ) {
         let claims = self.claims(&self.cluster_lock(cluster.name()));
-        if let Err(why) = quorate_etcd::may(step, seen, &claims, &cluster.policy, Instant::now()) {
+        if let Err(why) = quorate_etcd::check_step(step, seen, &claims, &cluster.policy, Instant::now()) {
             let facts = why.facts().join("\n  ");
             let text =
                 format!("in a run without --check the guard would refuse [{}]: {why}\n  {facts}", why.code());

@@ -12,7 +12,7 @@ use crate::run::Run;
 use crate::vars::{PlayVars, TaskScope, render};
 use quorate_etcd::endpoint::Scheme;
 use quorate_etcd::observe::{ClusterSpec, SpecMember};
-use quorate_etcd::{Endpoint, Policy};
+use quorate_etcd::{Endpoint, GuardPolicy};
 use quorate_value::{Str, Value, str_of};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -58,7 +58,7 @@ pub(crate) struct Cluster {
     /// the manifest of a static pod.
     pub(crate) data: Vec<String>,
     /// The risks that the inventory accepts.
-    pub(crate) policy: Policy,
+    pub(crate) policy: GuardPolicy,
     /// Paths of the client certificate.
     pub(crate) pki: Pki,
     /// `etcd_election_timeout`: the time without a message from the leader after which a member starts an election.
@@ -103,7 +103,7 @@ impl Cluster {
 
     /// The time to wait for an election, where `usual` is enough for etcd's default timeout. An election takes up to
     /// twice the timeout, and once more if the votes were split.
-    pub(crate) fn patience(&self, usual: Duration) -> Duration {
+    pub(crate) fn election_timeout(&self, usual: Duration) -> Duration {
         usual + 3 * self.election.saturating_sub(ELECTION)
     }
 
@@ -176,14 +176,14 @@ fn member(scope: &TaskScope, cluster: &str, host: &str) -> (i64, SpecMember) {
 }
 
 /// The policy from `etcd_allow_*` in the inventory or in `-e`, and from `--override-guard`.
-pub(crate) fn policy(context: &GuardContext, scope: &TaskScope) -> Policy {
+pub(crate) fn policy(context: &GuardContext, scope: &TaskScope) -> GuardPolicy {
     let flag = |name: &str| flag(scope, name);
-    let mut policy = Policy {
+    let mut policy = GuardPolicy {
         allow_outage: flag("etcd_allow_outage"),
         allow_degraded: flag("etcd_allow_degraded"),
         allow_shrink: flag("etcd_allow_shrink"),
         override_quorum: context.run.shared.options.override_guard,
-        ..Policy::default()
+        ..GuardPolicy::default()
     };
     if std::path::Path::new("playbooks/etcd.yml").is_file() {
         policy.playbook = "playbooks/etcd.yml".into();

@@ -1,6 +1,6 @@
 //! If a task stops members on several hosts, the guard decides once for all of them, before the first member stops.
 //!
-//! In: such a step, when a host reaches it. Out: an [`Answer`], which is the same for all hosts of the group.
+//! In: such a step, when a host reaches it. Out: an [`GroupDecision`], which is the same for all hosts of the group.
 //!
 //! **Invariant:** no member of a group stops before the answer exists. A whole cluster may stop if the playbook says
 //! so, but a part of it only if the rest keeps its quorum. A refusal comes while all members still run.
@@ -14,11 +14,11 @@
 
 use super::cluster::Cluster;
 use super::question::{self, Intent};
-use super::recognise::{self, Kind, Subject};
+use super::recognise::{self, DetectedEffect, Subject};
 use super::shell::DetectedAction;
 use super::{Guard, GuardRequest, POLL_INTERVAL, RefusedStep};
 use crate::playbook::number;
-use crate::playbook::{Kw, Loop};
+use crate::playbook::{InheritedKeyword, Loop};
 use crate::program::{Step, StepId};
 use crate::report::Event;
 use crate::run::actions::ActionCall;
@@ -40,7 +40,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The guard's answer for every host of a group.
 #[derive(Debug, Clone)]
-pub(super) enum Answer {
+pub(super) enum GroupDecision {
     /// The whole cluster stops, all members at once.
     Whole,
     /// These members may stop, one after another.
@@ -56,7 +56,7 @@ type GroupKey = (StepId, usize, String);
 
 /// All groups of a run.
 #[derive(Default)]
-pub(super) struct Groups {
+pub(super) struct HostGroups {
     all: Mutex<BTreeMap<GroupKey, Arc<Group>>>,
     /// Number of hosts that wait for their group. Each of them uses one of the `forks`.
     waiting: AtomicUsize,
@@ -67,7 +67,7 @@ struct Group {
     /// The hosts that have arrived. The value is true after the host has received the answer.
     hosts: Mutex<BTreeMap<String, bool>>,
     /// The hosts that the answer includes, and the answer.
-    decision: tokio::sync::OnceCell<(BTreeSet<String>, Answer)>,
+    decision: tokio::sync::OnceCell<(BTreeSet<String>, GroupDecision)>,
 }
 
 impl Group {
@@ -82,7 +82,7 @@ impl Group {
     }
 }
 
-impl Groups {
+impl HostGroups {
     /// Returns the group of a host. If the host arrives again (for a retry, or in the next batch), a new group begins.
     fn join(&self, name: &GroupKey, host: &str) -> Arc<Group> {
         let mut all = self.all.lock().unwrap_or_else(PoisonError::into_inner);
@@ -114,19 +114,19 @@ impl Drop for Waiting<'_> {
 /// Whether a step stops members without starting them again, so that waiting for one of them before the next step is
 /// useless.
 pub(super) fn is_final(action: &DetectedAction, deletes_data: bool) -> bool {
-    action.kind == Kind::Stop || (action.kind == Kind::Restart && deletes_data)
+    action.kind == DetectedEffect::Stop || (action.kind == DetectedEffect::Restart && deletes_data)
 }
 
 impl Guard {
     /// Returns the answer for the group that this step belongs to on this host.
-    pub(super) async fn decide_for_group(&self, request: &mut GuardRequest<'_>) -> Answer {
+    pub(super) async fn decide_for_group(&self, request: &mut GuardRequest<'_>) -> GroupDecision {
         let call = request.call;
         let own = request.host.clone();
         let one_after_another = hosts_of_delegated_items(call, &request.cluster);
         let in_turn = one_after_another.len() > 1;
         let expected = if in_turn { one_after_another } else { expected_hosts(call, &request.cluster, &own) };
         if expected.len() < 2 && request.cluster.spec.members.len() > 1 {
-            return Answer::Alone;
+            return GroupDecision::Alone;
         }
         let item = if in_turn { usize::MAX } else { call.nth };
         let name = (call.step.id, item, request.cluster.name().to_owned());
@@ -188,15 +188,19 @@ impl Guard {
     }
 
     /// Observes the cluster and applies the same rule as `etcd_guard`.
-    async fn observe_and_decide(&self, request: &mut GuardRequest<'_>, hosts: &BTreeSet<String>) -> Answer {
+    async fn observe_and_decide(
+        &self,
+        request: &mut GuardRequest<'_>,
+        hosts: &BTreeSet<String>,
+    ) -> GroupDecision {
         if hosts.len() < 2 && request.cluster.spec.members.len() > 1 {
-            return Answer::Alone;
+            return GroupDecision::Alone;
         }
         let hosts: Vec<String> = hosts.iter().cloned().collect();
         // wait for the end of a step that is already running
         let _held_lock = match request.lock_cluster().await {
             Ok(held_lock) => held_lock,
-            Err(refusal) => return Answer::Refused(refusal),
+            Err(refusal) => return GroupDecision::Refused(refusal),
         };
         let began = Instant::now();
         let (answer, seen) = loop {
@@ -216,15 +220,15 @@ impl Guard {
             Ok(yes) => yes.whole,
             Err(mut why) => {
                 why.way_out = way_out(request, &hosts, &seen);
-                return Answer::Refused(RefusedStep::new(&why, request.reach.trouble.as_deref()));
+                return GroupDecision::Refused(RefusedStep::new(&why, request.reach.trouble.as_deref()));
             }
         };
         if !whole {
-            return Answer::Part;
+            return GroupDecision::Part;
         }
         if !request.call.check {
             if let Err(refusal) = request.acquire_run_lock(self).await {
-                return Answer::Refused(refusal);
+                return GroupDecision::Refused(refusal);
             }
             if seen.commits() {
                 let text = format!(
@@ -236,7 +240,7 @@ impl Guard {
                 request.call.run.emit(Event::Warning(text));
             }
         }
-        Answer::Whole
+        GroupDecision::Whole
     }
 }
 
@@ -270,8 +274,11 @@ fn way_out(request: &GuardRequest<'_>, hosts: &[String], seen: &Observation) -> 
 
 /// The number of hosts that can run this step at the same time.
 fn max_parallel_hosts(call: &ActionCall<'_>) -> usize {
-    let throttle =
-        call.step.keywords.get(Kw::Throttle).and_then(|value| render::value(call.scope, value).ok());
+    let throttle = call
+        .step
+        .keywords
+        .get(InheritedKeyword::Throttle)
+        .and_then(|value| render::value(call.scope, value).ok());
     let throttle = throttle.and_then(|value| number(&value)).filter(|most| *most >= 1.0);
     call.run.shared.options.forks.max(1).min(throttle.map_or(usize::MAX, |most| most as usize))
 }
@@ -292,7 +299,11 @@ fn expected_hosts(call: &ActionCall<'_>, cluster: &Cluster, own: &str) -> BTreeS
     };
     let (batch, alive) = (read(&call.play.batch), read(&call.play.alive));
     let mut found = BTreeSet::from([own.to_owned()]);
-    let once = call.step.keywords.get(Kw::RunOnce).is_some_and(|value| value.to_bool_loose() != Some(false));
+    let once = call
+        .step
+        .keywords
+        .get(InheritedKeyword::RunOnce)
+        .is_some_and(|value| value.to_bool_loose() != Some(false));
     if !once {
         let others = batch.iter().filter(|host| *host != call.host && alive.contains(host));
         found.extend(others.filter_map(|host| {
@@ -329,7 +340,7 @@ fn stopped_member(call: &ActionCall<'_>, scope: &TaskScope, cluster: &Cluster) -
     if !step.keywords.when.iter().all(|condition| render::condition(scope, condition).unwrap_or(false)) {
         return None;
     }
-    let host = match step.keywords.get(Kw::DelegateTo) {
+    let host = match step.keywords.get(InheritedKeyword::DelegateTo) {
         Some(written) => str_of(&render::value(scope, written).ok()?),
         None => scope.host.to_string(),
     };

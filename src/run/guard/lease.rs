@@ -13,8 +13,8 @@
 use super::{Guard, GuardRequest, POLL_INTERVAL, RefusedStep};
 use crate::report::Event;
 use crate::run::actions::ActionCall;
-use quorate_etcd::lock::{Lock, LockError, evict};
-use quorate_etcd::{Access, Endpoint, EtcdError, Observation, Role};
+use quorate_etcd::lock::{EtcdLock, LockError, evict};
+use quorate_etcd::{Access, Endpoint, EtcdError, MemberRole, Observation};
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
@@ -28,7 +28,7 @@ const TRANSIENT_TIMEOUT: Duration = Duration::from_mins(1);
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The locks of this run, by cluster and key.
-pub(super) type Locks = tokio::sync::Mutex<HashMap<(String, String), Lock>>;
+pub(super) type Locks = tokio::sync::Mutex<HashMap<(String, String), EtcdLock>>;
 
 impl Guard {
     /// Acquires the cluster's lock for the rest of this run. If `seen` has no quorum, there is no lock.
@@ -40,7 +40,7 @@ impl Guard {
         endpoints: &[Endpoint],
         seen: &Observation,
     ) -> Result<(), RefusedStep> {
-        if !seen.commits() || seen.alarmed(quorate_etcd::observation::Alarm::NoSpace).is_some() {
+        if !seen.commits() || seen.member_with_alarm(quorate_etcd::observation::Alarm::NoSpace).is_some() {
             return Ok(()); // no lease can be created there
         }
         match self.take(call, cluster, KEY, access, endpoints, TRANSIENT_TIMEOUT).await {
@@ -96,7 +96,7 @@ impl Guard {
         let began = Instant::now();
         let mut announced = false;
         loop {
-            let error = match Lock::take(endpoints, access, key, &owner_text, TTL).await {
+            let error = match EtcdLock::take(endpoints, access, key, &owner_text, TTL).await {
                 Ok(lock) => {
                     locks.insert(place, lock);
                     return Ok(true);
@@ -139,7 +139,7 @@ impl Guard {
     /// Releases all locks at the end of the run.
     pub async fn close(&self) {
         let locks = std::mem::take(&mut *self.locks.lock().await);
-        let all = futures::future::join_all(locks.into_values().map(Lock::release));
+        let all = futures::future::join_all(locks.into_values().map(EtcdLock::release));
         // this fails for a cluster that was purged; in other cases, the lease expires
         let _released = tokio::time::timeout(RELEASE_TIMEOUT, all).await;
     }
@@ -166,13 +166,14 @@ pub(crate) fn endpoints(spec: &quorate_etcd::ClusterSpec, seen: &Observation) ->
     };
     let mut all: Vec<Endpoint> = seen
         .voters()
-        .filter(|voter| voter.condition == quorate_etcd::Condition::Healthy)
+        .filter(|voter| voter.condition == quorate_etcd::MemberCondition::Healthy)
         .filter_map(|voter| {
             of(&voter.host).or_else(|| voter.client_urls.iter().find_map(|url| url.parse().ok()))
         })
         .collect();
-    let learner =
-        |host: &str| seen.members.iter().any(|m| m.role == Role::Learner && m.host.as_deref() == Some(host));
+    let learner = |host: &str| {
+        seen.members.iter().any(|m| m.role == MemberRole::Learner && m.host.as_deref() == Some(host))
+    };
     let rest = spec.members.iter().filter(|member| !learner(&member.host));
     for endpoint in rest.map(|member| member.client.clone()) {
         if !all.contains(&endpoint) {

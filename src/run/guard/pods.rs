@@ -7,7 +7,7 @@
 //! concerned (such as those on a node), the cluster must keep its quorum without any one of the possible pods.
 
 use super::cluster::{GuardContext, text};
-use super::recognise::{Kind, Subject, Which};
+use super::recognise::{DetectedEffect, PodSelection, Subject};
 use super::shell::DetectedAction;
 use super::{Guard, GuardRequest, RefusedStep, step};
 use crate::report::Event;
@@ -49,7 +49,7 @@ pub(super) fn member_pods(context: &GuardContext, detected: &[DetectedAction]) -
         else {
             continue;
         };
-        let is_uncertain = matches!(pods.which, Which::Some(_));
+        let is_uncertain = matches!(pods.which, PodSelection::Some(_));
         match &mut found {
             None => {
                 found = Some((
@@ -60,7 +60,7 @@ pub(super) fn member_pods(context: &GuardContext, detected: &[DetectedAction]) -
             Some((all, of)) if *of == cluster => {
                 all.hosts.push(host);
                 all.is_uncertain &= is_uncertain;
-                if action.kind == Kind::Stop {
+                if action.kind == DetectedEffect::Stop {
                     all.action = (*action).clone();
                 }
             }
@@ -92,7 +92,7 @@ pub(super) async fn decide_for_all(
         request.cluster.name()
     );
     let way_out = match pod.action.kind {
-        Kind::Restart => {
+        DetectedEffect::Restart => {
             "restart one pod at a time, each when the previous one is healthy again: playbooks/etcd-restart.yml"
         }
         _ => "to stop the cluster on purpose: --override-guard=quorum",

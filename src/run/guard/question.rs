@@ -8,14 +8,16 @@
 //! guard.
 
 use super::cluster::{Cluster, GuardContext};
-use super::reach::{Reach, answered};
+use super::reach::{ClusterConnections, answered};
 use super::{
     Allowed, ELECTION_TIMEOUT, Guard, POLL_INTERVAL, RefusedStep, TRANSIENT_TIMEOUT, is_unsettled, record,
 };
 use crate::report::Event;
 use crate::run::actions::ActionCall;
-use quorate_etcd::guard::Note;
-use quorate_etcd::{Claims, Condition, Observation, SeenMember, Step, Target, Why, may};
+use quorate_etcd::guard::GrantNote;
+use quorate_etcd::{
+    Claims, ClusterChange, MemberCondition, Observation, RefusalReason, SeenMember, TargetMember, check_step,
+};
 use quorate_value::{Dict, Value, dict};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -53,13 +55,13 @@ impl Guard {
     ) -> Result<Dict, RefusedStep> {
         let context =
             GuardContext { run: call.run.clone(), play: call.play.clone(), step: call.step.clone() };
-        let mut reach = Reach::new(&context, cluster, None);
+        let mut reach = ClusterConnections::new(&context, cluster, None);
         let cluster_lock = self.cluster_lock(cluster.name());
         let poisoned = cluster_lock.state().poisoned.clone().filter(|_| intent != Intent::Purge);
         let claims = Claims { held: Vec::new(), poisoned };
         let began = Instant::now();
         let (answer, seen) = loop {
-            let seen = reach.look().await;
+            let seen = reach.observe().await;
             match decide(cluster, intent, hosts, &claims, &seen) {
                 Err(why)
                     if began.elapsed() < patience(cluster, &why.why, hosts, &seen)
@@ -93,7 +95,7 @@ impl Guard {
         if let Some(forecast) = call.run.forecast.get().filter(|_| intent == Intent::Purge) {
             // the guard does not decide about the steps that follow, so they are recorded for the plan here
             for host in hosts {
-                let absence = crate::forecast::Absence {
+                let absence = crate::forecast::MemberDowntime {
                     title: "its data is moved aside".into(),
                     host: host.clone(),
                     comes_back: false,
@@ -123,10 +125,10 @@ impl Guard {
             let mut then = seen;
             for member in &mut then.members {
                 if member.host.as_ref().is_some_and(|host| hosts.contains(host)) {
-                    member.condition = quorate_etcd::Condition::Down;
+                    member.condition = quorate_etcd::MemberCondition::Down;
                 }
             }
-            call.run.saw(cluster.name(), &then, cluster.policy.max_lag);
+            call.run.record_cluster(cluster.name(), &then, cluster.policy.max_lag);
         }
         let why: Value = answer.why.iter().map(Value::from).collect();
         let mut result = dict! {"changed" => false, "why" => why};
@@ -136,16 +138,21 @@ impl Guard {
 }
 
 /// The time to wait for the reason to end: the remaining members may be electing a leader.
-pub(super) fn patience(cluster: &Cluster, why: &Why, hosts: &[String], seen: &Observation) -> Duration {
+pub(super) fn patience(
+    cluster: &Cluster,
+    why: &RefusalReason,
+    hosts: &[String],
+    seen: &Observation,
+) -> Duration {
     let stays = |voter: &&SeenMember| voter.host.as_ref().is_none_or(|host| !hosts.contains(host));
     let mut broken =
         seen.voters().filter(stays).filter(|voter| !voter.serves(cluster.policy.max_lag)).peekable();
     match why {
         why if why.passes_by_itself() => TRANSIENT_TIMEOUT,
-        Why::WouldLoseQuorum { .. } | Why::NoQuorumNow { .. }
+        RefusalReason::WouldLoseQuorum { .. } | RefusalReason::NoQuorumNow { .. }
             if broken.peek().is_some() && broken.all(is_unsettled) =>
         {
-            cluster.patience(ELECTION_TIMEOUT)
+            cluster.election_timeout(ELECTION_TIMEOUT)
         }
         _ => Duration::ZERO,
     }
@@ -177,7 +184,7 @@ pub(super) fn decide(
         member.host.as_ref().is_some_and(|host| hosts.contains(host)) || is_fenced(member)
     };
     let all_of_inventory = cluster.spec.members.iter().all(|member| {
-        hosts.contains(&member.host) || seen.find(&Target::host(&member.host)).is_some_and(is_fenced)
+        hosts.contains(&member.host) || seen.find(&TargetMember::host(&member.host)).is_some_and(is_fenced)
     });
     let line = seen.members_line(Instant::now());
     let yes = |why: String, whole: bool| Approval {
@@ -213,7 +220,7 @@ pub(super) fn decide(
             return Ok(yes("all voters stop, as requested".into(), true));
         }
         // these voters were added but have never started, so the cluster does not use them yet
-        if going().next().is_some() && going().all(|voter| voter.condition == Condition::Unstarted) {
+        if going().next().is_some() && going().all(|voter| voter.condition == MemberCondition::Unstarted) {
             return Ok(yes("these members have never started".into(), false));
         }
     }
@@ -221,15 +228,17 @@ pub(super) fn decide(
     policy.allow_degraded = true;
     let step = match (intent, hosts) {
         // in a cluster of two voters there is no quorum without this member, but the inventory may allow the outage
-        (Intent::Restart, [host]) if policy.allow_outage && seen.find(&Target::host(host)).is_some() => {
-            Step::Restart(Target::host(host))
+        (Intent::Restart, [host])
+            if policy.allow_outage && seen.find(&TargetMember::host(host)).is_some() =>
+        {
+            ClusterChange::Restart(TargetMember::host(host))
         }
-        (Intent::Stop, [host]) if policy.allow_outage && seen.find(&Target::host(host)).is_some() => {
-            Step::Stop(Target::host(host))
+        (Intent::Stop, [host]) if policy.allow_outage && seen.find(&TargetMember::host(host)).is_some() => {
+            ClusterChange::Stop(TargetMember::host(host))
         }
-        _ => Step::Purge { hosts: hosts.to_vec() },
+        _ => ClusterChange::Purge { hosts: hosts.to_vec() },
     };
-    let verdict = may(&step, seen, claims, &policy, Instant::now()).map_err(|mut refusal| {
+    let verdict = check_step(&step, seen, claims, &policy, Instant::now()).map_err(|mut refusal| {
         refusal.step = intent.describe(hosts);
         if intent != Intent::Purge {
             refusal.way_out.retain(|line| !line.contains("etcdctl member remove"));
@@ -243,7 +252,7 @@ pub(super) fn decide(
     let mut why =
         vec![format!("{} of {} voters stay healthy, needed: {}", tally.healthy, tally.voters, tally.need)];
     why.push(format!("members: {line}"));
-    let is_shown = |note: &&Note| !matches!(note, Note::StillListed(_) | Note::Overridden(_));
+    let is_shown = |note: &&GrantNote| !matches!(note, GrantNote::StillListed(_) | GrantNote::Overridden(_));
     why.extend(verdict.notes.iter().filter(is_shown).map(ToString::to_string));
     Ok(Approval { why, whole: false, overridden: verdict.overridden().cloned() })
 }

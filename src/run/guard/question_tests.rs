@@ -1,9 +1,9 @@
 use super::*;
 use crate::run::guard::cluster::Pki;
 use quorate_etcd::endpoint::Scheme;
-use quorate_etcd::observation::{Status, View};
+use quorate_etcd::observation::{ListAgreement, StatusResponse};
 use quorate_etcd::observe::{ClusterSpec, SpecMember};
-use quorate_etcd::{ClusterId, Endpoint, MemberId, Policy, Role, SeenMember};
+use quorate_etcd::{ClusterId, Endpoint, GuardPolicy, MemberId, MemberRole, SeenMember};
 
 fn cluster(hosts: &[&str]) -> Cluster {
     let member = |host: &&str| SpecMember {
@@ -17,7 +17,7 @@ fn cluster(hosts: &[&str]) -> Cluster {
         fenced: Vec::new(),
         spec: ClusterSpec { name: "etcd".into(), members: hosts.iter().map(member).collect() },
         units: Vec::new(),
-        policy: Policy::default(),
+        policy: GuardPolicy::default(),
         pki: Pki { ca: "/ca".into(), cert: "/cert".into(), key: "/key".into() },
         election: crate::run::guard::cluster::ELECTION,
     }
@@ -33,22 +33,22 @@ pub(in crate::run::guard) fn seen(words: &str) -> Observation {
             let (host, rest) = word.split_at(1);
             let (role, state) = rest.split_at(1);
             let role = match role {
-                "v" => Role::Voter,
-                "l" => Role::Learner,
-                _ => Role::Unlisted,
+                "v" => MemberRole::Voter,
+                "l" => MemberRole::Learner,
+                _ => MemberRole::Unlisted,
             };
             let condition = match state {
-                "+" => Condition::Healthy,
-                "-" => Condition::Down,
-                "?" => Condition::Unreachable("no answer".into()),
-                "j" => Condition::Joining,
-                "e" => Condition::NotServing("no leader".into()),
-                _ => Condition::Unstarted,
+                "+" => MemberCondition::Healthy,
+                "-" => MemberCondition::Down,
+                "?" => MemberCondition::Unreachable("no answer".into()),
+                "j" => MemberCondition::Joining,
+                "e" => MemberCondition::NotServing("no leader".into()),
+                _ => MemberCondition::Unstarted,
             };
             let id = MemberId::new(at as u64 + 1);
-            let healthy = condition == Condition::Healthy;
-            let answers = healthy || matches!(condition, Condition::NotServing(_));
-            let status = Status {
+            let healthy = condition == MemberCondition::Healthy;
+            let answers = healthy || matches!(condition, MemberCondition::NotServing(_));
+            let status = StatusResponse {
                 id,
                 cluster: ClusterId::new(9),
                 leader: Some(MemberId::new(1)),
@@ -60,13 +60,13 @@ pub(in crate::run::guard) fn seen(words: &str) -> Observation {
                 db_size: 1,
                 db_in_use: 1,
                 db_quota: None,
-                learner: role == Role::Learner,
+                learner: role == MemberRole::Learner,
                 errors: Vec::new(),
                 took: std::time::Duration::ZERO,
             };
             SeenMember {
                 host: Some(host.to_owned()),
-                id: (role != Role::Unlisted).then_some(id),
+                id: (role != MemberRole::Unlisted).then_some(id),
                 name: host.to_owned(),
                 peer_urls: Vec::new(),
                 client_urls: Vec::new(),
@@ -79,12 +79,12 @@ pub(in crate::run::guard) fn seen(words: &str) -> Observation {
             }
         })
         .collect();
-    let voters = members.iter().filter(|m| m.role == Role::Voter).count();
-    let by = members.iter().filter(|m| m.role == Role::Voter && m.status.is_some()).count();
+    let voters = members.iter().filter(|m| m.role == MemberRole::Voter).count();
+    let by = members.iter().filter(|m| m.role == MemberRole::Voter && m.status.is_some()).count();
     let view = match (by, voters) {
-        (0, _) => View::Missing,
-        (by, of) if by > of / 2 => View::Agreed { by, of },
-        (by, of) => View::Partial { by, of },
+        (0, _) => ListAgreement::Missing,
+        (by, of) if by > of / 2 => ListAgreement::Agreed { by, of },
+        (by, of) => ListAgreement::Partial { by, of },
     };
     Observation {
         cluster: "etcd".into(),

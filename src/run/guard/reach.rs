@@ -1,7 +1,7 @@
 //! Connections to a cluster: directly from the controller, or through helpers on its hosts.
 //!
 //! In: a cluster, and the hosts whose helpers can forward connections. Out: an [`Access`] for `quorate_etcd`, and the
-//! observations that [`Reach::look`] makes with it.
+//! observations that [`ClusterConnections::observe`] makes with it.
 //!
 //! **Invariant:** a refused connection proves that nothing listens only after the member's host was queried, too (if
 //! its helper runs), because a firewall between the controller and the cluster may also refuse connections. An address
@@ -16,7 +16,7 @@ use futures::future::BoxFuture;
 use quorate_etcd::endpoint::{Address, Scheme};
 use quorate_etcd::observe::ClusterSpec;
 use quorate_etcd::tls::ClientIdentity;
-use quorate_etcd::{Access, BoxStream, Condition, Dialer, Endpoint, Observation, SeenMember, observe};
+use quorate_etcd::{Access, BoxStream, Dialer, Endpoint, MemberCondition, Observation, SeenMember, observe};
 use std::collections::HashMap;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -33,7 +33,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(10);
 
 /// The helper on the host where a step will run.
 #[derive(Clone)]
-pub(crate) struct Through {
+pub(crate) struct HelperRoute {
     /// The host.
     pub(crate) target: Target,
     /// The privilege escalation of the step.
@@ -42,16 +42,16 @@ pub(crate) struct Through {
     start: Arc<AtomicBool>,
 }
 
-impl Through {
+impl HelperRoute {
     /// Uses the helper of a step with this target.
     pub(crate) fn new(target: Target, become_: Option<Become>) -> Self {
-        Through { target, become_, start: Arc::new(AtomicBool::new(true)) }
+        HelperRoute { target, become_, start: Arc::new(AtomicBool::new(true)) }
     }
 }
 
 /// The connections to a cluster.
 #[derive(Clone)]
-pub(crate) struct Reach {
+pub(crate) struct ClusterConnections {
     /// The members.
     pub(crate) spec: ClusterSpec,
     /// How to connect to them.
@@ -61,14 +61,14 @@ pub(crate) struct Reach {
     starts: Option<Arc<AtomicBool>>,
 }
 
-impl Reach {
+impl ClusterConnections {
     /// Prepares the connections to a cluster.
-    pub(crate) fn new(context: &GuardContext, cluster: &Cluster, through: Option<Through>) -> Self {
+    pub(crate) fn new(context: &GuardContext, cluster: &Cluster, through: Option<HelperRoute>) -> Self {
         let tls = |member: &quorate_etcd::observe::SpecMember| member.client.scheme() == Scheme::Https;
         let plain = !cluster.spec.members.is_empty() && !cluster.spec.members.iter().any(tls);
         let (identity, trouble) = if plain { (None, None) } else { identity(&cluster.pki) };
         let starts = through.as_ref().map(|through| through.start.clone());
-        Reach {
+        ClusterConnections {
             spec: cluster.spec.clone(),
             access: access(context, &cluster.spec, identity, through),
             trouble,
@@ -97,13 +97,14 @@ impl Reach {
 
     /// Whether the cluster seems to have no quorum only because the controller lacks valid credentials.
     pub(crate) fn lacks_credentials(&self, seen: &Observation) -> bool {
-        let refuses =
-            |member: &SeenMember| matches!(member.condition, Condition::Tls(_) | Condition::Denied(_));
+        let refuses = |member: &SeenMember| {
+            matches!(member.condition, MemberCondition::Tls(_) | MemberCondition::Denied(_))
+        };
         !seen.commits() && (self.trouble.is_some() || seen.members.iter().any(refuses))
     }
 
     /// Observes the cluster. If there is no client certificate, plain `http` is tried first.
-    pub(crate) async fn look(&mut self) -> Observation {
+    pub(crate) async fn observe(&mut self) -> Observation {
         if self.access.identity.is_none()
             && self.spec.members.iter().any(|m| m.client.scheme() == Scheme::Https)
         {
@@ -139,9 +140,9 @@ pub(crate) fn access(
     context: &GuardContext,
     spec: &ClusterSpec,
     identity: Option<ClientIdentity>,
-    through: Option<Through>,
+    through: Option<HelperRoute>,
 ) -> Access {
-    access_by(context, spec, identity, through, context.run.guard.memory())
+    access_by(context, spec, identity, through, context.run.guard.failed_attempts())
 }
 
 /// The same, but failed attempts are not shared with the rest of the run.
@@ -157,7 +158,7 @@ fn access_by(
     context: &GuardContext,
     spec: &ClusterSpec,
     identity: Option<ClientIdentity>,
-    through: Option<Through>,
+    through: Option<HelperRoute>,
     memory: Arc<FailedAttempts>,
 ) -> Access {
     let through = through.filter(|through| through.target.kind != ConnectionKind::Local);
@@ -186,18 +187,29 @@ fn access_by(
     Access { dialers, ..Access::direct(identity) }
 }
 
+/// Why a file of the operator's identity cannot be used.
+#[derive(Debug, thiserror::Error)]
+enum IdentityFileError {
+    #[error("{}: {}", .0.display(), crate::os::plain_io(.1))]
+    Read(std::path::PathBuf, io::Error),
+    #[error("{path}: {1}", path = .0.display())]
+    Content(std::path::PathBuf, quorate_etcd::tls::IdentityError),
+}
+
 /// Loads the CA, certificate and key. Returns nothing and the reason if this fails.
 pub(crate) fn identity(pki: &Pki) -> (Option<ClientIdentity>, Option<String>) {
     let read = |path: &std::path::Path| {
-        std::fs::read(path).map_err(|error| format!("{}: {}", path.display(), crate::os::plain_io(&error)))
+        std::fs::read(path).map_err(|error| IdentityFileError::Read(path.to_owned(), error))
     };
-    let made = || -> Result<ClientIdentity, String> {
+    let made = || -> Result<ClientIdentity, IdentityFileError> {
         let ca = read(&pki.ca)?;
         if !pki.cert.exists() && !pki.key.exists() {
-            return ClientIdentity::trust_only(&ca).map_err(|error| format!("{}: {error}", pki.ca.display()));
+            return ClientIdentity::trust_only(&ca)
+                .map_err(|error| IdentityFileError::Content(pki.ca.clone(), error));
         }
         let (cert, key) = (read(&pki.cert)?, Zeroizing::new(read(&pki.key)?));
-        ClientIdentity::new(&ca, &cert, key).map_err(|error| format!("{}: {error}", pki.cert.display()))
+        ClientIdentity::new(&ca, &cert, key)
+            .map_err(|error| IdentityFileError::Content(pki.cert.clone(), error))
     };
     match made() {
         Ok(identity) => (Some(identity), None),
@@ -269,7 +281,7 @@ struct FromStepHost {
     name: String,
     /// The address of this host as a member.
     own: Option<String>,
-    through: Through,
+    through: HelperRoute,
     context: GuardContext,
     memory: Arc<FailedAttempts>,
 }

@@ -6,9 +6,9 @@
 //! **Invariant:** no variable is looked up unless the module and its arguments show that they may concern a member. So
 //! for all other tasks, this costs only string comparisons.
 
-pub(super) use super::shell::Kind;
+pub(super) use super::shell::DetectedEffect;
 use super::shell::{self, DetectedAction};
-pub(super) use super::shell::{Subject, Which};
+pub(super) use super::shell::{PodSelection, Subject};
 use crate::run::actions::ActionCall;
 use quorate_value::{Dict, Value, str_of};
 
@@ -35,8 +35,10 @@ pub(super) fn of_module(module: &str, args: &Dict) -> Vec<DetectedAction> {
             path.map(|path| vec![DetectedAction::path(&path)]).unwrap_or_default()
         }
         // the module waits until the host is up again
-        "reboot" => vec![DetectedAction { returns_early: false, ..DetectedAction::host(Kind::Restart) }],
-        "community.general.shutdown" => vec![DetectedAction::host(Kind::Stop)],
+        "reboot" => {
+            vec![DetectedAction { returns_early: false, ..DetectedAction::host(DetectedEffect::Restart) }]
+        }
+        "community.general.shutdown" => vec![DetectedAction::host(DetectedEffect::Stop)],
         _ => Vec::new(),
     }
 }
@@ -45,9 +47,9 @@ fn service(args: &Dict) -> Vec<DetectedAction> {
     let text =
         |names: &[&str]| names.iter().find_map(|name| args.get(name)).filter(|v| !v.is_null()).map(str_of);
     let kind = match text(&["state"]).as_deref() {
-        Some("stopped") => Kind::Stop,
-        Some("restarted") => Kind::Restart,
-        Some("started") => Kind::Start,
+        Some("stopped") => DetectedEffect::Stop,
+        Some("restarted") => DetectedEffect::Restart,
+        Some("started") => DetectedEffect::Start,
         _ => return Vec::new(),
     };
     if text(&["scope"]).is_some_and(|scope| scope != "system") {
@@ -63,9 +65,9 @@ fn service(args: &Dict) -> Vec<DetectedAction> {
 /// The actions of `etcd_service`, for any runtime.
 fn member_process(args: &Dict) -> Vec<DetectedAction> {
     let kind = match args.get("state").map(str_of).as_deref() {
-        Some("stopped" | "absent") => Kind::Stop,
-        Some("restarted") => Kind::Restart,
-        Some("started") => Kind::Start,
+        Some("stopped" | "absent") => DetectedEffect::Stop,
+        Some("restarted") => DetectedEffect::Restart,
+        Some("started") => DetectedEffect::Start,
         _ => return Vec::new(),
     };
     // with containers, the process exists before etcd is healthy
@@ -94,7 +96,7 @@ fn package(args: &Dict) -> Vec<DetectedAction> {
     let state = text("state");
     if matches!(state.as_deref(), Some("absent" | "removed" | "purged")) {
         let hit = names.any(shell::is_server_package);
-        return if hit { vec![DetectedAction::unit(Kind::Stop, "etcd")] } else { Vec::new() };
+        return if hit { vec![DetectedAction::unit(DetectedEffect::Stop, "etcd")] } else { Vec::new() };
     }
     let refreshed = flag("update_cache") || flag("update-cache");
     if text("upgrade").is_some_and(|how| !matches!(how.to_lowercase().as_str(), "no" | "false" | "")) {
@@ -145,12 +147,14 @@ pub(super) fn combined_action(
             None => action.clone(),
             // whether packages contain a new etcd has to be checked on the host, so other actions take precedence
             Some(before) if matches!(action.subject, Subject::Packages(_)) => before,
-            Some(before) if matches!(before.subject, Subject::Packages(_)) && action.kind != Kind::Start => {
+            Some(before)
+                if matches!(before.subject, Subject::Packages(_)) && action.kind != DetectedEffect::Start =>
+            {
                 action.clone()
             }
             // stopping and starting is a restart
-            Some(before) if action.kind == Kind::Start && before.kind != Kind::Start => {
-                DetectedAction { kind: Kind::Restart, ..before }
+            Some(before) if action.kind == DetectedEffect::Start && before.kind != DetectedEffect::Start => {
+                DetectedAction { kind: DetectedEffect::Restart, ..before }
             }
             Some(before) if before.subject == Subject::Host => before,
             Some(before) => DetectedAction {
@@ -220,7 +224,7 @@ mod tests {
     use super::*;
     use quorate_value::dict;
 
-    fn kind(module: &str, args: Dict, unit: &str) -> Option<(Kind, bool)> {
+    fn kind(module: &str, args: Dict, unit: &str) -> Option<(DetectedEffect, bool)> {
         combined_action(&of_module(module, &args), &[unit.into()], &["/data/etcd".into()])
             .map(|action| (action.kind, action.returns_early))
     }
@@ -229,63 +233,63 @@ mod tests {
     fn which_tasks_are_guarded() {
         let raw = |text: &str| dict! {"_raw_params" => text};
         #[rustfmt::skip] // read in columns
-        let cases: Vec<(&str, Dict, Option<(Kind, bool)>)> = vec![
-            ("systemd_service", dict! {"name" => "etcd", "state" => "restarted"},            Some((Kind::Restart, false))),
-            ("systemd_service", dict! {"name" => "etcd", "state" => "restarted", "no_block" => true}, Some((Kind::Restart, true))),
-            ("systemd",         dict! {"unit" => "etcd.service", "state" => "stopped"},      Some((Kind::Stop, false))),
-            ("service",         dict! {"name" => "etcd", "state" => "stopped"},              Some((Kind::Stop, false))),
-            ("service",         dict! {"name" => "etcd@b", "state" => "stopped"},            Some((Kind::Stop, false))),
-            ("sysvinit",        dict! {"name" => "etcd", "state" => "restarted"},            Some((Kind::Restart, false))),
-            ("service",         dict! {"name" => "etcd", "state" => "started"},              Some((Kind::Start, false))),
+        let cases: Vec<(&str, Dict, Option<(DetectedEffect, bool)>)> = vec![
+            ("systemd_service", dict! {"name" => "etcd", "state" => "restarted"},            Some((DetectedEffect::Restart, false))),
+            ("systemd_service", dict! {"name" => "etcd", "state" => "restarted", "no_block" => true}, Some((DetectedEffect::Restart, true))),
+            ("systemd",         dict! {"unit" => "etcd.service", "state" => "stopped"},      Some((DetectedEffect::Stop, false))),
+            ("service",         dict! {"name" => "etcd", "state" => "stopped"},              Some((DetectedEffect::Stop, false))),
+            ("service",         dict! {"name" => "etcd@b", "state" => "stopped"},            Some((DetectedEffect::Stop, false))),
+            ("sysvinit",        dict! {"name" => "etcd", "state" => "restarted"},            Some((DetectedEffect::Restart, false))),
+            ("service",         dict! {"name" => "etcd", "state" => "started"},              Some((DetectedEffect::Start, false))),
             ("service",         dict! {"name" => "etcd", "state" => "reloaded"},             None),
             ("service",         dict! {"name" => "etcd", "enabled" => false},                None),
             ("service",         dict! {"name" => "patroni", "state" => "restarted"},         None),
             ("service",         dict! {"name" => "etcd3", "state" => "restarted"},           None),
             ("systemd",         dict! {"name" => "etcd", "state" => "stopped", "scope" => "user"}, None),
             ("systemd",         dict! {"daemon_reload" => true},                             None),
-            ("command",         raw("systemctl restart etcd"),                               Some((Kind::Restart, false))),
-            ("shell",           raw("systemctl stop etcd; mv a b; systemctl start etcd"),    Some((Kind::Restart, false))),
-            ("shell",           raw("systemctl restart etcd; systemctl stop etcd"),          Some((Kind::Stop, false))),
-            ("raw",             raw("systemctl --no-block restart etcd"),                    Some((Kind::Restart, true))),
-            ("command",         dict! {"argv" => Value::list([Value::from("systemctl"), Value::from("stop"), Value::from("etcd")])}, Some((Kind::Stop, false))),
-            ("command",         dict! {"cmd" => "reboot"},                                   Some((Kind::Restart, true))),
-            ("command",         raw("systemctl restart 'etcd*'"),                            Some((Kind::Restart, false))),
+            ("command",         raw("systemctl restart etcd"),                               Some((DetectedEffect::Restart, false))),
+            ("shell",           raw("systemctl stop etcd; mv a b; systemctl start etcd"),    Some((DetectedEffect::Restart, false))),
+            ("shell",           raw("systemctl restart etcd; systemctl stop etcd"),          Some((DetectedEffect::Stop, false))),
+            ("raw",             raw("systemctl --no-block restart etcd"),                    Some((DetectedEffect::Restart, true))),
+            ("command",         dict! {"argv" => Value::list([Value::from("systemctl"), Value::from("stop"), Value::from("etcd")])}, Some((DetectedEffect::Stop, false))),
+            ("command",         dict! {"cmd" => "reboot"},                                   Some((DetectedEffect::Restart, true))),
+            ("command",         raw("systemctl restart 'etcd*'"),                            Some((DetectedEffect::Restart, false))),
             ("command",         raw("systemctl stop 'pat*'"),                                None),
             ("command",         raw("etcdctl member remove 1"),                              None),
             ("command",         raw("uptime"),                                               None),
-            ("reboot",          Dict::new(),                                                 Some((Kind::Restart, false))),
+            ("reboot",          Dict::new(),                                                 Some((DetectedEffect::Restart, false))),
             ("copy",            dict! {"dest" => "/etc/etcd/etcd.conf"},                     None),
-            ("apt",             dict! {"name" => "etcd-server", "state" => "absent"},        Some((Kind::Stop, false))),
-            ("package",         dict! {"name" => "curl, etcd", "state" => "absent"},         Some((Kind::Stop, false))),
+            ("apt",             dict! {"name" => "etcd-server", "state" => "absent"},        Some((DetectedEffect::Stop, false))),
+            ("package",         dict! {"name" => "curl, etcd", "state" => "absent"},         Some((DetectedEffect::Stop, false))),
             ("apt",             dict! {"name" => "etcd-client", "state" => "absent"},        None),
             ("apt",             dict! {"name" => "etcd-server", "state" => "present"},       None),
-            ("apt",             dict! {"name" => "etcd-server=3.5.16-4"},                    Some((Kind::Restart, false))),
-            ("apt",             dict! {"name" => "etcd-server", "state" => "latest"},        Some((Kind::Restart, false))),
+            ("apt",             dict! {"name" => "etcd-server=3.5.16-4"},                    Some((DetectedEffect::Restart, false))),
+            ("apt",             dict! {"name" => "etcd-server", "state" => "latest"},        Some((DetectedEffect::Restart, false))),
             ("apt",             dict! {"name" => "curl", "state" => "latest"},               None),
-            ("apt",             dict! {"upgrade" => "dist", "update_cache" => true},         Some((Kind::Restart, false))),
+            ("apt",             dict! {"upgrade" => "dist", "update_cache" => true},         Some((DetectedEffect::Restart, false))),
             ("apt",             dict! {"upgrade" => "no", "update_cache" => true},           None),
-            ("apt",             dict! {"deb" => "/tmp/etcd-server_3.5.16-4_amd64.deb"},      Some((Kind::Restart, false))),
-            ("dnf",             dict! {"name" => "*", "state" => "latest"},                  Some((Kind::Restart, false))),
-            ("package",         dict! {"name" => Value::list([Value::from("curl"), Value::from("etcd")]), "state" => "latest"}, Some((Kind::Restart, false))),
-            ("file",            dict! {"path" => "/data/etcd", "state" => "absent"},         Some((Kind::Stop, false))),
-            ("file",            dict! {"path" => "/data", "state" => "absent"},              Some((Kind::Stop, false))),
-            ("file",            dict! {"path" => "/data/etcd/member", "state" => "absent"},  Some((Kind::Stop, false))),
+            ("apt",             dict! {"deb" => "/tmp/etcd-server_3.5.16-4_amd64.deb"},      Some((DetectedEffect::Restart, false))),
+            ("dnf",             dict! {"name" => "*", "state" => "latest"},                  Some((DetectedEffect::Restart, false))),
+            ("package",         dict! {"name" => Value::list([Value::from("curl"), Value::from("etcd")]), "state" => "latest"}, Some((DetectedEffect::Restart, false))),
+            ("file",            dict! {"path" => "/data/etcd", "state" => "absent"},         Some((DetectedEffect::Stop, false))),
+            ("file",            dict! {"path" => "/data", "state" => "absent"},              Some((DetectedEffect::Stop, false))),
+            ("file",            dict! {"path" => "/data/etcd/member", "state" => "absent"},  Some((DetectedEffect::Stop, false))),
             ("file",            dict! {"path" => "/data/etcd/old.log", "state" => "absent"}, None),
             ("file",            dict! {"path" => "/data/etcd2", "state" => "absent"},        None),
             ("file",            dict! {"path" => "/data/etcd", "state" => "directory"},      None),
-            ("shell",           raw("rm -rf /data/etcd/*"),                                  Some((Kind::Stop, false))),
+            ("shell",           raw("rm -rf /data/etcd/*"),                                  Some((DetectedEffect::Stop, false))),
             ("shell",           raw("rm -rf /tmp/build"),                                    None),
-            ("shell",           raw("mv /data/etcd /data/old"),                              Some((Kind::Stop, false))),
-            ("command",         raw("podman stop -t 5 etcd"),                                Some((Kind::Stop, false))),
-            ("command",         raw("docker rm -f etcd-10"),                                 Some((Kind::Stop, false))),
+            ("shell",           raw("mv /data/etcd /data/old"),                              Some((DetectedEffect::Stop, false))),
+            ("command",         raw("podman stop -t 5 etcd"),                                Some((DetectedEffect::Stop, false))),
+            ("command",         raw("docker rm -f etcd-10"),                                 Some((DetectedEffect::Stop, false))),
             ("command",         raw("docker stop etcd-rolling-snapshots"),                   None),
             ("command",         raw("podman rm etcd-old"),                                   None),
             ("command",         raw("podman stop web"),                                      None),
-            ("etcd_service",    dict! {"state" => "stopped"},                                Some((Kind::Stop, false))),
-            ("etcd_service",    dict! {"state" => "restarted", "no_block" => true},          Some((Kind::Restart, true))),
+            ("etcd_service",    dict! {"state" => "stopped"},                                Some((DetectedEffect::Stop, false))),
+            ("etcd_service",    dict! {"state" => "restarted", "no_block" => true},          Some((DetectedEffect::Restart, true))),
             ("etcd_service",    dict! {"state" => "stopped", "process" => dict! {"runtime" => "podman", "name" => "etcd-force"}}, None),
-            ("etcd_service",    dict! {"state" => "stopped", "process" => dict! {"runtime" => "docker", "name" => "etcd"}}, Some((Kind::Stop, false))),
-            ("etcd_service",    dict! {"state" => "started"},                                Some((Kind::Start, false))),
+            ("etcd_service",    dict! {"state" => "stopped", "process" => dict! {"runtime" => "docker", "name" => "etcd"}}, Some((DetectedEffect::Stop, false))),
+            ("etcd_service",    dict! {"state" => "started"},                                Some((DetectedEffect::Start, false))),
         ];
         for (module, args, expected) in cases {
             assert_eq!(kind(module, args.clone(), "etcd"), expected, "{module} {args:?}");
@@ -311,11 +315,15 @@ mod tests {
             )
             .map(|action| action.kind)
         };
-        assert_eq!(kind("docker stop store"), Some(Kind::Stop), "a container of another name");
-        assert_eq!(kind("systemctl restart docker"), Some(Kind::Restart), "it takes its containers along");
+        assert_eq!(kind("docker stop store"), Some(DetectedEffect::Stop), "a container of another name");
+        assert_eq!(
+            kind("systemctl restart docker"),
+            Some(DetectedEffect::Restart),
+            "it takes its containers along"
+        );
         assert_eq!(kind("systemctl restart docker.socket"), None);
-        assert_eq!(kind("mv /k/etcd.yaml /root/"), Some(Kind::Stop), "a static pod's manifest");
-        assert_eq!(kind("rm -f /k/etcd.yaml"), Some(Kind::Stop));
+        assert_eq!(kind("mv /k/etcd.yaml /root/"), Some(DetectedEffect::Stop), "a static pod's manifest");
+        assert_eq!(kind("rm -f /k/etcd.yaml"), Some(DetectedEffect::Stop));
         assert_eq!(kind("cp /k/etcd.yaml /root/"), None);
     }
 

@@ -6,15 +6,17 @@
 //! **Invariant:** if a permit is dropped without this check, no further step on its cluster is allowed, because the
 //! effect of the step is unknown.
 
-use super::reach::Reach;
-use super::recognise::Kind;
+use super::reach::ClusterConnections;
+use super::recognise::DetectedEffect;
 use super::shell::DetectedAction;
 use super::{ClusterLock, GuardState, POLL_INTERVAL, record};
 use crate::report::Event;
 use crate::run::actions::ActionCall;
-use crate::run::task::{Effect, Failure};
-use quorate_etcd::settle::Expected;
-use quorate_etcd::{Claim, MemberId, Observation, Presence, Role, Target, Timing, wait_settled};
+use crate::run::task::{PlayEffect, TaskFailure};
+use quorate_etcd::settle::ExpectedState;
+use quorate_etcd::{
+    Claim, IdleConnection, MemberId, MemberRole, Observation, SettleTiming, TargetMember, wait_settled,
+};
 use quorate_value::{Dict, Value};
 use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
@@ -33,13 +35,13 @@ const UNPROMISED_RETURN_TIMEOUT: Duration = Duration::from_secs(15);
 /// Permission to stop a member.
 pub struct Permit {
     pub(super) overridden: Option<Dict>,
-    pub(super) watch: Option<Watch>,
+    pub(super) watch: Option<StoppedMember>,
 }
 
 /// What to wait for after a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Afterwards {
-    kind: Kind,
+pub(super) struct SettleCondition {
+    kind: DetectedEffect,
     /// The step may return before it takes effect.
     returns_early: bool,
     /// The step takes effect at a later time.
@@ -49,46 +51,46 @@ pub(super) struct Afterwards {
     may_not_return: bool,
 }
 
-impl Afterwards {
+impl SettleCondition {
     pub(super) fn of(action: &DetectedAction, is_async: bool, overridden: bool, keeps_quorum: bool) -> Self {
-        Afterwards {
+        SettleCondition {
             kind: action.kind,
-            returns_early: action.returns_early || is_async || action.kind == Kind::Kill,
+            returns_early: action.returns_early || is_async || action.kind == DetectedEffect::Kill,
             is_scheduled: action.is_scheduled,
             may_not_return: overridden && !keeps_quorum,
         }
     }
 
     /// Opens a connection before the step, if only such a connection can show whether the step has taken effect.
-    pub(super) async fn presence(self, reach: &Reach, host: &str) -> Option<Presence> {
+    pub(super) async fn presence(self, reach: &ClusterConnections, host: &str) -> Option<IdleConnection> {
         let member =
             reach.spec.members.iter().find(|member| member.host == host).filter(|_| self.returns_early)?;
-        Presence::of(&member.client, &reach.access).await.ok()
+        IdleConnection::of(&member.client, &reach.access).await.ok()
     }
 }
 
 /// The member that a step stops, and what is needed to check it afterwards.
-pub(super) struct Watch {
+pub(super) struct StoppedMember {
     #[expect(dead_code, reason = "held, not read: the lock is released when this is dropped")]
     pub(super) held_lock: tokio::sync::OwnedMutexGuard<()>,
     pub(super) shared: Arc<GuardState>,
     pub(super) cluster_lock: Arc<ClusterLock>,
-    pub(super) reach: Reach,
+    pub(super) reach: ClusterConnections,
     pub(super) claim: Claim,
     pub(super) host: String,
     /// The step, for messages.
     pub(super) step: String,
     pub(super) id: Option<MemberId>,
-    pub(super) role: Role,
+    pub(super) role: MemberRole,
     pub(super) max_lag: u64,
     /// The run that receives the observations, and the name of the cluster.
     pub(super) run: Arc<crate::run::Run>,
     pub(super) cluster: String,
     /// Size of the member's database in bytes.
     pub(super) db_size: u64,
-    pub(super) afterwards: Afterwards,
+    pub(super) afterwards: SettleCondition,
     /// A connection from before the step.
-    pub(super) presence: Option<Presence>,
+    pub(super) presence: Option<IdleConnection>,
 }
 
 impl Drop for Permit {
@@ -100,7 +102,15 @@ impl Drop for Permit {
     }
 }
 
-impl Watch {
+/// A member did not come back in time.
+#[derive(Debug, thiserror::Error)]
+#[error("not healthy again after {} s: {missing}", waited.as_secs())]
+struct NotHealthy {
+    missing: quorate_etcd::settle::UnmetCondition,
+    waited: Duration,
+}
+
+impl StoppedMember {
     fn release(self) {
         self.shared.held.lock().unwrap_or_else(PoisonError::into_inner).retain(|claim| *claim != self.claim);
         let mut state = self.cluster_lock.state();
@@ -110,19 +120,19 @@ impl Watch {
     }
 
     async fn look(&mut self) -> Observation {
-        let seen = self.reach.look().await;
+        let seen = self.reach.observe().await;
         let mut state = self.cluster_lock.state();
         let seen = match &state.seen {
-            Some(before) => seen.remembering(before),
+            Some(before) => seen.with_earlier_answers(before),
             None => seen,
         };
         state.seen = Some(seen.clone());
-        self.run.saw(&self.cluster, &seen, self.max_lag);
+        self.run.record_cluster(&self.cluster, &seen, self.max_lag);
         seen
     }
 
     fn serves(&self, seen: &Observation) -> bool {
-        seen.find(&Target::host(&self.host)).is_some_and(|member| member.serves(self.max_lag))
+        seen.find(&TargetMember::host(&self.host)).is_some_and(|member| member.serves(self.max_lag))
     }
 
     /// Waits until the member is no longer healthy. Returns false if it still is after this time.
@@ -154,18 +164,20 @@ impl Watch {
         &mut self,
         limit: Option<Duration>,
         emit: impl Fn(String),
-    ) -> Result<(), String> {
+    ) -> Result<(), NotHealthy> {
         let expected = match self.role {
-            Role::Learner => Expected::learner(Target::host(&self.host), self.id),
-            Role::Voter | Role::Unlisted => Expected::voter(Target::host(&self.host), self.id),
+            MemberRole::Learner => ExpectedState::learner(TargetMember::host(&self.host), self.id),
+            MemberRole::Voter | MemberRole::Unlisted => {
+                ExpectedState::voter(TargetMember::host(&self.host), self.id)
+            }
         };
-        let mut timing = Timing::for_database(self.db_size);
+        let mut timing = SettleTiming::for_database(self.db_size);
         timing.settle = Duration::ZERO; // this wait is part of the next step
         timing.deadline = limit.unwrap_or(timing.deadline);
         let began = Instant::now();
         let mut next = Duration::from_secs(5);
-        let progress = |seen: &Observation, missing: Option<&quorate_etcd::settle::Missing>| {
-            self.run.saw(&self.cluster, seen, self.max_lag);
+        let progress = |seen: &Observation, missing: Option<&quorate_etcd::settle::UnmetCondition>| {
+            self.run.record_cluster(&self.cluster, seen, self.max_lag);
             if let Some(missing) = missing.filter(|_| began.elapsed() >= next) {
                 next = began.elapsed() + Duration::from_secs(5);
                 emit(format!("{}: waiting for etcd, {} s: {missing}", self.host, began.elapsed().as_secs()));
@@ -176,14 +188,12 @@ impl Watch {
                 self.cluster_lock.state().seen = Some(seen);
                 Ok(())
             }
-            Err(missing) => {
-                Err(format!("not healthy again after {} s: {missing}", began.elapsed().as_secs()))
-            }
+            Err(missing) => Err(NotHealthy { missing, waited: began.elapsed() }),
         }
     }
 }
 
-type Outcome = Result<(Dict, Vec<Effect>), Failure>;
+type Outcome = Result<(Dict, Vec<PlayEffect>), TaskFailure>;
 
 fn truthy(outcome: &Outcome, key: &str) -> bool {
     let result = match outcome {
@@ -225,16 +235,16 @@ impl Permit {
                 );
                 result.insert("msg", message);
                 result.insert("failed", true);
-                Err(Failure { result, ..Failure::default() })
+                Err(TaskFailure { result, ..TaskFailure::default() })
             }
         }
     }
 }
 
-impl Watch {
+impl StoppedMember {
     /// Waits for the effect of the step. Returns the error if further steps must not run.
     async fn wait_for_effect(&mut self, call: &ActionCall<'_>, failed: bool) -> Option<String> {
-        let Afterwards { kind, returns_early, is_scheduled, may_not_return } = self.afterwards;
+        let SettleCondition { kind, returns_early, is_scheduled, may_not_return } = self.afterwards;
         let emit = |text: String| call.run.emit(Event::Verbose(1, text));
         if is_scheduled {
             return Some(format!(
@@ -243,7 +253,7 @@ impl Watch {
             ));
         }
         match kind {
-            Kind::Stop => {
+            DetectedEffect::Stop => {
                 if returns_early {
                     self.wait_for_old_process().await;
                 }
@@ -255,14 +265,14 @@ impl Watch {
                 }
                 None
             }
-            Kind::Kill => {
+            DetectedEffect::Kill => {
                 self.wait_for_old_process().await;
                 if let Err(why) = self.wait_until_healthy(Some(UNPROMISED_RETURN_TIMEOUT), emit).await {
                     emit(format!("{}: {why}", self.step));
                 }
                 None
             }
-            Kind::Restart | Kind::Start => {
+            DetectedEffect::Restart | DetectedEffect::Start => {
                 if returns_early {
                     self.wait_for_old_process().await;
                 }

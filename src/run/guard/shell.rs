@@ -9,7 +9,7 @@
 
 /// The effect on the subject.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum DetectedEffect {
     /// It is started.
     Start,
     /// It is restarted.
@@ -34,12 +34,12 @@ pub(crate) enum Subject {
     /// Pods, independently of the host where the command runs.
     Pods(Pods),
     /// Packages that are upgraded, which restarts their services.
-    Packages(Packages),
+    Packages(UpgradedPackages),
 }
 
 /// Packages that a task upgrades and that may run a member. Their installation scripts restart the service.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Packages {
+pub(crate) struct UpgradedPackages {
     /// The package manager updates its package index first, so the versions that the host knows now may be outdated.
     pub(crate) refreshed: bool,
     /// The task selects the version.
@@ -50,14 +50,14 @@ pub(crate) struct Packages {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Pods {
     /// The selection.
-    pub(crate) which: Which,
+    pub(crate) which: PodSelection,
     /// The namespace, if it is given.
     pub(crate) namespace: Option<String>,
 }
 
 /// A selection of pods.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Which {
+pub(crate) enum PodSelection {
     /// The pod with this name.
     Named(String),
     /// The pods of a StatefulSet from this index on.
@@ -77,13 +77,13 @@ impl Pods {
             return false;
         }
         match &self.which {
-            Which::Named(name) => name == pod,
-            Which::Set(name, from) => pod
+            PodSelection::Named(name) => name == pod,
+            PodSelection::Set(name, from) => pod
                 .strip_prefix(name.as_str())
                 .and_then(|rest| rest.strip_prefix('-'))
                 .and_then(|number| number.parse::<u64>().ok())
                 .is_some_and(|number| number >= *from),
-            Which::All | Which::Some(_) => true,
+            PodSelection::All | PodSelection::Some(_) => true,
         }
     }
 }
@@ -92,7 +92,7 @@ impl Pods {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct DetectedAction {
     /// The effect.
-    pub(crate) kind: Kind,
+    pub(crate) kind: DetectedEffect,
     /// The subject.
     pub(crate) subject: Subject,
     /// The command returns before it takes effect.
@@ -102,7 +102,7 @@ pub(crate) struct DetectedAction {
 }
 
 impl DetectedAction {
-    pub(crate) fn unit(kind: Kind, unit: &str) -> Self {
+    pub(crate) fn unit(kind: DetectedEffect, unit: &str) -> Self {
         DetectedAction {
             kind,
             subject: Subject::Unit(unit.to_owned()),
@@ -111,7 +111,7 @@ impl DetectedAction {
         }
     }
 
-    pub(crate) fn host(kind: Kind) -> Self {
+    pub(crate) fn host(kind: DetectedEffect) -> Self {
         DetectedAction { kind, subject: Subject::Host, returns_early: true, is_scheduled: false }
     }
 }
@@ -119,14 +119,14 @@ impl DetectedAction {
 impl DetectedAction {
     /// An upgrade of packages that run a member.
     pub(crate) fn upgrade(refreshed: bool, has_version: bool) -> Self {
-        let subject = Subject::Packages(Packages { refreshed, has_version });
-        DetectedAction { kind: Kind::Restart, subject, returns_early: false, is_scheduled: false }
+        let subject = Subject::Packages(UpgradedPackages { refreshed, has_version });
+        DetectedAction { kind: DetectedEffect::Restart, subject, returns_early: false, is_scheduled: false }
     }
 
     /// Deleting or moving a path, which stops a member whose data is there.
     pub(crate) fn path(path: &str) -> Self {
         DetectedAction {
-            kind: Kind::Stop,
+            kind: DetectedEffect::Stop,
             subject: Subject::Path(path.to_owned()),
             returns_early: false,
             is_scheduled: false,
@@ -411,20 +411,24 @@ fn command(words: &[String], mentions: bool, depth: usize, detected: &mut Vec<De
             let names = rest.iter().filter(|word| !word.starts_with('-'));
             let hit = names.filter(|word| word.contains("etcd") && !word.contains("etcdctl")).count() > 0;
             if hit && !harmless {
-                detected.push(DetectedAction::unit(Kind::Kill, "etcd"));
+                detected.push(DetectedAction::unit(DetectedEffect::Kill, "etcd"));
             }
         }
         "kill" => {
             let harmless = rest.iter().any(|word| matches!(word.as_str(), "-0" | "-l" | "-L"));
             if !harmless && rest.iter().any(|word| word.starts_with("$(") && mentions_etcd(word)) {
-                detected.push(DetectedAction::unit(Kind::Kill, "etcd"));
+                detected.push(DetectedAction::unit(DetectedEffect::Kill, "etcd"));
             }
         }
         name @ ("reboot" | "poweroff" | "halt") => {
             if !rest.iter().any(|word| matches!(word.as_str(), "-w" | "--wtmp-only" | "--help")) {
                 let restarts = name == "reboot"
                     && !rest.iter().any(|word| matches!(word.as_str(), "-p" | "--poweroff" | "--halt"));
-                detected.push(DetectedAction::host(if restarts { Kind::Restart } else { Kind::Stop }));
+                detected.push(DetectedAction::host(if restarts {
+                    DetectedEffect::Restart
+                } else {
+                    DetectedEffect::Stop
+                }));
             }
         }
         "rm" => remove(rest, detected),
@@ -447,8 +451,8 @@ fn command(words: &[String], mentions: bool, depth: usize, detected: &mut Vec<De
         }
         "shutdown" => shutdown(rest, detected),
         "init" | "telinit" => match rest.first().map(String::as_str) {
-            Some("0" | "1") => detected.push(DetectedAction::host(Kind::Stop)),
-            Some("6") => detected.push(DetectedAction::host(Kind::Restart)),
+            Some("0" | "1") => detected.push(DetectedAction::host(DetectedEffect::Stop)),
+            Some("6") => detected.push(DetectedAction::host(DetectedEffect::Restart)),
             _ => {}
         },
         _ => {}
@@ -513,20 +517,20 @@ fn systemctl(words: &[String], mentions: bool, detected: &mut Vec<DetectedAction
     }
     let Some((verb, units)) = names.split_first() else { return };
     let kind = match *verb {
-        "start" => Kind::Start,
-        "enable" | "reenable" if now => Kind::Start,
-        "stop" => Kind::Stop,
-        "disable" | "mask" if now => Kind::Stop,
+        "start" => DetectedEffect::Start,
+        "enable" | "reenable" if now => DetectedEffect::Start,
+        "stop" => DetectedEffect::Stop,
+        "disable" | "mask" if now => DetectedEffect::Stop,
         // etcd's units do not support reloading, so these commands restart it
         "restart"
         | "try-restart"
         | "condrestart"
         | "force-reload"
         | "reload-or-restart"
-        | "try-reload-or-restart" => Kind::Restart,
-        "kill" => Kind::Kill,
+        | "try-reload-or-restart" => DetectedEffect::Restart,
+        "kill" => DetectedEffect::Kill,
         "reboot" | "kexec" | "soft-reboot" => {
-            detected.push(DetectedAction { is_scheduled, ..DetectedAction::host(Kind::Restart) });
+            detected.push(DetectedAction { is_scheduled, ..DetectedAction::host(DetectedEffect::Restart) });
             return;
         }
         "poweroff"
@@ -538,10 +542,10 @@ fn systemctl(words: &[String], mentions: bool, detected: &mut Vec<DetectedAction
         | "rescue"
         | "emergency"
         | "isolate" => {
-            detected.push(DetectedAction { is_scheduled, ..DetectedAction::host(Kind::Stop) });
+            detected.push(DetectedAction { is_scheduled, ..DetectedAction::host(DetectedEffect::Stop) });
             return;
         }
-        verb if verb.contains('$') && mentions => Kind::Stop,
+        verb if verb.contains('$') && mentions => DetectedEffect::Stop,
         _ => return,
     };
     for unit in units {
@@ -599,7 +603,7 @@ fn packages(tool: &str, words: &[String], detected: &mut Vec<DetectedAction>) {
         return;
     }
     if removes && words.iter().any(|word| is_server_package(word)) {
-        detected.push(DetectedAction::unit(Kind::Stop, "etcd"));
+        detected.push(DetectedAction::unit(DetectedEffect::Stop, "etcd"));
     }
     detected.extend(upgrades(tool, words));
 }
@@ -661,10 +665,10 @@ fn container(words: &[String], mentions: bool, detected: &mut Vec<DetectedAction
     // values of options may come before the verb (`-r unix:///run/containerd.sock stop`)
     let verb = names.find(|word| VERBS.contains(word));
     let kind = match verb {
-        Some("stop" | "stopp" | "rm" | "rmp" | "pause") => Kind::Stop,
-        Some("kill") => Kind::Kill,
-        Some("restart") => Kind::Restart,
-        Some("start") => Kind::Start,
+        Some("stop" | "stopp" | "rm" | "rmp" | "pause") => DetectedEffect::Stop,
+        Some("kill") => DetectedEffect::Kill,
+        Some("restart") => DetectedEffect::Restart,
+        Some("start") => DetectedEffect::Start,
         _ => return,
     };
     for name in names {
@@ -726,9 +730,9 @@ fn kubernetes(words: &[String], detected: &mut Vec<DetectedAction>) {
     }
     let which = |name: &str| {
         let name = name.to_owned();
-        if name.contains('$') { Which::Some(name) } else { Which::Named(name) }
+        if name.contains('$') { PodSelection::Some(name) } else { PodSelection::Named(name) }
     };
-    let mut detect = |kind: Kind, which: Which| {
+    let mut detect = |kind: DetectedEffect, which: PodSelection| {
         let subject = Subject::Pods(Pods { which, namespace: namespace.clone() });
         detected.push(DetectedAction { kind, subject, returns_early, is_scheduled: false });
     };
@@ -763,24 +767,25 @@ fn kubernetes(words: &[String], detected: &mut Vec<DetectedAction>) {
             let unclear = selector.as_ref().filter(|text| text.contains('$'));
             let chosen =
                 all || unclear.is_some() || selector.as_ref().is_some_and(|text| text.contains("etcd"));
-            let chosen_ones = unclear.map_or(Which::All, |text| Which::Some(format!("-l {text}")));
+            let chosen_ones =
+                unclear.map_or(PodSelection::All, |text| PodSelection::Some(format!("-l {text}")));
             for (kind, name) in things(rest) {
                 match name {
-                    Some(name) if pod(&kind) => detect(Kind::Restart, which(&name)),
-                    Some(name) if set(&kind) => detect(Kind::Stop, Which::Set(name, 0)),
+                    Some(name) if pod(&kind) => detect(DetectedEffect::Restart, which(&name)),
+                    Some(name) if set(&kind) => detect(DetectedEffect::Stop, PodSelection::Set(name, 0)),
                     Some(name) if matches!(kind.as_str(), "namespace" | "namespaces" | "ns") => {
-                        let pods = Pods { which: Which::All, namespace: Some(name) };
+                        let pods = Pods { which: PodSelection::All, namespace: Some(name) };
                         detected.push(DetectedAction {
-                            kind: Kind::Stop,
+                            kind: DetectedEffect::Stop,
                             subject: Subject::Pods(pods),
                             returns_early,
                             is_scheduled: false,
                         });
                         return;
                     }
-                    None if chosen && pod(&kind) => detect(Kind::Restart, chosen_ones.clone()),
+                    None if chosen && pod(&kind) => detect(DetectedEffect::Restart, chosen_ones.clone()),
                     None if chosen && (set(&kind) || kind == "all") => {
-                        detect(Kind::Stop, chosen_ones.clone())
+                        detect(DetectedEffect::Stop, chosen_ones.clone())
                     }
                     _ => {}
                 }
@@ -790,7 +795,7 @@ fn kubernetes(words: &[String], detected: &mut Vec<DetectedAction>) {
             let left = replicas.and_then(|number| number.parse().ok()).unwrap_or(0);
             for (kind, name) in things(rest) {
                 if let Some(name) = name.filter(|_| set(&kind)) {
-                    detect(Kind::Stop, Which::Set(name, left));
+                    detect(DetectedEffect::Stop, PodSelection::Set(name, left));
                 }
             }
         }
@@ -798,17 +803,17 @@ fn kubernetes(words: &[String], detected: &mut Vec<DetectedAction>) {
         ["rollout", "restart", rest @ ..] => {
             for (kind, name) in things(rest) {
                 if let Some(name) = name.filter(|_| set(&kind)) {
-                    detect(Kind::Restart, Which::Set(name, 0));
+                    detect(DetectedEffect::Restart, PodSelection::Set(name, 0));
                 }
             }
         }
         ["drain", nodes @ ..] => {
             for node in nodes {
-                let which = Which::Some(format!("those on {node}"));
+                let which = PodSelection::Some(format!("those on {node}"));
                 // the pods on a node may be in any namespace
                 let subject = Subject::Pods(Pods { which, namespace: None });
                 detected.push(DetectedAction {
-                    kind: Kind::Restart,
+                    kind: DetectedEffect::Restart,
                     subject,
                     returns_early: false,
                     is_scheduled: false,
@@ -822,7 +827,7 @@ fn kubernetes(words: &[String], detected: &mut Vec<DetectedAction>) {
             let kills = inner.iter().any(|word| matches!(base(word), "kill" | "pkill" | "killall"));
             // etcd is the first process of its pod
             if kills && !inner.iter().any(|word| matches!(*word, "-0" | "-l" | "-L")) {
-                detect(Kind::Kill, which(name));
+                detect(DetectedEffect::Kill, which(name));
             }
         }
         _ => {}
@@ -831,9 +836,11 @@ fn kubernetes(words: &[String], detected: &mut Vec<DetectedAction>) {
 
 fn service(unit: &str, verb: &str, mentions: bool, detected: &mut Vec<DetectedAction>) {
     let kind = match verb {
-        "start" => Kind::Start,
-        "stop" => Kind::Stop,
-        "restart" | "force-reload" | "condrestart" | "try-restart" | "--full-restart" => Kind::Restart,
+        "start" => DetectedEffect::Start,
+        "stop" => DetectedEffect::Stop,
+        "restart" | "force-reload" | "condrestart" | "try-restart" | "--full-restart" => {
+            DetectedEffect::Restart
+        }
         _ => return,
     };
     let unit = if unit.contains('$') && mentions { "etcd" } else { unit };
@@ -848,7 +855,7 @@ fn shutdown(words: &[String], detected: &mut Vec<DetectedAction>) {
     if has('c') || has('k') || long("--help") || long("--show") {
         return;
     }
-    let kind = if has('r') || long("--reboot") { Kind::Restart } else { Kind::Stop };
+    let kind = if has('r') || long("--reboot") { DetectedEffect::Restart } else { DetectedEffect::Stop };
     let when = words.iter().find(|word| !word.starts_with('-')).map(String::as_str);
     let is_scheduled = !matches!(when, Some("now" | "+0"));
     detected.push(DetectedAction { is_scheduled, ..DetectedAction::host(kind) });

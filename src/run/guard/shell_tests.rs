@@ -4,10 +4,10 @@ use super::*;
 fn describe(detected: &[DetectedAction]) -> String {
     let one = |action: &DetectedAction| {
         let kind = match action.kind {
-            Kind::Start => "start",
-            Kind::Restart => "restart",
-            Kind::Kill => "kill",
-            Kind::Stop => "stop",
+            DetectedEffect::Start => "start",
+            DetectedEffect::Restart => "restart",
+            DetectedEffect::Kill => "kill",
+            DetectedEffect::Stop => "stop",
         };
         let (subject, early) = match &action.subject {
             Subject::Unit(unit) => (unit.as_str(), if action.returns_early { "~" } else { "" }),

@@ -7,13 +7,13 @@
 //! Not here: members that Quorate's roles start, because their units refuse to start without data.
 
 use super::cluster::{Cluster, GuardContext};
-use super::reach::{Reach, Through};
+use super::reach::{ClusterConnections, HelperRoute};
 use super::recognise::Subject;
 use super::shell::DetectedAction;
 use super::{Observation, RefusedStep};
 use crate::run::actions::ActionCall;
 use crate::run::actions::etcd::host;
-use quorate_etcd::{Role, Target};
+use quorate_etcd::{MemberRole, TargetMember};
 use quorate_value::Value;
 
 /// Returns the reason why the member on this host must not start with its current data.
@@ -33,9 +33,9 @@ pub(super) async fn refusal(
     if facts.get("blank").and_then(Value::as_bool) != Some(true) {
         return None;
     }
-    let through = Through::new(call.target.clone(), call.become_.cloned());
-    let mut reach = Reach::new(context, cluster, Some(through));
-    let id = served_member_id(&reach.look().await, name)?;
+    let through = HelperRoute::new(call.target.clone(), call.become_.cloned());
+    let mut reach = ClusterConnections::new(context, cluster, Some(through));
+    let id = served_member_id(&reach.observe().await, name)?;
     let data = facts.get("data").and_then(Value::as_str).unwrap_or("its data directory").to_owned();
     let message = format!(
         "starting etcd on {name}: {data} has no data, and member {id} of cluster \"{}\" would vote without knowing its earlier votes",
@@ -54,7 +54,7 @@ pub(super) async fn refusal(
 
 /// The ID of the host's member, if the member list shows that it has run before.
 fn served_member_id(seen: &Observation, host: &str) -> Option<String> {
-    let member = seen.find(&Target::host(host)).filter(|member| member.role != Role::Unlisted)?;
+    let member = seen.find(&TargetMember::host(host)).filter(|member| member.role != MemberRole::Unlisted)?;
     (!member.client_urls.is_empty()).then(|| member.id.map(|id| id.to_string())).flatten()
 }
 

@@ -5,7 +5,7 @@
 
 use super::host::{FailureOutcome, HostState, HostStatus, step_at};
 use super::{Action, Schedule, StepFacts, StepResult};
-use crate::program::{Node, Slot, Step};
+use crate::program::{Slot, SlotContent, Step};
 use crate::report::Status;
 use quorate_value::{Dict, Value};
 use std::collections::BTreeSet;
@@ -263,12 +263,12 @@ impl Schedule {
                 continue;
             }
             let node = match slot.node {
-                Node::Step(step) => {
-                    let again = step.again();
+                SlotContent::Step(step) => {
+                    let again = step.with_new_id();
                     if let Some(handler) = self.handler_of.get(&step.id).copied() {
                         self.handler_of.insert(again.id, handler);
                     }
-                    Node::Step(again)
+                    SlotContent::Step(again)
                 }
                 other => other,
             };

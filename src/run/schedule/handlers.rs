@@ -2,7 +2,7 @@
 
 use super::{Action, Schedule};
 use crate::program::steps::implicit_step;
-use crate::program::{Node, Slot, Step};
+use crate::program::{Slot, SlotContent, Step};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ impl Schedule {
     /// The handlers of the play, by number.
     pub(in crate::run) fn handlers(&self) -> Vec<Arc<Step>> {
         let step = |slot: &Slot| match &slot.node {
-            Node::Step(step) => Some(step.clone()),
+            SlotContent::Step(step) => Some(step.clone()),
             _ => None,
         };
         self.handler_slots.iter().filter_map(step).collect()
@@ -24,7 +24,8 @@ impl Schedule {
     /// If all hosts have reached a flush, inserts the notified handlers after it, and returns true. With strategy
     /// `free`, hosts do not wait for each other.
     pub(super) fn flush_handlers(&mut self) -> bool {
-        let is_flush = |at: usize| matches!(self.program.get(at).map(|slot| &slot.node), Some(Node::Flush));
+        let is_flush =
+            |at: usize| matches!(self.program.get(at).map(|slot| &slot.node), Some(SlotContent::Flush));
         if !self.rules.free && !self.positions.lowest().is_some_and(is_flush) {
             return false;
         }
@@ -64,11 +65,11 @@ impl Schedule {
         let mut number = 0;
         for slot in &self.handler_slots {
             let node = match &slot.node {
-                Node::Step(step) => {
+                SlotContent::Step(step) => {
                     let copy = implicit_step((*step.task).clone(), &step.context, step.tags.clone());
                     self.handler_of.insert(copy.id, number);
                     number += 1;
-                    Node::Step(copy)
+                    SlotContent::Step(copy)
                 }
                 other => other.clone(),
             };

@@ -4,7 +4,7 @@
 //!
 //! Source: "Blocks" and "Error handling in playbooks" of Ansible's documentation.
 
-use crate::program::{BlockId, Node, Program, Section, Slot, StepId};
+use crate::program::{BlockId, BlockSection, Program, Slot, SlotContent, StepId};
 use quorate_value::Value;
 use std::collections::{HashSet, VecDeque};
 
@@ -25,7 +25,7 @@ pub(in crate::run) enum HostStatus {
 #[derive(Debug, Clone)]
 struct OpenBlock {
     block: BlockId,
-    section: Section,
+    section: BlockSection,
     /// Whether a failure continues after the `always` of the block.
     pending_failure: bool,
 }
@@ -106,14 +106,15 @@ impl HostState {
     /// the failure moves it into the `rescue` of the block around that step.
     pub(super) fn step_back(&mut self, index: usize, program: &Program, passes: &[usize]) {
         let passed = self.open.last().is_some_and(|open| {
-            open.section == Section::Body
+            open.section == BlockSection::Body
                 && program[..self.at.min(program.len())]
                     .iter()
                     .rev()
-                    .take_while(|slot| !matches!(slot.node, Node::Open(block) if block == open.block))
-                    .any(|slot| matches!(slot.node, Node::Rescue(block) if block == open.block))
+                    .take_while(|slot| !matches!(slot.node, SlotContent::Open(block) if block == open.block))
+                    .any(|slot| matches!(slot.node, SlotContent::Rescue(block) if block == open.block))
         });
-        let is_last = |slot: &Slot| matches!(&slot.node, Node::Step(step) if Some(step.id) == self.last);
+        let is_last =
+            |slot: &Slot| matches!(&slot.node, SlotContent::Step(step) if Some(step.id) == self.last);
         let Some(last) = program.iter().rposition(is_last).filter(|_| passed) else { return };
         // find the blocks around the step by the markers after it, since a later pass may begin in the middle of a
         // block
@@ -125,14 +126,14 @@ impl HostState {
                 continue;
             }
             let (block, section) = match slot.node {
-                Node::Open(block) => {
+                SlotContent::Open(block) => {
                     later.push(block);
                     continue;
                 }
-                Node::Rescue(block) => (block, Section::Body),
-                Node::Always(block) => (block, Section::Rescue),
-                Node::Close(block) => (block, Section::Always),
-                Node::Step(_) | Node::Flush | Node::RoleEnd(_) => continue,
+                SlotContent::Rescue(block) => (block, BlockSection::Body),
+                SlotContent::Always(block) => (block, BlockSection::Rescue),
+                SlotContent::Close(block) => (block, BlockSection::Always),
+                SlotContent::Step(_) | SlotContent::Flush | SlotContent::RoleEnd(_) => continue,
             };
             if !later.contains(&block) && !around.iter().any(|open| open.block == block) {
                 around.push(OpenBlock { block, section, pending_failure: false });
@@ -148,24 +149,24 @@ impl HostState {
     }
 
     pub(super) fn enter_block(&mut self, block: BlockId) {
-        self.open.push(OpenBlock { block, section: Section::Body, pending_failure: false });
+        self.open.push(OpenBlock { block, section: BlockSection::Body, pending_failure: false });
         self.at += 1;
     }
 
     /// The body has ended without failure: skips `rescue` and continues with `always`.
     pub(super) fn pass_rescue(&mut self, block: BlockId, program: &Program) {
-        self.at = find(program, self.at, &Node::Always(block));
+        self.at = find(program, self.at, &SlotContent::Always(block));
     }
 
     /// Enters `always`. Returns whether a `rescue` has just succeeded.
     pub(super) fn enter_always(&mut self, block: BlockId) -> bool {
         let mut rescued = false;
         if let Some(open) = self.open.iter_mut().rev().find(|open| open.block == block) {
-            if open.section == Section::Rescue {
+            if open.section == BlockSection::Rescue {
                 self.rescuing.pop_back();
                 rescued = true;
             }
-            open.section = Section::Always;
+            open.section = BlockSection::Always;
         }
         self.at += 1;
         rescued
@@ -187,33 +188,33 @@ impl HostState {
     /// Handles a failure: moves the host to the nearest `rescue` or `always`, or marks it as failed.
     pub(super) fn fail(&mut self, program: &Program) -> FailureOutcome {
         while let Some(open) = self.open.last_mut() {
-            let always = find(program, self.at, &Node::Always(open.block));
-            let has_always = find(program, self.at, &Node::Close(open.block)) > always + 1;
+            let always = find(program, self.at, &SlotContent::Always(open.block));
+            let has_always = find(program, self.at, &SlotContent::Close(open.block)) > always + 1;
             match open.section {
-                Section::Body => {
-                    let rescue = find(program, self.at, &Node::Rescue(open.block));
+                BlockSection::Body => {
+                    let rescue = find(program, self.at, &SlotContent::Rescue(open.block));
                     if rescue + 1 < always {
-                        open.section = Section::Rescue;
+                        open.section = BlockSection::Rescue;
                         self.at = rescue + 1;
                         return FailureOutcome::Rescue;
                     }
-                    open.section = Section::Always;
+                    open.section = BlockSection::Always;
                     open.pending_failure = true;
                     self.at = always + 1;
                     return FailureOutcome::AlwaysFirst;
                 }
-                Section::Rescue => {
+                BlockSection::Rescue => {
                     self.rescuing.pop_back();
                     if !has_always {
                         self.open.pop();
                         continue;
                     }
-                    open.section = Section::Always;
+                    open.section = BlockSection::Always;
                     open.pending_failure = true;
                     self.at = always + 1;
                     return FailureOutcome::AlwaysFirst;
                 }
-                Section::Always => {
+                BlockSection::Always => {
                     self.open.pop();
                 }
             }
@@ -242,11 +243,11 @@ impl HostState {
 }
 
 /// The position of a marker, searched from `from` on. The end of the program if there is none.
-fn find(program: &Program, from: usize, marker: &Node) -> usize {
-    let same = |node: &Node| match (node, marker) {
-        (Node::Rescue(a), Node::Rescue(b))
-        | (Node::Always(a), Node::Always(b))
-        | (Node::Close(a), Node::Close(b)) => a == b,
+fn find(program: &Program, from: usize, marker: &SlotContent) -> usize {
+    let same = |node: &SlotContent| match (node, marker) {
+        (SlotContent::Rescue(a), SlotContent::Rescue(b))
+        | (SlotContent::Always(a), SlotContent::Always(b))
+        | (SlotContent::Close(a), SlotContent::Close(b)) => a == b,
         _ => false,
     };
     // the markers that callers need are never before this position
@@ -257,7 +258,7 @@ fn find(program: &Program, from: usize, marker: &Node) -> usize {
 /// The step at a position.
 pub(super) fn step_at(program: &Program, at: usize) -> Option<StepId> {
     match program.get(at).map(|slot| &slot.node) {
-        Some(Node::Step(step)) => Some(step.id),
+        Some(SlotContent::Step(step)) => Some(step.id),
         _ => None,
     }
 }

@@ -3,7 +3,7 @@
 use super::host::HostStatus;
 use super::{Action, Schedule};
 use crate::diag::Diag;
-use crate::program::{Node, Slot, Step};
+use crate::program::{Slot, SlotContent, Step};
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -93,16 +93,15 @@ impl Schedule {
             | MetaAction::ResetConnection => {}
             MetaAction::FlushHandlers => {
                 // all hosts at this task share one flush
-                if !matches!(self.program.get(at + 1).map(|slot| &slot.node), Some(Node::Flush)) {
-                    self.insert(at + 1, vec![Slot { node: Node::Flush, only: None }]);
+                if !matches!(self.program.get(at + 1).map(|slot| &slot.node), Some(SlotContent::Flush)) {
+                    self.insert(at + 1, vec![Slot { node: SlotContent::Flush, only: None }]);
                 }
             }
             MetaAction::EndHost => self.leave(index, at, HostStatus::Ended),
             MetaAction::EndPlay | MetaAction::EndBatch => self.end_active_hosts(),
             MetaAction::EndRole => {
                 let role = step.context.role.as_ref().map(|role| role.identity);
-                let is_end =
-                    |slot: &Slot| matches!(&slot.node, Node::RoleEnd(found) if Some(found.identity) == role);
+                let is_end = |slot: &Slot| matches!(&slot.node, SlotContent::RoleEnd(found) if Some(found.identity) == role);
                 let wrong = |text| Diag::error("E0221", text).at(step.task.span);
                 if handler.is_some() {
                     return Err(wrong("Cannot execute 'end_role' from a handler"));

@@ -24,10 +24,10 @@ pub(super) use meta::MetaAction;
 use super::ahead;
 use super::machines::Machines;
 use crate::diag::Diag;
-use crate::playbook::Kw;
+use crate::playbook::InheritedKeyword;
 use crate::playbook::actions::runs_once;
 use crate::program::barriers::BarrierRules;
-use crate::program::{Node, PlayGraph, Program, Slot, Step, StepId, barriers};
+use crate::program::{PlayGraph, Program, Slot, SlotContent, Step, StepId, barriers};
 use crate::report::{Counts, Status};
 use host::{FailureOutcome, HostState, step_at};
 use positions::Positions;
@@ -364,7 +364,7 @@ impl Schedule {
     /// The step with this ID, and its position.
     pub(super) fn find(&self, step: StepId) -> Option<(usize, &Arc<Step>)> {
         self.program.iter().enumerate().find_map(|(at, slot)| match &slot.node {
-            Node::Step(found) if found.id == step => Some((at, found)),
+            SlotContent::Step(found) if found.id == step => Some((at, found)),
             _ => None,
         })
     }
@@ -379,7 +379,7 @@ impl Schedule {
         self.reported = end;
         let steps = self.program.get(from..=end).unwrap_or_default().iter();
         let steps = steps.filter_map(|slot| match &slot.node {
-            Node::Step(step) => Some(step.id),
+            SlotContent::Step(step) => Some(step.id),
             _ => None,
         });
         (steps.collect(), now)
@@ -472,14 +472,14 @@ impl Schedule {
                 continue;
             }
             match &slot.node {
-                Node::Open(block) => host.enter_block(*block),
-                Node::Rescue(block) => host.pass_rescue(*block, &self.program),
-                Node::Always(block) => {
+                SlotContent::Open(block) => host.enter_block(*block),
+                SlotContent::Rescue(block) => host.pass_rescue(*block, &self.program),
+                SlotContent::Always(block) => {
                     if host.enter_always(*block) {
                         self.actions.push(Action::Rescue { host: index, succeeded: true });
                     }
                 }
-                Node::Close(block) => {
+                SlotContent::Close(block) => {
                     let at = host.at;
                     let outcome = host.leave_block(*block, &self.program);
                     if let Some(outcome) = outcome {
@@ -497,14 +497,14 @@ impl Schedule {
                         Some(FailureOutcome::AlwaysFirst | FailureOutcome::HostFailed) | None => {}
                     }
                 }
-                Node::RoleEnd(role) => {
+                SlotContent::RoleEnd(role) => {
                     if host.roles_begun.contains(&role.identity) {
                         host.roles_done.insert(role.identity);
                     }
                     host.at += 1;
                 }
-                Node::Flush => return moved,
-                Node::Step(step) => {
+                SlotContent::Flush => return moved,
+                SlotContent::Step(step) => {
                     let unwanted = match self.handler_of.get(&step.id) {
                         Some(handler) => !host.notified.contains(handler),
                         // tasks that a handler includes run with it
@@ -531,7 +531,7 @@ impl Schedule {
         let at = self.hosts[index].at;
         let is_marker = matches!(
             self.program[at].node,
-            Node::Open(_) | Node::Rescue(_) | Node::Always(_) | Node::Close(_)
+            SlotContent::Open(_) | SlotContent::Rescue(_) | SlotContent::Always(_) | SlotContent::Close(_)
         );
         if self.rules.free || !is_marker || self.shared_failures[at] == 0 {
             return false;
@@ -575,7 +575,9 @@ impl Schedule {
             if self.in_flight >= self.rules.forks {
                 break;
             }
-            let Some(Node::Step(step)) = self.program.get(at).map(|slot| slot.node.clone()) else { continue };
+            let Some(SlotContent::Step(step)) = self.program.get(at).map(|slot| slot.node.clone()) else {
+                continue;
+            };
             let host = &mut self.hosts[index];
             if host.at != at || host.busy || !self.positions.may_begin(index, at) {
                 continue;
@@ -692,7 +694,8 @@ impl Schedule {
             return;
         }
         let Some((at, step)) = self.next_to_send_ahead(host, sent.id) else { return };
-        let Some(Node::Step(current)) = self.program.get(self.hosts[host].at).map(|slot| slot.node.clone())
+        let Some(SlotContent::Step(current)) =
+            self.program.get(self.hosts[host].at).map(|slot| slot.node.clone())
         else {
             return;
         };
@@ -720,8 +723,8 @@ impl Schedule {
         let end = self.positions.barrier.min(self.program.len());
         for (at, slot) in self.program[..end].iter().enumerate().skip(host.at) {
             match &slot.node {
-                Node::Step(step) if !found_sent => found_sent = step.id == sent,
-                Node::Step(step) => {
+                SlotContent::Step(step) if !found_sent => found_sent = step.id == sent,
+                SlotContent::Step(step) => {
                     if slot.only.as_ref().is_some_and(|only| !only.contains(&index)) {
                         continue;
                     }
@@ -734,9 +737,12 @@ impl Schedule {
                     return (!handler && !is_done_role && ahead::may_be_sent_ahead(step))
                         .then(|| (at, step.clone()));
                 }
-                Node::RoleEnd(role) => ended.push(role.identity),
-                Node::Open(_) => {}
-                Node::Flush | Node::Rescue(_) | Node::Always(_) | Node::Close(_) => {
+                SlotContent::RoleEnd(role) => ended.push(role.identity),
+                SlotContent::Open(_) => {}
+                SlotContent::Flush
+                | SlotContent::Rescue(_)
+                | SlotContent::Always(_)
+                | SlotContent::Close(_) => {
                     if found_sent {
                         return None;
                     }
@@ -755,8 +761,8 @@ impl Schedule {
         let mut count = 0;
         let fails_for_all = |step: &Step| {
             let set = |kw| step.keywords.get(kw).is_some();
-            set(Kw::AnyErrorsFatal)
-                || set(Kw::RunOnce)
+            set(InheritedKeyword::AnyErrorsFatal)
+                || set(InheritedKeyword::RunOnce)
                 || runs_once(step.module())
                 // the included tasks are not known yet
                 || matches!(step.module(), "include_tasks" | "include_role")
@@ -764,7 +770,7 @@ impl Schedule {
         };
         let before = |slot: &Slot| {
             let before = count;
-            count += u32::from(matches!(&slot.node, Node::Step(step) if fails_for_all(step)));
+            count += u32::from(matches!(&slot.node, SlotContent::Step(step) if fails_for_all(step)));
             before
         };
         self.shared_failures = self.program.iter().map(before).collect();
@@ -803,8 +809,7 @@ impl Schedule {
             return false;
         }
         if !self.rules.free {
-            let is_reached =
-                |slot: &Slot| matches!(&slot.node, Node::Step(step) if self.includes.contains(&step.id));
+            let is_reached = |slot: &Slot| matches!(&slot.node, SlotContent::Step(step) if self.includes.contains(&step.id));
             let first = self.program.iter().position(is_reached).unwrap_or(0);
             if (0..self.hosts.len()).any(|host| self.takes_part(host) && self.hosts[host].at <= first) {
                 return false;

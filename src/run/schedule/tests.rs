@@ -7,10 +7,10 @@
 use super::*;
 use crate::playbook::Task;
 use crate::program::BlockId;
-use crate::program::steps::{Context, implicit_step};
+use crate::program::steps::{StepContext, implicit_step};
 use crate::report::Event;
 use crate::run::outbox::Outbox;
-use crate::vars::{HostVars, PlayVars, Position, Progress, TaskView};
+use crate::vars::{BatchProgress, HostVars, PlayVars, Position, TaskView};
 use quorate_value::{Dict, Span, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher};
@@ -190,18 +190,18 @@ fn compile(items: &[Item], compiled: &mut CaseProgram, into: &mut Program, block
     let marker = |node| Slot { node, only: None };
     for item in items {
         match item {
-            Item::Flush => into.push(marker(Node::Flush)),
+            Item::Flush => into.push(marker(SlotContent::Flush)),
             Item::Task(task) => into.push(step_of(task, compiled)),
             Item::Block { body, rescue, always } => {
                 *blocks += 1;
                 let block = BlockId(*blocks);
-                into.push(marker(Node::Open(block)));
+                into.push(marker(SlotContent::Open(block)));
                 compile(body, compiled, into, blocks);
-                into.push(marker(Node::Rescue(block)));
+                into.push(marker(SlotContent::Rescue(block)));
                 compile(rescue, compiled, into, blocks);
-                into.push(marker(Node::Always(block)));
+                into.push(marker(SlotContent::Always(block)));
                 compile(always, compiled, into, blocks);
-                into.push(marker(Node::Close(block)));
+                into.push(marker(SlotContent::Close(block)));
             }
         }
     }
@@ -216,12 +216,15 @@ fn step_of(spec: &Spec, compiled: &mut CaseProgram) -> Slot {
             task.keywords.set(kw, Value::Bool(true));
         }
     };
-    set(Kw::RunOnce, spec.once);
-    set(Kw::AnyErrorsFatal, spec.fatal);
-    set(Kw::Throttle, spec.throttled);
-    set(Kw::DelegateTo, spec.kind == Kind::WriteNext);
+    set(InheritedKeyword::RunOnce, spec.once);
+    set(InheritedKeyword::AnyErrorsFatal, spec.fatal);
+    set(InheritedKeyword::Throttle, spec.throttled);
+    set(InheritedKeyword::DelegateTo, spec.kind == Kind::WriteNext);
     compiled.specs.insert(title, spec.clone());
-    Slot { node: Node::Step(implicit_step(task, &Arc::new(Context::default()), Vec::new())), only: None }
+    Slot {
+        node: SlotContent::Step(implicit_step(task, &Arc::new(StepContext::default()), Vec::new())),
+        only: None,
+    }
 }
 
 impl Case {
@@ -307,25 +310,27 @@ fn moves_past(
     let for_others = slot.only.as_ref().is_some_and(|only| !only.contains(&index));
     match &slot.node {
         _ if for_others => true,
-        Node::Flush => false,
-        Node::Step(step) => handlers.get(&step.id).is_some_and(|number| !host.notified.contains(number)),
+        SlotContent::Flush => false,
+        SlotContent::Step(step) => {
+            handlers.get(&step.id).is_some_and(|number| !host.notified.contains(number))
+        }
         // no host leaves a section while others are at earlier steps whose failure can affect all hosts
-        Node::Open(_) | Node::Rescue(_) | Node::Always(_) | Node::Close(_) => {
+        SlotContent::Open(_) | SlotContent::Rescue(_) | SlotContent::Always(_) | SlotContent::Close(_) => {
             let lowest = hosts.iter().filter(|host| host.is_active(program)).map(|host| host.at).min();
             let shared = |slot: &Slot| match &slot.node {
-                Node::Step(step) => {
+                SlotContent::Step(step) => {
                     let flag = |kw| Facts::flag(step, kw);
                     // an include may contain such a step
                     all_at_once
-                        || flag(Kw::AnyErrorsFatal)
-                        || flag(Kw::RunOnce)
+                        || flag(InheritedKeyword::AnyErrorsFatal)
+                        || flag(InheritedKeyword::RunOnce)
                         || step.module() == "include_tasks"
                 }
                 _ => false,
             };
             !lowest.is_some_and(|lowest| program[lowest..host.at].iter().any(shared))
         }
-        Node::RoleEnd(_) => true,
+        SlotContent::RoleEnd(_) => true,
     }
 }
 
@@ -355,10 +360,10 @@ fn run_linear(case: &Case) -> State {
             let slot = &program[host.at];
             match slot.node {
                 _ if slot.only.as_ref().is_some_and(|only| !only.contains(&index)) => host.at += 1,
-                Node::Open(block) => host.enter_block(block),
-                Node::Rescue(block) => host.pass_rescue(block, &program),
-                Node::Always(block) => drop(host.enter_always(block)),
-                Node::Close(block) => {
+                SlotContent::Open(block) => host.enter_block(block),
+                SlotContent::Rescue(block) => host.pass_rescue(block, &program),
+                SlotContent::Always(block) => drop(host.enter_always(block)),
+                SlotContent::Close(block) => {
                     if host.leave_block(block, &program) == Some(FailureOutcome::Rescue)
                         && !host.failure_from_other_host
                     {
@@ -386,14 +391,14 @@ fn run_linear(case: &Case) -> State {
             program.splice(behind..behind, slots);
             hosts.iter_mut().filter(|host| host.at > behind).for_each(|host| host.at += count);
         };
-        let Node::Step(step) = program[at].node.clone() else {
+        let SlotContent::Step(step) = program[at].node.clone() else {
             let mut slots = Vec::new();
             for (number, handler) in handlers.iter().enumerate() {
-                let Node::Step(handler) = &handler.node else { continue };
+                let SlotContent::Step(handler) = &handler.node else { continue };
                 let copy = implicit_step((*handler.task).clone(), &handler.context, Vec::new());
                 handler_of.insert(copy.id, number);
                 let only = Some(Arc::new(here.iter().copied().collect()));
-                slots.push(Slot { node: Node::Step(copy), only });
+                slots.push(Slot { node: SlotContent::Step(copy), only });
             }
             insert(&mut program, &mut hosts, slots);
             here.iter().for_each(|host| hosts[*host].at += 1);
@@ -523,22 +528,22 @@ fn run_linear(case: &Case) -> State {
 struct Facts;
 
 impl Facts {
-    fn flag(step: &Step, kw: Kw) -> bool {
+    fn flag(step: &Step, kw: InheritedKeyword) -> bool {
         step.keywords.get(kw).is_some()
     }
 }
 
 impl StepFacts for Facts {
     fn runs_once(&self, step: &Arc<Step>, _: usize) -> bool {
-        Facts::flag(step, Kw::RunOnce)
+        Facts::flag(step, InheritedKeyword::RunOnce)
     }
 
     fn any_errors_fatal(&self, step: &Arc<Step>, _: usize) -> bool {
-        Facts::flag(step, Kw::AnyErrorsFatal)
+        Facts::flag(step, InheritedKeyword::AnyErrorsFatal)
     }
 
     fn throttle(&self, step: &Arc<Step>, _: usize) -> Result<Option<usize>, Diag> {
-        Ok(Facts::flag(step, Kw::Throttle).then_some(1))
+        Ok(Facts::flag(step, InheritedKeyword::Throttle).then_some(1))
     }
 }
 
@@ -565,7 +570,7 @@ struct Driver<'a> {
     names: Vec<Arc<str>>,
     state: State,
     outbox: Outbox,
-    progress: Arc<Progress>,
+    progress: Arc<BatchProgress>,
     dice: Dice,
 }
 

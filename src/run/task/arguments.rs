@@ -4,14 +4,18 @@ use super::*;
 
 impl TaskExecution<'_> {
     /// The rendered value of a keyword. `None` if it is not set.
-    pub(super) fn keyword(&self, scope: &TaskScope, kw: Kw) -> Result<Option<Value>, Failure> {
+    pub(super) fn keyword(
+        &self,
+        scope: &TaskScope,
+        kw: InheritedKeyword,
+    ) -> Result<Option<Value>, TaskFailure> {
         // `omit` keeps the value that the task inherits
         for keywords in [&self.step.keywords, &self.step.context.keywords] {
             let Some(value) = keywords.get(kw) else { return Ok(None) };
             let rendered = render::value(scope, value).map_err(|error| {
-                let name = Kw::ALL.iter().find(|(k, _)| *k == kw).map_or("", |(_, n)| *n);
+                let name = InheritedKeyword::ALL.iter().find(|(k, _)| *k == kw).map_or("", |(_, n)| *n);
                 let context = format!("Error processing keyword '{name}': ");
-                Failure::template(self.step, &context, &error, span_of(value, self.step.task.span))
+                TaskFailure::template(self.step, &context, &error, span_of(value, self.step.task.span))
             })?;
             if !matches!(rendered, Value::Omit) {
                 return Ok(Some(rendered).filter(|v| !v.is_null()));
@@ -21,22 +25,22 @@ impl TaskExecution<'_> {
     }
 
     /// The failure of a task with an invalid value for a keyword.
-    pub(super) fn invalid_keyword(&self, name: &str, why: String, written: &Value) -> Failure {
+    pub(super) fn invalid_keyword(&self, name: &str, why: String, written: &Value) -> TaskFailure {
         let span = span_of(written, self.step.task.span);
-        Failure::task(self.step, vec![(format!("Error processing keyword '{name}'."), span), (why, span)])
-            .because(Cause::Template)
+        TaskFailure::task(self.step, vec![(format!("Error processing keyword '{name}'."), span), (why, span)])
+            .because(FailureCause::Template)
     }
 
     /// Checks that the values of numeric keywords are numbers.
-    pub(super) fn check_numbers(&self, scope: &TaskScope) -> Result<(), Failure> {
+    pub(super) fn check_numbers(&self, scope: &TaskScope) -> Result<(), TaskFailure> {
         let task = &self.step.task;
         let keywords = [
             ("retries", "int", task.retries.as_ref()),
             ("delay", "float", task.delay.as_ref()),
             ("async_val", "int", task.async_seconds.as_ref()),
             ("poll", "int", task.poll.as_ref()),
-            ("timeout", "int", self.step.keywords.get(Kw::Timeout)),
-            ("port", "int", self.step.keywords.get(Kw::Port)),
+            ("timeout", "int", self.step.keywords.get(InheritedKeyword::Timeout)),
+            ("port", "int", self.step.keywords.get(InheritedKeyword::Port)),
         ];
         for (name, kind, value) in keywords {
             let Some(value) = value else { continue };
@@ -55,12 +59,12 @@ impl TaskExecution<'_> {
     }
 
     /// The values of `async` and `poll` in seconds. `None` if the task does not run in the background.
-    pub(super) fn async_and_poll(&self, scope: &TaskScope) -> Result<Option<(u64, u64)>, Failure> {
+    pub(super) fn async_and_poll(&self, scope: &TaskScope) -> Result<Option<(u64, u64)>, TaskFailure> {
         let task = &self.step.task;
         let Some(value) = &task.async_seconds else { return Ok(None) };
         let read = |value: &Value| {
             render::value(scope, value)
-                .map_err(|e| Failure::template(self.step, "", &e, span_of(value, task.span)))
+                .map_err(|e| TaskFailure::template(self.step, "", &e, span_of(value, task.span)))
                 .map(|v| number(&v).unwrap_or(0.0) as u64)
         };
         let limit = read(value)?;
@@ -72,18 +76,18 @@ impl TaskExecution<'_> {
     }
 
     /// The rendered arguments of the task, on top of its `module_defaults`.
-    pub(super) fn arguments(&self, scope: &TaskScope) -> Result<Dict, Failure> {
+    pub(super) fn arguments(&self, scope: &TaskScope) -> Result<Dict, TaskFailure> {
         let task = &self.step.task;
         let full = task.action.name.as_str().to_owned();
-        let unfinished = |cause: Cause, why: Vec<(String, Span)>| {
+        let unfinished = |cause: FailureCause, why: Vec<(String, Span)>| {
             let what = format!("Finalization of task args for '{full}' failed.");
             let links = std::iter::once((what, task.action.name.span())).chain(why);
-            Failure::task(self.step, links.collect()).because(cause)
+            TaskFailure::task(self.step, links.collect()).because(cause)
         };
         let fail = |key: Option<&str>, error: TemplateError, span: Span| {
             let context =
                 key.map(|key| format!("Error while resolving value for '{key}': ")).unwrap_or_default();
-            unfinished(Cause::from(&error), causes(&context, &error, span))
+            unfinished(FailureCause::from(&error), causes(&context, &error, span))
         };
         let mut args = match &task.action.args {
             Value::Dict(entries) => (**entries).clone(),
@@ -119,7 +123,7 @@ impl TaskExecution<'_> {
                 Value::Omit | Value::Null => {}
                 other => {
                     let why = format!("Task args must resolve to a 'dict' not '{}'.", other.type_name());
-                    return Err(unfinished(Cause::Template, vec![(why, span_of(&extra, task.span))]));
+                    return Err(unfinished(FailureCause::Template, vec![(why, span_of(&extra, task.span))]));
                 }
             }
         }
@@ -134,17 +138,19 @@ impl TaskExecution<'_> {
                         "Invalid raw parameters passed, requires a dictionary/mapping got a  <class '{}'>",
                         other.type_name()
                     );
-                    return Err(Failure::task(self.step, vec![(text.clone(), task.span)]).with_message(&text));
+                    return Err(
+                        TaskFailure::task(self.step, vec![(text.clone(), task.span)]).with_message(&text)
+                    );
                 }
             }
         }
         if args.contains_key("_raw_params") && !crate::playbook::actions::takes_free_form(&full) {
             let text = format!("Action '{full}' does not support raw params.");
-            return Err(Failure::task(self.step, vec![(text, task.span)]));
+            return Err(TaskFailure::task(self.step, vec![(text, task.span)]));
         }
         let mut out = self.defaults(scope, &full)?;
         // if several arguments have errors, ansible-core reports the first one by name
-        let mut first_error: Option<(String, Failure)> = None;
+        let mut first_error: Option<(String, TaskFailure)> = None;
         let lazy = crate::playbook::actions::evaluates(self.step.module());
         for (key, value) in &args {
             let name = key.json_text();
@@ -186,9 +192,9 @@ impl TaskExecution<'_> {
 
     /// The `module_defaults` of a module: first those of its groups, then its own. An inner entry replaces the outer
     /// one.
-    pub(super) fn defaults(&self, scope: &TaskScope, full: &str) -> Result<Dict, Failure> {
+    pub(super) fn defaults(&self, scope: &TaskScope, full: &str) -> Result<Dict, TaskFailure> {
         let fail = |value: &Value, e: &TemplateError| {
-            Failure::template(self.step, "", e, span_of(value, self.step.task.span))
+            TaskFailure::template(self.step, "", e, span_of(value, self.step.task.span))
         };
         let short = short_name(full);
         let names = [short.to_owned(), format!("ansible.legacy.{short}"), full.to_owned()];
@@ -219,7 +225,7 @@ impl TaskExecution<'_> {
     }
 
     /// The rendered environment variables of the task.
-    pub(super) fn environment(&self, scope: &TaskScope) -> Result<Vec<(String, String)>, Failure> {
+    pub(super) fn environment(&self, scope: &TaskScope) -> Result<Vec<(String, String)>, TaskFailure> {
         let mut out: BTreeMap<String, String> = BTreeMap::new();
         let gathers = matches!(self.step.module(), "gather_facts" | "setup");
         for value in &self.step.keywords.environment {
@@ -235,7 +241,7 @@ impl TaskExecution<'_> {
                         Err(error) => {
                             let span = span_of(value, self.step.task.span);
                             let context = "Error processing keyword 'environment': ";
-                            return Err(Failure::template(self.step, context, &error, span));
+                            return Err(TaskFailure::template(self.step, context, &error, span));
                         }
                     }
                 }
@@ -243,7 +249,7 @@ impl TaskExecution<'_> {
             }
             let rendered = render::value(scope, value).map_err(|e| {
                 let span = span_of(value, self.step.task.span);
-                Failure::template(self.step, "Error processing keyword 'environment': ", &e, span)
+                TaskFailure::template(self.step, "Error processing keyword 'environment': ", &e, span)
             })?;
             match rendered {
                 Value::Dict(entries) => {
@@ -263,7 +269,7 @@ impl TaskExecution<'_> {
                 }
             }
         }
-        out.iter().for_each(|(name, value)| crate::secrets::keep_variable(name, value));
+        out.iter().for_each(|(name, value)| crate::secrets::register_variable(name, value));
         Ok(out.into_iter().collect())
     }
 }

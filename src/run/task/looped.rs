@@ -6,21 +6,21 @@ use super::*;
 
 impl TaskExecution<'_> {
     /// The items of the loop.
-    pub(super) fn items(&self, scope: &TaskScope) -> Result<Vec<Value>, Failure> {
+    pub(super) fn items(&self, scope: &TaskScope) -> Result<Vec<Value>, TaskFailure> {
         let looped = self.step.task.looped.as_ref().expect("only loops come here");
         let fail = |error: TemplateError| {
             let span = span_of(&looped.items, looped.span);
             let links = causes("", &error, span);
             if error.is_undefined() {
-                return Failure::task(self.step, links).because(&error);
+                return TaskFailure::task(self.step, links).because(&error);
             }
             let message = error.to_string();
             let span = links[0].1;
-            Failure {
+            TaskFailure {
                 result: dict! {"msg" => &message, "failed" => true},
                 links: vec![(message, span)],
-                cause: Some(Cause::from(&error)),
-                ..Failure::default()
+                cause: Some(FailureCause::from(&error)),
+                ..TaskFailure::default()
             }
         };
         match &looped.lookup {
@@ -30,14 +30,14 @@ impl TaskExecution<'_> {
                     let span = span_of(&looped.items, looped.place);
                     let message =
                         format!("The `loop` value must resolve to a 'list', not '{}'.", other.type_name());
-                    Err(Failure {
+                    Err(TaskFailure {
                         result: dict! {"msg" => &message, "failed" => true},
                         links: vec![(message, span)],
                         help: Some(
                             "Provide a list of items/templates, or a template resolving to a list.".into(),
                         ),
-                        cause: Some(Cause::NotAList),
-                        ..Failure::default()
+                        cause: Some(FailureCause::NotAList),
+                        ..TaskFailure::default()
                     })
                 }
             },
@@ -45,7 +45,7 @@ impl TaskExecution<'_> {
         }
     }
 
-    pub(super) async fn run_loop(&self, mut scope: TaskScope) -> Done {
+    pub(super) async fn run_loop(&self, mut scope: TaskScope) -> TaskResult {
         let control = &self.step.task.loop_control;
         let items = match self.evaluate(|| self.items(&scope)).await {
             Ok(items) => items,
@@ -147,9 +147,9 @@ impl TaskExecution<'_> {
                     Ok(pause) => tokio::time::sleep(pause.unwrap_or_default()).await,
                     Err(why) => {
                         let message = format!("Unexpected failure during task execution: {why}");
-                        let failure = Failure {
-                            links: vec![(why.into(), Span::default())],
-                            ..Failure::action(message)
+                        let failure = TaskFailure {
+                            links: vec![(why.to_string(), Span::default())],
+                            ..TaskFailure::action(message)
                         };
                         return self.finish_single(&scope, self.failed(&scope, failure)).await;
                     }
@@ -167,7 +167,7 @@ impl TaskExecution<'_> {
             {
                 let span = span_of(template, self.step.task.span);
                 let text = format!("Failed to template loop_control.label: {error}");
-                let failure = Failure::task(self.step, vec![(text, span)]).because(&error);
+                let failure = TaskFailure::task(self.step, vec![(text, span)]).because(&error);
                 let mut failed = self.failed(&scope, failure);
                 failed.result.update(&locals_of_result(&locals));
                 attempt = failed;
@@ -176,16 +176,16 @@ impl TaskExecution<'_> {
             let no_log = self.evaluate(|| self.no_log(&scope)).await;
             any_hidden |= no_log;
             if no_log {
-                crate::secrets::keep_hidden(item);
+                crate::secrets::register_hidden(item);
             }
             let label = self.evaluate(|| self.label(&scope, control.label.as_ref(), item, no_log)).await;
             if let Some(text) = label.as_ref().filter(|_| control.label.is_some()) {
                 attempt.result.insert("_ansible_item_label", text.clone());
             }
             // an item does not count as changed if an earlier item has already added the same host
-            let was_added = |effect: &Effect| match effect {
-                Effect::AddHost { name, groups, vars } => effects.iter().any(|earlier| {
-                    matches!(earlier, Effect::AddHost { name: n, groups: g, vars: v }
+            let was_added = |effect: &PlayEffect| match effect {
+                PlayEffect::AddHost { name, groups, vars } => effects.iter().any(|earlier| {
+                    matches!(earlier, PlayEffect::AddHost { name: n, groups: g, vars: v }
                         if n == name && groups.iter().all(|group| g.contains(group)) && v == vars)
                 }),
                 _ => false,
@@ -199,7 +199,7 @@ impl TaskExecution<'_> {
             }
             // later items see what earlier ones set
             for effect in &attempt.effects {
-                if let Effect::Set { vars, .. } | Effect::Include { vars, .. } = effect {
+                if let PlayEffect::Set { vars, .. } | PlayEffect::Include { vars, .. } = effect {
                     scope.locals.update(vars);
                 }
             }
@@ -220,7 +220,7 @@ impl TaskExecution<'_> {
             delegate = attempt.delegate.clone().or(delegate);
             let include = matches!(self.step.module(), "include_tasks" | "include_role");
             if !(include && attempt.status == Status::Ok) {
-                let outcome = Outcome {
+                let outcome = ReportedResult {
                     host: self.host.clone(),
                     delegate: attempt.delegate.clone(),
                     status: attempt.status,
@@ -233,7 +233,7 @@ impl TaskExecution<'_> {
                 (self.emit)(Event::Item { step: self.step.clone(), label, outcome });
             }
             for mut effect in std::mem::take(&mut attempt.effects) {
-                if let Effect::Expand(expand) = &mut effect {
+                if let PlayEffect::Expand(expand) = &mut effect {
                     let text = |label| Str::from(label_text(label, control.label.is_some()));
                     expand.label = label.as_ref().map(text);
                     expand.locals = locals.clone();
@@ -308,11 +308,11 @@ impl TaskExecution<'_> {
         let (ignores_unreachable, register) = self
             .evaluate(|| {
                 let unreachable = status == Status::Unreachable;
-                let ignores = unreachable && self.ignores(&scope, Kw::IgnoreUnreachable);
+                let ignores = unreachable && self.ignores(&scope, InheritedKeyword::IgnoreUnreachable);
                 (ignores, self.register_name(&scope))
             })
             .await;
-        Done {
+        TaskResult {
             status,
             looped: true,
             ignored: match status {
@@ -343,7 +343,7 @@ impl TaskExecution<'_> {
         let sent = Arc::new(Mutex::new(Some(sent)));
         let commit = || {
             let sent = sent.clone();
-            move |commit: Commit| {
+            move |commit: JobSentSignal| {
                 let sent = sent.lock().unwrap_or_else(PoisonError::into_inner).take();
                 if let (Some(sent), Some(last_job)) = (sent, commit.last_job) {
                     sent.send(last_job).ok();

@@ -1,9 +1,9 @@
 //! Runs a task on a host: condition, loop, arguments, privilege escalation, module, retries, `changed_when`,
 //! `failed_when`.
 //!
-//! In: a step, a host, its variables. Out: [`Done`]: the status, the result to register, and effects on the play.
+//! In: a step, a host, its variables. Out: [`TaskResult`]: the status, the result to register, and effects on the play.
 //!
-//! **Invariant:** nothing here changes the state of other hosts. Changes to the play are returned as [`Effect`]s, which
+//! **Invariant:** nothing here changes the state of other hosts. Changes to the play are returned as [`PlayEffect`]s, which
 //! `results` applies.
 //!
 //! Source: "Playbook Keywords", "Loops", "Error handling", "Conditionals" of Ansible's documentation; messages of
@@ -14,15 +14,15 @@ mod looped;
 mod result;
 mod verdict;
 
-pub use crate::outcome::{Done, Effect, Expand, registered};
-pub use result::{Failure, connection_failure, shown};
+pub use crate::outcome::{PlayEffect, RenderedInclude, TaskResult, registered};
+pub use result::{TaskFailure, connection_failure, shown};
 
 use super::actions::{self, ActionCall};
-use super::ahead::{self, Commit, LastJob, PipelinedTask};
-use super::{Cause, Run, diagnose, target};
-use crate::playbook::{Kw, number, short_name, span_of};
+use super::ahead::{self, JobSentSignal, LastJob, PipelinedTask};
+use super::{FailureCause, Run, diagnose, target};
+use crate::playbook::{InheritedKeyword, number, short_name, span_of};
 use crate::program::Step;
-use crate::report::{ErrorChain, Event, Outcome, Status};
+use crate::report::{ErrorChain, Event, ReportedResult, Status};
 use crate::vars::{PlayVars, TaskScope, render};
 use futures::StreamExt as _;
 use futures::stream::FuturesOrdered;
@@ -41,11 +41,11 @@ struct Attempt {
     result: Dict,
     status: Status,
     links: Vec<(String, Span)>,
-    effects: Vec<Effect>,
+    effects: Vec<PlayEffect>,
     delegate: Option<String>,
     ignored: bool,
     help: Option<String>,
-    cause: Option<Cause>,
+    cause: Option<FailureCause>,
 }
 
 impl Attempt {
@@ -66,7 +66,7 @@ impl Attempt {
     /// Whether it failed before the module ran, because privilege escalation failed. As in Ansible, `failed_when` does
     /// not apply then (`failed_when: false` would hide the error), and there are no retries.
     fn never_began(&self) -> bool {
-        matches!(self.cause, Some(Cause::Connection(_)))
+        matches!(self.cause, Some(FailureCause::Connection(_)))
     }
 }
 
@@ -79,7 +79,7 @@ pub async fn run(
     rescuing: Option<(Value, Value)>,
     emit: Emit<'_>,
     pipelined: Option<&PipelinedTask>,
-) -> Done {
+) -> TaskResult {
     let mut scope = TaskScope::new(&run.shared, play, host, Some(step));
     scope.view = pipelined.map(PipelinedTask::view);
     let named;
@@ -112,16 +112,16 @@ pub async fn run(
 }
 
 /// Renders a template for the module's name, and returns the step with that module.
-fn resolve_module(run: &Run, scope: &TaskScope, step: &Arc<Step>) -> Result<Arc<Step>, Failure> {
+fn resolve_module(run: &Run, scope: &TaskScope, step: &Arc<Step>) -> Result<Arc<Step>, TaskFailure> {
     let written = &step.task.action.name;
     let span = if written.span().is_known() { written.span() } else { step.task.span };
     let name = render::value(scope, &Value::Str(written.clone()))
-        .map_err(|e| Failure::task(step, vec![(e.to_string(), span)]).because(&e))?;
+        .map_err(|e| TaskFailure::task(step, vec![(e.to_string(), span)]).because(&e))?;
     let name = str_of(&name);
     let collections = step.keywords.collections.as_ref().map(|c| c.to_vec()).unwrap_or_default();
     let Some(full) = run.shared.loader().resolve_action(&name, &collections) else {
         let text = format!("Cannot resolve '{name}' to an action or module.");
-        return Err(Failure::task(step, vec![(text, span)]));
+        return Err(TaskFailure::task(step, vec![(text, span)]));
     };
     let mut task = (*step.task).clone();
     task.name.get_or_insert_with(|| written.clone());
@@ -150,7 +150,7 @@ struct TaskExecution<'a> {
 }
 
 impl TaskExecution<'_> {
-    async fn run(&self, scope: TaskScope) -> Done {
+    async fn run(&self, scope: TaskScope) -> TaskResult {
         match &self.step.task.looped {
             None => {
                 let attempt = self.item(scope.fork()).await;
@@ -184,7 +184,7 @@ impl TaskExecution<'_> {
     }
 
     /// Completes the result of a task that has no loop, or whose loop did not run.
-    async fn finish_single(&self, scope: &TaskScope, attempt: Attempt) -> Done {
+    async fn finish_single(&self, scope: &TaskScope, attempt: Attempt) -> TaskResult {
         let changed = attempt.status == Status::Changed;
         let (chain, no_log, notify, register) = self
             .evaluate(|| {
@@ -196,7 +196,7 @@ impl TaskExecution<'_> {
         if no_log {
             result.insert("_ansible_no_log", true);
         }
-        Done {
+        TaskResult {
             status: attempt.status,
             looped: false,
             ignored: attempt.ignored,
@@ -242,7 +242,7 @@ impl TaskExecution<'_> {
     }
 
     fn no_log(&self, scope: &TaskScope) -> bool {
-        match self.keyword(scope, Kw::NoLog) {
+        match self.keyword(scope, InheritedKeyword::NoLog) {
             Ok(None) => self.run.shared.settings.flag("DEFAULT_NO_LOG"),
             // hide the result if the value is invalid
             Ok(Some(value)) => value.to_bool_loose().unwrap_or(true),
@@ -250,13 +250,13 @@ impl TaskExecution<'_> {
         }
     }
 
-    fn flag(&self, scope: &TaskScope, kw: Kw) -> Result<bool, TemplateError> {
+    fn flag(&self, scope: &TaskScope, kw: InheritedKeyword) -> Result<bool, TemplateError> {
         self.step.keywords.get(kw).map_or(Ok(false), |value| render::flag(scope, value))
     }
 
     /// Whether a failure is ignored. If the keyword's value is not a boolean, that itself fails the task; as in
     /// ansible-core, this failure is ignored.
-    fn ignores(&self, scope: &TaskScope, kw: Kw) -> bool {
+    fn ignores(&self, scope: &TaskScope, kw: InheritedKeyword) -> bool {
         match self.keyword(scope, kw) {
             Ok(value) => value.is_some_and(|value| value.to_bool_loose().unwrap_or(true)),
             Err(_) => true,
@@ -277,7 +277,7 @@ impl TaskExecution<'_> {
     /// Runs the task once, or an item of its loop: checks the condition, then runs the module with retries.
     async fn item(&self, scope: TaskScope) -> Attempt {
         // an empty host name is an error, even if the condition is false
-        if let Some(written @ Value::Str(text)) = self.step.keywords.get(Kw::DelegateTo)
+        if let Some(written @ Value::Str(text)) = self.step.keywords.get(InheritedKeyword::DelegateTo)
             && text.is_template()
             && self.evaluate(|| render::value(&scope, written).is_ok_and(|v| v.as_str() == Some(""))).await
         {
@@ -287,27 +287,27 @@ impl TaskExecution<'_> {
             );
             return self.failed(
                 &scope,
-                Failure::task(self.step, vec![(text, span_of(written, self.step.task.span))]),
+                TaskFailure::task(self.step, vec![(text, span_of(written, self.step.task.span))]),
             );
         }
         match self.evaluate(|| self.first_false(&scope)).await {
             Ok(None) => {}
             Ok(Some(condition)) => return self.with_forecast(skipped(condition)),
             Err((error, span)) => {
-                let mut failure = Failure::template(self.step, "", &error, span);
-                if matches!(error.kind(), quorate_template::Kind::Conditional) {
+                let mut failure = TaskFailure::template(self.step, "", &error, span);
+                if matches!(error.kind(), quorate_template::TemplateErrorKind::Conditional) {
                     failure.help = Some("Broken conditionals can be temporarily allowed with the `ALLOW_BROKEN_CONDITIONALS` configuration option.".into());
                 }
                 return self.failed(&scope, failure);
             }
         }
         if self.run.is_interrupted() && self.run.interrupted.load(std::sync::atomic::Ordering::Relaxed) > 1 {
-            return self.failed(&scope, Failure::action("interrupted"));
+            return self.failed(&scope, TaskFailure::action("interrupted"));
         }
         let mut attempt = self.with_retries(&scope).await;
         let ignores = match attempt.status {
-            Status::Failed => Kw::IgnoreErrors,
-            Status::Unreachable => Kw::IgnoreUnreachable,
+            Status::Failed => InheritedKeyword::IgnoreErrors,
+            Status::Unreachable => InheritedKeyword::IgnoreUnreachable,
             Status::Ok | Status::Changed | Status::Skipped => return attempt,
         };
         attempt.ignored = self.evaluate(|| self.ignores(&scope, ignores)).await;
@@ -354,13 +354,13 @@ impl TaskExecution<'_> {
             let met = if until.is_empty() {
                 attempt.status != Status::Failed
             } else {
-                let judge = || -> Result<bool, Failure> {
+                let judge = || -> Result<bool, TaskFailure> {
                     let here = self.with_result(scope, &attempt);
                     let mut met = true;
                     for condition in until {
                         let span = span_of(condition, task.span);
                         met &= render::condition(&here, condition)
-                            .map_err(|error| Failure::template(self.step, "", &error, span))?;
+                            .map_err(|error| TaskFailure::template(self.step, "", &error, span))?;
                     }
                     Ok(met)
                 };
@@ -396,7 +396,7 @@ impl TaskExecution<'_> {
                 return attempt;
             }
             let left = attempts - number;
-            let outcome = Outcome {
+            let outcome = ReportedResult {
                 host: self.host.clone(),
                 delegate: attempt.delegate.clone(),
                 status: attempt.status,
@@ -411,16 +411,23 @@ impl TaskExecution<'_> {
             match clock::pause(delay) {
                 Ok(pause) => tokio::time::sleep(pause).await,
                 Err(why) => {
-                    return self.failed(scope, Failure::task(self.step, vec![(why.into(), task.span)]));
+                    return self
+                        .failed(scope, TaskFailure::task(self.step, vec![(why.to_string(), task.span)]));
                 }
             }
         }
     }
 
     /// Converts a failure to the result of an attempt.
-    fn failed(&self, scope: &TaskScope, failure: Failure) -> Attempt {
-        let ignored =
-            self.ignores(scope, if failure.unreachable { Kw::IgnoreUnreachable } else { Kw::IgnoreErrors });
+    fn failed(&self, scope: &TaskScope, failure: TaskFailure) -> Attempt {
+        let ignored = self.ignores(
+            scope,
+            if failure.unreachable {
+                InheritedKeyword::IgnoreUnreachable
+            } else {
+                InheritedKeyword::IgnoreErrors
+            },
+        );
         let status = if failure.unreachable { Status::Unreachable } else { Status::Failed };
         let mut result = failure.result;
         if !failure.unreachable {
@@ -473,11 +480,13 @@ impl TaskExecution<'_> {
     }
 
     /// Renders everything that the task needs, runs its module or action, and evaluates the result.
-    async fn execute(&self, scope: &TaskScope) -> Result<Attempt, Failure> {
+    async fn execute(&self, scope: &TaskScope) -> Result<Attempt, TaskFailure> {
         let task = &self.step.task;
         self.check_numbers(scope)?;
-        let delegated =
-            self.keyword(scope, Kw::DelegateTo)?.map(|v| str_of(&v)).filter(|name| !name.is_empty());
+        let delegated = self
+            .keyword(scope, InheritedKeyword::DelegateTo)?
+            .map(|v| str_of(&v))
+            .filter(|name| !name.is_empty());
         let mut scope_for_args = scope.fork();
         let delegate_scope = delegated.as_ref().map(|name| {
             let mut other = TaskScope::new(&self.run.shared, self.play, &Arc::from(name.as_str()), None);
@@ -486,41 +495,46 @@ impl TaskExecution<'_> {
         });
         scope_for_args.delegated = delegated.as_deref().map(Arc::from);
         let args = self.arguments(&scope_for_args)?;
-        let flag = |kw: Kw, otherwise: bool| -> Result<bool, Failure> {
+        let flag = |kw: InheritedKeyword, otherwise: bool| -> Result<bool, TaskFailure> {
             let Some(value) = self.keyword(scope, kw)? else { return Ok(otherwise) };
             value.to_bool_loose().ok_or_else(|| {
-                let name = Kw::ALL.iter().find(|(k, _)| *k == kw).map_or("", |(_, n)| *n);
+                let name = InheritedKeyword::ALL.iter().find(|(k, _)| *k == kw).map_or("", |(_, n)| *n);
                 let written = self.step.keywords.get(kw).cloned().unwrap_or_default();
                 let why =
                     format!("The value {} could not be converted to 'bool'.", quorate_value::repr(&value));
                 self.invalid_keyword(name, why, &written)
             })
         };
-        let check = flag(Kw::CheckMode, self.run.shared.options.check)?;
-        let diff = flag(Kw::Diff, self.run.shared.options.diff)?;
-        for kw in [Kw::Become, Kw::IgnoreErrors, Kw::IgnoreUnreachable, Kw::NoLog] {
+        let check = flag(InheritedKeyword::CheckMode, self.run.shared.options.check)?;
+        let diff = flag(InheritedKeyword::Diff, self.run.shared.options.diff)?;
+        for kw in [
+            InheritedKeyword::Become,
+            InheritedKeyword::IgnoreErrors,
+            InheritedKeyword::IgnoreUnreachable,
+            InheritedKeyword::NoLog,
+        ] {
             flag(kw, false)?;
         }
         let environment = self.environment(scope)?;
         let timeout = self
-            .keyword(scope, Kw::Timeout)?
+            .keyword(scope, InheritedKeyword::Timeout)?
             .and_then(|v| number(&v))
             .or_else(|| self.run.shared.settings.number("TASK_TIMEOUT").map(|n| n as f64))
             .filter(|n| *n != 0.0);
         if let Some(seconds) = timeout.filter(|n| !(0.0..=100_000_000.0).contains(n)) {
             let text = format!("Timeout {seconds} is invalid, it must be between 0 and 100000000.");
-            return Err(Failure::task(self.step, vec![(text, task.span)]));
+            return Err(TaskFailure::task(self.step, vec![(text, task.span)]));
         }
         let no_log = self.no_log(scope);
         if no_log {
-            crate::secrets::keep_hidden_entries(&args);
+            crate::secrets::register_hidden_entries(&args);
         }
         let connection_scope = delegate_scope.as_ref().unwrap_or(scope);
         let host = delegated.as_deref().unwrap_or(self.host);
         self.run
             .shared
             .check_readable(host)
-            .map_err(|e| Failure::task(self.step, vec![(e.one_line(), task.span)]))?;
+            .map_err(|e| TaskFailure::task(self.step, vec![(e.one_line(), task.span)]))?;
         let (target, become_) =
             target::resolve(self.run, scope, connection_scope, self.step, delegated.as_deref())
                 .map_err(|problem| problem.failure(self.step))?;
@@ -579,14 +593,14 @@ impl TaskExecution<'_> {
             }
         };
         if no_log {
-            crate::secrets::of_host(|| crate::secrets::keep_result(&result));
+            crate::secrets::of_host(|| crate::secrets::register_result(&result));
         }
         // the result of a background job with `no_log` stays hidden when a later task reads it
         if let Some(job) = result.get("ansible_job_id").and_then(Value::as_str) {
             if no_log {
                 crate::secrets::hide_job(job);
             } else if crate::secrets::masks_plain() && crate::secrets::is_hidden_job(job) {
-                crate::secrets::of_host(|| crate::secrets::keep_result(&result));
+                crate::secrets::of_host(|| crate::secrets::register_result(&result));
                 result.insert("_ansible_no_log", true);
             }
         }
@@ -620,7 +634,7 @@ impl TaskExecution<'_> {
             } else {
                 self.host
             };
-            effects.push(Effect::Facts { host: Arc::from(owner), facts: untrusted(facts) });
+            effects.push(PlayEffect::Facts { host: Arc::from(owner), facts: untrusted(facts) });
         }
         let failed = result.get("failed").is_some_and(Value::is_truthy);
         let skipped = result.get("skipped").is_some_and(Value::is_truthy);
@@ -646,7 +660,7 @@ impl TaskExecution<'_> {
     }
 
     fn delegates_facts(&self, scope: &TaskScope) -> bool {
-        self.flag(scope, Kw::DelegateFacts).unwrap_or(false)
+        self.flag(scope, InheritedKeyword::DelegateFacts).unwrap_or(false)
     }
 
     /// Runs the action or module, after the guard has permitted it. `timeout` limits the module, not the time that the
@@ -655,23 +669,23 @@ impl TaskExecution<'_> {
         &self,
         call: &ActionCall<'_>,
         timeout: Option<f64>,
-    ) -> Result<(Dict, Vec<Effect>), Failure> {
+    ) -> Result<(Dict, Vec<PlayEffect>), TaskFailure> {
         if self.needs_others() {
-            return Err(Failure::default());
+            return Err(TaskFailure::default());
         }
         if let Some(pipelined) = self.pipelined
             && (super::Guard::is_interested(call) || actions::rollback::is_armed(call))
         {
             pipelined.forbid_next();
             if pipelined.defer() {
-                return Err(Failure::default());
+                return Err(TaskFailure::default());
             }
         }
         if let Some(forecast) = self.run.forecast.get() {
             forecast.calls(&call.outline());
         }
         actions::rollback::before(call).await?;
-        let permit = match self.run.guard.ask(call).await {
+        let permit = match self.run.guard.check_step(call).await {
             Ok(permit) => permit,
             Err(refusal) => {
                 if let Some(journal) = self.run.journal.get() {
@@ -693,13 +707,13 @@ impl TaskExecution<'_> {
                         "timedout" => dict! {"period" => seconds as i64, "frame" => "the task was stopped on the host"},
                     };
                     let links = vec![(message, self.step.task.span)];
-                    Err(Failure { result, links, cause: Some(Cause::Timeout), ..Failure::default() })
+                    Err(TaskFailure { result, links, cause: Some(FailureCause::Timeout), ..TaskFailure::default() })
                 })
             }
         };
         match permit {
             // the action has rendered templates that read other hosts' state too early: begin again
-            None if self.needs_others() => Err(Failure::default()),
+            None if self.needs_others() => Err(TaskFailure::default()),
             None => outcome,
             Some(permit) => permit.settle(call, outcome).await,
         }

@@ -1,6 +1,6 @@
 //! Failures of tasks, and the form in which results are shown.
 
-use super::super::Cause;
+use super::super::FailureCause;
 use crate::connect::ConnectError;
 use crate::program::Step;
 use quorate_template::Error as TemplateError;
@@ -8,7 +8,7 @@ use quorate_value::{Dict, Span, Str, Value, dict, str_of};
 
 /// Why a task, or an item of its loop, has failed.
 #[derive(Debug, Clone, Default)]
-pub struct Failure {
+pub struct TaskFailure {
     /// The result.
     pub result: Dict,
     /// Messages with places, outermost first.
@@ -18,10 +18,10 @@ pub struct Failure {
     /// Advice.
     pub help: Option<String>,
     /// The kind of failure.
-    pub cause: Option<Cause>,
+    pub cause: Option<FailureCause>,
 }
 
-impl Failure {
+impl TaskFailure {
     /// A failure before the module or action runs: `Task failed: …`.
     pub fn task(step: &Step, links: Vec<(String, Span)>) -> Self {
         let mut all = vec![("Task failed.".to_owned(), step.task.span)];
@@ -31,22 +31,22 @@ impl Failure {
             Some((last, _)) if last.ends_with('.') && all.len() > 1 => message + ".",
             _ => message,
         };
-        Failure {
+        TaskFailure {
             result: dict! {"msg" => message, "failed" => true, "changed" => false},
             links: all,
-            ..Failure::default()
+            ..TaskFailure::default()
         }
     }
 
     /// A template or condition that cannot be evaluated. `context` is the beginning of the message, up to `: `; `at` is
     /// the place of the template.
     pub fn template(step: &Step, context: &str, error: &TemplateError, at: Span) -> Self {
-        Failure::task(step, causes(context, error, at)).because(error)
+        TaskFailure::task(step, causes(context, error, at)).because(error)
     }
 
     /// Sets the kind of failure.
     #[must_use]
-    pub fn because(mut self, cause: impl Into<Cause>) -> Self {
+    pub fn because(mut self, cause: impl Into<FailureCause>) -> Self {
         self.cause = Some(cause.into());
         self
     }
@@ -63,10 +63,10 @@ impl Failure {
     /// A failure reported by an action: `Action failed: …`.
     pub fn action(message: impl Into<String>) -> Self {
         let message = message.into();
-        Failure {
+        TaskFailure {
             result: dict! {"msg" => message, "failed" => true, "changed" => false},
             links: Vec::new(),
-            ..Failure::default()
+            ..TaskFailure::default()
         }
     }
 }
@@ -75,7 +75,8 @@ impl Failure {
 /// to `: `) at the template, and the error at its own place, which may be in the definition of a variable.
 pub(super) fn causes(context: &str, error: &TemplateError, at: Span) -> Vec<(String, Span)> {
     let text = format!("{context}{error}");
-    let own = |place: &&quorate_template::Place| place.template.is_none() && place.origin.is_known();
+    let own =
+        |place: &&quorate_template::TemplatePosition| place.template.is_none() && place.origin.is_known();
     let Some(origin) = error.place().filter(own).map(|place| place.origin).filter(|origin| *origin != at)
     else {
         return vec![(text, at)];
@@ -196,11 +197,11 @@ pub(super) fn with_ansible_name(text: &str, written: &str) -> String {
 }
 
 /// The failure of a task whose host could not be reached, or on which privilege escalation failed.
-pub fn connection_failure(step: &Step, error: &ConnectError) -> Failure {
+pub fn connection_failure(step: &Step, error: &ConnectError) -> TaskFailure {
     let message = error.message.clone();
     if error.is_unreachable() {
         let text = format!("Task failed: {message}");
-        Failure {
+        TaskFailure {
             result: dict! {"changed" => false, "unreachable" => true, "msg" => &text},
             links: vec![(text, step.task.span)],
             unreachable: true,
@@ -209,7 +210,7 @@ pub fn connection_failure(step: &Step, error: &ConnectError) -> Failure {
         }
     } else {
         let text = format!("Task failed: {message}");
-        Failure {
+        TaskFailure {
             result: dict! {"changed" => false, "failed" => true, "msg" => &text},
             links: vec![(text, step.task.span)],
             unreachable: false,

@@ -13,7 +13,7 @@ impl TaskExecution<'_> {
         }
         for effect in &attempt.effects {
             match effect {
-                Effect::Set { vars, .. } | Effect::Include { vars, .. } => here.locals.update(vars),
+                PlayEffect::Set { vars, .. } | PlayEffect::Include { vars, .. } => here.locals.update(vars),
                 _ => {}
             }
         }
@@ -44,7 +44,7 @@ impl TaskExecution<'_> {
         let why = if attempt.status == Status::Failed {
             let mut texts: Vec<String> = attempt.links.iter().map(|(text, _)| text.clone()).collect();
             texts.extend(["msg", "stderr"].iter().filter_map(|name| attempt.result.get(*name)).map(str_of));
-            forecast.excuse(self.host, self.step, &texts.join(" "))
+            forecast.expected_failure(self.host, self.step, &texts.join(" "))
         } else if attempt.status == Status::Unreachable {
             None
         } else {

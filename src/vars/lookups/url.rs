@@ -5,7 +5,7 @@
 
 use super::{failed, flag};
 use crate::vars::TaskScope;
-use quorate_agent::system::http::{Redirects, Request, Trouble, fetch};
+use quorate_agent::system::http::{HttpError, HttpRequest, Redirects, fetch};
 use quorate_template::{Caller, LookupCall, Result};
 use quorate_value::{Value, raw, str_of};
 use std::io::Read as _;
@@ -18,7 +18,7 @@ pub(super) fn url(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller) -> 
         let response = fetch(&request(scope, call, caller, &url)?);
         let wrong = |why: String| failed(call, format!("Failed lookup url for {url}: {why}"));
         let mut response = response.map_err(|trouble| match trouble {
-            Trouble::Url(_) => failed(call, trouble.to_string()),
+            HttpError::Url(_) => failed(call, trouble.to_string()),
             other => {
                 let text = other.to_string();
                 wrong(text.strip_prefix("Request failed: ").unwrap_or(&text).to_owned())
@@ -40,7 +40,7 @@ pub(super) fn url(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller) -> 
     Ok(out)
 }
 
-fn request(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller, url: &str) -> Result<Request> {
+fn request(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller, url: &str) -> Result<HttpRequest> {
     let option = |name: &str| -> Result<Option<Value>> {
         if let Some(value) = super::option(call, name) {
             return Ok(Some(value.clone()));
@@ -61,7 +61,7 @@ fn request(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller, url: &str)
     let is = |name: &str, otherwise: bool| -> Result<bool> {
         Ok(option(name)?.as_ref().and_then(Value::to_bool_loose).unwrap_or(otherwise))
     };
-    let mut request = Request::get(url);
+    let mut request = HttpRequest::get(url);
     if let Some(Value::Dict(headers)) = option("headers")? {
         request.headers =
             headers.iter().map(|(name, value)| (name.json_text().into_owned(), str_of(value))).collect();

@@ -6,7 +6,7 @@
 //! The log has a line for each event, with times in milliseconds since 1970: `w NUMBER BEGAN ENDED TRIES`, `r NUMBER
 //! BEGAN ENDED`, `stale NUMBER BEGAN ENDED`.
 
-use quorate_etcd::kv::Read;
+use quorate_etcd::kv::ReadConsistency;
 use quorate_etcd::{Access, ClientIdentity, Deadlines, Endpoint, MemberClient};
 use std::fs::File;
 use std::io::{self, Read as _, Write};
@@ -124,7 +124,7 @@ async fn reads(
             client = cluster.connect(&mut turn).await;
         }
         if let Some(member) = &client {
-            match member.get(key(&prefix, number).as_bytes(), Read::Linearizable).await {
+            match member.get(key(&prefix, number).as_bytes(), ReadConsistency::Linearizable).await {
                 Ok(Some(_)) => write_log(&log, &format!("r {number} {began} {}", now())),
                 Ok(None) => write_log(&log, &format!("stale {number} {began} {}", now())),
                 Err(_) => client = None,

@@ -2,7 +2,7 @@
 
 use crate::client::{ClusterAccess, History};
 use quorate_etcd::MemberClient;
-use quorate_etcd::kv::Read;
+use quorate_etcd::kv::ReadConsistency;
 use std::collections::HashSet;
 use std::time::Duration;
 
@@ -26,7 +26,8 @@ pub(crate) async fn verify(
             // after a linearizable read, this member's data is not older than the last acknowledged write
             client.linearizable_read().await?;
             let list = client.member_list().await?;
-            let keys = client.get_prefix(format!("{prefix}/").as_bytes(), Read::Serializable).await?;
+            let keys =
+                client.get_prefix(format!("{prefix}/").as_bytes(), ReadConsistency::Serializable).await?;
             Ok::<_, quorate_etcd::EtcdError>((list, keys))
         };
         let (list, keys) = match seen.await {

@@ -1,18 +1,18 @@
 //! Decides which packages a task must install or remove.
 //!
-//! In: the task's packages, the installed ones from dpkg, and the available versions from apt. Out: [`Selection`].
+//! In: the task's packages, the installed ones from dpkg, and the available versions from apt. Out: [`PackageSelection`].
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure};
-use crate::system::apt::{self, PackageSpec, Policy};
-use crate::system::dpkg::{self, Package, Packages};
+use crate::system::apt::{self, AptPolicy, PackageSpec};
+use crate::system::dpkg::{self, DpkgDatabase, Package};
 use crate::system::glob::fnmatch;
 use std::collections::HashMap;
 use std::path::Path;
 
 /// The packages that must be installed.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Selection {
+pub(super) struct PackageSelection {
     /// Arguments for `apt-get`: names with versions.
     pub(super) packages: Vec<String>,
     /// The names of all packages of the task.
@@ -25,19 +25,19 @@ pub(super) struct Selection {
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Offer {
     /// A package with versions.
-    Real(Policy),
+    Real(AptPolicy),
     /// A virtual package, with the packages that provide it.
     Virtual(Vec<String>),
     Unknown,
 }
 
 /// Selects packages by dpkg's status file. Queries apt only for packages for which this is not enough.
-pub(super) fn select(ctx: &Ctx, args: &Args, specs: &[PackageSpec]) -> Result<Selection, Failure> {
+pub(super) fn select(ctx: &Ctx, args: &Args, specs: &[PackageSpec]) -> Result<PackageSelection, Failure> {
     if args.text("state") == "build-dep" {
         let names: Vec<String> = specs.iter().map(format_spec).collect();
-        return Ok(Selection { packages: names.clone(), names, error: None });
+        return Ok(PackageSelection { packages: names.clone(), names, error: None });
     }
-    let installed = Packages::read(ctx)?;
+    let installed = DpkgDatabase::read(ctx)?;
     let specs = expand(ctx, specs)?;
     let latest = args.text("state") == "latest";
     let release = args.nonempty("default_release");
@@ -75,8 +75,8 @@ fn decide(
     rule: Rule,
     offers: &HashMap<String, Offer>,
     installed: impl Fn(&str) -> Option<String>,
-) -> Selection {
-    let mut selection = Selection::default();
+) -> PackageSelection {
+    let mut selection = PackageSelection::default();
     for spec in specs {
         selection.names.push(spec.name.clone());
         let current = installed(&spec.name).or_else(|| match offers.get(&spec.name) {
@@ -133,18 +133,18 @@ fn format_spec(spec: &PackageSpec) -> String {
     }
 }
 
-fn version_of<'a>(installed: &'a Packages, name: &str) -> Option<&'a str> {
+fn version_of<'a>(installed: &'a DpkgDatabase, name: &str) -> Option<&'a str> {
     installed.get(name).filter(|package| package.is_installed()).map(|package| package.version.as_str())
 }
 
-fn find_offer(ctx: &Ctx, policies: &HashMap<String, Policy>, name: &str) -> Result<Offer, Failure> {
+fn find_offer(ctx: &Ctx, policies: &HashMap<String, AptPolicy>, name: &str) -> Result<Offer, Failure> {
     // apt prints names of the host's architecture without it
     let without_arch = name.strip_suffix(dpkg::native_arch()).and_then(|name| name.strip_suffix(':'));
     let found = policies.get(name).or_else(|| policies.get(without_arch?));
     match found {
         Some(policy) if !policy.versions.is_empty() => Ok(Offer::Real(policy.clone())),
         Some(_) => {
-            let providers = apt::parse_providers(&apt::ask(ctx, &["showpkg", name], None)?);
+            let providers = apt::parse_providers(&apt::run_apt_cache(ctx, &["showpkg", name], None)?);
             Ok(if providers.is_empty() { Offer::Unknown } else { Offer::Virtual(providers) })
         }
         None => Ok(Offer::Unknown),
@@ -157,7 +157,7 @@ fn expand(ctx: &Ctx, specs: &[PackageSpec]) -> Result<Vec<PackageSpec>, Failure>
     if !specs.iter().any(is_pattern) {
         return Ok(specs.to_vec());
     }
-    let known = apt::ask(ctx, &["pkgnames"], None)?;
+    let known = apt::run_apt_cache(ctx, &["pkgnames"], None)?;
     let mut expanded = Vec::new();
     for spec in specs {
         if !is_pattern(spec) {
@@ -191,7 +191,7 @@ pub(super) fn select_for_removal(
     args: &Args,
     specs: &[PackageSpec],
 ) -> Result<Vec<String>, Failure> {
-    let installed = Packages::read(ctx)?;
+    let installed = DpkgDatabase::read(ctx)?;
     let specs = expand(ctx, specs)?;
     let purge = args.bool("purge");
     Ok(specs
@@ -236,7 +236,7 @@ pub(super) fn file_is_missing(ctx: &Ctx, args: &Args, path: &str) -> Result<bool
     let field =
         |key: &str| text.lines().find_map(|line| line.strip_prefix(key)).unwrap_or("").trim().to_owned();
     let (name, version, arch) = (field("Package:"), field("Version:"), field("Architecture:"));
-    let installed = Packages::read(ctx)?;
+    let installed = DpkgDatabase::read(ctx)?;
     let full = if arch == "all" { name } else { format!("{name}:{arch}") };
     let Some(current) = installed.get(&full).filter(|package| Package::is_installed(package)) else {
         return Ok(true);
@@ -256,7 +256,7 @@ mod tests {
         let real = |candidate: &str, others: &[&str]| {
             let mut versions = vec![(candidate.to_owned(), 500)];
             versions.extend(others.iter().map(|version| ((*version).to_owned(), 500)));
-            Offer::Real(Policy { candidate: Some(candidate.into()), versions })
+            Offer::Real(AptPolicy { candidate: Some(candidate.into()), versions })
         };
         let offers = HashMap::from([
             ("tree".to_owned(), real("2.1-2", &["2.1-1", "2.0-1"])),

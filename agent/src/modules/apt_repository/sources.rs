@@ -61,7 +61,7 @@ impl Sources {
                     all.insert(path, String::from_utf8_lossy(&bytes).lines().map(Line::parse).collect());
                 }
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
-                Err(error) => return Err(crate::system::files::trouble("could not read", &path, &error)),
+                Err(error) => return Err(crate::system::files::io_failure("could not read", &path, &error)),
             }
         }
         Ok(Sources(all))

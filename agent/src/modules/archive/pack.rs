@@ -157,9 +157,9 @@ mod tests {
             let bytes = archive(format, &members).unwrap();
             assert_eq!(bytes, archive(format, &members).unwrap(), "{format}");
             let mut seen = Vec::new();
-            let mut reader: Box<dyn crate::module::Reader> = Box::new(io::Cursor::new(bytes));
+            let mut reader: Box<dyn crate::module::SeekRead> = Box::new(io::Cursor::new(bytes));
             let kind = crate::system::archive::recognise(&mut *reader).unwrap().unwrap();
-            crate::system::archive::each(kind, reader, &mut |member, content| {
+            crate::system::archive::for_each_entry(kind, reader, &mut |member, content| {
                 let mut text = String::new();
                 content.read_to_string(&mut text)?;
                 seen.push((member.name.clone(), text));

@@ -4,7 +4,7 @@ use crate::module::Diff;
 use quorate_value::{Dict, Value, dict};
 
 /// The old or new content of a file.
-pub(super) enum Side {
+pub(super) enum DiffSide {
     /// The file does not exist.
     Absent,
     /// The content.
@@ -13,44 +13,51 @@ pub(super) enum Side {
     LargerThan(u64),
 }
 
-impl Side {
+impl DiffSide {
     /// Reads a file of the host, unless it is larger than `largest` bytes.
-    pub(super) fn of_file(path: &str, largest: u64) -> Side {
+    pub(super) fn of_file(path: &str, largest: u64) -> DiffSide {
         match std::fs::metadata(path) {
-            Ok(metadata) if metadata.is_file() && metadata.len() > largest => Side::LargerThan(largest),
-            Ok(metadata) if metadata.is_file() => std::fs::read(path).map_or(Side::Absent, Side::Content),
-            _ => Side::Absent,
+            Ok(metadata) if metadata.is_file() && metadata.len() > largest => DiffSide::LargerThan(largest),
+            Ok(metadata) if metadata.is_file() => {
+                std::fs::read(path).map_or(DiffSide::Absent, DiffSide::Content)
+            }
+            _ => DiffSide::Absent,
         }
     }
 }
 
 /// The difference of two contents, as ansible-core reports it: a list with one entry.
-pub(super) fn of_content(before: Side, before_header: &str, after: Side, after_header: &str) -> Value {
+pub(super) fn of_content(
+    before: DiffSide,
+    before_header: &str,
+    after: DiffSide,
+    after_header: &str,
+) -> Value {
     let mut entries: Dict = dict! {};
     match before {
-        Side::Absent => {
+        DiffSide::Absent => {
             entries.insert("before", "");
         }
-        Side::LargerThan(largest) => {
+        DiffSide::LargerThan(largest) => {
             entries.insert("dst_larger", largest);
         }
-        Side::Content(bytes) if is_binary(&bytes) => {
+        DiffSide::Content(bytes) if is_binary(&bytes) => {
             entries.insert("dst_binary", 1i64);
         }
-        Side::Content(bytes) => {
+        DiffSide::Content(bytes) => {
             entries.insert("before_header", before_header);
             entries.insert("before", String::from_utf8_lossy(&bytes).into_owned());
         }
     }
     match after {
-        Side::Absent => {}
-        Side::LargerThan(largest) => {
+        DiffSide::Absent => {}
+        DiffSide::LargerThan(largest) => {
             entries.insert("src_larger", largest);
         }
-        Side::Content(bytes) if is_binary(&bytes) => {
+        DiffSide::Content(bytes) if is_binary(&bytes) => {
             entries.insert("src_binary", 1i64);
         }
-        Side::Content(bytes) => {
+        DiffSide::Content(bytes) => {
             entries.insert("after_header", after_header);
             entries.insert("after", String::from_utf8_lossy(&bytes).into_owned());
         }

@@ -1,9 +1,9 @@
 //! `copy` with `remote_src`: the source is a file or directory of the host.
 
-use super::single::{Settings, Source, sums_of, write};
+use super::single::{CopyDestination, CopySource, sums_of, write};
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Outcome};
-use crate::system::files::{self, Kind};
+use crate::system::files::{self, FileKind};
 use crate::system::{clock, process::errno};
 use quorate_value::Value;
 use std::fs::Metadata;
@@ -18,7 +18,7 @@ fn base_name(path: &str) -> &str {
 /// Copies a file.
 pub(super) fn copy_file(args: &Args, ctx: &Ctx, src: &str, metadata: &Metadata) -> Result<Outcome, Failure> {
     let mut dest = args.text("dest").to_owned();
-    let mut settings = Settings::of(args);
+    let mut settings = CopyDestination::of(args);
     if args.value("mode").is_some_and(|mode| *mode == Value::from("preserve")) {
         settings.wanted.mode = Some(Value::Int(i64::from(metadata.mode() & 0o7777)));
     }
@@ -38,7 +38,7 @@ pub(super) fn copy_file(args: &Args, ctx: &Ctx, src: &str, metadata: &Metadata) 
     if !settings.force && std::fs::symlink_metadata(&dest).is_ok() {
         return Ok(Outcome::ok().msg("file already exists").with("src", src).with("dest", dest));
     }
-    if settings.follow && Kind::at(&dest) == Kind::Link && Path::new(&dest).exists() {
+    if settings.follow && FileKind::at(&dest) == FileKind::Link && Path::new(&dest).exists() {
         dest = files::real_path(&dest);
     }
     if let Some(parent) =
@@ -47,7 +47,7 @@ pub(super) fn copy_file(args: &Args, ctx: &Ctx, src: &str, metadata: &Metadata) 
         return Err(Failure::new(format!("Destination directory {} does not exist", parent.display())));
     }
     settings.dest = dest.clone();
-    let source = Source::File(src.to_owned());
+    let source = CopySource::File(src.to_owned());
     let hash = source.hash()?;
     let sums = sums_of(src);
     if let (Some(expected), Some(found)) =
@@ -59,7 +59,7 @@ pub(super) fn copy_file(args: &Args, ctx: &Ctx, src: &str, metadata: &Metadata) 
             .with("expected_checksum", expected));
     }
     // a link at the destination is replaced, even if its target has the same content
-    let same = files::holds(&dest, &hash, None) && Kind::at(&dest) != Kind::Link;
+    let same = files::has_content(&dest, &hash, None) && FileKind::at(&dest) != FileKind::Link;
     let mut outcome = Outcome::changed_if(!same).with("src", src).with("dest", dest.as_str()).with_all(sums);
     if !same && !ctx.check {
         if std::fs::symlink_metadata(&dest).is_ok() {
@@ -74,7 +74,7 @@ pub(super) fn copy_file(args: &Args, ctx: &Ctx, src: &str, metadata: &Metadata) 
         let times = [(metadata.atime(), metadata.atime_nsec()), (metadata.mtime(), metadata.mtime_nsec())];
         let [access, modification] = times.map(|(whole, nanos)| Some(clock::seconds(whole, nanos)));
         files::set_times(Path::new(&dest), access, modification, true)
-            .map_err(|error| files::trouble("could not set the times of", &dest, &error))?;
+            .map_err(|error| files::io_failure("could not set the times of", &dest, &error))?;
         if let Some(backup) = written.backup {
             outcome.set("backup_file", backup);
         }
@@ -88,7 +88,7 @@ pub(super) fn copy_file(args: &Args, ctx: &Ctx, src: &str, metadata: &Metadata) 
 /// Copies a directory into another one, which is created if necessary.
 pub(super) fn copy_directory(args: &Args, ctx: &Ctx, src: &str) -> Result<Outcome, Failure> {
     let dest = args.text("dest");
-    let settings = Settings::of(args);
+    let settings = CopyDestination::of(args);
     let existed = Path::new(dest).is_dir();
     if Path::new(dest).exists() && !existed {
         return Err(Failure::new(format!("cannot overwrite non-directory '{dest}' with directory '{src}'")));
@@ -129,7 +129,7 @@ pub(super) fn copy_directory(args: &Args, ctx: &Ctx, src: &str) -> Result<Outcom
 
 struct TreeCopy<'a> {
     ctx: &'a Ctx,
-    settings: &'a Settings,
+    settings: &'a CopyDestination,
     follow: bool,
     changed: bool,
 }
@@ -171,7 +171,8 @@ impl TreeCopy<'_> {
         if existing.is_some() {
             let text = to.to_string_lossy();
             let size = std::fs::metadata(from)?.len();
-            let same = files::content_hash(from).is_ok_and(|hash| files::holds(&*text, &hash, Some(size)));
+            let same =
+                files::content_hash(from).is_ok_and(|hash| files::has_content(&*text, &hash, Some(size)));
             if same || !self.settings.force {
                 return Ok(());
             }
@@ -181,8 +182,8 @@ impl TreeCopy<'_> {
             return Ok(());
         }
         let text = to.to_string_lossy();
-        let settings = Settings { dest: text.clone().into_owned(), ..Settings::default() };
-        let source = Source::File(from.to_string_lossy().into_owned());
+        let settings = CopyDestination { dest: text.clone().into_owned(), ..CopyDestination::default() };
+        let source = CopySource::File(from.to_string_lossy().into_owned());
         let hash = files::content_hash(from)?;
         write(&settings, &source, &hash, self.ctx)
             .map_err(|failure| io::Error::other(failure.message().to_owned()))?;

@@ -1,10 +1,10 @@
 //! Copies a single file.
 
-use super::diff::{self, Side};
+use super::diff::{self, DiffSide};
 use crate::args::Args;
-use crate::module::{Body, Ctx, Failure, Outcome, Reader};
-use crate::protocol::{Hash, Sums, hash_of, hex};
-use crate::system::files::{self, Kind, Replacement, Wanted};
+use crate::module::{Ctx, Failure, FileContent, Outcome, SeekRead};
+use crate::protocol::{ContentChecksums, Hash, hash_of, hex};
+use crate::system::files::{self, FileKind, Replacement, WantedAttributes};
 use crate::system::process::{Output, errno};
 use crate::system::shlex;
 use quorate_value::{Dict, Value, dict};
@@ -13,7 +13,7 @@ use std::io::{self, Read, Write};
 use std::path::Path;
 
 /// The source of the content.
-pub(super) enum Source {
+pub(super) enum CopySource {
     /// Content from the controller.
     Content {
         /// The hash of the content.
@@ -27,50 +27,58 @@ pub(super) enum Source {
     File(String),
 }
 
-impl Source {
+impl CopySource {
     pub(super) fn hash(&self) -> Result<Hash, Failure> {
         match self {
-            Source::Content { hash, .. } => Ok(*hash),
-            Source::Text(text) => Ok(hash_of(text.as_bytes())),
-            Source::File(path) => {
-                files::content_hash(path).map_err(|error| files::trouble("could not read", path, &error))
+            CopySource::Content { hash, .. } => Ok(*hash),
+            CopySource::Text(text) => Ok(hash_of(text.as_bytes())),
+            CopySource::File(path) => {
+                files::content_hash(path).map_err(|error| files::io_failure("could not read", path, &error))
             }
         }
     }
 
     fn size(&self) -> Option<u64> {
         match self {
-            Source::Content { size, .. } => *size,
-            Source::Text(text) => Some(text.len() as u64),
-            Source::File(path) => std::fs::metadata(path).ok().map(|metadata| metadata.len()),
+            CopySource::Content { size, .. } => *size,
+            CopySource::Text(text) => Some(text.len() as u64),
+            CopySource::File(path) => std::fs::metadata(path).ok().map(|metadata| metadata.len()),
         }
     }
 
-    fn open(&self, ctx: &Ctx) -> Result<Box<dyn Reader>, Failure> {
+    fn open(&self, ctx: &Ctx) -> Result<Box<dyn SeekRead>, Failure> {
         let opened = match self {
-            Source::Content { hash, .. } => ctx.content(hash)?.open(),
-            Source::Text(text) => Ok(Box::new(io::Cursor::new(text.clone().into_bytes())) as Box<dyn Reader>),
-            Source::File(path) => std::fs::File::open(path).map(|file| Box::new(file) as Box<dyn Reader>),
+            CopySource::Content { hash, .. } => ctx.content(hash)?.open(),
+            CopySource::Text(text) => {
+                Ok(Box::new(io::Cursor::new(text.clone().into_bytes())) as Box<dyn SeekRead>)
+            }
+            CopySource::File(path) => {
+                std::fs::File::open(path).map(|file| Box::new(file) as Box<dyn SeekRead>)
+            }
         };
         opened.map_err(|error| Failure::new(format!("could not read the content: {}", errno(&error))))
     }
 
     /// The new content for the difference. Content that is too large to be shown is not requested.
-    fn diff_side(&self, ctx: &Ctx) -> Result<Side, Failure> {
+    fn diff_side(&self, ctx: &Ctx) -> Result<DiffSide, Failure> {
         let largest = ctx.largest_diff;
         if self.size().is_some_and(|size| size > largest) {
-            return Ok(Side::LargerThan(largest));
+            return Ok(DiffSide::LargerThan(largest));
         }
         let mut bytes = Vec::new();
         let read = self.open(ctx)?.take(largest.saturating_add(1)).read_to_end(&mut bytes);
         read.map_err(|error| Failure::new(format!("could not read the content: {}", errno(&error))))?;
-        Ok(if bytes.len() as u64 > largest { Side::LargerThan(largest) } else { Side::Content(bytes) })
+        Ok(if bytes.len() as u64 > largest {
+            DiffSide::LargerThan(largest)
+        } else {
+            DiffSide::Content(bytes)
+        })
     }
 }
 
 /// The destination of a file, with the task's settings for it.
 #[derive(Clone, Default)]
-pub(super) struct Settings {
+pub(super) struct CopyDestination {
     pub(super) dest: String,
     /// Whether missing parent directories are created.
     pub(super) make_parents: bool,
@@ -79,7 +87,7 @@ pub(super) struct Settings {
     pub(super) shown_source: Option<String>,
     /// The heading of the new content in a difference.
     pub(super) after_header: String,
-    pub(super) wanted: Wanted,
+    pub(super) wanted: WantedAttributes,
     pub(super) backup: bool,
     pub(super) force: bool,
     pub(super) follow: bool,
@@ -90,14 +98,14 @@ pub(super) struct Settings {
     pub(super) many: bool,
 }
 
-impl Settings {
+impl CopyDestination {
     /// The task's settings, without a destination.
-    pub(super) fn of(args: &Args) -> Settings {
-        let mut wanted = args.wanted();
+    pub(super) fn of(args: &Args) -> CopyDestination {
+        let mut wanted = args.wanted_attributes();
         if wanted.mode == Some(Value::from("preserve")) {
             wanted.mode = None;
         }
-        Settings {
+        CopyDestination {
             directory_mode: args.value("directory_mode").cloned(),
             wanted,
             backup: args.bool("backup"),
@@ -105,19 +113,23 @@ impl Settings {
             follow: args.bool("follow"),
             validate: args.str("validate").map(str::to_owned),
             checksum: args.str("checksum").map(str::to_owned),
-            ..Settings::default()
+            ..CopyDestination::default()
         }
     }
 
     fn resolve_link(&mut self) {
-        if self.follow && Kind::at(&self.dest) == Kind::Link && Path::new(&self.dest).exists() {
+        if self.follow && FileKind::at(&self.dest) == FileKind::Link && Path::new(&self.dest).exists() {
             self.dest = files::real_path(&self.dest);
         }
     }
 }
 
 /// Copies content to its destination. The result is the same as that of ansible-core's `copy` from the controller.
-pub(super) fn copy_file(settings: &Settings, source: &Source, ctx: &Ctx) -> Result<Outcome, Failure> {
+pub(super) fn copy_file(
+    settings: &CopyDestination,
+    source: &CopySource,
+    ctx: &Ctx,
+) -> Result<Outcome, Failure> {
     let mut settings = settings.clone();
     let given_dest = settings.dest.clone();
     let exists = std::fs::symlink_metadata(&settings.dest).is_ok();
@@ -125,11 +137,11 @@ pub(super) fn copy_file(settings: &Settings, source: &Source, ctx: &Ctx) -> Resu
         return Ok(Outcome::ok().with("dest", settings.dest).with("src", settings.shown_source).plain());
     }
     let hash = source.hash()?;
-    if files::holds(&settings.dest, &hash, source.size()) {
+    if files::has_content(&settings.dest, &hash, source.size()) {
         return set_attributes(settings, ctx);
     }
     let difference = if ctx.diff {
-        let before = Side::of_file(&given_dest, ctx.largest_diff);
+        let before = DiffSide::of_file(&given_dest, ctx.largest_diff);
         Some(diff::of_content(before, &given_dest, source.diff_side(ctx)?, &settings.after_header))
     } else {
         None
@@ -166,7 +178,7 @@ fn temporary_source(dest: &str, ctx: &Ctx) -> String {
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     let extension =
         Path::new(dest).extension().map(|it| format!(".{}", it.to_string_lossy())).unwrap_or_default();
-    ctx.place().expand_path(&format!(
+    ctx.checked_on().expand_path(&format!(
         "~/.ansible/tmp/ansible-tmp-{}.{}-{}-{}/.source{extension}",
         now.as_secs(),
         now.subsec_micros(),
@@ -176,7 +188,7 @@ fn temporary_source(dest: &str, ctx: &Ctx) -> String {
 }
 
 /// Sets only the attributes of a file that already has the right content.
-pub(super) fn set_attributes(mut settings: Settings, ctx: &Ctx) -> Result<Outcome, Failure> {
+pub(super) fn set_attributes(mut settings: CopyDestination, ctx: &Ctx) -> Result<Outcome, Failure> {
     settings.resolve_link();
     let (mut before, mut after) =
         (dict! {"path" => settings.dest.as_str()}, dict! {"path" => settings.dest.as_str()});
@@ -190,15 +202,15 @@ pub(super) fn set_attributes(mut settings: Settings, ctx: &Ctx) -> Result<Outcom
 }
 
 /// Checksums of the written content, and the path of the backup if there is one.
-pub(super) struct Written {
+pub(super) struct WrittenFile {
     pub(super) sha1: String,
     pub(super) md5: String,
     pub(super) backup: Option<String>,
 }
 
-/// Creates missing parent directories of the destination if [`Settings::make_parents`] is set; otherwise, it is a
+/// Creates missing parent directories of the destination if [`CopyDestination::make_parents`] is set; otherwise, it is a
 /// failure if they are missing.
-fn make_parents(settings: &Settings, ctx: &Ctx) -> Result<(), Failure> {
+fn make_parents(settings: &CopyDestination, ctx: &Ctx) -> Result<(), Failure> {
     let parent = Path::new(&settings.dest).parent().filter(|parent| !parent.as_os_str().is_empty());
     let Some(parent) = parent else { return Ok(()) };
     if parent.is_dir() {
@@ -213,17 +225,17 @@ fn make_parents(settings: &Settings, ctx: &Ctx) -> Result<(), Failure> {
 /// Creates a directory and its missing parents, all with the same attributes.
 pub(super) fn make_directories(
     path: &str,
-    wanted: &Wanted,
+    wanted: &WantedAttributes,
     mode: Option<&Value>,
     ctx: &Ctx,
 ) -> Result<(), Failure> {
-    let wanted = Wanted { mode: mode.cloned(), attributes: None, ..wanted.clone() };
+    let wanted = WantedAttributes { mode: mode.cloned(), attributes: None, ..wanted.clone() };
     let mut missing: Vec<_> = Path::new(path).ancestors().take_while(|part| !part.exists()).collect();
     missing.retain(|part| !part.as_os_str().is_empty());
     for part in missing.into_iter().rev() {
         let text = part.to_string_lossy();
         std::fs::create_dir(part)
-            .map_err(|error| files::trouble("could not create directory", &text, &error))?;
+            .map_err(|error| files::io_failure("could not create directory", &text, &error))?;
         wanted.apply(&text, ctx, None)?;
     }
     Ok(())
@@ -231,11 +243,11 @@ pub(super) fn make_directories(
 
 /// Writes content to a temporary file next to the destination, runs `validate` on it, and moves it to the destination.
 pub(super) fn write(
-    settings: &Settings,
-    source: &Source,
+    settings: &CopyDestination,
+    source: &CopySource,
     hash: &Hash,
     ctx: &Ctx,
-) -> Result<Written, Failure> {
+) -> Result<WrittenFile, Failure> {
     if Path::new(&settings.dest).is_dir() {
         return Err(Failure::new(format!("Destination {} is a directory", settings.dest)));
     }
@@ -244,7 +256,7 @@ pub(super) fn write(
     }
     let mut replacement = Replacement::of(&settings.dest, &settings.wanted)?;
     if settings.many {
-        replacement.unhurried();
+        replacement.sync_in_background();
     }
     let sums = write_content(&mut replacement, settings, source, hash, ctx)?;
     if let Some(expected) = settings.checksum.as_deref().filter(|expected| *expected != sums.sha1) {
@@ -259,7 +271,7 @@ pub(super) fn write(
     let backup = if settings.backup { files::backup(&settings.dest)? } else { None };
     replacement.commit()?;
     settings.wanted.apply(&settings.dest, ctx, None)?;
-    Ok(Written { sha1: sums.sha1, md5: sums.md5, backup })
+    Ok(WrittenFile { sha1: sums.sha1, md5: sums.md5, backup })
 }
 
 /// Runs the command of `validate` on a temporary file.
@@ -267,7 +279,7 @@ pub(crate) fn run_validate(template: &str, file: &Path, ctx: &Ctx) -> Result<Out
     let words = shlex::split(template)?;
     let path = file.to_string_lossy();
     let words: Vec<String> =
-        words.iter().map(|word| ctx.place().expand_path(&word.replace("%s", &path))).collect();
+        words.iter().map(|word| ctx.checked_on().expand_path(&word.replace("%s", &path))).collect();
     ctx.run(&ctx.command(&words))
 }
 
@@ -288,15 +300,15 @@ pub(super) const SMALL: u64 = 1 << 20;
 /// Writes the content to the temporary file.
 fn write_content(
     replacement: &mut Replacement,
-    settings: &Settings,
-    source: &Source,
+    settings: &CopyDestination,
+    source: &CopySource,
     hash: &Hash,
     ctx: &Ctx,
-) -> Result<Sums, Failure> {
-    let write_error = |error: io::Error| files::trouble("could not write", &settings.dest, &error);
+) -> Result<ContentChecksums, Failure> {
+    let write_error = |error: io::Error| files::io_failure("could not write", &settings.dest, &error);
     let mut from = match source {
-        Source::Content { hash, size } if size.is_some_and(|size| size > SMALL) => {
-            replacement.unhurried();
+        CopySource::Content { hash, size } if size.is_some_and(|size| size > SMALL) => {
+            replacement.sync_in_background();
             let mut beside = replacement.temporary().to_path_buf().into_os_string();
             beside.push("~");
             match ctx.content_at(hash, Path::new(&beside))?.into_spool() {
@@ -309,7 +321,7 @@ fn write_content(
                             .map_err(write_error),
                     };
                 }
-                Ok(spool) => Body::from(spool),
+                Ok(spool) => FileContent::from(spool),
                 Err(body) => body,
             }
             .open()
@@ -326,7 +338,7 @@ fn write_content(
 }
 
 /// Copies all data; returns its checksums and its hash.
-fn copy_data(from: &mut impl Read, to: &mut impl Write) -> io::Result<(Sums, Hash)> {
+fn copy_data(from: &mut impl Read, to: &mut impl Write) -> io::Result<(ContentChecksums, Hash)> {
     let (mut sha1, mut md5, mut hash) = (sha1::Sha1::new(), md5::Md5::new(), blake3::Hasher::new());
     let mut chunk = vec![0; 65536];
     loop {
@@ -341,7 +353,7 @@ fn copy_data(from: &mut impl Read, to: &mut impl Write) -> io::Result<(Sums, Has
         hash.update(&chunk[..count]);
         to.write_all(&chunk[..count])?;
     }
-    let sums = Sums { sha1: hex(&sha1.finalize()), md5: hex(&md5.finalize()) };
+    let sums = ContentChecksums { sha1: hex(&sha1.finalize()), md5: hex(&md5.finalize()) };
     Ok((sums, hash.finalize().into()))
 }
 

@@ -1,10 +1,10 @@
 //! Copies a directory tree in one job. The controller sends a manifest, and content only for files that differ.
 
-use super::single::{SMALL, Settings, Source, copy_file, make_directories, set_attributes};
+use super::single::{CopyDestination, CopySource, SMALL, copy_file, make_directories, set_attributes};
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Outcome};
 use crate::protocol::{Hash, hash_from_hex};
-use crate::system::files::{self, Kind, Wanted};
+use crate::system::files::{self, FileKind, WantedAttributes};
 use crate::system::process::errno;
 use quorate_value::{Dict, Value};
 use std::path::Path;
@@ -15,7 +15,7 @@ pub(super) fn copy_tree(args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
     let root = args.text("dest").trim_end_matches('/').to_owned();
     let is_file = |entry: &&Value| entry.as_dict().and_then(|it| it.get("kind")?.as_str()) == Some("file");
     let many = args.list("_manifest").iter().filter(is_file).nth(1).is_some();
-    let common = Settings { many, ..Settings::of(args) };
+    let common = CopyDestination { many, ..CopyDestination::of(args) };
     if Path::new(&root).exists() && !Path::new(&root).is_dir() {
         let first =
             args.list("_manifest").iter().filter_map(Value::as_dict).find_map(|e| e.get("path")?.as_str());
@@ -80,7 +80,7 @@ impl Prefetch {
             if kept {
                 continue;
             }
-            if files::holds(&dest, &hash, Some(size)) {
+            if files::has_content(&dest, &hash, Some(size)) {
                 prefetch.unchanged.insert(number);
             } else if size <= SMALL {
                 // larger content is written directly to its file when that file is copied
@@ -126,7 +126,7 @@ fn file_path(dest: String) -> String {
 
 struct Tree<'a> {
     root: &'a str,
-    common: Settings,
+    common: CopyDestination,
     ctx: &'a Ctx,
     changed: bool,
     files: usize,
@@ -135,7 +135,7 @@ struct Tree<'a> {
 
 impl Tree<'_> {
     fn copy_entry(&mut self, entry: &Dict, unchanged: bool) -> Result<(), Failure> {
-        self.ctx.alive()?;
+        self.ctx.check_cancelled()?;
         let text = |key: &str| entry.get(key).and_then(Value::as_str);
         let path = text("path").unwrap_or_default();
         if path.starts_with('/') || path.split('/').any(|part| part == "..") {
@@ -161,7 +161,8 @@ impl Tree<'_> {
             Failure::new(format!("invalid file list from the controller: no content for {dest}"))
         })?;
         let size = entry.get("size").and_then(Value::as_int).map(|size| size as u64);
-        let mut settings = Settings { make_parents: true, dest: file_path(dest), ..self.common.clone() };
+        let mut settings =
+            CopyDestination { make_parents: true, dest: file_path(dest), ..self.common.clone() };
         if let Some(mode) = entry.get("mode").filter(|mode| !mode.is_null()) {
             settings.wanted.mode = Some(mode.clone());
         }
@@ -170,7 +171,7 @@ impl Tree<'_> {
         let outcome = if unchanged {
             set_attributes(settings, self.ctx)?
         } else {
-            copy_file(&settings, &Source::Content { hash, size }, self.ctx)?
+            copy_file(&settings, &CopySource::Content { hash, size }, self.ctx)?
         };
         self.changed |= outcome.is_changed();
         self.files += 1;
@@ -178,8 +179,12 @@ impl Tree<'_> {
         Ok(())
     }
 
-    fn wanted_directory(&self) -> Wanted {
-        Wanted { mode: self.common.directory_mode.clone(), attributes: None, ..self.common.wanted.clone() }
+    fn wanted_directory(&self) -> WantedAttributes {
+        WantedAttributes {
+            mode: self.common.directory_mode.clone(),
+            attributes: None,
+            ..self.common.wanted.clone()
+        }
     }
 
     fn directory(&mut self, dest: &str) -> Result<(), Failure> {
@@ -190,8 +195,8 @@ impl Tree<'_> {
             }
             return Ok(());
         }
-        if Kind::at(dest) != Kind::Absent {
-            let kind = Kind::at(dest).name();
+        if FileKind::at(dest) != FileKind::Absent {
+            let kind = FileKind::at(dest).name();
             return Err(Failure::new(format!("{dest} already exists as a {kind}")).with("path", dest));
         }
         self.changed = true;
@@ -202,15 +207,15 @@ impl Tree<'_> {
     }
 
     fn link(&mut self, dest: &str, target: &str) -> Result<(), Failure> {
-        let existing = Kind::at(dest);
-        if existing == Kind::Link && std::fs::read_link(dest).is_ok_and(|now| now == Path::new(target)) {
+        let existing = FileKind::at(dest);
+        if existing == FileKind::Link && std::fs::read_link(dest).is_ok_and(|now| now == Path::new(target)) {
             return Ok(());
         }
-        if existing == Kind::Directory {
+        if existing == FileKind::Directory {
             return Err(Failure::new(format!("refusing to convert from directory to symlink for {dest}"))
                 .with("path", dest));
         }
-        if existing != Kind::Absent && !self.common.force {
+        if existing != FileKind::Absent && !self.common.force {
             return Ok(());
         }
         self.changed = true;
@@ -222,7 +227,7 @@ impl Tree<'_> {
         files::replace_link(dest, target).map_err(|error| {
             Failure::new(format!("Error while linking: {}", errno(&error))).with("path", dest)
         })?;
-        let wanted = Wanted { mode: None, attributes: None, ..self.common.wanted.clone() };
+        let wanted = WantedAttributes { mode: None, attributes: None, ..self.common.wanted.clone() };
         wanted.apply(dest, self.ctx, None)?;
         Ok(())
     }

@@ -6,7 +6,7 @@ const MARK: &str = "#Ansible: ";
 
 /// The lines of a crontab.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Table(Vec<String>);
+pub(super) struct CronLines(Vec<String>);
 
 /// The line of a job.
 pub(super) fn job_line(
@@ -48,9 +48,9 @@ pub(in crate::modules) fn variable_name(line: &str) -> Option<&str> {
     (!name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')).then_some(name)
 }
 
-impl Table {
-    pub(super) fn parse(text: &str) -> Table {
-        Table(text.lines().map(str::to_owned).collect())
+impl CronLines {
+    pub(super) fn parse(text: &str) -> CronLines {
+        CronLines(text.lines().map(str::to_owned).collect())
     }
 
     /// The content of the crontab.
@@ -108,7 +108,7 @@ impl Table {
     ) -> Result<(), Failure> {
         let line = format!("{name}=\"{value}\"");
         let at =
-            |table: &Table, name: &str| table.0.iter().position(|line| variable_name(line) == Some(name));
+            |table: &CronLines, name: &str| table.0.iter().position(|line| variable_name(line) == Some(name));
         if let Some(at) = at(self, name) {
             self.0[at] = line;
             return Ok(());
@@ -146,7 +146,7 @@ mod tests {
 
     #[test]
     fn jobs_are_added_changed_and_removed() {
-        let mut table = Table::parse("# mine\n0 0 * * * /own\n");
+        let mut table = CronLines::parse("# mine\n0 0 * * * /own\n");
         table.set_job("a", "1 * * * * /a");
         table.set_job("b", "2 * * * * /b");
         table.set_job("a", "3 * * * * /a");
@@ -167,7 +167,7 @@ mod tests {
 
     #[test]
     fn variables_are_set_and_removed() {
-        let mut table = Table::parse("0 0 * * * x=1 /own\n");
+        let mut table = CronLines::parse("0 0 * * * x=1 /own\n");
         table.set_variable("A", "1", None, None).unwrap();
         table.set_variable("B", "x y", Some("A"), None).unwrap();
         table.set_variable("C", "3", None, Some("B")).unwrap();

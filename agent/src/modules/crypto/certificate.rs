@@ -3,13 +3,13 @@
 use super::read_argument;
 use crate::args::Args;
 use crate::module::Failure;
-use crate::system::pki::cert::{Certificate, Draft, Request};
+use crate::system::pki::cert::{Certificate, CertificateFields, SigningRequest};
 use crate::system::pki::ext::{self, Authority, Extension};
 use crate::system::pki::general::Encoding;
 use crate::system::pki::key::{Digest, PrivateKey, PublicKey};
-use crate::system::pki::name::Name;
-use crate::system::pki::show::{self, Prints};
-use crate::system::pki::{Trouble, times};
+use crate::system::pki::name::X509Name;
+use crate::system::pki::show::{self, FingerprintSet};
+use crate::system::pki::{PkiError, times};
 use quorate_value::{Dict, Value, dict};
 
 /// The parameters of all modules that create certificates, followed by those of one module.
@@ -61,9 +61,9 @@ enum Signer {
 }
 
 /// The certificate that a task requests.
-pub struct Wanted<'a> {
+pub struct WantedCertificate<'a> {
     args: &'a Args,
-    request: Option<Request>,
+    request: Option<SigningRequest>,
     signer: Signer,
     key: PrivateKey,
     digest: Digest,
@@ -76,7 +76,7 @@ fn missing(what: &'static str) -> impl Fn(&str) -> Option<String> {
     move |path| Some(format!("The {what} file {path} does not exist"))
 }
 
-impl<'a> Wanted<'a> {
+impl<'a> WantedCertificate<'a> {
     /// Reads the task's arguments and the files in them.
     pub fn of(args: &'a Args) -> Result<Self, Failure> {
         let own = match args.text("provider") {
@@ -108,7 +108,7 @@ impl<'a> Wanted<'a> {
             need(["ownca_privatekey_path", "ownca_privatekey_content"])?;
         }
         let prefix = if own { "selfsigned" } else { "ownca" };
-        let at = |name: &str| -> Result<i64, Trouble> {
+        let at = |name: &str| -> Result<i64, PkiError> {
             let name = format!("{prefix}_{name}");
             times::parse(args.text(&name), &name, times::now())
         };
@@ -118,7 +118,7 @@ impl<'a> Wanted<'a> {
             Failure::new(format!("The digest {name} is not supported with the cryptography backend"))
         })?;
         let request = match read_argument(args, "csr_path", "csr_content", "certificate signing request")? {
-            Some(content) => Some(Request::load(&content)?),
+            Some(content) => Some(SigningRequest::load(&content)?),
             None => None,
         };
         if request.as_ref().is_some_and(|request| !request.is_valid()) {
@@ -149,10 +149,10 @@ impl<'a> Wanted<'a> {
         } else {
             "ownca_create_subject_key_identifier"
         });
-        Ok(Wanted { args, request, signer, key, digest, not_before, not_after, identifier })
+        Ok(WantedCertificate { args, request, signer, key, digest, not_before, not_after, identifier })
     }
 
-    fn public(&self) -> Result<PublicKey, Trouble> {
+    fn public(&self) -> Result<PublicKey, PkiError> {
         match (&self.signer, &self.request) {
             (Signer::Ca { .. }, Some(request)) => Ok(request.public.clone()),
             _ => self.key.public(),
@@ -163,12 +163,12 @@ impl<'a> Wanted<'a> {
         self.request.as_ref().map_or(&[], |request| &request.extensions)
     }
 
-    fn subject(&self) -> Name {
+    fn subject(&self) -> X509Name {
         self.request.as_ref().map(|request| request.subject.clone()).unwrap_or_default()
     }
 
     /// The subject key identifier of the new certificate.
-    fn subject_key(&self) -> Result<Option<Extension>, Trouble> {
+    fn subject_key(&self) -> Result<Option<Extension>, PkiError> {
         let provided = ext::find(self.requested(), ext::SUBJECT_KEY);
         if self.identifier == "never_create" || (self.identifier != "always_create" && provided.is_some()) {
             return Ok(provided.cloned());
@@ -177,7 +177,7 @@ impl<'a> Wanted<'a> {
     }
 
     /// The authority key identifier of the new certificate.
-    fn authority(&self) -> Result<Option<Extension>, Trouble> {
+    fn authority(&self) -> Result<Option<Extension>, PkiError> {
         match &self.signer {
             Signer::Ca { certificate, name_key: true } => {
                 let key = match ext::find(&certificate.extensions, ext::SUBJECT_KEY) {
@@ -190,7 +190,7 @@ impl<'a> Wanted<'a> {
         }
     }
 
-    fn extensions(&self) -> Result<Vec<Extension>, Trouble> {
+    fn extensions(&self) -> Result<Vec<Extension>, PkiError> {
         let names_ca = matches!(self.signer, Signer::Ca { name_key: true, .. });
         let mut all = Vec::new();
         let mut subject_key = self.subject_key()?;
@@ -212,7 +212,7 @@ impl<'a> Wanted<'a> {
         Ok(all)
     }
 
-    fn issuer(&self) -> Name {
+    fn issuer(&self) -> X509Name {
         match &self.signer {
             Signer::Own => self.subject(),
             Signer::Ca { certificate, .. } => certificate.subject.clone(),
@@ -220,7 +220,7 @@ impl<'a> Wanted<'a> {
     }
 
     /// Whether an existing certificate matches the task.
-    pub fn fits(&self, existing: &Certificate) -> Result<bool, Failure> {
+    pub fn matches(&self, existing: &Certificate) -> Result<bool, Failure> {
         // check the certificate's own key, too, if the task has it
         if matches!(self.signer, Signer::Ca { .. }) {
             let names = ["privatekey_path", "privatekey_content", "privatekey_passphrase"];
@@ -241,7 +241,7 @@ impl<'a> Wanted<'a> {
             && self.same_extensions(existing)?)
     }
 
-    fn same_extensions(&self, existing: &Certificate) -> Result<bool, Trouble> {
+    fn same_extensions(&self, existing: &Certificate) -> Result<bool, PkiError> {
         let others = |all: &[Extension]| -> Vec<Extension> {
             let keep = |e: &&Extension| !matches!(e.oid.as_str(), ext::SUBJECT_KEY | ext::AUTHORITY_KEY);
             all.iter().filter(keep).cloned().collect()
@@ -263,11 +263,11 @@ impl<'a> Wanted<'a> {
     }
 
     /// Creates the certificate.
-    pub fn make(&self) -> Result<Certificate, Failure> {
+    pub fn create(&self) -> Result<Certificate, Failure> {
         if self.not_after < self.not_before {
             return Err(Failure::new("The end of the validity period must be after its start."));
         }
-        let draft = Draft {
+        let draft = CertificateFields {
             issuer: &self.issuer(),
             subject: &self.subject(),
             not_before: self.not_before,
@@ -304,10 +304,10 @@ pub fn origins(args: &Args) -> Dict {
 }
 
 /// The description of a certificate for a difference; empty if there is none.
-pub fn side(content: Option<&[u8]>) -> Dict {
+pub fn diff_side(content: Option<&[u8]>) -> Dict {
     let Some(content) = content else { return Dict::new() };
-    let shown =
-        Certificate::load(content).and_then(|found| show::certificate(&found, Encoding::AsIs, Prints::One));
+    let shown = Certificate::load(content)
+        .and_then(|found| show::certificate(&found, Encoding::AsIs, FingerprintSet::One));
     match shown {
         Ok(facts) => {
             let mut side = dict! {"can_parse_certificate" => true};

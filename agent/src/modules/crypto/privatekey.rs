@@ -4,9 +4,9 @@
 
 use crate::args::Args;
 use crate::module::Failure;
-use crate::system::pki::key::{Curve, KeySpec, PrivateKey, Secret};
-use crate::system::pki::keyfile::{self, Format};
-use crate::system::pki::show::{self, Prints};
+use crate::system::pki::key::{Curve, KeySpec, PrivateKey, SecretBytes};
+use crate::system::pki::keyfile::{self, KeyFormat};
+use crate::system::pki::show::{self, FingerprintSet};
 use quorate_value::{Dict, Value, dict};
 
 /// The parameters of all modules that create private keys, followed by those of one module.
@@ -47,7 +47,7 @@ macro_rules! privatekey_params {
 pub(crate) use privatekey_params;
 
 /// The private key that a task requests.
-pub struct Wanted<'a> {
+pub struct WantedKey<'a> {
     args: &'a Args,
     spec: KeySpec,
     passphrase: Option<&'a str>,
@@ -56,7 +56,7 @@ pub struct Wanted<'a> {
 
 /// What the module must do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Step {
+pub enum KeyAction {
     /// Keep the existing key.
     Keep,
     /// Write the same key in another format.
@@ -69,7 +69,7 @@ const UNREADABLE: &str = "Unable to read the key. The key is protected with a an
 const WRONG_TYPE: &str = "Key has wrong type and/or size. Will not proceed. To force regeneration, call the module with `generate` set to `partial_idempotence`, `full_idempotence` or `always`, or with `force=true`.";
 const WRONG_FORMAT: &str = "Key has wrong format. Will not proceed. To force regeneration, call the module with `generate` set to `partial_idempotence`, `full_idempotence` or `always`, or with `force=true`. To convert the key, set `format_mismatch` to `convert`.";
 
-impl<'a> Wanted<'a> {
+impl<'a> WantedKey<'a> {
     /// Reads the task's arguments.
     pub fn of(args: &'a Args) -> Result<Self, Failure> {
         let kind = args.text("type");
@@ -92,12 +92,12 @@ impl<'a> Wanted<'a> {
             }
         };
         let regenerate = if args.bool("force") { "always" } else { args.text("regenerate") };
-        Ok(Wanted { args, spec, passphrase: args.nonempty("passphrase"), regenerate })
+        Ok(WantedKey { args, spec, passphrase: args.nonempty("passphrase"), regenerate })
     }
 
     /// Loads an existing key; `None` if it cannot be read with the task's passphrase.
     pub fn load(&self, content: &[u8]) -> Option<PrivateKey> {
-        if keyfile::format_of(content) == Format::Raw {
+        if keyfile::format_of(content) == KeyFormat::Raw {
             if self.passphrase.is_some() {
                 return None;
             }
@@ -106,43 +106,43 @@ impl<'a> Wanted<'a> {
         keyfile::load(content, self.passphrase).ok()
     }
 
-    fn format(&self) -> Format {
+    fn format(&self) -> KeyFormat {
         match (self.args.text("format"), self.spec) {
-            ("pkcs1", _) => Format::Pkcs1,
-            ("pkcs8", _) => Format::Pkcs8,
-            ("raw", _) => Format::Raw,
-            (_, KeySpec::Rsa(_) | KeySpec::Ec(_)) => Format::Pkcs1,
-            _ => Format::Pkcs8,
+            ("pkcs1", _) => KeyFormat::Pkcs1,
+            ("pkcs8", _) => KeyFormat::Pkcs8,
+            ("raw", _) => KeyFormat::Raw,
+            (_, KeySpec::Rsa(_) | KeySpec::Ec(_)) => KeyFormat::Pkcs1,
+            _ => KeyFormat::Pkcs8,
         }
     }
 
     /// Decides what to do. `existing` is the content of the existing file, `key` the key in it if it can be read.
-    pub fn decide(&self, existing: Option<&[u8]>, key: Option<&PrivateKey>) -> Result<Step, Failure> {
+    pub fn decide(&self, existing: Option<&[u8]>, key: Option<&PrivateKey>) -> Result<KeyAction, Failure> {
         let (Some(content), true) = (existing, self.regenerate != "always") else {
-            return Ok(Step::Generate);
+            return Ok(KeyAction::Generate);
         };
         let Some(key) = key else {
             return if self.regenerate == "full_idempotence" {
-                Ok(Step::Generate)
+                Ok(KeyAction::Generate)
             } else {
                 Err(Failure::new(UNREADABLE))
             };
         };
-        if self.regenerate != "never" && !key.fits(self.spec) {
+        if self.regenerate != "never" && !key.matches(self.spec) {
             return if self.regenerate == "fail" {
                 Err(Failure::new(WRONG_TYPE))
             } else {
-                Ok(Step::Generate)
+                Ok(KeyAction::Generate)
             };
         }
         if self.args.text("format") == "auto_ignore" || keyfile::format_of(content) == self.format() {
-            return Ok(Step::Keep);
+            return Ok(KeyAction::Keep);
         }
         match (self.args.text("format_mismatch"), self.regenerate) {
-            ("convert", _) => Ok(Step::Convert),
-            (_, "never") => Ok(Step::Keep),
+            ("convert", _) => Ok(KeyAction::Convert),
+            (_, "never") => Ok(KeyAction::Keep),
             (_, "fail") => Err(Failure::new(WRONG_FORMAT)),
-            _ => Ok(Step::Generate),
+            _ => Ok(KeyAction::Generate),
         }
     }
 
@@ -152,7 +152,7 @@ impl<'a> Wanted<'a> {
     }
 
     /// The content of the file for a key.
-    pub fn written(&self, key: &PrivateKey) -> Result<Secret, Failure> {
+    pub fn file_content(&self, key: &PrivateKey) -> Result<SecretBytes, Failure> {
         if self.passphrase.is_some() && self.args.text("cipher") != "auto" {
             return Err(Failure::new("Cryptography backend can only use \"auto\" for cipher option."));
         }
@@ -160,11 +160,11 @@ impl<'a> Wanted<'a> {
     }
 
     /// The description of a key for a difference; empty if there is no file.
-    pub fn side(&self, content: Option<&[u8]>) -> Dict {
+    pub fn diff_side(&self, content: Option<&[u8]>) -> Dict {
         let Some(content) = content else { return Dict::new() };
         let unknown = dict! {"can_parse_key" => false, "key_is_consistent" => Value::Null};
         let Ok(key) = keyfile::load(content, self.passphrase) else { return unknown };
-        let Ok(facts) = show::private_key(&key, Prints::One) else { return unknown };
+        let Ok(facts) = show::private_key(&key, FingerprintSet::One) else { return unknown };
         let mut side = dict! {"can_parse_key" => true, "key_is_consistent" => Value::Null};
         side.extend(facts);
         side
@@ -174,15 +174,15 @@ impl<'a> Wanted<'a> {
     pub fn facts(&self, key: Option<&PrivateKey>) -> Dict {
         let fingerprints = key
             .and_then(|key| key.public().ok())
-            .map_or(Value::Null, |public| Value::dict(show::fingerprints(&public.der, Prints::All)));
-        let mut facts = basics(self.args);
+            .map_or(Value::Null, |public| Value::dict(show::fingerprints(&public.der, FingerprintSet::All)));
+        let mut facts = facts_without_key(self.args);
         facts.insert("fingerprint", fingerprints);
         facts
     }
 }
 
 /// The same entries without a key.
-pub fn basics(args: &Args) -> Dict {
+pub fn facts_without_key(args: &Args) -> Dict {
     let mut facts = dict! {
         "size" => args.int("size").unwrap_or_default(),
         "type" => args.text("type"),
@@ -195,8 +195,8 @@ pub fn basics(args: &Args) -> Dict {
 }
 
 /// The content of a key for a result; in Base64 if the key has the format `raw`.
-pub fn returned(content: &[u8]) -> Value {
-    if keyfile::format_of(content) == Format::Raw {
+pub fn result_content(content: &[u8]) -> Value {
+    if keyfile::format_of(content) == KeyFormat::Raw {
         use base64::Engine as _;
         let encoded = base64::engine::general_purpose::STANDARD.encode(content);
         return super::content(encoded.as_bytes(), true);

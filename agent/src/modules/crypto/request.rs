@@ -2,13 +2,13 @@
 
 use crate::args::Args;
 use crate::module::Failure;
-use crate::system::pki::cert::Request;
+use crate::system::pki::cert::SigningRequest;
 use crate::system::pki::ext::{self, Authority, CrlPoint, Extension};
 use crate::system::pki::general::{Encoding, GeneralName};
 use crate::system::pki::key::{Digest, PrivateKey};
-use crate::system::pki::name::{Attribute, Name, parse_attribute};
-use crate::system::pki::show::{self, Prints};
-use crate::system::pki::{Trouble, from_colons, oid};
+use crate::system::pki::name::{NameAttribute, X509Name, parse_attribute};
+use crate::system::pki::show::{self, FingerprintSet};
+use crate::system::pki::{PkiError, from_colons, oid};
 use quorate_value::{BigInt, Dict, Value, dict, str_of};
 
 /// The parameters of all modules that create requests, followed by those of one module.
@@ -20,8 +20,8 @@ macro_rules! request_params {
             Param::str("privatekey_content").no_log().doc("The private key itself, instead of `privatekey_path`."),
             Param::str("privatekey_passphrase").no_log().doc("Passphrase of the private key."),
             Param::int("version").choices(&["1"]).default_int(1).doc("Version of the request; must be 1."),
-            Param::new("subject", Kind::Dict).doc("Fields of the subject by name. A list adds the field several times."),
-            Param::list("subject_ordered", Kind::Dict).doc("Fields of the subject in order, each as a mapping with one entry."),
+            Param::new("subject", ParamType::Dict).doc("Fields of the subject by name. A list adds the field several times."),
+            Param::list("subject_ordered", ParamType::Dict).doc("Fields of the subject in order, each as a mapping with one entry."),
             Param::str("country_name").aliases(&["C", "countryName"]).doc("Country in the subject, as a two-letter code."),
             Param::str("state_or_province_name").aliases(&["ST", "stateOrProvinceName"]).doc("State or province in the subject."),
             Param::str("locality_name").aliases(&["L", "localityName"]).doc("City in the subject."),
@@ -29,35 +29,35 @@ macro_rules! request_params {
             Param::str("organizational_unit_name").aliases(&["OU", "organizationalUnitName"]).doc("Organizational unit in the subject."),
             Param::str("common_name").aliases(&["CN", "commonName"]).doc("Common name in the subject."),
             Param::str("email_address").aliases(&["E", "emailAddress"]).doc("Email address in the subject."),
-            Param::list("subject_alt_name", Kind::Str).aliases(&["subjectAltName"]).doc("Names for which the certificate is valid, each with its type in front: `DNS:`, `IP:`, `email:`, `URI:`, `RID:`, `dirName:` or `otherName:`."),
+            Param::list("subject_alt_name", ParamType::Str).aliases(&["subjectAltName"]).doc("Names for which the certificate is valid, each with its type in front: `DNS:`, `IP:`, `email:`, `URI:`, `RID:`, `dirName:` or `otherName:`."),
             Param::bool("subject_alt_name_critical").aliases(&["subjectAltName_critical"]).default_bool(false).doc("Marks the alternative names as critical."),
             Param::bool("use_common_name_for_san").aliases(&["useCommonNameForSAN"]).default_bool(true).doc("Uses the common name as `DNS:` name if `subject_alt_name` is not set."),
-            Param::list("key_usage", Kind::Str).aliases(&["keyUsage"]).doc("Allowed uses of the key, such as `digitalSignature`."),
+            Param::list("key_usage", ParamType::Str).aliases(&["keyUsage"]).doc("Allowed uses of the key, such as `digitalSignature`."),
             Param::bool("key_usage_critical").aliases(&["keyUsage_critical"]).default_bool(false).doc("Marks the key usage as critical."),
-            Param::list("extended_key_usage", Kind::Str).aliases(&["extKeyUsage", "extendedKeyUsage"]).doc("Allowed purposes of the certificate, by name, such as `serverAuth`, or by OID."),
+            Param::list("extended_key_usage", ParamType::Str).aliases(&["extKeyUsage", "extendedKeyUsage"]).doc("Allowed purposes of the certificate, by name, such as `serverAuth`, or by OID."),
             Param::bool("extended_key_usage_critical").aliases(&["extKeyUsage_critical", "extendedKeyUsage_critical"]).default_bool(false).doc("Marks the extended key usage as critical."),
-            Param::list("basic_constraints", Kind::Str).aliases(&["basicConstraints"]).doc("`CA:TRUE` or `CA:FALSE`, and optionally `pathlen:` with a number."),
+            Param::list("basic_constraints", ParamType::Str).aliases(&["basicConstraints"]).doc("`CA:TRUE` or `CA:FALSE`, and optionally `pathlen:` with a number."),
             Param::bool("basic_constraints_critical").aliases(&["basicConstraints_critical"]).default_bool(false).doc("Marks the basic constraints as critical."),
             Param::bool("ocsp_must_staple").aliases(&["ocspMustStaple"]).default_bool(false).doc("Requires servers to staple an OCSP response (OCSP Must Staple)."),
             Param::bool("ocsp_must_staple_critical").aliases(&["ocspMustStaple_critical"]).default_bool(false).doc("Marks OCSP Must Staple as critical."),
-            Param::list("name_constraints_permitted", Kind::Str).doc("For a CA: names for which it may sign certificates."),
-            Param::list("name_constraints_excluded", Kind::Str).doc("For a CA: names for which it may not sign certificates."),
+            Param::list("name_constraints_permitted", ParamType::Str).doc("For a CA: names for which it may sign certificates."),
+            Param::list("name_constraints_excluded", ParamType::Str).doc("For a CA: names for which it may not sign certificates."),
             Param::bool("name_constraints_critical").default_bool(false).doc("Marks the name constraints as critical."),
             Param::bool("create_subject_key_identifier").default_bool(false).doc("Computes the subject key identifier from the key."),
             Param::str("subject_key_identifier").doc("Subject key identifier, in the format `00:11:22`."),
             Param::str("authority_key_identifier").doc("Identifier of the CA's key, in the format `00:11:22`."),
-            Param::list("authority_cert_issuer", Kind::Str).doc("Issuer of the CA certificate."),
+            Param::list("authority_cert_issuer", ParamType::Str).doc("Issuer of the CA certificate."),
             Param::int("authority_cert_serial_number").doc("Serial number of the CA certificate."),
-            Param::list("crl_distribution_points", Kind::Dict)
+            Param::list("crl_distribution_points", ParamType::Dict)
                 .options(&[
-                    Param::list("full_name", Kind::Str).doc("Location of the CRL, such as `URI:https://...`."),
-                    Param::list("relative_name", Kind::Str).doc("Location of the CRL, relative to its issuer, such as `CN=example`."),
-                    Param::list("crl_issuer", Kind::Str).doc("Issuer of the CRL."),
-                    Param::list("reasons", Kind::Str)
+                    Param::list("full_name", ParamType::Str).doc("Location of the CRL, such as `URI:https://...`."),
+                    Param::list("relative_name", ParamType::Str).doc("Location of the CRL, relative to its issuer, such as `CN=example`."),
+                    Param::list("crl_issuer", ParamType::Str).doc("Issuer of the CRL."),
+                    Param::list("reasons", ParamType::Str)
                         .choices(&["key_compromise", "ca_compromise", "affiliation_changed", "superseded", "cessation_of_operation", "certificate_hold", "privilege_withdrawn", "aa_compromise"])
                         .doc("Revocation reasons that the CRL covers."),
                 ])
-                .option_rules(Rules { mutually_exclusive: &[&["full_name", "relative_name"]], required_one_of: &[&["full_name", "relative_name", "crl_issuer"]], ..Rules::NONE })
+                .option_rules(ParamRules { mutually_exclusive: &[&["full_name", "relative_name"]], required_one_of: &[&["full_name", "relative_name", "crl_issuer"]], ..ParamRules::NONE })
                 .doc("Locations of certificate revocation lists (CRLs)."),
             crate::modules::crypto::BACKEND,
             $($own),*
@@ -78,7 +78,7 @@ const PARTS: [(&str, &str); 7] = [
 ];
 
 /// The request that a task describes.
-pub struct Wanted<'a> {
+pub struct WantedRequest<'a> {
     args: &'a Args,
     subject: Vec<(String, String)>,
     alternative: Option<Vec<String>>,
@@ -92,7 +92,7 @@ fn values(key: &str, value: &Value) -> Vec<(String, String)> {
     }
 }
 
-impl<'a> Wanted<'a> {
+impl<'a> WantedRequest<'a> {
     /// Reads the task's arguments.
     pub fn of(args: &'a Args) -> Result<Self, Failure> {
         let mut subject: Vec<(String, String)> = PARTS
@@ -124,7 +124,7 @@ impl<'a> Wanted<'a> {
             let common = subject.iter().find(|(key, _)| matches!(key.as_str(), "CN" | "commonName"));
             alternative = common.map(|(_, value)| vec![format!("DNS:{value}")]);
         }
-        Ok(Wanted { args, subject, alternative })
+        Ok(WantedRequest { args, subject, alternative })
     }
 
     /// Loads the private key of the request.
@@ -134,10 +134,10 @@ impl<'a> Wanted<'a> {
         key.ok_or_else(|| Failure::new("one of privatekey_path and privatekey_content is required"))
     }
 
-    fn subject(&self) -> Result<Name, Trouble> {
+    fn subject(&self) -> Result<X509Name, PkiError> {
         let parts: Result<Vec<_>, _> =
-            self.subject.iter().map(|(key, value)| Attribute::named(key, value)).collect();
-        Ok(Name::of(parts?))
+            self.subject.iter().map(|(key, value)| NameAttribute::named(key, value)).collect();
+        Ok(X509Name::of(parts?))
     }
 
     fn nonempty_list(&self, name: &str) -> Option<Vec<String>> {
@@ -145,7 +145,7 @@ impl<'a> Wanted<'a> {
     }
 
     /// The extensions of the new request.
-    fn extensions(&self, key: &PrivateKey) -> Result<Vec<Extension>, Trouble> {
+    fn extensions(&self, key: &PrivateKey) -> Result<Vec<Extension>, PkiError> {
         let args = self.args;
         let mut all = Vec::new();
         if let Some(alternative) = &self.alternative {
@@ -156,10 +156,10 @@ impl<'a> Wanted<'a> {
             all.push(ext::key_usage(&usage, args.bool("key_usage_critical"))?);
         }
         if let Some(purposes) = self.nonempty_list("extended_key_usage") {
-            let oids: Result<Vec<String>, Trouble> = purposes
+            let oids: Result<Vec<String>, PkiError> = purposes
                 .iter()
                 .map(|name| {
-                    oid::named(name).ok_or_else(|| Trouble(format!("Cannot find OID for \"{name}\"")))
+                    oid::named(name).ok_or_else(|| PkiError(format!("Cannot find OID for \"{name}\"")))
                 })
                 .collect();
             all.push(ext::extended(&oids?, args.bool("extended_key_usage_critical")));
@@ -189,7 +189,7 @@ impl<'a> Wanted<'a> {
         Ok(all)
     }
 
-    fn authority(&self) -> Result<Option<Authority>, Trouble> {
+    fn authority(&self) -> Result<Option<Authority>, PkiError> {
         let args = self.args;
         let key = match args.nonempty("authority_key_identifier") {
             Some(text) => Some(parse_identifier(text, "authority_key_identifier")?),
@@ -208,7 +208,7 @@ impl<'a> Wanted<'a> {
     }
 
     /// Whether an existing request matches the task. Extensions that no parameter can set do not matter.
-    pub fn fits(&self, existing: &Request, key: &PrivateKey) -> Result<bool, Failure> {
+    pub fn matches(&self, existing: &SigningRequest, key: &PrivateKey) -> Result<bool, Failure> {
         const MANAGED: [&str; 9] = [
             ext::ALT_NAME,
             ext::KEY_USAGE,
@@ -225,7 +225,7 @@ impl<'a> Wanted<'a> {
         let same_subject = if self.args.has("subject_ordered") {
             subject == existing.subject
         } else {
-            let all = |name: &Name| {
+            let all = |name: &X509Name| {
                 let mut parts: Vec<_> = name.attributes().map(|a| (a.oid.clone(), a.value.clone())).collect();
                 parts.sort();
                 parts
@@ -244,9 +244,9 @@ impl<'a> Wanted<'a> {
     }
 
     /// Creates the request.
-    pub fn make(&self, key: &PrivateKey) -> Result<Request, Failure> {
+    pub fn create(&self, key: &PrivateKey) -> Result<SigningRequest, Failure> {
         let digest = Digest::named(self.args.text("digest"))?;
-        Ok(Request::make(&self.subject()?, &self.extensions(key)?, key, digest)?)
+        Ok(SigningRequest::make(&self.subject()?, &self.extensions(key)?, key, digest)?)
     }
 
     /// The entries for the results of all modules that create requests.
@@ -281,10 +281,10 @@ impl<'a> Wanted<'a> {
 }
 
 /// The description of a request for a difference; empty if there is none.
-pub fn side(content: Option<&[u8]>) -> Dict {
+pub fn diff_side(content: Option<&[u8]>) -> Dict {
     let Some(content) = content else { return Dict::new() };
-    let shown =
-        Request::load(content).and_then(|request| show::request(&request, Encoding::AsIs, Prints::One));
+    let shown = SigningRequest::load(content)
+        .and_then(|request| show::request(&request, Encoding::AsIs, FingerprintSet::One));
     match shown {
         Ok(facts) => {
             let mut side = dict! {"can_parse_csr" => true};
@@ -295,28 +295,28 @@ pub fn side(content: Option<&[u8]>) -> Dict {
     }
 }
 
-fn parse_names(names: &[String], what: &str) -> Result<Vec<GeneralName>, Trouble> {
+fn parse_names(names: &[String], what: &str) -> Result<Vec<GeneralName>, PkiError> {
     names.iter().map(|name| GeneralName::parse(name, what)).collect()
 }
 
-fn parse_identifier(text: &str, what: &str) -> Result<Vec<u8>, Trouble> {
-    from_colons(text).map_err(|trouble| Trouble(format!("Cannot parse {what}: {trouble}")))
+fn parse_identifier(text: &str, what: &str) -> Result<Vec<u8>, PkiError> {
+    from_colons(text).map_err(|trouble| PkiError(format!("Cannot parse {what}: {trouble}")))
 }
 
 /// Converts a number of any size to big-endian bytes.
-fn to_bytes(number: &Value) -> Result<Vec<u8>, Trouble> {
+fn to_bytes(number: &Value) -> Result<Vec<u8>, PkiError> {
     match number {
         Value::Int(number) if *number >= 0 => Ok(number.to_be_bytes().to_vec()),
         Value::Big(number) if **number > BigInt::from(0) => Ok(number.to_signed_bytes_be()),
-        _ => Err(Trouble::new("authority_cert_serial_number must not be negative")),
+        _ => Err(PkiError::new("authority_cert_serial_number must not be negative")),
     }
 }
 
-fn crl_points(args: &Args) -> Result<Vec<CrlPoint>, Trouble> {
+fn crl_points(args: &Args) -> Result<Vec<CrlPoint>, PkiError> {
     let mut points = Vec::new();
     for (index, entry) in args.dicts("crl_distribution_points").iter().enumerate() {
-        let point = || -> Result<CrlPoint, Trouble> {
-            let names = |name: &str, what: &str| -> Result<Option<Vec<GeneralName>>, Trouble> {
+        let point = || -> Result<CrlPoint, PkiError> {
+            let names = |name: &str, what: &str| -> Result<Option<Vec<GeneralName>>, PkiError> {
                 if entry.has(name) { parse_names(&entry.strings(name), what).map(Some) } else { Ok(None) }
             };
             let relative = if entry.has("relative_name") {
@@ -325,7 +325,7 @@ fn crl_points(args: &Args) -> Result<Vec<CrlPoint>, Trouble> {
                     .iter()
                     .map(|part| {
                         parse_attribute(part, part).map_err(|trouble| {
-                            Trouble(format!(
+                            PkiError(format!(
                                 "Error while parsing relative distinguished name '{part}': {trouble}"
                             ))
                         })
@@ -346,7 +346,7 @@ fn crl_points(args: &Args) -> Result<Vec<CrlPoint>, Trouble> {
             })
         };
         let failed =
-            |trouble| Trouble(format!("Error while parsing CRL distribution point #{index}: {trouble}"));
+            |trouble| PkiError(format!("Error while parsing CRL distribution point #{index}: {trouble}"));
         points.push(point().map_err(failed)?);
     }
     Ok(points)

@@ -39,9 +39,26 @@ const PATHS: &[&str] = &[
 /// One setting: what it sets, and its value.
 type Setting = (String, String);
 
+/// Why the other members are no model for a new one. The text continues "cannot create … as on the other members: ".
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(super) enum NoModel {
+    #[error("there are none")]
+    NoMembers,
+    #[error("most of them do not have the same {0}")]
+    NoMajority(String),
+    #[error("they run `{0}`, which is not a program of etcd")]
+    OtherProgram(String),
+    #[error("they run `{0}`, which is not in their image")]
+    MountedProgram(String),
+    #[error("they share the network of another container ({0})")]
+    SharedNetwork(String),
+    #[error("their {flag} is {path}, which is not below a directory of etcd")]
+    OtherDirectory { flag: &'static str, path: String },
+}
+
 /// Returns the settings for a new member, or the reason why there are none. `known` has the directories of the new member
 /// on this host.
-pub(super) fn settings(others: &[ContainerSpec], known: &[String]) -> Result<ContainerSpec, String> {
+pub(super) fn settings(others: &[ContainerSpec], known: &[String]) -> Result<ContainerSpec, NoModel> {
     let all: Vec<Vec<Setting>> = others.iter().map(list).collect();
     let most = |count: usize| count * 2 > all.len();
     // the value that most processes have
@@ -51,10 +68,9 @@ pub(super) fn settings(others: &[ContainerSpec], known: &[String]) -> Result<Con
     };
     let alike = |list: &[Setting]| list.iter().filter(|(name, value)| agreed(name) == Some(value)).count();
     let Some(model) = all.iter().rev().max_by_key(|list| alike(list)) else {
-        return Err("there are none".to_owned());
+        return Err(NoModel::NoMembers);
     };
-    let one =
-        |name: &str| agreed(name).cloned().ok_or_else(|| format!("most of them do not have the same {name}"));
+    let one = |name: &str| agreed(name).cloned().ok_or_else(|| NoModel::NoMajority(name.to_owned()));
     // names and paths may differ between hosts: there, one process is the model
     let several = |kind: &str| -> Vec<String> {
         let mut names: Vec<&String> = Vec::new();
@@ -68,11 +84,11 @@ pub(super) fn settings(others: &[ContainerSpec], known: &[String]) -> Result<Con
 
     let program = one("program")?;
     if !program.split(' ').all(is_of_etcd) {
-        return Err(format!("they run `{program}`, which is not a program of etcd"));
+        return Err(NoModel::OtherProgram(program));
     }
     let network = one("network")?;
     if !network.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_.-".contains(&byte)) {
-        return Err(format!("they share the network of another container ({network})"));
+        return Err(NoModel::SharedNetwork(network));
     }
     let spec = ContainerSpec {
         image: agreed("image").cloned().unwrap_or_default(),
@@ -84,12 +100,12 @@ pub(super) fn settings(others: &[ContainerSpec], known: &[String]) -> Result<Con
         options: several("option "),
     };
     if spec.argv[..program.split(' ').count()].iter().any(|word| spec.on_host(word).is_some()) {
-        return Err(format!("they run `{program}`, which is not in their image"));
+        return Err(NoModel::MountedProgram(program));
     }
     for flag in PATHS {
         let Some(path) = spec.flag(flag).filter(|path| spec.on_host(path).is_none()) else { continue };
         if let Some(dropped) = others.iter().find_map(|other| other.on_host(&path)) {
-            return Err(format!("their {flag} is {dropped}, which is not below a directory of etcd"));
+            return Err(NoModel::OtherDirectory { flag, path: dropped });
         }
     }
     Ok(spec)
@@ -270,7 +286,7 @@ mod tests {
         {
             let mut spec = member("a");
             spec.argv.splice(..1, texts(program));
-            assert!(settings(&[spec], &[]).unwrap_err().contains(why));
+            assert!(settings(&[spec], &[]).unwrap_err().to_string().contains(why));
         }
         for image in ["etcd; id", "etcd\nid", "-v/:/host", ""] {
             assert_eq!(
@@ -279,7 +295,7 @@ mod tests {
             );
         }
         let shared = ContainerSpec { network: "container:other".into(), ..member("a") };
-        assert!(settings(&[shared], &[]).unwrap_err().contains("network of another container"));
+        assert!(settings(&[shared], &[]).unwrap_err().to_string().contains("network of another container"));
     }
 
     #[test]
@@ -296,7 +312,9 @@ mod tests {
         }
         let elsewhere = ContainerSpec { mounts: texts("/srv/store:/var/lib/rancher/etcd"), ..member("a") };
         assert!(settings(std::slice::from_ref(&elsewhere), &known).is_ok());
-        assert!(settings(&[elsewhere], &[]).unwrap_err().contains("their data-dir is /srv/store"));
+        assert!(
+            settings(&[elsewhere], &[]).unwrap_err().to_string().contains("their data-dir is /srv/store")
+        );
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use super::{Task, failure_at, temporary_path};
 use crate::module::{Failure, Outcome};
-use crate::system::files::{self, Kind};
+use crate::system::files::{self, FileKind};
 use crate::system::process::errno;
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
@@ -10,13 +10,13 @@ use std::path::Path;
 
 impl Task<'_> {
     pub(super) fn link(mut self) -> Result<Outcome, Failure> {
-        let before = Kind::at(&self.path);
+        let before = FileKind::at(&self.path);
         let src = match self.src.clone() {
             Some(src) => src,
-            None if before == Kind::Link => read_link(&self.path),
+            None if before == FileKind::Link => read_link(&self.path),
             None => return Err(Failure::new("src is required for creating new symlinks")),
         };
-        let is_directory = before == Kind::Directory;
+        let is_directory = before == FileKind::Directory;
         let base = if is_directory {
             Path::new(&self.path)
         } else {
@@ -33,7 +33,7 @@ impl Task<'_> {
         self.check_conversion(before)?;
         self.record_state(before, "link");
         let changed = match before {
-            Kind::Link => {
+            FileKind::Link => {
                 let old = read_link(&self.path);
                 let differs = old != src;
                 if differs {
@@ -48,7 +48,7 @@ impl Task<'_> {
             self.create_link(&src, before)?;
         }
         let mut outcome_changed = changed;
-        let exists_now = Kind::at(&self.path) == Kind::Link;
+        let exists_now = FileKind::at(&self.path) == FileKind::Link;
         let mut warning = None;
         if exists_now {
             let attributes_path = if self.follow { files::real_path(&self.path) } else { self.path.clone() };
@@ -72,13 +72,13 @@ impl Task<'_> {
         self.outcome("dest", changed).with("src", shown.then_some(src))
     }
 
-    fn check_conversion(&self, before: Kind) -> Result<(), Failure> {
+    fn check_conversion(&self, before: FileKind) -> Result<(), Failure> {
         match before {
-            Kind::Directory | Kind::File | Kind::Hard if !self.force => Err(failure_at(
+            FileKind::Directory | FileKind::File | FileKind::Hard if !self.force => Err(failure_at(
                 &self.path,
                 format!("refusing to convert from {} to symlink for {}", before.name(), self.path),
             )),
-            Kind::Directory
+            FileKind::Directory
                 if std::fs::read_dir(&self.path).is_ok_and(|mut inside| inside.next().is_some()) =>
             {
                 Err(failure_at(
@@ -90,20 +90,20 @@ impl Task<'_> {
         }
     }
 
-    fn create_link(&self, src: &str, before: Kind) -> Result<(), Failure> {
+    fn create_link(&self, src: &str, before: FileKind) -> Result<(), Failure> {
         let linking = |error: io::Error| {
             failure_at(
                 &self.path,
                 format!("Error while linking: {}: b'{src}' -> b'{}'", errno(&error), self.path),
             )
         };
-        if before == Kind::Absent {
+        if before == FileKind::Absent {
             return std::os::unix::fs::symlink(src, &self.path).map_err(linking);
         }
         let temporary = temporary_path(&self.path);
         let replaced = (|| {
             std::os::unix::fs::symlink(src, &temporary)?;
-            if before == Kind::Directory {
+            if before == FileKind::Directory {
                 std::fs::remove_dir(&self.path)?;
             }
             std::fs::rename(&temporary, &self.path)
@@ -116,11 +116,11 @@ impl Task<'_> {
     }
 
     pub(super) fn hard(mut self) -> Result<Outcome, Failure> {
-        let before = Kind::at(&self.path);
+        let before = FileKind::at(&self.path);
         let src = match self.src.clone() {
             Some(src) => src,
             // without `src`, an existing hard link stays as it is, and only its attributes may change
-            None if before == Kind::Hard => self.path.clone(),
+            None if before == FileKind::Hard => self.path.clone(),
             None => return Err(Failure::new("src is required for creating new hardlinks")),
         };
         let conflict =
@@ -131,22 +131,22 @@ impl Task<'_> {
         let same = std::fs::metadata(&self.path)
             .is_ok_and(|now| now.ino() == source.ino() && now.dev() == source.dev());
         let changed = match before {
-            Kind::Absent => true,
-            Kind::Link => {
+            FileKind::Absent => true,
+            FileKind::Link => {
                 self.after.insert("src", src.as_str());
                 self.before.insert("src", read_link(&self.path));
                 true
             }
-            Kind::Hard if same => false,
-            Kind::Hard if !self.force => {
+            FileKind::Hard if same => false,
+            FileKind::Hard if !self.force => {
                 return Err(conflict("Cannot link, different hard link exists at destination".into()));
             }
-            Kind::Hard => true,
-            Kind::File if !self.force => {
+            FileKind::Hard => true,
+            FileKind::File if !self.force => {
                 return Err(conflict(format!("Cannot link, {} exists at destination", before.name())));
             }
-            Kind::File => true,
-            Kind::Directory => {
+            FileKind::File => true,
+            FileKind::Directory => {
                 if !self.force {
                     return Err(conflict(format!("Cannot link, {} exists at destination", before.name())));
                 }
@@ -157,7 +157,7 @@ impl Task<'_> {
         if changed && !self.ctx.check {
             self.create_hard_link(&src, before)?;
         }
-        if self.ctx.check && before == Kind::Absent {
+        if self.ctx.check && before == FileKind::Absent {
             return Ok(self.link_outcome(true, src));
         }
         let path = self.path.clone();
@@ -165,8 +165,8 @@ impl Task<'_> {
         Ok(self.link_outcome(changed || applied, src))
     }
 
-    fn create_hard_link(&self, src: &str, before: Kind) -> Result<(), Failure> {
-        if before == Kind::Absent {
+    fn create_hard_link(&self, src: &str, before: FileKind) -> Result<(), Failure> {
+        if before == FileKind::Absent {
             return std::fs::hard_link(src, &self.path).map_err(|error| {
                 let pair = format!("b'{src}' -> b'{}'", self.path);
                 failure_at(&self.path, format!("Error while linking: {}: {pair}", errno(&error)))
@@ -174,7 +174,7 @@ impl Task<'_> {
         }
         let temporary = temporary_path(&self.path);
         let replaced = (|| {
-            if before == Kind::Directory && std::fs::remove_dir(&self.path).is_ok() {
+            if before == FileKind::Directory && std::fs::remove_dir(&self.path).is_ok() {
                 return std::fs::hard_link(src, &self.path);
             }
             std::fs::hard_link(src, &temporary)?;

@@ -46,7 +46,7 @@ impl Checksum {
     /// Computes the checksum of a file.
     pub(super) fn of(&self, path: &str) -> Result<String, Failure> {
         let digest = self.algorithm.digest_file(path);
-        digest.map_err(|error| crate::system::files::trouble("could not read", path, &error))
+        digest.map_err(|error| crate::system::files::io_failure("could not read", path, &error))
     }
 
     /// Whether a file has this checksum.

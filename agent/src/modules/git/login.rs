@@ -6,7 +6,7 @@
 use crate::system::process::Command;
 
 /// The login of an HTTP URL.
-pub struct Login {
+pub struct UrlLogin {
     /// The URL without the login.
     pub url: String,
     /// The original URL.
@@ -22,7 +22,7 @@ const HELPER: &str = r#"!f() { test "$1" = get && printf 'username=%s\npassword=
 /// from `GIT_ASKPASS`. If these have none, the password is empty, as servers expect it after a token.
 const HELPER_FOR_USER: &str = r#"!f() { test "$1" = get || return 0; { printf 'username=%s\n' "$QUORATE_GIT_USER"; cat; echo; } | GIT_CONFIG_PARAMETERS="$QUORATE_GIT_CONFIG" GIT_TERMINAL_PROMPT=0 SSH_ASKPASS= git credential fill 2>/dev/null || printf 'username=%s\npassword=\n' "$QUORATE_GIT_USER"; }; f"#;
 
-impl Login {
+impl UrlLogin {
     /// The login of a URL; `None` if it has no user name or its protocol is not HTTP or HTTPS.
     pub fn of(url: &str) -> Option<Self> {
         let (scheme, rest) = url.split_once("://")?;
@@ -38,11 +38,11 @@ impl Login {
         };
         let user = percent_decode(user)?;
         let bare = format!("{scheme}://{}", &rest[login.len() + 1..]);
-        Some(Login { url: bare, full: url.to_owned(), user, password })
+        Some(UrlLogin { url: bare, full: url.to_owned(), user, password })
     }
 
     /// Whether both URLs have the same server and the same login.
-    pub fn has_same_server(&self, other: &Login) -> bool {
+    pub fn has_same_server(&self, other: &UrlLogin) -> bool {
         server(&self.full) == server(&other.full)
     }
 
@@ -131,7 +131,7 @@ mod tests {
 
     #[test]
     fn arguments_have_no_login() {
-        let login = Login::of("https://joe:a%40b'c@example.org:8443/x.git").unwrap();
+        let login = UrlLogin::of("https://joe:a%40b'c@example.org:8443/x.git").unwrap();
         assert_eq!(login.url, "https://example.org:8443/x.git");
         assert_eq!((login.user.as_str(), login.password.as_deref()), ("joe", Some("a@b'c")));
         let own = "[remote \"origin\"]\n\turl = https://example.org:8443/x.git\n\tfetch = +refs\n";
@@ -139,19 +139,19 @@ mod tests {
             "[remote \"origin\"]\n\turl = https://joe:a%40b'c@example.org:8443/x.git\n\tfetch = +refs\n";
         assert_eq!(login.add_to_config(own), full);
         assert_eq!(login.add_to_config(full), full);
-        let token = Login::of("https://T0ken@example.org/x.git").unwrap();
+        let token = UrlLogin::of("https://T0ken@example.org/x.git").unwrap();
         assert_eq!((token.url.as_str(), token.user.as_str()), ("https://example.org/x.git", "T0ken"));
         for url in
             ["https://example.org/a:b@c", "https://@example.org/x", "ssh://a:b@c/x", "joe@host:x", "/x"]
         {
-            assert!(Login::of(url).is_none(), "{url}");
+            assert!(UrlLogin::of(url).is_none(), "{url}");
         }
     }
 
     /// Runs `git credential`, which runs the helper in a shell: it must print the login only for this server.
     #[test]
     fn git_gets_the_login_for_its_server_only() {
-        let login = Login::of("http://joe:it's%20S3cret!@127.0.0.1:9/x").unwrap();
+        let login = UrlLogin::of("http://joe:it's%20S3cret!@127.0.0.1:9/x").unwrap();
         let filled = |host: &str| {
             let command = Command::new(["git", "credential", "fill"]).env("GIT_TERMINAL_PROMPT", "0");
             let command =
@@ -171,7 +171,7 @@ mod tests {
     /// A token has no password. The password of a user can be in the configuration.
     #[test]
     fn git_gets_a_user_name_without_a_password() {
-        let login = Login::of("http://T0ken@127.0.0.1:9/x").unwrap();
+        let login = UrlLogin::of("http://T0ken@127.0.0.1:9/x").unwrap();
         let filled = |configured: &str| {
             let command = Command::new(["git", "credential", "fill"]).env("HOME", "/nonexistent");
             login

@@ -3,7 +3,7 @@
 //! **Invariant:** `git` never prompts: it has no terminal, and ssh runs in batch mode. The login of a URL is never in
 //! the arguments of a process.
 
-use super::login::Login;
+use super::login::UrlLogin;
 use crate::args::Args;
 use crate::module::{Ctx, Failure};
 use crate::system::files;
@@ -18,7 +18,7 @@ pub(super) struct Repository<'a> {
     program: String,
     /// The URL, without the login if `login` is set.
     url: String,
-    login: Option<Login>,
+    login: Option<UrlLogin>,
     umask: Option<u32>,
 }
 
@@ -30,7 +30,7 @@ impl<'a> Repository<'a> {
             Some(path) => path.to_owned(),
             None => ctx.program("git")?,
         };
-        let login = Login::of(url);
+        let login = UrlLogin::of(url);
         let url = login.as_ref().map_or(url, |login| &login.url).to_owned();
         Ok(Repository { args, ctx, program, url, login, umask })
     }
@@ -244,7 +244,7 @@ impl<'a> Repository<'a> {
         let dest = self.dest();
         if let Some(parent) = Path::new(dest).parent() {
             std::fs::create_dir_all(parent)
-                .map_err(|error| files::trouble("could not create", &parent.to_string_lossy(), &error))?;
+                .map_err(|error| files::io_failure("could not create", &parent.to_string_lossy(), &error))?;
         }
         let version = self.version_arg();
         let branch_or_tag =
@@ -306,7 +306,7 @@ impl<'a> Repository<'a> {
         let differs = known && normalize(current) != normalize(url);
         if self.ctx.check && differs {
             // check mode queries the remote with its current URL
-            self.login = Login::of(current);
+            self.login = UrlLogin::of(current);
         }
         if self.ctx.check || current == url {
             return Ok(differs);
@@ -332,8 +332,8 @@ impl<'a> Repository<'a> {
         let (Some(login), Some(directory)) = (&self.login, self.directory_if_any()) else { return Ok(()) };
         let path = format!("{directory}/config");
         let text = std::fs::read_to_string(&path)
-            .map_err(|error| files::trouble("could not read", &path, &error))?;
-        files::write(&path, login.add_to_config(&text).as_bytes(), &files::Wanted::default())
+            .map_err(|error| files::io_failure("could not read", &path, &error))?;
+        files::write(&path, login.add_to_config(&text).as_bytes(), &files::WantedAttributes::default())
     }
 
     pub(super) fn fetch(&self, version: &str) -> CommandResult {
@@ -563,14 +563,14 @@ impl<'a> Repository<'a> {
         }
         let read = |path: &Path| {
             std::fs::read(path)
-                .map_err(|error| files::trouble("could not read", &path.to_string_lossy(), &error))
+                .map_err(|error| files::io_failure("could not read", &path.to_string_lossy(), &error))
         };
         let new = read(&temporary)?;
         drop(scratch);
         if Path::new(archive).exists() && read(Path::new(archive))? == new {
             return Ok(false);
         }
-        files::write(archive, &new, &files::Wanted::default())?;
+        files::write(archive, &new, &files::WantedAttributes::default())?;
         Ok(true)
     }
 }

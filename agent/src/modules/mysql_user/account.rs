@@ -5,7 +5,7 @@ use super::privileges::Privileges;
 use crate::args::Args;
 use crate::module::Failure;
 use crate::modules::htpasswd::crypt::sha_crypt;
-use crate::system::mysql::{self, Trouble, literal};
+use crate::system::mysql::{self, MysqlError, literal};
 use quorate_value::{Dict, Value, str_of, to_json};
 use sha1::{Digest as _, Sha1};
 
@@ -14,12 +14,12 @@ pub(super) fn quoted_name(name: &str, host: &str) -> String {
     format!("{}@{}", literal(name), literal(host))
 }
 
-pub(super) struct Account<'a> {
+pub(super) struct MysqlAccount<'a> {
     pub(super) name: &'a str,
     pub(super) host: String,
 }
 
-/// The result of [`Account::update`].
+/// The result of [`MysqlAccount::update`].
 #[derive(Default)]
 pub(super) struct UpdateResult {
     pub(super) changed: bool,
@@ -28,11 +28,11 @@ pub(super) struct UpdateResult {
     pub(super) attributes: Dict,
 }
 
-fn failed(trouble: Trouble) -> Failure {
+fn failed(trouble: MysqlError) -> Failure {
     mysql::failed("", &trouble)
 }
 
-impl Account<'_> {
+impl MysqlAccount<'_> {
     fn sql(&self) -> String {
         quoted_name(self.name, &self.host)
     }

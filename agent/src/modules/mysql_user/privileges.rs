@@ -4,7 +4,7 @@ use super::Session;
 use crate::args::Args;
 use crate::module::Failure;
 use crate::modules::first_name;
-use crate::system::mysql::{Trouble, ident};
+use crate::system::mysql::{MysqlError, ident};
 use quorate_value::{Value, repr, str_of};
 
 /// Privileges by object, such as `` `db`.* `` or ``PROCEDURE `db`.`name` ``.
@@ -217,7 +217,12 @@ fn grant(session: &mut Session<'_>, account: &str, object: &str, words: &[String
     })
 }
 
-fn revoke(session: &mut Session<'_>, account: &str, object: &str, words: &[String]) -> Result<(), Trouble> {
+fn revoke(
+    session: &mut Session<'_>,
+    account: &str,
+    object: &str,
+    words: &[String],
+) -> Result<(), MysqlError> {
     let (option, words): (Vec<&str>, Vec<&str>) =
         words.iter().map(String::as_str).partition(|word| *word == "GRANT");
     if !option.is_empty() {

@@ -3,7 +3,7 @@
 //!
 //! In: the arguments. Out: the arguments without logins, environment variables, and the lines of a requirements file.
 
-use super::super::git::login::Login;
+use super::super::git::login::UrlLogin;
 use super::super::web::has_login;
 use crate::module::Ctx;
 use crate::system::process::Command;
@@ -24,16 +24,16 @@ const OPTIONS: [UrlOption; 7] = [
 
 /// Arguments of `pip` whose logins are elsewhere.
 #[derive(Default)]
-pub(super) struct Arguments {
+pub(super) struct PipArguments {
     words: Vec<String>,
     variables: Vec<(&'static str, String)>,
     requirements: String,
-    git: Option<Login>,
+    git: Option<UrlLogin>,
 }
 
-impl Arguments {
+impl PipArguments {
     pub(super) fn of(words: &[String]) -> Self {
-        let mut all = Arguments::default();
+        let mut all = PipArguments::default();
         // with this option, `pip` ignores its environment variables
         let isolated = words.iter().any(|word| word == "--isolated");
         let mut words = words.iter();
@@ -84,7 +84,7 @@ impl Arguments {
     /// environment, which has room for one login.
     fn without_git_login(&mut self, value: &str) -> String {
         let Some(at) = value.find("git+http").map(|at| at + 4) else { return value.to_owned() };
-        let Some(login) = Login::of(&value[at..]) else { return value.to_owned() };
+        let Some(login) = UrlLogin::of(&value[at..]) else { return value.to_owned() };
         if self.git.as_ref().is_some_and(|other| !other.has_same_server(&login)) {
             return value.to_owned();
         }
@@ -117,7 +117,7 @@ mod tests {
     fn urls_with_a_login_are_not_arguments() {
         let hidden = |line: &str| {
             let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
-            let found = Arguments::of(&words);
+            let found = PipArguments::of(&words);
             let variables: Vec<String> =
                 found.variables.iter().map(|(name, url)| format!("{name}={url}")).collect();
             (found.words.join(" "), variables.join(" "), found.requirements)

@@ -7,7 +7,7 @@ pub(super) const NULL: &str = "\u{1a}";
 
 /// The result of one query.
 #[derive(Debug, Default, PartialEq)]
-pub(super) struct Answer {
+pub(super) struct QueryResult {
     /// Rows, each as a mapping.
     pub(super) rows: Vec<Value>,
     /// `SELECT 2`, `CREATE TABLE`, …
@@ -18,7 +18,7 @@ pub(super) struct Answer {
     pub(super) time: f64,
 }
 
-impl Answer {
+impl QueryResult {
     /// Whether the status means that something may have changed.
     pub(super) fn changes(&self) -> bool {
         let word = self.status.split(' ').next().unwrap_or_default();
@@ -31,8 +31,8 @@ impl Answer {
 }
 
 /// Parses the results between the markers. `first_words` has the first word of the last statement of each query.
-pub(super) fn read(stdout: &str, marker: &str, first_words: &[String]) -> Vec<Answer> {
-    let mut answers: Vec<Answer> = Vec::new();
+pub(super) fn read(stdout: &str, marker: &str, first_words: &[String]) -> Vec<QueryResult> {
+    let mut answers: Vec<QueryResult> = Vec::new();
     let mut types = Vec::new();
     let mut parts = stdout.split(marker).skip(1);
     while let Some(part) = parts.next() {
@@ -42,7 +42,7 @@ pub(super) fn read(stdout: &str, marker: &str, first_words: &[String]) -> Vec<An
         let (text, time) = without_time(text, if word == Some("query") { usize::MAX } else { 1 });
         let head = first_words.get(answers.len().saturating_sub(1)).map_or("", String::as_str);
         match (word, answers.last_mut()) {
-            (Some("query"), _) => answers.push(Answer { time, ..Answer::default() }),
+            (Some("query"), _) => answers.push(QueryResult { time, ..QueryResult::default() }),
             (Some("types"), _) => types = columns(&text),
             (Some("rows"), Some(answer)) => {
                 answer.time += time;
@@ -84,7 +84,7 @@ fn columns(text: &str) -> Vec<(String, String)> {
         .collect()
 }
 
-fn finish(answer: &mut Answer, types: &[(String, String)], text: &str, count: i64, head: &str) {
+fn finish(answer: &mut QueryResult, types: &[(String, String)], text: &str, count: i64, head: &str) {
     answer.count = count;
     if types.is_empty() {
         text.trim().clone_into(&mut answer.status);
@@ -227,7 +227,7 @@ mod tests {
         let list = |items: Vec<Value>| Value::list(items);
         assert_eq!(
             answers[0],
-            Answer {
+            QueryResult {
                 rows: vec![
                     dict! {"a" => 1i64, "b,c" => list(vec![Value::from("x y"), Value::Null])}.into(),
                     dict! {"a" => Value::Null, "b,c" => list(vec![])}.into(),

@@ -1,7 +1,7 @@
 //! Compares the content of an archive with the destination.
 
 use super::Job;
-use crate::system::archive::{Format, Kind, Member};
+use crate::system::archive::{ArchiveEntry, ArchiveFormat, EntryKind};
 use crate::system::files::permission_bits;
 use crate::system::users;
 use std::fs::{File, Metadata};
@@ -11,12 +11,12 @@ use std::path::Path;
 
 /// The differences, in the format of `rsync --itemize-changes`.
 #[derive(Debug, Default)]
-pub(super) struct Report {
+pub(super) struct ItemizedChanges {
     lines: Vec<String>,
     unlisted: bool,
 }
 
-impl Report {
+impl ItemizedChanges {
     pub(super) fn differs(&self) -> bool {
         self.unlisted || !self.lines.is_empty()
     }
@@ -29,15 +29,15 @@ impl Report {
     pub(super) fn compare(
         &mut self,
         job: &Job<'_>,
-        member: &Member,
+        member: &ArchiveEntry,
         path: &Path,
         content: &mut dyn Read,
     ) -> io::Result<()> {
         let letter = match &member.kind {
-            Kind::File | Kind::Hard(_) => 'f',
-            Kind::Directory => 'd',
-            Kind::Link(_) => 'L',
-            Kind::Special => return Ok(()),
+            EntryKind::File | EntryKind::Hard(_) => 'f',
+            EntryKind::Directory => 'd',
+            EntryKind::Link(_) => 'L',
+            EntryKind::Special => return Ok(()),
         };
         let Ok(metadata) = std::fs::symlink_metadata(path) else {
             self.lines.push(format!(">{letter}++++++.?? {}\n", member.name));
@@ -48,7 +48,7 @@ impl Report {
         }
         let mut marks = ['.'; 7];
         match &member.kind {
-            Kind::File => {
+            EntryKind::File => {
                 if job.options.keep_newer && metadata.mtime() > member.mtime && metadata.is_file() {
                     return Ok(());
                 }
@@ -65,12 +65,14 @@ impl Report {
                     marks[4] = 't';
                 }
             }
-            Kind::Directory if !path.is_dir() => marks[2] = 'c',
-            Kind::Link(target) if std::fs::read_link(path).map_or(true, |now| now != Path::new(target)) => {
+            EntryKind::Directory if !path.is_dir() => marks[2] = 'c',
+            EntryKind::Link(target)
+                if std::fs::read_link(path).map_or(true, |now| now != Path::new(target)) =>
+            {
                 marks[2] = 'c';
             }
-            Kind::Hard(_) if job.options.keep_newer && metadata.mtime() > member.mtime => {}
-            Kind::Hard(name) => {
+            EntryKind::Hard(_) if job.options.keep_newer && metadata.mtime() > member.mtime => {}
+            EntryKind::Hard(name) => {
                 let other = job
                     .options
                     .relative_path(name)?
@@ -81,7 +83,7 @@ impl Report {
             }
             _ => {}
         }
-        let link = matches!(member.kind, Kind::Link(_));
+        let link = matches!(member.kind, EntryKind::Link(_));
         let root = rustix::process::geteuid().is_root();
         if let Some(mode) = member.mode.filter(|_| job.wanted.mode.is_none() && !link)
             && permission_bits(&metadata) != job.mode_of(mode)
@@ -112,14 +114,14 @@ impl Job<'_> {
         let exact = self
             .options
             .same_mode
-            .unwrap_or(rustix::process::geteuid().is_root() && self.format != Format::Zip);
+            .unwrap_or(rustix::process::geteuid().is_root() && self.format != ArchiveFormat::Zip);
         if exact { mode } else { mode & !crate::system::files::umask() & 0o777 }
     }
 }
 
 /// Zip stores times with a precision of two seconds.
-fn times_are_equal_for_zip(job: &Job<'_>, metadata: &Metadata, member: &Member) -> bool {
-    job.format == Format::Zip && (metadata.mtime() - member.mtime).abs() <= 2
+fn times_are_equal_for_zip(job: &Job<'_>, metadata: &Metadata, member: &ArchiveEntry) -> bool {
+    job.format == ArchiveFormat::Zip && (metadata.mtime() - member.mtime).abs() <= 2
 }
 
 fn same_content(path: &Path, content: &mut dyn Read) -> io::Result<bool> {

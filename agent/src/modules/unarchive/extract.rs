@@ -4,7 +4,7 @@
 //! mode and time.
 
 use super::Job;
-use crate::system::archive::{Format, Kind, Member};
+use crate::system::archive::{ArchiveEntry, ArchiveFormat, EntryKind};
 use crate::system::{files, users};
 use std::collections::{BTreeSet, HashMap};
 use std::fs::File;
@@ -36,15 +36,20 @@ impl<'a> Extraction<'a> {
         }
     }
 
-    pub(super) fn unpack(&mut self, member: &Member, path: &Path, content: &mut dyn Read) -> io::Result<()> {
+    pub(super) fn unpack(
+        &mut self,
+        member: &ArchiveEntry,
+        path: &Path,
+        content: &mut dyn Read,
+    ) -> io::Result<()> {
         self.refuse_links(member, path)?;
-        if member.kind != Kind::Directory {
+        if member.kind != EntryKind::Directory {
             self.make_parents(path)?;
         }
         let existing = std::fs::symlink_metadata(path).ok();
         if let Some(existing) = &existing
             && self.job.options.keep_old
-            && member.kind != Kind::Directory
+            && member.kind != EntryKind::Directory
         {
             if existing.is_symlink() {
                 self.links.insert(path.to_path_buf());
@@ -52,8 +57,8 @@ impl<'a> Extraction<'a> {
             return Ok(());
         }
         match &member.kind {
-            Kind::Directory => self.directory(member, path),
-            Kind::File => {
+            EntryKind::Directory => self.directory(member, path),
+            EntryKind::File => {
                 let newer = existing.as_ref().is_some_and(|now| now.is_file() && now.mtime() >= member.mtime);
                 if self.job.options.keep_newer && newer {
                     return Ok(());
@@ -61,19 +66,19 @@ impl<'a> Extraction<'a> {
                 remove_directory_at(path)?;
                 self.file(member, path, content)
             }
-            Kind::Link(target) => {
+            EntryKind::Link(target) => {
                 remove_directory_at(path)?;
                 files::replace_link(&path.to_string_lossy(), target)?;
                 self.links.insert(path.to_path_buf());
                 self.set_owner(member, path)
             }
-            Kind::Hard(_)
+            EntryKind::Hard(_)
                 if self.job.options.keep_newer
                     && existing.as_ref().is_some_and(|it| it.mtime() > member.mtime) =>
             {
                 Ok(())
             }
-            Kind::Hard(name) => {
+            EntryKind::Hard(name) => {
                 let target = self.job.options.relative_path(name)?;
                 let target = target.ok_or_else(|| {
                     io::Error::other(format!("`{name}` is the target of a hard link, but is not unpacked"))
@@ -93,7 +98,7 @@ impl<'a> Extraction<'a> {
                 }
                 std::fs::hard_link(target, path)
             }
-            Kind::Special => Err(io::Error::other(format!(
+            EntryKind::Special => Err(io::Error::other(format!(
                 "`{}` is a device or a pipe, which cannot be unpacked",
                 member.name
             ))),
@@ -114,7 +119,7 @@ impl<'a> Extraction<'a> {
     }
 
     /// Refuses paths that lead through a link from this archive.
-    fn refuse_links(&self, member: &Member, path: &Path) -> io::Result<()> {
+    fn refuse_links(&self, member: &ArchiveEntry, path: &Path) -> io::Result<()> {
         match path.ancestors().skip(1).find(|above| self.links.contains(*above)) {
             Some(link) => Err(io::Error::other(format!(
                 "`{}` would be written through the symbolic link {} from the same archive",
@@ -129,7 +134,7 @@ impl<'a> Extraction<'a> {
         path.parent().map_or(Ok(()), std::fs::create_dir_all)
     }
 
-    fn directory(&mut self, member: &Member, path: &Path) -> io::Result<()> {
+    fn directory(&mut self, member: &ArchiveEntry, path: &Path) -> io::Result<()> {
         let is_link = self.links.remove(path);
         let existed = !is_link && path.is_dir();
         if !existed {
@@ -140,7 +145,7 @@ impl<'a> Extraction<'a> {
         }
         if let Some(mode) = member.mode {
             let root = path.components().eq(Path::new(&self.job.dest).components());
-            if !(root && self.job.format == Format::Zip) {
+            if !(root && self.job.format == ArchiveFormat::Zip) {
                 let mode = self.job.mode_of(mode);
                 self.directories.push((path.to_path_buf(), mode, Some(member.mtime)));
             }
@@ -148,7 +153,7 @@ impl<'a> Extraction<'a> {
         self.set_owner(member, path)
     }
 
-    fn file(&mut self, member: &Member, path: &Path, content: &mut dyn Read) -> io::Result<()> {
+    fn file(&mut self, member: &ArchiveEntry, path: &Path, content: &mut dyn Read) -> io::Result<()> {
         self.counter += 1;
         let name = format!(".quorate-{}-{}", std::process::id(), self.counter);
         let temporary = path.with_file_name(name);
@@ -173,7 +178,7 @@ impl<'a> Extraction<'a> {
     }
 
     /// If the user is root, gives a member to its owner: by name if the name exists on this host, otherwise by number.
-    fn set_owner(&mut self, member: &Member, path: &Path) -> io::Result<()> {
+    fn set_owner(&mut self, member: &ArchiveEntry, path: &Path) -> io::Result<()> {
         let keeps = self.job.options.same_owner.unwrap_or(true) && rustix::process::geteuid().is_root();
         let Some(owner) = member.owner.as_ref().filter(|_| keeps) else { return Ok(()) };
         let uid = *self

@@ -1,7 +1,7 @@
 //! Selects the members to unpack and their paths: `include`, `exclude`, and the supported options of `tar` and `unzip`.
 
 use crate::args::Args;
-use crate::system::archive::Format;
+use crate::system::archive::ArchiveFormat;
 use crate::system::glob::fnmatch;
 use crate::system::shlex;
 use std::io;
@@ -9,7 +9,7 @@ use std::path::{Component, Path, PathBuf};
 
 /// How an archive is unpacked.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Options {
+pub(super) struct UnpackOptions {
     /// Number of leading components to remove from names.
     pub(super) strip: usize,
     /// Do not replace existing files.
@@ -30,13 +30,13 @@ pub(super) struct Options {
     pub(super) unknown: Vec<String>,
 }
 
-impl Options {
-    pub(super) fn parse(extra: &[String], format: Format, args: &Args) -> Options {
-        let mut options = Options {
+impl UnpackOptions {
+    pub(super) fn parse(extra: &[String], format: ArchiveFormat, args: &Args) -> UnpackOptions {
+        let mut options = UnpackOptions {
             exclude: args.strings("exclude"),
             include: args.strings("include"),
             keep_newer: args.bool("keep_newer"),
-            ..Options::default()
+            ..UnpackOptions::default()
         };
         let words: Vec<String> =
             extra.iter().flat_map(|text| shlex::split(text).unwrap_or_else(|_| vec![text.clone()])).collect();
@@ -49,7 +49,7 @@ impl Options {
             if matches!(name.as_str(), "--strip-components" | "--strip" | "--exclude") && value.is_none() {
                 value = words.next();
             }
-            let zip = format == Format::Zip;
+            let zip = format == ArchiveFormat::Zip;
             match (name.as_str(), value) {
                 ("--strip-components" | "--strip", Some(count)) if count.parse::<usize>().is_ok() => {
                     options.strip = count.parse().unwrap_or_default();
@@ -155,23 +155,24 @@ mod tests {
 
     #[test]
     fn members_have_paths_below_the_destination() {
-        let place = |options: &Options, name: &str| {
+        let place = |options: &UnpackOptions, name: &str| {
             options.relative_path(name).unwrap().map(|p| p.to_string_lossy().into_owned())
         };
-        let plain = Options::default();
+        let plain = UnpackOptions::default();
         assert_eq!(place(&plain, "./a/b").as_deref(), Some("a/b"));
         assert_eq!(place(&plain, "/etc/passwd").as_deref(), Some("etc/passwd"));
         assert_eq!(place(&plain, "./").as_deref(), Some(""));
         assert!(plain.relative_path("a/../../b").is_err());
-        let strip = Options { strip: 1, ..Options::default() };
+        let strip = UnpackOptions { strip: 1, ..UnpackOptions::default() };
         assert_eq!(place(&strip, "etcd-v3/etcd").as_deref(), Some("etcd"));
         assert_eq!(place(&strip, "etcd-v3/"), None);
         assert_eq!(place(&strip, "./a").as_deref(), Some("a"));
-        let exclude = Options { exclude: vec!["d/b".into(), "*.md".into()], ..Options::default() };
+        let exclude =
+            UnpackOptions { exclude: vec!["d/b".into(), "*.md".into()], ..UnpackOptions::default() };
         assert_eq!(place(&exclude, "./d/b"), None);
         assert_eq!(place(&exclude, "x/y.md"), None);
         assert_eq!(place(&exclude, "d/c").as_deref(), Some("d/c"));
-        let include = Options { include: vec!["v/etcd".into()], ..Options::default() };
+        let include = UnpackOptions { include: vec!["v/etcd".into()], ..UnpackOptions::default() };
         assert_eq!(place(&include, "v/etcd").as_deref(), Some("v/etcd"));
         assert_eq!(place(&include, "v/etcdctl"), None);
     }

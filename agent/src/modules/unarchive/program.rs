@@ -2,7 +2,7 @@
 
 use super::Job;
 use crate::module::{Failure, Outcome};
-use crate::system::archive::Format;
+use crate::system::archive::ArchiveFormat;
 use crate::system::process::errno;
 use crate::system::scratch::Scratch;
 use quorate_value::{Value, dict};
@@ -12,7 +12,7 @@ use std::io::{Seek as _, SeekFrom};
 pub(super) fn run(job: &Job<'_>) -> Result<Outcome, Failure> {
     // an archive from the controller is deleted when `_scratch` is dropped
     let (src, _scratch) = archive_file(job)?;
-    let zip = job.format == Format::Zip;
+    let zip = job.format == ArchiveFormat::Zip;
     let program = job.ctx.program(if zip { "unzip" } else { "tar" }).map_err(|failure| {
         let options = job.options.unknown.join(" ");
         Failure::new(format!("{}; it is needed for the options {options}", failure.message()))
@@ -67,13 +67,13 @@ pub(super) fn run(job: &Job<'_>) -> Result<Outcome, Failure> {
     Ok(outcome.with("extract_results", results))
 }
 
-fn compression(format: Format) -> Option<&'static str> {
+fn compression(format: ArchiveFormat) -> Option<&'static str> {
     match format {
-        Format::Gzip => Some("-z"),
-        Format::Bzip2 => Some("-j"),
-        Format::Xz => Some("-J"),
-        Format::Zstd => Some("--zstd"),
-        Format::Tar | Format::Zip => None,
+        ArchiveFormat::Gzip => Some("-z"),
+        ArchiveFormat::Bzip2 => Some("-j"),
+        ArchiveFormat::Xz => Some("-J"),
+        ArchiveFormat::Zstd => Some("--zstd"),
+        ArchiveFormat::Tar | ArchiveFormat::Zip => None,
     }
 }
 

@@ -8,7 +8,7 @@ use jiff::Timestamp;
 
 /// The current state of an account.
 #[derive(Default)]
-pub(super) struct Account {
+pub(super) struct UserAccount {
     pub(super) user: Option<User>,
     pub(super) shadow: Option<Shadow>,
     /// Groups that list the account.
@@ -21,53 +21,53 @@ pub(super) struct Account {
 
 /// The programs that manage accounts on this host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Tools {
+pub(super) enum AccountTools {
     Shadow,
     Libuser,
     BusyBox,
 }
 
-impl Tools {
-    pub(super) fn of(ctx: &Ctx, local: bool) -> Tools {
+impl AccountTools {
+    pub(super) fn of(ctx: &Ctx, local: bool) -> AccountTools {
         if local {
-            Tools::Libuser
+            AccountTools::Libuser
         } else if ctx.which("useradd").is_none() && ctx.which("adduser").is_some() {
-            Tools::BusyBox
+            AccountTools::BusyBox
         } else {
-            Tools::Shadow
+            AccountTools::Shadow
         }
     }
 }
 
 /// One step.
 #[derive(PartialEq, Eq)]
-pub(super) enum Command {
+pub(super) enum AccountCommand {
     Run(Vec<String>),
     SetPassword(String),
 }
 
 /// The necessary steps, in order.
 #[derive(Default)]
-pub(super) struct Commands {
-    pub(super) list: Vec<Command>,
+pub(super) struct AccountCommands {
+    pub(super) list: Vec<AccountCommand>,
 }
 
-impl Commands {
+impl AccountCommands {
     fn run<S: Into<String>>(&mut self, words: impl IntoIterator<Item = S>) {
-        self.list.push(Command::Run(words.into_iter().map(Into::into).collect()));
+        self.list.push(AccountCommand::Run(words.into_iter().map(Into::into).collect()));
     }
 }
 
 /// The command that deletes the account.
-pub(super) fn removal(args: &Args, tools: Tools) -> Vec<String> {
+pub(super) fn removal(args: &Args, tools: AccountTools) -> Vec<String> {
     let (force, remove) = (args.bool("force"), args.bool("remove"));
     let mut words: Vec<&str> = vec![match tools {
-        Tools::Shadow => "userdel",
-        Tools::Libuser => "luserdel",
-        Tools::BusyBox => "deluser",
+        AccountTools::Shadow => "userdel",
+        AccountTools::Libuser => "luserdel",
+        AccountTools::BusyBox => "deluser",
     }];
-    words.extend((force && tools == Tools::Shadow).then_some("-f"));
-    words.extend(remove.then_some(if tools == Tools::BusyBox { "--remove-home" } else { "-r" }));
+    words.extend((force && tools == AccountTools::Shadow).then_some("-f"));
+    words.extend(remove.then_some(if tools == AccountTools::BusyBox { "--remove-home" } else { "-r" }));
     words.push(args.text("name"));
     words.into_iter().map(str::to_owned).collect()
 }
@@ -75,12 +75,12 @@ pub(super) fn removal(args: &Args, tools: Tools) -> Vec<String> {
 /// The commands that lead from the current to the requested state.
 pub(super) fn decide(
     args: &Args,
-    account: &Account,
+    account: &UserAccount,
     groups: &Option<Vec<String>>,
-    tools: Tools,
-) -> Result<Commands, Failure> {
+    tools: AccountTools,
+) -> Result<AccountCommands, Failure> {
     let mut commands = match (&account.user, tools) {
-        (None, Tools::BusyBox) => busybox_creation(args, groups),
+        (None, AccountTools::BusyBox) => busybox_creation(args, groups),
         (None, _) => creation(args, account, groups, tools),
         (Some(user), _) => changes(args, account, user, groups, tools)?,
     };
@@ -104,10 +104,15 @@ fn password(args: &Args) -> Option<String> {
     Some(if locked { format!("!{hash}") } else { hash.to_owned() })
 }
 
-fn creation(args: &Args, account: &Account, groups: &Option<Vec<String>>, tools: Tools) -> Commands {
-    let mut commands = Commands::default();
+fn creation(
+    args: &Args,
+    account: &UserAccount,
+    groups: &Option<Vec<String>>,
+    tools: AccountTools,
+) -> AccountCommands {
+    let mut commands = AccountCommands::default();
     let name = args.text("name");
-    let local = tools == Tools::Libuser;
+    let local = tools == AccountTools::Libuser;
     let mut words: Vec<String> = vec![if local { "luseradd" } else { "useradd" }.into()];
     let mut option = |flag: &str, value: String| words.extend([flag.to_owned(), value]);
     if let Some(uid) = args.int("uid") {
@@ -154,7 +159,7 @@ fn creation(args: &Args, account: &Account, groups: &Option<Vec<String>>, tools:
     words.extend(args.bool("system").then(|| "-r".into()));
     words.push(name.into());
     commands.run(words);
-    commands.list.extend(password(args).map(Command::SetPassword));
+    commands.list.extend(password(args).map(AccountCommand::SetPassword));
     if local {
         for group in groups.iter().flatten() {
             commands.run(["lgroupmod", "-M", name, group]);
@@ -166,8 +171,8 @@ fn creation(args: &Args, account: &Account, groups: &Option<Vec<String>>, tools:
     commands
 }
 
-fn busybox_creation(args: &Args, groups: &Option<Vec<String>>) -> Commands {
-    let mut commands = Commands::default();
+fn busybox_creation(args: &Args, groups: &Option<Vec<String>>) -> AccountCommands {
+    let mut commands = AccountCommands::default();
     let name = args.text("name");
     let mut words: Vec<String> = vec!["adduser".into(), "-D".into()];
     let options = [
@@ -194,7 +199,7 @@ fn busybox_creation(args: &Args, groups: &Option<Vec<String>>) -> Commands {
     for group in groups.iter().flatten() {
         commands.run(["adduser", name, group]);
     }
-    commands.list.extend(password(args).map(Command::SetPassword));
+    commands.list.extend(password(args).map(AccountCommand::SetPassword));
     commands
 }
 
@@ -204,14 +209,14 @@ fn last_day(expires: f64) -> i64 {
 
 fn changes(
     args: &Args,
-    account: &Account,
+    account: &UserAccount,
     user: &User,
     groups: &Option<Vec<String>>,
-    tools: Tools,
-) -> Result<Commands, Failure> {
-    let mut commands = Commands::default();
+    tools: AccountTools,
+) -> Result<AccountCommands, Failure> {
+    let mut commands = AccountCommands::default();
     let name = args.text("name");
-    let local = tools == Tools::Libuser;
+    let local = tools == AccountTools::Libuser;
     let mut words: Vec<String> = Vec::new();
     let mut option = |flag: &str, value: &str| words.extend([flag.to_owned(), value.to_owned()]);
     if let Some(uid) = args.int("uid").filter(|uid| *uid != i64::from(user.uid)) {
@@ -226,7 +231,7 @@ fn changes(
     }
     let (missing, leaving) = memberships(args, account, groups);
     let wrong_groups = !missing.is_empty() || !leaving.is_empty();
-    if wrong_groups && tools == Tools::Shadow {
+    if wrong_groups && tools == AccountTools::Shadow {
         let append = args.bool("append");
         let listed = groups.as_deref().unwrap_or_default().join(",");
         if append {
@@ -272,7 +277,7 @@ fn changes(
         }
     }
     if !words.is_empty() {
-        if tools == Tools::BusyBox {
+        if tools == AccountTools::BusyBox {
             // BusyBox has no program to change accounts. The package `shadow` has one.
             return Err(Failure::new(format!(
                 "cannot change the account: `usermod` is not installed (package `shadow`); needed options: {}",
@@ -284,16 +289,16 @@ fn changes(
         words.push(name.into());
         commands.run(words);
     }
-    if tools != Tools::Shadow {
+    if tools != AccountTools::Shadow {
         for group in &missing {
             match tools {
-                Tools::Libuser => commands.run(["lgroupmod", "-M", name, group]),
+                AccountTools::Libuser => commands.run(["lgroupmod", "-M", name, group]),
                 _ => commands.run(["adduser", name, group]),
             }
         }
         for group in &leaving {
             match tools {
-                Tools::Libuser => commands.run(["lgroupmod", "-m", name, group]),
+                AccountTools::Libuser => commands.run(["lgroupmod", "-m", name, group]),
                 _ => commands.run(["delgroup", name, group]),
             }
         }
@@ -301,19 +306,23 @@ fn changes(
     if let Some(expires) = end.filter(|_| local) {
         commands.run(["lchage".to_owned(), "-E".into(), last_day(expires).to_string(), name.into()]);
     }
-    commands.list.extend(new_password.map(Command::SetPassword));
+    commands.list.extend(new_password.map(AccountCommand::SetPassword));
     Ok(commands)
 }
 
 /// The groups that the user has to join, and those that the user has to leave.
-fn memberships(args: &Args, account: &Account, groups: &Option<Vec<String>>) -> (Vec<String>, Vec<String>) {
+fn memberships(
+    args: &Args,
+    account: &UserAccount,
+    groups: &Option<Vec<String>>,
+) -> (Vec<String>, Vec<String>) {
     let Some(requested) = groups else { return (vec![], vec![]) };
     let missing = requested.iter().filter(|group| !account.groups.contains(group)).cloned().collect();
     let leaving = account.groups.iter().filter(|group| !requested.contains(group)).cloned();
     (missing, if args.bool("append") { vec![] } else { leaving.collect() })
 }
 
-fn aging(args: &Args, account: &Account, tools: Tools, commands: &mut Commands) {
+fn aging(args: &Args, account: &UserAccount, tools: AccountTools, commands: &mut AccountCommands) {
     let shadow = account.shadow.clone().unwrap_or_default();
     let mut words: Vec<String> = Vec::new();
     for (flag, param, now) in [
@@ -328,7 +337,7 @@ fn aging(args: &Args, account: &Account, tools: Tools, commands: &mut Commands) 
         }
     }
     if !words.is_empty() {
-        words.insert(0, if tools == Tools::Libuser { "lchage" } else { "chage" }.into());
+        words.insert(0, if tools == AccountTools::Libuser { "lchage" } else { "chage" }.into());
         words.push(args.text("name").into());
         commands.run(words);
     }
@@ -337,17 +346,17 @@ fn aging(args: &Args, account: &Account, tools: Tools, commands: &mut Commands) 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::args::{Place, check};
+    use crate::args::{CheckedOn, check};
     use quorate_value::Dict;
 
-    fn planned(task: &str, passwd: &str, shadow: &str, groups: &str, tools: Tools) -> String {
+    fn planned(task: &str, passwd: &str, shadow: &str, groups: &str, tools: AccountTools) -> String {
         let spec = crate::modules::find("user").unwrap().spec();
         let words = crate::system::shlex::split(task).unwrap();
         let given: Dict = words.iter().filter_map(|word| word.split_once('=')).collect();
-        let checked = check(spec, "user", &given, Place::Host(&[]));
+        let checked = check(spec, "user", &given, CheckedOn::Host(&[]));
         assert!(checked.error.is_none(), "{task}: {:?}", checked.error);
         let args = Args::new(checked.args, spec);
-        let account = Account {
+        let account = UserAccount {
             user: User::parse(passwd),
             shadow: Shadow::parse(shadow).map(|(_, shadow)| shadow),
             groups: groups.split(',').filter(|g| !g.is_empty()).map(str::to_owned).collect(),
@@ -362,8 +371,8 @@ mod tests {
                 .list
                 .iter()
                 .map(|step| match step {
-                    Command::Run(words) => words.join(" "),
-                    Command::SetPassword(hash) => format!("[{hash}]"),
+                    AccountCommand::Run(words) => words.join(" "),
+                    AccountCommand::SetPassword(hash) => format!("[{hash}]"),
                 })
                 .collect::<Vec<_>>()
                 .join("; "),
@@ -374,7 +383,7 @@ mod tests {
     #[rustfmt::skip] // aligned as a table
     #[test]
     fn new_accounts() {
-        use Tools::*;
+        use AccountTools::*;
         for (task, tools, expected) in [
             ("name=u",                                          Shadow,  "useradd -m u"),
             ("name=users",                                      Shadow,  "useradd -N -m users"),
@@ -398,7 +407,7 @@ mod tests {
     #[rustfmt::skip] // aligned as a table
     #[test]
     fn existing_accounts() {
-        use Tools::*;
+        use AccountTools::*;
         let passwd = "u:x:1000:100:Old:/home/u:/bin/sh";
         let shadow = "u:$6$s$h:20778:0:99999:7:::";
         for (task, shadow, groups, tools, expected) in [

@@ -22,23 +22,57 @@ const MAX_ATTRIBUTES: usize = 10_000;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{problem}, line {line}")]
 pub(super) struct ParseError {
-    problem: String,
+    problem: SyntaxError,
     line: usize,
 }
 
-/// The index of a node in its [`Tree`]. 0 is the document.
-pub(super) type Id = usize;
+/// What is wrong in a document.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+enum SyntaxError {
+    /// An error that quick-xml has found.
+    #[error("{0}")]
+    Markup(String),
+    #[error("Document is empty")]
+    Empty,
+    #[error("Start tag expected, '<' not found")]
+    TextOutsideRoot,
+    #[error("Extra content at the end of the document")]
+    SecondRoot,
+    #[error("Premature end of data in tag {0}")]
+    Unclosed(String),
+    #[error("Excessive depth in document: {MAX_DEPTH}")]
+    TooDeep,
+    #[error("More than {MAX_ATTRIBUTES} attributes")]
+    TooManyAttributes,
+    #[error("invalid name '{0}'")]
+    InvalidName(String),
+    #[error("Namespace prefix {prefix} on {local} is not defined")]
+    UnknownPrefix { prefix: String, local: String },
+    #[error("Entity '{0}' not defined")]
+    UnknownEntity(String),
+    #[error("Maximum entity amplification factor exceeded")]
+    TooMuchEntityText,
+}
+
+impl SyntaxError {
+    fn markup(error: impl std::error::Error) -> Self {
+        Self::Markup(error.to_string())
+    }
+}
+
+/// The index of a node in its [`XmlTree`]. 0 is the document.
+pub(super) type NodeId = usize;
 
 /// A name: the prefix as written, and the namespace to which it resolves.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(super) struct Name {
+pub(super) struct XmlName {
     pub(super) prefix: String,
     pub(super) local: String,
     /// Empty if the name is in no namespace.
     pub(super) namespace: String,
 }
 
-impl Name {
+impl XmlName {
     /// The form `{namespace}local`, in which Python's libraries show names.
     pub(super) fn clark(&self) -> String {
         if self.namespace.is_empty() {
@@ -59,17 +93,17 @@ impl Name {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Attribute {
-    pub(super) name: Name,
+pub(super) struct XmlAttribute {
+    pub(super) name: XmlName,
     pub(super) value: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Element {
-    pub(super) name: Name,
+    pub(super) name: XmlName,
     /// Namespaces that are declared at this element: prefix (empty for the default namespace) and name.
     pub(super) namespaces: Vec<(String, String)>,
-    pub(super) attributes: Vec<Attribute>,
+    pub(super) attributes: Vec<XmlAttribute>,
 }
 
 impl Element {
@@ -80,7 +114,7 @@ impl Element {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum XmlNodeKind {
     Document,
     Element(Element),
     Text(String),
@@ -94,22 +128,22 @@ pub(super) enum Kind {
 
 #[derive(Debug, Clone)]
 struct Node {
-    kind: Kind,
-    parent: Option<Id>,
-    children: Vec<Id>,
+    kind: XmlNodeKind,
+    parent: Option<NodeId>,
+    children: Vec<NodeId>,
 }
 
 /// A document. Removed nodes stay in memory until the tree is dropped.
 #[derive(Debug, Clone)]
-pub(super) struct Tree {
+pub(super) struct XmlTree {
     nodes: Vec<Node>,
 }
 
-impl Tree {
+impl XmlTree {
     /// Reads a document.
-    pub(super) fn parse(text: &str) -> Result<Tree, ParseError> {
+    pub(super) fn parse(text: &str) -> Result<XmlTree, ParseError> {
         let mut tree =
-            Tree { nodes: vec![Node { kind: Kind::Document, parent: None, children: Vec::new() }] };
+            XmlTree { nodes: vec![Node { kind: XmlNodeKind::Document, parent: None, children: Vec::new() }] };
         let mut entities = Entities { known: Vec::new(), remaining: Cell::new(MAX_ENTITY_TEXT) };
         let mut reader = Reader::from_str(text);
         let mut open = vec![0];
@@ -120,35 +154,36 @@ impl Tree {
         loop {
             let at = *open.last().expect("the document stays open");
             let event = reader.read_event().map_err(|error| ParseError {
-                problem: error.to_string(),
+                problem: SyntaxError::markup(error),
                 line: line(reader.error_position()),
             })?;
-            let wrong = |problem: String| ParseError { problem, line: line(reader.buffer_position()) };
+            let wrong = |problem| ParseError { problem, line: line(reader.buffer_position()) };
             match event {
                 Event::Start(start) => {
                     if at == 0 && tree.root().is_some() {
-                        return Err(wrong("Extra content at the end of the document".into()));
+                        return Err(wrong(SyntaxError::SecondRoot));
                     }
                     if open.len() > MAX_DEPTH {
-                        return Err(wrong(format!("Excessive depth in document: {MAX_DEPTH}")));
+                        return Err(wrong(SyntaxError::TooDeep));
                     }
                     let element = tree.read_element(at, &start, &entities).map_err(wrong)?;
-                    let id = tree.push(at, Kind::Element(element));
+                    let id = tree.push(at, XmlNodeKind::Element(element));
                     open.push(id);
                 }
                 Event::Empty(start) => {
                     if at == 0 && tree.root().is_some() {
-                        return Err(wrong("Extra content at the end of the document".into()));
+                        return Err(wrong(SyntaxError::SecondRoot));
                     }
                     let element = tree.read_element(at, &start, &entities).map_err(wrong)?;
-                    tree.push(at, Kind::Element(element));
+                    tree.push(at, XmlNodeKind::Element(element));
                 }
                 Event::End(_) => {
                     open.pop();
                 }
                 Event::Text(text) => tree.add_text(at, &text.xml10_content()).map_err(wrong)?,
                 Event::GeneralRef(name) => {
-                    let character = name.resolve_char_ref().map_err(|error| wrong(error.to_string()))?;
+                    let character =
+                        name.resolve_char_ref().map_err(|error| wrong(SyntaxError::markup(error)))?;
                     match character {
                         Some(character) => {
                             tree.add_text(at, character.encode_utf8(&mut [0; 4])).map_err(wrong)?
@@ -161,48 +196,44 @@ impl Tree {
                     }
                 }
                 Event::CData(text) => {
-                    tree.push(at, Kind::Cdata(text.xml10_content().into_owned()));
+                    tree.push(at, XmlNodeKind::Cdata(text.xml10_content().into_owned()));
                 }
                 Event::Comment(text) => {
-                    tree.push(at, Kind::Comment(text.xml10_content().into_owned()));
+                    tree.push(at, XmlNodeKind::Comment(text.xml10_content().into_owned()));
                 }
                 Event::PI(text) => {
-                    tree.push(at, Kind::Instruction(text.into_inner().into_owned()));
+                    tree.push(at, XmlNodeKind::Instruction(text.into_inner().into_owned()));
                 }
                 Event::DocType(text) => {
                     let text = text.into_inner().into_owned();
                     entities.known = parse_entities(&text);
-                    tree.push(at, Kind::Doctype(text));
+                    tree.push(at, XmlNodeKind::Doctype(text));
                 }
                 Event::Decl(_) => {}
                 Event::Eof if open.len() > 1 => {
-                    return Err(wrong(format!("Premature end of data in tag {}", tree.tag(at))));
+                    return Err(wrong(SyntaxError::Unclosed(tree.tag(at))));
                 }
                 Event::Eof if tree.root().is_none() => {
-                    return Err(ParseError { problem: "Document is empty".into(), line: 1 });
+                    return Err(ParseError { problem: SyntaxError::Empty, line: 1 });
                 }
                 Event::Eof => return Ok(tree),
             }
         }
     }
 
-    fn tag(&self, id: Id) -> String {
+    fn tag(&self, id: NodeId) -> String {
         self.as_element(id).map(|element| element.name.written().into_owned()).unwrap_or_default()
     }
 
     /// Adds text to a node. At the top level, only white space is allowed, and it is ignored.
-    fn add_text(&mut self, at: Id, text: &str) -> Result<(), String> {
+    fn add_text(&mut self, at: NodeId, text: &str) -> Result<(), SyntaxError> {
         if at == 0 {
-            return if text.trim().is_empty() {
-                Ok(())
-            } else {
-                Err("Start tag expected, '<' not found".into())
-            };
+            return if text.trim().is_empty() { Ok(()) } else { Err(SyntaxError::TextOutsideRoot) };
         }
         match self.nodes[at].children.last().copied().map(|last| &mut self.nodes[last].kind) {
-            Some(Kind::Text(before)) => before.push_str(text),
+            Some(XmlNodeKind::Text(before)) => before.push_str(text),
             _ => {
-                self.push(at, Kind::Text(text.to_owned()));
+                self.push(at, XmlNodeKind::Text(text.to_owned()));
             }
         }
         Ok(())
@@ -210,23 +241,23 @@ impl Tree {
 
     fn read_element(
         &self,
-        parent: Id,
+        parent: NodeId,
         start: &BytesStart<'_>,
         entities: &Entities,
-    ) -> Result<Element, String> {
+    ) -> Result<Element, SyntaxError> {
         let mut element = Element::default();
         let mut names = Vec::new();
         for (count, attribute) in start.attributes().enumerate() {
-            let attribute = attribute.map_err(|error| error.to_string())?;
+            let attribute = attribute.map_err(SyntaxError::markup)?;
             if count == MAX_ATTRIBUTES {
-                return Err(format!("More than {MAX_ATTRIBUTES} attributes"));
+                return Err(SyntaxError::TooManyAttributes);
             }
             // Each white space character becomes a blank, unless it is written as a reference.
             let raw = attribute.value.replace(['\t', '\n', '\r'], " ");
             let value = quick_xml::escape::unescape_with(&raw, |name| entities.text(name))
                 .map_err(|error| match error {
                     EscapeError::UnrecognizedEntity(_, name) => entities.missing(&name),
-                    error => error.to_string(),
+                    error => SyntaxError::markup(error),
                 })?
                 .into_owned();
             match attribute.key.0 {
@@ -240,7 +271,7 @@ impl Tree {
         let resolve = |written: &str, default: bool| {
             let (prefix, local) = written.split_once(':').unwrap_or(("", written));
             if !is_name(local) || (local != written && !is_name(prefix)) {
-                return Err(format!("invalid name '{written}'"));
+                return Err(SyntaxError::InvalidName(written.to_owned()));
             }
             let namespace = if prefix.is_empty() && !default {
                 Some(String::new())
@@ -249,15 +280,19 @@ impl Tree {
                 here.map(|(_, namespace)| namespace.clone()).or_else(|| self.namespace_of(parent, prefix))
             };
             match namespace {
-                Some(namespace) => Ok(Name { prefix: prefix.to_owned(), local: local.to_owned(), namespace }),
-                None if prefix.is_empty() => Ok(Name { local: local.to_owned(), ..Name::default() }),
-                None => Err(format!("Namespace prefix {prefix} on {local} is not defined")),
+                Some(namespace) => {
+                    Ok(XmlName { prefix: prefix.to_owned(), local: local.to_owned(), namespace })
+                }
+                None if prefix.is_empty() => Ok(XmlName { local: local.to_owned(), ..XmlName::default() }),
+                None => {
+                    Err(SyntaxError::UnknownPrefix { prefix: prefix.to_owned(), local: local.to_owned() })
+                }
             }
         };
         let name = resolve(start.name().0, true)?;
-        let attributes: Result<Vec<_>, String> = names
+        let attributes: Result<Vec<_>, SyntaxError> = names
             .into_iter()
-            .map(|(written, value)| Ok(Attribute { name: resolve(&written, false)?, value }))
+            .map(|(written, value)| Ok(XmlAttribute { name: resolve(&written, false)?, value }))
             .collect();
         element.attributes = attributes?;
         element.name = name;
@@ -265,13 +300,13 @@ impl Tree {
     }
 
     /// The namespace that a prefix has at a node.
-    pub(super) fn namespace_of(&self, from: Id, prefix: &str) -> Option<String> {
+    pub(super) fn namespace_of(&self, from: NodeId, prefix: &str) -> Option<String> {
         if prefix == "xml" {
             return Some("http://www.w3.org/XML/1998/namespace".into());
         }
         let mut at = Some(from);
         while let Some(id) = at {
-            if let Kind::Element(element) = &self.nodes[id].kind
+            if let XmlNodeKind::Element(element) = &self.nodes[id].kind
                 && let Some((_, namespace)) = element.namespaces.iter().find(|(known, _)| known == prefix)
             {
                 return Some(namespace.clone());
@@ -282,10 +317,10 @@ impl Tree {
     }
 
     /// A prefix that a namespace has at a node. For attributes, it must not be empty.
-    pub(super) fn prefix_of(&self, from: Id, namespace: &str, attribute: bool) -> Option<String> {
+    pub(super) fn prefix_of(&self, from: NodeId, namespace: &str, attribute: bool) -> Option<String> {
         let mut at = Some(from);
         while let Some(id) = at {
-            if let Kind::Element(element) = &self.nodes[id].kind {
+            if let XmlNodeKind::Element(element) = &self.nodes[id].kind {
                 let found = element.namespaces.iter().find(|(prefix, known)| {
                     // A prefix does not count if a nearer element declares it for another namespace.
                     known == namespace
@@ -302,7 +337,7 @@ impl Tree {
     }
 
     /// A prefix for a namespace at an element. If there is none, it is declared there.
-    pub(super) fn declare(&mut self, id: Id, namespace: &str, attribute: bool) -> String {
+    pub(super) fn declare(&mut self, id: NodeId, namespace: &str, attribute: bool) -> String {
         if namespace.is_empty() {
             return String::new();
         }
@@ -322,9 +357,9 @@ impl Tree {
     }
 
     /// Adds an element without a parent.
-    pub(super) fn add_element(&mut self, name: Name) -> Id {
+    pub(super) fn add_element(&mut self, name: XmlName) -> NodeId {
         let namespace = name.namespace.clone();
-        let id = self.add(Kind::Element(Element { name, ..Element::default() }));
+        let id = self.add(XmlNodeKind::Element(Element { name, ..Element::default() }));
         let prefix = self.declare(id, &namespace, false);
         if let Some(element) = self.as_element_mut(id) {
             element.name.prefix = prefix;
@@ -333,7 +368,7 @@ impl Tree {
     }
 
     /// Makes an inserted node use the prefixes of its new place, instead of declaring its namespaces again.
-    pub(super) fn reuse_prefixes(&mut self, id: Id) {
+    pub(super) fn reuse_prefixes(&mut self, id: NodeId) {
         if let Some(mut element) = self.as_element(id).cloned() {
             let parent = self.nodes[id].parent.unwrap_or(0);
             element.namespaces.retain(|(_, namespace)| self.prefix_of(parent, namespace, false).is_none());
@@ -353,7 +388,7 @@ impl Tree {
         }
     }
 
-    fn push(&mut self, parent: Id, kind: Kind) -> Id {
+    fn push(&mut self, parent: NodeId, kind: XmlNodeKind) -> NodeId {
         let id = self.add(kind);
         self.nodes[id].parent = Some(parent);
         self.nodes[parent].children.push(id);
@@ -361,13 +396,13 @@ impl Tree {
     }
 
     /// Adds a node without a parent.
-    pub(super) fn add(&mut self, kind: Kind) -> Id {
+    pub(super) fn add(&mut self, kind: XmlNodeKind) -> NodeId {
         self.nodes.push(Node { kind, parent: None, children: Vec::new() });
         self.nodes.len() - 1
     }
 
     /// Copies a node of another document with everything below it. The copy has no parent yet.
-    pub(super) fn copy_from(&mut self, other: &Tree, id: Id) -> Id {
+    pub(super) fn copy_from(&mut self, other: &XmlTree, id: NodeId) -> NodeId {
         let new = self.add(other.nodes[id].kind.clone());
         for &child in &other.nodes[id].children {
             let child = self.copy_from(other, child);
@@ -378,7 +413,7 @@ impl Tree {
     }
 
     /// Inserts nodes below `parent`, from the position `at` on.
-    pub(super) fn insert(&mut self, parent: Id, at: usize, new: &[Id]) {
+    pub(super) fn insert(&mut self, parent: NodeId, at: usize, new: &[NodeId]) {
         for &id in new {
             self.nodes[id].parent = Some(parent);
         }
@@ -387,7 +422,7 @@ impl Tree {
 
     /// Removes a node and the text that follows it. Python's libraries do the same: for them, that text belongs to the
     /// node.
-    pub(super) fn remove(&mut self, id: Id) {
+    pub(super) fn remove(&mut self, id: NodeId) {
         let Some(parent) = self.nodes[id].parent.take() else { return };
         let Some(at) = self.nodes[parent].children.iter().position(|&child| child == id) else { return };
         let after = &self.nodes[parent].children[at + 1..];
@@ -395,57 +430,57 @@ impl Tree {
         self.nodes[parent].children.drain(at..=at + tail);
     }
 
-    pub(super) fn kind(&self, id: Id) -> &Kind {
+    pub(super) fn kind(&self, id: NodeId) -> &XmlNodeKind {
         &self.nodes[id].kind
     }
 
-    pub(super) fn parent(&self, id: Id) -> Option<Id> {
+    pub(super) fn parent(&self, id: NodeId) -> Option<NodeId> {
         self.nodes[id].parent
     }
 
-    pub(super) fn children(&self, id: Id) -> &[Id] {
+    pub(super) fn children(&self, id: NodeId) -> &[NodeId] {
         &self.nodes[id].children
     }
 
-    pub(super) fn as_element(&self, id: Id) -> Option<&Element> {
+    pub(super) fn as_element(&self, id: NodeId) -> Option<&Element> {
         match &self.nodes[id].kind {
-            Kind::Element(element) => Some(element),
+            XmlNodeKind::Element(element) => Some(element),
             _ => None,
         }
     }
 
-    pub(super) fn as_element_mut(&mut self, id: Id) -> Option<&mut Element> {
+    pub(super) fn as_element_mut(&mut self, id: NodeId) -> Option<&mut Element> {
         match &mut self.nodes[id].kind {
-            Kind::Element(element) => Some(element),
+            XmlNodeKind::Element(element) => Some(element),
             _ => None,
         }
     }
 
-    pub(super) fn is_text(&self, id: Id) -> bool {
-        matches!(self.nodes[id].kind, Kind::Text(_) | Kind::Cdata(_))
+    pub(super) fn is_text(&self, id: NodeId) -> bool {
+        matches!(self.nodes[id].kind, XmlNodeKind::Text(_) | XmlNodeKind::Cdata(_))
     }
 
     /// The root element.
-    pub(super) fn root(&self) -> Option<Id> {
+    pub(super) fn root(&self) -> Option<NodeId> {
         self.nodes[0].children.iter().copied().find(|&id| self.as_element(id).is_some())
     }
 
     /// The text up to the first child that is not text.
-    pub(super) fn text(&self, id: Id) -> Option<String> {
+    pub(super) fn text(&self, id: NodeId) -> Option<String> {
         let mut out: Option<String> = None;
         for &child in &self.nodes[id].children {
-            let (Kind::Text(text) | Kind::Cdata(text)) = &self.nodes[child].kind else { break };
+            let (XmlNodeKind::Text(text) | XmlNodeKind::Cdata(text)) = &self.nodes[child].kind else { break };
             out.get_or_insert_default().push_str(text);
         }
         out
     }
 
     /// Replaces the text before the first element. The elements stay.
-    pub(super) fn set_text(&mut self, id: Id, text: Option<&str>) {
+    pub(super) fn set_text(&mut self, id: NodeId, text: Option<&str>) {
         let leading = self.nodes[id].children.iter().take_while(|&&child| self.is_text(child)).count();
         self.nodes[id].children.drain(..leading);
         if let Some(text) = text {
-            let new = self.add(Kind::Text(text.to_owned()));
+            let new = self.add(XmlNodeKind::Text(text.to_owned()));
             self.insert(id, 0, &[new]);
         }
     }
@@ -458,21 +493,21 @@ impl Tree {
             }
         }
         for node in self.nodes.iter_mut().filter(|_| cdata) {
-            if let Kind::Cdata(text) = &mut node.kind {
-                node.kind = Kind::Text(std::mem::take(text));
+            if let XmlNodeKind::Cdata(text) = &mut node.kind {
+                node.kind = XmlNodeKind::Text(std::mem::take(text));
             }
         }
     }
 
     /// XML does not define which white space has a meaning. This follows libxml2: it stays after text, and if it is the
     /// only child.
-    fn drop_blanks(&mut self, id: Id) {
+    fn drop_blanks(&mut self, id: NodeId) {
         let children = std::mem::take(&mut self.nodes[id].children);
         let alone = children.len() == 1;
         let mut has_text = false;
-        let mut left: Vec<Id> = Vec::new();
+        let mut left: Vec<NodeId> = Vec::new();
         for child in children {
-            let blank = matches!(&self.nodes[child].kind, Kind::Text(text) if text.trim().is_empty());
+            let blank = matches!(&self.nodes[child].kind, XmlNodeKind::Text(text) if text.trim().is_empty());
             has_text |= self.is_text(child) && !blank;
             if !blank || alone || has_text {
                 left.push(child);
@@ -488,7 +523,7 @@ impl Tree {
         for &child in &self.nodes[0].children {
             self.write_node(child, 0, pretty, &mut out);
             // A DOCTYPE always ends its line.
-            if pretty || matches!(&self.nodes[child].kind, Kind::Doctype(_)) {
+            if pretty || matches!(&self.nodes[child].kind, XmlNodeKind::Doctype(_)) {
                 out.push('\n');
             }
         }
@@ -496,21 +531,21 @@ impl Tree {
     }
 
     /// A node as text.
-    pub(super) fn fragment(&self, id: Id) -> String {
+    pub(super) fn fragment(&self, id: NodeId) -> String {
         let mut out = String::new();
         self.write_node(id, 0, false, &mut out);
         out
     }
 
-    fn write_node(&self, id: Id, depth: usize, pretty: bool, out: &mut String) {
+    fn write_node(&self, id: NodeId, depth: usize, pretty: bool, out: &mut String) {
         match &self.nodes[id].kind {
-            Kind::Document => {}
-            Kind::Text(text) => escape(text, false, out),
-            Kind::Cdata(text) => out.extend(["<![CDATA[", text, "]]>"]),
-            Kind::Comment(text) => out.extend(["<!--", text, "-->"]),
-            Kind::Instruction(text) => out.extend(["<?", text, "?>"]),
-            Kind::Doctype(text) => out.extend(["<!DOCTYPE ", text.trim(), ">"]),
-            Kind::Element(element) => {
+            XmlNodeKind::Document => {}
+            XmlNodeKind::Text(text) => escape(text, false, out),
+            XmlNodeKind::Cdata(text) => out.extend(["<![CDATA[", text, "]]>"]),
+            XmlNodeKind::Comment(text) => out.extend(["<!--", text, "-->"]),
+            XmlNodeKind::Instruction(text) => out.extend(["<?", text, "?>"]),
+            XmlNodeKind::Doctype(text) => out.extend(["<!DOCTYPE ", text.trim(), ">"]),
+            XmlNodeKind::Element(element) => {
                 out.extend(["<", &element.name.written()]);
                 for (prefix, namespace) in &element.namespaces {
                     let colon = if prefix.is_empty() { "" } else { ":" };
@@ -547,13 +582,13 @@ impl Tree {
     }
 
     /// An XPath that finds the node.
-    pub(super) fn path(&self, id: Id) -> String {
+    pub(super) fn path(&self, id: NodeId) -> String {
         let parent = self.nodes[id].parent.unwrap_or(0);
         let Some(element) = self.as_element(id) else {
             let what = match &self.nodes[id].kind {
-                Kind::Text(_) | Kind::Cdata(_) => "text()",
-                Kind::Comment(_) => "comment()",
-                Kind::Instruction(_) => "processing-instruction()",
+                XmlNodeKind::Text(_) | XmlNodeKind::Cdata(_) => "text()",
+                XmlNodeKind::Comment(_) => "comment()",
+                XmlNodeKind::Instruction(_) => "processing-instruction()",
                 _ => return "/".into(),
             };
             let above = if parent == 0 { String::new() } else { self.path(parent) };
@@ -561,7 +596,7 @@ impl Tree {
         };
         // XPath has no name for elements in a default namespace.
         let nameless = !element.name.namespace.is_empty() && element.name.prefix.is_empty();
-        let alike: Vec<Id> = self.nodes[parent]
+        let alike: Vec<NodeId> = self.nodes[parent]
             .children
             .iter()
             .copied()
@@ -613,11 +648,11 @@ impl Entities {
     }
 
     /// Why an entity has no text.
-    fn missing(&self, name: &str) -> String {
+    fn missing(&self, name: &str) -> SyntaxError {
         if self.find(name).is_some() {
-            return "Maximum entity amplification factor exceeded".into();
+            return SyntaxError::TooMuchEntityText;
         }
-        format!("Entity '{name}' not defined")
+        SyntaxError::UnknownEntity(name.to_owned())
     }
 }
 
@@ -658,7 +693,7 @@ mod tests {
     fn entity_expansion_is_limited() {
         let document = |inside: &str| {
             let text = "x".repeat(100_000);
-            Tree::parse(&format!("<!DOCTYPE a [<!ENTITY e '{text}'>]>{inside}"))
+            XmlTree::parse(&format!("<!DOCTYPE a [<!ENTITY e '{text}'>]>{inside}"))
                 .map(|tree| tree.write(false).len())
                 .map_err(|error| error.to_string())
         };
@@ -674,21 +709,22 @@ mod tests {
     fn invalid_xml_names_are_refused() {
         for name in ["a", "_a-1.b", "n:a", "नाम्", "名", "a·b"] {
             let document = format!("<{name} xmlns:n='urn:n' {name}='1'/>");
-            let written = Tree::parse(&document).unwrap().write(false);
+            let written = XmlTree::parse(&document).unwrap().write(false);
             assert!(written.ends_with(&format!("<{name} xmlns:n=\"urn:n\" {name}=\"1\"/>")), "{written}");
         }
         for name in ["", "1a", "-a", ":a", "a:", "a:b:c", "a<b", "a\0", "×"] {
-            let why = Tree::parse(&format!("<a><{name} /></a>")).unwrap_err().to_string();
+            let why = XmlTree::parse(&format!("<a><{name} /></a>")).unwrap_err().to_string();
             assert!(why.starts_with(&format!("invalid name '{name}'")), "{name}: {why}");
         }
-        assert_eq!(Tree::parse("<a 1='x'/>").unwrap_err().to_string(), "invalid name '1', line 1");
+        assert_eq!(XmlTree::parse("<a 1='x'/>").unwrap_err().to_string(), "invalid name '1', line 1");
     }
 
     #[test]
     fn number_of_attributes_is_limited() {
         let element = |count: usize| {
             let attributes: Vec<String> = (0..count).map(|at| format!("a{at}=''")).collect();
-            Tree::parse(&format!("<a {}/>", attributes.join(" "))).map(|tree| tree.write(false).len() > count)
+            XmlTree::parse(&format!("<a {}/>", attributes.join(" ")))
+                .map(|tree| tree.write(false).len() > count)
         };
         assert_eq!(element(10_000), Ok(true));
         assert_eq!(element(10_001).unwrap_err().to_string(), "More than 10000 attributes, line 1");

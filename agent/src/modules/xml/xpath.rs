@@ -1,40 +1,40 @@
-//! XPath 1.0 for a [`Tree`]: <https://www.w3.org/TR/1999/REC-xpath-19991116/>.
+//! XPath 1.0 for a [`XmlTree`]: <https://www.w3.org/TR/1999/REC-xpath-19991116/>.
 
-use super::tree::{Id, Kind, Name, Tree};
+use super::tree::{NodeId, XmlName, XmlNodeKind, XmlTree};
 use std::iter::Peekable;
 use std::vec::IntoIter;
 
 /// A parsed expression.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Expr {
-    Path(Path),
+pub(super) enum XpathExpr {
+    Path(LocationPath),
     /// Predicates and steps that are applied to the result of another expression.
-    From(Box<Expr>, Vec<Expr>, Vec<Step>),
+    From(Box<XpathExpr>, Vec<XpathExpr>, Vec<LocationStep>),
     Text(String),
     Number(f64),
-    Call(String, Vec<Expr>),
-    Binary(&'static str, Box<Expr>, Box<Expr>),
-    Negative(Box<Expr>),
+    Call(String, Vec<XpathExpr>),
+    Binary(&'static str, Box<XpathExpr>, Box<XpathExpr>),
+    Negative(Box<XpathExpr>),
 }
 
 /// A location path.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Path {
+pub(super) struct LocationPath {
     pub(super) absolute: bool,
-    pub(super) steps: Vec<Step>,
+    pub(super) steps: Vec<LocationStep>,
 }
 
 /// One step of a path.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Step {
+pub(super) struct LocationStep {
     pub(super) axis: &'static str,
-    pub(super) test: Test,
-    pub(super) predicates: Vec<Expr>,
+    pub(super) test: NodeTest,
+    pub(super) predicates: Vec<XpathExpr>,
 }
 
 /// The condition of a step for a node.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Test {
+pub(super) enum NodeTest {
     /// Prefix and name. `*` matches any name.
     Name(String, String),
     Node,
@@ -45,9 +45,9 @@ pub(super) enum Test {
 
 /// A node, or an attribute by its element and its position there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum At {
-    Node(Id),
-    Attribute(Id, usize),
+pub(super) enum XpathItem {
+    Node(NodeId),
+    Attribute(NodeId, usize),
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -134,7 +134,7 @@ fn tokens(text: &str) -> Option<Vec<Token>> {
 }
 
 /// Parses an expression. `None` if it is invalid.
-pub(super) fn parse(text: &str) -> Option<Expr> {
+pub(super) fn parse(text: &str) -> Option<XpathExpr> {
     let mut tokens = tokens(text)?.into_iter().peekable();
     let expr = binary(&mut tokens, 0, 0)?;
     tokens.peek().is_none().then_some(expr)
@@ -144,7 +144,7 @@ pub(super) fn parse(text: &str) -> Option<Expr> {
 const LEVELS: &[&[&str]] =
     &[&["or"], &["and"], &["=", "!="], &["<", "<=", ">", ">="], &["+", "-"], &["*", "div", "mod"]];
 
-fn binary(tokens: &mut Tokens, level: usize, depth: usize) -> Option<Expr> {
+fn binary(tokens: &mut Tokens, level: usize, depth: usize) -> Option<XpathExpr> {
     if depth > MAX_DEPTH {
         return None;
     }
@@ -154,21 +154,21 @@ fn binary(tokens: &mut Tokens, level: usize, depth: usize) -> Option<Expr> {
         && let Some(sign) = operators.iter().find(|it| *it == sign)
     {
         tokens.next();
-        left = Expr::Binary(sign, Box::new(left), Box::new(binary(tokens, level + 1, depth)?));
+        left = XpathExpr::Binary(sign, Box::new(left), Box::new(binary(tokens, level + 1, depth)?));
     }
     Some(left)
 }
 
-fn unary(tokens: &mut Tokens, depth: usize) -> Option<Expr> {
+fn unary(tokens: &mut Tokens, depth: usize) -> Option<XpathExpr> {
     let mut negative = false;
     while tokens.next_if(|token| *token == Token::Operator("-")).is_some() {
         negative = !negative;
     }
     let mut left = path(tokens, depth)?;
     while tokens.next_if(|token| *token == Token::Operator("|")).is_some() {
-        left = Expr::Binary("|", Box::new(left), Box::new(path(tokens, depth)?));
+        left = XpathExpr::Binary("|", Box::new(left), Box::new(path(tokens, depth)?));
     }
-    Some(if negative { Expr::Negative(Box::new(left)) } else { left })
+    Some(if negative { XpathExpr::Negative(Box::new(left)) } else { left })
 }
 
 fn take_sign(tokens: &mut Tokens, wanted: &str) -> bool {
@@ -177,16 +177,16 @@ fn take_sign(tokens: &mut Tokens, wanted: &str) -> bool {
 
 /// Parses a location path, or an expression in brackets, a literal or a function call, each with optional predicates
 /// and steps.
-fn path(tokens: &mut Tokens, depth: usize) -> Option<Expr> {
+fn path(tokens: &mut Tokens, depth: usize) -> Option<XpathExpr> {
     let mut ahead = tokens.clone();
     let primary = match ahead.next()? {
         Token::Text(text) => {
             *tokens = ahead;
-            Expr::Text(text)
+            XpathExpr::Text(text)
         }
         Token::Number(number) => {
             *tokens = ahead;
-            Expr::Number(number)
+            XpathExpr::Number(number)
         }
         Token::Sign("(") => {
             *tokens = ahead;
@@ -209,9 +209,9 @@ fn path(tokens: &mut Tokens, depth: usize) -> Option<Expr> {
                     take_sign(tokens, ",").then_some(())?;
                 }
             }
-            Expr::Call(name, given)
+            XpathExpr::Call(name, given)
         }
-        _ => return location(tokens, depth).map(Expr::Path),
+        _ => return location(tokens, depth).map(XpathExpr::Path),
     };
     let predicates = predicates(tokens, depth)?;
     let mut steps = Vec::new();
@@ -219,15 +219,15 @@ fn path(tokens: &mut Tokens, depth: usize) -> Option<Expr> {
     Some(if predicates.is_empty() && steps.is_empty() {
         primary
     } else {
-        Expr::From(Box::new(primary), predicates, steps)
+        XpathExpr::From(Box::new(primary), predicates, steps)
     })
 }
 
-fn anywhere() -> Step {
-    Step { axis: "descendant-or-self", test: Test::Node, predicates: Vec::new() }
+fn anywhere() -> LocationStep {
+    LocationStep { axis: "descendant-or-self", test: NodeTest::Node, predicates: Vec::new() }
 }
 
-fn location(tokens: &mut Tokens, depth: usize) -> Option<Path> {
+fn location(tokens: &mut Tokens, depth: usize) -> Option<LocationPath> {
     let mut steps = Vec::new();
     let absolute = if take_sign(tokens, "//") {
         steps.push(anywhere());
@@ -244,10 +244,10 @@ fn location(tokens: &mut Tokens, depth: usize) -> Option<Path> {
         false
     };
     more_steps(tokens, &mut steps, depth)?;
-    Some(Path { absolute, steps })
+    Some(LocationPath { absolute, steps })
 }
 
-fn more_steps(tokens: &mut Tokens, steps: &mut Vec<Step>, depth: usize) -> Option<()> {
+fn more_steps(tokens: &mut Tokens, steps: &mut Vec<LocationStep>, depth: usize) -> Option<()> {
     loop {
         if take_sign(tokens, "//") {
             steps.push(anywhere());
@@ -258,7 +258,7 @@ fn more_steps(tokens: &mut Tokens, steps: &mut Vec<Step>, depth: usize) -> Optio
     }
 }
 
-fn predicates(tokens: &mut Tokens, depth: usize) -> Option<Vec<Expr>> {
+fn predicates(tokens: &mut Tokens, depth: usize) -> Option<Vec<XpathExpr>> {
     let mut out = Vec::new();
     while take_sign(tokens, "[") {
         out.push(binary(tokens, 0, depth + 1)?);
@@ -267,10 +267,10 @@ fn predicates(tokens: &mut Tokens, depth: usize) -> Option<Vec<Expr>> {
     Some(out)
 }
 
-fn step(tokens: &mut Tokens, depth: usize) -> Option<Step> {
+fn step(tokens: &mut Tokens, depth: usize) -> Option<LocationStep> {
     for (short, axis) in [(".", "self"), ("..", "parent")] {
         if take_sign(tokens, short) {
-            return Some(Step { axis, test: Test::Node, predicates: Vec::new() });
+            return Some(LocationStep { axis, test: NodeTest::Node, predicates: Vec::new() });
         }
     }
     let mut axis = if take_sign(tokens, "@") { "attribute" } else { "child" };
@@ -286,29 +286,29 @@ fn step(tokens: &mut Tokens, depth: usize) -> Option<Step> {
     };
     let test = if take_sign(tokens, "(") {
         let test = match word.as_str() {
-            "node" => Test::Node,
-            "text" => Test::Text,
-            "comment" => Test::Comment,
-            "processing-instruction" => Test::Instruction,
+            "node" => NodeTest::Node,
+            "text" => NodeTest::Text,
+            "comment" => NodeTest::Comment,
+            "processing-instruction" => NodeTest::Instruction,
             _ => return None,
         };
         take_sign(tokens, ")").then_some(test)?
     } else if take_sign(tokens, ":") {
         match tokens.next()? {
-            Token::Name(local) => Test::Name(word, local),
-            Token::Sign("*") => Test::Name(word, "*".into()),
+            Token::Name(local) => NodeTest::Name(word, local),
+            Token::Sign("*") => NodeTest::Name(word, "*".into()),
             _ => return None,
         }
     } else {
-        Test::Name(String::new(), word)
+        NodeTest::Name(String::new(), word)
     };
-    Some(Step { axis, test, predicates: predicates(tokens, depth)? })
+    Some(LocationStep { axis, test, predicates: predicates(tokens, depth)? })
 }
 
 /// The value of an expression.
 #[derive(Debug, Clone)]
-pub(super) enum Found {
-    Nodes(Vec<At>),
+pub(super) enum XpathValue {
+    Nodes(Vec<XpathItem>),
     Text(String),
     Number(f64),
     Truth(bool),
@@ -331,8 +331,8 @@ pub(super) enum EvaluationError {
 }
 
 /// Evaluates expressions for a document, with the namespaces of their prefixes.
-pub(super) struct Finder<'a> {
-    tree: &'a Tree,
+pub(super) struct XpathEvaluator<'a> {
+    tree: &'a XmlTree,
     namespaces: &'a [(String, String)],
     /// The position of each node in document order.
     order: Vec<usize>,
@@ -340,14 +340,14 @@ pub(super) struct Finder<'a> {
 
 #[derive(Clone, Copy)]
 struct Context {
-    at: At,
+    at: XpathItem,
     position: usize,
     size: usize,
 }
 
-impl<'a> Finder<'a> {
-    pub(super) fn new(tree: &'a Tree, namespaces: &'a [(String, String)]) -> Self {
-        let mut finder = Finder { tree, namespaces, order: Vec::new() };
+impl<'a> XpathEvaluator<'a> {
+    pub(super) fn new(tree: &'a XmlTree, namespaces: &'a [(String, String)]) -> Self {
+        let mut finder = XpathEvaluator { tree, namespaces, order: Vec::new() };
         for (place, id) in finder.below(0).into_iter().enumerate() {
             if finder.order.len() <= id {
                 finder.order.resize(id + 1, usize::MAX);
@@ -358,12 +358,15 @@ impl<'a> Finder<'a> {
     }
 
     /// Evaluates an expression, starting at the root element.
-    pub(super) fn find(&self, expr: &Expr) -> Result<Found, EvaluationError> {
-        self.evaluate(expr, Context { at: At::Node(self.tree.root().unwrap_or(0)), position: 1, size: 1 })
+    pub(super) fn find(&self, expr: &XpathExpr) -> Result<XpathValue, EvaluationError> {
+        self.evaluate(
+            expr,
+            Context { at: XpathItem::Node(self.tree.root().unwrap_or(0)), position: 1, size: 1 },
+        )
     }
 
     /// A node and everything below it, in document order.
-    fn below(&self, id: Id) -> Vec<Id> {
+    fn below(&self, id: NodeId) -> Vec<NodeId> {
         let mut out = Vec::new();
         let mut todo = vec![id];
         while let Some(id) = todo.pop() {
@@ -373,11 +376,11 @@ impl<'a> Finder<'a> {
         out
     }
 
-    fn above(&self, at: At) -> Vec<Id> {
+    fn above(&self, at: XpathItem) -> Vec<NodeId> {
         let mut out = Vec::new();
         let mut next = match at {
-            At::Node(id) => self.tree.parent(id),
-            At::Attribute(id, _) => Some(id),
+            XpathItem::Node(id) => self.tree.parent(id),
+            XpathItem::Attribute(id, _) => Some(id),
         };
         while let Some(id) = next {
             out.push(id);
@@ -387,10 +390,10 @@ impl<'a> Finder<'a> {
     }
 
     /// The nodes of an axis, nearest first.
-    fn along(&self, axis: &str, at: At) -> Vec<At> {
-        let nodes = |ids: Vec<Id>| ids.into_iter().map(At::Node).collect();
-        let siblings = |before: bool| -> Vec<Id> {
-            let At::Node(id) = at else { return Vec::new() };
+    fn along(&self, axis: &str, at: XpathItem) -> Vec<XpathItem> {
+        let nodes = |ids: Vec<NodeId>| ids.into_iter().map(XpathItem::Node).collect();
+        let siblings = |before: bool| -> Vec<NodeId> {
+            let XpathItem::Node(id) = at else { return Vec::new() };
             let Some(parent) = self.tree.parent(id) else { return Vec::new() };
             let all = self.tree.children(parent);
             let Some(place) = all.iter().position(|&child| child == id) else { return Vec::new() };
@@ -398,13 +401,13 @@ impl<'a> Finder<'a> {
         };
         match (axis, at) {
             ("self", at) => vec![at],
-            ("attribute", At::Node(id)) => {
+            ("attribute", XpathItem::Node(id)) => {
                 let count = self.tree.as_element(id).map_or(0, |element| element.attributes.len());
-                (0..count).map(|place| At::Attribute(id, place)).collect()
+                (0..count).map(|place| XpathItem::Attribute(id, place)).collect()
             }
-            ("child", At::Node(id)) => nodes(self.tree.children(id).to_vec()),
-            ("descendant", At::Node(id)) => nodes(self.below(id).split_off(1)),
-            ("descendant-or-self", At::Node(id)) => nodes(self.below(id)),
+            ("child", XpathItem::Node(id)) => nodes(self.tree.children(id).to_vec()),
+            ("descendant", XpathItem::Node(id)) => nodes(self.below(id).split_off(1)),
+            ("descendant-or-self", XpathItem::Node(id)) => nodes(self.below(id)),
             ("descendant-or-self", at) => vec![at],
             ("parent", at) => nodes(self.above(at).into_iter().take(1).collect()),
             ("ancestor", at) => nodes(self.above(at)),
@@ -413,11 +416,11 @@ impl<'a> Finder<'a> {
             ("preceding-sibling", _) => nodes(siblings(true)),
             ("following" | "preceding", at) => {
                 let id = match at {
-                    At::Node(id) | At::Attribute(id, _) => id,
+                    XpathItem::Node(id) | XpathItem::Attribute(id, _) => id,
                 };
                 let (own, above) = (self.below(id), self.above(at));
-                let place = |id: Id| self.order[id];
-                let mut all: Vec<Id> = self
+                let place = |id: NodeId| self.order[id];
+                let mut all: Vec<NodeId> = self
                     .below(0)
                     .into_iter()
                     .filter(|it| !own.contains(it) && !above.contains(it))
@@ -432,8 +435,8 @@ impl<'a> Finder<'a> {
         }
     }
 
-    fn passes(&self, test: &Test, attribute: bool, at: At) -> Result<bool, EvaluationError> {
-        let named = |name: &Name, prefix: &str, local: &str| -> Result<bool, EvaluationError> {
+    fn passes(&self, test: &NodeTest, attribute: bool, at: XpathItem) -> Result<bool, EvaluationError> {
+        let named = |name: &XmlName, prefix: &str, local: &str| -> Result<bool, EvaluationError> {
             let namespace = if prefix.is_empty() {
                 // A name without a prefix is in no namespace, but `*` alone matches any name.
                 if local == "*" {
@@ -446,20 +449,24 @@ impl<'a> Finder<'a> {
             Ok(name.namespace == namespace && (local == "*" || name.local == local))
         };
         match (test, at) {
-            (Test::Node, _) => Ok(true),
-            (Test::Name(prefix, local), At::Attribute(id, place)) if attribute => {
+            (NodeTest::Node, _) => Ok(true),
+            (NodeTest::Name(prefix, local), XpathItem::Attribute(id, place)) if attribute => {
                 match self.tree.as_element(id).and_then(|element| element.attributes.get(place)) {
                     Some(attribute) => named(&attribute.name, prefix, local),
                     None => Ok(false),
                 }
             }
-            (Test::Name(prefix, local), At::Node(id)) => match self.tree.as_element(id) {
+            (NodeTest::Name(prefix, local), XpathItem::Node(id)) => match self.tree.as_element(id) {
                 Some(element) => named(&element.name, prefix, local),
-                None => named(&Name::default(), prefix, "?"),
+                None => named(&XmlName::default(), prefix, "?"),
             },
-            (Test::Text, At::Node(id)) => Ok(self.tree.is_text(id)),
-            (Test::Comment, At::Node(id)) => Ok(matches!(self.tree.kind(id), Kind::Comment(_))),
-            (Test::Instruction, At::Node(id)) => Ok(matches!(self.tree.kind(id), Kind::Instruction(_))),
+            (NodeTest::Text, XpathItem::Node(id)) => Ok(self.tree.is_text(id)),
+            (NodeTest::Comment, XpathItem::Node(id)) => {
+                Ok(matches!(self.tree.kind(id), XmlNodeKind::Comment(_)))
+            }
+            (NodeTest::Instruction, XpathItem::Node(id)) => {
+                Ok(matches!(self.tree.kind(id), XmlNodeKind::Instruction(_)))
+            }
             _ => Ok(false),
         }
     }
@@ -470,16 +477,20 @@ impl<'a> Finder<'a> {
     }
 
     /// Sorts nodes by document order, and removes duplicates.
-    fn sorted(&self, mut nodes: Vec<At>) -> Vec<At> {
+    fn sorted(&self, mut nodes: Vec<XpathItem>) -> Vec<XpathItem> {
         nodes.sort_by_key(|at| match *at {
-            At::Node(id) => (self.order.get(id).copied(), 0),
-            At::Attribute(id, place) => (self.order.get(id).copied(), place + 1),
+            XpathItem::Node(id) => (self.order.get(id).copied(), 0),
+            XpathItem::Attribute(id, place) => (self.order.get(id).copied(), place + 1),
         });
         nodes.dedup();
         nodes
     }
 
-    pub(super) fn walk(&self, from: Vec<At>, steps: &[Step]) -> Result<Vec<At>, EvaluationError> {
+    pub(super) fn walk(
+        &self,
+        from: Vec<XpathItem>,
+        steps: &[LocationStep],
+    ) -> Result<Vec<XpathItem>, EvaluationError> {
         let mut nodes = from;
         for step in steps {
             let mut next = Vec::new();
@@ -497,13 +508,17 @@ impl<'a> Finder<'a> {
         Ok(nodes)
     }
 
-    fn filter(&self, mut nodes: Vec<At>, predicates: &[Expr]) -> Result<Vec<At>, EvaluationError> {
+    fn filter(
+        &self,
+        mut nodes: Vec<XpathItem>,
+        predicates: &[XpathExpr],
+    ) -> Result<Vec<XpathItem>, EvaluationError> {
         for predicate in predicates {
             let size = nodes.len();
             let mut left = Vec::new();
             for (place, at) in nodes.into_iter().enumerate() {
                 let holds = match self.evaluate(predicate, Context { at, position: place + 1, size })? {
-                    Found::Number(number) => number == (place + 1) as f64,
+                    XpathValue::Number(number) => number == (place + 1) as f64,
                     other => truth(&other),
                 };
                 if holds {
@@ -516,23 +531,24 @@ impl<'a> Finder<'a> {
     }
 
     /// The string-value of a node.
-    fn string_value(&self, at: At) -> String {
+    fn string_value(&self, at: XpathItem) -> String {
         match at {
-            At::Attribute(id, place) => self
+            XpathItem::Attribute(id, place) => self
                 .tree
                 .as_element(id)
                 .and_then(|element| element.attributes.get(place))
                 .map(|attribute| attribute.value.clone())
                 .unwrap_or_default(),
-            At::Node(id) => match self.tree.kind(id) {
-                Kind::Text(text) | Kind::Cdata(text) | Kind::Comment(text) | Kind::Instruction(text) => {
-                    text.clone()
-                }
+            XpathItem::Node(id) => match self.tree.kind(id) {
+                XmlNodeKind::Text(text)
+                | XmlNodeKind::Cdata(text)
+                | XmlNodeKind::Comment(text)
+                | XmlNodeKind::Instruction(text) => text.clone(),
                 _ => self
                     .below(id)
                     .into_iter()
                     .filter_map(|id| match self.tree.kind(id) {
-                        Kind::Text(text) | Kind::Cdata(text) => Some(text.as_str()),
+                        XmlNodeKind::Text(text) | XmlNodeKind::Cdata(text) => Some(text.as_str()),
                         _ => None,
                     })
                     .collect(),
@@ -540,12 +556,12 @@ impl<'a> Finder<'a> {
         }
     }
 
-    fn text(&self, found: &Found) -> String {
+    fn text(&self, found: &XpathValue) -> String {
         match found {
-            Found::Nodes(nodes) => nodes.first().map(|&at| self.string_value(at)).unwrap_or_default(),
-            Found::Text(text) => text.clone(),
-            Found::Truth(truth) => truth.to_string(),
-            Found::Number(number) if number.is_infinite() => {
+            XpathValue::Nodes(nodes) => nodes.first().map(|&at| self.string_value(at)).unwrap_or_default(),
+            XpathValue::Text(text) => text.clone(),
+            XpathValue::Truth(truth) => truth.to_string(),
+            XpathValue::Number(number) if number.is_infinite() => {
                 if *number > 0.0 {
                     "Infinity".into()
                 } else {
@@ -553,14 +569,14 @@ impl<'a> Finder<'a> {
                 }
             }
             // Negative zero is shown without its sign.
-            Found::Number(number) => (number + 0.0).to_string(),
+            XpathValue::Number(number) => (number + 0.0).to_string(),
         }
     }
 
-    fn number(&self, found: &Found) -> f64 {
+    fn number(&self, found: &XpathValue) -> f64 {
         match found {
-            Found::Number(number) => *number,
-            Found::Truth(truth) => f64::from(u8::from(*truth)),
+            XpathValue::Number(number) => *number,
+            XpathValue::Truth(truth) => f64::from(u8::from(*truth)),
             other => {
                 let text = self.text(other);
                 let text = text.trim();
@@ -571,75 +587,77 @@ impl<'a> Finder<'a> {
         }
     }
 
-    fn evaluate(&self, expr: &Expr, context: Context) -> Result<Found, EvaluationError> {
+    fn evaluate(&self, expr: &XpathExpr, context: Context) -> Result<XpathValue, EvaluationError> {
         Ok(match expr {
-            Expr::Text(text) => Found::Text(text.clone()),
-            Expr::Number(number) => Found::Number(*number),
-            Expr::Negative(inner) => Found::Number(-self.number(&self.evaluate(inner, context)?)),
-            Expr::Path(path) => {
-                let from = if path.absolute { At::Node(0) } else { context.at };
-                Found::Nodes(self.walk(vec![from], &path.steps)?)
+            XpathExpr::Text(text) => XpathValue::Text(text.clone()),
+            XpathExpr::Number(number) => XpathValue::Number(*number),
+            XpathExpr::Negative(inner) => XpathValue::Number(-self.number(&self.evaluate(inner, context)?)),
+            XpathExpr::Path(path) => {
+                let from = if path.absolute { XpathItem::Node(0) } else { context.at };
+                XpathValue::Nodes(self.walk(vec![from], &path.steps)?)
             }
-            Expr::From(inner, predicates, steps) => {
-                let Found::Nodes(nodes) = self.evaluate(inner, context)? else {
+            XpathExpr::From(inner, predicates, steps) => {
+                let XpathValue::Nodes(nodes) = self.evaluate(inner, context)? else {
                     return Err(EvaluationError::Type);
                 };
-                Found::Nodes(self.walk(self.filter(nodes, predicates)?, steps)?)
+                XpathValue::Nodes(self.walk(self.filter(nodes, predicates)?, steps)?)
             }
-            Expr::Binary(sign, left, right) => {
+            XpathExpr::Binary(sign, left, right) => {
                 let left = self.evaluate(left, context)?;
                 match *sign {
-                    "or" if truth(&left) => return Ok(Found::Truth(true)),
-                    "and" if !truth(&left) => return Ok(Found::Truth(false)),
+                    "or" if truth(&left) => return Ok(XpathValue::Truth(true)),
+                    "and" if !truth(&left) => return Ok(XpathValue::Truth(false)),
                     _ => {}
                 }
                 let right = self.evaluate(right, context)?;
                 self.binary(sign, left, right)?
             }
-            Expr::Call(name, given) => {
-                let given: Result<Vec<Found>, _> =
+            XpathExpr::Call(name, given) => {
+                let given: Result<Vec<XpathValue>, _> =
                     given.iter().map(|expr| self.evaluate(expr, context)).collect();
                 self.call(name, &given?, context)?
             }
         })
     }
 
-    fn binary(&self, sign: &str, left: Found, right: Found) -> Result<Found, EvaluationError> {
+    fn binary(&self, sign: &str, left: XpathValue, right: XpathValue) -> Result<XpathValue, EvaluationError> {
         let (a, b) = (self.number(&left), self.number(&right));
         Ok(match sign {
-            "or" | "and" => Found::Truth(truth(&right)),
-            "+" => Found::Number(a + b),
-            "-" => Found::Number(a - b),
-            "*" => Found::Number(a * b),
-            "div" => Found::Number(a / b),
-            "mod" => Found::Number(a % b),
+            "or" | "and" => XpathValue::Truth(truth(&right)),
+            "+" => XpathValue::Number(a + b),
+            "-" => XpathValue::Number(a - b),
+            "*" => XpathValue::Number(a * b),
+            "div" => XpathValue::Number(a / b),
+            "mod" => XpathValue::Number(a % b),
             "|" => match (left, right) {
-                (Found::Nodes(mut left), Found::Nodes(right)) => {
+                (XpathValue::Nodes(mut left), XpathValue::Nodes(right)) => {
                     left.extend(right);
-                    Found::Nodes(self.sorted(left))
+                    XpathValue::Nodes(self.sorted(left))
                 }
                 _ => return Err(EvaluationError::Type),
             },
-            sign => Found::Truth(self.compares(sign, &left, &right)),
+            sign => XpathValue::Truth(self.compares(sign, &left, &right)),
         })
     }
 
     /// Compares two values. For nodes, one that matches is enough:
     /// <https://www.w3.org/TR/1999/REC-xpath-19991116/#booleans>.
-    fn compares(&self, sign: &str, left: &Found, right: &Found) -> bool {
-        let each = |found: &Found| match found {
-            Found::Nodes(nodes) => nodes.iter().map(|&at| Found::Text(self.string_value(at))).collect(),
+    fn compares(&self, sign: &str, left: &XpathValue, right: &XpathValue) -> bool {
+        let each = |found: &XpathValue| match found {
+            XpathValue::Nodes(nodes) => {
+                nodes.iter().map(|&at| XpathValue::Text(self.string_value(at))).collect()
+            }
             other => vec![other.clone()],
         };
-        let truths = matches!(left, Found::Truth(_)) || matches!(right, Found::Truth(_));
+        let truths = matches!(left, XpathValue::Truth(_)) || matches!(right, XpathValue::Truth(_));
         let (left, right) = if truths {
-            (vec![Found::Truth(truth(left))], vec![Found::Truth(truth(right))])
+            (vec![XpathValue::Truth(truth(left))], vec![XpathValue::Truth(truth(right))])
         } else {
             (each(left), each(right))
         };
         left.iter().any(|a| {
             right.iter().any(|b| {
-                let texts = matches!((a, b), (Found::Text(_), Found::Text(_)));
+                let texts = matches!((a, b), (XpathValue::Text(_), XpathValue::Text(_)));
                 let (x, y) = (self.number(a), self.number(b));
                 match sign {
                     "=" if texts => self.text(a) == self.text(b),
@@ -655,12 +673,17 @@ impl<'a> Finder<'a> {
         })
     }
 
-    fn call(&self, name: &str, given: &[Found], context: Context) -> Result<Found, EvaluationError> {
-        let here = Found::Nodes(vec![context.at]);
+    fn call(
+        &self,
+        name: &str,
+        given: &[XpathValue],
+        context: Context,
+    ) -> Result<XpathValue, EvaluationError> {
+        let here = XpathValue::Nodes(vec![context.at]);
         let first = given.first().unwrap_or(&here);
         let text = |at: usize| given.get(at).map(|found| self.text(found)).unwrap_or_default();
         let nodes = || match first {
-            Found::Nodes(nodes) => Ok(nodes),
+            XpathValue::Nodes(nodes) => Ok(nodes),
             _ => Err(EvaluationError::Type),
         };
         let needs = match name {
@@ -677,44 +700,44 @@ impl<'a> Finder<'a> {
         if !needs.contains(&given.len()) {
             return Err(EvaluationError::Arguments);
         }
-        let named = |show: &dyn Fn(&Name) -> String| -> Result<Found, EvaluationError> {
+        let named = |show: &dyn Fn(&XmlName) -> String| -> Result<XpathValue, EvaluationError> {
             let name = match nodes()?.first() {
-                Some(At::Node(id)) => self.tree.as_element(*id).map(|element| &element.name),
-                Some(At::Attribute(id, place)) => self
+                Some(XpathItem::Node(id)) => self.tree.as_element(*id).map(|element| &element.name),
+                Some(XpathItem::Attribute(id, place)) => self
                     .tree
                     .as_element(*id)
                     .and_then(|element| element.attributes.get(*place))
                     .map(|it| &it.name),
                 None => None,
             };
-            Ok(Found::Text(name.map(show).unwrap_or_default()))
+            Ok(XpathValue::Text(name.map(show).unwrap_or_default()))
         };
         Ok(match name {
-            "last" => Found::Number(context.size as f64),
-            "position" => Found::Number(context.position as f64),
-            "true" | "false" => Found::Truth(name == "true"),
-            "count" => Found::Number(nodes()?.len() as f64),
-            "boolean" => Found::Truth(truth(first)),
-            "not" => Found::Truth(!truth(first)),
-            "sum" => Found::Number(
-                nodes()?.iter().map(|&at| self.number(&Found::Text(self.string_value(at)))).sum(),
+            "last" => XpathValue::Number(context.size as f64),
+            "position" => XpathValue::Number(context.position as f64),
+            "true" | "false" => XpathValue::Truth(name == "true"),
+            "count" => XpathValue::Number(nodes()?.len() as f64),
+            "boolean" => XpathValue::Truth(truth(first)),
+            "not" => XpathValue::Truth(!truth(first)),
+            "sum" => XpathValue::Number(
+                nodes()?.iter().map(|&at| self.number(&XpathValue::Text(self.string_value(at)))).sum(),
             ),
-            "floor" => Found::Number(self.number(first).floor()),
-            "ceiling" => Found::Number(self.number(first).ceil()),
-            "round" => Found::Number((self.number(first) + 0.5).floor()),
-            "string" => Found::Text(self.text(first)),
-            "number" => Found::Number(self.number(first)),
-            "string-length" => Found::Number(self.text(first).chars().count() as f64),
+            "floor" => XpathValue::Number(self.number(first).floor()),
+            "ceiling" => XpathValue::Number(self.number(first).ceil()),
+            "round" => XpathValue::Number((self.number(first) + 0.5).floor()),
+            "string" => XpathValue::Text(self.text(first)),
+            "number" => XpathValue::Number(self.number(first)),
+            "string-length" => XpathValue::Number(self.text(first).chars().count() as f64),
             "normalize-space" => {
-                Found::Text(self.text(first).split_whitespace().collect::<Vec<_>>().join(" "))
+                XpathValue::Text(self.text(first).split_whitespace().collect::<Vec<_>>().join(" "))
             }
-            "concat" => Found::Text(given.iter().map(|found| self.text(found)).collect()),
-            "contains" => Found::Truth(text(0).contains(&text(1))),
-            "starts-with" => Found::Truth(text(0).starts_with(&text(1))),
-            "substring-before" => Found::Text(
+            "concat" => XpathValue::Text(given.iter().map(|found| self.text(found)).collect()),
+            "contains" => XpathValue::Truth(text(0).contains(&text(1))),
+            "starts-with" => XpathValue::Truth(text(0).starts_with(&text(1))),
+            "substring-before" => XpathValue::Text(
                 text(0).split_once(&text(1)).map(|(before, _)| before.to_owned()).unwrap_or_default(),
             ),
-            "substring-after" => Found::Text(
+            "substring-after" => XpathValue::Text(
                 text(0).split_once(&text(1)).map(|(_, after)| after.to_owned()).unwrap_or_default(),
             ),
             "substring" => {
@@ -722,7 +745,7 @@ impl<'a> Finder<'a> {
                 let to =
                     given.get(2).map_or(f64::INFINITY, |length| from + (self.number(length) + 0.5).floor());
                 let within = |place: usize| (place as f64) >= from && (place as f64) < to;
-                Found::Text(
+                XpathValue::Text(
                     text(0).chars().enumerate().filter(|(at, _)| within(at + 1)).map(|(_, c)| c).collect(),
                 )
             }
@@ -733,7 +756,7 @@ impl<'a> Finder<'a> {
                     Some(at) => to.get(at).copied(),
                     None => Some(c),
                 };
-                Found::Text(text(0).chars().filter_map(change).collect())
+                XpathValue::Text(text(0).chars().filter_map(change).collect())
             }
             "name" => named(&|name| {
                 if name.prefix.is_empty() {
@@ -749,12 +772,12 @@ impl<'a> Finder<'a> {
     }
 }
 
-fn truth(found: &Found) -> bool {
+fn truth(found: &XpathValue) -> bool {
     match found {
-        Found::Nodes(nodes) => !nodes.is_empty(),
-        Found::Text(text) => !text.is_empty(),
-        Found::Number(number) => *number != 0.0 && !number.is_nan(),
-        Found::Truth(truth) => *truth,
+        XpathValue::Nodes(nodes) => !nodes.is_empty(),
+        XpathValue::Text(text) => !text.is_empty(),
+        XpathValue::Number(number) => *number != 0.0 && !number.is_nan(),
+        XpathValue::Truth(truth) => *truth,
     }
 }
 
@@ -764,16 +787,16 @@ mod tests {
 
     #[test]
     fn xpath_selects_the_right_nodes() {
-        let tree = Tree::parse(
+        let tree = XmlTree::parse(
             "<a x='1'><b>1</b><b k='v' l='w'>2</b><c><b>3</b></c><!--n--><d xmlns='u'>t<e/>s</d></a>",
         )
         .unwrap();
         let namespaces = [("u".to_owned(), "u".to_owned())];
-        let finder = Finder::new(&tree, &namespaces);
+        let finder = XpathEvaluator::new(&tree, &namespaces);
         let evaluate = |text: &str| {
             let expr = parse(text).unwrap_or_else(|| panic!("{text}"));
             match finder.find(&expr) {
-                Ok(Found::Nodes(nodes)) => {
+                Ok(XpathValue::Nodes(nodes)) => {
                     nodes.iter().map(|&at| finder.string_value(at)).collect::<Vec<_>>().join(",")
                 }
                 Ok(other) => finder.text(&other),

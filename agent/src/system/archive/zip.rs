@@ -2,8 +2,8 @@
 //!
 //! Not supported: encryption, archives that span several disks, and other compression methods. These give an error.
 
-use super::{Kind, Member, Visit};
-use crate::module::Reader;
+use super::{ArchiveEntry, EntryKind, EntryVisitor};
+use crate::module::SeekRead;
 use std::io::{self, BufReader, Read, SeekFrom};
 
 fn damaged(what: &str) -> io::Error {
@@ -16,7 +16,7 @@ fn number(bytes: &[u8], at: usize, length: usize) -> io::Result<u64> {
 }
 
 struct Entry {
-    member: Member,
+    member: ArchiveEntry,
     method: u64,
     packed: u64,
     crc: u64,
@@ -27,7 +27,7 @@ struct Entry {
 /// Maximum size of the central directory, in bytes. It has room for millions of members.
 const LARGEST_DIRECTORY: u64 = 512 << 20;
 
-pub(super) fn each(mut from: Box<dyn Reader>, visit: Visit<'_>) -> io::Result<()> {
+pub(super) fn each(mut from: Box<dyn SeekRead>, visit: EntryVisitor<'_>) -> io::Result<()> {
     let entries = read_directory(&mut *from)?;
     let mut places: Vec<(u64, u64)> = entries.iter().map(|entry| (entry.offset, entry.packed)).collect();
     places.sort_unstable();
@@ -62,7 +62,7 @@ pub(super) fn each(mut from: Box<dyn Reader>, visit: Visit<'_>) -> io::Result<()
                 )));
             }
         };
-        if let Kind::Link(target) = &mut member.kind {
+        if let EntryKind::Link(target) = &mut member.kind {
             let mut bytes = Vec::new();
             content.take(4096).read_to_end(&mut bytes)?;
             *target = String::from_utf8_lossy(&bytes).into_owned();
@@ -94,7 +94,7 @@ impl Read for CrcReader<'_> {
     }
 }
 
-fn read_directory(from: &mut dyn Reader) -> io::Result<Vec<Entry>> {
+fn read_directory(from: &mut dyn SeekRead) -> io::Result<Vec<Entry>> {
     let length = from.seek(SeekFrom::End(0))?;
     let tail_length = length.min(65_557);
     from.seek(SeekFrom::Start(length - tail_length))?;
@@ -168,14 +168,14 @@ fn parse_entry(bytes: &[u8]) -> io::Result<(Entry, usize)> {
     let mode = number(bytes, 38, 4)? >> 16;
     let unix = (made_by == 3 && mode != 0).then_some(mode as u32);
     let kind = match unix.map(|mode| mode & 0o170_000) {
-        Some(0o120_000) => Kind::Link(String::new()),
-        Some(0o040_000) => Kind::Directory,
-        _ if name.ends_with('/') => Kind::Directory,
-        _ => Kind::File,
+        Some(0o120_000) => EntryKind::Link(String::new()),
+        Some(0o040_000) => EntryKind::Directory,
+        _ if name.ends_with('/') => EntryKind::Directory,
+        _ => EntryKind::File,
     };
     let mtime = mtime
         .unwrap_or_else(|| dos_time(number(bytes, 14, 2).unwrap_or(0), number(bytes, 12, 2).unwrap_or(0)));
-    let member = Member { name, kind, mode: unix.map(|mode| mode & 0o7777), owner: None, mtime, size };
+    let member = ArchiveEntry { name, kind, mode: unix.map(|mode| mode & 0o7777), owner: None, mtime, size };
     let entry = Entry {
         member,
         method: number(bytes, 10, 2)?,

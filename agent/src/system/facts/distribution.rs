@@ -2,21 +2,21 @@
 //!
 //! In: `/etc/os-release` and older release files in `/etc`. Out: Ansible's `distribution*` and `os_family`.
 
-use super::Host;
+use super::FactSource;
 use quorate_value::{Dict, Value, dict};
 use std::collections::HashMap;
 
 /// The variables of an `os-release` file.
-pub type Release = HashMap<String, String>;
+pub type OsRelease = HashMap<String, String>;
 
 /// Reads `/etc/os-release`, or `/usr/lib/os-release` if it does not exist.
-pub fn os_release(host: &Host) -> Release {
+pub fn os_release(host: &FactSource) -> OsRelease {
     let text = host.read("/etc/os-release").or_else(|| host.read("/usr/lib/os-release")).unwrap_or_default();
     assignments(&text)
 }
 
 /// Parses `KEY=value` lines, and removes quotes.
-pub fn assignments(text: &str) -> Release {
+pub fn assignments(text: &str) -> OsRelease {
     text.lines()
         .filter_map(|line| {
             let (key, value) = line.trim().split_once('=')?;
@@ -40,7 +40,7 @@ struct Distribution {
 }
 
 /// `distribution`, its versions, the file that they come from, and `os_family`.
-pub fn distribution(host: &Host) -> Dict {
+pub fn distribution(host: &FactSource) -> Dict {
     let release = os_release(host);
     let found = identify(host, &release);
     let or_na = |text: &str| if text.is_empty() { "NA".to_owned() } else { text.to_owned() };
@@ -137,7 +137,7 @@ pub fn family(name: &str) -> &str {
     }
 }
 
-fn codename(release: &Release) -> String {
+fn codename(release: &OsRelease) -> String {
     if let Some(name) = release.get("VERSION_CODENAME").or(release.get("UBUNTU_CODENAME")) {
         return name.clone();
     }
@@ -155,7 +155,7 @@ fn parse_red_hat_release(text: &str) -> (String, String) {
     (version, name.to_owned())
 }
 
-fn identify(host: &Host, release: &Release) -> Distribution {
+fn identify(host: &FactSource, release: &OsRelease) -> Distribution {
     let get = |key: &str| release.get(key).cloned().unwrap_or_default();
     let (id, name) = (get("ID"), get("NAME"));
     let mut found = Distribution {
@@ -276,7 +276,7 @@ fn identify(host: &Host, release: &Release) -> Distribution {
     found
 }
 
-fn debian(host: &Host, found: &mut Distribution) {
+fn debian(host: &FactSource, found: &mut Distribution) {
     let Some(text) = host.line("/etc/debian_version") else { return };
     match text.split_once('.') {
         Some((major, minor)) => {
@@ -296,7 +296,7 @@ fn debian(host: &Host, found: &mut Distribution) {
 
 /// `lsb`: from `/etc/lsb-release`, otherwise the data of `lsb_release -a` if that program is installed. On Debian,
 /// os-release has the same data, so the program is not run.
-pub fn lsb(host: &Host) -> Dict {
+pub fn lsb(host: &FactSource) -> Dict {
     let file = host.read("/etc/lsb-release").map(|text| assignments(&text)).unwrap_or_default();
     let mut facts = Dict::new();
     let has_program = host.program("lsb_release").is_some();
@@ -405,7 +405,7 @@ mod tests {
             for (name, text) in *files {
                 std::fs::write(tree.path().join("etc").join(name), text).unwrap();
             }
-            let facts = distribution(&Host::at(tree.path()));
+            let facts = distribution(&FactSource::at(tree.path()));
             let line: Vec<&str> = [
                 "distribution",
                 "distribution_version",

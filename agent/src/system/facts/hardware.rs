@@ -6,12 +6,12 @@ mod mounts;
 
 pub use mounts::mount_entries;
 
-use super::Host;
+use super::FactSource;
 use quorate_value::{Dict, Value, dict};
 use std::collections::HashMap;
 
 /// All hardware facts.
-pub fn hardware(host: &Host) -> Dict {
+pub fn hardware(host: &FactSource) -> Dict {
     let mut facts = processors(&host.read("/proc/cpuinfo").unwrap_or_default());
     if host.is_live() {
         let usable = rustix::thread::sched_getaffinity(None).map(|set| set.count());
@@ -136,7 +136,7 @@ fn memory(text: &str) -> Dict {
 }
 
 /// The DMI data of board, chassis and firmware.
-fn board(host: &Host) -> Dict {
+fn board(host: &FactSource) -> Dict {
     const KEYS: &[(&str, &str)] = &[
         ("bios_date", "bios_date"),
         ("bios_vendor", "bios_vendor"),

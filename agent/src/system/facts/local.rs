@@ -2,13 +2,13 @@
 //!
 //! A file contains JSON or INI. An executable file is run, and its output is used.
 
-use super::Host;
-use crate::system::process::{Command, is_executable};
+use super::FactSource;
+use crate::system::process::{Command, CommandFailure, errno, is_executable};
 use quorate_value::{Dict, Value, dict, from_json_str};
 use std::path::Path;
 
 /// The fact `local`, and warnings about files that could not be used.
-pub fn local(host: &Host, directory: &str) -> (Dict, Vec<String>) {
+pub fn local(host: &FactSource, directory: &str) -> (Dict, Vec<String>) {
     let mut warnings = Vec::new();
     let mut facts = Dict::new();
     let mut names: Vec<String> =
@@ -21,6 +21,7 @@ pub fn local(host: &Host, directory: &str) -> (Dict, Vec<String>) {
         let text = match read_fact(host, &path, &shown) {
             Ok(text) => text,
             Err(why) => {
+                let why = why.to_string();
                 facts.insert(base, why.as_str());
                 warnings.push(why);
                 continue;
@@ -29,7 +30,7 @@ pub fn local(host: &Host, directory: &str) -> (Dict, Vec<String>) {
         match parse(&text) {
             Ok(value) => facts.insert(base, value),
             Err(why) => {
-                let kind = if why.starts_with('%') || why.starts_with("'%'") { "ini" } else { "JSON or ini" };
+                let kind = why.formats();
                 let why = format!("error loading facts as {kind} - please check content: {shown}: {why}");
                 warnings.push(why.clone());
                 facts.insert(base, why)
@@ -39,30 +40,63 @@ pub fn local(host: &Host, directory: &str) -> (Dict, Vec<String>) {
     (dict! {"local" => facts}, warnings)
 }
 
-fn read_fact(host: &Host, path: &Path, shown: &str) -> Result<String, String> {
+/// Why a fact file gives no text, with the messages of ansible-core. Each variant begins with the file's path.
+#[derive(Debug, thiserror::Error)]
+enum ReadError {
+    #[error("Could not stat fact ({0}): {problem}", problem = errno(.1))]
+    Stat(String, std::io::Error),
+    #[error("Could not read fact file ({0}): {1}")]
+    Read(String, std::io::Error),
+    #[error("Could not execute fact script ({0}): {1}")]
+    Start(String, CommandFailure),
+    #[error("Failure executing fact script ({path}), rc: {rc}, err: {stderr}")]
+    Failed { path: String, rc: i32, stderr: String },
+}
+
+/// Why the text of a fact file is neither JSON nor INI.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+enum ParseError {
+    #[error("no section")]
+    NoSection,
+    #[error("line {0} is neither a section nor an option")]
+    Line(usize),
+    #[error("%({name})s in section {section} refers to an option that does not exist")]
+    UnknownOption { name: String, section: String },
+    #[error("'%' must be followed by '%' or '(', found: '%{0}'")]
+    Percent(String),
+}
+
+impl ParseError {
+    /// The formats that the text may have been meant to have.
+    fn formats(&self) -> &'static str {
+        match self {
+            Self::NoSection | Self::Line(_) => "JSON or ini",
+            Self::UnknownOption { .. } | Self::Percent(_) => "ini",
+        }
+    }
+}
+
+fn read_fact(host: &FactSource, path: &Path, shown: &str) -> Result<String, ReadError> {
     if let Err(error) = std::fs::metadata(path) {
-        return Err(format!("Could not stat fact ({shown}): {}", crate::system::process::errno(&error)));
+        return Err(ReadError::Stat(shown.to_owned(), error));
     }
     if host.is_live() && is_executable(path) {
         let command = Command::new([path]).envs(host.environment()).timeout(host.timeout());
-        let output = command
-            .run_quietly()
-            .map_err(|error| format!("Could not execute fact script ({shown}): {error}"))?;
+        let output = command.run_quietly().map_err(|error| ReadError::Start(shown.to_owned(), error))?;
         if !output.ok() {
-            return Err(format!(
-                "Failure executing fact script ({shown}), rc: {}, err: {}",
-                output.rc,
-                output.stderr_text()
-            ));
+            return Err(ReadError::Failed {
+                path: shown.to_owned(),
+                rc: output.rc,
+                stderr: output.stderr_text(),
+            });
         }
         return Ok(output.stdout_text());
     }
-    let bytes =
-        std::fs::read(path).map_err(|error| format!("Could not read fact file ({shown}): {error}"))?;
+    let bytes = std::fs::read(path).map_err(|error| ReadError::Read(shown.to_owned(), error))?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-fn parse(text: &str) -> Result<Value, String> {
+fn parse(text: &str) -> Result<Value, ParseError> {
     match from_json_str(text) {
         Ok(value) => Ok(value),
         Err(_) => parse_ini(text).and_then(interpolate).map(Value::dict),
@@ -71,7 +105,7 @@ fn parse(text: &str) -> Result<Value, String> {
 
 /// Resolves references like Python's `configparser`: `%%` is a percent sign, `%(name)s` the value of another option,
 /// and any other `%` is an error.
-fn interpolate(mut sections: Dict) -> Result<Dict, String> {
+fn interpolate(mut sections: Dict) -> Result<Dict, ParseError> {
     let names: Vec<_> = sections.keys().cloned().collect();
     for (section, entries) in names.iter().zip(sections.values_mut()) {
         let Value::Dict(entries) = entries else { continue };
@@ -89,15 +123,13 @@ fn interpolate(mut sections: Dict) -> Result<Dict, String> {
                     rest = more;
                 } else if let Some((name, more)) = behind.strip_prefix('(').and_then(|r| r.split_once(")s")) {
                     let other = known.get(name.to_lowercase().as_str()).and_then(Value::as_str);
-                    out.push_str(other.ok_or_else(|| {
-                        format!(
-                            "%({name})s in section {} refers to an option that does not exist",
-                            section.json_text()
-                        )
+                    out.push_str(other.ok_or_else(|| ParseError::UnknownOption {
+                        name: name.to_owned(),
+                        section: section.json_text().into_owned(),
                     })?);
                     rest = more;
                 } else {
-                    return Err(format!("'%' must be followed by '%' or '(', found: '%{behind}'"));
+                    return Err(ParseError::Percent(behind.to_owned()));
                 }
             }
             out.push_str(rest);
@@ -108,7 +140,7 @@ fn interpolate(mut sections: Dict) -> Result<Dict, String> {
 }
 
 /// Parses INI like Python's `configparser`: option names in lower case, `=` or `:`, continuation lines, `[DEFAULT]`.
-fn parse_ini(text: &str) -> Result<Dict, String> {
+fn parse_ini(text: &str) -> Result<Dict, ParseError> {
     let mut sections: Vec<(String, Dict)> = Vec::new();
     let mut defaults = Dict::new();
     let mut current: Option<String> = None;
@@ -150,14 +182,14 @@ fn parse_ini(text: &str) -> Result<Dict, String> {
             continue;
         }
         let (Some(_), Some(at)) = (&current, trimmed.find(['=', ':'])) else {
-            return Err(format!("line {} is neither a section nor an option", nth + 1));
+            return Err(ParseError::Line(nth + 1));
         };
         let key = trimmed[..at].trim().to_lowercase();
         target(&mut sections, &mut defaults, &key, Value::from(trimmed[at + 1..].trim()));
         last = Some(key);
     }
     if sections.is_empty() && current.is_none() {
-        return Err("no section".into());
+        return Err(ParseError::NoSection);
     }
     Ok(sections
         .into_iter()
@@ -193,7 +225,7 @@ mod tests {
         for (name, text) in [("good.fact", "{\"a\": true}"), ("bad.fact", "words"), ("other.txt", "{}")] {
             std::fs::write(tree.path().join(name), text).unwrap();
         }
-        let (facts, warnings) = local(&Host::at("/"), tree.path().to_str().unwrap());
+        let (facts, warnings) = local(&FactSource::at("/"), tree.path().to_str().unwrap());
         let local = facts.get("local").unwrap();
         assert_eq!(to_json(local.get("good").unwrap()), r#"{"a": true}"#);
         assert!(

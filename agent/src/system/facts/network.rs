@@ -1,7 +1,7 @@
 //! Network facts: interfaces, addresses, the default route.
 
-use super::Host;
-use crate::system::netlink::{self, Address, Family, Route};
+use super::FactSource;
+use crate::system::netlink::{self, Family, InterfaceAddress, Route};
 use quorate_value::{Dict, Value, dict};
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -14,7 +14,7 @@ const PUBLIC_V6: IpAddr = IpAddr::V6(Ipv6Addr::new(0x2404, 0x6800, 0x400a, 0x800
 /// Addresses and routes of the kernel.
 #[derive(Debug, Default)]
 struct Kernel {
-    addresses: Vec<Address>,
+    addresses: Vec<InterfaceAddress>,
     route_v4: Option<Route>,
     route_v6: Option<Route>,
     local_v4: Vec<Route>,
@@ -22,7 +22,7 @@ struct Kernel {
 }
 
 /// All network facts.
-pub fn network(host: &Host) -> Dict {
+pub fn network(host: &FactSource) -> Dict {
     let kernel = if host.is_live() {
         Kernel {
             addresses: netlink::addresses().unwrap_or_default(),
@@ -37,7 +37,7 @@ pub fn network(host: &Host) -> Dict {
     describe(host, &kernel)
 }
 
-fn describe(host: &Host, kernel: &Kernel) -> Dict {
+fn describe(host: &FactSource, kernel: &Kernel) -> Dict {
     let names: Vec<String> =
         host.list("/sys/class/net").into_iter().filter(|name| name != "bonding_masters").collect();
     let mut numbers: HashMap<u32, String> = HashMap::new();
@@ -114,7 +114,7 @@ fn reachable(routes: &[Route]) -> Value {
 }
 
 /// The facts that `/sys` has about an interface.
-fn device(host: &Host, name: &str) -> Dict {
+fn device(host: &FactSource, name: &str) -> Dict {
     let base = format!("/sys/class/net/{name}");
     let file = |file: &str| host.line(&format!("{base}/{file}"));
     let number = |file_name: &str| file(file_name).and_then(|text| text.parse::<i64>().ok());
@@ -222,14 +222,20 @@ impl<'a> AddressFacts<'a> {
         }
     }
 
-    fn add(&mut self, interfaces: &mut Vec<(String, Dict)>, name: &str, address: &Address) {
+    fn add(&mut self, interfaces: &mut Vec<(String, Dict)>, name: &str, address: &InterfaceAddress) {
         match address.local {
             IpAddr::V4(local) => self.add_v4(interfaces, name, address, local),
             IpAddr::V6(local) => self.add_v6(interfaces, name, address, local),
         }
     }
 
-    fn add_v4(&mut self, interfaces: &mut Vec<(String, Dict)>, name: &str, seen: &Address, local: Ipv4Addr) {
+    fn add_v4(
+        &mut self,
+        interfaces: &mut Vec<(String, Dict)>,
+        name: &str,
+        seen: &InterfaceAddress,
+        local: Ipv4Addr,
+    ) {
         let (prefix, broadcast) = match seen.peer {
             Some(_) => (32, String::new()),
             None => (seen.prefix, seen.broadcast.map(|address| address.to_string()).unwrap_or_default()),
@@ -278,7 +284,13 @@ impl<'a> AddressFacts<'a> {
         }
     }
 
-    fn add_v6(&mut self, interfaces: &mut [(String, Dict)], name: &str, seen: &Address, local: Ipv6Addr) {
+    fn add_v6(
+        &mut self,
+        interfaces: &mut [(String, Dict)],
+        name: &str,
+        seen: &InterfaceAddress,
+        local: Ipv6Addr,
+    ) {
         let entry = dict! {
             "address" => local.to_string(), "prefix" => seen.prefix.to_string(), "scope" => seen.scope,
         };
@@ -312,9 +324,9 @@ mod tests {
     use super::*;
     use quorate_value::to_json;
 
-    fn address(text: &str, label: &str, secondary: bool) -> Address {
+    fn address(text: &str, label: &str, secondary: bool) -> InterfaceAddress {
         let (local, prefix) = text.split_once('/').unwrap();
-        Address {
+        InterfaceAddress {
             interface: 2,
             local: local.parse().unwrap(),
             peer: None,
@@ -326,7 +338,7 @@ mod tests {
         }
     }
 
-    fn host(tree: &std::path::Path) -> Host {
+    fn host(tree: &std::path::Path) -> FactSource {
         let net = tree.join("sys/class/net/eth0");
         std::fs::create_dir_all(&net).unwrap();
         for (file, text) in [
@@ -339,7 +351,7 @@ mod tests {
         ] {
             std::fs::write(net.join(file), text).unwrap();
         }
-        Host::at(tree)
+        FactSource::at(tree)
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! `pkg_mgr`: the package manager.
 
-use super::Host;
+use super::FactSource;
 
 /// Programs and their package managers. If the distribution's family does not decide, the last one that exists is used.
 const MANAGERS: &[(&str, &str)] = &[
@@ -32,7 +32,7 @@ const MANAGERS: &[(&str, &str)] = &[
 ];
 
 /// The package manager, by Ansible's name.
-pub fn package_manager(host: &Host, family: &str) -> String {
+pub fn package_manager(host: &FactSource, family: &str) -> String {
     let is_there = |path: &str| host.exists(path);
     if family == "RedHat" {
         let found = ["/usr/bin/dnf5", "/usr/bin/dnf-3", "/usr/bin/dnf", "/usr/bin/yum"];
@@ -88,7 +88,7 @@ mod tests {
                 std::fs::create_dir_all(path.parent().unwrap()).unwrap();
                 std::fs::write(path, "").unwrap();
             }
-            assert_eq!(package_manager(&Host::at(tree.path()), family), expected, "{family}: {files}");
+            assert_eq!(package_manager(&FactSource::at(tree.path()), family), expected, "{family}: {files}");
         }
     }
 }

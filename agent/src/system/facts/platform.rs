@@ -1,10 +1,10 @@
 //! Platform facts: the kernel, the architecture, and the names of the host.
 
-use super::Host;
+use super::FactSource;
 use quorate_value::{Dict, dict};
 
 /// All platform facts.
-pub fn platform(host: &Host) -> Dict {
+pub fn platform(host: &FactSource) -> Dict {
     let uname = rustix::system::uname();
     let text = |field: &std::ffi::CStr| field.to_string_lossy().into_owned();
     let nodename = text(uname.nodename());
@@ -44,7 +44,7 @@ pub fn platform(host: &Host) -> Dict {
 }
 
 /// The fully qualified domain name, from `/etc/hosts` or else from the name services (`getent`).
-fn fqdn(host: &Host, nodename: &str) -> String {
+fn fqdn(host: &FactSource, nodename: &str) -> String {
     let hosts = host.read("/etc/hosts").unwrap_or_default();
     let names = names_in(&hosts, nodename).or_else(|| {
         let forward = host.output_of("getent", &["hosts", nodename])?;

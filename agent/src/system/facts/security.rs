@@ -1,10 +1,10 @@
 //! Security facts: SELinux, AppArmor, FIPS, capabilities, SSH host keys.
 
-use super::Host;
+use super::FactSource;
 use quorate_value::{Dict, Value, dict};
 
 /// The facts `selinux` and `selinux_python_present`.
-pub fn selinux(host: &Host) -> Dict {
+pub fn selinux(host: &FactSource) -> Dict {
     let mut facts = dict! {"status" => "disabled"};
     if host.exists("/sys/fs/selinux/policyvers") {
         let config = super::distribution::assignments(&host.read("/etc/selinux/config").unwrap_or_default());
@@ -27,18 +27,18 @@ pub fn selinux(host: &Host) -> Dict {
 }
 
 /// The fact `apparmor`.
-pub fn apparmor(host: &Host) -> Dict {
+pub fn apparmor(host: &FactSource) -> Dict {
     let status = if host.exists("/sys/kernel/security/apparmor") { "enabled" } else { "disabled" };
     dict! {"apparmor" => dict! {"status" => status}}
 }
 
 /// The fact `fips`.
-pub fn fips(host: &Host) -> Dict {
+pub fn fips(host: &FactSource) -> Dict {
     dict! {"fips" => host.line("/proc/sys/crypto/fips_enabled").as_deref() == Some("1")}
 }
 
 /// The facts `system_capabilities` and `system_capabilities_enforced`, if `capsh` is installed.
-pub fn capabilities(host: &Host) -> Dict {
+pub fn capabilities(host: &FactSource) -> Dict {
     let Some(text) = host.output_of("capsh", &["--print"]) else { return Dict::new() };
     let current = text.lines().find_map(|line| line.strip_prefix("Current:")).unwrap_or("").trim();
     if current == "=ep" {
@@ -52,7 +52,7 @@ pub fn capabilities(host: &Host) -> Dict {
 }
 
 /// The facts `ssh_host_key_TYPE_public` and `ssh_host_key_TYPE_public_keytype` for each host key.
-pub fn ssh_host_keys(host: &Host) -> Dict {
+pub fn ssh_host_keys(host: &FactSource) -> Dict {
     let mut facts = Dict::new();
     for directory in ["/etc/ssh", "/etc/openssh", "/etc"] {
         for kind in ["dsa", "rsa", "ecdsa", "ed25519"] {

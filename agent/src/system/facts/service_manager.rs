@@ -1,9 +1,9 @@
 //! `service_mgr`: the service manager.
 
-use super::Host;
+use super::FactSource;
 
 /// The service manager, by Ansible's name.
-pub fn service_manager(host: &Host) -> String {
+pub fn service_manager(host: &FactSource) -> String {
     // PID 1 decides, unless it is a shell (as in a container or a chroot) or `init`, which is not specific.
     let first = host.line("/proc/1/comm").or_else(|| {
         let path = host.link("/proc/1/exe")?;
@@ -68,7 +68,7 @@ mod tests {
                 std::fs::create_dir_all(path.parent().unwrap()).unwrap();
                 std::fs::write(path, text).unwrap();
             }
-            assert_eq!(service_manager(&Host::at(tree.path())), expected, "{files}");
+            assert_eq!(service_manager(&FactSource::at(tree.path())), expected, "{files}");
         }
     }
 }

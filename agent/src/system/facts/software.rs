@@ -1,10 +1,10 @@
 //! Facts about installed software: Python, systemd, Facter, Ohai.
 
-use super::Host;
+use super::FactSource;
 use quorate_value::{Dict, Key, Value, dict, from_json_str};
 
 /// The path and version of the host's Python; `None` if it has none.
-pub fn python_version(host: &Host) -> Option<(String, String)> {
+pub fn python_version(host: &FactSource) -> Option<(String, String)> {
     let candidates =
         ["/usr/bin/python3", "/usr/libexec/platform-python", "/usr/bin/python", "/usr/local/bin/python3"];
     let path = candidates.into_iter().find(|path| host.exists(path))?;
@@ -13,7 +13,7 @@ pub fn python_version(host: &Host) -> Option<(String, String)> {
 }
 
 /// The fact `python`; nothing if the host has no Python.
-pub fn python(host: &Host) -> Dict {
+pub fn python(host: &FactSource) -> Dict {
     let Some((path, version)) = python_version(host) else { return Dict::new() };
     let numbers: Vec<i64> = version
         .split('.')
@@ -44,7 +44,7 @@ pub fn python(host: &Host) -> Dict {
 }
 
 /// The fact `systemd`: its version and features.
-pub fn systemd(host: &Host) -> Dict {
+pub fn systemd(host: &FactSource) -> Dict {
     if !host.exists("/run/systemd/system") {
         return Dict::new();
     }
@@ -63,7 +63,7 @@ pub fn systemd(host: &Host) -> Dict {
 }
 
 /// The facts of another program that gathers facts, such as Facter. The program's name becomes the prefix of each fact.
-pub fn program_facts(host: &Host, program: &str, arguments: &[&str]) -> Dict {
+pub fn program_facts(host: &FactSource, program: &str, arguments: &[&str]) -> Dict {
     let Some(Value::Dict(facts)) =
         host.output_of(program, arguments).and_then(|text| from_json_str(&text).ok())
     else {

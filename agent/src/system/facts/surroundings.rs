@@ -1,6 +1,6 @@
 //! Facts about the environment of this process: time, user, variables, resolver, kernel command line, load.
 
-use super::Host;
+use super::FactSource;
 use crate::system::users;
 use jiff::{Zoned, tz::TimeZone};
 use quorate_value::{Dict, Value, dict};
@@ -57,7 +57,7 @@ pub fn user() -> Dict {
         "real_group_id" => gid,
         "effective_group_id" => rustix::process::getegid().as_raw(),
     };
-    if let Some(user) = users::own() {
+    if let Some(user) = users::current() {
         facts.update(&dict! {
             "user_id" => user.name,
             "user_uid" => user.uid,
@@ -71,7 +71,7 @@ pub fn user() -> Dict {
 }
 
 /// `env`: the environment that a task's programs have.
-pub fn environment(host: &Host) -> Dict {
+pub fn environment(host: &FactSource) -> Dict {
     let mut all: Dict = std::env::vars_os()
         .map(|(key, value)| (key.to_string_lossy().into_owned(), value.to_string_lossy().into_owned()))
         .collect();
@@ -80,7 +80,7 @@ pub fn environment(host: &Host) -> Dict {
 }
 
 /// `dns`: the settings in `/etc/resolv.conf`.
-pub fn dns(host: &Host) -> Dict {
+pub fn dns(host: &FactSource) -> Dict {
     let mut facts = Dict::new();
     for line in host.read("/etc/resolv.conf").unwrap_or_default().lines() {
         if line.starts_with(['#', ';']) {
@@ -120,7 +120,7 @@ pub fn dns(host: &Host) -> Dict {
 
 /// `cmdline` and `proc_cmdline`: the kernel's parameters. For a repeated parameter, `cmdline` has the last value, and
 /// `proc_cmdline` a list.
-pub fn command_line(host: &Host) -> Dict {
+pub fn command_line(host: &FactSource) -> Dict {
     let Some(text) = host.read("/proc/cmdline") else { return Dict::new() };
     let words = crate::system::shlex::split(&text).unwrap_or_default();
     let (mut last, mut all) = (Dict::new(), Dict::new());
@@ -145,7 +145,7 @@ pub fn command_line(host: &Host) -> Dict {
 }
 
 /// `loadavg`, not rounded.
-pub fn load(host: &Host) -> Dict {
+pub fn load(host: &FactSource) -> Dict {
     if !host.is_live() {
         return Dict::new();
     }
@@ -155,7 +155,7 @@ pub fn load(host: &Host) -> Dict {
 }
 
 /// `iscsi_iqn`: the host's name as an iSCSI initiator.
-pub fn iscsi(host: &Host) -> Dict {
+pub fn iscsi(host: &FactSource) -> Dict {
     let name = host.read("/etc/iscsi/initiatorname.iscsi").and_then(|text| {
         let line = text.lines().find_map(|line| line.strip_prefix("InitiatorName="))?;
         Some(line.trim().to_owned())
@@ -164,7 +164,7 @@ pub fn iscsi(host: &Host) -> Dict {
 }
 
 /// `hostnqn`: the host's name for NVMe over fabrics.
-pub fn nvme(host: &Host) -> Dict {
+pub fn nvme(host: &FactSource) -> Dict {
     let name = host.read("/etc/nvme/hostnqn").and_then(|text| {
         text.lines().map(str::trim).find(|line| line.starts_with("nqn.")).map(str::to_owned)
     });
@@ -172,7 +172,7 @@ pub fn nvme(host: &Host) -> Dict {
 }
 
 /// `fibre_channel_wwn`: the world wide names of the host's Fibre Channel ports.
-pub fn fibre_channel(host: &Host) -> Dict {
+pub fn fibre_channel(host: &FactSource) -> Dict {
     let ports = host.list("/sys/class/fc_host").into_iter();
     let names: Vec<String> = ports
         .filter_map(|port| host.line(&format!("/sys/class/fc_host/{port}/port_name")))
@@ -186,12 +186,12 @@ mod tests {
     use super::*;
     use quorate_value::to_json;
 
-    fn host_with_file(file: &str, text: &str) -> (tempfile::TempDir, Host) {
+    fn host_with_file(file: &str, text: &str) -> (tempfile::TempDir, FactSource) {
         let tree = tempfile::tempdir().unwrap();
         let path = tree.path().join(file);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(path, text).unwrap();
-        let host = Host::at(tree.path());
+        let host = FactSource::at(tree.path());
         (tree, host)
     }
 

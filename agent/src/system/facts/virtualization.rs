@@ -1,6 +1,6 @@
 //! Virtualization facts: whether the host is a virtual machine or a container, and which guests it can run.
 
-use super::Host;
+use super::FactSource;
 use quorate_value::{Dict, Value, dict};
 
 /// The detected technologies. The first one becomes `virtualization_type`, with its role.
@@ -30,7 +30,7 @@ impl Technologies {
 }
 
 /// `virtualization_type`, `virtualization_role`, `virtualization_tech_guest` and `virtualization_tech_host`.
-pub fn virtualization(host: &Host) -> Dict {
+pub fn virtualization(host: &FactSource) -> Dict {
     let mut found = Technologies::default();
     containers(host, &mut found);
     if host.exists("/proc/xen") {
@@ -58,7 +58,7 @@ pub fn virtualization(host: &Host) -> Dict {
     }
 }
 
-fn containers(host: &Host, found: &mut Technologies) {
+fn containers(host: &FactSource, found: &mut Technologies) {
     for line in host.read("/proc/1/cgroup").unwrap_or_default().lines() {
         let path = line.rsplit(':').next().unwrap_or("");
         if path.contains("/docker/") || path.contains("/docker-") {
@@ -91,7 +91,7 @@ fn containers(host: &Host, found: &mut Technologies) {
 }
 
 /// Detects hypervisors by the DMI data of the virtual board.
-fn board(host: &Host, found: &mut Technologies) {
+fn board(host: &FactSource, found: &mut Technologies) {
     let dmi = |file: &str| host.line(&format!("/sys/devices/virtual/dmi/id/{file}")).unwrap_or_default();
     let (product, vendor, bios) = (dmi("product_name"), dmi("sys_vendor"), dmi("bios_vendor"));
     let family = dmi("product_family");
@@ -130,7 +130,7 @@ fn board(host: &Host, found: &mut Technologies) {
     }
 }
 
-fn processor(host: &Host, found: &mut Technologies) {
+fn processor(host: &FactSource, found: &mut Technologies) {
     if host.read("/proc/self/status").is_some_and(|text| {
         text.lines().filter_map(|line| line.strip_prefix("VxID:")).any(|id| !id.trim().is_empty())
     }) {
@@ -157,7 +157,7 @@ fn processor(host: &Host, found: &mut Technologies) {
 }
 
 /// Detects by kernel modules and devices which guests this host can run, and `virtio`, which only guests have.
-fn guest_support(host: &Host, found: &mut Technologies) {
+fn guest_support(host: &FactSource, found: &mut Technologies) {
     let modules: Vec<String> = host
         .read("/proc/modules")
         .unwrap_or_default()
@@ -205,7 +205,7 @@ mod tests {
                 std::fs::create_dir_all(path.parent().unwrap()).unwrap();
                 std::fs::write(path, text).unwrap();
             }
-            let facts = virtualization(&Host::at(tree.path()));
+            let facts = virtualization(&FactSource::at(tree.path()));
             let text = |key: &str| quorate_value::to_json(facts.get(key).unwrap()).trim_matches('"').to_owned();
             let line = format!(
                 "{} {} {} {}",

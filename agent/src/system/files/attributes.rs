@@ -14,7 +14,7 @@ use std::path::Path;
 
 /// The attributes that a task requests for a path. `None` leaves an attribute as it is.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Wanted {
+pub struct WantedAttributes {
     /// Permission bits: a number, or text in octal or symbolic form.
     pub mode: Option<Value>,
     /// User, by name or number.
@@ -43,7 +43,7 @@ fn failure(path: &str, msg: impl Into<String>) -> Failure {
     Failure::new(msg).with("path", path)
 }
 
-impl Wanted {
+impl WantedAttributes {
     /// Applies the attributes to `path`. Returns whether any of them was different.
     pub fn apply(&self, path: &str, ctx: &Ctx, mut sides: DiffSides<'_>) -> Result<bool, Failure> {
         let mut changed = self.apply_label(path, ctx, &mut sides)?;
@@ -192,7 +192,7 @@ impl Wanted {
 }
 
 fn read_metadata(path: &str) -> Result<std::fs::Metadata, Failure> {
-    std::fs::symlink_metadata(path).map_err(|error| super::trouble("could not access", path, &error))
+    std::fs::symlink_metadata(path).map_err(|error| super::io_failure("could not access", path, &error))
 }
 
 /// Changes owner and group of the path itself: links are not followed.

@@ -38,7 +38,7 @@ pub(super) fn policy(path: &Path) -> Option<String> {
 }
 
 /// Gives `new` the label of `old`. If `old` does not exist, it is the label that the policy has for that path.
-pub fn keep(old: &Path, new: &Path) {
+pub fn copy_label(old: &Path, new: &Path) {
     if !enabled() {
         return;
     }

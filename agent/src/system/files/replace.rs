@@ -3,8 +3,8 @@
 //! **Invariant:** readers see either the old file or the complete new one, which never has wider permissions than
 //! requested.
 
-use super::attributes::{Wanted, change_owner, change_owner_of_open};
-use super::{label, trouble};
+use super::attributes::{WantedAttributes, change_owner, change_owner_of_open};
+use super::{io_failure, label};
 use crate::module::Failure;
 use crate::system::clock;
 use std::fs::File;
@@ -50,7 +50,7 @@ fn temporary_name(dest: &Path, attempt: u64) -> PathBuf {
 impl Replacement {
     /// Creates the file that will replace `dest`. It gets the attributes in `wanted`. Others are those of the existing
     /// file; a new file gets mode 0666 without the bits of the umask.
-    pub fn of(dest: &str, wanted: &Wanted) -> Result<Replacement, Failure> {
+    pub fn of(dest: &str, wanted: &WantedAttributes) -> Result<Replacement, Failure> {
         let path = Path::new(dest);
         let existing = std::fs::metadata(path).ok();
         let mut settings = Settings {
@@ -123,7 +123,7 @@ impl Replacement {
 
     /// Allows `commit` to return before the file is on the disk, unless the destination exists. This is for large
     /// content that can be sent again, if that would take less time than waiting for the disk.
-    pub fn unhurried(&mut self) {
+    pub fn sync_in_background(&mut self) {
         self.settings.sync_optional = true;
     }
 
@@ -165,7 +165,7 @@ impl Replacement {
                 other => other?,
             }
         }
-        label::keep(&self.dest, &self.temporary);
+        label::copy_label(&self.dest, &self.temporary);
         file.set_permissions(std::fs::Permissions::from_mode(self.settings.mode))?;
         self.keep_acl();
         if self.waits_for_disk() { file.sync_all() } else { Ok(()) }
@@ -208,7 +208,7 @@ impl Drop for Replacement {
 }
 
 fn cannot_write(dest: &str, error: &io::Error) -> Failure {
-    trouble("could not write", dest, error)
+    io_failure("could not write", dest, error)
 }
 
 /// Makes a rename in this file's directory survive a power failure, if the file system supports it.
@@ -221,7 +221,7 @@ fn sync_directory(path: &Path) {
 }
 
 /// Replaces the content of a file in one step.
-pub fn write(dest: &str, content: &[u8], wanted: &Wanted) -> Result<(), Failure> {
+pub fn write(dest: &str, content: &[u8], wanted: &WantedAttributes) -> Result<(), Failure> {
     let mut replacement = Replacement::of(dest, wanted)?;
     replacement.file().write_all(content).map_err(|error| cannot_write(dest, &error))?;
     replacement.commit()
@@ -243,7 +243,7 @@ pub fn backup(path: &str) -> Result<Option<String>, Failure> {
     io::copy(&mut from, &mut to).map_err(failed)?;
     // Only root can keep the owner. For other users, the copy belongs to them.
     change_owner(&copy, Some(metadata.uid()), Some(metadata.gid())).ok();
-    label::keep(Path::new(path), Path::new(&copy));
+    label::copy_label(Path::new(path), Path::new(&copy));
     to.set_permissions(std::fs::Permissions::from_mode(metadata.mode() & 0o7777)).map_err(failed)?;
     let time = |whole: i64, nanos: i64| Some(clock::seconds(whole, nanos));
     super::set_times(
@@ -310,11 +310,11 @@ mod tests {
     fn file_appears_complete_with_its_attributes() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("key.pem").to_string_lossy().into_owned();
-        let wanted = Wanted { mode: Some(Value::from("0640")), ..Wanted::default() };
+        let wanted = WantedAttributes { mode: Some(Value::from("0640")), ..WantedAttributes::default() };
         write(&path, b"secret", &wanted).unwrap();
         let metadata = std::fs::metadata(&path).unwrap();
         assert_eq!(metadata.mode() & 0o7777, 0o640);
-        write(&path, b"other", &Wanted::default()).unwrap();
+        write(&path, b"other", &WantedAttributes::default()).unwrap();
         let metadata = std::fs::metadata(&path).unwrap();
         assert_eq!(
             (metadata.mode() & 0o7777, std::fs::read(&path).unwrap().as_slice()),
@@ -327,7 +327,7 @@ mod tests {
     fn abandoned_file_is_removed() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("x").to_string_lossy().into_owned();
-        let replacement = Replacement::of(&path, &Wanted::default()).unwrap();
+        let replacement = Replacement::of(&path, &WantedAttributes::default()).unwrap();
         let bits = std::fs::metadata(replacement.temporary()).unwrap().mode() & 0o7777;
         assert_eq!(bits, 0o600);
         drop(replacement);
@@ -339,7 +339,12 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("f").to_string_lossy().into_owned();
         assert_eq!(backup(&path).unwrap(), None);
-        write(&path, b"1", &Wanted { mode: Some(Value::from("0600")), ..Wanted::default() }).unwrap();
+        write(
+            &path,
+            b"1",
+            &WantedAttributes { mode: Some(Value::from("0600")), ..WantedAttributes::default() },
+        )
+        .unwrap();
         let copy = backup(&path).unwrap().unwrap();
         assert!(copy.starts_with(&format!("{path}.{}.", std::process::id())) && copy.ends_with('~'));
         assert_eq!(std::fs::metadata(&copy).unwrap().mode() & 0o7777, 0o600);
@@ -352,7 +357,7 @@ mod tests {
         let copies: Vec<String> = ["1", "2", "3"]
             .iter()
             .map(|text| {
-                write(&path, text.as_bytes(), &Wanted::default()).unwrap();
+                write(&path, text.as_bytes(), &WantedAttributes::default()).unwrap();
                 backup(&path).unwrap().unwrap()
             })
             .collect();

@@ -1,22 +1,22 @@
 //! Reading a response: status and headers at once, the body on demand.
 
-use super::stream::Stream;
-use super::{Request, Response, Trouble, Url};
+use super::stream::HttpStream;
+use super::{HttpError, HttpRequest, HttpResponse, Url};
 use std::io::{self, BufRead as _, BufReader, Read};
 
 const MAX_HEADERS: u64 = 256 * 1024;
 
 /// The body of a response.
-pub struct Body(Box<dyn Read>);
+pub struct ResponseBody(Box<dyn Read>);
 
-impl Body {
+impl ResponseBody {
     /// A body that is read from `reader`.
-    pub fn of(reader: impl Read + 'static) -> Body {
-        Body(Box::new(reader))
+    pub fn of(reader: impl Read + 'static) -> ResponseBody {
+        ResponseBody(Box::new(reader))
     }
 }
 
-impl Read for Body {
+impl Read for ResponseBody {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         self.0.read(buffer)
     }
@@ -30,7 +30,7 @@ enum Framing {
 }
 
 struct Framed {
-    reader: BufReader<Stream>,
+    reader: BufReader<HttpStream>,
     framing: Framing,
 }
 
@@ -100,7 +100,11 @@ impl Read for Framed {
 }
 
 /// Reads the status and headers of a response. The body is read on demand.
-pub(super) fn read_response(stream: Stream, request: &Request, url: Url) -> Result<Response, Trouble> {
+pub(super) fn read_response(
+    stream: HttpStream,
+    request: &HttpRequest,
+    url: Url,
+) -> Result<HttpResponse, HttpError> {
     let mut reader = BufReader::new(stream);
     let (status, reason, headers) = loop {
         let (status, reason, headers) = read_head(&mut reader, request)?;
@@ -129,21 +133,21 @@ pub(super) fn read_response(stream: Stream, request: &Request, url: Url) -> Resu
     let packed = header("content-encoding").map(str::to_lowercase).filter(|_| request.decompress && !none);
     let framed = Framed { reader, framing };
     let body = match packed.as_deref() {
-        Some("gzip" | "x-gzip") => Body::of(flate2::read::MultiGzDecoder::new(framed)),
-        _ => Body::of(framed),
+        Some("gzip" | "x-gzip") => ResponseBody::of(flate2::read::MultiGzDecoder::new(framed)),
+        _ => ResponseBody::of(framed),
     };
-    Ok(Response { status, reason, headers, url, endless: false, body })
+    Ok(HttpResponse { status, reason, headers, url, endless: false, body })
 }
 
 type Head = (u16, String, Vec<(String, String)>);
 
-fn read_head(reader: &mut BufReader<Stream>, request: &Request) -> Result<Head, Trouble> {
+fn read_head(reader: &mut BufReader<HttpStream>, request: &HttpRequest) -> Result<Head, HttpError> {
     let mut limited = reader.take(MAX_HEADERS);
-    let mut line = |what: &'static str| -> Result<String, Trouble> {
+    let mut line = |what: &'static str| -> Result<String, HttpError> {
         let mut bytes = Vec::new();
-        limited.read_until(b'\n', &mut bytes).map_err(|error| Trouble::broken(&error, &request.cancel))?;
+        limited.read_until(b'\n', &mut bytes).map_err(|error| HttpError::broken(&error, &request.cancel))?;
         if !bytes.ends_with(b"\n") {
-            return Err(Trouble::Nonsense(what.into()));
+            return Err(HttpError::Nonsense(what.into()));
         }
         while matches!(bytes.last(), Some(b'\n' | b'\r')) {
             bytes.pop();
@@ -156,7 +160,7 @@ fn read_head(reader: &mut BufReader<Stream>, request: &Request) -> Result<Head, 
     let mut words = first.splitn(3, ' ');
     let version = words.next().unwrap_or("");
     let status = words.next().and_then(|code| code.parse().ok()).filter(|_| version.starts_with("HTTP/"));
-    let Some(status) = status else { return Err(Trouble::Nonsense(first)) };
+    let Some(status) = status else { return Err(HttpError::Nonsense(first)) };
     let reason = words.next().unwrap_or("").trim().to_owned();
     let mut headers: Vec<(String, String)> = Vec::new();
     loop {

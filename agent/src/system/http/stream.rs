@@ -1,7 +1,7 @@
 //! A connection over TCP or a Unix socket, optionally with TLS, that fails after a time without progress.
 
 use super::proxy::Proxy;
-use super::{Request, Tls, Trouble, Url};
+use super::{HttpError, HttpRequest, TlsOptions, Url};
 use crate::system::process::{Cancel, errno};
 use crate::system::resolve;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -81,7 +81,7 @@ impl Write for Socket {
 }
 
 /// A connection to a server.
-pub enum Stream {
+pub enum HttpStream {
     /// Without TLS.
     Plain(Socket),
     /// With TLS.
@@ -89,12 +89,12 @@ pub enum Stream {
     Tls(Box<super::tls::TlsStream>),
 }
 
-impl Read for Stream {
+impl Read for HttpStream {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         match self {
-            Stream::Plain(socket) => socket.read(buffer),
+            HttpStream::Plain(socket) => socket.read(buffer),
             #[cfg(feature = "https")]
-            Stream::Tls(stream) => match stream.read(buffer) {
+            HttpStream::Tls(stream) => match stream.read(buffer) {
                 // Many servers close without a `close_notify`; the length of the body shows whether all of it arrived.
                 Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(0),
                 result => result,
@@ -103,71 +103,75 @@ impl Read for Stream {
     }
 }
 
-impl Write for Stream {
+impl Write for HttpStream {
     fn write(&mut self, buffer: &[u8]) -> io::Result<usize> {
         match self {
-            Stream::Plain(socket) => socket.write(buffer),
+            HttpStream::Plain(socket) => socket.write(buffer),
             #[cfg(feature = "https")]
-            Stream::Tls(stream) => stream.write(buffer),
+            HttpStream::Tls(stream) => stream.write(buffer),
         }
     }
 
     fn flush(&mut self) -> io::Result<()> {
         match self {
-            Stream::Plain(socket) => socket.flush(),
+            HttpStream::Plain(socket) => socket.flush(),
             #[cfg(feature = "https")]
-            Stream::Tls(stream) => stream.flush(),
+            HttpStream::Tls(stream) => stream.flush(),
         }
     }
 }
 
-impl Stream {
+impl HttpStream {
     /// Connects over TCP, for other protocols than HTTP. The connection fails after `timeout` without progress.
-    pub fn tcp(host: &str, port: u16, timeout: Duration, cancel: &Cancel) -> io::Result<Stream> {
+    pub fn tcp(host: &str, port: u16, timeout: Duration, cancel: &Cancel) -> io::Result<HttpStream> {
         let stream = resolve::connect(host, port, timeout)?;
         stream.set_nodelay(true).ok(); // an error affects only speed
-        Ok(Stream::Plain(Socket { wire: Wire::Tcp(stream), timeout, cancel: cancel.clone() }))
+        Ok(HttpStream::Plain(Socket { wire: Wire::Tcp(stream), timeout, cancel: cancel.clone() }))
     }
 
     /// Connects to a Unix socket, for other protocols than HTTP. The connection fails after `timeout` without progress.
-    pub fn unix(path: &str, timeout: Duration, cancel: &Cancel) -> io::Result<Stream> {
+    pub fn unix(path: &str, timeout: Duration, cancel: &Cancel) -> io::Result<HttpStream> {
         let stream = UnixStream::connect(path)?;
-        Ok(Stream::Plain(Socket { wire: Wire::Unix(stream), timeout, cancel: cancel.clone() }))
+        Ok(HttpStream::Plain(Socket { wire: Wire::Unix(stream), timeout, cancel: cancel.clone() }))
     }
 
     /// Starts TLS on this connection.
-    pub fn secure(self, tls: &Tls, host: &str, cancel: &Cancel) -> Result<Stream, Trouble> {
+    pub fn secure(self, tls: &TlsOptions, host: &str, cancel: &Cancel) -> Result<HttpStream, HttpError> {
         match self {
-            Stream::Plain(socket) => secure(socket, tls, host, cancel),
+            HttpStream::Plain(socket) => secure(socket, tls, host, cancel),
             #[cfg(feature = "https")]
-            Stream::Tls(_) => Ok(self),
+            HttpStream::Tls(_) => Ok(self),
         }
     }
 
     /// Sets the maximum time without progress.
     pub fn set_timeout(&mut self, time: Duration) {
         match self {
-            Stream::Plain(socket) => socket.timeout = time,
+            HttpStream::Plain(socket) => socket.timeout = time,
             #[cfg(feature = "https")]
-            Stream::Tls(stream) => stream.sock.timeout = time,
+            HttpStream::Tls(stream) => stream.sock.timeout = time,
         }
     }
 
     /// Connects to the server of a request, through a proxy if there is one.
-    pub(super) fn open(request: &Request, url: &Url, proxy: Option<&Proxy>) -> Result<Stream, Trouble> {
+    pub(super) fn open(
+        request: &HttpRequest,
+        url: &Url,
+        proxy: Option<&Proxy>,
+    ) -> Result<HttpStream, HttpError> {
         if !matches!(url.scheme.as_str(), "http" | "https") {
-            return Err(Trouble::Connect(format!("unknown url type: {}", url.scheme)));
+            return Err(HttpError::Connect(format!("unknown url type: {}", url.scheme)));
         }
         let wire = match (&request.unix_socket, proxy) {
             (Some(path), _) => Wire::Unix(UnixStream::connect(path).map_err(|error| {
-                Trouble::Connect(format!("Invalid Socket File ({path}): {}", errno(&error)))
+                HttpError::Connect(format!("Invalid Socket File ({path}): {}", errno(&error)))
             })?),
             (None, Some(proxy)) => Wire::Tcp(connect(&proxy.host, proxy.port, request.timeout)?),
             (None, None) => Wire::Tcp(connect(&url.host, url.port, request.timeout)?),
         };
         let mut socket = Socket { wire, timeout: request.timeout, cancel: request.cancel.clone() };
         if url.scheme == "http" {
-            return Ok(Stream::Plain(socket));
+            return Ok(HttpStream::Plain(socket));
         }
         if let Some(proxy) = proxy.filter(|_| request.unix_socket.is_none()) {
             tunnel(&mut socket, url, proxy)?;
@@ -176,9 +180,9 @@ impl Stream {
     }
 }
 
-fn connect(host: &str, port: u16, timeout: Duration) -> Result<TcpStream, Trouble> {
+fn connect(host: &str, port: u16, timeout: Duration) -> Result<TcpStream, HttpError> {
     let stream = resolve::connect(host, port, timeout).map_err(|error| {
-        Trouble::Connect(match error.kind() {
+        HttpError::Connect(match error.kind() {
             io::ErrorKind::NotFound => "[Errno -2] Name or service not known".into(),
             io::ErrorKind::TimedOut => "timed out".into(),
             _ => errno(&error),
@@ -189,14 +193,14 @@ fn connect(host: &str, port: u16, timeout: Duration) -> Result<TcpStream, Troubl
 }
 
 /// Requests a tunnel to the URL's host from a proxy.
-fn tunnel(socket: &mut Socket, url: &Url, proxy: &Proxy) -> Result<(), Trouble> {
+fn tunnel(socket: &mut Socket, url: &Url, proxy: &Proxy) -> Result<(), HttpError> {
     let target = format!("{}:{}", url.host, url.port);
     let mut head = format!("CONNECT {target} HTTP/1.1\r\nHost: {target}\r\n");
     if let Some(authorization) = &proxy.authorization {
         head += &format!("Proxy-Authorization: {authorization}\r\n");
     }
     head += "\r\n";
-    let failed = |what: String| Trouble::Connect(format!("Tunnel connection failed: {what}"));
+    let failed = |what: String| HttpError::Connect(format!("Tunnel connection failed: {what}"));
     socket.write_all(head.as_bytes()).map_err(|error| failed(error.to_string()))?;
     let mut answer = Vec::new();
     let mut byte = [0];
@@ -217,11 +221,11 @@ fn tunnel(socket: &mut Socket, url: &Url, proxy: &Proxy) -> Result<(), Trouble> 
 }
 
 #[cfg(feature = "https")]
-fn secure(socket: Socket, tls: &Tls, host: &str, cancel: &Cancel) -> Result<Stream, Trouble> {
-    Ok(Stream::Tls(Box::new(super::tls::handshake(socket, tls, host, cancel)?)))
+fn secure(socket: Socket, tls: &TlsOptions, host: &str, cancel: &Cancel) -> Result<HttpStream, HttpError> {
+    Ok(HttpStream::Tls(Box::new(super::tls::handshake(socket, tls, host, cancel)?)))
 }
 
 #[cfg(not(feature = "https"))]
-fn secure(_: Socket, _: &Tls, _: &str, _: &Cancel) -> Result<Stream, Trouble> {
-    Err(Trouble::Connect("this build does not support TLS".into()))
+fn secure(_: Socket, _: &TlsOptions, _: &str, _: &Cancel) -> Result<HttpStream, HttpError> {
+    Err(HttpError::Connect("this build does not support TLS".into()))
 }

@@ -1,12 +1,12 @@
 //! TLS: trusted certificates, the client's certificate, and errors with OpenSSL's messages.
 
 use super::stream::Socket;
-use super::{Tls, Trouble};
+use super::{HttpError, TlsOptions};
 use crate::system::process::Cancel;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, ring};
-use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::pem::{self, PemObject as _};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{
@@ -30,21 +30,21 @@ const SYSTEM_ROOTS: &[&str] = &[
 /// Performs the handshake and checks the server's certificate.
 pub(super) fn handshake(
     mut socket: Socket,
-    tls: &Tls,
+    tls: &TlsOptions,
     host: &str,
     cancel: &Cancel,
-) -> Result<TlsStream, Trouble> {
-    let config = config(tls).map_err(Trouble::Connect)?;
+) -> Result<TlsStream, HttpError> {
+    let config = config(tls).map_err(|error| HttpError::Connect(error.to_string()))?;
     let name = ServerName::try_from(host.to_owned())
-        .map_err(|_| Trouble::Connect(format!("{host} is not a valid host name")))?;
-    let mut connection =
-        ClientConnection::new(Arc::new(config), name).map_err(|error| Trouble::Connect(error.to_string()))?;
+        .map_err(|_| HttpError::Connect(format!("{host} is not a valid host name")))?;
+    let mut connection = ClientConnection::new(Arc::new(config), name)
+        .map_err(|error| HttpError::Connect(error.to_string()))?;
     while connection.is_handshaking() {
         connection.complete_io(&mut socket).map_err(|error| {
             if cancel.is_cancelled() {
-                Trouble::Cancelled
+                HttpError::Cancelled
             } else {
-                Trouble::Connect(openssl_message(&error, host))
+                HttpError::Connect(openssl_message(&error, host))
             }
         })?;
     }
@@ -78,7 +78,30 @@ fn openssl_message(error: &io::Error, host: &str) -> String {
     }
 }
 
-fn config(tls: &Tls) -> Result<ClientConfig, String> {
+/// Why the task's settings give no TLS configuration.
+#[derive(Debug, thiserror::Error)]
+enum ConfigError {
+    #[error("could not read certificates from {0}: {1}")]
+    Certificates(String, pem::Error),
+    #[error("could not read certificates from {0}: the file has none")]
+    EmptyFile(String),
+    #[error("could not read {0}: {1}")]
+    Directory(String, io::Error),
+    #[error("there are no certificates in {0}")]
+    EmptyDirectory(String),
+    #[error("this host has no CA certificates; install the package `ca-certificates`")]
+    NoSystemRoots,
+    #[error("could not read a private key from {0}: {1}")]
+    KeyFile(String, pem::Error),
+    #[error("{0}: {1}")]
+    Key(String, Error),
+    #[error(transparent)]
+    Versions(#[from] Error),
+    #[error(transparent)]
+    Verifier(#[from] rustls::client::VerifierBuilderError),
+}
+
+fn config(tls: &TlsOptions) -> Result<ClientConfig, ConfigError> {
     let provider = Arc::new(ring::default_provider());
     let verifier: Arc<dyn ServerCertVerifier> = if tls.insecure {
         Arc::new(AcceptAll(provider.signature_verification_algorithms))
@@ -86,8 +109,7 @@ fn config(tls: &Tls) -> Result<ClientConfig, String> {
         server_verifier(tls, &provider)?
     };
     let builder = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .map_err(|error| error.to_string())?
+        .with_safe_default_protocol_versions()?
         .dangerous()
         .with_custom_certificate_verifier(verifier);
     let Some(file) = &tls.client_cert else { return Ok(builder.with_no_client_auth()) };
@@ -95,25 +117,24 @@ fn config(tls: &Tls) -> Result<ClientConfig, String> {
     let key_file = tls.client_key.as_ref().unwrap_or(file);
     let chain = certificates(file)?;
     let key = PrivateKeyDer::from_pem_file(key_file)
-        .map_err(|error| format!("could not read a private key from {key_file}: {error}"))?;
-    let key = keys.load_private_key(key).map_err(|error| format!("{key_file}: {error}"))?;
+        .map_err(|error| ConfigError::KeyFile(key_file.clone(), error))?;
+    let key = keys.load_private_key(key).map_err(|error| ConfigError::Key(key_file.clone(), error))?;
     // Whether the client's certificate is valid is for the server to decide, so X.509 version 1 is accepted, too.
     let own = rustls::sign::SingleCertAndKey::from(rustls::sign::CertifiedKey::new(chain, key));
     Ok(builder.with_client_cert_resolver(Arc::new(own)))
 }
 
-fn certificates(file: &str) -> Result<Vec<CertificateDer<'static>>, String> {
-    let bad = |error: &dyn std::fmt::Display| format!("could not read certificates from {file}: {error}");
-    let found: Result<Vec<_>, _> =
-        CertificateDer::pem_file_iter(file).map_err(|error| bad(&error))?.collect();
-    match found {
-        Ok(found) if found.is_empty() => Err(bad(&"the file has none")),
-        Ok(found) => Ok(found),
-        Err(error) => Err(bad(&error)),
-    }
+fn certificates(file: &str) -> Result<Vec<CertificateDer<'static>>, ConfigError> {
+    let found: Vec<_> = CertificateDer::pem_file_iter(file)
+        .and_then(Iterator::collect)
+        .map_err(|error| ConfigError::Certificates(file.to_owned(), error))?;
+    if found.is_empty() { Err(ConfigError::EmptyFile(file.to_owned())) } else { Ok(found) }
 }
 
-fn server_verifier(tls: &Tls, provider: &Arc<CryptoProvider>) -> Result<Arc<dyn ServerCertVerifier>, String> {
+fn server_verifier(
+    tls: &TlsOptions,
+    provider: &Arc<CryptoProvider>,
+) -> Result<Arc<dyn ServerCertVerifier>, ConfigError> {
     let trusted = match &tls.ca_path {
         Some(path) if std::path::Path::new(path).is_dir() => read_directory(path)?,
         Some(path) => certificates(path)?,
@@ -122,32 +143,26 @@ fn server_verifier(tls: &Tls, provider: &Arc<CryptoProvider>) -> Result<Arc<dyn 
             let system = SYSTEM_ROOTS.iter().find(|path| std::path::Path::new(path).exists());
             match own.as_deref().or(system.copied()) {
                 Some(path) => certificates(path)?,
-                None => {
-                    return Err(
-                        "this host has no CA certificates; install the package `ca-certificates`".into()
-                    );
-                }
+                None => return Err(ConfigError::NoSystemRoots),
             }
         }
     };
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(trusted.iter().cloned());
     let algorithms = provider.signature_verification_algorithms;
-    let inner = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider.clone())
-        .build()
-        .map_err(|error| error.to_string())?;
+    let inner = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider.clone()).build()?;
     Ok(Arc::new(TrustingVerifier { inner, trusted, algorithms, any_name: tls.any_name }))
 }
 
 /// Reads all certificates from the files in a directory.
-fn read_directory(path: &str) -> Result<Vec<CertificateDer<'static>>, String> {
-    let entries = std::fs::read_dir(path).map_err(|error| format!("could not read {path}: {error}"))?;
+fn read_directory(path: &str) -> Result<Vec<CertificateDer<'static>>, ConfigError> {
+    let entries = std::fs::read_dir(path).map_err(|error| ConfigError::Directory(path.to_owned(), error))?;
     let found: Vec<_> = entries
         .flatten()
         .filter_map(|entry| certificates(&entry.path().to_string_lossy()).ok())
         .flatten()
         .collect();
-    if found.is_empty() { Err(format!("there are no certificates in {path}")) } else { Ok(found) }
+    if found.is_empty() { Err(ConfigError::EmptyDirectory(path.to_owned())) } else { Ok(found) }
 }
 
 /// Checks certificates by the usual rules and one of OpenSSL's: a certificate that is itself trusted needs no issuer.

@@ -1,7 +1,7 @@
 //! The authentication plugins of MySQL and MariaDB.
 
 use crate::system::pki::key::{PublicKey, PublicKind, encrypt_oaep};
-use crate::system::pki::{der::Reader, pem};
+use crate::system::pki::{der::DerReader, pem};
 use sha1::{Digest as _, Sha1};
 use sha2::Sha256;
 
@@ -34,7 +34,7 @@ pub(super) fn scramble(plugin: &str, password: &str, salt: &[u8], private: bool)
 /// The password, encrypted with the server's public key.
 pub(super) fn encrypted(password: &str, salt: &[u8], pem: &[u8]) -> Option<Vec<u8>> {
     let block = pem::parse(pem).ok()?.into_iter().next()?;
-    let key = PublicKey::read(&mut Reader::new(&block.data)).ok()?;
+    let key = PublicKey::read(&mut DerReader::new(&block.data)).ok()?;
     let PublicKind::Rsa { n, e } = &key.kind else { return None };
     let text = password.bytes().chain([0]);
     let mixed: Vec<u8> = text.zip(salt.iter().cycle()).map(|(left, right)| left ^ right).collect();

@@ -1,10 +1,10 @@
 //! The server and the user: from the task's parameters, otherwise from the option file of MySQL's clients.
 
-use super::{Server, Trouble};
+use super::{MysqlConnection, MysqlError};
 use crate::args::Args;
 use crate::module::{Ctx, Failure};
 use crate::spec::{Param, joined};
-use crate::system::http::{Stream, Tls};
+use crate::system::http::{HttpStream, TlsOptions};
 use quorate_value::{Value, str_of};
 use std::collections::HashMap;
 use std::time::Duration;
@@ -36,7 +36,7 @@ pub const fn with_login<const OWN: usize, const ALL: usize>(own: [Param; OWN]) -
 }
 
 /// A server, and the user as whom to connect.
-pub struct Login {
+pub struct MysqlLogin {
     /// User name.
     pub user: String,
     /// Password.
@@ -50,15 +50,15 @@ pub struct Login {
     /// Default database.
     pub database: Option<String>,
     /// TLS settings, if the task uses TLS.
-    pub tls: Option<Tls>,
+    pub tls: Option<TlsOptions>,
     /// The option file that was read.
     pub file: Option<String>,
     timeout: Duration,
 }
 
-impl Login {
+impl MysqlLogin {
     /// Reads the login from the task's parameters and the option file.
-    pub fn of(args: &Args, database: Option<&str>) -> Result<Login, Failure> {
+    pub fn of(args: &Args, database: Option<&str>) -> Result<MysqlLogin, Failure> {
         let file = args.nonempty("config_file").filter(|path| std::path::Path::new(path).exists());
         let known = match file {
             Some(path) => client_section(&std::fs::read_to_string(path).map_err(|error| {
@@ -75,16 +75,17 @@ impl Login {
         let (ca, cert, key) =
             (pick("ca_cert", "ssl-ca"), pick("client_cert", "ssl-cert"), pick("client_key", "ssl-key"));
         let checked = args.flag("check_hostname");
-        let tls = (ca.is_some() || cert.is_some() || key.is_some() || checked == Some(true)).then(|| Tls {
-            // Without a CA, the certificate is not checked, as in the original modules.
-            insecure: ca.is_none(),
-            any_name: checked == Some(false),
-            ca_path: ca,
-            client_cert: cert,
-            client_key: key,
-        });
+        let tls =
+            (ca.is_some() || cert.is_some() || key.is_some() || checked == Some(true)).then(|| TlsOptions {
+                // Without a CA, the certificate is not checked, as in the original modules.
+                insecure: ca.is_none(),
+                any_name: checked == Some(false),
+                ca_path: ca,
+                client_cert: cert,
+                client_key: key,
+            });
         let port = args.int("login_port").unwrap_or(3306);
-        Ok(Login {
+        Ok(MysqlLogin {
             user: pick("login_user", "user").unwrap_or_else(|| "root".into()),
             password: pick("login_password", "password").unwrap_or_default(),
             host: args.nonempty("login_host").unwrap_or("localhost").to_owned(),
@@ -99,18 +100,18 @@ impl Login {
     }
 
     /// Connects and sets `session_vars`. With `check_implicit_admin`, tries `root` without a password first.
-    pub fn server(mut self, args: &Args, ctx: &Ctx) -> Result<Server, Failure> {
+    pub fn server(mut self, args: &Args, ctx: &Ctx) -> Result<MysqlConnection, Failure> {
         let admin = args.flag("check_implicit_admin") == Some(true);
         let implicit = admin.then(|| {
             let (user, password) =
                 (std::mem::replace(&mut self.user, "root".into()), std::mem::take(&mut self.password));
-            let server = Server::connect(&self, ctx).ok();
+            let server = MysqlConnection::connect(&self, ctx).ok();
             (self.user, self.password) = (user, password);
             server
         });
         let mut server = match implicit.flatten() {
             Some(server) => server,
-            None => Server::connect(&self, ctx).map_err(|trouble| {
+            None => MysqlConnection::connect(&self, ctx).map_err(|trouble| {
                 let file = args.text("config_file");
                 Failure::new(format!(
                     "unable to connect to database, check login_user and login_password are correct or {file} has the credentials. Exception message: {trouble}"
@@ -130,17 +131,17 @@ impl Login {
         Ok(server)
     }
 
-    pub(super) fn open(&self, ctx: &Ctx) -> Result<(Stream, bool), Trouble> {
+    pub(super) fn open(&self, ctx: &Ctx) -> Result<(HttpStream, bool), MysqlError> {
         let stream = match &self.socket {
-            Some(path) => Stream::unix(path, self.timeout, &ctx.cancel),
-            None => Stream::tcp(&self.host, self.port, self.timeout, &ctx.cancel),
+            Some(path) => HttpStream::unix(path, self.timeout, &ctx.cancel),
+            None => HttpStream::tcp(&self.host, self.port, self.timeout, &ctx.cancel),
         };
         let stream = stream.map_err(|error| self.unreachable(&crate::system::process::errno(&error)))?;
         Ok((stream, self.socket.is_some()))
     }
 
-    pub(super) fn unreachable(&self, why: &str) -> Trouble {
-        Trouble::new(2003, format!("Can't connect to MySQL server on '{}' ({why})", self.host))
+    pub(super) fn unreachable(&self, why: &str) -> MysqlError {
+        MysqlError::new(2003, format!("Can't connect to MySQL server on '{}' ({why})", self.host))
     }
 }
 

@@ -1,21 +1,21 @@
 //! The content of packets: numbers, strings, columns and their types.
 
-use super::Trouble;
+use super::MysqlError;
 use quorate_value::{Value, raw};
 
-pub(super) fn malformed() -> Trouble {
-    Trouble::new(2027, "Malformed packet")
+pub(super) fn malformed() -> MysqlError {
+    MysqlError::new(2027, "Malformed packet")
 }
 
 /// The unread rest of a packet.
-pub(super) struct Bytes<'a>(&'a [u8]);
+pub(super) struct PacketReader<'a>(&'a [u8]);
 
-impl<'a> Bytes<'a> {
+impl<'a> PacketReader<'a> {
     pub(super) fn new(bytes: &'a [u8]) -> Self {
-        Bytes(bytes)
+        PacketReader(bytes)
     }
 
-    pub(super) fn take(&mut self, count: usize) -> Result<&'a [u8], Trouble> {
+    pub(super) fn take(&mut self, count: usize) -> Result<&'a [u8], MysqlError> {
         let (now, later) = self.0.split_at_checked(count).ok_or_else(malformed)?;
         self.0 = later;
         Ok(now)
@@ -25,16 +25,16 @@ impl<'a> Bytes<'a> {
         std::mem::take(&mut self.0)
     }
 
-    pub(super) fn byte(&mut self) -> Result<u8, Trouble> {
+    pub(super) fn byte(&mut self) -> Result<u8, MysqlError> {
         Ok(self.take(1)?[0])
     }
 
-    pub(super) fn short(&mut self) -> Result<u16, Trouble> {
+    pub(super) fn short(&mut self) -> Result<u16, MysqlError> {
         let bytes = self.take(2)?;
         Ok(u16::from_le_bytes([bytes[0], bytes[1]]))
     }
 
-    pub(super) fn until_zero(&mut self) -> Result<String, Trouble> {
+    pub(super) fn until_zero(&mut self) -> Result<String, MysqlError> {
         let end = self.0.iter().position(|byte| *byte == 0).ok_or_else(malformed)?;
         let text = String::from_utf8_lossy(self.take(end)?).into_owned();
         self.take(1)?;
@@ -42,7 +42,7 @@ impl<'a> Bytes<'a> {
     }
 
     /// A length-encoded integer.
-    pub(super) fn number(&mut self) -> Result<u64, Trouble> {
+    pub(super) fn number(&mut self) -> Result<u64, MysqlError> {
         let size = match self.byte()? {
             small @ ..=0xfa => return Ok(u64::from(small)),
             0xfc => 2,
@@ -53,13 +53,13 @@ impl<'a> Bytes<'a> {
         Ok(self.take(size)?.iter().rev().fold(0, |all, byte| all << 8 | u64::from(*byte)))
     }
 
-    fn text(&mut self) -> Result<&'a [u8], Trouble> {
+    fn text(&mut self) -> Result<&'a [u8], MysqlError> {
         let size = usize::try_from(self.number()?).map_err(|_| malformed())?;
         self.take(size)
     }
 
     /// A field of a row; `None` for NULL.
-    pub(super) fn field(&mut self) -> Result<Option<Vec<u8>>, Trouble> {
+    pub(super) fn field(&mut self) -> Result<Option<Vec<u8>>, MysqlError> {
         if self.0.first() == Some(&0xfb) {
             self.take(1)?;
             return Ok(None);
@@ -76,8 +76,8 @@ pub(super) struct Column {
 }
 
 impl Column {
-    pub(super) fn read(packet: &[u8]) -> Result<Column, Trouble> {
-        let mut packet = Bytes::new(packet);
+    pub(super) fn read(packet: &[u8]) -> Result<Column, MysqlError> {
+        let mut packet = PacketReader::new(packet);
         for _ in ["catalog", "schema", "table", "table before renaming"] {
             packet.text()?;
         }

@@ -1,10 +1,10 @@
 //! Certificates and certificate signing requests: reads, checks and creates them.
 
-use super::der::{self, Malformed, Reader};
+use super::der::{self, DerError, DerReader};
 use super::ext::{self, Extension};
 use super::key::{Digest, PrivateKey, PublicKey};
-use super::name::Name;
-use super::{Trouble, pem, random, times};
+use super::name::X509Name;
+use super::{PkiError, pem, random, times};
 
 const EXTENSION_REQUEST: &str = "1.2.840.113549.1.9.14";
 const MICROSOFT_REQUEST: &str = "1.3.6.1.4.1.311.2.1.14";
@@ -24,8 +24,8 @@ pub struct Signed {
 
 impl Signed {
     /// Parses a signed structure.
-    pub fn read(data: &[u8]) -> Result<Signed, Malformed> {
-        let mut outer = Reader::new(data);
+    pub fn read(data: &[u8]) -> Result<Signed, DerError> {
+        let mut outer = DerReader::new(data);
         let whole = outer.expect(der::SEQUENCE)?;
         outer.end()?;
         let mut parts = whole.inside();
@@ -37,18 +37,18 @@ impl Signed {
     }
 
     /// The object identifier of the signature algorithm.
-    pub fn algorithm_oid(&self) -> Result<String, Malformed> {
+    pub fn algorithm_oid(&self) -> Result<String, DerError> {
         der::one(&self.algorithm, der::SEQUENCE)?.inside().oid()
     }
 
     /// Whether the signature was made with the private key that belongs to this public key.
-    pub fn is_signed_by(&self, key: &PublicKey) -> Result<bool, Trouble> {
+    pub fn is_signed_by(&self, key: &PublicKey) -> Result<bool, PkiError> {
         key.verify(&self.algorithm, &self.body, &self.signature)
     }
 }
 
 /// Reads PEM with one of these labels, or DER, and returns the DER. `what` is the type of file in error messages.
-pub fn decode(content: &[u8], labels: &[&str], what: &str) -> Result<Vec<u8>, Trouble> {
+pub fn decode(content: &[u8], labels: &[&str], what: &str) -> Result<Vec<u8>, PkiError> {
     if !pem::is_pem(content) && content.first() == Some(&der::SEQUENCE) {
         return Ok(content.to_vec());
     }
@@ -59,7 +59,7 @@ pub fn decode(content: &[u8], labels: &[&str], what: &str) -> Result<Vec<u8>, Tr
         .map(|block| block.data)
         .ok_or_else(|| {
             let label = labels[0];
-            Trouble(format!(
+            PkiError(format!(
                 "Valid PEM but no BEGIN {label}/END {label} delimiters. Are you sure this is a {what}?"
             ))
         })
@@ -67,29 +67,29 @@ pub fn decode(content: &[u8], labels: &[&str], what: &str) -> Result<Vec<u8>, Tr
 
 /// A certificate signing request.
 #[derive(Debug, Clone)]
-pub struct Request {
+pub struct SigningRequest {
     /// The signed structure.
     pub signed: Signed,
     /// Subject.
-    pub subject: Name,
+    pub subject: X509Name,
     /// Public key.
     pub public: PublicKey,
     /// Extensions that the certificate should have.
     pub extensions: Vec<Extension>,
 }
 
-impl Request {
+impl SigningRequest {
     /// Reads a request from PEM or DER.
-    pub fn load(content: &[u8]) -> Result<Request, Trouble> {
+    pub fn load(content: &[u8]) -> Result<SigningRequest, PkiError> {
         let labels = ["CERTIFICATE REQUEST", "NEW CERTIFICATE REQUEST"];
-        Ok(Request::read(&decode(content, &labels, "CSR")?)?)
+        Ok(SigningRequest::read(&decode(content, &labels, "CSR")?)?)
     }
 
-    fn read(data: &[u8]) -> Result<Request, Malformed> {
+    fn read(data: &[u8]) -> Result<SigningRequest, DerError> {
         let signed = Signed::read(data)?;
         let mut info = der::one(&signed.body, der::SEQUENCE)?.inside();
         info.small()?;
-        let subject = Name::read(&mut info)?;
+        let subject = X509Name::read(&mut info)?;
         let public = PublicKey::read(&mut info)?;
         let mut extensions = Vec::new();
         if let Some(attributes) = info.optional(der::explicit(0))? {
@@ -102,16 +102,16 @@ impl Request {
                 }
             }
         }
-        Ok(Request { signed, subject, public, extensions })
+        Ok(SigningRequest { signed, subject, public, extensions })
     }
 
     /// Creates a request.
     pub fn make(
-        subject: &Name,
+        subject: &X509Name,
         extensions: &[Extension],
         key: &PrivateKey,
         digest: Digest,
-    ) -> Result<Request, Trouble> {
+    ) -> Result<SigningRequest, PkiError> {
         let attributes = if extensions.is_empty() {
             Vec::new()
         } else {
@@ -123,7 +123,7 @@ impl Request {
             key.public()?.der,
             der::tlv(der::explicit(0), &attributes),
         ]);
-        Ok(Request::read(&sign(info, key, digest)?)?)
+        Ok(SigningRequest::read(&sign(info, key, digest)?)?)
     }
 
     /// The request as PEM.
@@ -138,7 +138,7 @@ impl Request {
 }
 
 /// Signs `body`, and returns the signed structure.
-pub fn sign(body: Vec<u8>, key: &PrivateKey, digest: Digest) -> Result<Vec<u8>, Trouble> {
+pub fn sign(body: Vec<u8>, key: &PrivateKey, digest: Digest) -> Result<Vec<u8>, PkiError> {
     let (algorithm, signature) = key.sign(digest, &body)?;
     Ok(der::sequence(&[body, algorithm, der::bits(&signature)]))
 }
@@ -153,13 +153,13 @@ pub struct Certificate {
     /// Serial number: the bytes of the INTEGER, which has a sign.
     pub serial: Vec<u8>,
     /// Name of the issuer.
-    pub issuer: Name,
+    pub issuer: X509Name,
     /// Start of the validity, in seconds since the epoch.
     pub not_before: i64,
     /// End of the validity, in seconds since the epoch.
     pub not_after: i64,
     /// Subject.
-    pub subject: Name,
+    pub subject: X509Name,
     /// Public key.
     pub public: PublicKey,
     /// Extensions.
@@ -173,11 +173,11 @@ impl PartialEq for Certificate {
 }
 
 /// The fields of a new certificate.
-pub struct Draft<'a> {
+pub struct CertificateFields<'a> {
     /// Name of the issuer.
-    pub issuer: &'a Name,
+    pub issuer: &'a X509Name,
     /// Subject.
-    pub subject: &'a Name,
+    pub subject: &'a X509Name,
     /// Start of the validity, in seconds since the epoch.
     pub not_before: i64,
     /// End of the validity, in seconds since the epoch.
@@ -190,28 +190,28 @@ pub struct Draft<'a> {
 
 impl Certificate {
     /// Reads a certificate from PEM or DER.
-    pub fn load(content: &[u8]) -> Result<Certificate, Trouble> {
+    pub fn load(content: &[u8]) -> Result<Certificate, PkiError> {
         let labels = ["CERTIFICATE", "X509 CERTIFICATE"];
         Ok(Certificate::read(&decode(content, &labels, "certificate")?)?)
     }
 
     /// Reads a certificate from DER.
-    pub fn read(data: &[u8]) -> Result<Certificate, Malformed> {
+    pub fn read(data: &[u8]) -> Result<Certificate, DerError> {
         let signed = Signed::read(data)?;
         let mut body = der::one(&signed.body, der::SEQUENCE)?.inside();
         let version = match body.optional(der::explicit(0))? {
             Some(version) => match version.inside().small()? {
                 number @ 0..=2 => number + 1,
-                _ => return Err(Malformed("unknown version")),
+                _ => return Err(DerError("unknown version")),
             },
             None => 1,
         };
         let serial = body.expect(der::INTEGER)?.body.to_vec();
         body.expect(der::SEQUENCE)?;
-        let issuer = Name::read(&mut body)?;
+        let issuer = X509Name::read(&mut body)?;
         let mut validity = body.sequence()?;
         let (not_before, not_after) = (times::read(&mut validity)?, times::read(&mut validity)?);
-        let subject = Name::read(&mut body)?;
+        let subject = X509Name::read(&mut body)?;
         let public = PublicKey::read(&mut body)?;
         body.optional(der::implicit(1))?;
         body.optional(der::implicit(2))?;
@@ -233,7 +233,11 @@ impl Certificate {
     }
 
     /// Creates a certificate with a random serial number.
-    pub fn make(draft: &Draft<'_>, key: &PrivateKey, digest: Digest) -> Result<Certificate, Trouble> {
+    pub fn make(
+        draft: &CertificateFields<'_>,
+        key: &PrivateKey,
+        digest: Digest,
+    ) -> Result<Certificate, PkiError> {
         let mut serial = random::<20>()?;
         // A positive number of at most 159 bits.
         serial[0] = serial[0] & 0x7f | 0x01;
@@ -282,7 +286,7 @@ mod tests {
             let whole = der::sequence(&[&body, &algorithm, &der::bits(&signature)]);
             Certificate::read(&whole).map(|certificate| certificate.version)
         });
-        let unknown = Err(Malformed("unknown version"));
+        let unknown = Err(DerError("unknown version"));
         assert_eq!(versions, [Ok(1), Ok(2), Ok(3), unknown, unknown]);
     }
 }

@@ -1,10 +1,10 @@
 //! Checks whether certificates lead to a trusted CA.
 
 use super::cert::Certificate;
-use super::{Trouble, ext, pem};
+use super::{PkiError, ext, pem};
 
 /// Reads all certificates of a PEM file.
-pub fn load_all(content: &[u8]) -> Result<Vec<Certificate>, Trouble> {
+pub fn load_all(content: &[u8]) -> Result<Vec<Certificate>, PkiError> {
     let blocks = pem::parse(content)?;
     let labels = ["CERTIFICATE", "X509 CERTIFICATE", "TRUSTED CERTIFICATE"];
     let chosen = blocks.iter().filter(|block| labels.contains(&block.label.as_str()));
@@ -24,16 +24,16 @@ fn signs(issuer: &Certificate, certificate: &Certificate) -> bool {
 
 /// Finds the chain from the first of `shown` to one of `roots`, and returns it with both. All its certificates must be
 /// valid at `now`, in seconds since the epoch.
-pub fn verify(shown: &[Certificate], roots: &[Certificate], now: i64) -> Result<Vec<Certificate>, Trouble> {
-    let first = shown.first().ok_or_else(|| Trouble::new("there is no certificate to verify"))?;
+pub fn verify(shown: &[Certificate], roots: &[Certificate], now: i64) -> Result<Vec<Certificate>, PkiError> {
+    let first = shown.first().ok_or_else(|| PkiError::new("there is no certificate to verify"))?;
     let mut chain = vec![first.clone()];
     loop {
         let last = chain.last().expect("the way has a beginning");
         if last.not_after < now {
-            return Err(Trouble::new("certificate has expired"));
+            return Err(PkiError::new("certificate has expired"));
         }
         if last.not_before > now {
-            return Err(Trouble::new("certificate is not yet valid"));
+            return Err(PkiError::new("certificate is not yet valid"));
         }
         if roots.iter().any(|root| root.signed.der == last.signed.der) {
             return Ok(chain);
@@ -44,10 +44,10 @@ pub fn verify(shown: &[Certificate], roots: &[Certificate], now: i64) -> Result<
             || shown[1..].iter().find(|other| signs(other, last) && is_ca(other) && !chain.contains(other));
         match anchor.or_else(between) {
             Some(next) if chain.len() < 10 => chain.push(next.clone()),
-            Some(_) => return Err(Trouble::new("certificate chain too long")),
-            None if own && chain.len() == 1 => return Err(Trouble::new("self-signed certificate")),
-            None if own => return Err(Trouble::new("self-signed certificate in certificate chain")),
-            None => return Err(Trouble::new("unable to get local issuer certificate")),
+            Some(_) => return Err(PkiError::new("certificate chain too long")),
+            None if own && chain.len() == 1 => return Err(PkiError::new("self-signed certificate")),
+            None if own => return Err(PkiError::new("self-signed certificate in certificate chain")),
+            None => return Err(PkiError::new("unable to get local issuer certificate")),
         }
     }
 }

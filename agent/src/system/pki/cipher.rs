@@ -1,8 +1,8 @@
 //! Encryption of private keys with a passphrase: PKCS#8 (PBES2), and OpenSSL's old format with PEM headers.
 
-use super::der::{self, Reader};
-use super::key::Secret;
-use super::{Trouble, pem, random};
+use super::der::{self, DerReader};
+use super::key::SecretBytes;
+use super::{PkiError, pem, random};
 use aes::cipher::block_padding::Pkcs7;
 use aes::cipher::{BlockModeDecrypt as _, BlockModeEncrypt as _, KeyIvInit as _};
 use md5::Digest as _;
@@ -17,8 +17,8 @@ const AES256: &str = "2.16.840.1.101.3.4.1.42";
 /// The message for a wrong passphrase.
 pub const WRONG: &str = "Incorrect password, could not decrypt key";
 
-fn wrong() -> Trouble {
-    Trouble::new(WRONG)
+fn wrong() -> PkiError {
+    PkiError::new(WRONG)
 }
 
 /// A cipher in CBC mode.
@@ -66,7 +66,7 @@ impl Cipher {
     }
 
     /// Decrypts data. An error means that the key is wrong.
-    pub fn decrypt(self, key: &[u8], iv: &[u8], data: &[u8]) -> Result<Secret, Trouble> {
+    pub fn decrypt(self, key: &[u8], iv: &[u8], data: &[u8]) -> Result<SecretBytes, PkiError> {
         macro_rules! with {
             ($cipher:ty) => {
                 cbc::Decryptor::<$cipher>::new_from_slices(key, iv)
@@ -105,7 +105,7 @@ pub fn pbkdf2(
     salt: &[u8],
     rounds: u32,
     length: usize,
-) -> Result<Secret, Trouble> {
+) -> Result<SecretBytes, PkiError> {
     let mut key = Zeroizing::new(vec![0; length]);
     match prf {
         "1.2.840.113549.2.7" => pbkdf2::pbkdf2_hmac::<sha1::Sha1>(passphrase, salt, rounds, &mut key),
@@ -114,34 +114,38 @@ pub fn pbkdf2(
         "1.2.840.113549.2.10" => pbkdf2::pbkdf2_hmac::<sha2::Sha384>(passphrase, salt, rounds, &mut key),
         "1.2.840.113549.2.11" => pbkdf2::pbkdf2_hmac::<sha2::Sha512>(passphrase, salt, rounds, &mut key),
         other => {
-            return Err(Trouble(format!("key derivation with the hash function {other} is not supported")));
+            return Err(PkiError(format!("key derivation with the hash function {other} is not supported")));
         }
     }
     Ok(key)
 }
 
 /// Decrypts data. `algorithm` is the content of the AlgorithmIdentifier that describes the encryption.
-pub fn decrypt(mut algorithm: Reader<'_>, passphrase: &[u8], data: &[u8]) -> Result<Secret, Trouble> {
+pub fn decrypt(
+    mut algorithm: DerReader<'_>,
+    passphrase: &[u8],
+    data: &[u8],
+) -> Result<SecretBytes, PkiError> {
     let oid = algorithm.oid()?;
     if oid != PBES2 {
-        return Err(Trouble(format!("the encryption algorithm {oid} is not supported")));
+        return Err(PkiError(format!("the encryption algorithm {oid} is not supported")));
     }
     let mut parameters = algorithm.sequence()?;
     let mut kdf = parameters.sequence()?;
     let mut scheme = parameters.sequence()?;
     let cipher_oid = scheme.oid()?;
     let cipher = Cipher::by_oid(&cipher_oid)
-        .ok_or_else(|| Trouble(format!("the cipher {cipher_oid} is not supported")))?;
+        .ok_or_else(|| PkiError(format!("the cipher {cipher_oid} is not supported")))?;
     let iv = scheme.octets()?;
     let kdf_oid = kdf.oid()?;
     let mut values = kdf.sequence()?;
     let salt = values.octets()?;
     // The parameters come from a file. They are limited, so that a key derivation cannot take hours.
-    let bounded = |number: u64, most: u64| -> Result<u32, Trouble> {
+    let bounded = |number: u64, most: u64| -> Result<u32, PkiError> {
         if (1..=most).contains(&number) {
             Ok(number as u32)
         } else {
-            Err(Trouble::new("the cost of the key derivation exceeds the limit"))
+            Err(PkiError::new("the cost of the key derivation exceeds the limit"))
         }
     };
     let key = match kdf_oid.as_str() {
@@ -159,7 +163,7 @@ pub fn decrypt(mut algorithm: Reader<'_>, passphrase: &[u8], data: &[u8]) -> Res
         SCRYPT => {
             let cost = bounded(values.small()?, 1 << 20)?;
             let (block, parallel) = (bounded(values.small()?, 64)?, bounded(values.small()?, 64)?);
-            let costly = || Trouble::new("the parameters of the key derivation are invalid");
+            let costly = || PkiError::new("the parameters of the key derivation are invalid");
             if !cost.is_power_of_two() {
                 return Err(costly());
             }
@@ -171,13 +175,13 @@ pub fn decrypt(mut algorithm: Reader<'_>, passphrase: &[u8], data: &[u8]) -> Res
             scrypt::scrypt(passphrase, salt, &settings, &mut key).map_err(|_| costly())?;
             key
         }
-        other => return Err(Trouble(format!("the key derivation function {other} is not supported"))),
+        other => return Err(PkiError(format!("the key derivation function {other} is not supported"))),
     };
     cipher.decrypt(&key, iv, data)
 }
 
 /// Encrypts data with AES-256 and a key from PBKDF2. Returns the AlgorithmIdentifier and the encrypted data.
-pub fn encrypt(passphrase: &[u8], rounds: u32, data: &[u8]) -> Result<(Vec<u8>, Vec<u8>), Trouble> {
+pub fn encrypt(passphrase: &[u8], rounds: u32, data: &[u8]) -> Result<(Vec<u8>, Vec<u8>), PkiError> {
     let (salt, iv) = (random::<16>()?, random::<16>()?);
     let key = pbkdf2(HMAC_SHA256, passphrase, &salt, rounds, 32)?;
     let prf = der::sequence(&[der::oid(HMAC_SHA256), der::null()]);
@@ -188,7 +192,7 @@ pub fn encrypt(passphrase: &[u8], rounds: u32, data: &[u8]) -> Result<(Vec<u8>, 
 }
 
 /// Derives the key for OpenSSL's old format, by repeated MD5.
-fn old_key(passphrase: &[u8], salt: &[u8], length: usize) -> Secret {
+fn old_key(passphrase: &[u8], salt: &[u8], length: usize) -> SecretBytes {
     let mut key = Zeroizing::new(Vec::new());
     let mut last: Vec<u8> = Vec::new();
     while key.len() < length {
@@ -204,13 +208,13 @@ fn old_key(passphrase: &[u8], salt: &[u8], length: usize) -> Secret {
 }
 
 /// Decrypts a PEM block with the header `DEK-Info`. `None` if the block does not have it.
-pub fn decrypt_old(block: &pem::Block, passphrase: &[u8]) -> Option<Result<Secret, Trouble>> {
+pub fn decrypt_old(block: &pem::PemBlock, passphrase: &[u8]) -> Option<Result<SecretBytes, PkiError>> {
     let info = block.header("DEK-Info")?;
     let decrypt = || {
         let (name, iv) =
-            info.split_once(',').ok_or_else(|| Trouble::new("the header DEK-Info is invalid"))?;
+            info.split_once(',').ok_or_else(|| PkiError::new("the header DEK-Info is invalid"))?;
         let cipher = Cipher::named(name.trim())
-            .ok_or_else(|| Trouble(format!("the cipher {name} is not supported")))?;
+            .ok_or_else(|| PkiError(format!("the cipher {name} is not supported")))?;
         let iv = super::from_colons(iv.trim())?;
         let salt = iv.get(..8).ok_or_else(wrong)?;
         cipher.decrypt(&old_key(passphrase, salt, cipher.key_length()), &iv, &block.data)
@@ -219,7 +223,7 @@ pub fn decrypt_old(block: &pem::Block, passphrase: &[u8]) -> Option<Result<Secre
 }
 
 /// Encrypts data to a PEM block in OpenSSL's old format.
-pub fn encrypt_old(label: &str, passphrase: &[u8], data: &[u8]) -> Result<String, Trouble> {
+pub fn encrypt_old(label: &str, passphrase: &[u8], data: &[u8]) -> Result<String, PkiError> {
     let iv = random::<16>()?;
     let encrypted = encrypt_aes256(&old_key(passphrase, &iv[..8], 32), &iv, data);
     let hex = super::hex_upper(&iv);
@@ -239,7 +243,7 @@ mod tests {
             let scheme = der::sequence(&[der::oid(AES256), der::octets(&[0; 16])]);
             let parameters = der::sequence(&[der::sequence(&[der::oid(kdf), values]), scheme]);
             let algorithm = [der::oid(PBES2), parameters].concat();
-            decrypt(Reader::new(&algorithm), b"password", &[0; 16]).unwrap_err().0
+            decrypt(DerReader::new(&algorithm), b"password", &[0; 16]).unwrap_err().0
         };
         let costly = "the cost of the key derivation exceeds the limit";
         assert_eq!(error_for(SCRYPT, &[1 << 20, 64, 1]), costly, "8 GiB");

@@ -1,12 +1,12 @@
 //! Certificate revocation lists (CRLs).
 
 use super::cert::Signed;
-use super::der::{self, Malformed, Reader};
+use super::der::{self, DerError, DerReader};
 use super::ext::{self, Extension};
 use super::general::{Encoding, GeneralName, all_to_der};
 use super::key::{Digest, PrivateKey};
-use super::name::Name;
-use super::{Trouble, cert, oid, pem, show, times};
+use super::name::X509Name;
+use super::{PkiError, cert, oid, pem, show, times};
 use quorate_value::{Dict, Value, dict};
 
 const REASON: &str = "2.5.29.21";
@@ -29,7 +29,7 @@ const REASONS: &[(&str, u8)] = &[
 
 /// One revoked certificate.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Entry {
+pub struct RevokedCertificate {
     /// Serial number: the bytes of the INTEGER, which has a sign.
     pub serial: Vec<u8>,
     /// When it was revoked, in seconds since the epoch.
@@ -42,12 +42,12 @@ pub struct Entry {
     pub invalidity: Option<(i64, bool)>,
 }
 
-impl Entry {
-    fn read(reader: &mut Reader<'_>) -> Result<Entry, Malformed> {
+impl RevokedCertificate {
+    fn read(reader: &mut DerReader<'_>) -> Result<RevokedCertificate, DerError> {
         let mut parts = reader.sequence()?;
         let serial = parts.expect(der::INTEGER)?.body.to_vec();
         let date = times::read(&mut parts)?;
-        let mut entry = Entry { serial, date, issuer: None, reason: None, invalidity: None };
+        let mut entry = RevokedCertificate { serial, date, issuer: None, reason: None, invalidity: None };
         let extensions = match parts.optional(der::SEQUENCE)? {
             Some(list) => ext::read_all(list.inside())?,
             None => Vec::new(),
@@ -62,7 +62,7 @@ impl Entry {
                     entry.reason = Some((known.map_or("unspecified", |(name, _)| *name), critical));
                 }
                 INVALIDITY => {
-                    entry.invalidity = Some((times::read(&mut Reader::new(&extension.value))?, critical));
+                    entry.invalidity = Some((times::read(&mut DerReader::new(&extension.value))?, critical));
                 }
                 _ => {}
             }
@@ -121,20 +121,20 @@ pub struct Crl {
     /// The signed structure.
     pub signed: Signed,
     /// Name of the issuer.
-    pub issuer: Name,
+    pub issuer: X509Name,
     /// When this list was issued, in seconds since the epoch.
     pub last_update: i64,
     /// When the next list will be issued, in seconds since the epoch.
     pub next_update: Option<i64>,
     /// Revoked certificates.
-    pub entries: Vec<Entry>,
+    pub entries: Vec<RevokedCertificate>,
     /// Whether it was read from PEM.
     pub is_pem: bool,
 }
 
 impl Crl {
     /// Reads a list from PEM or DER.
-    pub fn load(content: &[u8]) -> Result<Crl, Trouble> {
+    pub fn load(content: &[u8]) -> Result<Crl, PkiError> {
         let data = if pem::is_pem(content) {
             cert::decode(content, &["X509 CRL"], "CRL")?
         } else {
@@ -145,14 +145,14 @@ impl Crl {
         Ok(list)
     }
 
-    fn read(data: &[u8]) -> Result<Crl, Malformed> {
+    fn read(data: &[u8]) -> Result<Crl, DerError> {
         let signed = Signed::read(data)?;
         let mut body = der::one(&signed.body, der::SEQUENCE)?.inside();
         if body.peek() == Some(der::INTEGER) {
             body.small()?;
         }
         body.expect(der::SEQUENCE)?;
-        let issuer = Name::read(&mut body)?;
+        let issuer = X509Name::read(&mut body)?;
         let last_update = times::read(&mut body)?;
         let next_update = match body.peek() {
             Some(der::UTC_TIME | der::TIME) => Some(times::read(&mut body)?),
@@ -162,7 +162,7 @@ impl Crl {
         if let Some(list) = body.optional(der::SEQUENCE)? {
             let mut list = list.inside();
             while !list.is_empty() {
-                entries.push(Entry::read(&mut list)?);
+                entries.push(RevokedCertificate::read(&mut list)?);
             }
         }
         Ok(Crl { signed, issuer, last_update, next_update, entries, is_pem: true })
@@ -170,15 +170,15 @@ impl Crl {
 
     /// Creates a list.
     pub fn make(
-        issuer: &Name,
+        issuer: &X509Name,
         last_update: i64,
         next_update: i64,
-        entries: &[Entry],
+        entries: &[RevokedCertificate],
         key: &PrivateKey,
         digest: Digest,
-    ) -> Result<Crl, Trouble> {
+    ) -> Result<Crl, PkiError> {
         let (algorithm, _) = key.sign(digest, &[])?;
-        let list: Vec<Vec<u8>> = entries.iter().map(Entry::to_der).collect();
+        let list: Vec<Vec<u8>> = entries.iter().map(RevokedCertificate::to_der).collect();
         let body = der::sequence(&[
             der::small(1),
             algorithm,
@@ -196,12 +196,12 @@ impl Crl {
     }
 
     /// Name of the signature algorithm.
-    pub fn algorithm(&self) -> Result<String, Trouble> {
+    pub fn algorithm(&self) -> Result<String, PkiError> {
         Ok(oid::long(&self.signed.algorithm_oid()?).to_owned())
     }
 
     /// The list as facts for tasks.
-    pub fn show(&self, encoding: Encoding, with_entries: bool) -> Result<Dict, Trouble> {
+    pub fn show(&self, encoding: Encoding, with_entries: bool) -> Result<Dict, PkiError> {
         let (issuer, ordered) = show::name(&self.issuer);
         let mut out = dict! {
             "format" => if self.is_pem { "pem" } else { "der" },

@@ -5,7 +5,7 @@
 /// Why bytes are not valid DER.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct Malformed(pub &'static str);
+pub struct DerError(pub &'static str);
 
 /// BOOLEAN.
 pub const BOOLEAN: u8 = 0x01;
@@ -59,21 +59,21 @@ pub struct Tlv<'a> {
 
 impl<'a> Tlv<'a> {
     /// Reads the values in the content.
-    pub fn inside(self) -> Reader<'a> {
-        Reader::new(self.body)
+    pub fn inside(self) -> DerReader<'a> {
+        DerReader::new(self.body)
     }
 }
 
 /// Reads values one after the other.
 #[derive(Debug, Clone, Copy)]
-pub struct Reader<'a> {
+pub struct DerReader<'a> {
     rest: &'a [u8],
 }
 
-impl<'a> Reader<'a> {
+impl<'a> DerReader<'a> {
     /// Creates a reader of these bytes.
     pub fn new(bytes: &'a [u8]) -> Self {
-        Reader { rest: bytes }
+        DerReader { rest: bytes }
     }
 
     /// Whether all bytes have been read.
@@ -82,8 +82,8 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns an error if bytes are left.
-    pub fn end(&self) -> Result<(), Malformed> {
-        if self.is_empty() { Ok(()) } else { Err(Malformed("extra data")) }
+    pub fn end(&self) -> Result<(), DerError> {
+        if self.is_empty() { Ok(()) } else { Err(DerError("extra data")) }
     }
 
     /// The tag of the next value.
@@ -92,12 +92,12 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads the next value.
-    pub fn take(&mut self) -> Result<Tlv<'a>, Malformed> {
-        let short = Malformed("short data");
+    pub fn take(&mut self) -> Result<Tlv<'a>, DerError> {
+        let short = DerError("short data");
         let whole = self.rest;
         let (&tag, after) = whole.split_first().ok_or(short)?;
         if tag & 0x1f == 0x1f {
-            return Err(Malformed("long tags are not supported"));
+            return Err(DerError("long tags are not supported"));
         }
         let (&first, mut after) = after.split_first().ok_or(short)?;
         let length = if first < 0x80 {
@@ -105,7 +105,7 @@ impl<'a> Reader<'a> {
         } else {
             let count = usize::from(first & 0x7f);
             if count == 0 || count > 4 {
-                return Err(Malformed("invalid length"));
+                return Err(DerError("invalid length"));
             }
             let (bytes, rest) = after.split_at_checked(count).ok_or(short)?;
             after = rest;
@@ -117,58 +117,58 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads the next value, which must have this tag.
-    pub fn expect(&mut self, tag: u8) -> Result<Tlv<'a>, Malformed> {
+    pub fn expect(&mut self, tag: u8) -> Result<Tlv<'a>, DerError> {
         match self.peek() {
             Some(found) if found == tag => self.take(),
-            Some(_) => Err(Malformed("unexpected tag")),
-            None => Err(Malformed("short data")),
+            Some(_) => Err(DerError("unexpected tag")),
+            None => Err(DerError("short data")),
         }
     }
 
     /// Reads the next value if it has this tag.
-    pub fn optional(&mut self, tag: u8) -> Result<Option<Tlv<'a>>, Malformed> {
+    pub fn optional(&mut self, tag: u8) -> Result<Option<Tlv<'a>>, DerError> {
         if self.peek() == Some(tag) { self.take().map(Some) } else { Ok(None) }
     }
 
     /// Reads a SEQUENCE, and returns a reader of its content.
-    pub fn sequence(&mut self) -> Result<Reader<'a>, Malformed> {
+    pub fn sequence(&mut self) -> Result<DerReader<'a>, DerError> {
         Ok(self.expect(SEQUENCE)?.inside())
     }
 
     /// Reads an OBJECT IDENTIFIER, and returns it in its dotted form.
-    pub fn oid(&mut self) -> Result<String, Malformed> {
+    pub fn oid(&mut self) -> Result<String, DerError> {
         dotted(self.expect(OID)?.body)
     }
 
     /// Reads a non-negative INTEGER, and returns its bytes without leading zeros.
-    pub fn unsigned(&mut self) -> Result<&'a [u8], Malformed> {
+    pub fn unsigned(&mut self) -> Result<&'a [u8], DerError> {
         let body = self.expect(INTEGER)?.body;
         match body.first() {
-            None => Err(Malformed("invalid integer")),
-            Some(first) if first & 0x80 != 0 => Err(Malformed("negative integer")),
+            None => Err(DerError("invalid integer")),
+            Some(first) if first & 0x80 != 0 => Err(DerError("negative integer")),
             Some(_) => Ok(strip(body)),
         }
     }
 
     /// Reads a non-negative INTEGER of at most 64 bits.
-    pub fn small(&mut self) -> Result<u64, Malformed> {
+    pub fn small(&mut self) -> Result<u64, DerError> {
         let bytes = self.unsigned()?;
         if bytes.len() > 8 {
-            return Err(Malformed("integer too large"));
+            return Err(DerError("integer too large"));
         }
         Ok(bytes.iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte)))
     }
 
     /// Reads a BIT STRING of whole bytes.
-    pub fn bits(&mut self) -> Result<&'a [u8], Malformed> {
+    pub fn bits(&mut self) -> Result<&'a [u8], DerError> {
         match self.expect(BITS)?.body.split_first() {
             Some((0, bytes)) => Ok(bytes),
-            _ => Err(Malformed("invalid bit string")),
+            _ => Err(DerError("invalid bit string")),
         }
     }
 
     /// Reads an OCTET STRING.
-    pub fn octets(&mut self) -> Result<&'a [u8], Malformed> {
+    pub fn octets(&mut self) -> Result<&'a [u8], DerError> {
         Ok(self.expect(OCTETS)?.body)
     }
 }
@@ -180,16 +180,16 @@ pub fn strip(bytes: &[u8]) -> &[u8] {
 }
 
 /// Reads a value with this tag, which must be all that the bytes contain.
-pub fn one(bytes: &[u8], tag: u8) -> Result<Tlv<'_>, Malformed> {
-    let mut reader = Reader::new(bytes);
+pub fn one(bytes: &[u8], tag: u8) -> Result<Tlv<'_>, DerError> {
+    let mut reader = DerReader::new(bytes);
     let value = reader.expect(tag)?;
     reader.end()?;
     Ok(value)
 }
 
 /// The dotted form of an OBJECT IDENTIFIER's content.
-pub fn dotted(body: &[u8]) -> Result<String, Malformed> {
-    let bad = Malformed("invalid object identifier");
+pub fn dotted(body: &[u8]) -> Result<String, DerError> {
+    let bad = DerError("invalid object identifier");
     if body.last().is_none_or(|byte| byte & 0x80 != 0) {
         return Err(bad);
     }
@@ -249,7 +249,7 @@ pub fn small(number: u64) -> Vec<u8> {
 }
 
 /// A BOOLEAN that is true.
-pub fn yes() -> Vec<u8> {
+pub fn boolean_true() -> Vec<u8> {
     tlv(BOOLEAN, &[0xff])
 }
 
@@ -327,13 +327,13 @@ mod tests {
     fn numbers_and_identifiers_are_encoded() {
         for text in ["1.2.840.113549.1.1.11", "2.5.29.17", "2.999.3", "0.9.2342.19200300.100.1.25"] {
             let encoded = oid(text);
-            assert_eq!(Reader::new(&encoded).oid().unwrap(), text);
+            assert_eq!(DerReader::new(&encoded).oid().unwrap(), text);
         }
         assert_eq!(try_oid("1.40.3"), None);
         assert_eq!(try_oid("serverAuth"), None);
         assert_eq!(small(0), [2, 1, 0]);
         assert_eq!(small(128), [2, 2, 0, 128]);
-        assert_eq!(Reader::new(&small(65537)).small().unwrap(), 65537);
+        assert_eq!(DerReader::new(&small(65537)).small().unwrap(), 65537);
         assert_eq!(tlv(4, &[7; 300])[..4], [4, 0x82, 1, 44]);
     }
 
@@ -356,7 +356,7 @@ mod tests {
             &[0x30, 0x82, 1],
         ];
         for bytes in nonsense {
-            assert!(Reader::new(bytes).take().is_err(), "{bytes:?}");
+            assert!(DerReader::new(bytes).take().is_err(), "{bytes:?}");
         }
         assert!(dotted(&[0x80]).is_err());
         assert!(dotted(&[]).is_err());

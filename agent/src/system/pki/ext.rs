@@ -1,9 +1,9 @@
 //! Extensions of certificates and requests: creates them from a task's parameters, and reads them.
 
-use super::Trouble;
-use super::der::{self, Malformed, Reader};
+use super::PkiError;
+use super::der::{self, DerError, DerReader};
 use super::general::{GeneralName, all_to_der};
-use super::name::{Attribute, Name};
+use super::name::{NameAttribute, X509Name};
 
 /// Subject key identifier.
 pub const SUBJECT_KEY: &str = "2.5.29.14";
@@ -44,13 +44,13 @@ impl Extension {
 
     /// The extension as DER.
     pub fn to_der(&self) -> Vec<u8> {
-        let critical = if self.critical { der::yes() } else { Vec::new() };
+        let critical = if self.critical { der::boolean_true() } else { Vec::new() };
         der::sequence(&[der::oid(&self.oid), critical, der::octets(&self.value)])
     }
 }
 
 /// Reads extensions from the content of a SEQUENCE.
-pub fn read_all(mut reader: Reader<'_>) -> Result<Vec<Extension>, Malformed> {
+pub fn read_all(mut reader: DerReader<'_>) -> Result<Vec<Extension>, DerError> {
     let mut all = Vec::new();
     while !reader.is_empty() {
         let mut parts = reader.sequence()?;
@@ -78,7 +78,7 @@ pub fn alt_names(names: &[GeneralName], critical: bool) -> Extension {
 }
 
 /// Reads alternative names.
-pub fn read_alt_names(value: &[u8]) -> Result<Vec<GeneralName>, Malformed> {
+pub fn read_alt_names(value: &[u8]) -> Result<Vec<GeneralName>, DerError> {
     GeneralName::read_all(der::one(value, der::SEQUENCE)?.inside())
 }
 
@@ -96,15 +96,15 @@ pub const USAGES: &[(&str, &str)] = &[
 ];
 
 /// Creates a key usage from names.
-pub fn key_usage(names: &[String], critical: bool) -> Result<Extension, Trouble> {
+pub fn key_usage(names: &[String], critical: bool) -> Result<Extension, PkiError> {
     let mut flags = [false; 9];
     for name in names {
         let wanted = if name == "contentCommitment" { "nonRepudiation" } else { name };
         let bit = USAGES.iter().position(|(short, long)| *short == wanted || *long == wanted);
-        flags[bit.ok_or_else(|| Trouble(format!("Unknown key usage \"{name}\"")))?] = true;
+        flags[bit.ok_or_else(|| PkiError(format!("Unknown key usage \"{name}\"")))?] = true;
     }
     if (flags[7] || flags[8]) && !flags[4] {
-        return Err(Trouble::new(
+        return Err(PkiError::new(
             "encipher_only and decipher_only can only be true when key_agreement is true",
         ));
     }
@@ -112,7 +112,7 @@ pub fn key_usage(names: &[String], critical: bool) -> Result<Extension, Trouble>
 }
 
 /// Reads a key usage, and returns the names for facts, sorted.
-pub fn read_key_usage(value: &[u8]) -> Result<Vec<&'static str>, Malformed> {
+pub fn read_key_usage(value: &[u8]) -> Result<Vec<&'static str>, DerError> {
     let bits = der::bit_numbers(der::one(value, der::BITS)?.body);
     let mut names: Vec<_> =
         bits.into_iter().filter_map(|bit| USAGES.get(bit)).map(|(_, long)| *long).collect();
@@ -127,7 +127,7 @@ pub fn extended(oids: &[String], critical: bool) -> Extension {
 }
 
 /// Reads an extended key usage, and returns the object identifiers.
-pub fn read_extended(value: &[u8]) -> Result<Vec<String>, Malformed> {
+pub fn read_extended(value: &[u8]) -> Result<Vec<String>, DerError> {
     let mut inside = der::one(value, der::SEQUENCE)?.inside();
     let mut oids = Vec::new();
     while !inside.is_empty() {
@@ -137,23 +137,23 @@ pub fn read_extended(value: &[u8]) -> Result<Vec<String>, Malformed> {
 }
 
 /// Creates basic constraints from entries such as `CA:TRUE` and `pathlen:1`.
-pub fn basic(entries: &[String], critical: bool) -> Result<Extension, Trouble> {
+pub fn basic(entries: &[String], critical: bool) -> Result<Extension, PkiError> {
     let (mut ca, mut path) = (false, None);
     for entry in entries {
-        let unknown = || Trouble(format!("Unknown basic constraint \"{entry}\""));
+        let unknown = || PkiError(format!("Unknown basic constraint \"{entry}\""));
         match entry.split_once(':') {
             Some(("CA", value)) => {
                 ca = match value {
                     "TRUE" => true,
                     "FALSE" => false,
                     other => {
-                        return Err(Trouble(format!("Unknown basic constraint value \"{other}\" for CA")));
+                        return Err(PkiError(format!("Unknown basic constraint value \"{other}\" for CA")));
                     }
                 }
             }
             Some(("pathlen", value)) => {
                 let number: u64 = value.parse().map_err(|_| {
-                    Trouble(format!("Cannot parse path length constraint \"{value}\" (not an integer)"))
+                    PkiError(format!("Cannot parse path length constraint \"{value}\" (not an integer)"))
                 })?;
                 path = Some(number);
             }
@@ -161,18 +161,18 @@ pub fn basic(entries: &[String], critical: bool) -> Result<Extension, Trouble> {
         }
     }
     if path.is_some() && !ca {
-        return Err(Trouble::new("path_length must be None when ca is False"));
+        return Err(PkiError::new("path_length must be None when ca is False"));
     }
     let mut parts = Vec::new();
     if ca {
-        parts.push(der::yes());
+        parts.push(der::boolean_true());
     }
     parts.extend(path.map(der::small));
     Ok(Extension::new(BASIC, critical, der::sequence(&parts)))
 }
 
 /// Reads basic constraints: whether the certificate is that of a CA, and the maximum length of the path below it.
-pub fn read_basic(value: &[u8]) -> Result<(bool, Option<u64>), Malformed> {
+pub fn read_basic(value: &[u8]) -> Result<(bool, Option<u64>), DerError> {
     let mut inside = der::one(value, der::SEQUENCE)?.inside();
     let ca = inside.optional(der::BOOLEAN)?.is_some_and(|value| value.body != [0]);
     Ok((ca, if inside.is_empty() { None } else { Some(inside.small()?) }))
@@ -184,7 +184,7 @@ pub fn must_staple(critical: bool) -> Extension {
 }
 
 /// Whether TLS features include "must staple".
-pub fn read_must_staple(value: &[u8]) -> Result<bool, Malformed> {
+pub fn read_must_staple(value: &[u8]) -> Result<bool, DerError> {
     let mut inside = der::one(value, der::SEQUENCE)?.inside();
     let mut found = false;
     while !inside.is_empty() {
@@ -208,7 +208,7 @@ pub fn names(permitted: &[GeneralName], excluded: &[GeneralName], critical: bool
 }
 
 /// Reads name constraints: the permitted and the excluded names.
-pub fn read_names(value: &[u8]) -> Result<[Vec<GeneralName>; 2], Malformed> {
+pub fn read_names(value: &[u8]) -> Result<[Vec<GeneralName>; 2], DerError> {
     let mut inside = der::one(value, der::SEQUENCE)?.inside();
     let mut out = [Vec::new(), Vec::new()];
     for (number, list) in (0u8..).zip(&mut out) {
@@ -228,7 +228,7 @@ pub fn subject_key(identifier: &[u8]) -> Extension {
 }
 
 /// Reads a subject key identifier.
-pub fn read_subject_key(value: &[u8]) -> Result<Vec<u8>, Malformed> {
+pub fn read_subject_key(value: &[u8]) -> Result<Vec<u8>, DerError> {
     Ok(der::one(value, der::OCTETS)?.body.to_vec())
 }
 
@@ -250,14 +250,14 @@ pub fn authority_key(authority: &Authority) -> Extension {
     parts.extend(authority.issuer.as_ref().map(|names| der::tlv(der::explicit(1), &all_to_der(names))));
     if let Some(serial) = &authority.serial {
         let number = der::unsigned(serial);
-        let body = Reader::new(&number).take().map(|value| value.body.to_vec()).unwrap_or_default();
+        let body = DerReader::new(&number).take().map(|value| value.body.to_vec()).unwrap_or_default();
         parts.push(der::tlv(der::implicit(2), &body));
     }
     Extension::new(AUTHORITY_KEY, false, der::sequence(&parts))
 }
 
 /// Reads an authority key identifier.
-pub fn read_authority_key(value: &[u8]) -> Result<Authority, Malformed> {
+pub fn read_authority_key(value: &[u8]) -> Result<Authority, DerError> {
     let mut inside = der::one(value, der::SEQUENCE)?.inside();
     let key = inside.optional(der::implicit(0))?.map(|value| value.body.to_vec());
     let issuer = match inside.optional(der::explicit(1))? {
@@ -274,7 +274,7 @@ pub struct CrlPoint {
     /// Full names of the place.
     pub full: Option<Vec<GeneralName>>,
     /// Name relative to that of the issuer.
-    pub relative: Option<Vec<Attribute>>,
+    pub relative: Option<Vec<NameAttribute>>,
     /// Names of the list's issuer.
     pub issuer: Option<Vec<GeneralName>>,
     /// Reasons for which certificates are in the list, as positions in [`REASONS`].
@@ -301,7 +301,8 @@ pub fn crl_points(points: &[CrlPoint]) -> Extension {
         if let Some(full) = &point.full {
             parts.push(der::tlv(der::explicit(0), &der::tlv(der::explicit(0), &all_to_der(full))));
         } else if let Some(relative) = &point.relative {
-            parts.push(der::tlv(der::explicit(0), &der::tlv(der::explicit(1), &Name::relative(relative))));
+            parts
+                .push(der::tlv(der::explicit(0), &der::tlv(der::explicit(1), &X509Name::relative(relative))));
         }
         if let Some(reasons) = &point.reasons {
             let flags: Vec<bool> = (0..REASONS.len()).map(|bit| reasons.contains(&bit)).collect();

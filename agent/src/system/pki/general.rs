@@ -1,8 +1,8 @@
 //! General names in certificates: `DNS:`, `IP:`, `email:` and others.
 
-use super::der::{self, Malformed, Reader};
-use super::name::Name;
-use super::{Trouble, colons, from_colons, idn};
+use super::der::{self, DerError, DerReader};
+use super::name::X509Name;
+use super::{PkiError, colon_hex, from_colons, idn};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// A general name, such as the name of a server.
@@ -19,7 +19,7 @@ pub enum GeneralName {
     /// A registered object identifier.
     Rid(String),
     /// A directory name.
-    Dir(Name),
+    Dir(X509Name),
     /// Another type of name: its object identifier, and a value as DER.
     Other(String, Vec<u8>),
     /// An obsolete type of name, which is not parsed: tag and content.
@@ -76,9 +76,9 @@ impl Encoding {
 
 impl GeneralName {
     /// Parses a name such as `DNS:example.org`. `what` is the name's purpose in error messages.
-    pub fn parse(text: &str, what: &str) -> Result<GeneralName, Trouble> {
-        let failed = |why: String| Trouble(format!("Cannot parse {what} \"{text}\"{why}"));
-        let because = |trouble: Trouble| failed(format!(": {trouble}"));
+    pub fn parse(text: &str, what: &str) -> Result<GeneralName, PkiError> {
+        let failed = |why: String| PkiError(format!("Cannot parse {what} \"{text}\"{why}"));
+        let because = |trouble: PkiError| failed(format!(": {trouble}"));
         let ascii = Encoding::Ascii;
         let Some((kind, value)) = text.split_once(':') else {
             return Err(failed(" (forgot \"DNS:\" prefix?)".into()));
@@ -92,7 +92,7 @@ impl GeneralName {
                 der::try_oid(value).ok_or_else(|| failed(": invalid object identifier".into()))?;
                 GeneralName::Rid(value.to_owned())
             }
-            "dirName" => GeneralName::Dir(Name::parse(value).map_err(because)?),
+            "dirName" => GeneralName::Dir(X509Name::parse(value).map_err(because)?),
             "otherName" => {
                 let (oid, value) = value.split_once(';').ok_or_else(|| {
                     failed(" otherName must be in the format \"otherName:<OID>;[ASN.1 data]\"".into())
@@ -113,13 +113,13 @@ impl GeneralName {
             GeneralName::Uri(name) => format!("URI:{}", encoding.uri(name)),
             GeneralName::Rid(oid) => format!("RID:{oid}"),
             GeneralName::Dir(name) => format!("dirName:{}", name.display()),
-            GeneralName::Other(oid, value) => format!("otherName:{oid};{}", colons(value)),
-            GeneralName::Unknown(tag, value) => format!("unknown:{};{}", tag & 0x1f, colons(value)),
+            GeneralName::Other(oid, value) => format!("otherName:{oid};{}", colon_hex(value)),
+            GeneralName::Unknown(tag, value) => format!("unknown:{};{}", tag & 0x1f, colon_hex(value)),
         }
     }
 
     /// Reads a name from DER.
-    pub fn read(reader: &mut Reader<'_>) -> Result<GeneralName, Malformed> {
+    pub fn read(reader: &mut DerReader<'_>) -> Result<GeneralName, DerError> {
         let value = reader.take()?;
         let text = || String::from_utf8_lossy(value.body).into_owned();
         Ok(match value.tag {
@@ -130,7 +130,7 @@ impl GeneralName {
             }
             0x81 => GeneralName::Email(text()),
             0x82 => GeneralName::Dns(text()),
-            0xa4 => GeneralName::Dir(Name::read(&mut value.inside())?),
+            0xa4 => GeneralName::Dir(X509Name::read(&mut value.inside())?),
             0x86 => GeneralName::Uri(text()),
             0x87 => GeneralName::Ip(value.body.to_vec()),
             0x88 => GeneralName::Rid(der::dotted(value.body)?),
@@ -139,7 +139,7 @@ impl GeneralName {
     }
 
     /// Reads all remaining names from DER.
-    pub fn read_all(mut reader: Reader<'_>) -> Result<Vec<GeneralName>, Malformed> {
+    pub fn read_all(mut reader: DerReader<'_>) -> Result<Vec<GeneralName>, DerError> {
         let mut names = Vec::new();
         while !reader.is_empty() {
             names.push(GeneralName::read(&mut reader)?);
@@ -160,7 +160,8 @@ impl GeneralName {
             GeneralName::Ip(bytes) => der::tlv(0x87, bytes),
             GeneralName::Rid(oid) => {
                 let whole = der::oid(oid);
-                let inner = Reader::new(&whole).take().map(|value| value.body.to_vec()).unwrap_or_default();
+                let inner =
+                    DerReader::new(&whole).take().map(|value| value.body.to_vec()).unwrap_or_default();
                 der::tlv(0x88, &inner)
             }
             GeneralName::Unknown(tag, body) => der::tlv(*tag, body),
@@ -173,7 +174,7 @@ pub fn all_to_der(names: &[GeneralName]) -> Vec<u8> {
     names.iter().flat_map(GeneralName::to_der).collect()
 }
 
-fn address(text: &str) -> Result<Vec<u8>, Trouble> {
+fn address(text: &str) -> Result<Vec<u8>, PkiError> {
     let bytes = |ip: IpAddr| match ip {
         IpAddr::V4(ip) => ip.octets().to_vec(),
         IpAddr::V6(ip) => ip.octets().to_vec(),
@@ -181,10 +182,10 @@ fn address(text: &str) -> Result<Vec<u8>, Trouble> {
     let Some((network, mask)) = text.split_once('/') else {
         return match text.parse::<IpAddr>() {
             Ok(ip) => Ok(bytes(ip)),
-            Err(_) => Err(Trouble(format!("'{text}' does not appear to be an IPv4 or IPv6 address"))),
+            Err(_) => Err(PkiError(format!("'{text}' does not appear to be an IPv4 or IPv6 address"))),
         };
     };
-    let wrong = || Trouble(format!("'{text}' does not appear to be an IPv4 or IPv6 network"));
+    let wrong = || PkiError(format!("'{text}' does not appear to be an IPv4 or IPv6 network"));
     let network = bytes(network.parse().map_err(|_| wrong())?);
     let mask = match mask.parse::<usize>() {
         Ok(prefix) if prefix <= network.len() * 8 => {
@@ -197,7 +198,7 @@ fn address(text: &str) -> Result<Vec<u8>, Trouble> {
         return Err(wrong());
     }
     if network.iter().zip(&mask).any(|(byte, mask)| byte & !mask != 0) {
-        return Err(Trouble(format!("{text} has host bits set")));
+        return Err(PkiError(format!("{text} has host bits set")));
     }
     Ok([network, mask].concat())
 }
@@ -217,18 +218,18 @@ fn show_address(bytes: &[u8]) -> String {
     let prefix: u32 = mask.iter().map(|byte| byte.leading_ones()).sum();
     match ip(network) {
         Some(ip) if network.len() == mask.len() => format!("{ip}/{prefix}"),
-        _ => colons(bytes),
+        _ => colon_hex(bytes),
     }
 }
 
 /// Parses the value of an `otherName`: `UTF8:text`, or DER such as `0c:02:…`.
-fn other_value(text: &str) -> Result<Vec<u8>, Trouble> {
+fn other_value(text: &str) -> Result<Vec<u8>, PkiError> {
     if let Some((kind, value)) = text.split_once(':')
         && !kind.bytes().all(|byte| byte.is_ascii_hexdigit())
     {
         return match kind {
             "UTF8" | "UTF8String" => Ok(der::tlv(der::UTF8, value.as_bytes())),
-            _ => Err(Trouble(format!(
+            _ => Err(PkiError(format!(
                 "The ASN.1 serialized string is not in a known format; \"{kind}\" is not supported, use UTF8 or bytes in hexadecimal"
             ))),
         };
@@ -258,7 +259,7 @@ mod tests {
         ] {
             let name = GeneralName::parse(text, "x").unwrap();
             let der = name.to_der();
-            let again = GeneralName::read(&mut Reader::new(&der)).unwrap();
+            let again = GeneralName::read(&mut DerReader::new(&der)).unwrap();
             assert_eq!(again, name);
             assert_eq!(again.display(Encoding::AsIs), shown);
         }

@@ -9,7 +9,7 @@
 use super::cert::Certificate;
 use super::der;
 use super::key::Digest;
-use super::{Trouble, random};
+use super::{PkiError, random};
 use aes_gcm::aead::{Aead as _, KeyInit as _, Payload};
 use hmac::Mac as _;
 use std::io::{Read, Write};
@@ -30,7 +30,7 @@ const HELLO_RETRY: [u8; 32] = [
 
 /// The certificates of a server.
 #[derive(Debug, Clone)]
-pub struct Shown {
+pub struct ServerCertificates {
     /// Its certificate, followed by those that lead to a CA.
     pub certificates: Vec<Certificate>,
     /// Whether the server signed this handshake with the key of its certificate.
@@ -51,20 +51,20 @@ fn extension(number: u16, body: &[u8]) -> Vec<u8> {
 struct Fields<'a>(&'a [u8]);
 
 impl<'a> Fields<'a> {
-    fn take(&mut self, length: usize) -> Result<&'a [u8], Trouble> {
+    fn take(&mut self, length: usize) -> Result<&'a [u8], PkiError> {
         let (head, tail) = self
             .0
             .split_at_checked(length)
-            .ok_or_else(|| Trouble::new("the server sent an incomplete TLS message"))?;
+            .ok_or_else(|| PkiError::new("the server sent an incomplete TLS message"))?;
         self.0 = tail;
         Ok(head)
     }
 
-    fn number(&mut self, bytes: usize) -> Result<usize, Trouble> {
+    fn number(&mut self, bytes: usize) -> Result<usize, PkiError> {
         Ok(self.take(bytes)?.iter().fold(0, |sum, byte| sum << 8 | usize::from(*byte)))
     }
 
-    fn sized(&mut self, bytes: usize) -> Result<&'a [u8], Trouble> {
+    fn sized(&mut self, bytes: usize) -> Result<&'a [u8], PkiError> {
         let length = self.number(bytes)?;
         self.take(length)
     }
@@ -77,7 +77,7 @@ struct KeyShares {
 }
 
 impl KeyShares {
-    fn new() -> Result<KeyShares, Trouble> {
+    fn new() -> Result<KeyShares, PkiError> {
         let p256 = loop {
             // Almost every random number is a valid key. If this one is not, draw another.
             if let Ok(key) = p256::SecretKey::from_slice(&random::<32>()?) {
@@ -95,8 +95,8 @@ impl KeyShares {
         [share(0x001d, &x25519), share(0x0017, p256.as_bytes())].concat()
     }
 
-    fn agree(&self, group: usize, theirs: &[u8]) -> Result<Vec<u8>, Trouble> {
-        let bad = || Trouble::new("the server sent an invalid key share");
+    fn agree(&self, group: usize, theirs: &[u8]) -> Result<Vec<u8>, PkiError> {
+        let bad = || PkiError::new("the server sent an invalid key share");
         match group {
             0x001d => {
                 let theirs = <[u8; 32]>::try_from(theirs).map_err(|_| bad())?;
@@ -116,7 +116,7 @@ fn client_hello(
     server_name: Option<&str>,
     client: &[u8; 32],
     key_shares: &KeyShares,
-) -> Result<Vec<u8>, Trouble> {
+) -> Result<Vec<u8>, PkiError> {
     #[rustfmt::skip]
     const SUITES: [u8; 22] = [
         0x13, 0x01, // TLS 1.3: AES-128-GCM, which every server must support
@@ -205,7 +205,7 @@ impl Decryptor {
     }
 
     /// Decrypts a record, and returns its inner type and its content.
-    fn decrypt_record(&mut self, header: &[u8], data: &[u8]) -> Result<(u8, Vec<u8>), Trouble> {
+    fn decrypt_record(&mut self, header: &[u8], data: &[u8]) -> Result<(u8, Vec<u8>), PkiError> {
         let mut nonce = [0; 12];
         nonce[4..].copy_from_slice(&self.count.to_be_bytes());
         for (byte, mask) in nonce.iter_mut().zip(&self.iv) {
@@ -216,7 +216,7 @@ impl Decryptor {
         let mut content = self
             .cipher
             .decrypt(&nonce.into(), payload)
-            .map_err(|_| Trouble::new("the server's response cannot be decrypted"))?;
+            .map_err(|_| PkiError::new("the server's response cannot be decrypted"))?;
         while content.last() == Some(&0) {
             content.pop();
         }
@@ -236,12 +236,12 @@ struct Messages<'a, S> {
 
 impl<S: Read> Messages<'_, S> {
     /// Returns the next message, including its header.
-    fn next(&mut self) -> Result<Vec<u8>, Trouble> {
+    fn next(&mut self) -> Result<Vec<u8>, PkiError> {
         loop {
             if let Some(header) = self.buffered.first_chunk::<4>() {
                 let length = 4 + header[1..].iter().fold(0, |sum, byte| sum << 8 | usize::from(*byte));
                 if length > 1 << 20 {
-                    return Err(Trouble::new("the server sent a TLS message that is too long"));
+                    return Err(PkiError::new("the server sent a TLS message that is too long"));
                 }
                 if self.buffered.len() >= length {
                     return Ok(self.buffered.drain(..length).collect());
@@ -251,23 +251,23 @@ impl<S: Read> Messages<'_, S> {
         }
     }
 
-    fn read_record(&mut self) -> Result<(), Trouble> {
+    fn read_record(&mut self) -> Result<(), PkiError> {
         let failed = |error: std::io::Error| match error.kind() {
-            std::io::ErrorKind::UnexpectedEof => Trouble::new("the server closed the connection"),
+            std::io::ErrorKind::UnexpectedEof => PkiError::new("the server closed the connection"),
             std::io::ErrorKind::WouldBlock | std::io::ErrorKind::TimedOut => {
-                Trouble::new("The handshake operation timed out")
+                PkiError::new("The handshake operation timed out")
             }
-            _ => Trouble(crate::system::process::errno(&error)),
+            _ => PkiError(crate::system::process::errno(&error)),
         };
         let mut header = [0; 5];
         self.stream.read_exact(&mut header).map_err(failed)?;
         let length = usize::from(header[3]) << 8 | usize::from(header[4]);
         self.received += header.len() + length;
         if self.received > MAX_SIZE {
-            return Err(Trouble::new("the server's handshake is too long"));
+            return Err(PkiError::new("the server's handshake is too long"));
         }
         if header[1] != 3 || length > (1 << 14) + 256 {
-            return Err(Trouble::new("the server does not use TLS on this port"));
+            return Err(PkiError::new("the server does not use TLS on this port"));
         }
         let mut body = vec![0; length];
         self.stream.read_exact(&mut body).map_err(failed)?;
@@ -280,10 +280,10 @@ impl<S: Read> Messages<'_, S> {
             22 => self.buffered.extend(content),
             21 => {
                 let number = content.get(1).copied().unwrap_or_default();
-                return Err(Trouble(format!("the server refused the TLS handshake (alert {number})")));
+                return Err(PkiError(format!("the server refused the TLS handshake (alert {number})")));
             }
             other => {
-                return Err(Trouble(format!("the server sent an unexpected TLS record of type {other}")));
+                return Err(PkiError(format!("the server sent an unexpected TLS record of type {other}")));
             }
         }
         Ok(())
@@ -319,7 +319,7 @@ fn is_signed(certificates: &[Certificate], scheme: usize, signature: &[u8], sign
     certificate.public.verify(&algorithm, signed, signature).unwrap_or(false)
 }
 
-fn certificates(mut list: Fields<'_>, with_extensions: bool) -> Result<Vec<Certificate>, Trouble> {
+fn certificates(mut list: Fields<'_>, with_extensions: bool) -> Result<Vec<Certificate>, PkiError> {
     let mut all = Vec::new();
     while !list.0.is_empty() {
         all.push(Certificate::read(list.sized(3)?)?);
@@ -327,28 +327,31 @@ fn certificates(mut list: Fields<'_>, with_extensions: bool) -> Result<Vec<Certi
             list.sized(2)?;
         }
     }
-    if all.is_empty() { Err(Trouble::new("the server sent no certificate")) } else { Ok(all) }
+    if all.is_empty() { Err(PkiError::new("the server sent no certificate")) } else { Ok(all) }
 }
 
 /// Starts a handshake, and returns the server's certificates.
-pub fn look(stream: &mut (impl Read + Write), server_name: Option<&str>) -> Result<Shown, Trouble> {
+pub fn read_certificates(
+    stream: &mut (impl Read + Write),
+    server_name: Option<&str>,
+) -> Result<ServerCertificates, PkiError> {
     let client = random::<32>()?;
     let key_shares = KeyShares::new()?;
     let hello = client_hello(server_name, &client, &key_shares)?;
     let record = [&[22, 3, 1], list16(&hello).as_slice()].concat();
-    stream.write_all(&record).map_err(|error| Trouble(crate::system::process::errno(&error)))?;
+    stream.write_all(&record).map_err(|error| PkiError(crate::system::process::errno(&error)))?;
     let mut messages = Messages { stream, decryptor: None, buffered: Vec::new(), received: 0 };
     let answer = messages.next()?;
     let mut transcript = [hello, answer.clone()].concat();
     let mut fields = Fields(&answer);
     if fields.number(1)? != usize::from(SERVER_HELLO) {
-        return Err(Trouble::new("the server did not begin the TLS handshake with a ServerHello"));
+        return Err(PkiError::new("the server did not begin the TLS handshake with a ServerHello"));
     }
     fields.take(3)?;
     fields.take(2)?;
     let server = fields.take(32)?;
     if server == HELLO_RETRY {
-        return Err(Trouble::new("the server supports neither X25519 nor P-256"));
+        return Err(PkiError::new("the server supports neither X25519 nor P-256"));
     }
     fields.sized(1)?;
     let suite = fields.number(2)?;
@@ -369,9 +372,9 @@ pub fn look(stream: &mut (impl Read + Write), server_name: Option<&str>) -> Resu
     if !modern {
         return look_1_2(&mut messages, &client, server);
     }
-    let (group, theirs) = share.ok_or_else(|| Trouble::new("the server sent no key share"))?;
+    let (group, theirs) = share.ok_or_else(|| PkiError::new("the server sent no key share"))?;
     if suite != 0x1301 {
-        return Err(Trouble::new("the server selected a cipher that was not offered"));
+        return Err(PkiError::new("the server selected a cipher that was not offered"));
     }
     messages.decryptor = Some(Decryptor::new(&key_shares.agree(group, theirs)?, &transcript));
     let mut shown = Vec::new();
@@ -389,17 +392,21 @@ pub fn look(stream: &mut (impl Read + Write), server_name: Option<&str>) -> Resu
                 signed.extend_from_slice(b"TLS 1.3, server CertificateVerify\0");
                 signed.extend(Digest::Sha256.of(&transcript));
                 let holds_key = is_signed(&shown, scheme, signature, &signed);
-                return Ok(Shown { certificates: shown, holds_key });
+                return Ok(ServerCertificates { certificates: shown, holds_key });
             }
-            20 => return Err(Trouble::new("the server sent no certificate")),
+            20 => return Err(PkiError::new("the server sent no certificate")),
             _ => {}
         }
         transcript.extend(&message);
     }
 }
 
-fn look_1_2<S: Read>(messages: &mut Messages<'_, S>, client: &[u8], server: &[u8]) -> Result<Shown, Trouble> {
-    let mut shown = Shown { certificates: Vec::new(), holds_key: false };
+fn look_1_2<S: Read>(
+    messages: &mut Messages<'_, S>,
+    client: &[u8],
+    server: &[u8],
+) -> Result<ServerCertificates, PkiError> {
+    let mut shown = ServerCertificates { certificates: Vec::new(), holds_key: false };
     loop {
         let message = messages.next()?;
         let body = &message[4..];
@@ -415,7 +422,7 @@ fn look_1_2<S: Read>(messages: &mut Messages<'_, S>, client: &[u8], server: &[u8
                 shown.holds_key = is_signed(&shown.certificates, scheme, signature, &signed);
             }
             SERVER_DONE if shown.certificates.is_empty() => {
-                return Err(Trouble::new("the server sent no certificate"));
+                return Err(PkiError::new("the server sent no certificate"));
             }
             SERVER_DONE => return Ok(shown),
             _ => {}
@@ -479,13 +486,13 @@ mod tests {
     #[test]
     fn server_presents_its_certificate_and_proves_its_key() {
         let mut real = server(keyfile::load(KEY_PEM, None).unwrap());
-        let shown = look(&mut real, Some("n1")).unwrap();
+        let shown = read_certificates(&mut real, Some("n1")).unwrap();
         assert!(shown.holds_key);
         assert_eq!(shown.certificates[0].subject.display(), "CN=n1");
         let mut copy = server(
             PrivateKey::generate(super::super::key::KeySpec::Ec(super::super::key::Curve::P256)).unwrap(),
         );
-        assert!(!look(&mut copy, None).unwrap().holds_key, "a certificate alone proves nothing");
+        assert!(!read_certificates(&mut copy, None).unwrap().holds_key, "a certificate alone proves nothing");
     }
 
     #[test]
@@ -510,7 +517,7 @@ mod tests {
             (&[], "the server closed the connection"),
             (&[22, 3, 3, 0, 4, 2, 0, 0, 0], "the server sent an incomplete TLS message"),
         ] {
-            assert_eq!(look(&mut Other(std::io::Cursor::new(bytes)), None).unwrap_err().0, why);
+            assert_eq!(read_certificates(&mut Other(std::io::Cursor::new(bytes)), None).unwrap_err().0, why);
         }
     }
 
@@ -538,6 +545,9 @@ mod tests {
         }
         let hello = message(SERVER_HELLO, &[&[3, 3], [7; 32].as_slice(), &[0, 0xc0, 0x2b, 0]].concat());
         let records = [vec![22, 3, 3], list16(&hello), vec![22, 3, 3], list16(&message(0, &[]))].concat();
-        assert_eq!(look(&mut Endless(records, 0), None).unwrap_err().0, "the server's handshake is too long");
+        assert_eq!(
+            read_certificates(&mut Endless(records, 0), None).unwrap_err().0,
+            "the server's handshake is too long"
+        );
     }
 }

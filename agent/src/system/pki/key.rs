@@ -8,8 +8,8 @@ mod digest;
 pub use curve::Curve;
 pub use digest::{Digest, FINGERPRINTS, fingerprint, fingerprints};
 
-use super::der::{self, Malformed, Reader};
-use super::{Trouble, pem, random};
+use super::der::{self, DerError, DerReader};
+use super::{PkiError, pem, random};
 use rsa::traits::{PrivateKeyParts as _, PublicKeyParts as _};
 use rsa::{BoxedUint, Oaep, Pkcs1v15Sign, Pss, RsaPrivateKey, RsaPublicKey};
 use zeroize::Zeroizing;
@@ -21,7 +21,7 @@ const X25519: &str = "1.3.101.110";
 const PSS: &str = "1.2.840.113549.1.1.10";
 
 /// Secret bytes, wiped when dropped.
-pub type Secret = Zeroizing<Vec<u8>>;
+pub type SecretBytes = Zeroizing<Vec<u8>>;
 
 /// The random numbers of the operating system, for the generation of keys.
 fn rng() -> getrandom::rand_core::UnwrapErr<getrandom::SysRng> {
@@ -34,11 +34,11 @@ pub enum PrivateKey {
     /// RSA.
     Rsa(Box<RsaPrivateKey>),
     /// On an elliptic curve: the secret number, with the length of the curve's field.
-    Ec(Curve, Secret),
+    Ec(Curve, SecretBytes),
     /// Ed25519: the seed.
-    Ed25519(Secret),
+    Ed25519(SecretBytes),
     /// X25519: the secret number. This type of key cannot sign.
-    X25519(Secret),
+    X25519(SecretBytes),
 }
 
 impl std::fmt::Debug for PrivateKey {
@@ -50,7 +50,7 @@ impl std::fmt::Debug for PrivateKey {
 /// The numbers of an RSA key, big-endian.
 pub struct RsaNumbers {
     /// Modulus, public exponent, private exponent, both primes, their exponents, and the coefficient.
-    pub all: [Secret; 8],
+    pub all: [SecretBytes; 8],
 }
 
 /// Type and size of a new key.
@@ -68,15 +68,15 @@ pub enum KeySpec {
 
 impl PrivateKey {
     /// Generates a key.
-    pub fn generate(spec: KeySpec) -> Result<PrivateKey, Trouble> {
+    pub fn generate(spec: KeySpec) -> Result<PrivateKey, PkiError> {
         Ok(match spec {
             KeySpec::Rsa(bits) => {
                 if bits < 1024 {
-                    return Err(Trouble::new("key_size must be at least 1024-bits."));
+                    return Err(PkiError::new("key_size must be at least 1024-bits."));
                 }
                 let key = RsaPrivateKey::new(&mut rng(), bits);
                 PrivateKey::Rsa(Box::new(
-                    key.map_err(|error| Trouble(format!("could not generate the RSA key: {error}")))?,
+                    key.map_err(|error| PkiError(format!("could not generate the RSA key: {error}")))?,
                 ))
             }
             KeySpec::Ec(curve) => PrivateKey::Ec(curve, curve.generate()?),
@@ -86,11 +86,11 @@ impl PrivateKey {
     }
 
     /// Creates an RSA key from its numbers. An error if they do not belong together.
-    pub fn from_rsa(n: &[u8], e: &[u8], d: &[u8], primes: [&[u8]; 2]) -> Result<PrivateKey, Trouble> {
+    pub fn from_rsa(n: &[u8], e: &[u8], d: &[u8], primes: [&[u8]; 2]) -> Result<PrivateKey, PkiError> {
         let number = |bytes: &[u8]| to_uint(bytes);
         let primes = primes.iter().map(|prime| number(prime)).collect();
         let key = RsaPrivateKey::from_components(number(n), number(e), number(d), primes);
-        key.map(|key| PrivateKey::Rsa(Box::new(key))).map_err(|_| Trouble::new("Invalid private key"))
+        key.map(|key| PrivateKey::Rsa(Box::new(key))).map_err(|_| PkiError::new("Invalid private key"))
     }
 
     /// Ansible's name for the type of key.
@@ -104,7 +104,7 @@ impl PrivateKey {
     }
 
     /// Whether the key has the given type and size.
-    pub fn fits(&self, spec: KeySpec) -> bool {
+    pub fn matches(&self, spec: KeySpec) -> bool {
         match (self, spec) {
             (PrivateKey::Rsa(key), KeySpec::Rsa(bits)) => key.n().bits_vartime() as usize == bits,
             (PrivateKey::Ec(curve, _), KeySpec::Ec(wanted)) => *curve == wanted,
@@ -114,12 +114,12 @@ impl PrivateKey {
     }
 
     /// An RSA key's numbers.
-    pub fn rsa_numbers(key: &RsaPrivateKey) -> Result<RsaNumbers, Trouble> {
+    pub fn rsa_numbers(key: &RsaPrivateKey) -> Result<RsaNumbers, PkiError> {
         let bytes = |number: &BoxedUint| Zeroizing::new(der::strip(&number.to_be_bytes()).to_vec());
         let [p, q] = key.primes() else {
-            return Err(Trouble::new("RSA keys with more than two primes are not supported"));
+            return Err(PkiError::new("RSA keys with more than two primes are not supported"));
         };
-        let missing = || Trouble::new("Invalid private key");
+        let missing = || PkiError::new("Invalid private key");
         Ok(RsaNumbers {
             all: [
                 Zeroizing::new(key.n_bytes().to_vec()),
@@ -135,7 +135,7 @@ impl PrivateKey {
     }
 
     /// The public key.
-    pub fn public(&self) -> Result<PublicKey, Trouble> {
+    pub fn public(&self) -> Result<PublicKey, PkiError> {
         let kind = match self {
             PrivateKey::Rsa(key) => PublicKind::Rsa { n: key.n_bytes().to_vec(), e: key.e_bytes().to_vec() },
             PrivateKey::Ec(curve, secret) => PublicKind::Ec { curve: *curve, point: curve.public(secret)? },
@@ -163,8 +163,8 @@ impl PrivateKey {
     }
 
     /// Signs a message. Returns the AlgorithmIdentifier as DER, and the signature.
-    pub fn sign(&self, digest: Digest, message: &[u8]) -> Result<(Vec<u8>, Vec<u8>), Trouble> {
-        let failed = |_| Trouble::new("the key cannot create the signature");
+    pub fn sign(&self, digest: Digest, message: &[u8]) -> Result<(Vec<u8>, Vec<u8>), PkiError> {
+        let failed = |_| PkiError::new("the key cannot create the signature");
         Ok(match self {
             PrivateKey::Rsa(key) => {
                 let scheme = Pkcs1v15Sign {
@@ -183,21 +183,21 @@ impl PrivateKey {
                 let key = ed25519_dalek::SigningKey::from_bytes(&*seed32(seed)?);
                 (der::sequence(&[der::oid(ED25519)]), key.sign(message).to_bytes().to_vec())
             }
-            PrivateKey::X25519(_) => return Err(Trouble::new("X25519 keys cannot sign")),
+            PrivateKey::X25519(_) => return Err(PkiError::new("X25519 keys cannot sign")),
         })
     }
 }
 
-fn seed32(seed: &[u8]) -> Result<Zeroizing<[u8; 32]>, Trouble> {
+fn seed32(seed: &[u8]) -> Result<Zeroizing<[u8; 32]>, PkiError> {
     <[u8; 32]>::try_from(seed)
         .map(Zeroizing::new)
-        .map_err(|_| Trouble::new("An X25519/Ed25519 private key is 32 bytes long"))
+        .map_err(|_| PkiError::new("An X25519/Ed25519 private key is 32 bytes long"))
 }
 
 /// Encrypts a few bytes for an RSA key, with OAEP and SHA-1.
-pub fn encrypt_oaep(n: &[u8], e: &[u8], text: &[u8]) -> Result<Vec<u8>, Trouble> {
+pub fn encrypt_oaep(n: &[u8], e: &[u8], text: &[u8]) -> Result<Vec<u8>, PkiError> {
     let wrong =
-        |error: rsa::Error| Trouble::new(format!("could not encrypt with the server's public key: {error}"));
+        |error: rsa::Error| PkiError::new(format!("could not encrypt with the server's public key: {error}"));
     let key = RsaPublicKey::new_with_size_limits(to_uint(n), to_uint(e), 1024..=16384).map_err(wrong)?;
     key.encrypt(&mut rng(), Oaep::<sha1::Sha1>::new(), text).map_err(wrong)
 }
@@ -261,16 +261,16 @@ impl PublicKey {
     }
 
     /// Reads a SubjectPublicKeyInfo.
-    pub fn read(reader: &mut Reader<'_>) -> Result<PublicKey, Malformed> {
+    pub fn read(reader: &mut DerReader<'_>) -> Result<PublicKey, DerError> {
         let whole = reader.expect(der::SEQUENCE)?;
         let mut inside = whole.inside();
         let mut algorithm = inside.sequence()?;
         let oid = algorithm.oid()?;
         let bytes = inside.bits()?;
-        let array = || <[u8; 32]>::try_from(bytes).map_err(|_| Malformed("invalid key length"));
+        let array = || <[u8; 32]>::try_from(bytes).map_err(|_| DerError("invalid key length"));
         let kind = match oid.as_str() {
             RSA => {
-                let mut numbers = Reader::new(bytes).sequence()?;
+                let mut numbers = DerReader::new(bytes).sequence()?;
                 PublicKind::Rsa { n: numbers.unsigned()?.to_vec(), e: numbers.unsigned()?.to_vec() }
             }
             EC => {
@@ -278,7 +278,7 @@ impl PublicKey {
                     if algorithm.peek() == Some(der::OID) { Curve::by_oid(&algorithm.oid()?) } else { None };
                 match curve {
                     Some(curve) => {
-                        let point = curve.point(bytes).ok_or(Malformed("invalid point on the curve"))?;
+                        let point = curve.point(bytes).ok_or(DerError("invalid point on the curve"))?;
                         PublicKind::Ec { curve, point }
                     }
                     None => {
@@ -321,18 +321,18 @@ impl PublicKey {
     }
 
     /// The key identifier: the SHA-1 digest of the key's bits.
-    pub fn identifier(&self) -> Result<Vec<u8>, Malformed> {
+    pub fn identifier(&self) -> Result<Vec<u8>, DerError> {
         let mut inside = der::one(&self.der, der::SEQUENCE)?.inside();
         inside.take()?;
         Ok(Digest::Sha1.of(inside.bits()?))
     }
 
     /// Whether the signature of a message was made with this key. `algorithm` is an AlgorithmIdentifier.
-    pub fn verify(&self, algorithm: &[u8], message: &[u8], signature: &[u8]) -> Result<bool, Trouble> {
+    pub fn verify(&self, algorithm: &[u8], message: &[u8], signature: &[u8]) -> Result<bool, PkiError> {
         let mut inside = der::one(algorithm, der::SEQUENCE)?.inside();
         let oid = inside.oid()?;
         let unknown =
-            || Trouble(format!("the signature algorithm {} is not supported", super::oid::long(&oid)));
+            || PkiError(format!("the signature algorithm {} is not supported", super::oid::long(&oid)));
         match &self.kind {
             PublicKind::Rsa { n, e } => {
                 let Ok(key) = RsaPublicKey::new_with_size_limits(to_uint(n), to_uint(e), 512..=16384) else {
@@ -378,20 +378,20 @@ impl PublicKey {
     }
 }
 
-fn pss_digest(mut parameters: Reader<'_>) -> Result<Digest, Trouble> {
+fn pss_digest(mut parameters: DerReader<'_>) -> Result<Digest, PkiError> {
     if let Some(mut parameters) = parameters.optional(der::SEQUENCE)?.map(|value| value.inside())
         && let Some(hash) = parameters.optional(der::explicit(0))?
     {
         let oid = hash.inside().sequence()?.oid()?;
-        return Digest::by_oid(&oid).ok_or_else(|| Trouble(format!("the digest {oid} is not supported")));
+        return Digest::by_oid(&oid).ok_or_else(|| PkiError(format!("the digest {oid} is not supported")));
     }
     Ok(Digest::Sha1)
 }
 
 /// A safe prime with this number of bits, big-endian: half of it, rounded down, is a prime, too.
-pub fn safe_prime(bits: usize) -> Result<Vec<u8>, Trouble> {
+pub fn safe_prime(bits: usize) -> Result<Vec<u8>, PkiError> {
     let bits = u32::try_from(bits).ok().filter(|bits| *bits <= 16384);
-    let bits = bits.ok_or_else(|| Trouble::new("primes of more than 16384 bits are not supported"))?;
+    let bits = bits.ok_or_else(|| PkiError::new("primes of more than 16384 bits are not supported"))?;
     let prime: BoxedUint = crypto_primes::random_prime(&mut rng(), crypto_primes::Flavor::Safe, bits);
     Ok(der::strip(&prime.to_be_bytes()).to_vec())
 }

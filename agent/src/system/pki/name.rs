@@ -1,11 +1,11 @@
 //! Distinguished names, which are lists of attributes.
 
-use super::der::{self, Malformed, Reader};
-use super::{Trouble, oid};
+use super::der::{self, DerError, DerReader};
+use super::{PkiError, oid};
 
 /// One attribute, such as `CN=example`.
 #[derive(Debug, Clone)]
-pub struct Attribute {
+pub struct NameAttribute {
     /// Object identifier.
     pub oid: String,
     /// Value.
@@ -13,25 +13,25 @@ pub struct Attribute {
     der: Vec<u8>,
 }
 
-impl PartialEq for Attribute {
+impl PartialEq for NameAttribute {
     fn eq(&self, other: &Self) -> bool {
         self.oid == other.oid && self.value == other.value
     }
 }
 
-impl Attribute {
+impl NameAttribute {
     /// Creates an attribute by its name, such as `CN` or `commonName`.
-    pub fn named(name: &str, value: &str) -> Result<Attribute, Trouble> {
-        let oid = oid::named(name).ok_or_else(|| Trouble(format!("Cannot find OID for \"{name}\"")))?;
+    pub fn named(name: &str, value: &str) -> Result<NameAttribute, PkiError> {
+        let oid = oid::named(name).ok_or_else(|| PkiError(format!("Cannot find OID for \"{name}\"")))?;
         let length = value.chars().count();
         if matches!(oid.as_str(), "2.5.4.6" | "1.3.6.1.4.1.311.60.2.1.3") && length != 2 {
-            return Err(Trouble(format!("Attribute's length must be >= 2 and <= 2, but it was {length}")));
+            return Err(PkiError(format!("Attribute's length must be >= 2 and <= 2, but it was {length}")));
         }
         if oid == "2.5.4.3" && !(1..=64).contains(&length) {
-            return Err(Trouble(format!("Attribute's length must be >= 1 and <= 64, but it was {length}")));
+            return Err(PkiError(format!("Attribute's length must be >= 1 and <= 64, but it was {length}")));
         }
         if value.is_empty() {
-            return Err(Trouble::new("Value cannot be an empty string"));
+            return Err(PkiError::new("Value cannot be an empty string"));
         }
         let tag = match oid.as_str() {
             "2.5.4.6" | "1.3.6.1.4.1.311.60.2.1.3" | "2.5.4.5" | "2.5.4.46" => der::PRINTABLE,
@@ -39,10 +39,10 @@ impl Attribute {
             _ => der::UTF8,
         };
         let der = der::sequence(&[der::oid(&oid), der::tlv(tag, value.as_bytes())]);
-        Ok(Attribute { oid, value: value.to_owned(), der })
+        Ok(NameAttribute { oid, value: value.to_owned(), der })
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Attribute, Malformed> {
+    fn read(reader: &mut DerReader<'_>) -> Result<NameAttribute, DerError> {
         let whole = reader.expect(der::SEQUENCE)?;
         let mut parts = whole.inside();
         let oid = parts.oid()?;
@@ -67,70 +67,70 @@ impl Attribute {
             _ => String::from_utf8(value.body.to_vec())
                 .unwrap_or_else(|_| value.body.iter().map(|byte| char::from(*byte)).collect()),
         };
-        Ok(Attribute { oid, value: text, der: whole.raw.to_vec() })
+        Ok(NameAttribute { oid, value: text, der: whole.raw.to_vec() })
     }
 }
 
 /// A distinguished name: its parts in order, each with one or several attributes.
 #[derive(Debug, Clone, Default)]
-pub struct Name {
-    parts: Vec<Vec<Attribute>>,
+pub struct X509Name {
+    parts: Vec<Vec<NameAttribute>>,
 }
 
-impl PartialEq for Name {
+impl PartialEq for X509Name {
     fn eq(&self, other: &Self) -> bool {
-        let same = |(left, right): (&Vec<Attribute>, &Vec<Attribute>)| {
+        let same = |(left, right): (&Vec<NameAttribute>, &Vec<NameAttribute>)| {
             left.len() == right.len() && left.iter().all(|attribute| right.contains(attribute))
         };
         self.parts.len() == other.parts.len() && self.parts.iter().zip(&other.parts).all(same)
     }
 }
 
-impl Name {
+impl X509Name {
     /// Creates a name in which each part has one attribute.
-    pub fn of(attributes: Vec<Attribute>) -> Name {
-        Name { parts: attributes.into_iter().map(|attribute| vec![attribute]).collect() }
+    pub fn of(attributes: Vec<NameAttribute>) -> X509Name {
+        X509Name { parts: attributes.into_iter().map(|attribute| vec![attribute]).collect() }
     }
 
     /// All attributes, in order.
-    pub fn attributes(&self) -> impl Iterator<Item = &Attribute> {
+    pub fn attributes(&self) -> impl Iterator<Item = &NameAttribute> {
         self.parts.iter().flatten()
     }
 
     /// Reads a name from DER.
-    pub fn read(reader: &mut Reader<'_>) -> Result<Name, Malformed> {
+    pub fn read(reader: &mut DerReader<'_>) -> Result<X509Name, DerError> {
         let mut inside = reader.sequence()?;
         let mut parts = Vec::new();
         while !inside.is_empty() {
             let mut set = inside.expect(der::SET)?.inside();
             let mut part = Vec::new();
             while !set.is_empty() {
-                part.push(Attribute::read(&mut set)?);
+                part.push(NameAttribute::read(&mut set)?);
             }
             parts.push(part);
         }
-        Ok(Name { parts })
+        Ok(X509Name { parts })
     }
 
     /// The name as DER. A name that was read is encoded to the same bytes.
     pub fn to_der(&self) -> Vec<u8> {
-        let parts: Vec<Vec<u8>> = self.parts.iter().map(|part| Name::part(part)).collect();
+        let parts: Vec<Vec<u8>> = self.parts.iter().map(|part| X509Name::part(part)).collect();
         der::sequence(&parts)
     }
 
-    fn part(attributes: &[Attribute]) -> Vec<u8> {
+    fn part(attributes: &[NameAttribute]) -> Vec<u8> {
         der::set(attributes.iter().map(|attribute| attribute.der.clone()).collect())
     }
 
     /// The attributes as the content of a relative name.
-    pub fn relative(attributes: &[Attribute]) -> Vec<u8> {
+    pub fn relative(attributes: &[NameAttribute]) -> Vec<u8> {
         let mut parts: Vec<Vec<u8>> = attributes.iter().map(|attribute| attribute.der.clone()).collect();
         parts.sort();
         parts.concat()
     }
 
     /// Parses `CN=x,O=y` or `/CN=x/O=y`. The first attribute in the text is the last one in the name.
-    pub fn parse(text: &str) -> Result<Name, Trouble> {
+    pub fn parse(text: &str) -> Result<X509Name, PkiError> {
         let (separator, rest) = match text.strip_prefix('/') {
             Some(rest) => ('/', rest),
             None => (',', text),
@@ -144,12 +144,12 @@ impl Name {
             parts.push(attributes?);
         }
         parts.reverse();
-        Ok(Name { parts })
+        Ok(X509Name { parts })
     }
 
-    /// The name in the form that [`Name::parse`] reads.
+    /// The name in the form that [`X509Name::parse`] reads.
     pub fn display(&self) -> String {
-        let part = |part: &Vec<Attribute>| {
+        let part = |part: &Vec<NameAttribute>| {
             let shown: Vec<String> =
                 part.iter().map(|a| format!("{}={}", oid::short(&a.oid), escape(&a.value))).collect();
             shown.join("+")
@@ -159,13 +159,13 @@ impl Name {
 }
 
 /// Parses an attribute such as `CN=x`. `whole` is the text that the error message quotes.
-pub fn parse_attribute(text: &str, whole: &str) -> Result<Attribute, Trouble> {
+pub fn parse_attribute(text: &str, whole: &str) -> Result<NameAttribute, PkiError> {
     let start = text.trim_start();
     let (name, value) = start
         .split_once('=')
         .filter(|(name, _)| name.trim().starts_with(|c: char| c.is_ascii_alphanumeric()))
-        .ok_or_else(|| Trouble(format!("cannot start part in \"{whole}\"")))?;
-    Attribute::named(name.trim(), &unescape(value.trim_start()))
+        .ok_or_else(|| PkiError(format!("cannot start part in \"{whole}\"")))?;
+    NameAttribute::named(name.trim(), &unescape(value.trim_start()))
 }
 
 fn split_unescaped(text: &str, separator: char) -> Vec<String> {
@@ -225,15 +225,15 @@ mod tests {
             (r"CN=a\,b,O=\C3\A9", r"CN=a\,b,O=é", "organizationName"),
             ("commonName=only", "CN=only", "commonName"),
         ] {
-            let name = Name::parse(text).unwrap();
+            let name = X509Name::parse(text).unwrap();
             assert_eq!(name.display(), shown);
             assert_eq!(oid::long(&name.attributes().next().unwrap().oid), first);
             let der = name.to_der();
-            let again = Name::read(&mut Reader::new(&der)).unwrap();
+            let again = X509Name::read(&mut DerReader::new(&der)).unwrap();
             assert_eq!(again, name);
             assert_eq!(again.to_der(), der);
         }
-        assert!(Name::parse("CN").is_err());
-        assert!(Name::parse("nope=x").is_err());
+        assert!(X509Name::parse("CN").is_err());
+        assert!(X509Name::parse("nope=x").is_err());
     }
 }

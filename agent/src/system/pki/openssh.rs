@@ -1,9 +1,9 @@
 //! OpenSSH's formats of keys: public keys in one line, and private keys.
 
 use super::cipher::WRONG;
-use super::key::{Curve, PrivateKey, PublicKey, PublicKind, Secret};
+use super::key::{Curve, PrivateKey, PublicKey, PublicKind, SecretBytes};
 use super::keyfile::LoadError;
-use super::{Trouble, der, pem, random};
+use super::{PkiError, der, pem, random};
 use aes::cipher::{BlockCipherEncrypt as _, KeyInit as _};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
@@ -30,24 +30,24 @@ fn number(bytes: &[u8]) -> Vec<u8> {
 struct Parts<'a>(&'a [u8]);
 
 impl<'a> Parts<'a> {
-    fn take(&mut self, length: usize) -> Result<&'a [u8], Trouble> {
+    fn take(&mut self, length: usize) -> Result<&'a [u8], PkiError> {
         let (head, tail) =
-            self.0.split_at_checked(length).ok_or_else(|| Trouble::new("the key is incomplete"))?;
+            self.0.split_at_checked(length).ok_or_else(|| PkiError::new("the key is incomplete"))?;
         self.0 = tail;
         Ok(head)
     }
 
-    fn int(&mut self) -> Result<u32, Trouble> {
+    fn int(&mut self) -> Result<u32, PkiError> {
         Ok(self.take(4)?.iter().fold(0, |sum, byte| sum << 8 | u32::from(*byte)))
     }
 
-    fn string(&mut self) -> Result<&'a [u8], Trouble> {
+    fn string(&mut self) -> Result<&'a [u8], PkiError> {
         let length = self.int()? as usize;
         self.take(length)
     }
 }
 
-fn curve_name(curve: Curve) -> Result<&'static str, Trouble> {
+fn curve_name(curve: Curve) -> Result<&'static str, PkiError> {
     match curve {
         Curve::P256 => Ok("nistp256"),
         Curve::P384 => Ok("nistp384"),
@@ -56,12 +56,12 @@ fn curve_name(curve: Curve) -> Result<&'static str, Trouble> {
     }
 }
 
-fn unsupported() -> Trouble {
-    Trouble::new("OpenSSH does not support keys of this type")
+fn unsupported() -> PkiError {
+    PkiError::new("OpenSSH does not support keys of this type")
 }
 
 /// Name of the key's type, and the key in SSH's binary format.
-pub fn blob(key: &PublicKey) -> Result<(String, Vec<u8>), Trouble> {
+pub fn blob(key: &PublicKey) -> Result<(String, Vec<u8>), PkiError> {
     let (name, rest) = match &key.kind {
         PublicKind::Rsa { n, e } => ("ssh-rsa".to_owned(), [number(e), number(n)].concat()),
         PublicKind::Ec { curve, point } => {
@@ -76,20 +76,20 @@ pub fn blob(key: &PublicKey) -> Result<(String, Vec<u8>), Trouble> {
 }
 
 /// The public key in one line: `ssh-ed25519 AAAA...`, without a comment.
-pub fn public_line(key: &PublicKey) -> Result<String, Trouble> {
+pub fn public_line(key: &PublicKey) -> Result<String, PkiError> {
     let (name, blob) = blob(key)?;
     Ok(format!("{name} {}", STANDARD.encode(blob)))
 }
 
 /// The fingerprint: `SHA256:...`.
-pub fn fingerprint(key: &PublicKey) -> Result<String, Trouble> {
+pub fn fingerprint(key: &PublicKey) -> Result<String, PkiError> {
     let (_, blob) = blob(key)?;
     Ok(format!("SHA256:{}", STANDARD_NO_PAD.encode(super::key::Digest::Sha256.of(&blob))))
 }
 
 /// Parses a public key in one line. Returns the key and its comment.
-pub fn parse_line(line: &str) -> Result<(PublicKey, String), Trouble> {
-    let bad = || Trouble::new("the public key is not in OpenSSH format");
+pub fn parse_line(line: &str) -> Result<(PublicKey, String), PkiError> {
+    let bad = || PkiError::new("the public key is not in OpenSSH format");
     let mut words = line.trim().splitn(3, ' ');
     let (name, encoded) = (words.next().ok_or_else(bad)?, words.next().ok_or_else(bad)?);
     let comment = words.next().unwrap_or_default().to_owned();
@@ -101,7 +101,7 @@ pub fn parse_line(line: &str) -> Result<(PublicKey, String), Trouble> {
     Ok((PublicKey::of(public_parts(name, &mut parts)?), comment))
 }
 
-fn public_parts(name: &str, parts: &mut Parts<'_>) -> Result<PublicKind, Trouble> {
+fn public_parts(name: &str, parts: &mut Parts<'_>) -> Result<PublicKind, PkiError> {
     Ok(match name {
         "ssh-rsa" => {
             let e = der::strip(parts.string()?).to_vec();
@@ -116,7 +116,7 @@ fn public_parts(name: &str, parts: &mut Parts<'_>) -> Result<PublicKind, Trouble
                 Some("nistp256") => Curve::P256,
                 Some("nistp384") => Curve::P384,
                 Some("nistp521") => Curve::P521,
-                _ => return Err(Trouble(format!("keys of type {name} are not supported"))),
+                _ => return Err(PkiError(format!("keys of type {name} are not supported"))),
             };
             parts.string()?;
             PublicKind::Ec { curve, point: curve.point(parts.string()?).ok_or_else(unsupported)? }
@@ -125,9 +125,9 @@ fn public_parts(name: &str, parts: &mut Parts<'_>) -> Result<PublicKind, Trouble
 }
 
 /// Applies AES-256 in counter mode. Encryption and decryption are the same operation.
-fn counter_mode(key: &[u8], iv: &[u8], data: &mut [u8]) -> Result<(), Trouble> {
-    let cipher = aes::Aes256::new_from_slice(key).map_err(|_| Trouble::new(WRONG))?;
-    let start = <[u8; 16]>::try_from(iv).map_err(|_| Trouble::new(WRONG))?;
+fn counter_mode(key: &[u8], iv: &[u8], data: &mut [u8]) -> Result<(), PkiError> {
+    let cipher = aes::Aes256::new_from_slice(key).map_err(|_| PkiError::new(WRONG))?;
+    let start = <[u8; 16]>::try_from(iv).map_err(|_| PkiError::new(WRONG))?;
     let mut counter = u128::from_be_bytes(start);
     for chunk in data.chunks_mut(16) {
         let mut block = counter.to_be_bytes().into();
@@ -140,24 +140,24 @@ fn counter_mode(key: &[u8], iv: &[u8], data: &mut [u8]) -> Result<(), Trouble> {
     Ok(())
 }
 
-fn derive_key(passphrase: &str, salt: &[u8], rounds: u32) -> Result<Secret, Trouble> {
+fn derive_key(passphrase: &str, salt: &[u8], rounds: u32) -> Result<SecretBytes, PkiError> {
     if rounds > 10_000 {
-        return Err(Trouble::new("the cost of the key derivation exceeds the limit"));
+        return Err(PkiError::new("the cost of the key derivation exceeds the limit"));
     }
     let mut out = Zeroizing::new(vec![0; 48]);
     bcrypt_pbkdf::bcrypt_pbkdf(passphrase.as_bytes(), salt, rounds, &mut out)
-        .map_err(|_| Trouble::new(WRONG))?;
+        .map_err(|_| PkiError::new(WRONG))?;
     Ok(out)
 }
 
 /// Reads a private key in OpenSSH's format. Returns the key and its comment.
 pub fn load(data: &[u8], passphrase: Option<&str>) -> Result<(PrivateKey, String), LoadError> {
-    let bad = || Trouble::new("the private key is not in OpenSSH format");
+    let bad = || PkiError::new("the private key is not in OpenSSH format");
     let mut parts = Parts(data.strip_prefix(MAGIC).ok_or_else(bad)?);
     let (cipher, kdf) = (parts.string()?, parts.string()?);
     let mut settings = Parts(parts.string()?);
     if parts.int()? != 1 {
-        return Err(Trouble::new("files with several keys are not supported").into());
+        return Err(PkiError::new("files with several keys are not supported").into());
     }
     parts.string()?;
     let mut inner = Zeroizing::new(parts.string()?.to_vec());
@@ -172,12 +172,12 @@ pub fn load(data: &[u8], passphrase: Option<&str>) -> Result<(PrivateKey, String
         }
         (cipher, ..) => {
             let cipher = String::from_utf8_lossy(cipher);
-            return Err(Trouble(format!("the cipher {cipher} is not supported")).into());
+            return Err(PkiError(format!("the cipher {cipher} is not supported")).into());
         }
     }
     let mut parts = Parts(&inner);
     if parts.int()? != parts.int()? {
-        return Err(Trouble::new(WRONG).into());
+        return Err(PkiError::new(WRONG).into());
     }
     let name = String::from_utf8_lossy(parts.string()?).into_owned();
     let key = match name.as_str() {
@@ -205,7 +205,7 @@ pub fn load(data: &[u8], passphrase: Option<&str>) -> Result<(PrivateKey, String
 }
 
 /// Writes a private key in OpenSSH's format.
-pub fn save(key: &PrivateKey, comment: &str, passphrase: Option<&str>) -> Result<Secret, Trouble> {
+pub fn save(key: &PrivateKey, comment: &str, passphrase: Option<&str>) -> Result<SecretBytes, PkiError> {
     let public = key.public()?;
     let (name, blob) = blob(&public)?;
     let secret = match (key, &public.kind) {

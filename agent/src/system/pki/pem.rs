@@ -1,12 +1,12 @@
 //! PEM: DER as text between a first and a last line.
 
-use super::Trouble;
+use super::PkiError;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 /// A PEM block.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Block {
+pub struct PemBlock {
     /// The label between `BEGIN` and the dashes.
     pub label: String,
     /// Headers of OpenSSL's old format, such as `DEK-Info`.
@@ -15,7 +15,7 @@ pub struct Block {
     pub data: Vec<u8>,
 }
 
-impl Block {
+impl PemBlock {
     /// A header's value.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
@@ -31,11 +31,11 @@ pub fn is_pem(bytes: &[u8]) -> bool {
 }
 
 /// Reads all blocks. Text between them is ignored.
-pub fn parse(bytes: &[u8]) -> Result<Vec<Block>, Trouble> {
+pub fn parse(bytes: &[u8]) -> Result<Vec<PemBlock>, PkiError> {
     let text = String::from_utf8_lossy(bytes);
     let mut blocks = Vec::new();
     let mut lines = text.lines();
-    let bad = || Trouble::new(NOT_PEM);
+    let bad = || PkiError::new(NOT_PEM);
     while let Some(line) = lines.next() {
         let Some(label) = line.trim().strip_prefix("-----BEGIN ").and_then(|rest| rest.strip_suffix("-----"))
         else {
@@ -54,7 +54,7 @@ pub fn parse(bytes: &[u8]) -> Result<Vec<Block>, Trouble> {
             }
         }
         let data = STANDARD.decode(encoded.as_bytes()).map_err(|_| bad())?;
-        blocks.push(Block { label: label.to_owned(), headers, data });
+        blocks.push(PemBlock { label: label.to_owned(), headers, data });
     }
     if blocks.is_empty() { Err(bad()) } else { Ok(blocks) }
 }

@@ -3,9 +3,9 @@
 //! **Invariant:** a file that was changed after it was written is refused, and so is a wrong passphrase.
 
 use super::cert::Certificate;
-use super::der::{self, Reader};
-use super::key::{Digest, PrivateKey, Secret};
-use super::{Trouble, cipher, keyfile, random};
+use super::der::{self, DerReader};
+use super::key::{Digest, PrivateKey, SecretBytes};
+use super::{PkiError, cipher, keyfile, random};
 use zeroize::Zeroizing;
 
 const DATA: &str = "1.2.840.113549.1.7.1";
@@ -21,13 +21,13 @@ const TRIPLE_DES: &str = "1.2.840.113549.1.12.1.3";
 /// The message for a file that cannot be opened.
 pub const WRONG: &str = "Invalid password or PKCS12 data";
 
-fn wrong() -> Trouble {
-    Trouble::new(WRONG)
+fn wrong() -> PkiError {
+    PkiError::new(WRONG)
 }
 
 /// The content of a file.
 #[derive(Debug, Clone, Default)]
-pub struct Store {
+pub struct KeyStore {
     /// The private key.
     pub key: Option<PrivateKey>,
     /// The key's certificate.
@@ -48,7 +48,7 @@ pub enum Protection {
 }
 
 /// The passphrase in the form that key derivation requires: two bytes per character, and two zeros at the end.
-fn to_wide(passphrase: &str) -> Secret {
+fn to_wide(passphrase: &str) -> SecretBytes {
     let mut out = Zeroizing::new(Vec::new());
     for unit in passphrase.encode_utf16().chain([0]) {
         out.extend(unit.to_be_bytes());
@@ -57,7 +57,7 @@ fn to_wide(passphrase: &str) -> Secret {
 }
 
 /// Derives a key by RFC 7292, appendix B.
-fn derive(digest: Digest, id: u8, passphrase: &[u8], salt: &[u8], rounds: u32, length: usize) -> Secret {
+fn derive(digest: Digest, id: u8, passphrase: &[u8], salt: &[u8], rounds: u32, length: usize) -> SecretBytes {
     let block = if matches!(digest, Digest::Sha384 | Digest::Sha512) { 128 } else { 64 };
     let filled = |bytes: &[u8]| -> Vec<u8> {
         bytes.iter().copied().cycle().take(bytes.len().div_ceil(block) * block).collect()
@@ -94,11 +94,11 @@ fn mac(digest: Digest, passphrase: &[u8], salt: &[u8], rounds: u32, data: &[u8])
     digest.of(&[pad(0x5c), inner].concat())
 }
 
-fn rounds(number: u64) -> Result<u32, Trouble> {
+fn rounds(number: u64) -> Result<u32, PkiError> {
     if (1..=10_000_000).contains(&number) { Ok(number as u32) } else { Err(wrong()) }
 }
 
-fn decrypt(algorithm: Reader<'_>, passphrase: &str, data: &[u8]) -> Result<Secret, Trouble> {
+fn decrypt(algorithm: DerReader<'_>, passphrase: &str, data: &[u8]) -> Result<SecretBytes, PkiError> {
     let mut parts = algorithm;
     let oid = parts.oid()?;
     let (triple, length) = match oid.as_str() {
@@ -124,11 +124,11 @@ struct Bag {
 }
 
 /// Reads a file.
-pub fn load(data: &[u8], passphrase: &str) -> Result<Store, Trouble> {
+pub fn load(data: &[u8], passphrase: &str) -> Result<KeyStore, PkiError> {
     open(data, passphrase).map_err(|_| wrong())
 }
 
-fn open(data: &[u8], passphrase: &str) -> Result<Store, Trouble> {
+fn open(data: &[u8], passphrase: &str) -> Result<KeyStore, PkiError> {
     let mut whole = der::one(data, der::SEQUENCE)?.inside();
     whole.small()?;
     let mut content = whole.sequence()?;
@@ -170,10 +170,10 @@ fn open(data: &[u8], passphrase: &str) -> Result<Store, Trouble> {
                 let data = info.expect(der::implicit(0))?.body;
                 read_bags(&decrypt(algorithm, passphrase, data)?, passphrase, &mut bags)?;
             }
-            other => return Err(Trouble(format!("PKCS#12 content of type {other} is not supported"))),
+            other => return Err(PkiError(format!("PKCS#12 content of type {other} is not supported"))),
         }
     }
-    let mut store = Store::default();
+    let mut store = KeyStore::default();
     let local = bags.iter().find(|bag| bag.key.is_some()).and_then(|bag| bag.local.clone());
     for bag in bags {
         if bag.key.is_some() {
@@ -191,7 +191,7 @@ fn open(data: &[u8], passphrase: &str) -> Result<Store, Trouble> {
     Ok(store)
 }
 
-fn read_bags(data: &[u8], passphrase: &str, into: &mut Vec<Bag>) -> Result<(), Trouble> {
+fn read_bags(data: &[u8], passphrase: &str, into: &mut Vec<Bag>) -> Result<(), PkiError> {
     let mut all = der::one(data, der::SEQUENCE)?.inside();
     while !all.is_empty() {
         let mut parts = all.sequence()?;
@@ -250,7 +250,7 @@ fn attributes(name: Option<&str>, local: Option<&[u8]>) -> Vec<u8> {
     if all.is_empty() { Vec::new() } else { der::set(all) }
 }
 
-fn encrypt(protection: Protection, passphrase: &str, data: &[u8]) -> Result<(Vec<u8>, Vec<u8>), Trouble> {
+fn encrypt(protection: Protection, passphrase: &str, data: &[u8]) -> Result<(Vec<u8>, Vec<u8>), PkiError> {
     match protection {
         Protection::Modern => cipher::encrypt(passphrase.as_bytes(), 20_000, data),
         Protection::Old(rounds) => {
@@ -266,7 +266,11 @@ fn encrypt(protection: Protection, passphrase: &str, data: &[u8]) -> Result<(Vec
 }
 
 /// Writes a file. Without a passphrase, nothing in it is encrypted.
-pub fn save(store: &Store, passphrase: Option<&str>, protection: Protection) -> Result<Secret, Trouble> {
+pub fn save(
+    store: &KeyStore,
+    passphrase: Option<&str>,
+    protection: Protection,
+) -> Result<SecretBytes, PkiError> {
     let local = store.certificate.as_ref().map(|certificate| Digest::Sha1.of(&certificate.signed.der));
     let name = store.name.as_deref();
     let certificate_bag = |certificate: &Certificate, attributes: Vec<u8>| {

@@ -1,12 +1,12 @@
 //! Facts about keys, requests and certificates, in the form of `community.crypto`.
 
-use super::cert::{Certificate, Request};
+use super::cert::{Certificate, SigningRequest};
 use super::der;
 use super::ext::{self, Extension};
 use super::general::{Encoding, GeneralName};
 use super::key::{FINGERPRINTS, PrivateKey, PublicKey, PublicKind, fingerprint};
-use super::name::Name;
-use super::{Trouble, colons, oid, times};
+use super::name::X509Name;
+use super::{PkiError, colon_hex, oid, times};
 use base64::Engine as _;
 use quorate_value::{BigInt, Dict, Value, dict};
 
@@ -24,7 +24,7 @@ pub fn signed_number(bytes: &[u8]) -> Value {
 
 /// Which fingerprints the facts have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Prints {
+pub enum FingerprintSet {
     /// All of them.
     All,
     /// Only SHA-256, which is enough for a diff.
@@ -32,10 +32,10 @@ pub enum Prints {
 }
 
 /// The fingerprints of DER.
-pub fn fingerprints(der: &[u8], which: Prints) -> Dict {
+pub fn fingerprints(der: &[u8], which: FingerprintSet) -> Dict {
     FINGERPRINTS
         .iter()
-        .filter(|name| which == Prints::All || **name == "sha256")
+        .filter(|name| which == FingerprintSet::All || **name == "sha256")
         .filter_map(|name| fingerprint(name, der).map(|text| (*name, text)))
         .fold(Dict::new(), |mut all, (name, text)| {
             all.insert(name, text);
@@ -65,7 +65,7 @@ pub fn public_data(key: &PublicKey) -> Dict {
 }
 
 /// The private numbers of a key. They are secrets.
-pub fn private_data(key: &PrivateKey) -> Result<Dict, Trouble> {
+pub fn private_data(key: &PrivateKey) -> Result<Dict, PkiError> {
     Ok(match key {
         PrivateKey::Rsa(key) => {
             let numbers = PrivateKey::rsa_numbers(key)?;
@@ -81,7 +81,7 @@ pub fn private_data(key: &PrivateKey) -> Result<Dict, Trouble> {
 }
 
 /// A name as a mapping and as a list of pairs. If an attribute is repeated, the mapping has its last value.
-pub fn name(name: &Name) -> (Dict, Value) {
+pub fn name(name: &X509Name) -> (Dict, Value) {
     let mut mapping = Dict::new();
     let mut ordered = Vec::new();
     for attribute in name.attributes() {
@@ -101,7 +101,7 @@ fn or_null<T>(value: Option<T>, show: impl Fn(T) -> Value) -> Value {
 }
 
 /// Adds the facts about extensions, which are the same for requests and certificates.
-fn extensions(all: &[Extension], encoding: Encoding, into: &mut Dict) -> Result<(), Trouble> {
+fn extensions(all: &[Extension], encoding: Encoding, into: &mut Dict) -> Result<(), PkiError> {
     let find = |oid: &str| ext::find(all, oid);
     let critical = |oid: &str| Value::Bool(find(oid).is_some_and(|extension| extension.critical));
 
@@ -140,11 +140,11 @@ fn extensions(all: &[Extension], encoding: Encoding, into: &mut Dict) -> Result<
     into.insert("subject_alt_name_critical", critical(ext::ALT_NAME));
 
     let subject_key = find(ext::SUBJECT_KEY).map(|e| ext::read_subject_key(&e.value)).transpose()?;
-    into.insert("subject_key_identifier", or_null(subject_key, |bytes| Value::from(colons(&bytes))));
+    into.insert("subject_key_identifier", or_null(subject_key, |bytes| Value::from(colon_hex(&bytes))));
 
     let authority = find(ext::AUTHORITY_KEY).map(|e| ext::read_authority_key(&e.value)).transpose()?;
     let authority = authority.unwrap_or_default();
-    into.insert("authority_key_identifier", or_null(authority.key, |bytes| Value::from(colons(&bytes))));
+    into.insert("authority_key_identifier", or_null(authority.key, |bytes| Value::from(colon_hex(&bytes))));
     into.insert("authority_cert_issuer", or_null(authority.issuer, |list| names(&list, encoding)));
     into.insert("authority_cert_serial_number", or_null(authority.serial, |bytes| signed_number(&bytes)));
 
@@ -157,7 +157,7 @@ fn extensions(all: &[Extension], encoding: Encoding, into: &mut Dict) -> Result<
     Ok(())
 }
 
-fn public_key(key: &PublicKey, which: Prints, into: &mut Dict) {
+fn public_key(key: &PublicKey, which: FingerprintSet, into: &mut Dict) {
     into.insert("public_key", key.to_pem());
     into.insert("public_key_type", key.kind());
     into.insert("public_key_data", public_data(key));
@@ -165,7 +165,11 @@ fn public_key(key: &PublicKey, which: Prints, into: &mut Dict) {
 }
 
 /// The facts about a request.
-pub fn request(request: &Request, encoding: Encoding, which: Prints) -> Result<Dict, Trouble> {
+pub fn request(
+    request: &SigningRequest,
+    encoding: Encoding,
+    which: FingerprintSet,
+) -> Result<Dict, PkiError> {
     let (subject, ordered) = name(&request.subject);
     let mut out = dict! {"subject" => subject, "subject_ordered" => ordered};
     extensions(&request.extensions, encoding, &mut out)?;
@@ -186,7 +190,11 @@ pub fn request(request: &Request, encoding: Encoding, which: Prints) -> Result<D
 }
 
 /// The facts about a certificate.
-pub fn certificate(certificate: &Certificate, encoding: Encoding, which: Prints) -> Result<Dict, Trouble> {
+pub fn certificate(
+    certificate: &Certificate,
+    encoding: Encoding,
+    which: FingerprintSet,
+) -> Result<Dict, PkiError> {
     let (subject, subject_ordered) = name(&certificate.subject);
     let (issuer, issuer_ordered) = name(&certificate.issuer);
     let mut out = dict! {
@@ -212,7 +220,7 @@ pub fn certificate(certificate: &Certificate, encoding: Encoding, which: Prints)
 }
 
 /// The URIs of the OCSP server and of the issuer's certificate.
-fn access_uris(value: &[u8]) -> Result<(Option<String>, Option<String>), Trouble> {
+fn access_uris(value: &[u8]) -> Result<(Option<String>, Option<String>), PkiError> {
     let mut inside = der::one(value, der::SEQUENCE)?.inside();
     let (mut ocsp, mut issuer) = (None, None);
     while !inside.is_empty() {
@@ -230,7 +238,7 @@ fn access_uris(value: &[u8]) -> Result<(Option<String>, Option<String>), Trouble
 }
 
 /// The facts about a private key that are not secret.
-pub fn private_key(key: &PrivateKey, which: Prints) -> Result<Dict, Trouble> {
+pub fn private_key(key: &PrivateKey, which: FingerprintSet) -> Result<Dict, PkiError> {
     let public = key.public()?;
     Ok(dict! {
         "type" => key.kind(),

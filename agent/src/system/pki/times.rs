@@ -2,8 +2,8 @@
 //!
 //! All times are seconds since the epoch, in UTC.
 
-use super::Trouble;
-use super::der::{self, Malformed, Reader};
+use super::PkiError;
+use super::der::{self, DerError, DerReader};
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 
@@ -56,8 +56,8 @@ fn parse_digits(text: &str) -> Option<i64> {
 }
 
 /// Reads a UTCTime or GeneralizedTime.
-pub fn read(reader: &mut Reader<'_>) -> Result<i64, Malformed> {
-    let bad = Malformed("invalid time");
+pub fn read(reader: &mut DerReader<'_>) -> Result<i64, DerError> {
+    let bad = DerError("invalid time");
     let value = reader.take()?;
     let text = std::str::from_utf8(value.body).map_err(|_| bad)?;
     let digits = text.strip_suffix('Z').ok_or(bad)?;
@@ -87,17 +87,17 @@ pub fn to_der(at: i64) -> Vec<u8> {
 }
 
 /// Parses a time such as `+3w2d1h`, `-5m` or `20300102030405Z`. `what` is its purpose in error messages.
-pub fn parse(text: &str, what: &str, now: i64) -> Result<i64, Trouble> {
+pub fn parse(text: &str, what: &str, now: i64) -> Result<i64, PkiError> {
     let spec = text.trim();
     let sign = match spec.as_bytes().first() {
         Some(b'+') => 1,
         Some(b'-') => -1,
         _ => {
             return absolute(spec)
-                .ok_or_else(|| Trouble(format!("The time spec \"{spec}\" for {what} is invalid")));
+                .ok_or_else(|| PkiError(format!("The time spec \"{spec}\" for {what} is invalid")));
         }
     };
-    let bad = || Trouble(format!("The timespec \"{spec}\" for {what} is invalid"));
+    let bad = || PkiError(format!("The timespec \"{spec}\" for {what} is invalid"));
     let seconds = relative(&spec[1..]).ok_or_else(bad)?;
     let at = now.checked_add(sign * seconds).ok_or_else(bad)?;
     if (-62_135_596_800..=253_402_300_799).contains(&at) { Ok(at) } else { Err(bad()) }
@@ -176,7 +176,7 @@ mod tests {
     #[test]
     fn both_der_types_are_written_and_read() {
         for at in [0, 1_893_553_445, 2_524_608_000, 4_102_444_800] {
-            assert_eq!(read(&mut Reader::new(&to_der(at))).unwrap(), at);
+            assert_eq!(read(&mut DerReader::new(&to_der(at))).unwrap(), at);
         }
         assert_eq!(to_der(2_524_607_999)[0], der::UTC_TIME);
         assert_eq!(to_der(2_524_608_000)[0], der::TIME);

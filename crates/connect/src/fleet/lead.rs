@@ -7,14 +7,14 @@
 //! predecessor has ended.
 
 use super::super::process::Channel;
-use super::super::{Become, ConnectError, Link, Pool, Stage, Target, bootstrap};
+use super::super::{Become, ConnectError, ConnectStage, Link, Pool, Target, bootstrap};
 use super::relay::{self, HostRequest, SentBecome, SentTarget};
 use super::{
-    Etcd, FleetError, LEASE_SECONDS, Leads, Meeting, Picture, USER, Worker, entry_json, new_id, new_key,
-    parse_entry, parse_public_key,
+    Etcd, FleetAddress, FleetError, FleetState, LEASE_SECONDS, LeadEntry, USER, WorkerEntry, entry_json,
+    new_id, new_key, parse_entry, parse_public_key,
 };
-use quorate_etcd::lock::{Lock, LockError};
-use quorate_etcd::mirror::{Mirror, Seen};
+use quorate_etcd::lock::{EtcdLock, LockError};
+use quorate_etcd::mirror::{Mirror, MirroredKeys};
 use quorate_value::{Dict, Value};
 use russh::client;
 use russh::keys::{PrivateKey, PrivateKeyWithHashAlg, PublicKey, PublicKeyOrCertificate};
@@ -44,6 +44,26 @@ pub enum WorkerOutcome {
 type Jobs = HashMap<String, Option<Dict>>;
 type LinkKey = (Target, Option<Become>);
 
+/// Why there is no connection to a worker.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+enum WorkerError {
+    #[error("it has published no address")]
+    NoAddress,
+    #[error("its public key is invalid")]
+    InvalidKey,
+    #[error("{0} does not answer")]
+    Timeout(String),
+    /// The message of the operating system or of the SSH library.
+    #[error("{0}")]
+    Transport(String),
+    #[error("the SSH handshake failed, or its key is not the published one")]
+    Handshake,
+    #[error("it rejected this controller's key")]
+    Rejected,
+    #[error("the connection closes as soon as it is open")]
+    Closed,
+}
+
 /// A connection to a worker. `gone` is set when it must no longer be used.
 struct Session {
     handle: client::Handle<WorkerKeyVerifier>,
@@ -54,7 +74,7 @@ impl Session {
     async fn request(&self, request: &HostRequest, host: &str) -> Result<Channel, ConnectError> {
         let lost = |_| {
             ConnectError::new(
-                Stage::Lost,
+                ConnectStage::Lost,
                 format!("lost the connection to the controller that handles {host}"),
             )
         };
@@ -83,15 +103,15 @@ impl client::Handler for WorkerKeyVerifier {
 pub struct Lead {
     etcd: Arc<Etcd>,
     run: String,
-    seen: watch::Receiver<Arc<Seen>>,
+    seen: watch::Receiver<Arc<MirroredKeys>>,
     _mirror: Mirror,
-    lock: Mutex<Option<Lock>>,
+    lock: Mutex<Option<EtcdLock>>,
     lease: quorate_etcd::kv::LeaseId,
     /// If this controller also works: its ID as a worker, its entry in etcd, and the task that claims hosts.
-    worker: Mutex<Option<(String, Lock, tokio::task::JoinHandle<()>)>>,
+    worker: Mutex<Option<(String, EtcdLock, tokio::task::JoinHandle<()>)>>,
     own_id: Option<String>,
     key: Arc<PrivateKey>,
-    sessions: Mutex<HashMap<String, Arc<OnceCell<Result<Arc<Session>, String>>>>>,
+    sessions: Mutex<HashMap<String, Arc<OnceCell<Result<Arc<Session>, WorkerError>>>>>,
     wanted: Mutex<HashMap<String, Arc<OnceCell<()>>>>,
     shunned: Mutex<HashSet<String>>,
     /// Helpers that have been started before, so that the next one for the same target has to take over.
@@ -108,7 +128,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 enum Holder {
     ThisController,
-    Worker(String, Worker),
+    Worker(String, WorkerEntry),
 }
 
 impl Lead {
@@ -116,7 +136,7 @@ impl Lead {
     /// an error with its name. With `works`, this controller also claims hosts itself, with that capacity in relation
     /// to the other workers.
     pub async fn take(
-        meeting: &Meeting,
+        meeting: &FleetAddress,
         name: &str,
         works: Option<u32>,
         wait: bool,
@@ -127,17 +147,23 @@ impl Lead {
         let helper = bootstrap::HELPER_NAME.to_owned();
         let mirror = meeting.mirror().await?;
         let leads =
-            Leads { name: name.to_owned(), run: run.clone(), key: text.clone(), helper: helper.clone() };
+            LeadEntry { name: name.to_owned(), run: run.clone(), key: text.clone(), helper: helper.clone() };
         let etcd = Etcd::new(meeting);
         let value = entry_json(&leads);
         let mut waits = false;
         let lead = loop {
-            match Lock::take(&meeting.endpoints, &meeting.access, &etcd.key("lead"), &value, LEASE_SECONDS)
-                .await
+            match EtcdLock::take(
+                &meeting.endpoints,
+                &meeting.access,
+                &etcd.key("lead"),
+                &value,
+                LEASE_SECONDS,
+            )
+            .await
             {
                 Ok(lead) => break lead,
                 Err(LockError::Held { owner }) => {
-                    let leader = parse_entry::<Leads>(owner.as_bytes()).map_or(owner, |leads| leads.name);
+                    let leader = parse_entry::<LeadEntry>(owner.as_bytes()).map_or(owner, |leads| leads.name);
                     let led = FleetError::Led { fleet: meeting.name.clone(), leader };
                     if !wait {
                         return Err(led);
@@ -153,12 +179,17 @@ impl Lead {
         let worker = match works {
             None => None,
             Some(carries) => {
-                let me = Worker { name: name.to_owned(), address: None, key: text, carries, helper };
+                let me = WorkerEntry { name: name.to_owned(), address: None, key: text, carries, helper };
                 let id = new_id()?;
                 let entry = etcd.key(&format!("workers/{id}"));
-                let lock =
-                    Lock::take(&meeting.endpoints, &meeting.access, &entry, &entry_json(&me), LEASE_SECONDS)
-                        .await?;
+                let lock = EtcdLock::take(
+                    &meeting.endpoints,
+                    &meeting.access,
+                    &entry,
+                    &entry_json(&me),
+                    LEASE_SECONDS,
+                )
+                .await?;
                 let claims = super::claim_hosts(etcd.clone(), id.clone(), lock.lease(), mirror.receiver());
                 Some((id, lock, tokio::spawn(claims)))
             }
@@ -192,13 +223,13 @@ impl Lead {
     }
 
     /// The key with which hosts encrypt the results that they keep; a random one if there is no journal.
-    pub fn seal(&self) -> [u8; 32] {
+    pub fn result_key(&self) -> [u8; 32] {
         self.seal.get().copied().unwrap_or(self.own_seal)
     }
 
     /// Whether another controller may be the leader by now. Then no new work may start.
     pub fn is_lost(&self) -> bool {
-        lock(&self.lock).as_ref().is_some_and(Lock::is_lost)
+        lock(&self.lock).as_ref().is_some_and(EtcdLock::is_lost)
     }
 
     /// Whether the run has ended and this controller no longer leads.
@@ -207,8 +238,8 @@ impl Lead {
     }
 
     /// The current state of the fleet.
-    pub fn picture(&self) -> Picture {
-        Picture::of(&self.seen.borrow())
+    pub fn fleet_state(&self) -> FleetState {
+        FleetState::of(&self.seen.borrow())
     }
 
     /// Gives up the lead, so that the workers release the hosts.
@@ -235,17 +266,17 @@ impl Lead {
         let cell = lock(&self.wanted).entry(host.to_owned()).or_default().clone();
         let put = async || self.etcd.put(&format!("runs/{}/wanted/{host}", self.run), "", self.lease).await;
         cell.get_or_try_init(put).await.map(drop).map_err(|error| {
-            ConnectError::new(Stage::Helper, format!("cannot use the fleet's etcd: {error}"))
+            ConnectError::new(ConnectStage::Helper, format!("cannot use the fleet's etcd: {error}"))
         })
     }
 
-    fn holder_in(&self, seen: &Seen, host: &str) -> Option<Holder> {
+    fn holder_in(&self, seen: &MirroredKeys, host: &str) -> Option<Holder> {
         let kv = seen.keys.get(&format!("runs/{}/hosts/{host}", self.run))?;
         let id = String::from_utf8_lossy(&kv.value).into_owned();
         if self.own_id.as_ref() == Some(&id) {
             return Some(Holder::ThisController);
         }
-        let worker = parse_entry::<Worker>(&seen.keys.get(&format!("workers/{id}"))?.value)?;
+        let worker = parse_entry::<WorkerEntry>(&seen.keys.get(&format!("workers/{id}"))?.value)?;
         (!lock(&self.shunned).contains(&id)).then_some(Holder::Worker(id, worker))
     }
 
@@ -266,13 +297,13 @@ impl Lead {
         };
         let holder = tokio::time::timeout(CLAIM_TIMEOUT, claimed).await.ok().flatten();
         holder.ok_or_else(|| {
-            ConnectError::new(Stage::Helper, format!("no controller of the fleet has taken {host}")).help(
+            ConnectError::new(ConnectStage::Helper, format!("no controller of the fleet has taken {host}")).help(
                 "`quorate fleet status` lists the controllers; to add one, run `quorate fleet join` on it",
             )
         })
     }
 
-    async fn session(&self, id: &str, worker: &Worker) -> Result<Arc<Session>, String> {
+    async fn session(&self, id: &str, worker: &WorkerEntry) -> Result<Arc<Session>, WorkerError> {
         for last in [false, true] {
             let cell = lock(&self.sessions).entry(id.to_owned()).or_default().clone();
             let session = cell.get_or_init(async || self.connect(worker).await).await.clone();
@@ -286,39 +317,42 @@ impl Lead {
                 sessions.remove(id);
             }
         }
-        Err("the connection closes as soon as it is open".into())
+        Err(WorkerError::Closed)
     }
 
-    async fn connect(&self, worker: &Worker) -> Result<Arc<Session>, String> {
-        let address = worker.address.as_deref().ok_or("it has published no address")?;
-        let key = parse_public_key(&worker.key).ok_or("its public key is invalid")?;
+    async fn connect(&self, worker: &WorkerEntry) -> Result<Arc<Session>, WorkerError> {
+        let address = worker.address.as_deref().ok_or(WorkerError::NoAddress)?;
+        let key = parse_public_key(&worker.key).ok_or(WorkerError::InvalidKey)?;
         let connecting = async {
-            let stream =
-                tokio::net::TcpStream::connect(address).await.map_err(|e| crate::os::plain_io(&e))?;
+            let stream = tokio::net::TcpStream::connect(address)
+                .await
+                .map_err(|e| WorkerError::Transport(crate::os::plain_io(&e)))?;
             let config = client::Config {
                 nodelay: true,
                 keepalive_interval: Some(Duration::from_secs(4)),
                 keepalive_max: 2,
                 ..client::Config::default()
             };
-            let mut handle =
-                client::connect_stream(Arc::new(config), stream, WorkerKeyVerifier(key)).await.map_err(
-                    |_| "the SSH handshake failed, or its key is not the published one".to_owned(),
-                )?;
+            let mut handle = client::connect_stream(Arc::new(config), stream, WorkerKeyVerifier(key))
+                .await
+                .map_err(|_| WorkerError::Handshake)?;
             let offer = PrivateKeyWithHashAlg::new(self.key.clone(), None);
-            let let_in = handle.authenticate_publickey(USER, offer).await.map_err(|e| e.to_string())?;
-            if !let_in.success() {
-                return Err("it rejected this controller's key".to_owned());
+            let authentication = handle
+                .authenticate_publickey(USER, offer)
+                .await
+                .map_err(|e| WorkerError::Transport(e.to_string()))?;
+            if !authentication.success() {
+                return Err(WorkerError::Rejected);
             }
             Ok(Arc::new(Session { handle, gone: watch::Sender::new(false) }))
         };
         tokio::time::timeout(ANSWER_TIMEOUT, connecting)
             .await
-            .unwrap_or_else(|_| Err(format!("{address} does not answer")))
+            .unwrap_or_else(|_| Err(WorkerError::Timeout(address.to_owned())))
     }
 
     /// Stops using a worker, so that other controllers take over its hosts.
-    async fn shun(&self, id: &str, worker: &Worker, why: &str) {
+    async fn stop_using(&self, id: &str, worker: &WorkerEntry, why: &str) {
         if !lock(&self.shunned).insert(id.to_owned()) {
             return;
         }
@@ -328,7 +362,7 @@ impl Lead {
         ));
         self.forget(id);
         self.etcd.put(&format!("runs/{}/shunned/{id}", self.run), "", self.lease).await.ok();
-        let hosts = self.picture().hosts.into_iter().filter(|(_, by)| by.as_deref() == Some(id));
+        let hosts = self.fleet_state().hosts.into_iter().filter(|(_, by)| by.as_deref() == Some(id));
         let release = hosts.map(async |(host, _)| self.etcd.release(&self.run, &host, id).await.is_ok());
         futures::future::join_all(release).await;
     }
@@ -353,7 +387,7 @@ impl Lead {
             let session = match self.session(&id, &worker).await {
                 Ok(session) => session,
                 Err(why) => {
-                    self.shun(&id, &worker, &why).await;
+                    self.stop_using(&id, &worker, &why.to_string()).await;
                     continue;
                 }
             };
@@ -366,7 +400,7 @@ impl Lead {
         }
         Err(last.unwrap_or_else(|| {
             ConnectError::new(
-                Stage::Helper,
+                ConnectStage::Helper,
                 format!("several controllers in a row were lost while they handled {host}"),
             )
         }))
@@ -416,7 +450,7 @@ impl Lead {
         }
         Err(last.unwrap_or_else(|| {
             ConnectError::new(
-                Stage::Lost,
+                ConnectStage::Lost,
                 format!("several controllers in a row were lost while they handled {}", target.host),
             )
         }))
@@ -433,12 +467,14 @@ impl Lead {
         if lock(&self.started_helpers).insert(key.clone()) {
             return Ok(link);
         }
-        let seal = Value::from(quorate_agent::protocol::hex(&self.seal()));
+        let seal = Value::from(quorate_agent::protocol::hex(&self.result_key()));
         let args = quorate_value::dict! {"seals" => Value::list(vec![seal]), "take_over" => true};
         let job = quorate_agent::protocol::Job { module: "_kept".into(), args, ..Default::default() };
         let answer = link.run(job, Vec::new(), None).await.map_err(|error| match error {
-            super::super::RunError::Lost(error) => error,
-            error @ super::super::RunError::TimedOut(_) => ConnectError::new(Stage::Lost, error.to_string()),
+            super::super::JobError::Lost(error) => error,
+            error @ super::super::JobError::TimedOut(_) => {
+                ConnectError::new(ConnectStage::Lost, error.to_string())
+            }
         })?;
         let mut jobs = Jobs::new();
         for entry in answer.get("kept").and_then(Value::as_list).unwrap_or_default() {
@@ -446,7 +482,7 @@ impl Lead {
             let name = entry.get("name").and_then(Value::as_str);
             let result = entry.get("result").and_then(Value::as_dict);
             let (Some(name), Some(result)) = (name, result) else { continue };
-            if result.contains_key(quorate_agent::kept::BEGUN) {
+            if result.contains_key(quorate_agent::result_store::BEGUN) {
                 jobs.entry(name.to_owned()).or_default();
             } else {
                 jobs.insert(name.to_owned(), Some(result.clone()));
@@ -469,7 +505,7 @@ impl Lead {
 }
 
 /// Closes the connections to workers that are no longer in etcd.
-async fn forget_lost_workers(lead: std::sync::Weak<Lead>, mut seen: watch::Receiver<Arc<Seen>>) {
+async fn forget_lost_workers(lead: std::sync::Weak<Lead>, mut seen: watch::Receiver<Arc<MirroredKeys>>) {
     while seen.changed().await.is_ok() {
         let now = seen.borrow_and_update().clone();
         let Some(lead) = lead.upgrade() else { return };

@@ -25,12 +25,12 @@ mod relay;
 mod worker;
 
 pub use lead::{Lead, WorkerOutcome};
-pub use worker::{Offer, work};
+pub use worker::{JoinOptions, work};
 
 use claim::Assignments;
 use quorate_etcd::kv::{Compare, CompareOp, LeaseId, PutOptions, Txn, TxnOp};
 use quorate_etcd::lock::{LockError, any_voter};
-use quorate_etcd::mirror::{Mirror, Seen};
+use quorate_etcd::mirror::{Mirror, MirroredKeys};
 use quorate_etcd::{Access, Endpoint, EtcdError, MemberClient};
 use russh::keys::{PrivateKey, PublicKey};
 use serde::{Deserialize, Serialize};
@@ -78,7 +78,7 @@ impl From<LockError> for FleetError {
 
 /// The etcd cluster and the name of a fleet.
 #[derive(Clone)]
-pub struct Meeting {
+pub struct FleetAddress {
     /// Client URLs of the cluster.
     pub endpoints: Vec<Endpoint>,
     /// The credentials for the cluster.
@@ -87,7 +87,7 @@ pub struct Meeting {
     pub name: String,
 }
 
-impl Meeting {
+impl FleetAddress {
     fn prefix(&self) -> String {
         format!("/quorate/fleet/{}/", self.name)
     }
@@ -99,7 +99,7 @@ impl Meeting {
 
 /// The etcd entry of a worker.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Worker {
+pub struct WorkerEntry {
     /// The name that is shown to users.
     pub name: String,
     /// The `host:port` at which the leader reaches it; `None` for the leader itself, which needs no connection.
@@ -114,7 +114,7 @@ pub struct Worker {
 
 /// The etcd entry of the leader.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Leads {
+pub struct LeadEntry {
     /// The name that is shown to users.
     pub name: String,
     /// The ID of its run.
@@ -157,23 +157,23 @@ pub fn own_name() -> String {
 }
 
 /// The state of a fleet at one moment.
-pub struct Picture {
+pub struct FleetState {
     /// The leader, if there is one.
-    pub lead: Option<Leads>,
+    pub lead: Option<LeadEntry>,
     /// The workers by ID.
-    pub workers: Vec<(String, Worker)>,
+    pub workers: Vec<(String, WorkerEntry)>,
     /// The hosts that the leader's run needs, each with the ID of the worker that has it.
     pub hosts: Vec<(String, Option<String>)>,
     /// The IDs of the workers that the leader cannot reach.
     pub shunned: Vec<String>,
 }
 
-impl Picture {
-    fn of(seen: &Seen) -> Self {
-        let lead = seen.keys.get("lead").and_then(|kv| parse_entry::<Leads>(&kv.value));
+impl FleetState {
+    fn of(seen: &MirroredKeys) -> Self {
+        let lead = seen.keys.get("lead").and_then(|kv| parse_entry::<LeadEntry>(&kv.value));
         let workers = seen
             .below("workers/")
-            .filter_map(|(id, kv)| Some((id.to_owned(), parse_entry::<Worker>(&kv.value)?)))
+            .filter_map(|(id, kv)| Some((id.to_owned(), parse_entry::<WorkerEntry>(&kv.value)?)))
             .collect();
         let run = lead.as_ref().map(|lead| lead.run.clone()).unwrap_or_default();
         let held = |host: &str| {
@@ -186,7 +186,7 @@ impl Picture {
             names
         };
         let hosts = below("wanted").into_iter().map(|host| (host.clone(), held(&host))).collect();
-        Picture { lead, workers, hosts, shunned: below("shunned") }
+        FleetState { lead, workers, hosts, shunned: below("shunned") }
     }
 
     /// The workers and hosts from which workers compute their claims. Workers that the leader cannot reach, and those
@@ -206,20 +206,20 @@ impl Picture {
 }
 
 /// Reads the state of a fleet.
-pub async fn look(meeting: &Meeting) -> Result<Picture, FleetError> {
+pub async fn read_state(meeting: &FleetAddress) -> Result<FleetState, FleetError> {
     let mirror = meeting.mirror().await?;
     let seen = mirror.receiver().borrow().clone();
-    Ok(Picture::of(&seen))
+    Ok(FleetState::of(&seen))
 }
 
 /// Writes to the fleet's etcd cluster. If a member does not answer, the next attempt uses another one.
 struct Etcd {
-    meeting: Meeting,
+    meeting: FleetAddress,
     client: tokio::sync::Mutex<Option<MemberClient>>,
 }
 
 impl Etcd {
-    fn new(meeting: &Meeting) -> Arc<Self> {
+    fn new(meeting: &FleetAddress) -> Arc<Self> {
         Arc::new(Etcd { meeting: meeting.clone(), client: tokio::sync::Mutex::default() })
     }
 
@@ -279,10 +279,15 @@ impl Etcd {
 }
 
 /// Claims and releases hosts until this future is dropped.
-async fn claim_hosts(etcd: Arc<Etcd>, me: String, lease: LeaseId, mut seen: watch::Receiver<Arc<Seen>>) {
+async fn claim_hosts(
+    etcd: Arc<Etcd>,
+    me: String,
+    lease: LeaseId,
+    mut seen: watch::Receiver<Arc<MirroredKeys>>,
+) {
     loop {
         let now = seen.borrow_and_update().clone();
-        let picture = Picture::of(&now);
+        let picture = FleetState::of(&now);
         let assignments = picture.assignments();
         let run = picture.lead.map(|lead| lead.run).unwrap_or_default();
         let to_claim = assignments.to_claim(&me);

@@ -7,7 +7,7 @@
 //! channel: a sender waits until the other side reports free space.
 
 use super::super::process::Channel;
-use super::super::{Become, ConnectError, ConnectionKind, Stage, Target};
+use super::super::{Become, ConnectError, ConnectStage, ConnectionKind, Target};
 use quorate_value::Str;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
@@ -145,15 +145,15 @@ impl SentBecome {
 /// The answer to a request. An error has its index in [`STAGES`], the message and the next step.
 type Answer = Result<(), (u8, String, Option<String>)>;
 
-const STAGES: [Stage; 8] = [
-    Stage::Name,
-    Stage::Tcp,
-    Stage::HostKey,
-    Stage::Auth,
-    Stage::Become,
-    Stage::Slow,
-    Stage::Helper,
-    Stage::Lost,
+const STAGES: [ConnectStage; 8] = [
+    ConnectStage::Name,
+    ConnectStage::Tcp,
+    ConnectStage::HostKey,
+    ConnectStage::Auth,
+    ConnectStage::Become,
+    ConnectStage::Slow,
+    ConnectStage::Helper,
+    ConnectStage::Lost,
 ];
 
 type Reader = Pin<Box<dyn AsyncRead + Send>>;
@@ -247,13 +247,18 @@ pub(super) async fn send_request(
     let (mut read, peer): (Reader, Writer) = (Box::pin(read), Arc::new(Mutex::new(Box::pin(write))));
     let mut gone = Box::pin(gone);
     let lost = || {
-        ConnectError::new(Stage::Lost, format!("lost the connection to the controller that handles {host}"))
-            .help("`quorate fleet status` lists the remaining controllers; run the same command again to continue")
+        ConnectError::new(
+            ConnectStage::Lost,
+            format!("lost the connection to the controller that handles {host}"),
+        )
+        .help(
+            "`quorate fleet status` lists the remaining controllers; run the same command again to continue",
+        )
     };
     let bytes = Zeroizing::new(postcard::to_allocvec(request).map_err(|_| lost())?);
     if bytes.len() > MAX_FRAME {
         return Err(ConnectError::new(
-            Stage::Helper,
+            ConnectStage::Helper,
             "the command line is too long to be sent to another controller",
         ));
     }
@@ -266,7 +271,7 @@ pub(super) async fn send_request(
     match answer {
         Some(Ok(())) => {}
         Some(Err((stage, message, help))) => {
-            let stage = STAGES.get(usize::from(stage)).copied().unwrap_or(Stage::Lost);
+            let stage = STAGES.get(usize::from(stage)).copied().unwrap_or(ConnectStage::Lost);
             return Err(ConnectError { stage, message, help });
         }
         None => return Err(lost()),

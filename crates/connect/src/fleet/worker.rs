@@ -9,11 +9,11 @@
 use super::super::{ConnectError, Pool, bootstrap};
 use super::relay::{self, HostRequest};
 use super::{
-    Etcd, FleetError, LEASE_SECONDS, Leads, Meeting, Picture, Worker, entry_json, new_id, new_key,
-    parse_entry, parse_public_key,
+    Etcd, FleetAddress, FleetError, FleetState, LEASE_SECONDS, LeadEntry, WorkerEntry, entry_json, new_id,
+    new_key, parse_entry, parse_public_key,
 };
-use quorate_etcd::lock::Lock;
-use quorate_etcd::mirror::Seen;
+use quorate_etcd::lock::EtcdLock;
+use quorate_etcd::mirror::MirroredKeys;
 use russh::keys::PublicKey;
 use russh::server::{self, Auth, Msg, VerifiedPublicKey};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -26,7 +26,7 @@ use tokio::task::JoinSet;
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How a controller joins a fleet as a worker.
-pub struct Offer {
+pub struct JoinOptions {
     /// The name that is shown to users.
     pub name: String,
     /// The socket on which it accepts the leader's connections.
@@ -39,8 +39,8 @@ pub struct Offer {
 
 /// Works until `stop` completes.
 pub async fn work(
-    meeting: &Meeting,
-    offer: Offer,
+    meeting: &FleetAddress,
+    offer: JoinOptions,
     pool: Arc<Pool>,
     notify: &(dyn Fn(&str) + Send + Sync),
     stop: impl Future<Output = ()>,
@@ -69,8 +69,8 @@ pub async fn work(
 
 /// Works until the lease is lost or `leave` is set.
 async fn work_for_one_lease(
-    meeting: &Meeting,
-    offer: &Offer,
+    meeting: &FleetAddress,
+    offer: &JoinOptions,
     pool: &Arc<Pool>,
     notify: &(dyn Fn(&str) + Send + Sync),
     again: bool,
@@ -80,7 +80,7 @@ async fn work_for_one_lease(
     let id = new_id()?;
     let mirror = meeting.mirror().await?;
     let etcd = Etcd::new(meeting);
-    let me = Worker {
+    let me = WorkerEntry {
         name: offer.name.clone(),
         address: Some(offer.address.clone()),
         key: text,
@@ -89,7 +89,7 @@ async fn work_for_one_lease(
     };
     let entry = etcd.key(&format!("workers/{id}"));
     let lock =
-        Lock::take(&meeting.endpoints, &meeting.access, &entry, &entry_json(&me), LEASE_SECONDS).await?;
+        EtcdLock::take(&meeting.endpoints, &meeting.access, &entry, &entry_json(&me), LEASE_SECONDS).await?;
     let what = if again { "has rejoined" } else { "has joined" };
     notify(&format!("{} {what} the fleet `{}` at {}", offer.name, meeting.name, offer.address));
     let config = Arc::new(server::Config {
@@ -121,7 +121,7 @@ async fn work_for_one_lease(
                 if changed.is_err() {
                     break;
                 }
-                let picture = Picture::of(&seen.borrow_and_update());
+                let picture = FleetState::of(&seen.borrow_and_update());
                 let count = picture.hosts.iter().filter(|(_, by)| by.as_ref() == Some(&id)).count();
                 pool.expect(count);
                 if count != last_count {
@@ -160,15 +160,15 @@ async fn work_for_one_lease(
 }
 
 /// The public key of the current leader.
-fn leader_key(seen: &Seen) -> Option<PublicKey> {
-    parse_public_key(&parse_entry::<Leads>(&seen.keys.get("lead")?.value)?.key)
+fn leader_key(seen: &MirroredKeys) -> Option<PublicKey> {
+    parse_public_key(&parse_entry::<LeadEntry>(&seen.keys.get("lead")?.value)?.key)
 }
 
 /// Serves one connection as long as it comes from the current leader.
 async fn receive(
     stream: tokio::net::TcpStream,
     config: Arc<server::Config>,
-    seen: watch::Receiver<Arc<Seen>>,
+    seen: watch::Receiver<Arc<MirroredKeys>>,
     pool: Arc<Pool>,
     mut ends: watch::Receiver<bool>,
 ) {
@@ -190,7 +190,8 @@ async fn receive(
         let Some(admitted) = in_time.ok().and_then(|key| key.ok().and_then(|key| key.clone())) else {
             return;
         };
-        let other = |now: &Arc<Seen>| leader_key(now).is_none_or(|key| key.key_data() != admitted.key_data());
+        let other =
+            |now: &Arc<MirroredKeys>| leader_key(now).is_none_or(|key| key.key_data() != admitted.key_data());
         seen.wait_for(other).await.ok();
     };
     let over = async {
@@ -210,7 +211,7 @@ async fn receive(
 }
 
 struct LeadConnection {
-    seen: watch::Receiver<Arc<Seen>>,
+    seen: watch::Receiver<Arc<MirroredKeys>>,
     admitted: watch::Sender<Option<PublicKey>>,
     pool: Arc<Pool>,
     work: Arc<Mutex<JoinSet<()>>>,
@@ -221,7 +222,7 @@ impl server::Handler for LeadConnection {
 
     async fn auth_publickey(&mut self, _: &str, key: VerifiedPublicKey<'_>) -> Result<Auth, Self::Error> {
         // the entry of a new leader may arrive a moment after its connection
-        let is_lead = |now: &Arc<Seen>| {
+        let is_lead = |now: &Arc<MirroredKeys>| {
             leader_key(now).is_some_and(|lead| lead.key_data() == key.public_key.key_data())
         };
         let known = tokio::time::timeout(Duration::from_secs(3), self.seen.wait_for(is_lead)).await;

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::setup::{ClusterReport, HostReport, MemberReport};
 use super::{Rule, holds};
-use crate::live::Verdict;
+use crate::live::Liveness;
 
 /// The input of the decision.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -90,8 +90,8 @@ impl ArrivalInput {
     /// Whether the host has no data that a member could start with. This also holds for a unit that systemd restarts in
     /// a loop: it counts as running.
     fn has_no_data(&self) -> bool {
-        matches!(self.seen.verdict, Some(Verdict::Absent | Verdict::Remnant))
-            || (self.seen.verdict == Some(Verdict::Live) && !self.seen.remembers())
+        matches!(self.seen.verdict, Some(Liveness::Absent | Liveness::Remnant))
+            || (self.seen.verdict == Some(Liveness::Live) && !self.seen.remembers())
     }
 
     /// Whether a member is replaced although it still has its data. A member that joined within the last hour is itself
@@ -101,7 +101,7 @@ impl ArrivalInput {
     }
 
     fn has_leftovers(&self) -> bool {
-        let rests = matches!(self.seen.verdict, Some(Verdict::Dormant | Verdict::Remnant));
+        let rests = matches!(self.seen.verdict, Some(Liveness::Dormant | Liveness::Remnant));
         self.intact_too && self.entry().is_none() && rests && self.seen.wal
     }
 

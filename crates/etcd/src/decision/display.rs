@@ -2,14 +2,14 @@
 
 use std::fmt;
 
-use super::{Advice, Denial, Reason, Request};
+use super::{Advice, Denial, DenialReason, WantedOperation};
 use crate::id::ClusterId;
 
 fn ids(ids: &[ClusterId]) -> String {
     ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(" and ")
 }
 
-impl fmt::Display for Reason {
+impl fmt::Display for DenialReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::TwoClusters(all) => write!(f, "the hosts belong to different clusters: {}", ids(all)),
@@ -57,20 +57,22 @@ impl fmt::Display for Reason {
 impl fmt::Display for Advice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::First(Request::Create { .. }) => f.write_str("create a new cluster"),
-            Self::First(Request::BringUp { hosts }) => write!(f, "start the members on {}", hosts.join(", ")),
-            Self::First(Request::Replace { host }) => write!(f, "replace the member on {host}"),
-            Self::First(Request::Remove { hosts }) => write!(f, "remove {} first", hosts.join(", ")),
-            Self::First(Request::Restart { .. }) => {
+            Self::First(WantedOperation::Create { .. }) => f.write_str("create a new cluster"),
+            Self::First(WantedOperation::BringUp { hosts }) => {
+                write!(f, "start the members on {}", hosts.join(", "))
+            }
+            Self::First(WantedOperation::Replace { host }) => write!(f, "replace the member on {host}"),
+            Self::First(WantedOperation::Remove { hosts }) => write!(f, "remove {} first", hosts.join(", ")),
+            Self::First(WantedOperation::Restart { .. }) => {
                 f.write_str("accept the outage: -e etcd_allow_outage=true")
             }
-            Self::First(Request::Purge { hosts }) => {
+            Self::First(WantedOperation::Purge { hosts }) => {
                 write!(f, "stop these members and move their data aside: {}", hosts.join(", "))
             }
-            Self::First(Request::Recover { survivor: Some(host), .. }) => {
+            Self::First(WantedOperation::Recover { survivor: Some(host), .. }) => {
                 write!(f, "confirm that the new cluster is created from the data on {host}")
             }
-            Self::First(Request::Recover { .. }) => {
+            Self::First(WantedOperation::Recover { .. }) => {
                 f.write_str("create a new cluster from the data that is left")
             }
             Self::Repair(host) => {

@@ -3,10 +3,10 @@
 //! `QUORATE_HISTORIES=1000000 cargo test -p quorate-etcd histories` runs this number of histories, and `QUORATE_SEED`
 //! sets the first seed. The message of a failure has its seed.
 
-use super::model::{Disk, World, name};
-use super::{Action, Advice, DISABLED_RULE, Denial, Reason, Request, Rule, Situation};
-use crate::guard::{Claims, Policy, Step, Target, may};
-use crate::observation::{Condition, Role, SeenMember};
+use super::model::{ClusterModel, ModelDisk, name};
+use super::{Advice, DISABLED_RULE, Denial, DenialReason, OperationStep, Rule, Situation, WantedOperation};
+use crate::guard::{Claims, ClusterChange, GuardPolicy, TargetMember, check_step};
+use crate::observation::{MemberCondition, MemberRole, SeenMember};
 
 /// After this number of steps, an operation is considered endless.
 const MAX_STEPS: usize = 60;
@@ -21,7 +21,7 @@ enum End {
 }
 
 pub(super) struct History {
-    pub(super) world: World,
+    pub(super) world: ClusterModel,
     /// The events, to analyse a failure. They are recorded only when a failed history runs again.
     pub(super) log: Option<Vec<String>>,
     /// The operation has made changes after which it must not be abandoned.
@@ -31,7 +31,7 @@ pub(super) struct History {
 impl History {
     pub(super) fn new(seed: u64, count: usize, learner: bool, keep_log: bool) -> Self {
         let log = keep_log.then(|| vec![format!("{count} hosts, a learner: {learner}")]);
-        History { world: World::new(seed, count, learner), log, is_half_done: false }
+        History { world: ClusterModel::new(seed, count, learner), log, is_half_done: false }
     }
 
     pub(super) fn log_event(&mut self, text: impl FnOnce() -> String) {
@@ -45,11 +45,11 @@ impl History {
     }
 
     /// Carries out the decided steps, until the operation is complete or interrupted.
-    fn operate(&mut self, asked: &Request, cut: Option<usize>) -> End {
+    fn operate(&mut self, asked: &WantedOperation, cut: Option<usize>) -> End {
         self.log_event(|| format!("{asked:?}"));
         let given_up = match asked {
-            Request::Create { replaces } => replaces.iter().map(|id| id.raw()).collect(),
-            Request::Purge { hosts } if self.world.is_whole(hosts) => {
+            WantedOperation::Create { replaces } => replaces.iter().map(|id| id.raw()).collect(),
+            WantedOperation::Purge { hosts } if self.world.is_whole(hosts) => {
                 self.world.clusters().iter().map(|id| id.raw()).collect()
             }
             _ => Vec::new(),
@@ -78,28 +78,33 @@ impl History {
             for cluster in &given_up {
                 self.world.acknowledged.remove(cluster);
             }
-            if matches!(asked, Request::Recover { .. }) && !self.is_half_done {
+            if matches!(asked, WantedOperation::Recover { .. }) && !self.is_half_done {
                 self.world.forget_lost_writes();
             }
             self.log_event(|| format!("  {step:?}"));
-            let policy =
-                Policy { allow_shrink: true, allow_outage: true, allow_degraded: true, ..Policy::default() };
+            let policy = GuardPolicy {
+                allow_shrink: true,
+                allow_outage: true,
+                allow_degraded: true,
+                ..GuardPolicy::default()
+            };
             if let Some(guarded) = guard_step(step, &spec)
-                && let Err(refusal) = may(&guarded, &seen, &Claims::default(), &policy, seen.taken)
+                && let Err(refusal) = check_step(&guarded, &seen, &Claims::default(), &policy, seen.taken)
             {
                 self.report_violation(format!("the guard refuses {step:?}: {refusal}"));
                 return End::Interrupted;
             }
             // starting members with their data and stopping members that must not vote is safe even if no further step
             // follows
-            self.is_half_done |= !matches!(step, Action::Start(_) | Action::Stop(_) | Action::Restart(_));
+            self.is_half_done |=
+                !matches!(step, OperationStep::Start(_) | OperationStep::Stop(_) | OperationStep::Restart(_));
             let had_leader = self.world.has_leader();
             if let Err(why) = self.world.act(step) {
                 self.report_violation(format!("{step:?} of {asked:?} cannot be done: {why}"));
                 return End::Interrupted;
             }
-            let whole =
-                !given_up.is_empty() || matches!(asked, Request::Create { .. } | Request::Purge { .. });
+            let whole = !given_up.is_empty()
+                || matches!(asked, WantedOperation::Create { .. } | WantedOperation::Purge { .. });
             if had_leader && !whole && !self.world.has_leader() {
                 self.report_violation(format!("{step:?} of {asked:?} cost the cluster its quorum"));
             }
@@ -109,7 +114,7 @@ impl History {
     }
 
     /// Runs an operation as a user does: if it is interrupted, it is started again, and all advice is followed.
-    fn run(&mut self, asked: &Request, cut: Option<usize>) -> bool {
+    fn run(&mut self, asked: &WantedOperation, cut: Option<usize>) -> bool {
         let mut end = self.operate(asked, cut);
         if matches!(end, End::Interrupted) && self.world.violations.is_empty() {
             self.log_event(|| "cut off".into());
@@ -131,15 +136,18 @@ impl History {
                     Some(Advice::First(request)) => {
                         if matches!(
                             denial.why,
-                            Reason::Exists(_) | Reason::LastVoter | Reason::Outage | Reason::Confirm(_)
-                        ) || matches!(request, Request::Recover { .. })
+                            DenialReason::Exists(_)
+                                | DenialReason::LastVoter
+                                | DenialReason::Outage
+                                | DenialReason::Confirm(_)
+                        ) || matches!(request, WantedOperation::Recover { .. })
                         {
                             // this request replaces the earlier one, so that one is not tried again
                             waiting.pop();
                         }
                         waiting.push(request.clone());
                     }
-                    Some(Advice::Repair(host)) => self.repair(World::index(host)),
+                    Some(Advice::Repair(host)) => self.repair(ClusterModel::index(host)),
                     Some(Advice::Choose(_)) => self.choose(),
                     Some(Advice::ClearAlarm) => {}
                 },
@@ -206,7 +214,7 @@ impl History {
             1 | 15 => {
                 // units start when their host boots; what they do with wrong data is not tested here
                 if std::mem::take(&mut it.off) {
-                    it.runs = it.disk.as_ref().is_some_and(Disk::is_current) && !it.unfit;
+                    it.runs = it.disk.as_ref().is_some_and(ModelDisk::is_current) && !it.unfit;
                     it.ended &= !it.runs;
                 }
             }
@@ -243,36 +251,36 @@ impl History {
         self.world.settle();
     }
 
-    fn random_request(&mut self) -> Request {
+    fn random_request(&mut self) -> WantedOperation {
         let count = self.world.hosts.len();
         let host = name(self.world.dice.below(count));
         let all: Vec<String> = (0..count).map(name).collect();
         match self.world.dice.below(12) {
-            0..=2 => Request::BringUp { hosts: vec![host] },
-            3 | 4 => Request::BringUp { hosts: all },
-            5 | 6 => Request::Replace { host },
-            7 => Request::Remove { hosts: vec![host] },
-            8 => Request::Restart { hosts: all, outage: self.world.dice.chance(50) },
-            9 => Request::Purge { hosts: vec![host] },
-            10 if self.world.dice.chance(30) => Request::Create { replaces: self.world.clusters() },
+            0..=2 => WantedOperation::BringUp { hosts: vec![host] },
+            3 | 4 => WantedOperation::BringUp { hosts: all },
+            5 | 6 => WantedOperation::Replace { host },
+            7 => WantedOperation::Remove { hosts: vec![host] },
+            8 => WantedOperation::Restart { hosts: all, outage: self.world.dice.chance(50) },
+            9 => WantedOperation::Purge { hosts: vec![host] },
+            10 if self.world.dice.chance(30) => WantedOperation::Create { replaces: self.world.clusters() },
             _ => {
                 let off = (0..count).filter(|host| self.world.hosts[*host].off).map(name);
                 let fenced: Vec<String> = if self.world.dice.chance(50) { off.collect() } else { Vec::new() };
                 self.world.fence(&fenced);
-                Request::Recover { fenced, survivor: None }
+                WantedOperation::Recover { fenced, survivor: None }
             }
         }
     }
 }
 
 /// The guard's name for a step, if the guard checks it.
-pub(super) fn guard_step(step: &Action, spec: &crate::observe::ClusterSpec) -> Option<Step> {
+pub(super) fn guard_step(step: &OperationStep, spec: &crate::observe::ClusterSpec) -> Option<ClusterChange> {
     let peer = |host: &String| spec.members.iter().find(|it| it.host == *host).map(|it| it.peer.clone());
     match step {
-        Action::AddLearner(host) => peer(host).map(|peer| Step::AddLearner { peer }),
-        Action::Promote(host) => Some(Step::Promote(Target::host(host))),
-        Action::RemoveMember(id) => Some(Step::Remove(Target::Id(*id))),
-        Action::Restart(host) => Some(Step::Restart(Target::host(host))),
+        OperationStep::AddLearner(host) => peer(host).map(|peer| ClusterChange::AddLearner { peer }),
+        OperationStep::Promote(host) => Some(ClusterChange::Promote(TargetMember::host(host))),
+        OperationStep::RemoveMember(id) => Some(ClusterChange::Remove(TargetMember::Id(*id))),
+        OperationStep::Restart(host) => Some(ClusterChange::Restart(TargetMember::host(host))),
         _ => None,
     }
 }
@@ -289,14 +297,14 @@ enum Ending {
 
 /// Runs one history.
 fn run_history(seed: u64, keep_log: bool) -> Ending {
-    let mut dice = super::model::Dice(seed);
+    let mut dice = super::model::SeededRandom(seed);
     let count = [3, 3, 3, 5, 5, 4, 2, 1][dice.below(8)];
     let learner = count > 2 && dice.chance(25);
     let mut it = History::new(seed, count, learner, keep_log);
     let all: Vec<String> = (0..count).map(name).collect();
     let cut = it.world.dice.below(8);
-    it.run(&Request::Create { replaces: Vec::new() }, Some(cut));
-    it.run(&Request::BringUp { hosts: all.clone() }, None);
+    it.run(&WantedOperation::Create { replaces: Vec::new() }, Some(cut));
+    it.run(&WantedOperation::BringUp { hosts: all.clone() }, None);
     if it.world.violations.is_empty() && !it.world.has_leader() {
         it.report_violation("the cluster does not exist after its creation".into());
     }
@@ -327,13 +335,14 @@ impl History {
     fn recovers(&mut self) -> bool {
         let count = self.world.hosts.len();
         (0..count).for_each(|host| self.repair(host));
-        if !self.run(&Request::BringUp { hosts: (0..count).map(name).collect() }, None) {
+        if !self.run(&WantedOperation::BringUp { hosts: (0..count).map(name).collect() }, None) {
             return false;
         }
         let seen = self.world.observe();
         let serves = |host: usize| {
-            let member = seen.find(&Target::host(name(host)));
-            member.is_some_and(|it| it.role != Role::Unlisted && it.condition == Condition::Healthy)
+            let member = seen.find(&TargetMember::host(name(host)));
+            member
+                .is_some_and(|it| it.role != MemberRole::Unlisted && it.condition == MemberCondition::Healthy)
         };
         if !(0..count).all(serves) {
             self.report_violation(format!(
@@ -388,7 +397,7 @@ fn no_lie_of_one_member_costs_the_quorum() {
     for seed in first..first + count {
         let members = if seed % 2 == 0 { 3 } else { 5 };
         let mut it = History::new(seed, members, false, true);
-        it.run(&Request::Create { replaces: Vec::new() }, None);
+        it.run(&WantedOperation::Create { replaces: Vec::new() }, None);
         for _ in 0..it.world.dice.below(4) {
             it.inject_fault();
         }
@@ -404,16 +413,16 @@ fn no_lie_of_one_member_costs_the_quorum() {
             }
             it.world.liar = Some(liar);
             let seen = it.world.observe();
-            let step = Step::Restart(Target::host(name(host)));
-            let policy = Policy { allow_degraded: true, ..Policy::default() };
-            if may(&step, &seen, &Claims::default(), &policy, seen.taken).is_err() {
+            let step = ClusterChange::Restart(TargetMember::host(name(host)));
+            let policy = GuardPolicy { allow_degraded: true, ..GuardPolicy::default() };
+            if check_step(&step, &seen, &Claims::default(), &policy, seen.taken).is_err() {
                 refused += 1;
                 continue;
             }
             allowed += 1;
             it.log_event(|| format!("h{host} restarts, h{liar} lies"));
             // a member that was down may fail to start
-            let _started = it.world.act(&Action::Restart(name(host)));
+            let _started = it.world.act(&OperationStep::Restart(name(host)));
             let lost = it.world.violations.iter().find(|text| text.contains("quorum"));
             assert_eq!(lost, None, "seed {seed}: {:#?}", it.log);
         }
@@ -424,7 +433,7 @@ fn no_lie_of_one_member_costs_the_quorum() {
 /// A cluster with this number of members and five writes.
 fn cluster(count: usize, learner: bool) -> History {
     let mut it = History::new(1, count, learner, true);
-    it.run(&Request::Create { replaces: Vec::new() }, None);
+    it.run(&WantedOperation::Create { replaces: Vec::new() }, None);
     (0..5).for_each(|_| it.world.write());
     it
 }
@@ -441,7 +450,7 @@ fn blank_member_votes() -> History {
     it.world.hosts[1].runs = false; // systemd is about to restart it
     it.world.hosts[2].cut = false;
     it.world.settle();
-    it.run(&Request::BringUp { hosts: vec![name(1)] }, None);
+    it.run(&WantedOperation::BringUp { hosts: vec![name(1)] }, None);
     it
 }
 
@@ -455,7 +464,7 @@ fn stale_survivor() -> History {
     (1..4).for_each(|host| it.world.lose_disk(host, false));
     it.world.hosts[4].cut = false;
     it.world.settle();
-    it.run(&Request::Recover { fenced: Vec::new(), survivor: None }, None);
+    it.run(&WantedOperation::Recover { fenced: Vec::new(), survivor: None }, None);
     it
 }
 
@@ -469,7 +478,7 @@ fn learner_ahead() -> History {
     (0..2).for_each(|host| it.world.lose_disk(host, false));
     it.world.hosts[2].cut = false;
     it.world.settle();
-    it.run(&Request::Recover { fenced: Vec::new(), survivor: None }, None);
+    it.run(&WantedOperation::Recover { fenced: Vec::new(), survivor: None }, None);
     it
 }
 
@@ -480,7 +489,7 @@ fn newest_write() -> History {
     let left = (0..3).find(|host| !it.world.leads(*host));
     (0..3).filter(|host| Some(*host) != left).for_each(|host| it.world.lose_disk(host, false));
     it.world.settle();
-    it.run(&Request::Recover { fenced: Vec::new(), survivor: None }, None);
+    it.run(&WantedOperation::Recover { fenced: Vec::new(), survivor: None }, None);
     it
 }
 
@@ -489,14 +498,14 @@ fn foreign_data_with_the_same_name() -> History {
     let mut it = cluster(3, false);
     it.world.give_foreign_data(2);
     it.world.settle();
-    it.run(&Request::BringUp { hosts: vec![name(2)] }, None);
+    it.run(&WantedOperation::BringUp { hosts: vec![name(2)] }, None);
     it
 }
 
 /// A member is to be replaced while the cluster has a learner, and etcd allows one at a time.
 fn replaced_beside_a_learner() -> History {
     let mut it = cluster(4, true);
-    it.run(&Request::Replace { host: name(1) }, None);
+    it.run(&WantedOperation::Replace { host: name(1) }, None);
     it
 }
 
@@ -510,7 +519,7 @@ fn restarted_while_others_are_down() -> History {
         (it.world.hosts[host].off, it.world.hosts[host].runs) = (true, false);
     }
     it.world.settle();
-    it.run(&Request::Restart { hosts: (0..5).map(name).collect(), outage: false }, None);
+    it.run(&WantedOperation::Restart { hosts: (0..5).map(name).collect(), outage: false }, None);
     it
 }
 

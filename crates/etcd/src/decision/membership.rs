@@ -1,16 +1,19 @@
 //! Steps that add, remove or replace members.
 
-use super::{Action, Advice, Data, Denial, LogEnd, Reason, Request, Rule, Situation, Steps, holds, suffices};
+use super::{
+    Advice, Data, Denial, DenialReason, LogEnd, OperationStep, Rule, Situation, Steps, WantedOperation,
+    holds, suffices,
+};
 use crate::id::{ClusterId, MemberId};
-use crate::live::Verdict;
-use crate::observation::{Role, SeenMember};
+use crate::live::Liveness;
+use crate::observation::{MemberRole, SeenMember};
 
 impl Situation<'_> {
     /// Creates a cluster. First, the data of clusters that may be replaced is moved aside.
     pub(super) fn create(&self, replaces: &[ClusterId]) -> Steps {
         let hosts = self.all_hosts();
         let unknown: Vec<String> =
-            hosts.iter().filter(|host| self.verdict(host) == Verdict::Unknown).cloned().collect();
+            hosts.iter().filter(|host| self.verdict(host) == Liveness::Unknown).cloned().collect();
         if !unknown.is_empty() {
             return Err(Self::in_doubt(unknown));
         }
@@ -20,10 +23,15 @@ impl Situation<'_> {
         let cluster_of = |host: &str| self.facts(host).and_then(|facts| facts.log).map(|log| log.cluster);
         let old = |host: &&String| cluster_of(host).is_some_and(|id| replaces.contains(&id));
         // no member of an old cluster may run beside the new one: all stop before any data is moved
-        let mut steps: Vec<Action> =
-            hosts.iter().filter(old).filter(|host| self.runs(host)).cloned().map(Action::Stop).collect();
-        let remnant = |host: &&String| old(host) || self.verdict(host) == Verdict::Remnant;
-        steps.extend(hosts.iter().filter(remnant).cloned().map(Action::MoveAside));
+        let mut steps: Vec<OperationStep> = hosts
+            .iter()
+            .filter(old)
+            .filter(|host| self.runs(host))
+            .cloned()
+            .map(OperationStep::Stop)
+            .collect();
+        let remnant = |host: &&String| old(host) || self.verdict(host) == Liveness::Remnant;
+        steps.extend(hosts.iter().filter(remnant).cloned().map(OperationStep::MoveAside));
         let mut existing: Vec<ClusterId> =
             hosts.iter().filter(|host| !old(host)).filter_map(|host| cluster_of(host)).collect();
         existing.sort_unstable();
@@ -32,7 +40,7 @@ impl Situation<'_> {
         let empty: Vec<String> =
             hosts.iter().filter(is_empty).filter(|host| !self.stays_learner(host)).cloned().collect();
         if existing.len() > 1 {
-            return Err(Denial::new(Reason::TwoClusters(existing.clone()), [Advice::Choose(existing)]));
+            return Err(Denial::new(DenialReason::TwoClusters(existing.clone()), [Advice::Choose(existing)]));
         }
         if !existing.is_empty() && !self.is_being_created() {
             // the voters have created the cluster; learners are added like any other member
@@ -43,13 +51,13 @@ impl Situation<'_> {
             {
                 return self.bring_up(&hosts);
             }
-            let bring = Advice::First(Request::BringUp { hosts });
-            return Err(Denial::new(Reason::Exists(existing), [bring]));
+            let bring = Advice::First(WantedOperation::BringUp { hosts });
+            return Err(Denial::new(DenialReason::Exists(existing), [bring]));
         }
         let rests = |host: &&String| cluster_of(host).is_some() && !old(host) && !self.runs(host);
-        steps.extend(hosts.iter().filter(rests).cloned().map(Action::Start));
+        steps.extend(hosts.iter().filter(rests).cloned().map(OperationStep::Start));
         if !empty.is_empty() {
-            steps.push(Action::Found(empty));
+            steps.push(OperationStep::Found(empty));
         }
         Ok(steps)
     }
@@ -74,7 +82,8 @@ impl Situation<'_> {
         let blank = |host: &&String| {
             self.runs(host) && self.data(host) == Data::None && self.entry(host).is_none_or(Self::has_served)
         };
-        let stops: Vec<Action> = hosts.iter().filter(blank).cloned().map(Action::Stop).collect();
+        let stops: Vec<OperationStep> =
+            hosts.iter().filter(blank).cloned().map(OperationStep::Stop).collect();
         if !stops.is_empty() && holds(Rule::Memory) {
             return Ok(stops);
         }
@@ -88,7 +97,7 @@ impl Situation<'_> {
         for host in &hosts {
             let entry = self.entry(host);
             if entry.is_some_and(|entry| {
-                Self::is_healthy(entry) && (entry.role == Role::Voter || self.stays_learner(host))
+                Self::is_healthy(entry) && (entry.role == MemberRole::Voter || self.stays_learner(host))
             }) {
                 continue;
             }
@@ -99,9 +108,9 @@ impl Situation<'_> {
                 (Some(entry), Data::Own) => {
                     self.check_ready(host)?;
                     if !self.runs(host) {
-                        starts.push(Action::Start(host.clone()));
+                        starts.push(OperationStep::Start(host.clone()));
                     }
-                    if entry.role == Role::Learner && !self.stays_learner(host) {
+                    if entry.role == MemberRole::Learner && !self.stays_learner(host) {
                         arrivals.push(host.clone());
                     }
                 }
@@ -118,7 +127,7 @@ impl Situation<'_> {
             self.check_additions(&hosts, &arrivals, &removals, &starts)?;
         }
         let mut steps = starts;
-        steps.extend(removals.iter().copied().map(Action::RemoveMember));
+        steps.extend(removals.iter().copied().map(OperationStep::RemoveMember));
         for host in &arrivals {
             steps.extend(self.steps_to_add(host, &removals));
         }
@@ -126,28 +135,28 @@ impl Situation<'_> {
     }
 
     fn foreign_data(host: &str, id: ClusterId) -> Denial {
-        Denial::new(Reason::ForeignData(host.to_owned(), id), [Advice::Choose(vec![id])])
+        Denial::new(DenialReason::ForeignData(host.to_owned(), id), [Advice::Choose(vec![id])])
     }
 
     /// The remaining steps to add the host's member.
-    fn steps_to_add(&self, host: &str, removals: &[MemberId]) -> Vec<Action> {
+    fn steps_to_add(&self, host: &str, removals: &[MemberId]) -> Vec<OperationStep> {
         let host = host.to_owned();
         let entry = self.entry(&host).filter(|entry| !entry.id.is_some_and(|id| removals.contains(&id)));
         let mut steps = Vec::new();
         if !entry.is_some_and(|_| self.data(&host) == Data::Own) {
             if self.runs(&host) {
-                steps.push(Action::Stop(host.clone()));
+                steps.push(OperationStep::Stop(host.clone()));
             }
-            if self.verdict(&host) != Verdict::Absent {
-                steps.push(Action::MoveAside(host.clone()));
+            if self.verdict(&host) != Liveness::Absent {
+                steps.push(OperationStep::MoveAside(host.clone()));
             }
             if entry.is_none() {
-                steps.push(Action::AddLearner(host.clone()));
+                steps.push(OperationStep::AddLearner(host.clone()));
             }
-            steps.push(Action::Join(host.clone()));
+            steps.push(OperationStep::Join(host.clone()));
         }
-        if !self.stays_learner(&host) && entry.is_none_or(|entry| entry.role == Role::Learner) {
-            steps.push(Action::Promote(host));
+        if !self.stays_learner(&host) && entry.is_none_or(|entry| entry.role == MemberRole::Learner) {
+            steps.push(OperationStep::Promote(host));
         }
         steps
     }
@@ -158,7 +167,7 @@ impl Situation<'_> {
         asked: &[String],
         arrivals: &[String],
         removals: &[MemberId],
-        starts: &[Action],
+        starts: &[OperationStep],
     ) -> Result<(), Denial> {
         let leaves = |member: &SeenMember| member.id.is_some_and(|id| removals.contains(&id));
         // the new members need connections to the remaining ones, and the other way round
@@ -169,12 +178,12 @@ impl Situation<'_> {
         self.check_alarms()?;
         let is_asked = |member: &SeenMember| member.host.as_ref().is_some_and(|host| asked.contains(host));
         let starting = |member: &SeenMember| {
-            member.host.as_ref().is_some_and(|host| starts.contains(&Action::Start(host.clone())))
+            member.host.as_ref().is_some_and(|host| starts.contains(&OperationStep::Start(host.clone())))
         };
         let pending = |member: &&SeenMember| {
-            let announced = member.role == Role::Voter && !Self::has_served(member);
+            let announced = member.role == MemberRole::Voter && !Self::has_served(member);
             let learner =
-                member.role == Role::Learner && (!is_asked(member) || self.is_settled_learner(member));
+                member.role == MemberRole::Learner && (!is_asked(member) || self.is_settled_learner(member));
             !leaves(member) && (learner || (announced && !is_asked(member)))
         };
         let announces = arrivals.iter().any(|host| {
@@ -187,8 +196,9 @@ impl Situation<'_> {
             let label = member.label();
             let hosts = vec![label.clone()];
             let finishes = member.host.as_ref().is_some_and(|host| !self.stays_learner(host));
-            let first = if finishes { Request::BringUp { hosts } } else { Request::Remove { hosts } };
-            return Err(Denial::new(Reason::Pending(label), [Advice::First(first)]));
+            let first =
+                if finishes { WantedOperation::BringUp { hosts } } else { WantedOperation::Remove { hosts } };
+            return Err(Denial::new(DenialReason::Pending(label), [Advice::First(first)]));
         }
         let broken: Vec<String> = self
             .seen
@@ -204,7 +214,7 @@ impl Situation<'_> {
         // start all of them together: each alone would be refused because of the others
         let mut denial = self.repair_first(broken);
         for advice in &mut denial.advice {
-            if let Advice::First(Request::BringUp { hosts }) = advice {
+            if let Advice::First(WantedOperation::BringUp { hosts }) = advice {
                 hosts.extend(
                     arrivals.iter().filter(|host| !hosts.contains(host)).cloned().collect::<Vec<_>>(),
                 );
@@ -234,15 +244,15 @@ impl Situation<'_> {
             Data::Own | Data::Removed | Data::None => {}
         }
         let id = entry.id.into_iter().collect::<Vec<_>>();
-        if entry.role == Role::Voter && self.voters() == 1 {
-            let why = Denial::new(Reason::LastVoter, []);
+        if entry.role == MemberRole::Voter && self.voters() == 1 {
+            let why = Denial::new(DenialReason::LastVoter, []);
             return Err(why);
         }
         if holds(Rule::LastStep) {
             self.check_additions(&hosts, &hosts, &id, &[])?;
         }
         self.check_quorum_without(&id)?;
-        let mut steps: Vec<Action> = id.iter().copied().map(Action::RemoveMember).collect();
+        let mut steps: Vec<OperationStep> = id.iter().copied().map(OperationStep::RemoveMember).collect();
         steps.extend(self.steps_to_add(host, &id));
         Ok(steps)
     }
@@ -256,7 +266,7 @@ impl Situation<'_> {
             if !suffices(healthy, rest.len()) {
                 let broken = self.unhealthy_voters(leaving);
                 return Err(if broken.is_empty() {
-                    Denial::new(Reason::WouldLoseQuorum, [])
+                    Denial::new(DenialReason::WouldLoseQuorum, [])
                 } else {
                     self.repair_first(broken)
                 });
@@ -269,15 +279,15 @@ impl Situation<'_> {
         self.check_one_cluster()?;
         let is_meant = |member: &&SeenMember| hosts.contains(&member.label());
         let listed: Vec<&SeenMember> =
-            self.seen.members.iter().filter(|it| it.role != Role::Unlisted).filter(is_meant).collect();
+            self.seen.members.iter().filter(|it| it.role != MemberRole::Unlisted).filter(is_meant).collect();
         if !self.has_quorum() {
             return Err(self.without_quorum());
         }
         let mut steps = Vec::new();
         if !listed.is_empty() {
-            let voters = listed.iter().filter(|member| member.role == Role::Voter).count();
+            let voters = listed.iter().filter(|member| member.role == MemberRole::Voter).count();
             if voters > 0 && voters == self.voters() {
-                return Err(Denial::new(Reason::LastVoter, [self.purge_all(hosts)]));
+                return Err(Denial::new(DenialReason::LastVoter, [self.purge_all(hosts)]));
             }
             let mut leaving = listed.clone();
             // unhealthy members first, the leader last
@@ -285,12 +295,13 @@ impl Situation<'_> {
             let ids: Vec<MemberId> = leaving.iter().filter_map(|member| member.id).collect();
             self.check_quorum_without(&ids)?;
             // a healthy voter is not removed while another one is not healthy
-            let alive = leaving.iter().any(|member| member.role == Role::Voter && Self::is_healthy(member));
+            let alive =
+                leaving.iter().any(|member| member.role == MemberRole::Voter && Self::is_healthy(member));
             let broken = self.unhealthy_voters(&ids);
             if alive && !broken.is_empty() && holds(Rule::OneAtATime) {
                 return Err(self.repair_first(broken));
             }
-            steps.extend(ids.into_iter().map(Action::RemoveMember));
+            steps.extend(ids.into_iter().map(OperationStep::RemoveMember));
         }
         steps.extend(self.stop_and_move_aside(hosts));
         Ok(steps)
@@ -299,32 +310,32 @@ impl Situation<'_> {
     /// Advice to purge these and all other members, because nothing remains of a cluster without voters.
     fn purge_all(&self, hosts: &[String]) -> Advice {
         let mut hosts = hosts.to_vec();
-        let listed = self.seen.members.iter().filter(|member| member.role != Role::Unlisted);
+        let listed = self.seen.members.iter().filter(|member| member.role != MemberRole::Unlisted);
         hosts.extend(listed.map(SeenMember::label));
         hosts.sort_unstable();
         hosts.dedup();
-        Advice::First(Request::Purge { hosts })
+        Advice::First(WantedOperation::Purge { hosts })
     }
 
     /// Stops running members and moves data aside, on each host that reported its state.
-    fn stop_and_move_aside(&self, hosts: &[String]) -> Vec<Action> {
-        let runs = hosts.iter().filter(|host| self.runs(host)).cloned().map(Action::Stop);
-        let has_data = |host: &&String| !matches!(self.verdict(host), Verdict::Absent | Verdict::Unknown);
-        runs.chain(hosts.iter().filter(has_data).cloned().map(Action::MoveAside)).collect()
+    fn stop_and_move_aside(&self, hosts: &[String]) -> Vec<OperationStep> {
+        let runs = hosts.iter().filter(|host| self.runs(host)).cloned().map(OperationStep::Stop);
+        let has_data = |host: &&String| !matches!(self.verdict(host), Liveness::Absent | Liveness::Unknown);
+        runs.chain(hosts.iter().filter(has_data).cloned().map(OperationStep::MoveAside)).collect()
     }
 
     pub(super) fn purge(&self, hosts: &[String]) -> Steps {
-        let listed = self.seen.members.iter().filter(|member| member.role != Role::Unlisted);
+        let listed = self.seen.members.iter().filter(|member| member.role != MemberRole::Unlisted);
         let left: Vec<String> =
             listed.map(SeenMember::label).filter(|member| !hosts.contains(member)).collect();
         let all = self.all_hosts().iter().all(|host| hosts.contains(host));
         if all || (self.has_quorum() && left.is_empty()) {
             if !left.is_empty() {
-                let first = Request::Remove { hosts: left.clone() };
-                return Err(Denial::new(Reason::Stays(left), [Advice::First(first)]));
+                let first = WantedOperation::Remove { hosts: left.clone() };
+                return Err(Denial::new(DenialReason::Stays(left), [Advice::First(first)]));
             }
             let unknown: Vec<String> =
-                hosts.iter().filter(|host| self.verdict(host) == Verdict::Unknown).cloned().collect();
+                hosts.iter().filter(|host| self.verdict(host) == Liveness::Unknown).cloned().collect();
             if !unknown.is_empty() {
                 return Err(Self::in_doubt(unknown));
             }

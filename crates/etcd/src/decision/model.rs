@@ -10,19 +10,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use super::{Action, HostFacts, LogEnd, Rule, holds};
+use super::{HostFacts, LogEnd, OperationStep, Rule, holds};
 use crate::endpoint::{Address, Endpoint};
 use crate::error::{Answer, EtcdError};
 use crate::id::{ClusterId, MemberId};
-use crate::live::Verdict;
-use crate::observation::{Answers, ListedMember, Observation, Probe, Status};
+use crate::live::Liveness;
+use crate::observation::{EndpointProbe, EndpointResponses, ListedMember, Observation, StatusResponse};
 use crate::observe::{ClusterSpec, SpecMember};
 use crate::quorum::quorum;
 
 /// A random number generator: the same seed gives the same numbers.
-pub(super) struct Dice(pub(super) u64);
+pub(super) struct SeededRandom(pub(super) u64);
 
-impl Dice {
+impl SeededRandom {
     pub(super) fn below(&mut self, limit: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;
@@ -58,7 +58,7 @@ struct Entry {
 }
 
 #[derive(Debug, Clone)]
-pub(super) struct Disk {
+pub(super) struct ModelDisk {
     pub(super) member: u64,
     pub(super) cluster: u64,
     log: Rc<Vec<Entry>>,
@@ -72,7 +72,7 @@ pub(super) struct Disk {
 /// Clusters of the tests have this ID or a higher one. Lower IDs belong to foreign clusters.
 const FIRST_CLUSTER: u64 = 100;
 
-impl Disk {
+impl ModelDisk {
     /// Whether the data is neither an old copy nor from a foreign cluster.
     pub(super) fn is_current(&self) -> bool {
         !self.copy && self.cluster >= FIRST_CLUSTER
@@ -101,7 +101,7 @@ impl Disk {
 }
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Host {
+pub(super) struct ModelHost {
     /// The host is switched off.
     pub(super) off: bool,
     /// The other members cannot reach it, but the controller can.
@@ -111,9 +111,9 @@ pub(super) struct Host {
     pub(super) runs: bool,
     /// systemd restarts its unit in a loop, and the member never becomes healthy.
     pub(super) loops: bool,
-    pub(super) disk: Option<Disk>,
+    pub(super) disk: Option<ModelDisk>,
     /// The host's data disk, while it is not mounted.
-    pub(super) unmounted: Option<Disk>,
+    pub(super) unmounted: Option<ModelDisk>,
     /// No member can run here: the clock is wrong, or the certificate is not valid.
     pub(super) unfit: bool,
     pub(super) stale: bool,
@@ -124,10 +124,10 @@ pub(super) struct Host {
     pub(super) joining: bool,
 }
 
-pub(super) struct World {
-    pub(super) hosts: Vec<Host>,
+pub(super) struct ClusterModel {
+    pub(super) hosts: Vec<ModelHost>,
     pub(super) spec: Rc<ClusterSpec>,
-    pub(super) dice: Dice,
+    pub(super) dice: SeededRandom,
     pub(super) learners: Rc<[String]>,
     /// The hosts of all current leaders.
     leaders: Vec<usize>,
@@ -153,7 +153,7 @@ pub(super) fn name(host: usize) -> String {
     format!("h{host}")
 }
 
-impl World {
+impl ClusterModel {
     pub(super) fn new(seed: u64, count: usize, learner: bool) -> Self {
         let member = |host: usize| SpecMember {
             host: name(host),
@@ -162,9 +162,9 @@ impl World {
             peer: Endpoint::new(crate::endpoint::Scheme::Http, &name(host), 2380),
         };
         Self {
-            hosts: vec![Host::default(); count],
+            hosts: vec![ModelHost::default(); count],
             spec: Rc::new(ClusterSpec { name: "etcd".into(), members: (0..count).map(member).collect() }),
-            dice: Dice(seed),
+            dice: SeededRandom(seed),
             learners: learner.then(|| name(count - 1)).into_iter().collect(),
             leaders: Vec::new(),
             served: BTreeSet::new(),
@@ -194,11 +194,11 @@ impl World {
         !it.off && it.runs && !it.loops && it.disk.is_some()
     }
 
-    fn disk(&self, host: usize) -> &Disk {
+    fn disk(&self, host: usize) -> &ModelDisk {
         self.hosts[host].disk.as_ref().expect("only hosts with a disk act")
     }
 
-    fn disk_mut(&mut self, host: usize) -> &mut Disk {
+    fn disk_mut(&mut self, host: usize) -> &mut ModelDisk {
         self.hosts[host].disk.as_mut().expect("only hosts with a disk act")
     }
 
@@ -382,7 +382,7 @@ impl World {
     /// Switches hosts off for good and gives up the writes that only their disks had.
     pub(super) fn fence(&mut self, hosts: &[String]) {
         for host in hosts {
-            self.hosts[Self::index(host)] = Host { off: true, ..Host::default() };
+            self.hosts[Self::index(host)] = ModelHost { off: true, ..ModelHost::default() };
         }
         self.forget_lost_writes();
     }
@@ -397,7 +397,7 @@ impl World {
             .flatten()
             .filter(|disk| !disk.copy)
         {
-            *left.entry(disk.cluster).or_default() |= Disk::bits(&disk.log);
+            *left.entry(disk.cluster).or_default() |= ModelDisk::bits(&disk.log);
         }
         for (cluster, all) in &mut self.acknowledged {
             *all &= left.get(cluster).copied().unwrap_or(0);
@@ -424,7 +424,7 @@ impl World {
         if let Some(disk) = it.disk.take()
             && loops
         {
-            it.disk = Some(Disk { log: Rc::default(), commit: 0, vote_term: 0, ..disk });
+            it.disk = Some(ModelDisk { log: Rc::default(), commit: 0, vote_term: 0, ..disk });
             (it.loops, it.runs) = (true, !it.off);
         }
     }
@@ -440,7 +440,7 @@ impl World {
             Entry { term: 1, payload: Payload::Members(members) },
             Entry { term: 2, payload: Payload::Nothing },
         ]);
-        let disk = Disk { member, cluster, log, commit: 2, vote_term: 2, copy: false, led: 2 };
+        let disk = ModelDisk { member, cluster, log, commit: 2, vote_term: 2, copy: false, led: 2 };
         self.hosts[host].disk = Some(disk);
         self.hosts[host].runs = false;
     }
@@ -460,9 +460,9 @@ impl World {
 
     // ── Actions of the controller ──
 
-    pub(super) fn act(&mut self, action: &Action) -> Result<(), String> {
+    pub(super) fn act(&mut self, action: &OperationStep) -> Result<(), String> {
         match action {
-            Action::Start(host) | Action::Restart(host) => {
+            OperationStep::Start(host) | OperationStep::Restart(host) => {
                 let host = Self::index(host);
                 let had_leader = self.has_leader() && self.voters() > 2;
                 self.hosts[host].runs = false;
@@ -477,8 +477,8 @@ impl World {
                     return Err(format!("h{host} does not start"));
                 }
             }
-            Action::Found(hosts) => self.create_cluster(hosts)?,
-            Action::AddLearner(host) => {
+            OperationStep::Found(hosts) => self.create_cluster(hosts)?,
+            OperationStep::AddLearner(host) => {
                 let (leader, group) = self.leader_group().ok_or("request timed out")?;
                 let mut members = (**self.disk(leader).members().ok_or("no members")?).clone();
                 if members.iter().any(|peer| peer.learner) {
@@ -491,7 +491,7 @@ impl World {
                 members.push(Peer { id: self.next, host: Self::index(host), learner: true });
                 self.append(Payload::Members(Rc::new(members)))?;
             }
-            Action::Join(host) => {
+            OperationStep::Join(host) => {
                 let host = Self::index(host);
                 let (leader, _) = self.leader_group().ok_or("request timed out")?;
                 let cluster = self.disk(leader).cluster;
@@ -509,7 +509,7 @@ impl World {
                 if it.unfit || it.off {
                     return Err(format!("h{host} does not start"));
                 }
-                it.disk = Some(Disk {
+                it.disk = Some(ModelDisk {
                     member: peer.id,
                     cluster,
                     log: Rc::default(),
@@ -521,7 +521,7 @@ impl World {
                 (it.runs, it.loops, it.stale, it.ended) = (true, false, false, false);
                 it.joined = Some(peer.id);
             }
-            Action::Promote(host) => {
+            OperationStep::Promote(host) => {
                 let host = Self::index(host);
                 self.change_members(|peers| {
                     let peer = peers.iter_mut().find(|peer| peer.host == host).ok_or("member not found")?;
@@ -529,7 +529,7 @@ impl World {
                     Ok(())
                 })?;
             }
-            Action::RemoveMember(id) => self.change_members(|peers| {
+            OperationStep::RemoveMember(id) => self.change_members(|peers| {
                 peers.retain(|peer| peer.id != id.raw());
                 if peers.iter().all(|peer| peer.learner) {
                     Err("not enough started members".into())
@@ -537,18 +537,18 @@ impl World {
                     Ok(())
                 }
             })?,
-            Action::Stop(host) => {
+            OperationStep::Stop(host) => {
                 let it = &mut self.hosts[Self::index(host)];
                 (it.runs, it.loops) = (false, false);
             }
-            Action::MoveAside(host) => {
+            OperationStep::MoveAside(host) => {
                 let it = &mut self.hosts[Self::index(host)];
                 if it.runs {
                     return Err("the data of a running process cannot be moved".into());
                 }
                 it.disk = None;
             }
-            Action::ForceNew(host) => {
+            OperationStep::ForceNew(host) => {
                 let index = Self::index(host);
                 let disk = self.hosts[index].disk.as_mut().ok_or("no data")?;
                 let id = disk.member;
@@ -600,7 +600,7 @@ impl World {
             .map(|host| Peer { id: cluster + 1 + host as u64, host, learner: false })
             .collect();
         self.next = self.next.max(cluster + 50);
-        let has_disk = |host: &Host| {
+        let has_disk = |host: &ModelHost| {
             [&host.disk, &host.unmounted].into_iter().flatten().any(|disk| disk.cluster == cluster)
         };
         if self.same_token && !self.hosts.iter().any(has_disk) {
@@ -618,7 +618,7 @@ impl World {
             if self.served.contains(&peer.id) {
                 self.violations.push(format!("h{host} creates a cluster in which it has already voted"));
             }
-            it.disk = Some(Disk {
+            it.disk = Some(ModelDisk {
                 member: peer.id,
                 cluster,
                 log: Rc::new(vec![first.clone()]),
@@ -635,20 +635,20 @@ impl World {
     // ── Observations of the controller ──
 
     pub(super) fn facts(&self) -> BTreeMap<String, HostFacts> {
-        let seen = |(index, host): (usize, &Host)| {
+        let seen = |(index, host): (usize, &ModelHost)| {
             if host.off || host.hidden {
                 return None;
             }
             let verdict = match &host.disk {
-                _ if host.runs => Verdict::Live,
-                None => Verdict::Absent,
-                Some(disk) if disk.log.is_empty() => Verdict::Remnant,
-                Some(_) => Verdict::Dormant,
+                _ if host.runs => Liveness::Live,
+                None => Liveness::Absent,
+                Some(disk) if disk.log.is_empty() => Liveness::Remnant,
+                Some(_) => Liveness::Dormant,
             };
             let obstacle = match host {
-                Host { unmounted: Some(_), .. } => Some("its disk is not mounted".to_owned()),
-                Host { cut: true, .. } => Some("the other members cannot reach it".to_owned()),
-                Host { unfit: true, .. } => Some("its certificate is not valid".to_owned()),
+                ModelHost { unmounted: Some(_), .. } => Some("its disk is not mounted".to_owned()),
+                ModelHost { cut: true, .. } => Some("the other members cannot reach it".to_owned()),
+                ModelHost { unfit: true, .. } => Some("its certificate is not valid".to_owned()),
                 _ => None,
             };
             let facts = HostFacts {
@@ -673,7 +673,8 @@ impl World {
 
     pub(super) fn observe(&self) -> Observation {
         let groups = self.groups();
-        let probes: Vec<Probe> = (0..self.hosts.len()).map(|host| self.probe(host, &groups)).collect();
+        let probes: Vec<EndpointProbe> =
+            (0..self.hosts.len()).map(|host| self.probe(host, &groups)).collect();
         Observation::assemble(&self.spec, &probes, &BTreeMap::new(), self.base)
     }
 
@@ -682,7 +683,7 @@ impl World {
         let groups = self.groups();
         let members = hosts.iter().map(|host| self.spec.members[*host].clone()).collect();
         let spec = ClusterSpec { name: self.spec.name.clone(), members };
-        let probes: Vec<Probe> = hosts.iter().map(|host| self.probe(*host, &groups)).collect();
+        let probes: Vec<EndpointProbe> = hosts.iter().map(|host| self.probe(*host, &groups)).collect();
         let first = Observation::assemble(&spec, &probes, &BTreeMap::new(), self.base);
         let other = |member: &crate::observation::SeenMember| {
             let url = member.client_urls.first()?;
@@ -693,10 +694,10 @@ impl World {
         Observation::assemble(&spec, &probes, &others, self.base)
     }
 
-    fn probe(&self, host: usize, groups: &[Vec<usize>]) -> Probe {
+    fn probe(&self, host: usize, groups: &[Vec<usize>]) -> EndpointProbe {
         let it = &self.hosts[host];
         let address = Address { host: name(host), port: 2379 };
-        let mute = |error| Probe { grpc: Err(error), peer: None };
+        let mute = |error| EndpointProbe { grpc: Err(error), peer: None };
         if it.off || it.hidden {
             return mute(EtcdError::Unreachable { address, why: "no answer".into() });
         }
@@ -713,7 +714,7 @@ impl World {
         });
         let learner = members.iter().any(|peer| peer.id == disk.member && peer.learner);
         let lies = self.liar == Some(host);
-        let status = Status {
+        let status = StatusResponse {
             id: MemberId::new(disk.member),
             cluster: ClusterId::new(disk.cluster),
             leader: leader.map(|leader| MemberId::new(self.disk(*leader).member)),
@@ -735,7 +736,7 @@ impl World {
             ListedMember { learner: entry.learner || (lies && peer.id != disk.member), ..entry }
         };
         let list = members.iter().map(listed).collect();
-        let answers = Answers {
+        let answers = EndpointResponses {
             via: "controller".into(),
             status: Ok(status),
             list: if learner { Err(no()) } else { Ok((MemberId::new(disk.member), list)) },
@@ -746,7 +747,7 @@ impl World {
                 None => Err(EtcdError::Unknown { call: "Range", why: "no answer".into() }),
             },
         };
-        Probe { grpc: Ok(answers), peer: None }
+        EndpointProbe { grpc: Ok(answers), peer: None }
     }
 
     fn listed(&self, peer: &Peer) -> ListedMember {

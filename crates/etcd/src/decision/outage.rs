@@ -1,8 +1,11 @@
 //! Steps for a cluster without a quorum: start its members, or create a new cluster from the newest data that is left.
 
-use super::{Action, Advice, Data, Denial, LogEnd, Reason, Request, Rule, Situation, Steps, holds, suffices};
-use crate::live::Verdict;
-use crate::observation::{Role, SeenMember};
+use super::{
+    Advice, Data, Denial, DenialReason, LogEnd, OperationStep, Rule, Situation, Steps, WantedOperation,
+    holds, suffices,
+};
+use crate::live::Liveness;
+use crate::observation::{MemberRole, SeenMember};
 
 impl Situation<'_> {
     /// Starts those of the given hosts that have their data. A member with a record of its votes may vote again.
@@ -20,7 +23,7 @@ impl Situation<'_> {
         let mut starts = Vec::new();
         for host in hosts.iter().filter(|host| self.data(host) == Data::Own && !self.runs(host)) {
             if self.check_ready(host).is_ok() {
-                starts.push(Action::Start(host.clone()));
+                starts.push(OperationStep::Start(host.clone()));
             }
         }
         if starts.is_empty() { Err(self.without_quorum()) } else { Ok(starts) }
@@ -28,7 +31,7 @@ impl Situation<'_> {
 
     fn is_voter(&self, host: &str) -> bool {
         match self.entry(host) {
-            Some(entry) => entry.role == Role::Voter,
+            Some(entry) => entry.role == MemberRole::Voter,
             None => !self.stays_learner(host),
         }
     }
@@ -38,7 +41,7 @@ impl Situation<'_> {
         let all = self.all_hosts();
         if self.seen.commits() {
             // there is a quorum, but too few of its members can be seen from here
-            let unseen = |host: &String| self.verdict(host) == Verdict::Unknown;
+            let unseen = |host: &String| self.verdict(host) == Liveness::Unknown;
             let unseen: Vec<String> = self.seen.voters().map(SeenMember::label).filter(unseen).collect();
             if !unseen.is_empty() {
                 return Self::in_doubt(unseen);
@@ -47,7 +50,7 @@ impl Situation<'_> {
         let with_data: Vec<String> =
             all.iter().filter(|host| self.data(host) == Data::Own && self.is_voter(host)).cloned().collect();
         let unreachable: Vec<String> =
-            all.iter().filter(|host| self.verdict(host) == Verdict::Unknown).cloned().collect();
+            all.iter().filter(|host| self.verdict(host) == Liveness::Unknown).cloned().collect();
         if suffices(with_data.len(), self.voters()) {
             if let Some(Err(denial)) =
                 with_data.iter().map(|host| self.check_ready(host)).find(Result::is_err)
@@ -56,11 +59,14 @@ impl Situation<'_> {
             }
             let rest: Vec<String> = with_data.iter().filter(|host| !self.runs(host)).cloned().collect();
             if !rest.is_empty() {
-                return Denial::new(Reason::NoQuorum, [Advice::First(Request::BringUp { hosts: rest })]);
+                return Denial::new(
+                    DenialReason::NoQuorum,
+                    [Advice::First(WantedOperation::BringUp { hosts: rest })],
+                );
             }
             // all of them run, so the fault is between them, where the controller cannot see it
             let advice: Vec<Advice> = with_data.into_iter().map(Advice::Repair).collect();
-            return Denial::new(Reason::NoQuorum, advice);
+            return Denial::new(DenialReason::NoQuorum, advice);
         }
         // the missing data may be on a disk that is not mounted, or on a host that is off
         if let Some(Err(denial)) = all.iter().map(|host| self.check_ready(host)).find(Result::is_err) {
@@ -70,10 +76,10 @@ impl Situation<'_> {
             return Self::in_doubt(unreachable);
         }
         if !all.iter().any(|host| self.data(host) == Data::Own) {
-            return Denial::new(Reason::NothingLeft, [Advice::Restore]);
+            return Denial::new(DenialReason::NothingLeft, [Advice::Restore]);
         }
-        let recover = Request::Recover { fenced: Vec::new(), survivor: None };
-        Denial::new(Reason::Disaster, [Advice::First(recover)])
+        let recover = WantedOperation::Recover { fenced: Vec::new(), survivor: None };
+        Denial::new(DenialReason::Disaster, [Advice::First(recover)])
     }
 
     pub(super) fn recover(&self, fenced: &[String], confirmed: Option<&str>) -> Steps {
@@ -87,14 +93,14 @@ impl Situation<'_> {
             hosts.iter().filter(has_data).filter(|host| self.is_voter(host)).cloned().collect();
         // a majority of all voters in the list, including those whose data was moved aside a moment ago
         if suffices(voters.len(), self.voters()) && confirmed.is_none() {
-            let bring = Advice::First(Request::BringUp { hosts: voters.clone() });
-            return Err(Denial::new(Reason::OnlyDown(voters), [bring]));
+            let bring = Advice::First(WantedOperation::BringUp { hosts: voters.clone() });
+            return Err(Denial::new(DenialReason::OnlyDown(voters), [bring]));
         }
         for host in &hosts {
             self.check_ready(host)?;
         }
         let unreachable: Vec<String> =
-            hosts.iter().filter(|host| self.verdict(host) == Verdict::Unknown).cloned().collect();
+            hosts.iter().filter(|host| self.verdict(host) == Liveness::Unknown).cloned().collect();
         if !unreachable.is_empty() {
             return Err(Self::in_doubt(unreachable));
         }
@@ -106,29 +112,29 @@ impl Situation<'_> {
             (first, end(host), self.is_voter(host))
         };
         let Some(best) = candidates.max_by_key(weight) else {
-            return Err(Denial::new(Reason::NothingLeft, [Advice::Restore]));
+            return Err(Denial::new(DenialReason::NothingLeft, [Advice::Restore]));
         };
         // etcd cannot create a cluster from the data of a removed member, but that data may be the only copy of an
         // entry
         let removed = hosts.iter().filter(|host| self.data(host) == Data::Removed);
         if let Some(ahead) = removed.max_by_key(|host| end(host)).filter(|host| end(host) > end(&best)) {
-            return Err(Denial::new(Reason::RemovedAhead(ahead.clone()), [Advice::Restore]));
+            return Err(Denial::new(DenialReason::RemovedAhead(ahead.clone()), [Advice::Restore]));
         }
         if confirmed != Some(best.as_str()) {
-            let request = Request::Recover { fenced: fenced.to_vec(), survivor: Some(best.clone()) };
-            return Err(Denial::new(Reason::Confirm(best), [Advice::First(request)]));
+            let request = WantedOperation::Recover { fenced: fenced.to_vec(), survivor: Some(best.clone()) };
+            return Err(Denial::new(DenialReason::Confirm(best), [Advice::First(request)]));
         }
         // No member of the old cluster may run beside the new one. The survivor stops last, because it knows which
         // members were removed.
         let others = || hosts.iter().filter(|host| **host != best);
-        let mut steps: Vec<Action> =
-            others().filter(|host| self.runs(host)).cloned().map(Action::Stop).collect();
-        let has_data = |host: &&String| self.verdict(host) != Verdict::Absent;
-        steps.extend(others().filter(has_data).cloned().map(Action::MoveAside));
+        let mut steps: Vec<OperationStep> =
+            others().filter(|host| self.runs(host)).cloned().map(OperationStep::Stop).collect();
+        let has_data = |host: &&String| self.verdict(host) != Liveness::Absent;
+        steps.extend(others().filter(has_data).cloned().map(OperationStep::MoveAside));
         if self.runs(&best) {
-            steps.push(Action::Stop(best.clone()));
+            steps.push(OperationStep::Stop(best.clone()));
         }
-        steps.push(Action::ForceNew(best));
+        steps.push(OperationStep::ForceNew(best));
         Ok(steps)
     }
 }

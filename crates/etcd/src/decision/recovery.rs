@@ -38,13 +38,13 @@ pub struct RecoveryInput {
     /// The report of the cluster's members.
     pub cluster: ClusterReport,
     /// All hosts of the cluster, in the order of the inventory.
-    pub hosts: Vec<Remains>,
+    pub hosts: Vec<SurvivorState>,
 }
 
 /// The state of one host.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
-pub struct Remains {
+pub struct SurvivorState {
     /// The host's name in the inventory.
     pub host: String,
     /// The host can be queried.
@@ -72,7 +72,7 @@ pub struct Recovery {
     pub refusals: Vec<String>,
 }
 
-impl Remains {
+impl SurvivorState {
     /// The end of the log, if the log has any entry.
     fn log(&self) -> Option<&LogEnd> {
         self.log.as_ref().filter(|log| !log.is_blank())
@@ -97,9 +97,9 @@ impl RecoveryInput {
 
     /// The host with the latest entry. If several have it, a voter is preferred to a learner, then the first in the
     /// inventory.
-    fn survivor(&self) -> Option<&Remains> {
+    fn survivor(&self) -> Option<&SurvivorState> {
         let learners_last = !holds(Rule::LearnersToo);
-        let weight = |it: &&Remains| {
+        let weight = |it: &&SurvivorState| {
             let votes = self.is_voter(&it.host);
             (learners_last && votes, it.log().map(rank), votes)
         };
@@ -111,7 +111,7 @@ impl RecoveryInput {
     }
 
     /// Voters that still have their data.
-    fn with_data(&self) -> impl Iterator<Item = &Remains> {
+    fn with_data(&self) -> impl Iterator<Item = &SurvivorState> {
         self.hosts.iter().filter(|it| it.log().is_some() && self.is_voter(&it.host))
     }
 

@@ -9,14 +9,14 @@ use super::arrival::{Arrival, ArrivalInput};
 use super::departure::DepartureInput;
 use super::histories::{History, guard_step, number_from_env};
 use super::model::name;
-use super::recovery::{RecoveryInput, Remains};
+use super::recovery::{RecoveryInput, SurvivorState};
 use super::setup::{
     CONFIGURATION, ClusterReport, HostReport, JOINING, MemberReport, Purpose, Setup, SetupInput, SetupRefusal,
 };
-use super::{Action, DISABLED_RULE, Rule};
-use crate::guard::{Claims, Policy, Step, Target, may};
+use super::{DISABLED_RULE, OperationStep, Rule};
+use crate::guard::{Claims, ClusterChange, GuardPolicy, TargetMember, check_step};
 use crate::id::MemberId;
-use crate::live::Verdict;
+use crate::live::Liveness;
 
 /// The options of one run of `etcd.yml`.
 #[derive(Debug, Clone)]
@@ -102,9 +102,9 @@ impl Runs {
                 peer_urls: member.peer_urls.clone(),
                 client_urls: member.client_urls.clone(),
                 started: !member.name.is_empty(),
-                healthy: member.role == crate::observation::Role::Voter
-                    && member.condition == crate::observation::Condition::Healthy,
-                learner: member.role == crate::observation::Role::Learner,
+                healthy: member.role == crate::observation::MemberRole::Voter
+                    && member.condition == crate::observation::MemberCondition::Healthy,
+                learner: member.role == crate::observation::MemberRole::Learner,
                 name: member.name.clone(),
                 host: member.host.clone().unwrap_or_default(),
             })
@@ -195,12 +195,12 @@ impl Runs {
         }
         if let Ok(id) = arrival.removes.parse::<MemberId>() {
             let had_leader = self.history.world.has_leader();
-            let mut actions = vec![Action::RemoveMember(id)];
+            let mut actions = vec![OperationStep::RemoveMember(id)];
             if arrival.is_dead {
-                actions.insert(0, Action::Stop(name(host)));
+                actions.insert(0, OperationStep::Stop(name(host)));
             }
             if self.history.world.hosts[host].disk.is_some() {
-                actions.extend([Action::Stop(name(host)), Action::MoveAside(name(host))]);
+                actions.extend([OperationStep::Stop(name(host)), OperationStep::MoveAside(name(host))]);
             }
             if let Some(end) = self.act(actions, steps_left) {
                 return end;
@@ -209,7 +209,7 @@ impl Runs {
                 self.history.report_violation(format!("replacing h{host} cost the cluster its quorum"));
             }
         } else if arrival.has_leftovers
-            && let Some(end) = self.act(vec![Action::MoveAside(name(host))], steps_left)
+            && let Some(end) = self.act(vec![OperationStep::MoveAside(name(host))], steps_left)
         {
             return end;
         }
@@ -232,10 +232,10 @@ impl Runs {
             Err(end) => return end,
         }
         let id = |it: &Self| {
-            it.history.world.observe().find(&Target::host(name(host))).and_then(|member| member.id)
+            it.history.world.observe().find(&TargetMember::host(name(host))).and_then(|member| member.id)
         };
         if id(self).is_none()
-            && let Some(end) = self.act(vec![Action::AddLearner(name(host))], steps_left)
+            && let Some(end) = self.act(vec![OperationStep::AddLearner(name(host))], steps_left)
         {
             return end;
         }
@@ -245,7 +245,7 @@ impl Runs {
             other => return other,
         }
         self.recent.push(host);
-        self.act(vec![Action::Promote(name(host))], steps_left).unwrap_or(End::Done)
+        self.act(vec![OperationStep::Promote(name(host))], steps_left).unwrap_or(End::Done)
     }
 
     fn remove(&mut self, host: usize, steps_left: &mut Option<usize>) -> End {
@@ -259,7 +259,7 @@ impl Runs {
             return End::Failed(refusal);
         }
         let had_leader = self.history.world.has_leader();
-        let removes = id.map(Action::RemoveMember).into_iter().collect();
+        let removes = id.map(OperationStep::RemoveMember).into_iter().collect();
         if let Some(end) = self.act(removes, steps_left) {
             return end;
         }
@@ -269,8 +269,8 @@ impl Runs {
         if self.history.world.facts().contains_key(&name(host))
             && self.history.world.hosts[host].disk.is_some()
         {
-            if let Some(end) =
-                self.act(vec![Action::Stop(name(host)), Action::MoveAside(name(host))], steps_left)
+            if let Some(end) = self
+                .act(vec![OperationStep::Stop(name(host)), OperationStep::MoveAside(name(host))], steps_left)
             {
                 return end;
             }
@@ -299,12 +299,12 @@ impl Runs {
         let run = self.joining_run();
         let remains = |host: &usize| {
             let seen = facts.get(&name(*host));
-            Remains {
+            SurvivorState {
                 host: name(*host),
                 answers: seen.is_some(),
-                runs: seen.is_some_and(|seen| seen.verdict == Verdict::Live),
+                runs: seen.is_some_and(|seen| seen.verdict == Liveness::Live),
                 log: seen.and_then(|seen| seen.log),
-                ..Remains::default()
+                ..SurvivorState::default()
             }
         };
         let input = RecoveryInput {
@@ -323,10 +323,10 @@ impl Runs {
             self.history.world.fence(&unreachable);
             let others = every.iter().map(|host| name(*host)).filter(|host| facts.contains_key(host));
             let others: Vec<String> = others.filter(|host| *host != recovery.survivor).collect();
-            let mut actions: Vec<Action> = others.iter().cloned().map(Action::Stop).collect();
-            actions.push(Action::Stop(recovery.survivor.clone()));
-            actions.extend(others.into_iter().map(Action::MoveAside));
-            actions.push(Action::ForceNew(recovery.survivor.clone()));
+            let mut actions: Vec<OperationStep> = others.iter().cloned().map(OperationStep::Stop).collect();
+            actions.push(OperationStep::Stop(recovery.survivor.clone()));
+            actions.extend(others.into_iter().map(OperationStep::MoveAside));
+            actions.push(OperationStep::ForceNew(recovery.survivor.clone()));
             if let Some(end) = self.act(actions, steps_left) {
                 return end;
             }
@@ -365,8 +365,10 @@ impl Runs {
             let is_whole =
                 purged_hosts.len() * 2 > self.configured_state.len() || self.history.world.is_whole(&hosts);
             let seen = self.history.world.observe();
-            let purge = Step::Purge { hosts };
-            if let Err(refusal) = may(&purge, &seen, &Claims::default(), &Policy::default(), seen.taken) {
+            let purge = ClusterChange::Purge { hosts };
+            if let Err(refusal) =
+                check_step(&purge, &seen, &Claims::default(), &GuardPolicy::default(), seen.taken)
+            {
                 return End::Failed(refusal.to_string());
             }
             if is_whole {
@@ -376,8 +378,8 @@ impl Runs {
                 // a disk that was not mounted during the purge must never be mounted again, as the manual says
                 purged_hosts.iter().for_each(|host| self.history.world.hosts[*host].unmounted = None);
             }
-            actions.extend(purged_hosts.iter().map(|host| Action::Stop(name(*host))));
-            actions.extend(purged_hosts.iter().map(|host| Action::MoveAside(name(*host))));
+            actions.extend(purged_hosts.iter().map(|host| OperationStep::Stop(name(*host))));
+            actions.extend(purged_hosts.iter().map(|host| OperationStep::MoveAside(name(*host))));
         }
         if let Some(end) = self.act(actions, steps_left) {
             return end;
@@ -425,9 +427,9 @@ impl Runs {
             // systemd restarts this unit in a loop, so the member starts now
             let runs = self.history.world.hosts[*host].runs && !self.history.world.hosts[*host].loops;
             match setup {
-                Setup { founds: true, .. } => actions.push(Action::Found(vec![name(*host)])),
-                Setup { joins: true, .. } => actions.push(Action::Join(name(*host))),
-                Setup { has_data: true, .. } if !runs => actions.push(Action::Start(name(*host))),
+                Setup { founds: true, .. } => actions.push(OperationStep::Found(vec![name(*host)])),
+                Setup { joins: true, .. } => actions.push(OperationStep::Join(name(*host))),
+                Setup { has_data: true, .. } if !runs => actions.push(OperationStep::Start(name(*host))),
                 _ => {}
             }
         }
@@ -441,7 +443,7 @@ impl Runs {
         End::Done
     }
 
-    fn act(&mut self, actions: Vec<Action>, steps_left: &mut Option<usize>) -> Option<End> {
+    fn act(&mut self, actions: Vec<OperationStep>, steps_left: &mut Option<usize>) -> Option<End> {
         for action in actions {
             match steps_left {
                 Some(0) => return Some(End::Interrupted),
@@ -450,11 +452,13 @@ impl Runs {
             }
             // modules that change the member list call the guard
             let step = guard_step(&action, &self.history.world.spec)
-                .filter(|step| !matches!(step, Step::Restart(_)));
+                .filter(|step| !matches!(step, ClusterChange::Restart(_)));
             if let Some(step) = step {
-                let (seen, policy) =
-                    (self.history.world.observe(), Policy { allow_shrink: true, ..Policy::default() });
-                if let Err(refusal) = may(&step, &seen, &Claims::default(), &policy, seen.taken) {
+                let (seen, policy) = (
+                    self.history.world.observe(),
+                    GuardPolicy { allow_shrink: true, ..GuardPolicy::default() },
+                );
+                if let Err(refusal) = check_step(&step, &seen, &Claims::default(), &policy, seen.taken) {
                     return Some(End::Failed(format!("{action:?}: {refusal}")));
                 }
             }
@@ -509,7 +513,7 @@ impl Runs {
 
 /// Runs one history. Returns the violations, if there are any, and whether the cluster has a leader at the end.
 fn run_history(seed: u64, keep_log: bool) -> (Option<String>, bool) {
-    let count = [3, 3, 5, 1, 2][super::model::Dice(seed).below(5)];
+    let count = [3, 3, 5, 1, 2][super::model::SeededRandom(seed).below(5)];
     let mut runs = Runs::new(seed, count, keep_log);
     let create =
         Run { hosts: (0..count).collect(), existing: false, purpose: Purpose::Build, safeguard: true };

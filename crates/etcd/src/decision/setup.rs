@@ -14,14 +14,14 @@
 //! * Data is purged only if the run is allowed to do so, or if its member was removed from the cluster and can never
 //!   start with the data again.
 //!
-//! Not here: whether the rest of a cluster keeps its quorum while a part is purged ([`guard::may`](crate::guard::may)).
+//! Not here: whether the rest of a cluster keeps its quorum while a part is purged ([`guard::check_step`](crate::guard::check_step)).
 
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
 use super::{LogEnd, Rule, holds};
-use crate::live::Verdict;
+use crate::live::Liveness;
 
 mod refusal;
 
@@ -126,7 +126,7 @@ pub struct MemberReport {
 #[serde(default)]
 pub struct HostReport {
     /// Whether an etcd process runs, and whether there is data.
-    pub verdict: Option<Verdict>,
+    pub verdict: Option<Liveness>,
     /// There is a write-ahead log.
     pub wal: bool,
     /// The end of the log; `None` if it could not be read.
@@ -182,7 +182,7 @@ impl ClusterReport {
     pub(super) fn has_removed(&self, seen: &HostReport) -> bool {
         let Some(log) = seen.log else { return false };
         let is_listed = |member: &MemberReport| member.id == log.member.to_string();
-        matches!(seen.verdict, Some(Verdict::Dormant | Verdict::Remnant))
+        matches!(seen.verdict, Some(Liveness::Dormant | Liveness::Remnant))
             && self.cluster_ids == [log.cluster.to_string()]
             && !self.members.iter().any(is_listed)
     }
@@ -191,7 +191,7 @@ impl ClusterReport {
 impl HostReport {
     /// Whether a member runs on the host, or may run there because the state is unknown.
     pub(super) fn is_live(&self) -> bool {
-        matches!(self.verdict.unwrap_or(Verdict::Unknown), Verdict::Live | Verdict::Unknown)
+        matches!(self.verdict.unwrap_or(Liveness::Unknown), Liveness::Live | Liveness::Unknown)
     }
 
     /// A value of the etcd.conf that the last run wrote, and the comment after it.
@@ -220,7 +220,7 @@ impl HostReport {
     /// Whether the host has data with a record of the member's votes.
     pub(super) fn remembers(&self) -> bool {
         let is_blank = self.log.is_some_and(|log| log.is_blank());
-        self.wal && self.verdict != Some(Verdict::Remnant) && !(is_blank && holds(Rule::Memory))
+        self.wal && self.verdict != Some(Liveness::Remnant) && !(is_blank && holds(Rule::Memory))
     }
 
     /// The cluster that the data belongs to, if the data has a record of votes.

@@ -2,17 +2,17 @@
 
 use std::fmt;
 
-use super::{DecisionInput, Note, Step, Target};
-use crate::observation::{Condition, Observation, SeenMember};
-use crate::refusal::{Refusal, Why};
+use super::{ClusterChange, DecisionInput, GrantNote, TargetMember};
+use crate::observation::{MemberCondition, Observation, SeenMember};
+use crate::refusal::{Refusal, RefusalReason};
 
-impl Step {
+impl ClusterChange {
     /// The name of the step in messages, such as `stopping etcd on 10.10.10.11`.
     pub fn describe(&self, seen: &Observation) -> String {
-        let named = |target: &Target| match (seen.find(target), target) {
+        let named = |target: &TargetMember| match (seen.find(target), target) {
             (Some(member), _) => member.label(),
-            (None, Target::Host(host)) => host.clone(),
-            (None, Target::Id(id)) => format!("member {id}"),
+            (None, TargetMember::Host(host)) => host.clone(),
+            (None, TargetMember::Id(id)) => format!("member {id}"),
         };
         match self {
             Self::Stop(target) => format!("stopping etcd on {}", named(target)),
@@ -32,7 +32,7 @@ impl Step {
 }
 
 impl DecisionInput<'_> {
-    pub(super) fn refusal(&self, why: Why) -> Refusal {
+    pub(super) fn refusal(&self, why: RefusalReason) -> Refusal {
         let mut vantages: Vec<String> =
             self.seen.members.iter().filter_map(|member| member.via.clone()).collect();
         vantages.sort();
@@ -47,50 +47,50 @@ impl DecisionInput<'_> {
         }
     }
 
-    fn way_out(&self, why: &Why) -> Vec<String> {
+    fn way_out(&self, why: &RefusalReason) -> Vec<String> {
         match why {
-            Why::NoQuorumNow { .. } | Why::InDoubt { .. } if self.needs_login() => vec![
+            RefusalReason::NoQuorumNow { .. } | RefusalReason::InDoubt { .. } if self.needs_login() => vec![
                 "authenticate with a client certificate for CN=root, or with the password of the user root".to_owned(),
             ],
-            Why::WouldLoseQuorum { .. } | Why::Degraded { .. } | Why::NoQuorumNow { commits: false, .. } => {
+            RefusalReason::WouldLoseQuorum { .. } | RefusalReason::Degraded { .. } | RefusalReason::NoQuorumNow { commits: false, .. } => {
                 self.repair_first(why)
             }
-            Why::NoQuorumNow { commits: true, .. } | Why::InDoubt { .. } => {
+            RefusalReason::NoQuorumNow { commits: true, .. } | RefusalReason::InDoubt { .. } => {
                 vec!["make sure that the controller can reach the hosts above, or check on these hosts whether etcd runs".to_owned()]
             }
-            Why::Stale { .. } => vec!["run the same command again".to_owned()],
-            Why::Leaderless { .. } | Why::ViewDisputed { .. } => {
+            RefusalReason::Stale { .. } => vec!["run the same command again".to_owned()],
+            RefusalReason::Leaderless { .. } | RefusalReason::ViewDisputed { .. } => {
                 vec!["wait until the election or the membership change has ended, then run the same command again".to_owned()]
             }
-            Why::ListsDiffer { .. } => vec![
+            RefusalReason::ListsDiffer { .. } => vec![
                 "if a member is being added or removed, wait until that has ended, then run the same command again"
                     .to_owned(),
                 "otherwise one of these members returns a false list, or belongs to another cluster: find out which one \
                  before you stop any member"
                     .to_owned(),
             ],
-            Why::TwoClusters { .. } => {
+            RefusalReason::TwoClusters { .. } => {
                 vec![
                     "find out which cluster the clients use before you change anything:  quorate play \
                      playbooks/etcd-check.yml"
                         .to_owned(),
                 ]
             }
-            Why::SlotHeld { .. } => vec!["wait until that step has ended, then run the same command again".to_owned()],
-            Why::Poisoned { .. } => {
+            RefusalReason::SlotHeld { .. } => vec!["wait until that step has ended, then run the same command again".to_owned()],
+            RefusalReason::Poisoned { .. } => {
                 vec!["check the cluster and repair it before you start another run:  quorate play playbooks/etcd-check.yml".to_owned()]
             }
-            Why::Outage { .. } => {
+            RefusalReason::Outage { .. } => {
                 vec![
                     "grow the cluster to 3 members first; if the outage is acceptable: -e etcd_allow_outage=true"
                         .to_owned(),
                 ]
             }
-            Why::VoterBeforeLearner { .. } => {
+            RefusalReason::VoterBeforeLearner { .. } => {
                 vec!["add it as a learner, start it, then promote it".to_owned()]
             }
-            Why::NotInSync { .. } => vec!["wait until the learner has caught up".to_owned()],
-            Why::AlarmRaised { alarm, .. } => vec![match alarm {
+            RefusalReason::NotInSync { .. } => vec!["wait until the learner has caught up".to_owned()],
+            RefusalReason::AlarmRaised { alarm, .. } => vec![match alarm {
                 crate::observation::Alarm::NoSpace => {
                     "free space first (compact, defragment every member, disarm the alarm):  quorate play \
                      playbooks/etcd-alarm.yml".to_owned()
@@ -100,26 +100,26 @@ impl DecisionInput<'_> {
                      -l HOST -e etcd_replace_intact=true".to_owned()
                 }
             }],
-            Why::LastVoter => vec!["to destroy the whole cluster:  quorate play playbooks/etcd.yml -t etcd_purge".to_owned()],
-            Why::Pending { member } => vec![format!("promote or remove {member} first")],
-            Why::NotWhole { left } => {
+            RefusalReason::LastVoter => vec!["to destroy the whole cluster:  quorate play playbooks/etcd.yml -t etcd_purge".to_owned()],
+            RefusalReason::Pending { member } => vec![format!("promote or remove {member} first")],
+            RefusalReason::NotWhole { left } => {
                 vec![format!(
                     "include all members, or first remove these from the member list: {}",
                     left.join(", ")
                 )]
             }
-            Why::UnknownMember { .. } => vec!["check where the inventory and the member list differ:  quorate play playbooks/etcd-check.yml".to_owned()],
-            Why::Shrinks { .. } => vec!["to allow this: -e etcd_allow_shrink=true".to_owned()],
-            Why::UpdateOfLearner { .. } => vec!["remove the learner and add it with the new URL".to_owned()],
+            RefusalReason::UnknownMember { .. } => vec!["check where the inventory and the member list differ:  quorate play playbooks/etcd-check.yml".to_owned()],
+            RefusalReason::Shrinks { .. } => vec!["to allow this: -e etcd_allow_shrink=true".to_owned()],
+            RefusalReason::UpdateOfLearner { .. } => vec!["remove the learner and add it with the new URL".to_owned()],
         }
     }
 
     fn needs_login(&self) -> bool {
-        self.seen.members.iter().any(|member| matches!(member.condition, Condition::Denied(_)))
+        self.seen.members.iter().any(|member| matches!(member.condition, MemberCondition::Denied(_)))
     }
 
     /// Advice to start unhealthy members first. If there are none, other steps have claimed too many members.
-    fn repair_first(&self, why: &Why) -> Vec<String> {
+    fn repair_first(&self, why: &RefusalReason) -> Vec<String> {
         let broken: Vec<&SeenMember> = self
             .seen
             .voters()
@@ -133,7 +133,7 @@ impl DecisionInput<'_> {
             .iter()
             .map(|voter| match &voter.host {
                 // no playbook can start a host that is off
-                Some(host) if matches!(voter.condition, Condition::Unreachable(_)) => format!(
+                Some(host) if matches!(voter.condition, MemberCondition::Unreachable(_)) => format!(
                     "{host} does not answer: start that host first; if etcd does not start with it:  quorate play \
                      {playbook} -l {host} -t etcd_launch"
                 ),
@@ -143,11 +143,11 @@ impl DecisionInput<'_> {
                 None => format!("bring {} back first; this member is not in the inventory", voter.label()),
             })
             .collect();
-        if matches!(self.step, Step::Remove(_)) && !broken.is_empty() {
+        if matches!(self.step, ClusterChange::Remove(_)) && !broken.is_empty() {
             let dead: Vec<String> = broken.iter().map(|voter| voter.label()).collect();
             lines.push(format!("or remove the unhealthy members first: {}", dead.join(", ")));
         }
-        if let Step::Purge { hosts } = self.step {
+        if let ClusterChange::Purge { hosts } = self.step {
             lines.push(format!(
                 "or first remove the members of these hosts with `etcdctl member remove`: {}",
                 hosts.join(", ")
@@ -156,14 +156,14 @@ impl DecisionInput<'_> {
         if lines.is_empty() {
             lines.push("wait until the steps on other members have ended".to_owned());
         }
-        if matches!(why, Why::Degraded { .. }) {
+        if matches!(why, RefusalReason::Degraded { .. }) {
             lines.push("to continue anyway: -e etcd_allow_degraded=true".to_owned());
         }
         lines
     }
 }
 
-impl fmt::Display for Note {
+impl fmt::Display for GrantNote {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Overridden(refusal) => write!(f, "GUARD OVERRIDDEN [{}]: {refusal}", refusal.code()),

@@ -6,20 +6,20 @@ use serde::Serialize;
 
 use crate::endpoint::Endpoint;
 use crate::id::MemberId;
-use crate::quorum::Tally;
+use crate::quorum::VoterCount;
 use crate::refusal::Refusal;
 
 /// The member that a step is about.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Target {
+pub enum TargetMember {
     /// By its ID.
     Id(MemberId),
     /// By the name of its host in the inventory.
     Host(String),
 }
 
-impl Target {
+impl TargetMember {
     /// The member on this host.
     pub fn host(name: impl Into<String>) -> Self {
         Self::Host(name.into())
@@ -29,19 +29,19 @@ impl Target {
 /// A step that changes a cluster or stops its members.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Step {
+pub enum ClusterChange {
     /// Stop the member's process, or shut down its host.
-    Stop(Target),
+    Stop(TargetMember),
     /// Restart the member.
-    Restart(Target),
+    Restart(TargetMember),
     /// Defragment the member, which does not answer meanwhile.
-    Defragment(Target),
+    Defragment(TargetMember),
     /// Stop the member, install another release, start it.
-    Upgrade(Target),
+    Upgrade(TargetMember),
     /// Stop the member, move its data, start it in the new place.
-    Migrate(Target),
+    Migrate(TargetMember),
     /// Remove the member from the member list.
-    Remove(Target),
+    Remove(TargetMember),
     /// Add a learner to the member list.
     AddLearner {
         /// The new member's peer URL.
@@ -53,9 +53,9 @@ pub enum Step {
         peer: Endpoint,
     },
     /// Promote a learner to a voter.
-    Promote(Target),
+    Promote(TargetMember),
     /// Change a member's peer URL.
-    UpdatePeer(Target),
+    UpdatePeer(TargetMember),
     /// Stop etcd on these hosts and move its data aside.
     Purge {
         /// The hosts.
@@ -71,16 +71,16 @@ pub enum Step {
 /// How a step affects the cluster while it holds a slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Effect {
+pub enum ClaimEffect {
     /// A member may be away.
     Absence,
     /// The member list may change.
     Membership,
 }
 
-impl Step {
+impl ClusterChange {
     /// How this step affects the cluster.
-    pub fn effect(&self) -> Effect {
+    pub fn effect(&self) -> ClaimEffect {
         match self {
             Self::Stop(_)
             | Self::Restart(_)
@@ -88,17 +88,17 @@ impl Step {
             | Self::Upgrade(_)
             | Self::Migrate(_)
             | Self::Purge { .. }
-            | Self::PurgeAll { .. } => Effect::Absence,
+            | Self::PurgeAll { .. } => ClaimEffect::Absence,
             Self::Remove(_)
             | Self::AddLearner { .. }
             | Self::AddVoter { .. }
             | Self::Promote(_)
-            | Self::UpdatePeer(_) => Effect::Membership,
+            | Self::UpdatePeer(_) => ClaimEffect::Membership,
         }
     }
 
     /// The member that the step is about, if there is exactly one.
-    pub fn target(&self) -> Option<&Target> {
+    pub fn target(&self) -> Option<&TargetMember> {
         match self {
             Self::Stop(target)
             | Self::Restart(target)
@@ -125,7 +125,7 @@ pub struct Claim {
     /// The host of that member. Two clusters may share a host.
     pub host: Option<String>,
     /// How the step affects the cluster.
-    pub effect: Effect,
+    pub effect: ClaimEffect,
     /// Who holds the slot, as shown to the user: task and host.
     pub holder: String,
 }
@@ -141,7 +141,7 @@ pub struct Claims {
 
 /// Risks that the caller accepts, and limits.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Policy {
+pub struct GuardPolicy {
     /// Allow an outage, which stopping a member of a cluster of one or two voters causes (`etcd_allow_outage`).
     pub allow_outage: bool,
     /// Allow steps that stop healthy members while others are unhealthy (`etcd_allow_degraded`).
@@ -164,7 +164,7 @@ pub struct Policy {
     pub playbook: String,
 }
 
-impl Default for Policy {
+impl Default for GuardPolicy {
     fn default() -> Self {
         Self {
             allow_outage: false,
@@ -182,21 +182,21 @@ impl Default for Policy {
 
 /// Permission for a step, with notes for the user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Verdict {
+pub struct GrantedStep {
     /// The number of healthy voters while the step runs.
-    pub during: Tally,
+    pub during: VoterCount,
     /// Notes for the user, the most important first.
-    pub notes: Vec<Note>,
+    pub notes: Vec<GrantNote>,
 }
 
 /// Information for the user about a step that is granted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Note {
+pub enum GrantNote {
     /// The guard refused the step, and the user has overridden the refusal.
     Overridden(Box<Refusal>),
     /// While the step runs, the cluster tolerates no further failure.
-    NoneToSpare(Tally),
+    NoneToSpare(VoterCount),
     /// While the step runs, the cluster is unavailable, as the policy allows.
     Outage,
     /// The step restarts or removes a member that is not healthy.
@@ -217,10 +217,10 @@ pub enum Note {
     EvenSize(usize),
 }
 
-impl Verdict {
-    pub(super) fn with(during: Tally, mut notes: Vec<Note>) -> Self {
+impl GrantedStep {
+    pub(super) fn with(during: VoterCount, mut notes: Vec<GrantNote>) -> Self {
         if during.has_quorum() && during.spare() == 0 && during.voters > 1 {
-            notes.push(Note::NoneToSpare(during));
+            notes.push(GrantNote::NoneToSpare(during));
         }
         Self { during, notes }
     }
@@ -228,7 +228,7 @@ impl Verdict {
     /// The refusal that the user has overridden, if any.
     pub fn overridden(&self) -> Option<&Refusal> {
         self.notes.iter().find_map(|note| match note {
-            Note::Overridden(refusal) => Some(&**refusal),
+            GrantNote::Overridden(refusal) => Some(&**refusal),
             _ => None,
         })
     }

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use super::{
-    Alarm, Condition, ListedMember, Observation, Probe, Role, SeenMember, Status, View, member_list,
+    Alarm, EndpointProbe, ListAgreement, ListedMember, MemberCondition, MemberRole, Observation, SeenMember,
+    StatusResponse, member_list,
 };
 use crate::error::EtcdError;
 use crate::id::MemberId;
@@ -17,8 +18,8 @@ impl Observation {
     /// not answer.
     pub fn assemble(
         spec: &ClusterSpec,
-        probes: &[Probe],
-        extra: &BTreeMap<MemberId, Probe>,
+        probes: &[EndpointProbe],
+        extra: &BTreeMap<MemberId, EndpointProbe>,
         taken: Instant,
     ) -> Self {
         let all = || probes.iter().chain(extra.values());
@@ -28,7 +29,7 @@ impl Observation {
         cluster_ids.dedup();
         let alarms = alarms(all());
 
-        let agreed = matches!(view, View::Agreed { .. }).then_some(listed.as_slice());
+        let agreed = matches!(view, ListAgreement::Agreed { .. }).then_some(listed.as_slice());
         let mut members = Vec::new();
         let mut taken_ids = Vec::new();
         for (host, probe) in spec.members.iter().zip(probes) {
@@ -45,7 +46,7 @@ impl Observation {
             ));
         }
         for entry in listed.iter().filter(|entry| !taken_ids.contains(&entry.id)) {
-            let unasked = Probe { grpc: Err(not_queried(entry)), peer: None };
+            let unasked = EndpointProbe { grpc: Err(not_queried(entry)), peer: None };
             members.push(seen_member(
                 None,
                 Some(entry),
@@ -57,7 +58,7 @@ impl Observation {
         }
 
         let mut reported: BTreeMap<MemberId, usize> = BTreeMap::new();
-        let voters = || members.iter().filter(|member: &&SeenMember| member.role == Role::Voter);
+        let voters = || members.iter().filter(|member: &&SeenMember| member.role == MemberRole::Voter);
         for leader in voters().filter_map(|member| member.status.as_ref()?.leader) {
             *reported.entry(leader).or_default() += 1;
         }
@@ -67,7 +68,7 @@ impl Observation {
         // From 3.5.28 on, etcd returns its status to logged-in users only. A linearizable read needs a leader with a
         // quorum, so a member that completed one has a leader.
         let by_read =
-            |member: &&SeenMember| member.status.is_none() && member.condition == Condition::Healthy;
+            |member: &&SeenMember| member.status.is_none() && member.condition == MemberCondition::Healthy;
         let leader_known_by = known_by + voters().filter(by_read).count();
         let raft_term = all().filter_map(status).map(|status| status.raft_term).max().unwrap_or(0);
 
@@ -104,12 +105,12 @@ fn not_queried(entry: &ListedMember) -> EtcdError {
     })
 }
 
-fn status(probe: &Probe) -> Option<&Status> {
+fn status(probe: &EndpointProbe) -> Option<&StatusResponse> {
     probe.grpc.as_ref().ok()?.status.as_ref().ok()
 }
 
 /// Reads the alarms from the answers to Status. Querying them directly would write an entry to the raft log.
-fn alarms<'a>(probes: impl Iterator<Item = &'a Probe>) -> BTreeMap<MemberId, Vec<Alarm>> {
+fn alarms<'a>(probes: impl Iterator<Item = &'a EndpointProbe>) -> BTreeMap<MemberId, Vec<Alarm>> {
     let mut raised: BTreeMap<MemberId, Vec<Alarm>> = BTreeMap::new();
     for text in probes.filter_map(status).flat_map(|status| &status.errors) {
         let Some((id, alarm)) = alarm(text) else { continue };
@@ -140,24 +141,24 @@ pub(super) fn alarm(text: &str) -> Option<(MemberId, Alarm)> {
 fn seen_member(
     host: Option<String>,
     entry: Option<&ListedMember>,
-    probe: &Probe,
+    probe: &EndpointProbe,
     agreed: Option<&[ListedMember]>,
     alarms: &BTreeMap<MemberId, Vec<Alarm>>,
     taken: Instant,
 ) -> SeenMember {
     let mut condition = condition(entry, probe, alarms);
     let role = match entry {
-        None => Role::Unlisted,
-        Some(entry) if entry.learner => Role::Learner,
-        Some(_) => Role::Voter,
+        None => MemberRole::Unlisted,
+        Some(entry) if entry.learner => MemberRole::Learner,
+        Some(_) => MemberRole::Voter,
     };
     // It has not applied the last change yet, belongs to a new cluster that was created from the same data, or lies. In
     // all these cases, the others cannot count on its vote now.
-    if condition == Condition::Healthy
-        && role == Role::Voter
+    if condition == MemberCondition::Healthy
+        && role == MemberRole::Voter
         && agreed.is_some_and(|agreed| member_list::differs(probe, agreed))
     {
-        condition = Condition::NotServing("its member list differs from that of the others".to_owned());
+        condition = MemberCondition::NotServing("its member list differs from that of the others".to_owned());
     }
     SeenMember {
         host,
@@ -176,27 +177,29 @@ fn seen_member(
 
 fn condition(
     entry: Option<&ListedMember>,
-    probe: &Probe,
+    probe: &EndpointProbe,
     alarms: &BTreeMap<MemberId, Vec<Alarm>>,
-) -> Condition {
+) -> MemberCondition {
     let answers = match &probe.grpc {
         Ok(answers) => answers,
         Err(error) => {
             let mute = match error {
-                EtcdError::Refused { .. } => Condition::Down,
-                EtcdError::Silent { .. } | EtcdError::Unknown { .. } => Condition::Silent,
-                EtcdError::Tls { why, .. } => Condition::Tls(why.clone()),
-                EtcdError::Says { answer } => Condition::Denied(answer.to_string()),
+                EtcdError::Refused { .. } => MemberCondition::Down,
+                EtcdError::Silent { .. } | EtcdError::Unknown { .. } => MemberCondition::Silent,
+                EtcdError::Tls { why, .. } => MemberCondition::Tls(why.clone()),
+                EtcdError::Says { answer } => MemberCondition::Denied(answer.to_string()),
                 EtcdError::Unreachable { why, .. }
                 | EtcdError::Protocol { why, .. }
-                | EtcdError::Broken { why, .. } => Condition::Unreachable(why.clone()),
-                EtcdError::Local(why) => Condition::Unreachable(why.clone()),
+                | EtcdError::Broken { why, .. } => MemberCondition::Unreachable(why.clone()),
+                EtcdError::Local(why) => MemberCondition::Unreachable(why.clone()),
             };
             return match (&mute, entry) {
-                (Condition::Silent, _) if probe.peer.is_some() => Condition::Joining,
+                (MemberCondition::Silent, _) if probe.peer.is_some() => MemberCondition::Joining,
                 // it has never started, so nothing could answer
-                (Condition::Down | Condition::Unreachable(_), Some(entry)) if !entry.started() => {
-                    Condition::Unstarted
+                (MemberCondition::Down | MemberCondition::Unreachable(_), Some(entry))
+                    if !entry.started() =>
+                {
+                    MemberCondition::Unstarted
                 }
                 _ => mute,
             };
@@ -204,29 +207,29 @@ fn condition(
     };
     if let (Some(entry), Ok(status)) = (entry, &answers.status) {
         if status.id != entry.id {
-            return Condition::Stranger(status.id);
+            return MemberCondition::Stranger(status.id);
         }
         if alarms.get(&entry.id).is_some_and(|raised| raised.contains(&Alarm::Corrupt)) {
-            return Condition::Corrupt;
+            return MemberCondition::Corrupt;
         }
     }
     match &answers.read {
-        Ok(()) => return Condition::Healthy,
+        Ok(()) => return MemberCondition::Healthy,
         // A member waits for the quorum before it checks the user's permission. So a denial proves the same as an
         // answer. Its `/health` uses the same read.
-        Err(error) if error.denies_access() => return Condition::Healthy,
+        Err(error) if error.denies_access() => return MemberCondition::Healthy,
         Err(_) => {}
     }
     match (&answers.status, &answers.read) {
         (Ok(status), _) if status.learner => match status.leader {
-            Some(_) => Condition::Healthy,
-            None => Condition::NotServing("no leader".to_owned()),
+            Some(_) => MemberCondition::Healthy,
+            None => MemberCondition::NotServing("no leader".to_owned()),
         },
-        (Ok(status), _) if status.leader.is_none() => Condition::NotServing("no leader".to_owned()),
+        (Ok(status), _) if status.leader.is_none() => MemberCondition::NotServing("no leader".to_owned()),
         (_, Err(EtcdError::Unknown { .. })) => {
-            Condition::NotServing("no answer to a linearizable read".to_owned())
+            MemberCondition::NotServing("no answer to a linearizable read".to_owned())
         }
-        (_, Err(error)) => Condition::NotServing(error.to_string()),
-        (_, Ok(())) => Condition::Healthy,
+        (_, Err(error)) => MemberCondition::NotServing(error.to_string()),
+        (_, Ok(())) => MemberCondition::Healthy,
     }
 }

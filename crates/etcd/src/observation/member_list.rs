@@ -1,7 +1,7 @@
 //! Chooses the member list that counts, from the lists that the members returned.
 //!
 //! In: the answers of the hosts in the inventory, and of members that were found through their lists. Out: a member
-//! list, and a [`View`] that says whether decisions may rely on it.
+//! list, and a [`ListAgreement`] that says whether decisions may rely on it.
 //!
 //! A member may return an old list: it was removed, it cannot reach the others, or it has not applied the last change
 //! yet. And one member may lie. So decisions rely on a list only under two conditions:
@@ -21,7 +21,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{ListedMember, MemberClaim, Probe, View};
+use super::{EndpointProbe, ListAgreement, ListedMember, MemberClaim};
 use crate::endpoint::{Endpoint, same_place};
 use crate::id::{ClusterId, MemberId};
 use crate::observe::{ClusterSpec, SpecMember};
@@ -54,7 +54,7 @@ struct ReturnedList<'a> {
 }
 
 impl<'a> Answer<'a> {
-    fn new(label: String, host: Option<&'a SpecMember>, probe: &'a Probe) -> Option<Self> {
+    fn new(label: String, host: Option<&'a SpecMember>, probe: &'a EndpointProbe) -> Option<Self> {
         let answers = probe.grpc.as_ref().ok()?;
         let status = answers.status.as_ref().ok();
         let list = answers.list.as_ref().ok().map(|(who, entries)| ReturnedList {
@@ -114,7 +114,7 @@ fn membership(list: &[ListedMember]) -> Membership {
 }
 
 /// Whether a member returned another list than this one.
-pub(super) fn differs(probe: &Probe, from: &[ListedMember]) -> bool {
+pub(super) fn differs(probe: &EndpointProbe, from: &[ListedMember]) -> bool {
     let list = probe.grpc.as_ref().ok().and_then(|answers| answers.list.as_ref().ok());
     list.is_some_and(|(_, list)| membership(list) != membership(from))
 }
@@ -131,9 +131,9 @@ pub(super) fn find_on<'a>(list: &'a [ListedMember], host: &SpecMember) -> Option
 /// Chooses the list. `probes` has the same order as `spec.members`; `others` are members outside the inventory.
 pub(super) fn choose(
     spec: &ClusterSpec,
-    probes: &[Probe],
-    others: &BTreeMap<MemberId, Probe>,
-) -> (View, Vec<ListedMember>) {
+    probes: &[EndpointProbe],
+    others: &BTreeMap<MemberId, EndpointProbe>,
+) -> (ListAgreement, Vec<ListedMember>) {
     let hosts = spec.members.iter().zip(probes);
     let hosts = hosts.filter_map(|(host, probe)| Answer::new(host.host.clone(), Some(host), probe));
     let found = others.iter().filter_map(|(id, probe)| Answer::new(id.to_string(), None, probe));
@@ -163,9 +163,9 @@ pub(super) fn choose(
     }
     if let Some(((is_agreed, has_quorum, ..), by, of, list)) = best {
         let view = match (is_agreed, has_quorum) {
-            (true, _) => View::Agreed { by, of },
-            (false, true) => View::Disputed { claims: claims(spec, &answers) },
-            (false, false) => View::Partial { by, of },
+            (true, _) => ListAgreement::Agreed { by, of },
+            (false, true) => ListAgreement::Disputed { claims: claims(spec, &answers) },
+            (false, false) => ListAgreement::Partial { by, of },
         };
         let same = lists().map(|(_, other)| other).filter(|other| other.membership == list.membership);
         return (view, with_names(list.entries, same));
@@ -174,9 +174,9 @@ pub(super) fn choose(
     let from_peers = probes.iter().chain(others.values()).filter_map(|probe| probe.peer.as_ref());
     match from_peers.max_by_key(|peer| peer.members.len()) {
         Some(peer) if !peer.members.is_empty() => {
-            (View::Partial { by: 0, of: voters(&peer.members).count() }, peer.members.clone())
+            (ListAgreement::Partial { by: 0, of: voters(&peer.members).count() }, peer.members.clone())
         }
-        _ => (View::Missing, Vec::new()),
+        _ => (ListAgreement::Missing, Vec::new()),
     }
 }
 
@@ -268,7 +268,7 @@ pub(crate) fn describe(claims: &[MemberClaim]) -> Vec<String> {
 
 /// Whether more than half of the lists that have this member also have this client URL. Otherwise one member that lies
 /// could present another process as this member.
-pub(crate) fn is_confirmed_url(probes: &[Probe], id: MemberId, url: &Endpoint) -> bool {
+pub(crate) fn is_confirmed_url(probes: &[EndpointProbe], id: MemberId, url: &Endpoint) -> bool {
     let lists = probes.iter().filter_map(|probe| match &probe.grpc {
         Ok(answers) => answers.list.as_ref().ok().map(|(_, list)| list),
         Err(_) => probe.peer.as_ref().map(|peer| &peer.members),

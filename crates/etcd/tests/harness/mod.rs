@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use quorate_etcd::{
-    Access, ClientIdentity, ClusterSpec, Condition, Endpoint, Observation, SpecMember, observe,
+    Access, ClientIdentity, ClusterSpec, Endpoint, MemberCondition, Observation, SpecMember, observe,
 };
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, SanType,
@@ -171,7 +171,7 @@ impl Cluster {
         }
         cluster
             .until("every member is healthy", |seen| {
-                seen.voters().filter(|voter| voter.condition == Condition::Healthy).count()
+                seen.voters().filter(|voter| voter.condition == MemberCondition::Healthy).count()
                     == usize::from(size)
                     && seen.leader_known_by == usize::from(size)
             })

@@ -1,6 +1,6 @@
 //! The output of `ansible-inventory`: `--list`, `--host`, `--graph`, as JSON, YAML and TOML.
 //!
-//! In: an [`Inventory`] and a [`Show`]. Out: the same text as from ansible-core, except for the differences that each
+//! In: an [`Inventory`] and a [`ShowOptions`]. Out: the same text as from ansible-core, except for the differences that each
 //! format lists. Checked in `tests/it/differential.rs` against recorded output.
 //!
 //! Not here: warnings, and the destination of the text.
@@ -55,7 +55,7 @@ const INTERNAL: [&str; 33] = [
 
 /// The format of `--list` and `--host`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Format {
+pub enum ShowFormat {
     /// JSON, the default.
     #[default]
     Json,
@@ -67,7 +67,7 @@ pub enum Format {
 
 /// How secrets (values from encrypted files) are shown. Inline `!vault` values always stay ciphertext.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Secrets {
+pub enum SecretDisplay {
     /// As `********`.
     #[default]
     Masked,
@@ -77,9 +77,9 @@ pub enum Secrets {
 
 /// Options of the output.
 #[derive(Debug, Clone, Default)]
-pub struct Show {
+pub struct ShowOptions {
     /// The format.
-    pub format: Format,
+    pub format: ShowFormat,
     /// `--export`: show variables at the group that defines them.
     pub export: bool,
     /// `--vars`: show variables in the graph.
@@ -89,7 +89,7 @@ pub struct Show {
     /// Extra variables (`-e`), which override all other variables of a host.
     pub extra_vars: Dict,
     /// How secrets are shown.
-    pub secrets: Secrets,
+    pub secrets: SecretDisplay,
     /// Marks untrusted strings that look like templates, so that they are not rendered when the output is used as an
     /// inventory. Ansible does not do this.
     pub mark_unsafe: bool,
@@ -123,30 +123,30 @@ pub enum ShowError {
 
 impl Inventory {
     /// The output of `ansible-inventory --list`.
-    pub fn show_list(&self, show: &Show) -> Result<String, ShowError> {
+    pub fn show_list(&self, show: &ShowOptions) -> Result<String, ShowError> {
         let hosts = self.select_within("all", show.limit.as_ref()).hosts;
         let lister = Lister { inventory: self, show, available: hosts.iter().copied().collect() };
         match show.format {
-            Format::Json => lister.json(&hosts),
-            Format::Yaml => lister.yaml(),
-            Format::Toml => lister.toml(),
+            ShowFormat::Json => lister.json(&hosts),
+            ShowFormat::Yaml => lister.yaml(),
+            ShowFormat::Toml => lister.toml(),
         }
     }
 
     /// The output of `ansible-inventory --host`, for the only host that matches a pattern.
-    pub fn show_host(&self, pattern: &str, show: &Show) -> Result<String, ShowError> {
+    pub fn show_host(&self, pattern: &str, show: &ShowOptions) -> Result<String, ShowError> {
         let &[host] = &self.select(pattern).hosts[..] else { return Err(ShowError::NotOneHost) };
         let lister = Lister { inventory: self, show, available: HashSet::new() };
         let vars = lister.host_vars(host)?;
         match show.format {
-            Format::Json => Ok(json(&mark_for_host(&Value::dict(vars)))),
-            Format::Yaml => yaml::write(&Value::dict(vars), show.mark_unsafe),
-            Format::Toml => toml::write(&vars, show.mark_unsafe),
+            ShowFormat::Json => Ok(json(&mark_for_host(&Value::dict(vars)))),
+            ShowFormat::Yaml => yaml::write(&Value::dict(vars), show.mark_unsafe),
+            ShowFormat::Toml => toml::write(&vars, show.mark_unsafe),
         }
     }
 
     /// The output of `ansible-inventory --graph`, starting at a group (`all` by default).
-    pub fn show_graph(&self, group: Option<&str>, show: &Show) -> Result<String, ShowError> {
+    pub fn show_graph(&self, group: Option<&str>, show: &ShowOptions) -> Result<String, ShowError> {
         let group = self.group_id(group.unwrap_or("all")).ok_or(ShowError::NotAGroup)?;
         let lister = Lister { inventory: self, show, available: HashSet::new() };
         let mut out = String::new();
@@ -213,7 +213,7 @@ fn mark_for_host(value: &Value) -> Value {
 
 struct Lister<'a> {
     inventory: &'a Inventory,
-    show: &'a Show,
+    show: &'a ShowOptions,
     /// Hosts that match the limit.
     available: HashSet<HostId>,
 }
@@ -242,11 +242,11 @@ impl Lister<'_> {
     }
 
     fn hide_internal_and_secret(&self, vars: &mut Dict) {
-        if let (Secrets::Masked, Some(mask)) = (self.show.secrets, self.show.mask) {
+        if let (SecretDisplay::Masked, Some(mask)) = (self.show.secrets, self.show.mask) {
             *vars = mask(vars);
         }
         vars.retain(|key, value| {
-            if self.show.secrets == Secrets::Masked && value.holds_secret() {
+            if self.show.secrets == SecretDisplay::Masked && value.holds_secret() {
                 *value = mask_secrets(value);
             }
             !key.as_str().is_some_and(|name| INTERNAL.contains(&name))

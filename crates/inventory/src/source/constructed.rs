@@ -5,12 +5,12 @@
 //! and of the groups that contain it so far (`all` only if a source mentions it), and `group_vars/` and `host_vars/`
 //! only with `use_vars_plugins`.
 
-use super::plugin::{self, Config};
+use super::plugin::{self, PluginConfig};
 use crate::build::safe_group_name;
 use crate::error::InventoryError;
 use crate::model::{HostId, Inventory};
-use crate::options::{Cause, Templates};
-use crate::var_files::Kind;
+use crate::options::{CallerError, Templates};
+use crate::var_files::VarsDirectory;
 use crate::vars::combine_into;
 use quorate_value::{Dict, Key, Span, Str, Value, str_of};
 use quorate_yaml::Node;
@@ -30,7 +30,7 @@ const OPTIONS: [&str; 8] = [
 
 /// Adds the variables and groups of the configuration.
 pub(super) fn apply(inventory: &mut Inventory, root: &Node) -> Vec<InventoryError> {
-    let config = match Config::new("constructed", root, &OPTIONS, inventory) {
+    let config = match PluginConfig::new("constructed", root, &OPTIONS, inventory) {
         Ok(config) => config,
         Err(errors) => return errors,
     };
@@ -69,7 +69,7 @@ struct KeyedGroup {
     span: Span,
 }
 
-fn settings(config: &Config<'_>, errors: &mut Vec<InventoryError>) -> Settings {
+fn settings(config: &PluginConfig<'_>, errors: &mut Vec<InventoryError>) -> Settings {
     Settings {
         compose: config.mapping("compose", errors),
         groups: config.mapping("groups", errors),
@@ -81,7 +81,7 @@ fn settings(config: &Config<'_>, errors: &mut Vec<InventoryError>) -> Settings {
     }
 }
 
-fn keyed_groups(config: &Config<'_>, errors: &mut Vec<InventoryError>) -> Vec<KeyedGroup> {
+fn keyed_groups(config: &PluginConfig<'_>, errors: &mut Vec<InventoryError>) -> Vec<KeyedGroup> {
     let Some(node) = config.root.get("keyed_groups").filter(|node| !node.is_null()) else {
         return Vec::new();
     };
@@ -164,7 +164,7 @@ impl Builder {
         host: HostId,
         expression: &Value,
         span: Span,
-        cause: &Cause,
+        cause: &CallerError,
     ) -> InventoryError {
         InventoryError::Template {
             span: expression.as_text().map_or(span, Str::span),
@@ -174,7 +174,7 @@ impl Builder {
         }
     }
 
-    fn evaluate(&self, expression: &Value, vars: &Arc<Dict>) -> Result<Value, Cause> {
+    fn evaluate(&self, expression: &Value, vars: &Arc<Dict>) -> Result<Value, CallerError> {
         match expression {
             Value::Str(text) => self.templates.expression(text, vars),
             Value::Bool(_) => Ok(expression.clone()),
@@ -192,7 +192,7 @@ impl Builder {
         vars: &Arc<Dict>,
     ) -> Result<(), InventoryError> {
         let strict = self.settings.strict;
-        let fail = |inventory: &Inventory, expression: &Str, cause: &Cause| {
+        let fail = |inventory: &Inventory, expression: &Str, cause: &CallerError| {
             self.failed(inventory, host, &Value::Str(expression.clone()), keyed.span, cause)
         };
         let key = match self.templates.expression(&keyed.key, vars) {
@@ -266,7 +266,7 @@ impl Builder {
         let behaviour = inventory.options.hash_behaviour;
         let groups = inventory.groups_of(host).to_vec();
         let bases: Vec<PathBuf> = if self.settings.use_vars_plugins {
-            inventory.bases().map(PathBuf::from).collect()
+            inventory.vars_directories().map(PathBuf::from).collect()
         } else {
             Vec::new()
         };
@@ -275,8 +275,8 @@ impl Builder {
             combine_into(&mut vars, inventory.group(*group).vars().values(), behaviour);
         }
         let name = inventory.host_name(host).clone();
-        let names = groups.iter().map(|group| (Kind::Group, inventory.group(*group).name().clone()));
-        let files = |kind: Kind, name: &str, vars: &mut Dict| -> Result<(), InventoryError> {
+        let names = groups.iter().map(|group| (VarsDirectory::Group, inventory.group(*group).name().clone()));
+        let files = |kind: VarsDirectory, name: &str, vars: &mut Dict| -> Result<(), InventoryError> {
             for base in &bases {
                 let found = inventory.files.of(base, kind, name).map_err(|error| (*error).clone())?;
                 for file in found.iter() {
@@ -289,7 +289,7 @@ impl Builder {
             files(kind, &name, &mut vars)?;
         }
         combine_into(&mut vars, inventory.host(host).vars().values(), behaviour);
-        files(Kind::Host, &name, &mut vars)?;
+        files(VarsDirectory::Host, &name, &mut vars)?;
         vars.update(&inventory.magic_vars(host));
         if self.settings.use_extra_vars {
             combine_into(&mut vars, &inventory.options.extra_vars, behaviour);
@@ -304,7 +304,7 @@ fn is_empty(value: &Value) -> bool {
 }
 
 /// Evaluates a condition: any value but a boolean is an error, as in ansible-core 2.19.
-fn condition_result(value: &Value) -> Result<bool, Cause> {
+fn condition_result(value: &Value) -> Result<bool, CallerError> {
     let wrong = || format!("the condition is {}, not a boolean", plugin::described(value)).into();
     value.as_bool().ok_or_else(wrong)
 }

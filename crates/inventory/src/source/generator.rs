@@ -1,6 +1,6 @@
 //! `plugin: generator`: a host for every combination of layer values, in groups whose names are templates.
 
-use super::plugin::Config;
+use super::plugin::PluginConfig;
 use crate::error::InventoryError;
 use crate::model::{GroupId, HostId, Inventory};
 use crate::options::Templates;
@@ -16,7 +16,7 @@ const MOST_LEVELS: usize = 100;
 
 /// Adds the hosts and groups of all combinations.
 pub(super) fn apply(inventory: &mut Inventory, root: &Node) -> Vec<InventoryError> {
-    let result = Config::new("generator", root, &OPTIONS, inventory)
+    let result = PluginConfig::new("generator", root, &OPTIONS, inventory)
         .and_then(|config| generate(inventory, &config).map_err(|error| vec![error]));
     result.err().unwrap_or_default()
 }
@@ -28,11 +28,11 @@ enum Child {
 }
 
 struct Generator<'a> {
-    config: &'a Config<'a>,
+    config: &'a PluginConfig<'a>,
     templates: &'a dyn Templates,
 }
 
-fn generate(inventory: &mut Inventory, config: &Config<'_>) -> Result<(), InventoryError> {
+fn generate(inventory: &mut Inventory, config: &PluginConfig<'_>) -> Result<(), InventoryError> {
     let missing = |name: &str| InventoryError::Plugin {
         span: config.root.span,
         name: config.name.into(),

@@ -3,7 +3,7 @@
 //! A range that is almost valid is used as a host name, as in Ansible, with a warning.
 
 use super::hosts_of_entry;
-use crate::error::{InventoryError, Warning};
+use crate::error::{InventoryError, InventoryWarning};
 use crate::model::Inventory;
 use crate::range::{RangeError, split_port};
 use quorate_value::{FileId, Span};
@@ -37,7 +37,11 @@ pub(super) fn apply(inventory: &mut Inventory, text: &str, ranges: bool) -> Vec<
                     problem @ (RangeError::NoEnd | RangeError::Width | RangeError::Backwards | RangeError::Form),
                 ..
             }) => {
-                inventory.warnings.push(Warning::RangeAsName { name: entry.to_owned(), span, problem });
+                inventory.warnings.push(InventoryWarning::RangeAsName {
+                    name: entry.to_owned(),
+                    span,
+                    problem,
+                });
                 Ok((vec![entry.to_owned()], None))
             }
             other => other,

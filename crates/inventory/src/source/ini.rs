@@ -3,17 +3,17 @@
 //! Parsing and adding are separate steps, so that text in another format adds nothing to the inventory.
 
 use super::hosts_of_entry;
-use crate::error::{InventoryError, Warning, nearest};
+use crate::error::{InventoryError, InventoryWarning, nearest};
 use crate::literal;
 use crate::model::{GroupId, Inventory};
-use crate::split::{self, Unclosed};
+use crate::split::{self, UnclosedQuote};
 use indexmap::IndexMap;
 use quorate_value::{FileId, Key, Span, Value};
 use std::collections::HashMap;
 
 /// The lines of a file in order, and its errors.
 #[derive(Debug, Default)]
-pub(super) struct Parsed {
+pub(super) struct ParsedIni {
     lines: Vec<Line>,
     pub(super) errors: Vec<InventoryError>,
 }
@@ -45,8 +45,8 @@ enum Kind {
 }
 
 /// Parses the text of an INI inventory.
-pub(super) fn parse(text: &str, file: FileId) -> Parsed {
-    let mut parsed = Parsed::default();
+pub(super) fn parse(text: &str, file: FileId) -> ParsedIni {
+    let mut parsed = ParsedIni::default();
     let mut keys = HashMap::new();
     let mut kind = Some(Kind::Hosts);
     for (number, raw) in (1u32..).zip(quorate_value::encoding::lines(text)) {
@@ -109,7 +109,7 @@ pub(super) fn parse(text: &str, file: FileId) -> Parsed {
 /// Whether the bytes that are not UTF-8 are only in comments.
 pub(super) fn only_in_comments(text: &str) -> bool {
     let counts = |line: &&str| !line.trim_start().starts_with([';', '#']);
-    !quorate_value::encoding::lines(text).filter(counts).any(quorate_value::raw::holds)
+    !quorate_value::encoding::lines(text).filter(counts).any(quorate_value::raw::has_invalid_bytes)
 }
 
 /// Group and type of `[group:type]`. Only a comment may follow.
@@ -128,7 +128,7 @@ fn section(line: &str) -> Option<(&str, Option<&str>)> {
 /// `keys` has the variable names that occurred so far, so that hosts share their text.
 fn host_line(line: &str, span: Span, keys: &mut HashMap<String, Key>) -> Result<Line, InventoryError> {
     let at = |column: u32| Span::new(span.file, span.line, span.column + column);
-    let words = split::words(line).map_err(|Unclosed(column)| InventoryError::Ini {
+    let words = split::words(line).map_err(|UnclosedQuote(column)| InventoryError::Ini {
         span: at(column),
         message: "a quote is not closed on this line".into(),
         ansible: format!("Error parsing host definition '{line}': No closing quotation"),
@@ -232,8 +232,8 @@ struct Pending {
 
 /// Adds what was parsed, and returns all errors, those of the parser included. As in Ansible, only the lines before the
 /// first error are added.
-pub(super) fn apply(inventory: &mut Inventory, parsed: Parsed) -> Vec<InventoryError> {
-    let Parsed { lines, mut errors } = parsed;
+pub(super) fn apply(inventory: &mut Inventory, parsed: ParsedIni) -> Vec<InventoryError> {
+    let ParsedIni { lines, mut errors } = parsed;
     let Some(first) = errors.iter().filter_map(InventoryError::span).map(|span| span.line).min() else {
         return add(inventory, lines);
     };
@@ -288,7 +288,7 @@ fn add(inventory: &mut Inventory, lines: Vec<Line>) -> Vec<InventoryError> {
             }
             Line::Var { name, value, span, comment } => {
                 if comment {
-                    inventory.warnings.push(Warning::CommentInValue { name: name.clone(), span });
+                    inventory.warnings.push(InventoryWarning::CommentInValue { name: name.clone(), span });
                 }
                 let name = Key::from(name);
                 match &undefined {

@@ -1,6 +1,6 @@
 //! Loads sources into an inventory: files, directories, scripts and lists of hosts, as given with `-i`.
 //!
-//! In: the values of `-i`, in order. Out: a [`Loaded`] inventory with all errors and warnings.
+//! In: the values of `-i`, in order. Out: a [`LoadedInventory`] inventory with all errors and warnings.
 //!
 //! **Invariant:** if a source cannot be read, the other sources are still loaded, and their errors are reported.
 //!
@@ -15,10 +15,10 @@ mod script;
 mod toml;
 mod yaml;
 
-use crate::error::{Attempt, InventoryError, SourceFailure, Warning, nearest};
-use crate::model::{Inventory, Source};
-use crate::options::{Options, Plugin};
-use crate::plain::{self, Tree};
+use crate::error::{FailedAttempt, InventoryError, InventoryWarning, SourceFailure, nearest};
+use crate::model::{Inventory, InventorySource};
+use crate::options::{InventoryOptions, InventoryPlugin};
+use crate::plain::{self, PlainValue};
 use crate::range::expand_host;
 use quorate_value::{FileId, Span};
 use quorate_yaml::{Document, YamlError};
@@ -27,20 +27,20 @@ use std::sync::Arc;
 
 /// An inventory, and the errors and warnings of its sources.
 #[derive(Debug)]
-pub struct Loaded {
+pub struct LoadedInventory {
     /// The inventory. It always contains `all`, `ungrouped` and the implicit localhost.
     pub inventory: Inventory,
     /// Sources that could not be read. Ansible warns of them and continues.
     pub failures: Vec<SourceFailure>,
-    /// Warnings in order. [`Warning::Unparsed`] and [`Warning::NothingParsed`] represent failures.
-    pub warnings: Vec<Warning>,
+    /// Warnings in order. [`InventoryWarning::Unparsed`] and [`InventoryWarning::NothingParsed`] represent failures.
+    pub warnings: Vec<InventoryWarning>,
     /// Whether any source could be read.
     pub parsed: bool,
 }
 
 impl Inventory {
     /// Reads sources in order. Without sources, the inventory has only the implicit localhost.
-    pub fn load(sources: &[impl AsRef<str>], options: Options) -> Loaded {
+    pub fn load(sources: &[impl AsRef<str>], options: InventoryOptions) -> LoadedInventory {
         let mut loader = Loader { inventory: Inventory::new(options), failures: Vec::new(), partial: false };
         let mut parsed = false;
         for source in sources {
@@ -58,9 +58,9 @@ impl Inventory {
         }
         let mut warnings = std::mem::take(&mut inventory.warnings);
         if !parsed {
-            warnings.push(Warning::NothingParsed);
+            warnings.push(InventoryWarning::NothingParsed);
         }
-        Loaded { inventory, failures, warnings, parsed }
+        LoadedInventory { inventory, failures, warnings, parsed }
     }
 }
 
@@ -89,38 +89,38 @@ impl From<Vec<InventoryError>> for Outcome {
 impl Loader {
     fn top_level(&mut self, text: &str) -> bool {
         if text.contains(',') && !Path::new(text).exists() {
-            let source = Arc::new(Source { text: text.to_owned(), directory: None });
+            let source = Arc::new(InventorySource { text: text.to_owned(), directory: None });
             self.inventory.sources.push(source.clone());
             return self.host_list(text, source);
         }
         let path = absolute(text);
         let directory = if path.is_dir() { Some(path.clone()) } else { path.parent().map(Path::to_path_buf) };
-        let source = Source { text: path.to_string_lossy().into_owned(), directory };
+        let source = InventorySource { text: path.to_string_lossy().into_owned(), directory };
         self.inventory.sources.push(Arc::new(source));
         self.path(&path, text, 0)
     }
 
-    fn host_list(&mut self, text: &str, source: Arc<Source>) -> bool {
+    fn host_list(&mut self, text: &str, source: Arc<InventorySource>) -> bool {
         self.inventory.current_source = Some(source);
         let plugins = self.inventory.options.enabled.clone();
         let mut attempts = Vec::new();
         for plugin in plugins {
             let errors = match plugin {
-                Plugin::HostList => host_list::apply(&mut self.inventory, text, false),
-                Plugin::AdvancedHostList => host_list::apply(&mut self.inventory, text, true),
+                InventoryPlugin::HostList => host_list::apply(&mut self.inventory, text, false),
+                InventoryPlugin::AdvancedHostList => host_list::apply(&mut self.inventory, text, true),
                 _ => continue,
             };
             if errors.is_empty() {
                 return true;
             }
-            attempts.push(Attempt { plugin: plugin.name(), errors });
+            attempts.push(FailedAttempt { plugin: plugin.name(), errors });
         }
         self.fail(text.to_owned(), attempts);
         false
     }
 
-    fn fail(&mut self, source: String, attempts: Vec<Attempt>) {
-        self.inventory.warnings.push(Warning::Unparsed { source_text: source.clone() });
+    fn fail(&mut self, source: String, attempts: Vec<FailedAttempt>) {
+        self.inventory.warnings.push(InventoryWarning::Unparsed { source_text: source.clone() });
         self.failures.push(SourceFailure { source, attempts });
     }
 
@@ -136,21 +136,21 @@ impl Loader {
             let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
             let nearest = nearest(name, names.iter().map(String::as_str));
             let error = InventoryError::Missing { source_text: text.to_owned(), nearest };
-            self.fail(shown, vec![Attempt { plugin: "auto", errors: vec![error] }]);
+            self.fail(shown, vec![FailedAttempt { plugin: "auto", errors: vec![error] }]);
             return false;
         }
         let directory = path.parent().map(Path::to_path_buf);
-        self.inventory.current_source = Some(Arc::new(Source { text: shown.clone(), directory }));
+        self.inventory.current_source = Some(Arc::new(InventorySource { text: shown.clone(), directory }));
         let mut file = File { path, text: None, document: None, tree: None };
         let hosts = self.inventory.hosts.len();
-        let mut attempts: Vec<Attempt> = Vec::new();
+        let mut attempts: Vec<FailedAttempt> = Vec::new();
         for plugin in self.inventory.options.enabled.clone() {
             match self.attempt(plugin, &mut file) {
                 Outcome::NotApplicable => {}
                 Outcome::Parsed => return true,
                 Outcome::Failed(errors) => {
-                    self.partial |= plugin == Plugin::Ini && self.inventory.hosts.len() > hosts;
-                    attempts.push(Attempt { plugin: plugin.name(), errors });
+                    self.partial |= plugin == InventoryPlugin::Ini && self.inventory.hosts.len() > hosts;
+                    attempts.push(FailedAttempt { plugin: plugin.name(), errors });
                 }
             }
         }
@@ -181,7 +181,7 @@ impl Loader {
                 let error = InventoryError::Read { path: path.to_path_buf(), problem: error.to_string() };
                 self.fail(
                     path.to_string_lossy().into_owned(),
-                    vec![Attempt { plugin: "auto", errors: vec![error] }],
+                    vec![FailedAttempt { plugin: "auto", errors: vec![error] }],
                 );
                 return false;
             }
@@ -212,12 +212,12 @@ impl Loader {
         if !parsed {
             self.inventory
                 .warnings
-                .push(Warning::Unparsed { source_text: path.to_string_lossy().into_owned() });
+                .push(InventoryWarning::Unparsed { source_text: path.to_string_lossy().into_owned() });
         }
         parsed
     }
 
-    fn attempt(&mut self, plugin: Plugin, file: &mut File<'_>) -> Outcome {
+    fn attempt(&mut self, plugin: InventoryPlugin, file: &mut File<'_>) -> Outcome {
         // Some systems write names in capitals: `HOSTS.YML`.
         let extension = file.path.extension().map(|extension| extension.to_string_lossy().to_lowercase());
         let extension = extension.as_deref();
@@ -227,17 +227,21 @@ impl Loader {
         };
         let inventory = &mut self.inventory;
         match plugin {
-            Plugin::HostList | Plugin::AdvancedHostList => Outcome::NotApplicable,
-            Plugin::Script if script::is_script(file.path) => script::apply(inventory, file.path).into(),
-            Plugin::Script => Outcome::NotApplicable,
-            Plugin::Toml | Plugin::Ini if (extension == Some("toml")) != (plugin == Plugin::Toml) => {
+            InventoryPlugin::HostList | InventoryPlugin::AdvancedHostList => Outcome::NotApplicable,
+            InventoryPlugin::Script if script::is_script(file.path) => {
+                script::apply(inventory, file.path).into()
+            }
+            InventoryPlugin::Script => Outcome::NotApplicable,
+            InventoryPlugin::Toml | InventoryPlugin::Ini
+                if (extension == Some("toml")) != (plugin == InventoryPlugin::Toml) =>
+            {
                 Outcome::NotApplicable
             }
-            Plugin::Toml => match file.utf8(inventory) {
+            InventoryPlugin::Toml => match file.utf8(inventory) {
                 Ok((text, id)) => toml::apply(inventory, &text, id).into(),
                 Err(error) => Outcome::Failed(vec![error]),
             },
-            Plugin::Ini => match file.text(inventory) {
+            InventoryPlugin::Ini => match file.text(inventory) {
                 Ok(Text { text, id, wrong }) => {
                     let parsed = ini::parse(&text, id);
                     match wrong {
@@ -246,7 +250,7 @@ impl Loader {
                             return Outcome::Failed(parsed.errors);
                         }
                         Some(error) if !ini::only_in_comments(&text) => {
-                            inventory.warnings.push(Warning::NotUtf8 {
+                            inventory.warnings.push(InventoryWarning::NotUtf8 {
                                 path: file.path.to_path_buf(),
                                 span: error.span(),
                                 problem: error.message().to_owned(),
@@ -258,11 +262,11 @@ impl Loader {
                 }
                 Err(error) => Outcome::Failed(vec![error]),
             },
-            Plugin::Auto | Plugin::Constructed | Plugin::Generator => {
-                if plugin == Plugin::Auto && !matches!(extension, Some("yml" | "yaml")) {
+            InventoryPlugin::Auto | InventoryPlugin::Constructed | InventoryPlugin::Generator => {
+                if plugin == InventoryPlugin::Auto && !matches!(extension, Some("yml" | "yaml")) {
                     return Outcome::NotApplicable;
                 }
-                if plugin != Plugin::Auto
+                if plugin != InventoryPlugin::Auto
                     && !(ends_as(&inventory.options.yaml_extensions) || extension == Some("config"))
                 {
                     return Outcome::NotApplicable;
@@ -274,11 +278,17 @@ impl Loader {
                 let Ok(document) = file.document(inventory) else { return Outcome::NotApplicable };
                 let Some(node) = document.root.get("plugin") else { return Outcome::NotApplicable };
                 let name = node.as_str().unwrap_or_default();
-                match Plugin::named(name) {
-                    Some(named) if plugin != Plugin::Auto && named != plugin => Outcome::NotApplicable,
-                    Some(Plugin::Constructed) => constructed::apply(inventory, &document.root).into(),
-                    Some(Plugin::Generator) => generator::apply(inventory, &document.root).into(),
-                    Some(Plugin::Yaml) => yaml::apply(inventory, Tree::Node(document.root.clone(), 0)).into(),
+                match InventoryPlugin::named(name) {
+                    Some(named) if plugin != InventoryPlugin::Auto && named != plugin => {
+                        Outcome::NotApplicable
+                    }
+                    Some(InventoryPlugin::Constructed) => {
+                        constructed::apply(inventory, &document.root).into()
+                    }
+                    Some(InventoryPlugin::Generator) => generator::apply(inventory, &document.root).into(),
+                    Some(InventoryPlugin::Yaml) => {
+                        yaml::apply(inventory, PlainValue::Node(document.root.clone(), 0)).into()
+                    }
                     Some(_) => Outcome::Failed(vec![InventoryError::Plugin {
                         span: node.span,
                         name: name.to_owned(),
@@ -291,8 +301,8 @@ impl Loader {
                     }]),
                 }
             }
-            Plugin::Yaml if !ends_as(&inventory.options.yaml_extensions) => Outcome::NotApplicable,
-            Plugin::Yaml => match file.tree(inventory) {
+            InventoryPlugin::Yaml if !ends_as(&inventory.options.yaml_extensions) => Outcome::NotApplicable,
+            InventoryPlugin::Yaml => match file.tree(inventory) {
                 Ok((tree, warnings)) => {
                     // A `plugin:` that `auto` could not load is not a group.
                     if plugin_key(&tree).is_some_and(|plugin| plugin.as_str().is_some()) {
@@ -318,7 +328,7 @@ impl Loader {
     }
 }
 
-fn plugin_key(tree: &Tree) -> Option<Tree> {
+fn plugin_key(tree: &PlainValue) -> Option<PlainValue> {
     let entries = tree.entries()?;
     entries.iter().find(|entry| entry.key.as_str() == Some("plugin")).map(|entry| entry.value.clone())
 }
@@ -328,7 +338,7 @@ struct File<'a> {
     path: &'a Path,
     text: Option<Result<Text, InventoryError>>,
     document: Option<Result<Arc<Document>, InventoryError>>,
-    tree: Option<Arc<Tree>>,
+    tree: Option<Arc<PlainValue>>,
 }
 
 /// The text of a file. Bytes that are not UTF-8 are represented as [`quorate_value::raw`] describes.
@@ -362,20 +372,23 @@ impl File<'_> {
     }
 
     /// The document as a tree, and the warnings about it. If possible, it is read without the YAML parser.
-    fn tree(&mut self, inventory: &Inventory) -> Result<(Arc<Tree>, Vec<Warning>), InventoryError> {
+    fn tree(
+        &mut self,
+        inventory: &Inventory,
+    ) -> Result<(Arc<PlainValue>, Vec<InventoryWarning>), InventoryError> {
         if self.tree.is_none() {
             let (text, id) = self.utf8(inventory)?;
             let tree = match plain::read(&text, id) {
                 Some(tree) => tree,
-                None => Tree::Node(self.document(inventory)?.root.clone(), 0),
+                None => PlainValue::Node(self.document(inventory)?.root.clone(), 0),
             };
             self.tree = Some(Arc::new(tree));
         }
         let warnings = match &self.document {
-            Some(Ok(document)) => document.warnings.iter().cloned().map(Warning::Yaml).collect(),
+            Some(Ok(document)) => document.warnings.iter().cloned().map(InventoryWarning::Yaml).collect(),
             _ => Vec::new(),
         };
-        let null = || Arc::new(Tree::Scalar(quorate_value::Value::Null, Span::default()));
+        let null = || Arc::new(PlainValue::Scalar(quorate_value::Value::Null, Span::default()));
         Ok((self.tree.clone().unwrap_or_else(null), warnings))
     }
 
@@ -410,7 +423,7 @@ fn read(path: &Path, inventory: &Inventory) -> Result<Text, InventoryError> {
     }
     let all = quorate_value::raw::decode(&bytes);
     let text: Arc<str> = Arc::from(all.strip_prefix('\u{feff}').unwrap_or(&all));
-    let shown = if quorate_value::raw::holds(&text) {
+    let shown = if quorate_value::raw::has_invalid_bytes(&text) {
         Arc::from(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}'))
     } else {
         text.clone()

@@ -1,6 +1,6 @@
 //! Common parts of `plugin:` files: options, their types, and the template engine.
 
-use crate::error::{InventoryError, Warning, nearest};
+use crate::error::{InventoryError, InventoryWarning, nearest};
 use crate::model::Inventory;
 use crate::options::Templates;
 use quorate_value::{Key, Span, Value};
@@ -8,13 +8,13 @@ use quorate_yaml::Node;
 use std::sync::Arc;
 
 /// The configuration of a plugin.
-pub(super) struct Config<'a> {
+pub(super) struct PluginConfig<'a> {
     pub(super) name: &'static str,
     pub(super) root: &'a Node,
     pub(super) templates: Arc<dyn Templates>,
 }
 
-impl<'a> Config<'a> {
+impl<'a> PluginConfig<'a> {
     /// Warns of unknown options, and fails if there is no template engine.
     pub(super) fn new(
         name: &'static str,
@@ -32,7 +32,7 @@ impl<'a> Config<'a> {
         for (key, entry) in root.as_mapping().into_iter().flat_map(|options| options.iter()) {
             let text = key.json_text();
             if !options.contains(&text.as_ref()) {
-                inventory.warnings.push(Warning::UnknownOption {
+                inventory.warnings.push(InventoryWarning::UnknownOption {
                     plugin: name,
                     key: text.clone().into_owned(),
                     span: entry.key.span,
@@ -40,7 +40,7 @@ impl<'a> Config<'a> {
                 });
             }
         }
-        Ok(Config { name, root, templates })
+        Ok(PluginConfig { name, root, templates })
     }
 
     pub(super) fn shape(&self, what: &str, wanted: &'static str, node: &Node) -> InventoryError {

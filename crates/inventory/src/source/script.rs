@@ -1,6 +1,6 @@
 //! Executable inventories: called with `--list`, and with `--host NAME` if the output has no `_meta`.
 
-use crate::error::{InventoryError, Warning};
+use crate::error::{InventoryError, InventoryWarning};
 use crate::model::{GroupId, HostId, Inventory};
 use indexmap::IndexSet;
 use quorate_value::{Dict, FileId, Span, Value, from_json_str};
@@ -8,6 +8,49 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
+
+/// How ansible-core begins errors about the output of `--list`.
+const DECODER: &str = "Unable to get JSON decoder for inventory script result";
+
+/// Why a script gives no inventory, with the messages of ansible-core.
+#[derive(Debug, thiserror::Error)]
+enum ScriptError {
+    #[error("Failed to execute inventory script command '{command}': {error}")]
+    Start { command: String, error: std::io::Error },
+    #[error("Inventory script returned non-zero exit code {0}.")]
+    Exit(i32),
+    #[error("Inventory script was killed by a signal.")]
+    Killed,
+    #[error("Inventory script result contained characters that cannot be interpreted as UTF-8.")]
+    NotUtf8,
+    #[error("{context}: Value could not be parsed as JSON: {problem}")]
+    NotJson { context: String, problem: String },
+    #[error("{context}: Value is '{found}' instead of 'dict'.")]
+    NotMapping { context: String, found: &'static str },
+    #[error("Inventory script result could not be parsed as JSON: `__ansible_vault` must be a string")]
+    Vault,
+    #[error("{DECODER}: {0}")]
+    Meta(WrongType),
+    #[error("{DECODER}: Unknown profile name '{0}'.")]
+    UnknownProfile(String),
+    #[error("{DECODER}: Non-inventory profile '{0}' is not allowed.")]
+    OtherProfile(String),
+    #[error(transparent)]
+    WrongType(#[from] WrongType),
+    #[error("Invalid data from file, expected dictionary and got:\n\n{0}")]
+    HostVars(String),
+    #[error("Invalid {kind} name supplied, expected a string but got '{found}' for {value}")]
+    Name { kind: &'static str, found: &'static str, value: String },
+}
+
+/// An entry with a value of the wrong type, such as null.
+#[derive(Debug, thiserror::Error)]
+#[error("Value contains '{name}' which is '{found}' instead of '{wanted}'.")]
+struct WrongType {
+    name: String,
+    found: &'static str,
+    wanted: &'static str,
+}
 
 /// Whether the file can be executed.
 pub(super) fn is_script(path: &Path) -> bool {
@@ -18,36 +61,35 @@ pub(super) fn is_script(path: &Path) -> bool {
 pub(super) fn apply(inventory: &mut Inventory, path: &Path) -> Vec<InventoryError> {
     match add(inventory, path) {
         Ok(errors) => errors,
-        Err(problem) => vec![InventoryError::Script { path: path.to_path_buf(), problem }],
+        Err(problem) => {
+            vec![InventoryError::Script { path: path.to_path_buf(), problem: problem.to_string() }]
+        }
     }
 }
 
-/// Runs the script, and returns its standard output. The texts of errors are those of ansible-core.
-fn run(inventory: &mut Inventory, path: &Path, arguments: &[&str]) -> Result<String, String> {
+/// Runs the script, and returns its standard output.
+fn run(inventory: &mut Inventory, path: &Path, arguments: &[&str]) -> Result<String, ScriptError> {
     let output = Command::new(path).args(arguments).stdin(Stdio::null()).output().map_err(|error| {
         let command: Vec<String> = std::iter::once(path.to_string_lossy().into_owned())
             .chain(arguments.iter().map(|a| (*a).to_owned()))
             .collect();
-        format!("Failed to execute inventory script command '{}': {error}", command.join(" "))
+        ScriptError::Start { command: command.join(" "), error }
     })?;
     let stderr = String::from_utf8_lossy(&output.stderr);
     if !stderr.trim().is_empty() {
         let text = stderr.trim_end().to_owned();
-        inventory.warnings.push(Warning::ScriptStderr { path: path.to_path_buf(), text });
+        inventory.warnings.push(InventoryWarning::ScriptStderr { path: path.to_path_buf(), text });
     }
     match output.status.code() {
         Some(0) => {}
-        Some(code) => return Err(format!("Inventory script returned non-zero exit code {code}.")),
-        None => return Err("Inventory script was killed by a signal.".into()),
+        Some(code) => return Err(ScriptError::Exit(code)),
+        None => return Err(ScriptError::Killed),
     }
-    String::from_utf8(output.stdout).map_err(|_| {
-        "Inventory script result contained characters that cannot be interpreted as UTF-8.".to_owned()
-    })
+    String::from_utf8(output.stdout).map_err(|_| ScriptError::NotUtf8)
 }
 
-/// The error for a value of the wrong type, such as null.
-fn mismatch(name: &str, value: &Value, wanted: &str) -> String {
-    format!("Value contains '{name}' which is '{}' instead of '{wanted}'.", value.type_name())
+fn mismatch(name: &str, value: &Value, wanted: &'static str) -> WrongType {
+    WrongType { name: name.to_owned(), found: value.type_name(), wanted }
 }
 
 /// Decodes the output of a script. Users control scripts as they control files, so strings in the output may be
@@ -83,50 +125,46 @@ fn has_invalid_vault(value: &Value) -> bool {
     }
 }
 
-fn json(text: &str, whose: &str) -> Result<Dict, String> {
+fn json(text: &str, context: &str) -> Result<Dict, ScriptError> {
     let value = from_json_str(text)
-        .map_err(|error| format!("{whose}: Value could not be parsed as JSON: {error}"))?;
+        .map_err(|error| ScriptError::NotJson { context: context.to_owned(), problem: error.to_string() })?;
     if has_invalid_vault(&value) {
-        return Err(
-            "Inventory script result could not be parsed as JSON: `__ansible_vault` must be a string"
-                .to_owned(),
-        );
+        return Err(ScriptError::Vault);
     }
     match decode(value) {
         Value::Dict(entries) => Ok(Arc::unwrap_or_clone(entries)),
-        other => Err(format!("{whose}: Value is '{}' instead of 'dict'.", other.type_name())),
+        other => Err(ScriptError::NotMapping { context: context.to_owned(), found: other.type_name() }),
     }
 }
 
 /// The host variables of `_meta`, if the script returned them.
-fn hostvars(meta: Option<Value>) -> Result<Option<Arc<Dict>>, String> {
-    const DECODER: &str = "Unable to get JSON decoder for inventory script result";
+fn hostvars(meta: Option<Value>) -> Result<Option<Arc<Dict>>, ScriptError> {
     let meta = match meta {
         None => return Ok(None),
         Some(Value::Dict(meta)) => meta,
-        Some(other) => return Err(format!("{DECODER}: {}", mismatch("_meta", &other, "dict"))),
+        Some(other) => return Err(ScriptError::Meta(mismatch("_meta", &other, "dict"))),
     };
     match meta.get("profile") {
         None => {}
         Some(Value::Str(profile)) if profile.as_str() == "inventory_legacy" => {}
         Some(Value::Str(profile)) if profile.starts_with("inventory_") => {
-            return Err(format!("{DECODER}: Unknown profile name '{}'.", profile.as_str()));
+            return Err(ScriptError::UnknownProfile(profile.as_str().to_owned()));
         }
         Some(Value::Str(profile)) => {
-            return Err(format!("{DECODER}: Non-inventory profile '{}' is not allowed.", profile.as_str()));
+            return Err(ScriptError::OtherProfile(profile.as_str().to_owned()));
         }
-        Some(other) => return Err(format!("{DECODER}: {}", mismatch("_meta.profile", other, "str"))),
+        Some(other) => return Err(ScriptError::Meta(mismatch("_meta.profile", other, "str"))),
     }
     match meta.get("hostvars") {
         None => Ok(None),
         Some(Value::Dict(hostvars)) => Ok(Some(hostvars.clone())),
-        Some(other) => Err(mismatch("_meta.hostvars", other, "dict")),
+        Some(other) => Err(mismatch("_meta.hostvars", other, "dict").into()),
     }
 }
 
-fn add(inventory: &mut Inventory, path: &Path) -> Result<Vec<InventoryError>, String> {
+fn add(inventory: &mut Inventory, path: &Path) -> Result<Vec<InventoryError>, ScriptError> {
     let text = run(inventory, path, &["--list"])?;
-    let mut groups = json(&text, "Unable to get JSON decoder for inventory script result")?;
+    let mut groups = json(&text, DECODER)?;
     let span = Span::new(FileId::register(path, Arc::from("")), 0, 0);
     let hostvars = hostvars(groups.remove("_meta"))?;
     let mut errors = Vec::new();
@@ -142,7 +180,7 @@ fn add(inventory: &mut Inventory, path: &Path) -> Result<Vec<InventoryError>, St
         }
     }
     let Some(hostvars) = hostvars else {
-        inventory.warnings.push(Warning::ScriptShape {
+        inventory.warnings.push(InventoryWarning::ScriptShape {
             path: path.to_path_buf(),
             problem: "Inventory scripts should always provide 'meta.hostvars'. Host variables will be collected by \
                       running the inventory script with the '--host' option for each host."
@@ -167,10 +205,7 @@ fn add(inventory: &mut Inventory, path: &Path) -> Result<Vec<InventoryError>, St
         match hostvars.get(&name) {
             Some(Value::Dict(vars)) => set_all(inventory, host, vars, span, &mut errors),
             None => {}
-            Some(other) => {
-                let got = quorate_value::str_of(other);
-                return Err(format!("Invalid data from file, expected dictionary and got:\n\n{got}"));
-            }
+            Some(other) => return Err(ScriptError::HostVars(quorate_value::str_of(other))),
         }
     }
     Ok(errors)
@@ -199,7 +234,9 @@ struct Script<'a> {
 
 impl Script<'_> {
     fn warn(&mut self, problem: String) {
-        self.inventory.warnings.push(Warning::ScriptShape { path: self.path.to_path_buf(), problem });
+        self.inventory
+            .warnings
+            .push(InventoryWarning::ScriptShape { path: self.path.to_path_buf(), problem });
     }
 
     fn host(&mut self, name: &str, group: GroupId) -> HostId {
@@ -208,7 +245,7 @@ impl Script<'_> {
         host
     }
 
-    fn group(&mut self, group: GroupId, name: &str, body: &Value) -> Result<(), String> {
+    fn group(&mut self, group: GroupId, name: &str, body: &Value) -> Result<(), ScriptError> {
         let body = match body {
             Value::Dict(body) if ["hosts", "vars", "children"].iter().any(|key| body.contains_key(key)) => {
                 body.clone()
@@ -240,7 +277,7 @@ impl Script<'_> {
                     self.errors.extend(result.err());
                 }
             }
-            Some(other) => return Err(mismatch(&format!("{name}.vars"), other, "dict")),
+            Some(other) => return Err(mismatch(&format!("{name}.vars"), other, "dict").into()),
         }
         for child in names(&body, name, "children")? {
             let result = self
@@ -258,22 +295,20 @@ fn untrusted(vars: &Dict) -> Dict {
 }
 
 /// The names in a list of a group.
-fn names<'a>(body: &'a Dict, group: &str, key: &str) -> Result<Vec<&'a str>, String> {
+fn names<'a>(body: &'a Dict, group: &str, key: &str) -> Result<Vec<&'a str>, ScriptError> {
     let items = match body.get(key) {
         None => return Ok(Vec::new()),
         Some(Value::List(items)) => items,
-        Some(other) => return Err(mismatch(&format!("{group}.{key}"), other, "list")),
+        Some(other) => return Err(mismatch(&format!("{group}.{key}"), other, "list").into()),
     };
     let kind = if key == "hosts" { "host" } else { "group" };
     items
         .iter()
         .map(|item| {
-            item.as_str().ok_or_else(|| {
-                format!(
-                    "Invalid {kind} name supplied, expected a string but got '{}' for {}",
-                    item.type_name(),
-                    quorate_value::str_of(item)
-                )
+            item.as_str().ok_or_else(|| ScriptError::Name {
+                kind,
+                found: item.type_name(),
+                value: quorate_value::str_of(item),
             })
         })
         .collect()

@@ -1,7 +1,7 @@
 //! TOML inventories: `[web.hosts]`, `[web.vars]`, `children = ["db"]`.
 
 use super::hosts_of_entry;
-use crate::error::{InventoryError, Warning, nearest};
+use crate::error::{InventoryError, InventoryWarning, nearest};
 use crate::model::{GroupId, Inventory};
 use quorate_value::{Dict, FileId, Key, Span, Str, Value};
 use std::ops::Range;
@@ -53,7 +53,7 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn group(&mut self, name: &str, span: Span, body: &Spanned<DeValue<'_>>) {
         let Some(body) = body.get_ref().as_table() else {
-            self.inventory.warnings.push(Warning::NotAGroup { group: name.to_owned(), span });
+            self.inventory.warnings.push(InventoryWarning::NotAGroup { group: name.to_owned(), span });
             return;
         };
         let group = match self.inventory.declare_group(name, span) {
@@ -100,7 +100,7 @@ impl Reader<'_> {
                     let what = format!("`children` of group `{name}`");
                     self.shape(self.positions.span(&value.span()), what, "an array", value);
                 }
-                (key, _) => self.inventory.warnings.push(Warning::UnknownKey {
+                (key, _) => self.inventory.warnings.push(InventoryWarning::UnknownKey {
                     group: name.to_owned(),
                     key: key.to_owned(),
                     span,

@@ -1,15 +1,15 @@
 //! YAML inventories: `all: {hosts: …, vars: …, children: …}`.
 
 use super::hosts_of_entry;
-use crate::error::{InventoryError, Warning, nearest};
+use crate::error::{InventoryError, InventoryWarning, nearest};
 use crate::model::{GroupId, Inventory};
-use crate::plain::{Entry, Tree};
+use crate::plain::{PlainEntry, PlainValue};
 use quorate_value::{Key, Value, str_of};
 
 const KEYS: [&str; 3] = ["hosts", "vars", "children"];
 
 /// Adds the content of the document, and returns all errors. Errors do not stop this.
-pub(super) fn apply(inventory: &mut Inventory, root: Tree) -> Vec<InventoryError> {
+pub(super) fn apply(inventory: &mut Inventory, root: PlainValue) -> Vec<InventoryError> {
     let groups = match root.into_entries() {
         Ok(groups) => groups,
         Err(root) => {
@@ -35,7 +35,7 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    fn group(&mut self, Entry { key, span, value }: Entry) -> Option<GroupId> {
+    fn group(&mut self, PlainEntry { key, span, value }: PlainEntry) -> Option<GroupId> {
         let Some(name) = key.as_str() else {
             let problem = format!("the group name {} must be a string; put it in quotes", key.json_text());
             let ansible = format!(
@@ -49,7 +49,7 @@ impl Reader<'_> {
             Ok(body) => body,
             Err(value) if value.is_null() => Vec::new(),
             Err(_) => {
-                self.inventory.warnings.push(Warning::NotAGroup { group: name.to_owned(), span });
+                self.inventory.warnings.push(InventoryWarning::NotAGroup { group: name.to_owned(), span });
                 return self.inventory.group_id(name);
             }
         };
@@ -66,13 +66,14 @@ impl Reader<'_> {
         Some(group)
     }
 
-    fn section(&mut self, group: GroupId, name: &str, Entry { key, span, value }: Entry) {
+    fn section(&mut self, group: GroupId, name: &str, PlainEntry { key, span, value }: PlainEntry) {
         let text = key.json_text();
         let section = key.as_str().filter(|key| KEYS.contains(key));
         // `hosts: name` is short for `hosts: {name: }`.
         if let (Some(section), Some(single)) = (section, value.as_str()) {
             let span = value.span();
-            let single = Entry { key: Key::from(single), span, value: Tree::Scalar(Value::Null, span) };
+            let single =
+                PlainEntry { key: Key::from(single), span, value: PlainValue::Scalar(Value::Null, span) };
             return self.member(section, group, single);
         }
         let value = match (value.into_entries(), section) {
@@ -80,7 +81,7 @@ impl Reader<'_> {
                 return body.into_iter().for_each(|entry| self.member(section, group, entry));
             }
             (Ok(_), None) => {
-                return self.inventory.warnings.push(Warning::UnknownKey {
+                return self.inventory.warnings.push(InventoryWarning::UnknownKey {
                     group: name.to_owned(),
                     key: text.clone().into_owned(),
                     span,
@@ -93,7 +94,7 @@ impl Reader<'_> {
             return;
         }
         if section.is_none() {
-            return self.inventory.warnings.push(Warning::NotAMapping {
+            return self.inventory.warnings.push(InventoryWarning::NotAMapping {
                 group: name.to_owned(),
                 key: text.clone().into_owned(),
                 found: value.describe().into(),
@@ -111,7 +112,7 @@ impl Reader<'_> {
         });
     }
 
-    fn member(&mut self, section: &str, group: GroupId, entry: Entry) {
+    fn member(&mut self, section: &str, group: GroupId, entry: PlainEntry) {
         match section {
             "hosts" => self.host(group, entry),
             "children" => {
@@ -129,7 +130,7 @@ impl Reader<'_> {
         }
     }
 
-    fn host(&mut self, group: GroupId, Entry { key, span, value }: Entry) {
+    fn host(&mut self, group: GroupId, PlainEntry { key, span, value }: PlainEntry) {
         let Some(pattern) = key.as_str() else {
             let written = str_of(&key.to_value());
             let problem = format!("the host name {written} must be a string; put it in quotes");

@@ -1,8 +1,8 @@
 //! Compares results with recorded ones of ansible-core, from `tests/differential/inventory/`.
 
 use quorate_inventory::{
-    Format, HashBehaviour, Inventory, Limit, Options, Plugin, Secrets, Show, ShowError, SourceFailure,
-    Warning,
+    HashBehaviour, Inventory, InventoryOptions, InventoryPlugin, InventoryWarning, Limit, SecretDisplay,
+    ShowError, ShowFormat, ShowOptions, SourceFailure,
 };
 use quorate_value::Dict;
 use std::collections::BTreeSet;
@@ -75,8 +75,8 @@ fn words(text: &str) -> Vec<String> {
 #[derive(Default)]
 struct Question {
     sources: Vec<String>,
-    options: Options,
-    show: Show,
+    options: InventoryOptions,
+    show: ShowOptions,
     limit: Option<String>,
     command: String,
     argument: Option<String>,
@@ -85,14 +85,14 @@ struct Question {
 fn question(text: &str, root: &Path) -> Question {
     let (before, command) = text.rsplit_once(" | ").unwrap();
     let mut question = Question::default();
-    question.show.secrets = Secrets::Plain;
+    question.show.secrets = SecretDisplay::Plain;
     let mut all = words(before).into_iter().chain(words(command));
     while let Some(word) = all.next() {
         let mut next = || all.next().unwrap();
         match word.as_str() {
             "ANSIBLE_HASH_BEHAVIOUR=merge" => question.options.hash_behaviour = HashBehaviour::Merge,
             "ANSIBLE_INVENTORY_ENABLED=advanced_host_list" => {
-                question.options.enabled = vec![Plugin::AdvancedHostList];
+                question.options.enabled = vec![InventoryPlugin::AdvancedHostList];
             }
             "-i" => {
                 let source = next();
@@ -111,8 +111,8 @@ fn question(text: &str, root: &Path) -> Question {
                     question.show.extra_vars.insert(name, value);
                 }
             }
-            "--yaml" => question.show.format = Format::Yaml,
-            "--toml" => question.show.format = Format::Toml,
+            "--yaml" => question.show.format = ShowFormat::Yaml,
+            "--toml" => question.show.format = ShowFormat::Toml,
             "--export" => question.show.export = true,
             "--vars" => question.show.vars = true,
             "list" | "host" | "graph" | "patterns" if question.command.is_empty() => question.command = word,
@@ -132,7 +132,7 @@ fn answer(text: &str, root: &Path) -> String {
     let limit = question.limit.as_deref().map(|limit| Limit::parse(limit).unwrap());
     let loaded = Inventory::load(&question.sources, question.options);
     let inventory = loaded.inventory;
-    let mut warnings: Vec<Warning> = loaded.warnings;
+    let mut warnings: Vec<InventoryWarning> = loaded.warnings;
     let mut out = String::new();
     let shown: Result<String, ShowError>;
     match question.command.as_str() {
@@ -174,7 +174,7 @@ fn answer(text: &str, root: &Path) -> String {
     let mut seen = BTreeSet::new();
     let failures = loaded.failures.iter().flat_map(SourceFailure::ansible_warnings);
     // Ansible prints this only with `-vvv`.
-    warnings.retain(|warning| !matches!(warning, Warning::RangeAsName { .. }));
+    warnings.retain(|warning| !matches!(warning, InventoryWarning::RangeAsName { .. }));
     for text in warnings.iter().map(ToString::to_string).chain(failures) {
         let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
         if KEPT.iter().any(|kept| text.starts_with(kept)) && seen.insert(text.clone()) {

@@ -3,7 +3,7 @@
 use crate::loading::load_with;
 use proptest::prelude::*;
 use quorate_inventory::{
-    HashBehaviour, Inventory, Limit, MOST_NAMES, Options, Show, expand_host, split_pattern,
+    HashBehaviour, Inventory, InventoryOptions, Limit, MOST_NAMES, ShowOptions, expand_host, split_pattern,
 };
 use quorate_value::{Dict, Value};
 use std::fmt::Write as _;
@@ -13,7 +13,7 @@ fn sample() -> Inventory {
         "h.yml",
         "all: {children: {web: {hosts: {'web[1:5]': }}, db: {hosts: {'db[1:3]': , web2: }}, top: {children: {web: , db: }}}}",
     )];
-    load_with(&files, &["h.yml"], |_| Options::default()).1.inventory
+    load_with(&files, &["h.yml"], |_| InventoryOptions::default()).1.inventory
 }
 
 fn pattern() -> impl Strategy<Value = String> {
@@ -101,12 +101,12 @@ proptest! {
     #[test]
     fn any_text_is_a_source_or_an_error(text in "([a-c\\[\\]:=# \"'{},\n-]|all|hosts|vars|children){0,60}", toml in any::<bool>()) {
         let name = if toml { "h.toml" } else { "h" };
-        let (_kept, loaded) = load_with(&[(name, &text)], &[name], |_| Options::default());
+        let (_kept, loaded) = load_with(&[(name, &text)], &[name], |_| InventoryOptions::default());
         assert_eq!(loaded.parsed, loaded.failures.is_empty(), "{text:?}");
         for failure in &loaded.failures {
             assert!(!failure.errors().is_empty(), "{text:?}");
         }
-        loaded.inventory.show_list(&Show::default()).unwrap();
+        loaded.inventory.show_list(&ShowOptions::default()).unwrap();
     }
 }
 
@@ -202,10 +202,10 @@ proptest! {
     fn the_definition_that_wins_is_the_value(plan in plan()) {
         let files = plan.files();
         let files: Vec<(&str, &str)> = files.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect();
-        let (_kept, loaded) = load_with(&files, &["inv/hosts"], |directory| Options {
+        let (_kept, loaded) = load_with(&files, &["inv/hosts"], |directory| InventoryOptions {
             playbook_dir: Some(directory.join("play")),
             hash_behaviour: if plan.merge { HashBehaviour::Merge } else { HashBehaviour::Replace },
-            ..Options::default()
+            ..InventoryOptions::default()
         });
         assert!(loaded.failures.is_empty(), "{:?}", loaded.failures);
         let inventory = loaded.inventory;
@@ -236,7 +236,7 @@ proptest! {
     fn groups_are_ordered_and_complete(plan in plan()) {
         let files = plan.files();
         let files: Vec<(&str, &str)> = files.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect();
-        let (_kept, loaded) = load_with(&files, &["inv/hosts"], |_| Options::default());
+        let (_kept, loaded) = load_with(&files, &["inv/hosts"], |_| InventoryOptions::default());
         let inventory = loaded.inventory;
         for host in inventory.hosts() {
             let groups = inventory.groups_of(host);

@@ -1,20 +1,22 @@
 //! Loads sources of all kinds, and checks groups, hosts and variables.
 
-use quorate_inventory::{Format, Inventory, Loaded, Options, Show, Warning};
+use quorate_inventory::{
+    Inventory, InventoryOptions, InventoryWarning, LoadedInventory, ShowFormat, ShowOptions,
+};
 use quorate_value::{Value, repr};
 use std::fs;
 use std::path::Path;
 
 /// Writes files to a new directory, and loads sources from it. Sources are paths relative to the directory.
-pub(crate) fn load(files: &[(&str, &str)], sources: &[&str]) -> (tempfile::TempDir, Loaded) {
-    load_with(files, sources, |_| Options::default())
+pub(crate) fn load(files: &[(&str, &str)], sources: &[&str]) -> (tempfile::TempDir, LoadedInventory) {
+    load_with(files, sources, |_| InventoryOptions::default())
 }
 
 pub(crate) fn load_with(
     files: &[(&str, &str)],
     sources: &[&str],
-    options: impl FnOnce(&Path) -> Options,
-) -> (tempfile::TempDir, Loaded) {
+    options: impl FnOnce(&Path) -> InventoryOptions,
+) -> (tempfile::TempDir, LoadedInventory) {
     let directory = tempfile::tempdir().unwrap();
     for (name, text) in files {
         let path = directory.path().join(name);
@@ -71,11 +73,13 @@ fn unsafe_strings_stay_unsafe_in_the_output() {
     let text = "all:\n  hosts:\n    a: {v: !unsafe '{{ 1 + 1 }} it''s', w: '{{ 2 }}'}\n";
     let (_kept, loaded) = load(&[("hosts.yml", text)], &["hosts.yml"]);
     for (format, expected) in [
-        (Format::Yaml, "v: !unsafe '{{ 1 + 1 }} it''s'"),
-        (Format::Toml, r#"v = "{{ \"{{ 1 + 1 }} it's\" }}""#),
+        (ShowFormat::Yaml, "v: !unsafe '{{ 1 + 1 }} it''s'"),
+        (ShowFormat::Toml, r#"v = "{{ \"{{ 1 + 1 }} it's\" }}""#),
     ] {
-        let written =
-            loaded.inventory.show_list(&Show { format, mark_unsafe: true, ..Show::default() }).unwrap();
+        let written = loaded
+            .inventory
+            .show_list(&ShowOptions { format, mark_unsafe: true, ..ShowOptions::default() })
+            .unwrap();
         assert!(written.contains(expected) && written.contains("{{ 2 }}"), "{written}");
     }
 }
@@ -114,9 +118,9 @@ fn higher_levels_override_lower_ones() {
         ("inv/host_vars/h.json", "{\"v5\": \"invhost\", \"v6\": \"invhost\"}"),
         ("play/host_vars/h/x.yml", "v6: playhost\n"),
     ];
-    let (kept, loaded) = load_with(&files, &["inv/hosts.ini"], |directory| Options {
+    let (kept, loaded) = load_with(&files, &["inv/hosts.ini"], |directory| InventoryOptions {
         playbook_dir: Some(directory.join("play")),
-        ..Options::default()
+        ..InventoryOptions::default()
     });
     let inventory = loaded.inventory;
     for (name, value) in [
@@ -156,7 +160,7 @@ fn higher_levels_override_lower_ones() {
 fn nothing_parsed_leaves_localhost() {
     let (_kept, loaded) = load(&[], &["nope"]);
     assert!(!loaded.parsed);
-    assert!(loaded.warnings.contains(&Warning::NothingParsed));
+    assert!(loaded.warnings.contains(&InventoryWarning::NothingParsed));
     assert_eq!(hosts(&loaded.inventory, "all"), "");
     assert_eq!(hosts(&loaded.inventory, "localhost"), "localhost");
     assert_eq!(var(&loaded.inventory, "localhost", "ansible_connection"), "'local'");

@@ -1,7 +1,10 @@
 //! Errors and warnings about invalid inventories: message, position, hint, similar names.
 
 use crate::loading::{load, load_with};
-use quorate_inventory::{Cause, Decrypt, Inventory, InventoryError, Limit, Options, Secrets, Show, Warning};
+use quorate_inventory::{
+    CallerError, Decrypt, Inventory, InventoryError, InventoryOptions, InventoryWarning, Limit,
+    SecretDisplay, ShowOptions,
+};
 use quorate_value::Span;
 use std::path::Path;
 use std::sync::Arc;
@@ -98,7 +101,7 @@ fn similar_names_are_suggested() {
         [("2:26".into(), &["children".to_owned()][..]), ("2:39".into(), &["hosts".to_owned()][..])]
     );
     let found = loaded.inventory.select("ectd:pgsq:etcd-3");
-    let near: Vec<&[String]> = found.warnings.iter().map(Warning::nearest).collect();
+    let near: Vec<&[String]> = found.warnings.iter().map(InventoryWarning::nearest).collect();
     assert_eq!(
         near,
         [
@@ -128,7 +131,7 @@ fn limits_are_read_from_files() {
 struct Vault;
 
 impl Decrypt for Vault {
-    fn decrypt(&self, text: &[u8], _path: &Path) -> Result<String, Cause> {
+    fn decrypt(&self, text: &[u8], _path: &Path) -> Result<String, CallerError> {
         let text = String::from_utf8_lossy(text);
         text.strip_prefix("$ANSIBLE_VAULT;1.1;AES256\n")
             .map(str::to_owned)
@@ -150,8 +153,10 @@ fn vault_is_opened_only_for_hosts_that_need_it() {
     let error = inventory.host_vars(inventory.host_id("a").unwrap()).unwrap_err();
     assert!(error.to_string().ends_with("group_vars/web/vault.yml`: no vault password was given"), "{error}");
     assert!(error.hint().unwrap().contains("--vault-password-file"));
-    let (_kept, loaded) =
-        load_with(&VAULTED, &["h"], |_| Options { decrypt: Some(Arc::new(Vault)), ..Options::default() });
+    let (_kept, loaded) = load_with(&VAULTED, &["h"], |_| InventoryOptions {
+        decrypt: Some(Arc::new(Vault)),
+        ..InventoryOptions::default()
+    });
     let inventory = loaded.inventory;
     let vars = inventory.host_vars(inventory.host_id("a").unwrap()).unwrap();
     assert_eq!(vars.get("password").unwrap().as_str(), Some("hunter2"));
@@ -164,20 +169,20 @@ fn vault_is_opened_only_for_hosts_that_need_it() {
 
 #[test]
 fn secrets_are_masked_unless_asked_for() {
-    let (_kept, loaded) = load_with(&VAULTED[..3], &["h"], |_| Options {
+    let (_kept, loaded) = load_with(&VAULTED[..3], &["h"], |_| InventoryOptions {
         decrypt: Some(Arc::new(Vault)),
-        ..Options::default()
+        ..InventoryOptions::default()
     });
     let inventory: Inventory = loaded.inventory;
     let show = |secrets, vars| {
-        let show = Show { secrets, vars, ..Show::default() };
+        let show = ShowOptions { secrets, vars, ..ShowOptions::default() };
         inventory.show_list(&show).unwrap()
             + &inventory.show_graph(None, &show).unwrap()
             + &inventory.show_host("a", &show).unwrap()
     };
-    let masked = show(Secrets::Masked, true);
+    let masked = show(SecretDisplay::Masked, true);
     assert!(!masked.contains("hunter2") && masked.contains("********"), "{masked}");
-    assert!(show(Secrets::Plain, true).contains("hunter2"));
+    assert!(show(SecretDisplay::Plain, true).contains("hunter2"));
     assert!(!format!("{inventory:?}").contains("hunter2"));
 }
 
@@ -200,6 +205,6 @@ fn errors_in_variable_files_have_positions() {
         inventory.host_vars(inventory.host_id("c").unwrap()).unwrap().get("k").unwrap().as_int(),
         Some(2)
     );
-    assert!(matches!(inventory.take_vars_warnings()[..], [Warning::Yaml(_)]));
+    assert!(matches!(inventory.take_vars_warnings()[..], [InventoryWarning::Yaml(_)]));
     assert_eq!(inventory.check_vars().len(), 2);
 }

@@ -2,14 +2,14 @@
 //! groups and variables are those that ansible-core 2.19 creates from the same files.
 
 use crate::loading::load_with;
-use quorate_inventory::{Cause, Inventory, Loaded, Options, Show, Templates};
+use quorate_inventory::{CallerError, Inventory, InventoryOptions, LoadedInventory, ShowOptions, Templates};
 use quorate_value::{Dict, Str, Value, str_of};
 use std::sync::Arc;
 
 struct MinimalTemplates;
 
 impl Templates for MinimalTemplates {
-    fn expression(&self, expression: &Str, variables: &Arc<Dict>) -> Result<Value, Cause> {
+    fn expression(&self, expression: &Str, variables: &Arc<Dict>) -> Result<Value, CallerError> {
         let text = expression.trim();
         if let Some((a, b)) = text.split_once("==") {
             let (a, b) =
@@ -42,7 +42,7 @@ impl Templates for MinimalTemplates {
         }
     }
 
-    fn template(&self, template: &Str, variables: &Arc<Dict>) -> Result<Value, Cause> {
+    fn template(&self, template: &Str, variables: &Arc<Dict>) -> Result<Value, CallerError> {
         let text = template.as_str();
         let Some((before, rest)) = text.split_once("{{") else { return Ok(Value::Str(template.clone())) };
         let (inside, after) = rest.split_once("}}").ok_or("unclosed")?;
@@ -55,17 +55,17 @@ impl Templates for MinimalTemplates {
     }
 }
 
-fn load(files: &[(&str, &str)], sources: &[&str]) -> (tempfile::TempDir, Loaded) {
-    load_with(files, sources, |_| Options {
+fn load(files: &[(&str, &str)], sources: &[&str]) -> (tempfile::TempDir, LoadedInventory) {
+    load_with(files, sources, |_| InventoryOptions {
         templates: Some(Arc::new(MinimalTemplates)),
         extra_vars: Arc::new(Dict::from_iter([("ex", "5")])),
-        ..Options::default()
+        ..InventoryOptions::default()
     })
 }
 
 fn graph(inventory: &Inventory) -> String {
     inventory
-        .show_graph(None, &Show::default())
+        .show_graph(None, &ShowOptions::default())
         .unwrap()
         .replace("  |", "")
         .replace("--", "")
@@ -247,7 +247,7 @@ layers:
 #[test]
 fn missing_template_engine_is_reported() {
     let (_kept, loaded) =
-        load_with(&[("c.yml", "plugin: constructed\n")], &["c.yml"], |_| Options::default());
+        load_with(&[("c.yml", "plugin: constructed\n")], &["c.yml"], |_| InventoryOptions::default());
     let error = &loaded.failures[0].errors()[0];
     assert_eq!(
         error.to_string(),

@@ -5,8 +5,8 @@
     reason = "a development tool prints its answers itself"
 )]
 
-use quorate_lab::fault::{self, Direction, Peer, Signal, Target};
-use quorate_lab::{Base, Flavour, HostSpec, Lab, LabError, Power, Progress, UpOptions};
+use quorate_lab::fault::{self, Direction, FaultTarget, Peer, Signal};
+use quorate_lab::{BaseImage, Flavour, HostSpec, Lab, LabError, Power, UpOptions, UpProgress};
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
 use std::process::ExitCode;
@@ -89,7 +89,7 @@ fn run_command(args: &[String]) -> Result<ExitCode, CliError> {
         ("env", []) => print!("{}", lab.describe()?.env()),
         ("list", []) => Lab::list().iter().for_each(|n| println!("{n}")),
         ("down", []) => lab.down()?,
-        ("clean", []) => Base::clean()?,
+        ("clean", []) => BaseImage::clean()?,
         ("status", []) => return status(&lab),
         ("reset", hosts) => {
             let hosts: Vec<String> = hosts.iter().map(|h| (*h).to_owned()).collect();
@@ -158,16 +158,16 @@ fn up(lab: &Lab, options: &[&str]) -> Result<(), CliError> {
     Ok(())
 }
 
-fn print_progress(progress: Progress) {
+fn print_progress(progress: UpProgress) {
     match progress {
-        Progress::BuildingBase { elapsed } => {
+        UpProgress::BuildingBase { elapsed } => {
             if elapsed.subsec_millis() < 100 && elapsed.as_secs().is_multiple_of(10) {
                 eprintln!("building the base image: {} s", elapsed.as_secs());
             }
         }
-        Progress::BaseReady { path } => eprintln!("base image: {}", path.display()),
-        Progress::Booting { host } => eprintln!("booting {host}"),
-        Progress::Ready { host, after } => eprintln!("{host} answers after {} ms", after.as_millis()),
+        UpProgress::BaseReady { path } => eprintln!("base image: {}", path.display()),
+        UpProgress::Booting { host } => eprintln!("booting {host}"),
+        UpProgress::Ready { host, after } => eprintln!("{host} answers after {} ms", after.as_millis()),
     }
 }
 
@@ -214,13 +214,13 @@ fn cut(lab: &Lab, host: &str, options: &[&str]) -> Result<(), CliError> {
     Ok(())
 }
 
-fn target(options: &[&str]) -> Result<(Target, Signal), CliError> {
-    let (mut target, mut signal) = (Target::Host, Signal::KILL);
+fn target(options: &[&str]) -> Result<(FaultTarget, Signal), CliError> {
+    let (mut target, mut signal) = (FaultTarget::Host, Signal::KILL);
     for pair in options.chunks(2) {
         match *pair {
             ["-s", s] => signal = s.parse()?,
-            ["--unit", unit] => target = Target::Unit(unit.to_owned()),
-            ["--process", name] => target = Target::Process(name.to_owned()),
+            ["--unit", unit] => target = FaultTarget::Unit(unit.to_owned()),
+            ["--process", name] => target = FaultTarget::Process(name.to_owned()),
             _ => return usage(format!("`{}` is not understood", pair.join(" "))),
         }
     }

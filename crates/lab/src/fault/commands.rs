@@ -1,14 +1,14 @@
 //! The faults as methods of a lab. Each one changes the state under the lock, and applies the change.
 
-use super::{Cut, Direction, Fill, MAX_CLOCK_STEP, Peer, Signal, Target};
-use crate::state::{Host, Lock, State};
+use super::{Cut, Direction, FaultTarget, Fill, MAX_CLOCK_STEP, Peer, Signal};
+use crate::state::{LabHost, LabLock, LabState};
 use crate::{Lab, LabError, Result, fault, host};
 
 impl Lab {
     /// Calls `act` with the state under the lab's lock, then writes the state.
-    fn update_state<T>(&self, act: impl FnOnce(&mut State) -> Result<T>) -> Result<T> {
+    fn update_state<T>(&self, act: impl FnOnce(&mut LabState) -> Result<T>) -> Result<T> {
         self.state()?;
-        let _lock = Lock::take(&self.paths)?;
+        let _lock = LabLock::take(&self.paths)?;
         let mut state = self.state()?;
         let result = act(&mut state)?;
         state.write(&self.paths)?;
@@ -44,7 +44,7 @@ impl Lab {
                 .cuts
                 .retain(|c| !(is_selected(&c.host) || matches!(&c.peer, Peer::Host(p) if is_selected(p))));
             fault::cut::apply(&self.paths, state)?;
-            let hosts: Vec<Host> =
+            let hosts: Vec<LabHost> =
                 state.hosts.iter().filter(|h| is_selected(&h.spec.name)).cloned().collect();
             for host in &hosts {
                 if state.delays.remove(&host.spec.name).is_some() {
@@ -103,7 +103,7 @@ impl Lab {
 
     /// Sends a signal to the processes of a unit or program, or switches the whole host off like a power failure.
     /// Returns the number of processes.
-    pub fn kill(&self, host: &str, target: &Target, signal: Signal) -> Result<usize> {
+    pub fn kill(&self, host: &str, target: &FaultTarget, signal: Signal) -> Result<usize> {
         self.update_state(|state| {
             let host = state.host(&self.paths, host)?;
             fault::process::kill(&self.paths, state, host, target, signal)
@@ -111,7 +111,7 @@ impl Lab {
     }
 
     /// Freezes a host, a unit or processes. The kernel still answers for them, for example to TCP connections.
-    pub fn freeze(&self, host: &str, target: &Target) -> Result<()> {
+    pub fn freeze(&self, host: &str, target: &FaultTarget) -> Result<()> {
         self.update_state(|state| {
             let host = state.host(&self.paths, host)?;
             fault::process::set_frozen(&self.paths, host, target, true)
@@ -119,7 +119,7 @@ impl Lab {
     }
 
     /// Resumes what [`Lab::freeze`] has stopped.
-    pub fn thaw(&self, host: &str, target: &Target) -> Result<()> {
+    pub fn thaw(&self, host: &str, target: &FaultTarget) -> Result<()> {
         self.update_state(|state| {
             let host = state.host(&self.paths, host)?;
             fault::process::set_frozen(&self.paths, host, target, false)

@@ -4,7 +4,7 @@
 //! Each change replaces the whole table in one transaction, according to the state.
 
 use crate::paths::Paths;
-use crate::state::{Host, State};
+use crate::state::{LabHost, LabState};
 use crate::{Result, command};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -56,13 +56,13 @@ impl fmt::Display for Cut {
 }
 
 /// Makes the bridge drop exactly the traffic of the cuts in the state.
-pub(crate) fn apply(paths: &Paths, state: &State) -> Result<()> {
+pub(crate) fn apply(paths: &Paths, state: &LabState) -> Result<()> {
     let netns = format!("--net={}", paths.netns_path().display());
     command::run_with_input("nsenter", &[netns.as_str(), "nft", "-f", "-"], &ruleset(state)).map(drop)
 }
 
 /// The nftables script for the cuts of a state.
-fn ruleset(state: &State) -> String {
+fn ruleset(state: &LabState) -> String {
     let (mut forward, mut input, mut output) = (String::new(), String::new(), String::new());
     for cut in &state.cuts {
         let Some(host) = find(state, &cut.host) else { continue };
@@ -116,11 +116,11 @@ const ONLY_IP: &[&str] = &[
 ];
 
 /// The host's ports on the bridge: the direct one, and the one that is used while the host has a delay.
-fn ports(host: &Host) -> String {
+fn ports(host: &LabHost) -> String {
     format!("{{ \"{}\", \"{}\" }}", host.port(), super::delay::outer_tap(host))
 }
 
-fn find<'a>(state: &'a State, name: &str) -> Option<&'a Host> {
+fn find<'a>(state: &'a LabState, name: &str) -> Option<&'a LabHost> {
     state.hosts.iter().find(|h| h.spec.name == name)
 }
 

@@ -4,9 +4,9 @@
 //! The relay connects the two bridges through two tap devices, `i<n>` on the separate one and `o<n>` on the lab's.
 
 use crate::command;
-use crate::error::At;
+use crate::error::IoContext;
 use crate::paths::Paths;
-use crate::state::Host;
+use crate::state::LabHost;
 use crate::{LabError, Result, cgroup};
 use std::ffi::OsString;
 use std::fs;
@@ -14,24 +14,24 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
-pub(crate) fn bridge(host: &Host) -> String {
+pub(crate) fn bridge(host: &LabHost) -> String {
     format!("d{}", host.index)
 }
 
-pub(crate) fn inner_tap(host: &Host) -> String {
+pub(crate) fn inner_tap(host: &LabHost) -> String {
     format!("i{}", host.index)
 }
 
-pub(crate) fn outer_tap(host: &Host) -> String {
+pub(crate) fn outer_tap(host: &LabHost) -> String {
     format!("o{}", host.index)
 }
 
-fn cgroup_of(paths: &Paths, host: &Host) -> Result<PathBuf> {
+fn cgroup_of(paths: &Paths, host: &LabHost) -> Result<PathBuf> {
     Ok(cgroup::labs()?.join(&paths.lab).join(format!("relay-{}", host.index)))
 }
 
 /// Delays every frame of the host by this time, in both directions. `helper` is the command that runs the relay.
-pub(crate) fn set(paths: &Paths, host: &Host, milliseconds: u32, helper: &[OsString]) -> Result<()> {
+pub(crate) fn set(paths: &Paths, host: &LabHost, milliseconds: u32, helper: &[OsString]) -> Result<()> {
     clear(paths, host)?;
     let (bridge, inner, outer) = (bridge(host), inner_tap(host), outer_tap(host));
     let batch = format!(
@@ -74,7 +74,7 @@ pub(crate) fn set(paths: &Paths, host: &Host, milliseconds: u32, helper: &[OsStr
 }
 
 /// Removes the delay, and connects the host to the lab's bridge again.
-pub(crate) fn clear(paths: &Paths, host: &Host) -> Result<()> {
+pub(crate) fn clear(paths: &Paths, host: &LabHost) -> Result<()> {
     attach(paths, host, "br0")?;
     let cg = cgroup_of(paths, host)?;
     cgroup::kill(&cg)?;
@@ -87,12 +87,12 @@ pub(crate) fn clear(paths: &Paths, host: &Host) -> Result<()> {
 }
 
 /// Whether the relay runs.
-pub(crate) fn is_active(paths: &Paths, host: &Host) -> Result<bool> {
+pub(crate) fn is_active(paths: &Paths, host: &LabHost) -> Result<bool> {
     Ok(cgroup::has_processes(&cgroup_of(paths, host)?))
 }
 
 /// Connects the host's veth to this bridge, now and at its next boot.
-fn attach(paths: &Paths, host: &Host, bridge: &str) -> Result<()> {
+fn attach(paths: &Paths, host: &LabHost, bridge: &str) -> Result<()> {
     let file = paths.host_run(&host.id()).join("bridge");
     fs::write(&file, bridge).at("write", &file)?;
     // a host that is off has no veth; its launcher reads the file at the next boot

@@ -2,9 +2,9 @@
 //!
 //! Every host has a separate ext4 disk, so this does not affect this machine or other hosts.
 
-use crate::error::At;
+use crate::error::IoContext;
 use crate::paths::Paths;
-use crate::state::Host;
+use crate::state::LabHost;
 use crate::{LabError, Result, host};
 use rustix::fs::{AtFlags, FallocateFlags, Mode, OFlags, ResolveFlags};
 use rustix::io::Errno;
@@ -22,7 +22,7 @@ pub struct Fill {
 const BALLAST: &str = ".quorate-lab-ballast";
 
 /// Opens a directory of the host. Symbolic links are resolved inside the host's root, so they cannot lead out of it.
-fn directory(paths: &Paths, host: &Host, path: &str) -> Result<OwnedFd> {
+fn directory(paths: &Paths, host: &LabHost, path: &str) -> Result<OwnedFd> {
     let root = format!("/proc/{}/root", host::leader(paths, host)?);
     let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
     let root_fd = rustix::fs::open(&root, flags, Mode::empty()).at("open", &root)?;
@@ -31,7 +31,7 @@ fn directory(paths: &Paths, host: &Host, path: &str) -> Result<OwnedFd> {
 }
 
 /// Takes all free disk space in the file system of `path`. Returns the size of the file in bytes.
-pub(crate) fn fill(paths: &Paths, host: &Host, path: &str) -> Result<u64> {
+pub(crate) fn fill(paths: &Paths, host: &LabHost, path: &str) -> Result<u64> {
     let directory = directory(paths, host, path)?;
     let flags = OFlags::CREATE | OFlags::WRONLY | OFlags::APPEND | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     let file = rustix::fs::openat(&directory, BALLAST, flags, Mode::from_raw_mode(0o600))
@@ -51,7 +51,7 @@ pub(crate) fn fill(paths: &Paths, host: &Host, path: &str) -> Result<u64> {
 }
 
 /// Deletes the file. Succeeds if the file or the directory does not exist.
-pub(crate) fn unfill(paths: &Paths, host: &Host, path: &str) -> Result<()> {
+pub(crate) fn unfill(paths: &Paths, host: &LabHost, path: &str) -> Result<()> {
     let directory = match directory(paths, host, path) {
         Err(LabError::Io { source, .. }) if source.kind() == std::io::ErrorKind::NotFound => return Ok(()),
         other => other?,

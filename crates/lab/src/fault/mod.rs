@@ -12,9 +12,9 @@ mod relay;
 
 pub use cut::{Cut, Direction, Peer};
 pub use fill::Fill;
-pub use process::{Signal, Target};
+pub use process::{FaultTarget, Signal};
 
-use crate::state::State;
+use crate::state::LabState;
 use std::ffi::OsString;
 use std::io;
 
@@ -31,7 +31,7 @@ pub fn helper_main(args: &[OsString]) -> io::Result<()> {
     }
 }
 
-impl State {
+impl LabState {
     /// The active faults of a host, for `status`.
     pub(crate) fn faults_of(&self, name: &str) -> Vec<String> {
         let mut faults: Vec<String> =

@@ -1,14 +1,14 @@
 //! Kills, freezes and thaws a whole host, a systemd unit, or processes by name.
 
 use crate::paths::Paths;
-use crate::state::{Host, State};
+use crate::state::{LabHost, LabState};
 use crate::{LabError, Result, cgroup, host};
 use rustix::process::{Pid, kill_process};
 use std::path::PathBuf;
 
 /// The part of a host that a fault affects.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Target {
+pub enum FaultTarget {
     /// The whole machine.
     Host,
     /// All processes in the cgroup of a systemd unit. `.service` may be omitted.
@@ -53,23 +53,23 @@ impl std::str::FromStr for Signal {
     }
 }
 
-/// Sends a signal and returns the number of processes that received it. With [`Target::Host`], the host is switched off
+/// Sends a signal and returns the number of processes that received it. With [`FaultTarget::LabHost`], the host is switched off
 /// like a power failure, independent of the signal.
 pub(crate) fn kill(
     paths: &Paths,
-    state: &State,
-    host: &Host,
-    target: &Target,
+    state: &LabState,
+    host: &LabHost,
+    target: &FaultTarget,
     signal: Signal,
 ) -> Result<usize> {
     let pids = match target {
-        Target::Host => {
+        FaultTarget::Host => {
             let count = cgroup::processes(&host::cgroup_of(paths, host)?).len();
             host::power_off(paths, state, host)?;
             return Ok(count);
         }
-        Target::Unit(unit) => cgroup::processes(&unit_cgroup(paths, host, unit)?),
-        Target::Process(name) => processes_named(paths, host, name)?,
+        FaultTarget::Unit(unit) => cgroup::processes(&unit_cgroup(paths, host, unit)?),
+        FaultTarget::Process(name) => processes_named(paths, host, name)?,
     };
     if pids.is_empty() {
         return Err(nothing_runs(host, target));
@@ -78,14 +78,14 @@ pub(crate) fn kill(
 }
 
 /// Freezes or thaws. A host and a unit are frozen by the cgroup freezer, processes by SIGSTOP.
-pub(crate) fn set_frozen(paths: &Paths, host: &Host, target: &Target, freeze: bool) -> Result<()> {
+pub(crate) fn set_frozen(paths: &Paths, host: &LabHost, target: &FaultTarget, freeze: bool) -> Result<()> {
     match target {
-        Target::Host => {
+        FaultTarget::Host => {
             host::leader(paths, host)?;
             cgroup::set_frozen(&host::payload(paths, host)?, freeze)
         }
-        Target::Unit(unit) => cgroup::set_frozen(&unit_cgroup(paths, host, unit)?, freeze),
-        Target::Process(name) => {
+        FaultTarget::Unit(unit) => cgroup::set_frozen(&unit_cgroup(paths, host, unit)?, freeze),
+        FaultTarget::Process(name) => {
             let signal = if freeze { rustix::process::Signal::STOP } else { rustix::process::Signal::CONT };
             let pids = processes_named(paths, host, name)?;
             if pids.is_empty() {
@@ -100,7 +100,7 @@ pub(crate) fn set_frozen(paths: &Paths, host: &Host, target: &Target, freeze: bo
 }
 
 /// Thaws everything on the host that was frozen by the freezer or by SIGSTOP.
-pub(crate) fn thaw_all(paths: &Paths, host: &Host) -> Result<()> {
+pub(crate) fn thaw_all(paths: &Paths, host: &LabHost) -> Result<()> {
     let payload = host::payload(paths, host)?;
     for frozen in cgroup::all_frozen(&payload) {
         cgroup::set_frozen(&frozen, false)?;
@@ -120,15 +120,15 @@ fn send(pid: i32, signal: Signal) -> bool {
     Pid::from_raw(pid).is_some_and(|pid| kill_process(pid, signal.0).is_ok())
 }
 
-fn unit_cgroup(paths: &Paths, host: &Host, unit: &str) -> Result<PathBuf> {
+fn unit_cgroup(paths: &Paths, host: &LabHost, unit: &str) -> Result<PathBuf> {
     let name = if unit.contains('.') { unit.to_owned() } else { format!("{unit}.service") };
     host::leader(paths, host)?;
     cgroup::find(&host::payload(paths, host)?, &name)
-        .ok_or_else(|| nothing_runs(host, &Target::Unit(unit.to_owned())))
+        .ok_or_else(|| nothing_runs(host, &FaultTarget::Unit(unit.to_owned())))
 }
 
 /// The PIDs of all processes with this name on the host. The kernel stores only the first 15 characters of a name.
-fn processes_named(paths: &Paths, host: &Host, name: &str) -> Result<Vec<i32>> {
+fn processes_named(paths: &Paths, host: &LabHost, name: &str) -> Result<Vec<i32>> {
     host::leader(paths, host)?;
     let short: String = name.chars().take(15).collect();
     let is_it =
@@ -136,10 +136,10 @@ fn processes_named(paths: &Paths, host: &Host, name: &str) -> Result<Vec<i32>> {
     Ok(cgroup::processes(&host::payload(paths, host)?).into_iter().filter(is_it).collect())
 }
 
-fn nothing_runs(host: &Host, target: &Target) -> LabError {
+fn nothing_runs(host: &LabHost, target: &FaultTarget) -> LabError {
     let what = match target {
-        Target::Host => "anything".to_owned(),
-        Target::Unit(name) | Target::Process(name) => name.clone(),
+        FaultTarget::Host => "anything".to_owned(),
+        FaultTarget::Unit(name) | FaultTarget::Process(name) => name.clone(),
     };
     LabError::NothingRuns { host: host.spec.name.clone(), what }
 }

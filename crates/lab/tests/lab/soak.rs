@@ -2,7 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic, as tests do")]
 #![expect(clippy::print_stderr, reason = "a lab that stays is reported")]
 
-use quorate_lab::fault::{Direction, Peer, Signal, Target};
+use quorate_lab::fault::{Direction, FaultTarget, Peer, Signal};
 use quorate_lab::{HostSpec, Lab, LabError, Power, UpOptions};
 use std::collections::BTreeSet;
 use std::fs;
@@ -21,7 +21,7 @@ impl Guard {
         Self(lab)
     }
 
-    fn up(&self, hosts: &[(&str, &str)]) -> quorate_lab::Summary {
+    fn up(&self, hosts: &[(&str, &str)]) -> quorate_lab::LabSummary {
         let specs: Vec<HostSpec> = hosts.iter().map(|(n, ip)| HostSpec::new(*n, ip.parse().ok())).collect();
         self.0.up(&specs, &UpOptions::default(), &mut |_| {}).unwrap()
     }
@@ -147,7 +147,7 @@ fn lab_runs_and_leaves_nothing_behind() {
     lab.output_of("n3", "echo kept > /root/kept");
     lab.output_of("n3", "ip addr add 10.10.10.2/24 dev eth0");
     assert!(lab.pings("n1", "10.10.10.2"));
-    lab.0.kill("n3", &Target::Host, Signal::KILL).unwrap();
+    lab.0.kill("n3", &FaultTarget::Host, Signal::KILL).unwrap();
     assert_eq!(lab.power("n3"), Power::Off);
     assert!(!lab.pings("n1", "10.10.10.2"), "an address must not outlive its host");
     assert_eq!(lab.up(&hosts).booted, 1);
@@ -269,13 +269,13 @@ fn faults_work_and_can_be_removed() {
     lab.output_of("n1", "systemctl start etcd");
     let healthy = "curl -s -m 1 http://127.0.0.1:2379/health";
     assert!(eventually(|| lab.ssh("n1", healthy).status.success()));
-    lab.0.freeze("n1", &Target::Unit("etcd".into())).unwrap();
+    lab.0.freeze("n1", &FaultTarget::Unit("etcd".into())).unwrap();
     assert!(!lab.ssh("n1", healthy).status.success());
-    lab.0.thaw("n1", &Target::Unit("etcd.service".into())).unwrap();
+    lab.0.thaw("n1", &FaultTarget::Unit("etcd.service".into())).unwrap();
     assert!(lab.ssh("n1", healthy).status.success());
-    lab.0.freeze("n1", &Target::Process("etcd".into())).unwrap();
+    lab.0.freeze("n1", &FaultTarget::Process("etcd".into())).unwrap();
     assert!(!lab.ssh("n1", healthy).status.success());
-    lab.0.freeze("n2", &Target::Host).unwrap();
+    lab.0.freeze("n2", &FaultTarget::Host).unwrap();
     assert_eq!(lab.power("n2"), Power::Frozen);
     assert!(lab.pings("n1", "n2"));
     lab.0.heal(None).unwrap();
@@ -305,7 +305,7 @@ fn faults_work_and_can_be_removed() {
     near(lab.output_of("n1", "sleep 0.5; tail -1 /root/t").parse::<i64>().unwrap() - now(), 86_400);
     lab.0.clock("n1", -1500).unwrap();
     near(ahead("n1"), -2);
-    lab.0.kill("n1", &Target::Host, Signal::KILL).unwrap();
+    lab.0.kill("n1", &FaultTarget::Host, Signal::KILL).unwrap();
     lab.up(&[("n1", "10.10.10.11")]);
     assert!(eventually(|| ahead("n1") < 0));
     lab.0.heal(None).unwrap();
@@ -320,11 +320,11 @@ fn faults_work_and_can_be_removed() {
     // an error.
     lab.output_of("n1", "systemctl start cron");
     let pid = lab.output_of("n1", "systemctl show -P MainPID cron");
-    assert_eq!(lab.0.kill("n1", &Target::Unit("cron".into()), "TERM".parse().unwrap()).unwrap(), 1);
+    assert_eq!(lab.0.kill("n1", &FaultTarget::Unit("cron".into()), "TERM".parse().unwrap()).unwrap(), 1);
     assert!(eventually(|| lab.output_of("n1", "systemctl show -P MainPID cron") != pid));
-    let missing = lab.0.kill("n1", &Target::Process("nosuch".into()), Signal::KILL);
+    let missing = lab.0.kill("n1", &FaultTarget::Process("nosuch".into()), Signal::KILL);
     assert!(matches!(missing, Err(LabError::NothingRuns { .. })));
-    assert!(matches!(lab.0.freeze("n9", &Target::Host), Err(LabError::NoSuchHost { .. })));
+    assert!(matches!(lab.0.freeze("n9", &FaultTarget::Host), Err(LabError::NoSuchHost { .. })));
 
     lab.0.down().unwrap();
     assert_gone("t-fault");

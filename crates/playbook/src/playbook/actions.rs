@@ -5,11 +5,11 @@
 //! host.
 
 use super::short_name;
-use Runs::{Both, Controller, Host, Scheduler};
+use Executor::{Both, Controller, Host, Scheduler};
 
 /// What does the work of a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Runs {
+pub enum Executor {
     /// The loader or the scheduler.
     Scheduler,
     /// The controller.
@@ -22,11 +22,11 @@ pub enum Runs {
 
 /// A row of the table.
 #[derive(Debug)]
-pub struct Action {
+pub struct ActionSpec {
     /// The short name.
     pub name: &'static str,
     /// What does the work.
-    pub runs: Runs,
+    pub runs: Executor,
     /// Whether it accepts free text as arguments.
     free_form: bool,
     /// Whether it reads and changes nothing but its own host, so that no other host has to wait for it.
@@ -40,11 +40,11 @@ pub struct Action {
     evaluates: &'static [&'static str],
 }
 
-const fn action(name: &'static str, runs: Runs) -> Action {
-    Action { name, runs, free_form: false, own_host: false, again: false, once: false, evaluates: &[] }
+const fn action(name: &'static str, runs: Executor) -> ActionSpec {
+    ActionSpec { name, runs, free_form: false, own_host: false, again: false, once: false, evaluates: &[] }
 }
 
-impl Action {
+impl ActionSpec {
     const fn free_form(mut self) -> Self {
         self.free_form = true;
         self
@@ -68,7 +68,7 @@ impl Action {
 }
 
 /// All actions and modules about which the controller has to know something.
-pub const ACTIONS: &[Action] = &[
+pub const ACTIONS: &[ActionSpec] = &[
     action("add_host", Controller).free_form().again().once(),
     action("ansible.posix.patch", Both),
     action("ansible.posix.synchronize", Both),
@@ -132,7 +132,7 @@ pub const ACTIONS: &[Action] = &[
     action("import_playbook", Host).free_form(),
 ];
 
-fn find(module: &str) -> Option<&'static Action> {
+fn find(module: &str) -> Option<&'static ActionSpec> {
     ACTIONS.iter().find(|action| action.name == module)
 }
 

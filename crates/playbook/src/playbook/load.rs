@@ -261,7 +261,7 @@ impl Loader {
         let document = quorate_yaml::parse(&text, file).map_err(|e| yaml_diag(&e))?;
         for warning in &document.warnings {
             let mut diag = Diag::warning("W0101", warning.to_string()).at(warning.span());
-            if let quorate_yaml::Warning::DuplicateKey { key, .. } = warning {
+            if let quorate_yaml::YamlWarning::DuplicateKey { key, .. } = warning {
                 diag.ansible = Some(format!("Found duplicate mapping key '{key}'."));
                 match self.env.duplicate_keys().as_str() {
                     "ignore" => continue,
@@ -279,9 +279,9 @@ impl Loader {
         }
         if vaulted {
             // Masks plays, tasks, and the other files of roles. Variables are masked when they are read as such.
-            crate::secrets::keep_tasks(&document.root.to_value());
+            crate::secrets::register_tasks(&document.root.to_value());
         } else {
-            crate::secrets::keep_written(&document.root);
+            crate::secrets::register_written(&document.root);
         }
         let node = Arc::new(document.root);
         self.files.lock().expect("no panic while reading").insert(path.into(), node.clone());
@@ -566,7 +566,7 @@ impl Loader {
         outer_vars.iter().for_each(|outer| vars.update(outer));
         play.vars = Arc::new(vars);
         let folder = file.parent().unwrap_or(Path::new(""));
-        let beside = self.elsewhere(folder);
+        let beside = self.foreign_playbook_dir(folder);
         let mut vars = vec![play.vars.clone()];
         if !beside.as_os_str().is_empty() {
             vars.push(Arc::new(quorate_value::dict! {"playbook_dir" => beside.display().to_string()}));
@@ -613,7 +613,7 @@ impl Loader {
                     )
                     .at(entry.key.span));
                 }
-                "user" => keywords.set(Kw::RemoteUser, value()),
+                "user" => keywords.set(InheritedKeyword::RemoteUser, value()),
                 "pre_tasks" | "roles" | "tasks" | "post_tasks" | "handlers" => {
                     if let Some(slot) = lists.iter_mut().find(|(name, _)| *name == key) {
                         slot.1 = Some(&entry.value);
@@ -646,14 +646,14 @@ impl Loader {
         Ok(play)
     }
 
-    fn play_roles(&self, node: &Node, around: &LoadContext) -> Loaded<Vec<Entry>> {
+    fn play_roles(&self, node: &Node, around: &LoadContext) -> Loaded<Vec<TaskEntry>> {
         let items = sequence(node, "roles").map_err(|mut diag| {
             diag.ansible = Some("A malformed role declaration was encountered.".to_owned());
             diag
         })?;
         let mut roles = Vec::with_capacity(items.len());
         for item in items {
-            let read = self.role_entry(item, around).map(|role| roles.push(Entry::Role(role)));
+            let read = self.role_entry(item, around).map(|role| roles.push(TaskEntry::Role(role)));
             self.record_error(read)?;
         }
         Ok(roles)
@@ -682,7 +682,7 @@ impl Loader {
                         }
                     }
                     "vars" => params.update(&vars_of(&entry.value)?),
-                    "delegate_facts" => keywords.set(Kw::DelegateFacts, entry.value.to_value()),
+                    "delegate_facts" => keywords.set(InheritedKeyword::DelegateFacts, entry.value.to_value()),
                     other => {
                         if !read_keyword(&mut keywords, other, &entry.value)? {
                             params.insert(other, entry.value.to_value());
@@ -726,8 +726,8 @@ impl Loader {
     }
 
     /// The absolute path of a playbook's folder, or an empty path for the first playbook: the value for
-    /// [`LoadContext::beside`].
-    pub fn elsewhere(&self, folder: &Path) -> PathBuf {
+    /// [`LoadContext::similar_files`].
+    pub fn foreign_playbook_dir(&self, folder: &Path) -> PathBuf {
         let full = crate::whole_folder(folder);
         if full == self.paths.playbook_dir { PathBuf::new() } else { full }
     }
@@ -900,7 +900,7 @@ impl Loader {
             meta.as_ref().and_then(|node| node.get("dependencies")).filter(|node| !node.is_null())
         {
             for item in sequence(dependencies, "dependencies")? {
-                tasks.push(Entry::Role(self.role_entry(item, &inner)?));
+                tasks.push(TaskEntry::Role(self.role_entry(item, &inner)?));
             }
         }
         role_use.dependencies = tasks.len();
@@ -1015,7 +1015,7 @@ impl Loader {
     }
 
     /// Loads a file of tasks, for `include_tasks` and `import_tasks`.
-    pub fn task_file(&self, path: &Path, around: &LoadContext) -> Loaded<Vec<Entry>> {
+    pub fn task_file(&self, path: &Path, around: &LoadContext) -> Loaded<Vec<TaskEntry>> {
         let node = self.yaml(path)?;
         if !node.is_null()
             && let Err(mut diag) = sequence(&node, "tasks")
@@ -1049,7 +1049,7 @@ impl Loader {
     }
 
     /// Loads a list of tasks and blocks.
-    pub fn entries(&self, node: &Node, around: &LoadContext, what: &str) -> Loaded<Vec<Entry>> {
+    pub fn entries(&self, node: &Node, around: &LoadContext, what: &str) -> Loaded<Vec<TaskEntry>> {
         let mut entries = Vec::new();
         for item in sequence(node, what)? {
             if item.is_null() {
@@ -1060,7 +1060,7 @@ impl Loader {
         Ok(entries)
     }
 
-    fn entry_into(&self, node: &Node, around: &LoadContext, out: &mut Vec<Entry>) -> Loaded<()> {
+    fn entry_into(&self, node: &Node, around: &LoadContext, out: &mut Vec<TaskEntry>) -> Loaded<()> {
         let Some(mapping) = node.as_mapping() else {
             return Err(Diag::error("E0130", "a task must be a mapping")
                 .at(node.span)
@@ -1068,7 +1068,7 @@ impl Loader {
                 .help("write `- name: …` with a module below it"));
         };
         if mapping.get("block").is_some() {
-            out.push(Entry::Block(Arc::new(self.block(node, around)?)));
+            out.push(TaskEntry::Block(Arc::new(self.block(node, around)?)));
             return Ok(());
         }
         if let Some(key) = ["rescue", "always"].iter().find_map(|key| mapping.entry(key)) {
@@ -1090,14 +1090,14 @@ impl Loader {
             }
             "import_role" => {
                 let role = self.import_role(&task, around)?;
-                out.push(import_block(&task, vec![Entry::Role(role)]));
+                out.push(import_block(&task, vec![TaskEntry::Role(role)]));
             }
-            _ => out.push(Entry::Task(task)),
+            _ => out.push(TaskEntry::Task(task)),
         }
         Ok(())
     }
 
-    fn import_tasks(&self, task: &Task, around: &LoadContext) -> Loaded<Vec<Entry>> {
+    fn import_tasks(&self, task: &Task, around: &LoadContext) -> Loaded<Vec<TaskEntry>> {
         let args = task.action.args.as_dict().cloned().unwrap_or_default();
         if let Some(looped) = &task.looped {
             return Err(Diag::error(
@@ -1309,7 +1309,7 @@ impl Loader {
         // Created inside the `Arc`: a task is large, and moving it there later would be slow.
         let mut made = Arc::new(Task::plain("", "", Dict::new(), node.span));
         let task = Arc::get_mut(&mut made).expect("nobody else has it yet");
-        let mut candidates: Vec<(&str, &quorate_yaml::Entry)> = Vec::new();
+        let mut candidates: Vec<(&str, &quorate_yaml::MappingEntry)> = Vec::new();
         let (mut extra_args, mut no_lookup) = (None, None);
         for (key, entry) in mapping.iter() {
             let Some(key) = key.as_str() else {
@@ -1457,7 +1457,7 @@ impl Loader {
         }
     }
 
-    fn check_single_loop(&self, task: &Task, entry: &quorate_yaml::Entry) -> Loaded<()> {
+    fn check_single_loop(&self, task: &Task, entry: &quorate_yaml::MappingEntry) -> Loaded<()> {
         match &task.looped {
             None => Ok(()),
             Some(first) => {
@@ -1475,9 +1475,9 @@ impl Loader {
     fn pick_action<'n>(
         &self,
         node: &Node,
-        candidates: Vec<(&'n str, &'n quorate_yaml::Entry)>,
+        candidates: Vec<(&'n str, &'n quorate_yaml::MappingEntry)>,
         collections: &[String],
-    ) -> Loaded<(&'n str, &'n quorate_yaml::Entry)> {
+    ) -> Loaded<(&'n str, &'n quorate_yaml::MappingEntry)> {
         let known = |key: &str| {
             matches!(key, "action" | "local_action") || self.env.resolve_action(key, collections).is_some()
         };
@@ -1531,10 +1531,10 @@ impl Loader {
         .did_you_mean(name, known)
     }
 
-    fn read_action(&self, task: &mut Task, key: &str, entry: &quorate_yaml::Entry) -> Loaded<()> {
+    fn read_action(&self, task: &mut Task, key: &str, entry: &quorate_yaml::MappingEntry) -> Loaded<()> {
         let value = entry.value.to_value();
         if key == "local_action" {
-            task.keywords.set(Kw::DelegateTo, Value::from("localhost"));
+            task.keywords.set(InheritedKeyword::DelegateTo, Value::from("localhost"));
         }
         if key == "action" || key == "local_action" {
             match value {
@@ -1638,7 +1638,7 @@ impl Loader {
                 .as_ansible(format!("Error loading tasks: {message}"), span)
                 .help("quote the whole value, or write the arguments as a mapping")
         })?;
-        crate::secrets::keep_named(&args);
+        crate::secrets::register_named(&args);
         Ok(Value::dict(args))
     }
 }
@@ -1706,9 +1706,9 @@ fn clone_without_tasks(role: &RoleUse) -> RoleUse {
 }
 
 /// The block that replaces a static import: its tasks, with the keywords and variables of the import.
-fn import_block(task: &Task, body: Vec<Entry>) -> Entry {
+fn import_block(task: &Task, body: Vec<TaskEntry>) -> TaskEntry {
     let keywords = task.keywords.clone();
-    Entry::Block(Arc::new(Block {
+    TaskEntry::Block(Arc::new(Block {
         span: task.span,
         name: None,
         keywords,
@@ -1749,13 +1749,15 @@ fn check_role_args(task: &Task, args: &Dict) -> Loaded<()> {
 /// All keys that a task can have, except for its module.
 pub fn task_keys() -> Vec<&'static str> {
     let mut keys = TASK_KEYS.to_vec();
-    keys.extend(Kw::ALL.iter().map(|(_, name)| *name));
+    keys.extend(InheritedKeyword::ALL.iter().map(|(_, name)| *name));
     keys
 }
 
 /// All keys that a play can have: its own, and the keywords that its tasks inherit.
 pub fn play_keys() -> Vec<&'static str> {
-    let inherited = Kw::ALL.iter().filter(|(kw, _)| !matches!(kw, Kw::DelegateTo | Kw::DelegateFacts));
+    let inherited = InheritedKeyword::ALL
+        .iter()
+        .filter(|(kw, _)| !matches!(kw, InheritedKeyword::DelegateTo | InheritedKeyword::DelegateFacts));
     let mut keys = PLAY_KEYS.to_vec();
     keys.extend(inherited.map(|(_, name)| *name));
     keys
@@ -1769,7 +1771,7 @@ fn add_rollback(block: &mut Block, after: &Value, span: Span) {
         let mut task = Task::plain(name, module, args, span);
         // Runs with every selection of tags, since the change is not safe without it.
         task.keywords.tags.push(Str::new("always"));
-        Entry::Task(Arc::new(task))
+        TaskEntry::Task(Arc::new(task))
     };
     let switch = |name: &str, args: Dict| entry(name, "quorate_switch", args);
     let after = after.clone();
@@ -1789,7 +1791,8 @@ fn add_rollback(block: &mut Block, after: &Value, span: Span) {
 }
 
 fn unknown_key(key: &str, of: &str, node: &Node, known: &[&str]) -> Diag {
-    let known: Vec<&str> = known.iter().copied().chain(Kw::ALL.iter().map(|(_, n)| *n)).collect();
+    let known: Vec<&str> =
+        known.iter().copied().chain(InheritedKeyword::ALL.iter().map(|(_, n)| *n)).collect();
     Diag::error("E0107", format!("'{key}' is not a valid attribute for {of}"))
         .at(node.span)
         .did_you_mean(key, known)
@@ -1797,7 +1800,7 @@ fn unknown_key(key: &str, of: &str, node: &Node, known: &[&str]) -> Diag {
 
 /// Reads one of the shared keywords; false if the key is not one.
 fn read_keyword(keywords: &mut Keywords, key: &str, node: &Node) -> Loaded<bool> {
-    if let Some(kw) = Kw::named(key) {
+    if let Some(kw) = InheritedKeyword::named(key) {
         let value = node.to_value();
         if !value.is_null() {
             keywords.set(kw, value);
@@ -1886,7 +1889,8 @@ pub fn is_reserved(name: &str) -> bool {
         "range",
         "undef",
     ];
-    let keyword = TASK_KEYS.contains(&name) || PLAY_KEYS.contains(&name) || Kw::named(name).is_some();
+    let keyword =
+        TASK_KEYS.contains(&name) || PLAY_KEYS.contains(&name) || InheritedKeyword::named(name).is_some();
     // As in Ansible, these two are not reserved.
     (keyword && !matches!(name, "vars" | "gather_subset"))
         || matches!(name, "block" | "rescue" | "always" | "with_")
@@ -2098,7 +2102,7 @@ fn cannot_read(path: &Path, error: &std::io::Error) -> Diag {
 }
 
 /// The files in the folder of `wanted`, with names in the same form as `wanted`, for suggestions.
-pub fn beside(dir: &Path, wanted: &str) -> Vec<String> {
+pub fn similar_files(dir: &Path, wanted: &str) -> Vec<String> {
     let folder = Path::new(wanted).parent().unwrap_or(Path::new(""));
     // With an empty path, reading the working directory would fail.
     let place = Path::new(".").join(dir).join(folder);

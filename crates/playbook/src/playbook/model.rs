@@ -10,7 +10,7 @@ use std::sync::{Arc, LazyLock};
 
 /// Keywords that a child inherits from its parent, unless it sets them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kw {
+pub enum InheritedKeyword {
     /// `become`
     Become,
     /// `become_user`
@@ -53,34 +53,34 @@ pub enum Kw {
     DelegateFacts,
 }
 
-impl Kw {
+impl InheritedKeyword {
     /// All inherited keywords with their names.
-    pub const ALL: [(Kw, &'static str); 20] = [
-        (Kw::Become, "become"),
-        (Kw::BecomeUser, "become_user"),
-        (Kw::BecomeMethod, "become_method"),
-        (Kw::BecomeFlags, "become_flags"),
-        (Kw::BecomeExe, "become_exe"),
-        (Kw::CheckMode, "check_mode"),
-        (Kw::Diff, "diff"),
-        (Kw::Connection, "connection"),
-        (Kw::Port, "port"),
-        (Kw::RemoteUser, "remote_user"),
-        (Kw::NoLog, "no_log"),
-        (Kw::RunOnce, "run_once"),
-        (Kw::IgnoreErrors, "ignore_errors"),
-        (Kw::IgnoreUnreachable, "ignore_unreachable"),
-        (Kw::AnyErrorsFatal, "any_errors_fatal"),
-        (Kw::Throttle, "throttle"),
-        (Kw::Timeout, "timeout"),
-        (Kw::Debugger, "debugger"),
-        (Kw::DelegateTo, "delegate_to"),
-        (Kw::DelegateFacts, "delegate_facts"),
+    pub const ALL: [(InheritedKeyword, &'static str); 20] = [
+        (InheritedKeyword::Become, "become"),
+        (InheritedKeyword::BecomeUser, "become_user"),
+        (InheritedKeyword::BecomeMethod, "become_method"),
+        (InheritedKeyword::BecomeFlags, "become_flags"),
+        (InheritedKeyword::BecomeExe, "become_exe"),
+        (InheritedKeyword::CheckMode, "check_mode"),
+        (InheritedKeyword::Diff, "diff"),
+        (InheritedKeyword::Connection, "connection"),
+        (InheritedKeyword::Port, "port"),
+        (InheritedKeyword::RemoteUser, "remote_user"),
+        (InheritedKeyword::NoLog, "no_log"),
+        (InheritedKeyword::RunOnce, "run_once"),
+        (InheritedKeyword::IgnoreErrors, "ignore_errors"),
+        (InheritedKeyword::IgnoreUnreachable, "ignore_unreachable"),
+        (InheritedKeyword::AnyErrorsFatal, "any_errors_fatal"),
+        (InheritedKeyword::Throttle, "throttle"),
+        (InheritedKeyword::Timeout, "timeout"),
+        (InheritedKeyword::Debugger, "debugger"),
+        (InheritedKeyword::DelegateTo, "delegate_to"),
+        (InheritedKeyword::DelegateFacts, "delegate_facts"),
     ];
 
     /// The keyword with this name.
-    pub fn named(name: &str) -> Option<Kw> {
-        Kw::ALL.iter().find(|(_, n)| *n == name).map(|(kw, _)| *kw)
+    pub fn named(name: &str) -> Option<InheritedKeyword> {
+        InheritedKeyword::ALL.iter().find(|(_, n)| *n == name).map(|(kw, _)| *kw)
     }
 }
 
@@ -88,7 +88,7 @@ impl Kw {
 #[derive(Debug, Clone, Default)]
 pub struct Keywords {
     /// The inherited keywords. Most tasks set one or two of them.
-    simple: Vec<(Kw, Value)>,
+    simple: Vec<(InheritedKeyword, Value)>,
     /// `tags`, as written: strings (with commas) and lists.
     pub tags: Vec<Str>,
     /// `when`, outermost first.
@@ -105,12 +105,12 @@ pub struct Keywords {
 
 impl Keywords {
     /// The value of a keyword, as written.
-    pub fn get(&self, kw: Kw) -> Option<&Value> {
+    pub fn get(&self, kw: InheritedKeyword) -> Option<&Value> {
         self.simple.iter().find(|(keyword, _)| *keyword == kw).map(|(_, value)| value)
     }
 
     /// Sets the value of a keyword.
-    pub fn set(&mut self, kw: Kw, value: Value) {
+    pub fn set(&mut self, kw: InheritedKeyword, value: Value) {
         match self.simple.iter_mut().find(|(keyword, _)| *keyword == kw) {
             Some((_, before)) => *before = value,
             None => self.simple.push((kw, value)),
@@ -138,7 +138,7 @@ impl Keywords {
 
 /// What a task does: a module and its arguments, as written.
 #[derive(Debug, Clone)]
-pub struct Action {
+pub struct TaskAction {
     /// The full name of the module. Until it is resolved, the name as written (`copy`, `ansible.builtin.copy`,
     /// `community.general.ini_file`).
     pub name: Str,
@@ -210,7 +210,7 @@ pub struct Task {
     /// The name, as written.
     pub name: Option<Str>,
     /// The module and its arguments.
-    pub action: Action,
+    pub action: TaskAction,
     /// The keywords of the task, without inherited ones.
     pub keywords: Keywords,
     /// `vars`.
@@ -245,7 +245,7 @@ impl Task {
         Task {
             span,
             name: (!name.is_empty()).then(|| Str::new(name)),
-            action: Action {
+            action: TaskAction {
                 name: Str::new(module).at(span),
                 written: Str::new(module).at(span),
                 args: Value::dict(args),
@@ -279,16 +279,16 @@ pub struct Block {
     /// `vars`.
     pub vars: Arc<Dict>,
     /// `block`.
-    pub body: Vec<Entry>,
+    pub body: Vec<TaskEntry>,
     /// `rescue`.
-    pub rescue: Vec<Entry>,
+    pub rescue: Vec<TaskEntry>,
     /// `always`.
-    pub always: Vec<Entry>,
+    pub always: Vec<TaskEntry>,
 }
 
 /// An entry of a list of tasks.
 #[derive(Debug, Clone)]
-pub enum Entry {
+pub enum TaskEntry {
     /// A task.
     Task(Arc<Task>),
     /// A block. A static import is replaced by a block, too, with the keywords of the import.
@@ -342,11 +342,11 @@ pub struct RoleUse {
     /// The roles that contain this use, outermost first.
     pub parents: Vec<Arc<RoleUse>>,
     /// Dependencies, then the role's own tasks.
-    pub tasks: Vec<Entry>,
+    pub tasks: Vec<TaskEntry>,
     /// The number of entries at the start of `tasks` that are roles on which this one depends.
     pub dependencies: usize,
     /// The role's handlers.
-    pub handlers: Vec<Entry>,
+    pub handlers: Vec<TaskEntry>,
     /// Whether the other tasks of the play can use the role's variables.
     pub public: bool,
     /// The entry point: `main`, or the stem of `tasks_from`.
@@ -422,15 +422,15 @@ pub struct Play {
     /// `validate_argspec`.
     pub validate_argspec: Option<Value>,
     /// `pre_tasks`.
-    pub pre_tasks: Vec<Entry>,
+    pub pre_tasks: Vec<TaskEntry>,
     /// `roles`.
-    pub roles: Vec<Entry>,
+    pub roles: Vec<TaskEntry>,
     /// `tasks`.
-    pub tasks: Vec<Entry>,
+    pub tasks: Vec<TaskEntry>,
     /// `post_tasks`.
-    pub post_tasks: Vec<Entry>,
+    pub post_tasks: Vec<TaskEntry>,
     /// `handlers` of the play. The handlers of its roles are in the roles.
-    pub handlers: Vec<Entry>,
+    pub handlers: Vec<TaskEntry>,
 }
 
 impl Play {

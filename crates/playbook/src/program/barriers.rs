@@ -10,9 +10,9 @@
 //! Not here: reads of other hosts' variables, which always wait for the right values (`vars::TaskView`); several names
 //! for one machine (`run::machines`); `serial` batches and the guard's decisions (`run`).
 
-use super::steps::{Node, Program, Step, StepId};
+use super::steps::{Program, SlotContent, Step, StepId};
 use crate::playbook::actions::reach_is_host;
-use crate::playbook::{Keywords, Kw};
+use crate::playbook::{InheritedKeyword, Keywords};
 use quorate_value::Value;
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -87,23 +87,27 @@ pub fn barriers(program: &Program, rules: &BarrierRules) -> Vec<Option<Barrier>>
     let mut after: Option<Barrier> = None;
     for (at, slot) in program.iter().enumerate() {
         match &slot.node {
-            Node::Step(step) => {
+            SlotContent::Step(step) => {
                 let own = rules.all.or_else(|| barrier_of(step, rules));
                 out[at] = own.or(after);
                 after = own;
             }
-            Node::Flush => {
+            SlotContent::Flush => {
                 out[at] = Some(Barrier::Handlers);
                 after = Some(Barrier::Handlers);
             }
-            Node::Open(_) | Node::Rescue(_) | Node::Always(_) | Node::Close(_) | Node::RoleEnd(_) => {}
+            SlotContent::Open(_)
+            | SlotContent::Rescue(_)
+            | SlotContent::Always(_)
+            | SlotContent::Close(_)
+            | SlotContent::RoleEnd(_) => {}
         }
     }
     out
 }
 
 fn barrier_of(step: &Step, rules: &BarrierRules) -> Option<Barrier> {
-    let set = |kw: Kw| {
+    let set = |kw: InheritedKeyword| {
         step.keywords.get(kw).is_some_and(|value| value.to_bool_loose() != Some(false) && !value.is_null())
     };
     match step.module() {
@@ -113,19 +117,19 @@ fn barrier_of(step: &Step, rules: &BarrierRules) -> Option<Barrier> {
         }
         _ => {}
     }
-    if set(Kw::RunOnce) {
+    if set(InheritedKeyword::RunOnce) {
         return Some(Barrier::RunOnce);
     }
-    if set(Kw::AnyErrorsFatal) || rules.counts_failures {
+    if set(InheritedKeyword::AnyErrorsFatal) || rules.counts_failures {
         return Some(Barrier::ErrorsFatal);
     }
-    if set(Kw::Throttle) {
+    if set(InheritedKeyword::Throttle) {
         return Some(Barrier::Throttled);
     }
     let elsewhere = |kw| step.keywords.get(kw) != rules.play.get(kw);
-    if step.keywords.get(Kw::DelegateTo).is_some()
-        || elsewhere(Kw::Connection)
-        || elsewhere(Kw::Port)
+    if step.keywords.get(InheritedKeyword::DelegateTo).is_some()
+        || elsewhere(InheritedKeyword::Connection)
+        || elsewhere(InheritedKeyword::Port)
         || step.redirects()
     {
         return Some(Barrier::Delegated);

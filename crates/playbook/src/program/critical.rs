@@ -6,12 +6,12 @@
 //! A task on a host waits for the previous task on that host and, after a barrier, for everything that any host did
 //! before the barrier. What it really waited for is the one that ended last.
 
-use super::graph::{PlayGraph, Point, Why};
+use super::graph::{EdgeReason, GraphNode, PlayGraph};
 use std::collections::HashMap;
 
 /// A task on a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Piece {
+pub struct TimedTask {
     /// The play, and the number of barriers before the task. Everything with a lower stage had ended before the task
     /// started.
     pub stage: (usize, u32),
@@ -24,7 +24,7 @@ pub struct Piece {
 }
 
 /// Which pieces determined the total duration, first to last. `pieces` must be in the order of the program.
-pub fn path(pieces: &[Piece]) -> Vec<usize> {
+pub fn path(pieces: &[TimedTask]) -> Vec<usize> {
     let later = |a: Option<usize>, b: Option<usize>| match (a, b) {
         (Some(a), Some(b)) => Some(if pieces[b].to > pieces[a].to { b } else { a }),
         (a, b) => a.or(b),
@@ -68,7 +68,7 @@ pub fn longest(took: &[u64]) -> Vec<usize> {
 
 /// A point of the graph on a host, with its duration there.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Link {
+pub struct PathPoint {
     /// The point.
     pub point: usize,
     /// The host.
@@ -81,14 +81,14 @@ pub struct Link {
 pub fn expected(
     graph: &PlayGraph,
     hosts: &[String],
-    took: &dyn Fn(usize, &Point, &str) -> Option<u64>,
-) -> Vec<Link> {
+    took: &dyn Fn(usize, &GraphNode, &str) -> Option<u64>,
+) -> Vec<PathPoint> {
     let mut now = vec![0u64; hosts.len()];
     let mut pieces = Vec::new();
     let mut points = Vec::new();
     let mut barriers = 0;
     for (id, point) in graph.points() {
-        if graph.before(id).iter().any(|(_, why)| matches!(why, Why::Barrier(_))) {
+        if graph.before(id).iter().any(|(_, why)| matches!(why, EdgeReason::Barrier(_))) {
             barriers += 1;
             let last = now.iter().copied().max().unwrap_or(0);
             now.fill(last);
@@ -97,7 +97,7 @@ pub fn expected(
             let Some(took) = took(id, point, name) else { continue };
             let from = now[host];
             now[host] += took;
-            pieces.push(Piece { stage: (0, barriers), host, from, to: now[host] });
+            pieces.push(TimedTask { stage: (0, barriers), host, from, to: now[host] });
             points.push(id);
         }
     }
@@ -105,7 +105,7 @@ pub fn expected(
         .into_iter()
         .map(|number| {
             let piece = pieces[number];
-            Link { point: points[number], host: hosts[piece.host].clone(), took: piece.to - piece.from }
+            PathPoint { point: points[number], host: hosts[piece.host].clone(), took: piece.to - piece.from }
         })
         .collect()
 }
@@ -114,8 +114,8 @@ pub fn expected(
 mod tests {
     use super::*;
 
-    fn piece(barrier: u32, host: usize, from: u64, to: u64) -> Piece {
-        Piece { stage: (0, barrier), host, from, to }
+    fn piece(barrier: u32, host: usize, from: u64, to: u64) -> TimedTask {
+        TimedTask { stage: (0, barrier), host, from, to }
     }
 
     #[test]

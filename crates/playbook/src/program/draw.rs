@@ -2,14 +2,14 @@
 //!
 //! In: graphs, each with a title. Out: text. The engine does not use it.
 
-use super::critical::{Link, longest};
-use super::graph::{PlayGraph, Point, Why};
+use super::critical::{PathPoint, longest};
+use super::graph::{EdgeReason, GraphNode, PlayGraph};
 use std::collections::{HashMap, HashSet};
 use std::fmt::Write as _;
 
 /// A graph with its title.
 #[derive(Debug)]
-pub struct Picture {
+pub struct Drawing {
     /// The play's name.
     pub title: String,
     /// Its hosts.
@@ -17,10 +17,10 @@ pub struct Picture {
     /// Its graph.
     pub graph: PlayGraph,
     /// The ID of the run with the durations, and the critical path; `None` if the playbook has not run yet.
-    pub critical: Option<(String, Vec<Link>)>,
+    pub critical: Option<(String, Vec<PathPoint>)>,
 }
 
-impl Picture {
+impl Drawing {
     /// The points on the critical path, if it is known.
     fn on_path(&self) -> HashSet<usize> {
         self.critical
@@ -33,11 +33,12 @@ impl Picture {
 }
 
 /// Writes the critical path as text.
-fn critical(out: &mut String, picture: &Picture, numbers: &HashMap<usize, usize>) {
-    let points: HashMap<usize, &Point> = picture.graph.points().collect();
+fn critical(out: &mut String, picture: &Drawing, numbers: &HashMap<usize, usize>) {
+    let points: HashMap<usize, &GraphNode> = picture.graph.points().collect();
     let Some((run, links)) = &picture.critical else {
         // Without durations, all steps count the same, and each host runs all of them.
-        let rescues = |id: usize| picture.graph.before(id).iter().any(|(_, why)| **why == Why::Rescues);
+        let rescues =
+            |id: usize| picture.graph.before(id).iter().any(|(_, why)| **why == EdgeReason::Rescues);
         let steps = points.keys().filter(|id| !rescues(**id)).count();
         let _ = writeln!(
             out,
@@ -68,27 +69,27 @@ fn critical(out: &mut String, picture: &Picture, numbers: &HashMap<usize, usize>
     }
 }
 
-fn label(point: &Point) -> String {
+fn label(point: &GraphNode) -> String {
     match point {
-        Point::Step(step) => step.title(),
-        Point::Handlers => "notified handlers".into(),
+        GraphNode::Step(step) => step.title(),
+        GraphNode::Handlers => "notified handlers".into(),
     }
 }
 
-fn module(point: &Point) -> &str {
+fn module(point: &GraphNode) -> &str {
     match point {
-        Point::Step(step) => step.module(),
-        Point::Handlers => "",
+        GraphNode::Step(step) => step.module(),
+        GraphNode::Handlers => "",
     }
 }
 
-fn is_required(why: &Why) -> bool {
-    matches!(why, Why::Order | Why::Barrier(_) | Why::Rescues)
+fn is_required(why: &EdgeReason) -> bool {
+    matches!(why, EdgeReason::Order | EdgeReason::Barrier(_) | EdgeReason::Rescues)
 }
 
 /// A list from top to bottom: each step, with the reason why all hosts wait before it, and the steps whose results it
 /// reads.
-pub fn text(pictures: &[Picture]) -> String {
+pub fn text(pictures: &[Drawing]) -> String {
     let mut out = String::new();
     for (number, picture) in pictures.iter().enumerate() {
         if number > 0 {
@@ -107,7 +108,7 @@ pub fn text(pictures: &[Picture]) -> String {
         for (id, point) in picture.graph.points() {
             let before = picture.graph.before(id);
             for (_, why) in &before {
-                if let Why::Barrier(barrier) = why {
+                if let EdgeReason::Barrier(barrier) = why {
                     waits += 1;
                     let _ = writeln!(out, "   ══ all hosts wait here: {}", barrier.reason());
                 }
@@ -120,10 +121,14 @@ pub fn text(pictures: &[Picture]) -> String {
             let mut notes: Vec<String> = Vec::new();
             for (from, why) in before.iter().rev() {
                 match why {
-                    Why::Reads(name) => notes.push(format!("reads `{name}` from step {}", numbers[from])),
-                    Why::Notifies(name) => notes.push(format!("`{name}` notified by step {}", numbers[from])),
-                    Why::Rescues => notes.push(why.reason()),
-                    Why::Order | Why::Barrier(_) => {}
+                    EdgeReason::Reads(name) => {
+                        notes.push(format!("reads `{name}` from step {}", numbers[from]))
+                    }
+                    EdgeReason::Notifies(name) => {
+                        notes.push(format!("`{name}` notified by step {}", numbers[from]))
+                    }
+                    EdgeReason::Rescues => notes.push(why.reason()),
+                    EdgeReason::Order | EdgeReason::Barrier(_) => {}
                 }
             }
             if !notes.is_empty() {
@@ -147,24 +152,24 @@ fn quoted(text: &str) -> String {
 }
 
 /// The graph for Graphviz, with a cluster for each play.
-pub fn dot(pictures: &[Picture]) -> String {
+pub fn dot(pictures: &[Drawing]) -> String {
     let mut out =
         String::from("digraph playbook {\n  rankdir=TB;\n  node [shape=box, fontname=\"sans-serif\"];\n");
     for (number, picture) in pictures.iter().enumerate() {
         let path = picture.on_path();
         let _ = writeln!(out, "  subgraph cluster_{number} {{\n    label=\"{}\";", quoted(&picture.title));
         for (id, point) in picture.graph.points() {
-            let shape = if matches!(point, Point::Handlers) { ", style=rounded" } else { "" };
+            let shape = if matches!(point, GraphNode::Handlers) { ", style=rounded" } else { "" };
             let weight = if path.contains(&id) { ", color=red, penwidth=2" } else { "" };
             let _ = writeln!(out, "    p{number}n{id} [label=\"{}\"{shape}{weight}];", quoted(&label(point)));
         }
         out.push_str("  }\n");
         for (from, to, why) in sorted(&picture.graph) {
             let style = match why {
-                Why::Order => "color=gray",
-                Why::Barrier(_) => "color=black, penwidth=2",
-                Why::Rescues => "color=red",
-                Why::Reads(_) | Why::Notifies(_) => "style=dashed, constraint=false",
+                EdgeReason::Order => "color=gray",
+                EdgeReason::Barrier(_) => "color=black, penwidth=2",
+                EdgeReason::Rescues => "color=red",
+                EdgeReason::Reads(_) | EdgeReason::Notifies(_) => "style=dashed, constraint=false",
             };
             let _ = writeln!(
                 out,
@@ -178,7 +183,7 @@ pub fn dot(pictures: &[Picture]) -> String {
 }
 
 /// The graph in Mermaid, which code hosting sites can display.
-pub fn mermaid(pictures: &[Picture]) -> String {
+pub fn mermaid(pictures: &[Drawing]) -> String {
     let escape = |text: &str| {
         text.replace('"', "#quot;")
             .replace('`', "'")
@@ -190,7 +195,7 @@ pub fn mermaid(pictures: &[Picture]) -> String {
     for (number, picture) in pictures.iter().enumerate() {
         let _ = writeln!(out, "  subgraph play{number}[\"{}\"]", escape(&picture.title));
         for (id, point) in picture.graph.points() {
-            let (open, close) = if matches!(point, Point::Handlers) { ("([", "])") } else { ("[", "]") };
+            let (open, close) = if matches!(point, GraphNode::Handlers) { ("([", "])") } else { ("[", "]") };
             let _ = writeln!(out, "    p{number}n{id}{open}\"{}\"{close}", escape(&label(point)));
         }
         out.push_str("  end\n");
@@ -200,9 +205,9 @@ pub fn mermaid(pictures: &[Picture]) -> String {
         }
         for (from, to, why) in sorted(&picture.graph) {
             let arrow = match why {
-                Why::Barrier(_) => "==>",
-                Why::Order | Why::Rescues => "-->",
-                Why::Reads(_) | Why::Notifies(_) => "-.->",
+                EdgeReason::Barrier(_) => "==>",
+                EdgeReason::Order | EdgeReason::Rescues => "-->",
+                EdgeReason::Reads(_) | EdgeReason::Notifies(_) => "-.->",
             };
             let _ = writeln!(out, "  p{number}n{from} {arrow}|\"{}\"| p{number}n{to}", escape(&why.reason()));
         }
@@ -211,11 +216,14 @@ pub fn mermaid(pictures: &[Picture]) -> String {
 }
 
 /// Edges from top to bottom. After a barrier, the edge for the plain order is omitted.
-fn sorted(graph: &PlayGraph) -> Vec<(usize, usize, &Why)> {
+fn sorted(graph: &PlayGraph) -> Vec<(usize, usize, &EdgeReason)> {
     let mut edges: Vec<_> = graph.edges().collect();
-    let behind_barrier: std::collections::HashSet<usize> =
-        edges.iter().filter(|(_, _, why)| matches!(why, Why::Barrier(_))).map(|(_, to, _)| *to).collect();
-    edges.retain(|(_, to, why)| **why != Why::Order || !behind_barrier.contains(to));
+    let behind_barrier: std::collections::HashSet<usize> = edges
+        .iter()
+        .filter(|(_, _, why)| matches!(why, EdgeReason::Barrier(_)))
+        .map(|(_, to, _)| *to)
+        .collect();
+    edges.retain(|(_, to, why)| **why != EdgeReason::Order || !behind_barrier.contains(to));
     edges.sort_by_key(|(from, to, why)| (*to, *from, !is_required(why), why.reason()));
     edges
 }
@@ -225,23 +233,23 @@ mod tests {
     use super::*;
     use crate::playbook::Task;
     use crate::program::Barrier;
-    use crate::program::steps::{Context, Node, Slot, implicit_step};
+    use crate::program::steps::{Slot, SlotContent, StepContext, implicit_step};
     use quorate_value::{Dict, Span, Value};
     use std::sync::Arc;
 
-    fn picture() -> Picture {
+    fn picture() -> Drawing {
         let step = |name: &str, register: Option<&str>, when: &str| {
             let mut task = Task::plain(name, "ansible.builtin.command", Dict::new(), Span::default());
             task.register = register.map(Value::from);
             task.vars = Arc::new(quorate_value::dict! {"x" => when});
             Slot {
-                node: Node::Step(implicit_step(task, &Arc::new(Context::default()), Vec::new())),
+                node: SlotContent::Step(implicit_step(task, &Arc::new(StepContext::default()), Vec::new())),
                 only: None,
             }
         };
         let program = vec![step("Say \"hi\"", Some("said"), ""), step("Go <on>", None, "{{ said.rc }}")];
         let graph = PlayGraph::new(&program, &[None, Some(Barrier::World)]).explain(&[]);
-        Picture { title: "etcd".into(), hosts: vec!["a".into(), "b".into()], graph, critical: None }
+        Drawing { title: "etcd".into(), hosts: vec!["a".into(), "b".into()], graph, critical: None }
     }
 
     #[test]
@@ -266,7 +274,7 @@ mod tests {
     fn the_critical_path_is_drawn() {
         let mut picture = picture();
         // `a` is slow in the first step, `b` in the second, and there is a barrier between them.
-        let took = |id: usize, _: &Point, host: &str| {
+        let took = |id: usize, _: &GraphNode, host: &str| {
             Some(match (id, host) {
                 (0, "a") => 2000,
                 (1, "b") => 3000,

@@ -4,17 +4,17 @@
 //! edge has a reason that is shown to the user. The scheduler finds the barriers with it, and `quorate graph` draws it.
 //!
 //! **Invariant:** every edge leads forward in the program, so the graph has no cycle. Hosts wait for each other before
-//! a step exactly if it has an incoming [`Why::Barrier`] edge.
+//! a step exactly if it has an incoming [`EdgeReason::Barrier`] edge.
 //!
-//! A graph with one node per step and host would have the same information: a [`Why::Order`] edge applies to each host
-//! alone, a [`Why::Barrier`] edge to all hosts together. With one node per step, the size is the same for 3 hosts and
+//! A graph with one node per step and host would have the same information: a [`EdgeReason::Order`] edge applies to each host
+//! alone, a [`EdgeReason::Barrier`] edge to all hosts together. With one node per step, the size is the same for 3 hosts and
 //! for 3,000.
 //!
 //! Not here: scheduling (`run`), drawing (`draw`).
 
 use super::barriers::Barrier;
-use super::steps::{BlockId, Node, Program, Step};
-use crate::playbook::Kw;
+use super::steps::{BlockId, Program, SlotContent, Step};
+use crate::playbook::InheritedKeyword;
 use petgraph::Direction;
 use petgraph::stable_graph::{NodeIndex, StableDiGraph};
 use petgraph::visit::{EdgeRef as _, IntoEdgeReferences as _};
@@ -24,7 +24,7 @@ use std::sync::Arc;
 
 /// What a node of the graph represents.
 #[derive(Debug, Clone)]
-pub enum Point {
+pub enum GraphNode {
     /// A task, for every host that it is for.
     Step(Arc<Step>),
     /// Notified handlers run here.
@@ -33,7 +33,7 @@ pub enum Point {
 
 /// Why one point comes before another.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Why {
+pub enum EdgeReason {
     /// On each host, tasks run in the order they are written.
     Order,
     /// All hosts wait until every host has come this far.
@@ -46,15 +46,15 @@ pub enum Why {
     Rescues,
 }
 
-impl Why {
+impl EdgeReason {
     /// The reason, as shown to the user.
     pub fn reason(&self) -> String {
         match self {
-            Why::Order => "same host, in order".into(),
-            Why::Barrier(barrier) => format!("all hosts: {}", barrier.reason()),
-            Why::Reads(name) => format!("reads `{name}`"),
-            Why::Notifies(name) => format!("notifies `{name}`"),
-            Why::Rescues => "only if the block failed".into(),
+            EdgeReason::Order => "same host, in order".into(),
+            EdgeReason::Barrier(barrier) => format!("all hosts: {}", barrier.reason()),
+            EdgeReason::Reads(name) => format!("reads `{name}`"),
+            EdgeReason::Notifies(name) => format!("notifies `{name}`"),
+            EdgeReason::Rescues => "only if the block failed".into(),
         }
     }
 }
@@ -62,7 +62,7 @@ impl Why {
 /// The graph of one play (or of one batch of it).
 #[derive(Debug, Default)]
 pub struct PlayGraph {
-    dag: StableDiGraph<Point, Why>,
+    dag: StableDiGraph<GraphNode, EdgeReason>,
     /// The node of each position; markers of blocks have no node.
     at: Vec<Option<NodeIndex>>,
     /// The positions that have a barrier, in order, each with the barrier and its number.
@@ -82,35 +82,35 @@ impl PlayGraph {
         let mut rescuing: Option<Option<NodeIndex>> = None;
         for (position, slot) in program.iter().enumerate() {
             let point = match &slot.node {
-                Node::Step(step) => Point::Step(step.clone()),
-                Node::Flush => Point::Handlers,
-                Node::Rescue(block) => {
+                SlotContent::Step(step) => GraphNode::Step(step.clone()),
+                SlotContent::Flush => GraphNode::Handlers,
+                SlotContent::Rescue(block) => {
                     rescued.insert(*block, last);
                     rescuing = Some(last);
                     at.push(None);
                     continue;
                 }
-                Node::Always(block) => {
+                SlotContent::Always(block) => {
                     // The `rescue` section is empty, or has ended. If nothing failed, `always` follows the body.
                     rescuing = None;
                     rescued.remove(block);
                     at.push(None);
                     continue;
                 }
-                Node::Open(_) | Node::Close(_) | Node::RoleEnd(_) => {
+                SlotContent::Open(_) | SlotContent::Close(_) | SlotContent::RoleEnd(_) => {
                     at.push(None);
                     continue;
                 }
             };
             let node = dag.add_node(point);
             if let Some(before) = last {
-                let why = if rescuing.take().is_some() { Why::Rescues } else { Why::Order };
+                let why = if rescuing.take().is_some() { EdgeReason::Rescues } else { EdgeReason::Order };
                 dag.add_edge(before, node, why);
             }
             if let Some(barrier) = barriers.get(position).copied().flatten() {
                 barriers_at.insert(position, (barrier, barriers_at.len() as u32 + 1));
                 if let Some(before) = last {
-                    dag.add_edge(before, node, Why::Barrier(barrier));
+                    dag.add_edge(before, node, EdgeReason::Barrier(barrier));
                 }
             }
             at.push(Some(node));
@@ -142,12 +142,12 @@ impl PlayGraph {
         let mut edges = Vec::new();
         for node in nodes {
             match &self.dag[node] {
-                Point::Handlers => {
+                GraphNode::Handlers => {
                     for (from, name) in notified.drain(..) {
-                        edges.push((from, node, Why::Notifies(name)));
+                        edges.push((from, node, EdgeReason::Notifies(name)));
                     }
                 }
-                Point::Step(step) => {
+                GraphNode::Step(step) => {
                     let mut read = BTreeSet::new();
                     step_words(step, &mut |word| {
                         if set_by.contains_key(word) {
@@ -155,7 +155,7 @@ impl PlayGraph {
                         }
                     });
                     for name in read {
-                        edges.push((set_by[&name], node, Why::Reads(name)));
+                        edges.push((set_by[&name], node, EdgeReason::Reads(name)));
                     }
                     for name in variables_set_by(step) {
                         set_by.insert(name, node);
@@ -188,16 +188,16 @@ impl PlayGraph {
             let notified = self
                 .dag
                 .edges_directed(node, Direction::Incoming)
-                .any(|edge| matches!(edge.weight(), Why::Notifies(_)));
-            if notified || !matches!(self.dag[node], Point::Handlers) {
+                .any(|edge| matches!(edge.weight(), EdgeReason::Notifies(_)));
+            if notified || !matches!(self.dag[node], GraphNode::Handlers) {
                 continue;
             }
             let before: Vec<NodeIndex> = self.dag.neighbors_directed(node, Direction::Incoming).collect();
-            let after: Vec<(NodeIndex, Why)> = self
+            let after: Vec<(NodeIndex, EdgeReason)> = self
                 .dag
                 .edges_directed(node, Direction::Outgoing)
                 .map(|edge| (edge.target(), edge.weight().clone()))
-                .filter(|(_, why)| *why != Why::Barrier(Barrier::Handlers))
+                .filter(|(_, why)| *why != EdgeReason::Barrier(Barrier::Handlers))
                 .collect();
             if let Some(&from) = before.first() {
                 for (to, why) in after {
@@ -210,17 +210,17 @@ impl PlayGraph {
     }
 
     /// The points in the order of the program.
-    pub fn points(&self) -> impl Iterator<Item = (usize, &Point)> {
+    pub fn points(&self) -> impl Iterator<Item = (usize, &GraphNode)> {
         self.at.iter().copied().flatten().map(|node| (node.index(), &self.dag[node]))
     }
 
     /// The edges, each from an earlier to a later point.
-    pub fn edges(&self) -> impl Iterator<Item = (usize, usize, &Why)> {
+    pub fn edges(&self) -> impl Iterator<Item = (usize, usize, &EdgeReason)> {
         self.dag.edge_references().map(|edge| (edge.source().index(), edge.target().index(), edge.weight()))
     }
 
     /// The points before a point, with the reasons, nearest first.
-    pub fn before(&self, point: usize) -> Vec<(usize, &Why)> {
+    pub fn before(&self, point: usize) -> Vec<(usize, &EdgeReason)> {
         let mut reasons: Vec<_> = self
             .dag
             .edges_directed(NodeIndex::new(point), Direction::Incoming)
@@ -265,7 +265,7 @@ fn is_notified_by(handler: &Step, name: &str) -> bool {
 
 /// Calls `found` with every word of a step that may be a variable: in arguments, conditions and loops.
 pub fn step_words(step: &Step, found: &mut dyn FnMut(&str)) {
-    for value in step.templated_values().into_iter().chain(step.keywords.get(Kw::DelegateTo)) {
+    for value in step.templated_values().into_iter().chain(step.keywords.get(InheritedKeyword::DelegateTo)) {
         words(value, found);
     }
     if let Some(name) = step.task.name.as_ref().filter(|name| name.is_template()) {
@@ -294,7 +294,7 @@ pub fn words(value: &Value, found: &mut dyn FnMut(&str)) {
 
 #[cfg(test)]
 mod tests {
-    use super::super::steps::{Context, Slot, implicit_step};
+    use super::super::steps::{Slot, StepContext, implicit_step};
     use super::*;
     use crate::playbook::Task;
     use quorate_value::{Dict, Span, dict};
@@ -302,7 +302,10 @@ mod tests {
     fn step(name: &str, module: &str, args: Dict, change: impl FnOnce(&mut Task)) -> Slot {
         let mut task = Task::plain(name, module, args, Span::default());
         change(&mut task);
-        Slot { node: Node::Step(implicit_step(task, &Arc::new(Context::default()), Vec::new())), only: None }
+        Slot {
+            node: SlotContent::Step(implicit_step(task, &Arc::new(StepContext::default()), Vec::new())),
+            only: None,
+        }
     }
 
     fn edges(graph: &PlayGraph) -> Vec<String> {
@@ -319,7 +322,7 @@ mod tests {
             step("write", "copy", dict! {"content" => "{{ seen.stat.size }}"}, |task| {
                 task.keywords.notify = vec![Value::from("again")];
             }),
-            Slot { node: Node::Flush, only: None },
+            Slot { node: SlotContent::Flush, only: None },
         ];
         let barriers = vec![None, None, Some(Barrier::Handlers)];
         let graph = PlayGraph::new(&program, &barriers).explain(&[]);
@@ -344,16 +347,16 @@ mod tests {
         let block = BlockId(1);
         let mark = |node| Slot { node, only: None };
         let program = vec![
-            mark(Node::Open(block)),
+            mark(SlotContent::Open(block)),
             step("try", "command", Dict::new(), |_| ()),
-            mark(Node::Rescue(block)),
+            mark(SlotContent::Rescue(block)),
             step("repair", "command", Dict::new(), |_| ()),
-            mark(Node::Always(block)),
+            mark(SlotContent::Always(block)),
             step("end", "command", Dict::new(), |_| ()),
-            mark(Node::Close(block)),
+            mark(SlotContent::Close(block)),
         ];
         let graph = PlayGraph::new(&program, &[None; 7]);
         assert_eq!(edges(&graph), ["0→1 only if the block failed", "1→2 same host, in order"]);
-        assert_eq!(graph.before(1), [(0, &Why::Rescues)]);
+        assert_eq!(graph.before(1), [(0, &EdgeReason::Rescues)]);
     }
 }

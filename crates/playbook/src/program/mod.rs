@@ -8,6 +8,6 @@ pub mod steps;
 pub mod tags;
 
 pub use barriers::{Barrier, barriers};
-pub use graph::{PlayGraph, Point, Why};
-pub use steps::{BlockId, Context, Node, Program, Section, Slot, Step, StepId, flatten};
+pub use graph::{EdgeReason, GraphNode, PlayGraph};
+pub use steps::{BlockId, BlockSection, Program, Slot, SlotContent, Step, StepContext, StepId, flatten};
 pub use tags::TagFilter;

@@ -3,13 +3,13 @@
 //! In: entries as loaded, and their context. Out: [`Slot`]s. After a failure, a host only jumps forward (to `rescue`,
 //! to `always`, out of a block). So the positions in the list put everything that happens in a play in order.
 //!
-//! **Invariant:** every [`Node::Open`] is followed by the `Rescue`, `Always` and `Close` of the same block, in this
+//! **Invariant:** every [`SlotContent::Open`] is followed by the `Rescue`, `Always` and `Close` of the same block, in this
 //! order.
 //!
 //! Not here: waiting between hosts (`barriers`), running (`run`).
 
 use super::TagFilter;
-use crate::playbook::{Entry, Keywords, RoleUse, Task, short_name};
+use crate::playbook::{Keywords, RoleUse, Task, TaskEntry, short_name};
 use quorate_value::{Dict, Str, Value};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -41,7 +41,7 @@ fn next_id() -> u32 {
 
 /// A part of a block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Section {
+pub enum BlockSection {
     /// `block`
     Body,
     /// `rescue`
@@ -52,7 +52,7 @@ pub enum Section {
 
 /// What entries inherit from the entries that contain them: keywords and variables.
 #[derive(Debug, Clone, Default)]
-pub struct Context {
+pub struct StepContext {
     /// Keywords of all entries that contain these.
     pub keywords: Arc<Keywords>,
     /// The role whose tasks these are, if any.
@@ -75,7 +75,7 @@ pub struct Step {
     /// Own and inherited keywords.
     pub keywords: Arc<Keywords>,
     /// What it inherits. Dynamic includes start with this context.
-    pub context: Arc<Context>,
+    pub context: Arc<StepContext>,
     /// Own and inherited tags.
     pub tags: Vec<String>,
     /// Whether the engine added it (fact gathering, validation of arguments), not the user.
@@ -84,7 +84,7 @@ pub struct Step {
 
 impl Step {
     /// A copy of the step with a new ID, for hosts that reach it after the others have finished it.
-    pub fn again(&self) -> Arc<Step> {
+    pub fn with_new_id(&self) -> Arc<Step> {
         Arc::new(Step { id: StepId(next_id()), ..self.clone() })
     }
 
@@ -97,7 +97,7 @@ impl Step {
     /// templates.
     pub fn title(&self) -> String {
         if let Some(name) = self.given_name() {
-            return self.titled(name);
+            return self.title_with_role(name);
         }
         let written = self.task.action.written.as_str();
         match self.task.action.args.as_dict().filter(|_| self.module() == "include_role") {
@@ -105,12 +105,12 @@ impl Step {
                 let role = args.get("name").or_else(|| args.get("role")).map(quorate_value::str_of);
                 format!("{written} : {}", role.unwrap_or_default())
             }
-            None => self.titled(written),
+            None => self.title_with_role(written),
         }
     }
 
     /// A name after that of the role. `include_role` belongs to no role.
-    pub fn titled(&self, name: &str) -> String {
+    pub fn title_with_role(&self, name: &str) -> String {
         match &self.context.role {
             Some(role) if self.module() != "include_role" => format!("{} : {name}", role.role.name),
             _ => name.to_owned(),
@@ -118,7 +118,7 @@ impl Step {
     }
 
     /// The title in lists of tasks. If the task has no name, the role is omitted.
-    pub fn listed(&self) -> String {
+    pub fn title_in_lists(&self) -> String {
         if self.given_name().is_some() { self.title() } else { self.task.action.written.as_str().to_owned() }
     }
 
@@ -172,7 +172,7 @@ impl Step {
 
 /// The content of a position.
 #[derive(Debug, Clone)]
-pub enum Node {
+pub enum SlotContent {
     /// A task.
     Step(Arc<Step>),
     /// The start of a block.
@@ -193,7 +193,7 @@ pub enum Node {
 #[derive(Debug, Clone)]
 pub struct Slot {
     /// The content.
-    pub node: Node,
+    pub node: SlotContent,
     /// The hosts that run it (by index in the play's batch); `None` for all. Dynamic includes can apply to some hosts
     /// only.
     pub only: Option<Arc<BTreeSet<usize>>>,
@@ -204,10 +204,10 @@ pub type Program = Vec<Slot>;
 
 /// Converts entries to a program with the tasks that `tags` selects. Handlers are always included.
 pub fn flatten(
-    entries: &[Entry],
-    context: &Context,
+    entries: &[TaskEntry],
+    context: &StepContext,
     tags: &TagFilter,
-    render_tags: &dyn Fn(&[Str], &Context) -> Vec<String>,
+    render_tags: &dyn Fn(&[Str], &StepContext) -> Vec<String>,
 ) -> Program {
     let mut flattener = Flattener { tags, render_tags, out: Vec::new() };
     flattener.entries(entries, context);
@@ -216,22 +216,22 @@ pub fn flatten(
 
 struct Flattener<'a> {
     tags: &'a TagFilter,
-    render_tags: &'a dyn Fn(&[Str], &Context) -> Vec<String>,
+    render_tags: &'a dyn Fn(&[Str], &StepContext) -> Vec<String>,
     out: Program,
 }
 
 impl Flattener<'_> {
-    fn push(&mut self, node: Node) {
+    fn push(&mut self, node: SlotContent) {
         self.out.push(Slot { node, only: None });
     }
 
-    fn entries(&mut self, entries: &[Entry], context: &Context) {
+    fn entries(&mut self, entries: &[TaskEntry], context: &StepContext) {
         // The tasks of a list share their context.
         let shared = Arc::new(context.clone());
         for entry in entries {
             match entry {
-                Entry::Task(task) => self.task(task, &shared),
-                Entry::Block(block) => {
+                TaskEntry::Task(task) => self.task(task, &shared),
+                TaskEntry::Block(block) => {
                     let mut inner = context.clone();
                     inner.keywords = Arc::new(block.keywords.inside(&context.keywords));
                     if !block.vars.is_empty() {
@@ -243,18 +243,18 @@ impl Flattener<'_> {
                     }
                     let id = BlockId(next_id());
                     let before = self.out.len();
-                    self.push(Node::Open(id));
+                    self.push(SlotContent::Open(id));
                     self.entries(&block.body, &inner);
-                    self.push(Node::Rescue(id));
+                    self.push(SlotContent::Rescue(id));
                     self.entries(&block.rescue, &inner);
-                    self.push(Node::Always(id));
+                    self.push(SlotContent::Always(id));
                     self.entries(&block.always, &inner);
-                    self.push(Node::Close(id));
-                    if !self.out[before..].iter().any(|slot| matches!(slot.node, Node::Step(_))) {
+                    self.push(SlotContent::Close(id));
+                    if !self.out[before..].iter().any(|slot| matches!(slot.node, SlotContent::Step(_))) {
                         self.out.truncate(before);
                     }
                 }
-                Entry::Role(role) => {
+                TaskEntry::Role(role) => {
                     let mut inner = context.clone();
                     inner.keywords = Arc::new(role.keywords.inside(&context.keywords));
                     inner.role = Some(role.clone());
@@ -262,11 +262,11 @@ impl Flattener<'_> {
                     let (dependencies, own) = role.tasks.split_at(role.dependencies);
                     self.entries(dependencies, &inner);
                     if let Some(step) = self.validation(role, &inner) {
-                        self.push(Node::Step(step));
+                        self.push(SlotContent::Step(step));
                     }
                     self.entries(own, &inner);
                     if self.out.len() > before {
-                        self.push(Node::RoleEnd(role.clone()));
+                        self.push(SlotContent::RoleEnd(role.clone()));
                     }
                 }
             }
@@ -274,7 +274,7 @@ impl Flattener<'_> {
     }
 
     /// The step that validates the arguments of a role, if the role has a specification.
-    fn validation(&self, role: &Arc<RoleUse>, context: &Context) -> Option<Arc<Step>> {
+    fn validation(&self, role: &Arc<RoleUse>, context: &StepContext) -> Option<Arc<Step>> {
         let spec = role.role.argument_specs.get(&role.entry)?.as_dict().filter(|_| role.validates)?;
         let options = spec.get("options").cloned().unwrap_or_else(|| Value::dict(Dict::new()));
         let mut title = format!("Validating arguments against arg spec '{}'", role.entry);
@@ -305,7 +305,7 @@ impl Flattener<'_> {
         Some(implicit_step(task, &Arc::new(context.clone()), tags))
     }
 
-    fn task(&mut self, task: &Arc<Task>, context: &Arc<Context>) {
+    fn task(&mut self, task: &Arc<Task>, context: &Arc<StepContext>) {
         let keywords = Arc::new(task.keywords.inside(&context.keywords));
         let tags = (self.render_tags)(&keywords.tags, context);
         if !context.handlers && !self.tags.selects(&tags) {
@@ -319,12 +319,12 @@ impl Flattener<'_> {
             tags,
             implicit: false,
         };
-        self.push(Node::Step(Arc::new(step)));
+        self.push(SlotContent::Step(Arc::new(step)));
     }
 }
 
 /// Creates a step that the engine adds itself.
-pub fn implicit_step(task: Task, context: &Arc<Context>, tags: Vec<String>) -> Arc<Step> {
+pub fn implicit_step(task: Task, context: &Arc<StepContext>, tags: Vec<String>) -> Arc<Step> {
     let keywords = Arc::new(task.keywords.inside(&context.keywords));
     Arc::new(Step {
         id: StepId(next_id()),

@@ -125,7 +125,7 @@ fn runs(secret: &str, is_same: impl Fn(char) -> bool) -> impl Iterator<Item = Ra
 }
 
 /// A prepared search for secrets.
-pub(super) struct Search {
+pub(super) struct SecretSearch {
     pub(super) seeds: Vec<Seed>,
     patterns: AhoCorasick,
     /// The same search, three times as fast. Since its preparation takes longer, it is prepared only for much text.
@@ -134,10 +134,10 @@ pub(super) struct Search {
     searched: AtomicUsize,
 }
 
-impl Search {
+impl SecretSearch {
     pub(super) fn new(seeds: Vec<Seed>) -> Self {
         let patterns = prepare(&seeds, None);
-        Search { seeds, patterns, fast: OnceLock::new(), searched: AtomicUsize::new(0) }
+        SecretSearch { seeds, patterns, fast: OnceLock::new(), searched: AtomicUsize::new(0) }
     }
 
     fn patterns(&self, length: usize) -> &AhoCorasick {
@@ -191,8 +191,8 @@ impl Seed {
         if !self.is_possible(bytes, seed.clone()) {
             return None;
         }
-        let mut end = self.rest(bytes, seed.end, &self.secret[self.at.end..], Way::On)?;
-        let mut start = self.rest(bytes, seed.start, &self.secret[..self.at.start], Way::Back)?;
+        let mut end = self.rest(bytes, seed.end, &self.secret[self.at.end..], Direction::On)?;
+        let mut start = self.rest(bytes, seed.start, &self.secret[..self.at.start], Direction::Back)?;
         // An escape is masked as a whole. Otherwise, JSON would be invalid.
         if matches!(bytes[start], b'\\' | b'"' | b'\'') {
             start -= slashes(bytes[..start].iter().rev());
@@ -277,13 +277,13 @@ impl Seed {
     }
 
     /// Compares the rest of the secret with a text, and returns the position in the text where the secret ends.
-    fn rest(&self, text: &[u8], at: usize, secret: &str, way: Way) -> Option<usize> {
+    fn rest(&self, text: &[u8], at: usize, secret: &str, way: Direction) -> Option<usize> {
         match way {
-            Way::On if text[at..].starts_with(secret.as_bytes()) => Some(at + secret.len()),
-            Way::Back if text[..at].ends_with(secret.as_bytes()) => Some(at - secret.len()),
+            Direction::On if text[at..].starts_with(secret.as_bytes()) => Some(at + secret.len()),
+            Direction::Back if text[..at].ends_with(secret.as_bytes()) => Some(at - secret.len()),
             _ if self.secret.len() > MAX_LENGTH => None,
-            Way::On => self.compare(text, at, secret.trim_end().chars(), way),
-            Way::Back => self.compare(text, at, secret.trim_start().chars().rev(), way),
+            Direction::On => self.compare(text, at, secret.trim_end().chars(), way),
+            Direction::Back => self.compare(text, at, secret.trim_start().chars().rev(), way),
         }
     }
 
@@ -292,7 +292,7 @@ impl Seed {
         text: &[u8],
         mut at: usize,
         secret: impl Iterator<Item = char>,
-        way: Way,
+        way: Direction,
     ) -> Option<usize> {
         let mut secret = secret.peekable();
         while let Some(c) = secret.next() {
@@ -357,7 +357,7 @@ impl Decoded {
 
 /// The direction of a comparison, away from the seed.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Way {
+enum Direction {
     On,
     Back,
 }
@@ -366,17 +366,17 @@ enum Way {
 const MAX_NOTATION: usize = 16;
 
 /// The position after (or before) a letter, if the text has it there in any notation.
-fn letter(text: &[u8], at: usize, c: char, way: Way) -> Option<usize> {
+fn letter(text: &[u8], at: usize, c: char, way: Direction) -> Option<usize> {
     let mut plain = [0; 4];
     let plain = c.encode_utf8(&mut plain).as_bytes();
     match way {
         // `&` is also the start of `&amp;`.
-        Way::On => match notation(text, at) {
+        Direction::On => match notation(text, at) {
             Some((found, end)) if found == c => Some(end),
             _ => text[at..].starts_with(plain).then(|| at + plain.len()),
         },
-        Way::Back if text[..at].ends_with(plain) => Some(at - plain.len()),
-        Way::Back => notation_before(text, at).filter(|(found, _)| *found == c).map(|(_, start)| start),
+        Direction::Back if text[..at].ends_with(plain) => Some(at - plain.len()),
+        Direction::Back => notation_before(text, at).filter(|(found, _)| *found == c).map(|(_, start)| start),
     }
 }
 
@@ -386,7 +386,7 @@ fn after_signs(
     text: &[u8],
     mut at: usize,
     inside: bool,
-    way: Way,
+    way: Direction,
     find: impl Fn(usize) -> Option<usize>,
 ) -> Option<usize> {
     /// The most signs between two letters: `'"'"'` in JSON that is inside JSON.
@@ -396,8 +396,8 @@ fn after_signs(
             return Some(found);
         }
         let (sign, next) = match way {
-            Way::On => notation(text, at).or_else(|| Some((char::from(*text.get(at)?), at + 1))),
-            Way::Back => notation_before(text, at)
+            Direction::On => notation(text, at).or_else(|| Some((char::from(*text.get(at)?), at + 1))),
+            Direction::Back => notation_before(text, at)
                 .or_else(|| at.checked_sub(1).map(|before| (char::from(text[before]), before))),
         }?;
         if sign != '\\' && !(inside && is_quoting(sign)) {
@@ -494,13 +494,13 @@ fn escape(c: char) -> Option<u8> {
 
 /// Like [`letter`], for a line end or a tab. A text of several lines is not found as a list, since its lines are
 /// secrets, too, if they are long enough.
-fn line_end(text: &[u8], at: usize, c: char, escape: u8, way: Way) -> Option<usize> {
+fn line_end(text: &[u8], at: usize, c: char, escape: u8, way: Direction) -> Option<usize> {
     let escaped = || match way {
-        Way::On => {
+        Direction::On => {
             let end = at + slashes(text.get(at..)?);
             (end > at && text.get(end) == Some(&escape)).then_some(end + 1)
         }
-        Way::Back => {
+        Direction::Back => {
             let end = at.checked_sub(1).filter(|end| text[*end] == escape)?;
             Some(end - slashes(text[..end].iter().rev())).filter(|start| *start < end)
         }
@@ -511,12 +511,12 @@ fn line_end(text: &[u8], at: usize, c: char, escape: u8, way: Way) -> Option<usi
 /// The position after (or before) the text that a notation has instead of a blank: `+` or `%20` in URLs, a line end and
 /// the indentation (and the sign of a diff) if the text was folded, and the end of one list item and the start of the
 /// next if it was split. `next` is the letter of the secret behind the blank.
-fn gap(text: &[u8], at: usize, next: Option<char>, way: Way) -> Option<usize> {
+fn gap(text: &[u8], at: usize, next: Option<char>, way: Direction) -> Option<usize> {
     const MAX_GAP: usize = 64;
     match way {
-        Way::On => Some(end_of_gap(text, at, next)).filter(|end| *end > at),
+        Direction::On => Some(end_of_gap(text, at, next)).filter(|end| *end > at),
         // The usual case. A letter after a backslash can be a line end.
-        Way::Back
+        Direction::Back
             if at > 2
                 && text[at - 1] == b' '
                 && text[at - 2].is_ascii_alphanumeric()
@@ -524,7 +524,7 @@ fn gap(text: &[u8], at: usize, next: Option<char>, way: Way) -> Option<usize> {
         {
             Some(at - 1)
         }
-        Way::Back => {
+        Direction::Back => {
             (at.saturating_sub(MAX_GAP)..at).find(|start| end_of_gap(&text[..at], *start, next) == at)
         }
     }
@@ -593,7 +593,7 @@ mod tests {
     use quorate_value::Value;
 
     fn found(secret: &str, text: &str) -> Vec<String> {
-        let search = Search::new(seeds(secret, &mut BTreeMap::new()));
+        let search = SecretSearch::new(seeds(secret, &mut BTreeMap::new()));
         search.find(text).into_iter().map(|range| text[range].to_owned()).collect()
     }
 
@@ -748,7 +748,7 @@ mod tests {
             let text = json(&format!("{secret}\n{secret}"));
             for text in [json(&text), text, json_of_ascii(&secret)] {
                 let mut shown = text.clone();
-                let mut found = Search::new(seeds(&secret, &mut BTreeMap::new())).find(&text);
+                let mut found = SecretSearch::new(seeds(&secret, &mut BTreeMap::new())).find(&text);
                 found.sort_by_key(|range| std::cmp::Reverse(range.start));
                 found.into_iter().for_each(|range| shown.replace_range(range, "********"));
                 assert!(serde_json::from_str::<String>(&shown).is_ok(), "{secret:?}: {shown}");

@@ -5,7 +5,7 @@
 //! Names of variables, keywords of tasks, and common words stay readable.
 
 use super::named::{generated, is_mixed, leads_elsewhere};
-use super::{is_distinctive, keep, keep_password, learn, may_be_named};
+use super::{is_distinctive, learn, may_be_named, register, register_password};
 use quorate_value::{Dict, Value};
 use quorate_vault::{VaultError, VaultSecrets};
 use zeroize::Zeroizing;
@@ -21,7 +21,7 @@ const LARGEST: usize = 1 << 20;
 pub fn open(vault: &str, with: &VaultSecrets) -> Result<Zeroizing<Vec<u8>>, VaultError> {
     let plain = quorate_vault::decrypt(vault, with)?;
     let text = quorate_value::raw::decode(&plain);
-    if quorate_value::raw::holds(&text) || text.contains('\0') {
+    if quorate_value::raw::has_invalid_bytes(&text) || text.contains('\0') {
         // A key, such as `munge.key`: a host can print it in Base64.
         learn(std::iter::once(text.as_str()).filter(|text| text.len() >= 8));
     }
@@ -29,7 +29,7 @@ pub fn open(vault: &str, with: &VaultSecrets) -> Result<Zeroizing<Vec<u8>>, Vaul
     // `{% endif %}` is also in other templates.
     let has_secret = |line: &&str| is_distinctive(line) && (!is_template(line) || has_own_text(line));
     learn(text.lines().map(str::trim).filter(has_secret));
-    keep_file_text(text);
+    register_file_text(text);
     Ok(plain)
 }
 
@@ -40,17 +40,17 @@ pub fn open(vault: &str, with: &VaultSecrets) -> Result<Zeroizing<Vec<u8>>, Vaul
 pub fn open_value(vault: &str, with: &VaultSecrets) -> Result<Zeroizing<Vec<u8>>, VaultError> {
     let plain = quorate_vault::decrypt(vault, with)?;
     let text = quorate_value::raw::decode(&plain);
-    keep(&text);
-    if !keep_structured(&text) {
-        keep_settings(&text);
+    register(&text);
+    if !register_structured(&text) {
+        register_settings(&text);
     }
     Ok(plain)
 }
 
 /// Masks the values in the plain text of an encrypted file, if it is JSON, YAML, INI, CSV, a template or a script: a
 /// lookup, a filter or the script itself may show them separately.
-pub fn keep_file_text(text: &str) {
-    if keep_structured(text) || text.len() > LARGEST || text.contains('\0') {
+pub fn register_file_text(text: &str) {
+    if register_structured(text) || text.len() > LARGEST || text.contains('\0') {
         return;
     }
     for line in text.lines() {
@@ -62,20 +62,20 @@ pub fn keep_file_text(text: &str) {
         // A patch contains the line with a sign.
         let patched = line.strip_prefix(['+', '-']).map(str::trim);
         learn(patched.into_iter().filter(|line| is_distinctive(line)));
-        keep_parts(line);
+        register_parts(line);
     }
 }
 
 /// Masks the settings in an encrypted value of several lines, such as the content of an `.env` file. A value that is a
 /// plain word is masked only if its name is that of a secret.
-fn keep_settings(text: &str) {
+fn register_settings(text: &str) {
     if !text.trim().contains('\n') || text.len() > LARGEST {
         return;
     }
     for (name, value) in text.lines().flat_map(settings) {
         let value = value.trim().trim_matches(['"', '\'']);
         if may_be_named(&name) || is_mixed(value) {
-            keep_part(value, may_be_named(&name));
+            register_part(value, may_be_named(&name));
         }
     }
     learn(text.lines().flat_map(generated));
@@ -90,7 +90,7 @@ fn settings(line: &str) -> Vec<(String, String)> {
 }
 
 /// Masks the values of JSON and YAML. Returns whether the text is either.
-fn keep_structured(text: &str) -> bool {
+fn register_structured(text: &str) -> bool {
     let value = quorate_value::from_json_str(text).ok().or_else(|| {
         let document = quorate_yaml::parse(text, quorate_value::FileId::default()).ok()?;
         Some(document.root.to_value())
@@ -98,11 +98,11 @@ fn keep_structured(text: &str) -> bool {
     match value {
         // A script that contains a colon can be valid YAML, too.
         Some(Value::Dict(entries)) if entries.keys().all(|key| !key.json_text().contains(' ')) => {
-            keep_entries(&entries, false, false);
+            register_entries(&entries, false, false);
             true
         }
         Some(value @ Value::List(_)) => {
-            keep_tasks(&value);
+            register_tasks(&value);
             true
         }
         _ => false,
@@ -110,17 +110,17 @@ fn keep_structured(text: &str) -> bool {
 }
 
 /// Masks the parts of a line: `name = value`, `name=value` anywhere in the line, and the fields of a table.
-fn keep_parts(line: &str) {
+fn register_parts(line: &str) {
     let line = line.trim();
     if line.starts_with("-----") {
         return;
     }
-    keep_literals(line, false);
+    register_literals(line, false);
     for (name, value) in settings(line) {
-        keep_part(&value, may_be_named(&name));
+        register_part(&value, may_be_named(&name));
     }
     let fields = [',', ';', '\t'].into_iter().filter(|separator| line.contains(*separator));
-    fields.flat_map(|separator| line.split(separator)).for_each(|field| keep_part(field, false));
+    fields.flat_map(|separator| line.split(separator)).for_each(|field| register_part(field, false));
 }
 
 /// Whether a value is a path: it leads to a secret, but is not one. A URL can contain one.
@@ -128,28 +128,28 @@ fn is_path(value: &str) -> bool {
     leads_elsewhere(value) && !value.contains("://") && !is_template(value)
 }
 
-fn keep_part(value: &str, named: bool) {
+fn register_part(value: &str, named: bool) {
     let value = value.trim().trim_matches(['"', '\'']);
     if is_path(value) || value.starts_with('$') {
         return;
     }
     if named {
-        keep_password(value);
+        register_password(value);
     }
     learn(std::iter::once(value).filter(|value| is_distinctive(value)));
 }
 
 /// Masks the values of an encrypted variables file. A value with the name of a password is masked, however simple it
 /// is.
-pub fn keep_values(value: &Value) {
+pub fn register_values(value: &Value) {
     match value {
         // Names of variables are not secret.
-        Value::Dict(entries) => keep_entries(entries, false, false),
-        other => keep_value(other, false),
+        Value::Dict(entries) => register_entries(entries, false, false),
+        other => register_value(other, false),
     }
 }
 
-fn keep_entries(entries: &Dict, named: bool, keys: bool) {
+fn register_entries(entries: &Dict, named: bool, keys: bool) {
     for (key, item) in entries.iter() {
         let key = key.as_str();
         if keys {
@@ -159,9 +159,9 @@ fn keep_entries(entries: &Dict, named: bool, keys: bool) {
         match item {
             // In an inventory, these contain names of hosts and groups.
             Value::Dict(names) if matches!(key, Some("hosts" | "children")) => {
-                keep_entries(names, named, false)
+                register_entries(names, named, false)
             }
-            item => keep_value(item, named),
+            item => register_value(item, named),
         }
     }
 }
@@ -176,30 +176,30 @@ fn is_secret_key(key: &str) -> bool {
     generated(key).any(|word| word == key) && !is_name()
 }
 
-fn keep_value(value: &Value, named: bool) {
+fn register_value(value: &Value, named: bool) {
     match value {
         Value::Str(text) if text.as_str().contains("{{") && text.is_trusted() => {
-            keep_literals(text.as_str(), named);
+            register_literals(text.as_str(), named);
         }
         Value::Str(text) => {
             if named {
-                keep_password(text.as_str());
+                register_password(text.as_str());
             }
-            keep(text.as_str());
-            keep_settings(text.as_str());
+            register(text.as_str());
+            register_settings(text.as_str());
         }
-        Value::List(items) => items.iter().for_each(|item| keep_value(item, named)),
-        Value::Dict(entries) => keep_entries(entries, named, true),
+        Value::List(items) => items.iter().for_each(|item| register_value(item, named)),
+        Value::Dict(entries) => register_entries(entries, named, true),
         Value::Null | Value::Bool(_) | Value::Vault(_) => {}
         // A password can consist of digits without quotes.
-        number if named => keep_password(&quorate_value::str_of(number)),
-        number => keep(&quorate_value::str_of(number)),
+        number if named => register_password(&quorate_value::str_of(number)),
+        number => register(&quorate_value::str_of(number)),
     }
 }
 
 /// Masks plays or tasks of an encrypted file: their arguments and variables. Names and conditions are in all output, so
 /// only words that look like generated passwords are masked in them.
-pub fn keep_tasks(value: &Value) {
+pub fn register_tasks(value: &Value) {
     /// Keywords that describe a play or a task.
     const READABLE: [&str; 31] = [
         "become_method",
@@ -235,31 +235,31 @@ pub fn keep_tasks(value: &Value) {
         "when",
     ];
     match value {
-        Value::List(items) => items.iter().for_each(keep_tasks),
+        Value::List(items) => items.iter().for_each(register_tasks),
         Value::Dict(entries) => {
             for (key, item) in entries.iter() {
                 match key.as_str() {
-                    Some("vars") => keep_values(item),
-                    Some("name" | "role") if !matches!(item, Value::Dict(_)) => keep_generated(item),
+                    Some("vars") => register_values(item),
+                    Some("name" | "role") if !matches!(item, Value::Dict(_)) => register_generated(item),
                     // Roles can have variables.
-                    Some("roles") => keep_tasks(item),
-                    Some(key) if READABLE.contains(&key) => keep_generated(item),
-                    Some(key) if may_be_named(key) => keep_value(item, true),
-                    _ => keep_tasks(item),
+                    Some("roles") => register_tasks(item),
+                    Some(key) if READABLE.contains(&key) => register_generated(item),
+                    Some(key) if may_be_named(key) => register_value(item, true),
+                    _ => register_tasks(item),
                 }
             }
         }
         Value::Str(text) => {
-            keep_generated(value);
+            register_generated(value);
             if !is_path(text) {
-                keep_value(value, false);
+                register_value(value, false);
             }
         }
-        other => keep_value(other, false),
+        other => register_value(other, false),
     }
 }
 
-fn keep_generated(value: &Value) {
+fn register_generated(value: &Value) {
     value.map_text(&|text| {
         learn(generated(text));
         text.clone()
@@ -267,10 +267,10 @@ fn keep_generated(value: &Value) {
 }
 
 /// Masks the result of an encrypted template, if the template has text besides expressions. Returns whether it has.
-pub fn keep_rendered(template: &str, rendered: &str) -> bool {
+pub fn register_rendered(template: &str, rendered: &str) -> bool {
     let secret = has_own_text(template);
     if secret {
-        keep(rendered);
+        register(rendered);
     }
     secret
 }
@@ -285,15 +285,15 @@ fn is_template(text: &str) -> bool {
 }
 
 /// Masks the text that a template contains.
-fn keep_literals(template: &str, named: bool) {
+fn register_literals(template: &str, named: bool) {
     if !is_template(template) {
         return;
     }
     for literal in literals(template) {
         if named {
-            keep_password(literal);
+            register_password(literal);
         }
-        keep(literal);
+        register(literal);
         learn(generated(literal));
     }
 }
@@ -372,7 +372,7 @@ fn quoted(expression: &str) -> impl Iterator<Item = &str> {
 
 /// Masks the values of an encrypted variables file, and returns them marked as secret.
 pub fn values(plain: &Value) -> Value {
-    keep_values(plain);
+    register_values(plain);
     plain.map_text(&|text| text.clone().secret())
 }
 
@@ -400,10 +400,10 @@ mod tests {
         for key in ["dbPassword2", "postgres_exporter_password", "kubernetesVersion2024", "joe"] {
             assert!(!is_secret_key(key), "{key}");
         }
-        keep_file_text(
+        register_file_text(
             "all: {children: {Etcd-Group-1: {hosts: {Etcd-Host-01: {some_var2: value-of-it}}}}}\n",
         );
-        keep_file_text(
+        register_file_text(
             "[group]\nEtcd-Host-02 ansible_user=joe other=value-of-2 ansible_python_interpreter=/usr/bin/python3\n",
         );
         let text = "Etcd-Group-1 Etcd-Host-01 some_var2 Etcd-Host-02 /usr/bin/python3";
@@ -427,7 +427,7 @@ mod tests {
             ("a: {b_password: simple}\n", "simple"),
             ("url = {{ host }}:Template-part-11\n", "Template-part-11"),
         ] {
-            keep_file_text(text);
+            register_file_text(text);
             assert_eq!(scrub(&format!("({shown})")), "(********)", "{text}");
         }
         for text in ["a task to read", "b_password", "ansible_user=joe", "echo"] {

@@ -3,12 +3,12 @@
 //! In: the bytes of the file. Out: its entries with their lines, or the line that is invalid, and why. Line ends of all
 //! systems are supported, and a byte order mark is ignored.
 
-use quorate_value::encoding::narrow;
+use quorate_value::encoding::to_utf8;
 use std::collections::{BTreeMap, HashMap};
 
 /// The value of a key in a section.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Entry {
+pub(super) struct IniEntry {
     pub(super) value: String,
     pub(super) line: usize,
 }
@@ -16,7 +16,7 @@ pub(super) struct Entry {
 /// The entries by section and key. Keys are in lower case.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Ini {
-    entries: HashMap<(String, String), Entry>,
+    entries: HashMap<(String, String), IniEntry>,
     sections: BTreeMap<String, usize>,
 }
 
@@ -33,7 +33,7 @@ pub struct IniError {
 const DEFAULT_SECTION: &str = "DEFAULT";
 
 impl Ini {
-    pub(super) fn get(&self, section: &str, key: &str) -> Option<&Entry> {
+    pub(super) fn get(&self, section: &str, key: &str) -> Option<&IniEntry> {
         let here = |section: &str| self.entries.get(&(section.to_owned(), key.to_owned()));
         here(section).or_else(|| here(DEFAULT_SECTION).filter(|_| self.sections.contains_key(section)))
     }
@@ -44,7 +44,7 @@ impl Ini {
     }
 
     pub(super) fn parse(bytes: &[u8]) -> Result<Ini, IniError> {
-        let bytes = narrow(bytes).map_err(|error| IniError { line: 1, text: error.to_string() })?;
+        let bytes = to_utf8(bytes).map_err(|error| IniError { line: 1, text: error.to_string() })?;
         let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes);
         let mut ini = Ini::default();
         let mut section: Option<String> = None;
@@ -99,7 +99,7 @@ impl Ini {
                 return Err(wrong(format!("`{trimmed}` is neither a section nor `key = value`")));
             };
             let key = (section.clone(), key.trim().to_lowercase());
-            let entry = Entry { value: value.trim().to_owned(), line: number };
+            let entry = IniEntry { value: value.trim().to_owned(), line: number };
             if let Some(before) = ini.entries.insert(key.clone(), entry) {
                 return Err(wrong(format!(
                     "`{}` is already set on line {}: remove one of them",

@@ -4,7 +4,7 @@
 
 /// The type of a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Shape {
+pub enum SettingType {
     /// Text.
     Text,
     /// A whole number.
@@ -23,7 +23,7 @@ pub enum Shape {
 
 /// One setting.
 #[derive(Debug, Clone, Copy)]
-pub struct Key {
+pub struct SettingKey {
     /// The name in `ansible-config`.
     pub name: &'static str,
     /// Section and key in `ansible.cfg`.
@@ -31,7 +31,7 @@ pub struct Key {
     /// Environment variables; the first one that is set is used.
     pub env: &'static [&'static str],
     /// The type of the value.
-    pub shape: Shape,
+    pub shape: SettingType,
     /// The only valid texts; if empty, all texts are valid.
     pub choices: &'static [&'static str],
     /// The default, in the same form as in the file.
@@ -40,11 +40,11 @@ pub struct Key {
 
 macro_rules! keys {
     ($($name:literal [$(($section:literal, $key:literal)),*] [$($env:literal),*] $shape:ident $({$($choice:literal)|*})? $default:literal;)*) => {
-        &[$(Key {
+        &[$(SettingKey {
             name: $name,
             ini: &[$(($section, $key)),*],
             env: &[$($env),*],
-            shape: Shape::$shape,
+            shape: SettingType::$shape,
             choices: &[$($($choice),*)?],
             default: $default,
         }),*]
@@ -53,7 +53,7 @@ macro_rules! keys {
 
 /// All settings that Quorate supports.
 #[rustfmt::skip] // a table
-pub const KEYS: &[Key] = keys! {
+pub const KEYS: &[SettingKey] = keys! {
     "DEFAULT_HOST_LIST"          [("defaults", "inventory")] ["ANSIBLE_INVENTORY"] PathList "/etc/ansible/hosts";
     "DEFAULT_ROLES_PATH"         [("defaults", "roles_path")] ["ANSIBLE_ROLES_PATH"] PathSpec "~/.ansible/roles:/usr/share/ansible/roles:/etc/ansible/roles";
     "COLLECTIONS_PATHS"          [("defaults", "collections_path"), ("defaults", "collections_paths")] ["ANSIBLE_COLLECTIONS_PATH", "ANSIBLE_COLLECTIONS_PATHS"] PathSpec "~/.ansible/collections:/usr/share/ansible/collections";

@@ -13,7 +13,7 @@ const AUTOJUNK_LINES: usize = 200;
 
 /// A range of lines in the old text, and the range in the new text that replaces it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Change {
+pub(super) struct Hunk {
     /// Whether the lines are the same in both ranges.
     pub same: bool,
     /// Range in the old text, counted from 0.
@@ -23,7 +23,7 @@ pub(super) struct Change {
 }
 
 /// Groups the changes into hunks, each with up to `context` unchanged lines around it.
-pub(super) fn hunks(old: &[&str], new: &[&str], context: usize) -> Vec<Vec<Change>> {
+pub(super) fn hunks(old: &[&str], new: &[&str], context: usize) -> Vec<Vec<Hunk>> {
     let mut changes = changes(old, new);
     if let Some(first) = changes.first_mut().filter(|change| change.same) {
         first.old.start = first.old.start.max(first.old.end.saturating_sub(context));
@@ -36,7 +36,7 @@ pub(super) fn hunks(old: &[&str], new: &[&str], context: usize) -> Vec<Vec<Chang
     let mut hunks = vec![Vec::new()];
     for mut change in changes {
         if change.same && change.old.len() > 2 * context {
-            let before = Change {
+            let before = Hunk {
                 same: true,
                 old: change.old.start..change.old.start + context,
                 new: change.new.start..change.new.start + context,
@@ -52,15 +52,15 @@ pub(super) fn hunks(old: &[&str], new: &[&str], context: usize) -> Vec<Vec<Chang
     hunks
 }
 
-fn changes(old: &[&str], new: &[&str]) -> Vec<Change> {
+fn changes(old: &[&str], new: &[&str]) -> Vec<Hunk> {
     let (mut changes, mut at_old, mut at_new) = (Vec::new(), 0, 0);
     for (from_old, from_new, length) in matching_blocks(old, new) {
         if at_old < from_old || at_new < from_new {
-            changes.push(Change { same: false, old: at_old..from_old, new: at_new..from_new });
+            changes.push(Hunk { same: false, old: at_old..from_old, new: at_new..from_new });
         }
         (at_old, at_new) = (from_old + length, from_new + length);
         if length > 0 {
-            changes.push(Change { same: true, old: from_old..at_old, new: from_new..at_new });
+            changes.push(Hunk { same: true, old: from_old..at_old, new: from_new..at_new });
         }
     }
     changes

@@ -1,6 +1,6 @@
 //! Sections of the HTML report that compare the run with an earlier one, and show where variables were defined.
 
-use super::super::record::{Earlier, Origin};
+use super::super::record::{EarlierRun, Origin};
 use super::{RunRecord, escape, join_hosts, seconds, utc};
 use std::fmt::Write as _;
 
@@ -19,7 +19,7 @@ fn compare_duration(then: u64, now: u64) -> String {
 }
 
 pub(super) fn earlier(out: &mut String, run: &RunRecord) {
-    let Some(Earlier { id, at, took, command, lines }) = &run.earlier else { return };
+    let Some(EarlierRun { id, at, took, command, lines }) = &run.earlier else { return };
     let _ = writeln!(
         out,
         "<section class=\"earlier\"><h2>Compared with the previous run</h2><p>Run {} of {} (<code>{}</code>) took {}; this one {}.</p>",

@@ -4,7 +4,7 @@
 //!
 //! **Invariant:** only observations are drawn. Between two of them, a row shows the earlier one.
 
-use super::super::record::{Cell, MemberState, RunRecord, Sighting, TaskRecord};
+use super::super::record::{ClusterSample, HostResult, MemberState, RunRecord, TaskRecord};
 use super::{cells, chart_height, chart_row, chart_times, chart_x, escape, seconds};
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -22,8 +22,8 @@ fn state_name(state: MemberState) -> &'static str {
 }
 
 /// The observed states of a cluster, without those that equal the previous one.
-fn distinct_sightings<'a>(run: &'a RunRecord, cluster: &str) -> Vec<&'a Sighting> {
-    let mut out: Vec<&Sighting> = Vec::new();
+fn distinct_sightings<'a>(run: &'a RunRecord, cluster: &str) -> Vec<&'a ClusterSample> {
+    let mut out: Vec<&ClusterSample> = Vec::new();
     for seen in run.sightings.iter().filter(|seen| seen.cluster == cluster) {
         if out.last().is_none_or(|last| !last.same_as(seen)) {
             out.push(seen);
@@ -34,7 +34,7 @@ fn distinct_sightings<'a>(run: &'a RunRecord, cluster: &str) -> Vec<&'a Sighting
 
 /// The task that was running at this time, with its host. If there were several, the one that began last.
 fn running_task(run: &RunRecord, at: u64) -> String {
-    let mut found: Option<(&TaskRecord, &Arc<str>, &Cell)> = None;
+    let mut found: Option<(&TaskRecord, &Arc<str>, &HostResult)> = None;
     for (task, host, cell) in cells(run) {
         let there = cell.from <= at && at <= cell.to;
         if there && found.is_none_or(|(_, _, before)| before.from <= cell.from) {
@@ -45,7 +45,7 @@ fn running_task(run: &RunRecord, at: u64) -> String {
 }
 
 /// How many more voters the cluster can lose, or that it has no quorum.
-fn quorum_margin(seen: &Sighting) -> String {
+fn quorum_margin(seen: &ClusterSample) -> String {
     if seen.members.is_empty() {
         return "NO QUORUM: no member answered".into();
     }
@@ -59,7 +59,7 @@ fn quorum_margin(seen: &Sighting) -> String {
 }
 
 /// A sentence about the time at which the fewest voters were healthy.
-fn describe_lowest_point(states: &[&Sighting]) -> String {
+fn describe_lowest_point(states: &[&ClusterSample]) -> String {
     // members that start one after another have not failed
     let running = || states.iter().filter(|seen| !seen.starting);
     let Some(low) = running().min_by_key(|seen| seen.healthy as i64 - seen.need as i64) else {
@@ -113,7 +113,7 @@ pub(super) fn section(out: &mut String, run: &RunRecord) {
     );
 }
 
-fn chart(out: &mut String, run: &RunRecord, cluster: &str, states: &[&Sighting]) {
+fn chart(out: &mut String, run: &RunRecord, cluster: &str, states: &[&ClusterSample]) {
     let mut members: Vec<&str> = Vec::new();
     for (member, _) in states.iter().flat_map(|seen| &seen.members) {
         if !members.contains(&member.as_str()) {
@@ -154,7 +154,7 @@ fn chart(out: &mut String, run: &RunRecord, cluster: &str, states: &[&Sighting])
     out.push_str("</svg></div>\n");
 }
 
-fn table(out: &mut String, run: &RunRecord, cluster: &str, states: &[&Sighting]) {
+fn table(out: &mut String, run: &RunRecord, cluster: &str, states: &[&ClusterSample]) {
     let _ = writeln!(
         out,
         "<div class=\"scroll\" tabindex=\"0\" role=\"region\" aria-label=\"States of {} over time\"><table><thead><tr><th scope=\"col\">At</th><th scope=\"col\">Members</th><th scope=\"col\">Quorum</th><th scope=\"col\">During</th></tr></thead><tbody>",

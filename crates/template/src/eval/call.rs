@@ -1,23 +1,23 @@
 //! Calls: functions, methods, macros, filters, tests.
 
-use super::{Env, Frame, Out, Vm};
+use super::{Env, Frame, RenderOutput, Vm};
 use crate::ast::*;
-use crate::error::{Error, Kind, Result};
+use crate::error::{Error, Result, TemplateErrorKind};
 use crate::filters::Filter;
-use crate::rt::{Loop, MacroObject, Native, V};
-use crate::tests::Test;
+use crate::jinja_tests::Test;
+use crate::rt::{LoopState, MacroObject, NativeObject, V};
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
 
 /// The arguments of a call. For filters and tests, the first positional argument is the input.
 #[derive(Default)]
-pub(crate) struct Args {
+pub(crate) struct ArgValues {
     pub(crate) pos: Vec<V>,
     pub(crate) named: Vec<(Arc<str>, V)>,
 }
 
-impl Args {
+impl ArgValues {
     fn values(&self) -> impl Iterator<Item = &V> {
         self.pos.iter().chain(self.named.iter().map(|(_, value)| value))
     }
@@ -114,9 +114,9 @@ const PARSING_FILTERS: [&str; 6] =
 impl Vm<'_> {
     /// Reports what a filter or a method makes from each secret in a text, so that it is masked in the output of hosts,
     /// which has no marks.
-    fn altered(&self, text: &str, args: &Args, run: impl Fn(V, Args) -> Result<V>) {
+    fn altered(&self, text: &str, args: &ArgValues, run: impl Fn(V, ArgValues) -> Result<V>) {
         for secret in self.ctx.world.secrets_in(text) {
-            let again = Args { pos: args.pos.clone(), named: args.named.clone() };
+            let again = ArgValues { pos: args.pos.clone(), named: args.named.clone() };
             if let Ok(V::Str(form)) = run(V::str(&secret), again)
                 && form.as_str() != secret
             {
@@ -125,8 +125,8 @@ impl Vm<'_> {
         }
     }
 
-    pub(super) fn args(&self, args: &CallArgs, frame: &Rc<Frame>, env: &Rc<Env>) -> Result<Args> {
-        let mut out = Args {
+    pub(super) fn args(&self, args: &CallArgs, frame: &Rc<Frame>, env: &Rc<Env>) -> Result<ArgValues> {
+        let mut out = ArgValues {
             pos: Vec::with_capacity(args.positional.len() + 1),
             named: Vec::with_capacity(args.named.len()),
         };
@@ -182,7 +182,7 @@ impl Vm<'_> {
         Ok(Self::with_position(value, || frame.place(loc)))
     }
 
-    fn call_method(&self, object: &V, name: &str, args: Args) -> Result<V> {
+    fn call_method(&self, object: &V, name: &str, args: ArgValues) -> Result<V> {
         if let Some(undefined) = args.undefined() {
             return Ok(undefined.clone());
         }
@@ -199,14 +199,14 @@ impl Vm<'_> {
     /// Turns an error in a call into an undefined value, which raises it when it is used. Endless recursion is an error
     /// at once.
     fn defer(&self, error: Error) -> Result<V> {
-        if *error.kind() == Kind::Recursion {
+        if *error.kind() == TemplateErrorKind::Recursion {
             return Err(error);
         }
         Ok(V::Undefined(Rc::new(if self.has_read_secret() { error.secret() } else { error })))
     }
 
     /// Adds a position to the error of an undefined value, if the error has none.
-    pub(super) fn with_position(value: V, place: impl FnOnce() -> crate::error::Place) -> V {
+    pub(super) fn with_position(value: V, place: impl FnOnce() -> crate::error::TemplatePosition) -> V {
         match value {
             V::Undefined(error) if error.place().is_none() => {
                 V::Undefined(Rc::new((*error).clone().at(place)))
@@ -216,7 +216,7 @@ impl Vm<'_> {
     }
 
     /// Calls a value, such as a function or a macro.
-    pub(crate) fn call(&self, function: &V, args: Args, frame: &Rc<Frame>, env: &Rc<Env>) -> Result<V> {
+    pub(crate) fn call(&self, function: &V, args: ArgValues, frame: &Rc<Frame>, env: &Rc<Env>) -> Result<V> {
         let native = match function {
             V::Undefined(_) => return Ok(function.clone()),
             V::Native(native) => native,
@@ -225,8 +225,8 @@ impl Vm<'_> {
             }
         };
         match &**native {
-            Native::Macro(object) => self.call_macro(object, args).or_else(|error| self.defer(error)),
-            Native::Global(global) => {
+            NativeObject::Macro(object) => self.call_macro(object, args).or_else(|error| self.defer(error)),
+            NativeObject::Global(global) => {
                 if !global.accepts_undefined
                     && let Some(undefined) = args.undefined()
                 {
@@ -234,27 +234,27 @@ impl Vm<'_> {
                 }
                 (global.run)(self, args, frame, env).or_else(|error| self.defer(error))
             }
-            Native::Method(method) => self.call_method(&method.object, &method.name, args),
-            Native::Loop(state) => self.call_loop(state, args),
-            Native::Joiner(joiner) => {
+            NativeObject::Method(method) => self.call_method(&method.object, &method.name, args),
+            NativeObject::Loop(state) => self.call_loop(state, args),
+            NativeObject::Joiner(joiner) => {
                 Ok(if joiner.used.replace(true) { joiner.separator.clone() } else { V::str("") })
             }
-            Native::Super(name, level, holder) => {
-                let mut out = Out::default();
+            NativeObject::Super(name, level, holder) => {
+                let mut out = RenderOutput::default();
                 self.run_block(name, *level, holder, None, &mut out)?;
                 Ok(out.finish())
             }
-            Native::Block(name, holder) => {
-                let mut out = Out::default();
+            NativeObject::Block(name, holder) => {
+                let mut out = RenderOutput::default();
                 self.run_block(name, 0, holder, None, &mut out)?;
                 Ok(out.finish())
             }
-            Native::Nothing(_) => Err(native.nothing()),
+            NativeObject::Nothing(_) => Err(native.nothing()),
             other => Err(Error::runtime(format!("'{}' object is not callable", other.type_name()))),
         }
     }
 
-    fn call_loop(&self, state: &Loop, args: Args) -> Result<V> {
+    fn call_loop(&self, state: &LoopState, args: ArgValues) -> Result<V> {
         let Some((definition, frame, env)) = &state.recurse else {
             return Err(Error::runtime(
                 "The loop must have the 'recursive' marker to be called recursively.",
@@ -263,18 +263,18 @@ impl Vm<'_> {
         self.check_stack()?;
         let [items] = args.bind("loop", ["iterable"], 1)?;
         let items = self.iterate(&items.unwrap_or(V::Null))?;
-        let mut out = Out::default();
+        let mut out = RenderOutput::default();
         self.run_loop(definition, items, frame, env, state.depth + 1, &mut out)?;
         Ok(out.finish())
     }
 
     /// Calls a macro, with its parameters, defaults, `varargs`, `kwargs` and `caller`.
-    pub(crate) fn call_macro(&self, object: &MacroObject, args: Args) -> Result<V> {
+    pub(crate) fn call_macro(&self, object: &MacroObject, args: ArgValues) -> Result<V> {
         self.check_stack()?;
         let definition = &object.definition;
         let env = Env::inside(&object.env);
         let count = definition.params.len();
-        let Args { mut pos, mut named } = args;
+        let ArgValues { mut pos, mut named } = args;
         let extra = if pos.len() > count { pos.split_off(count) } else { Vec::new() };
         let caller = if definition.params.iter().any(|param| &**param == "caller") {
             None
@@ -319,14 +319,14 @@ impl Vm<'_> {
                 "macro '{name}' was invoked with two values for the special caller argument. This is most likely a bug."
             )));
         }
-        let mut out = Out::default();
+        let mut out = RenderOutput::default();
         self.exec(&definition.body, &object.frame, &env, &mut out)?;
         Ok(out.finish())
     }
 
     /// Runs a filter. Unless the filter accepts undefined arguments, its result is undefined if an argument is, or an
     /// element that it reads.
-    pub(crate) fn run_filter(&self, filter: &'static Filter, args: Args) -> Result<V> {
+    pub(crate) fn run_filter(&self, filter: &'static Filter, args: ArgValues) -> Result<V> {
         if !filter.accepts_undefined
             && let Some(undefined) = args.undefined()
         {
@@ -376,15 +376,16 @@ impl Vm<'_> {
                 }
                 Ok(value)
             }
-            Err(error) if *error.kind() == Kind::Runtime && error.place().is_none() => {
-                self.defer(error.with_kind(Kind::Filter(full_name(filter.name, filter.run.is_some()))))
-            }
+            Err(error) if *error.kind() == TemplateErrorKind::Runtime && error.place().is_none() => self
+                .defer(
+                    error.with_kind(TemplateErrorKind::Filter(full_name(filter.name, filter.run.is_some()))),
+                ),
             Err(error) => self.defer(error),
         }
     }
 
     /// Runs a test.
-    pub(crate) fn run_test(&self, test: &'static Test, args: Args) -> Result<V> {
+    pub(crate) fn run_test(&self, test: &'static Test, args: ArgValues) -> Result<V> {
         if !test.accepts_undefined
             && let Some(undefined) = args.undefined()
         {
@@ -397,8 +398,8 @@ impl Vm<'_> {
         match found {
             Ok(found) => Ok(V::Bool(found)),
             Err(error) if error.is_undefined() => Ok(V::Undefined(Rc::new(error))),
-            Err(error) if *error.kind() == Kind::Runtime && error.place().is_none() => {
-                Err(error.with_kind(Kind::Test(full_name(test.name, test.run.is_some()))))
+            Err(error) if *error.kind() == TemplateErrorKind::Runtime && error.place().is_none() => {
+                Err(error.with_kind(TemplateErrorKind::Test(full_name(test.name, test.run.is_some()))))
             }
             Err(error) => Err(error),
         }
@@ -409,8 +410,8 @@ impl Vm<'_> {
         items: Vec<V>,
         depth: usize,
         recurse: Option<(Arc<For>, Rc<Frame>, Rc<Env>)>,
-    ) -> Rc<Loop> {
-        Rc::new(Loop { items, index: Cell::new(0), depth, last_changed: RefCell::new(None), recurse })
+    ) -> Rc<LoopState> {
+        Rc::new(LoopState { items, index: Cell::new(0), depth, last_changed: RefCell::new(None), recurse })
     }
 }
 

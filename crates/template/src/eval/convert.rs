@@ -1,8 +1,8 @@
 //! Converts running values to text, booleans, items and finished values.
 
 use super::Vm;
-use crate::error::{Error, Kind, Result};
-use crate::rt::{Native, Range, Realm, V};
+use crate::error::{Error, Result, TemplateErrorKind};
+use crate::rt::{NativeObject, Range, RenderScope, V};
 use quorate_value::{Dict, Key, Str, Value, float_repr, str_of, str_repr};
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ pub(crate) const MAX_TEXT: usize = 1 << 28;
 
 /// The output of a template so far: nothing, one native value, or text.
 #[derive(Default)]
-pub(crate) struct Out {
+pub(crate) struct RenderOutput {
     state: State,
     /// Whether output is discarded, as for a child template outside of its blocks.
     pub(crate) muted: bool,
@@ -28,7 +28,7 @@ enum State {
     Text(String, bool),
 }
 
-impl Out {
+impl RenderOutput {
     pub(crate) fn literal(&mut self, vm: &Vm, text: &Arc<str>) -> Result<()> {
         match &mut self.state {
             State::Text(out, _) => out.push_str(text),
@@ -109,9 +109,9 @@ impl Vm<'_> {
             V::Range(range) => range.len() > 0,
             V::Object(object) => !object.keys().is_empty(),
             V::Native(native) => match &**native {
-                Native::Nothing(_) => false,
-                Native::Bytes(bytes) => !bytes.is_empty(),
-                Native::Delta(delta) => delta.micros != 0,
+                NativeObject::Nothing(_) => false,
+                NativeObject::Bytes(bytes) => !bytes.is_empty(),
+                NativeObject::Delta(delta) => delta.micros != 0,
                 _ => true,
             },
             V::Big(_) | V::Omit => true,
@@ -127,7 +127,7 @@ impl Vm<'_> {
                 let _ = write!(out, "{number}");
             }
             V::Null | V::Omit => {}
-            V::Native(native) if !matches!(**native, Native::Group(..) | Native::Bytes(_)) => {
+            V::Native(native) if !matches!(**native, NativeObject::Group(..) | NativeObject::Bytes(_)) => {
                 self.write_str(out, value)?;
             }
             V::Range(_) => self.write_str(out, value)?,
@@ -162,10 +162,10 @@ impl Vm<'_> {
         match value {
             V::Str(text) => out.push_str(text),
             V::Native(native) => match &**native {
-                Native::Nothing(_) => {}
-                Native::Date(date) => out.push_str(&date.to_string()),
-                Native::Delta(delta) => out.push_str(&delta.to_string()),
-                Native::Module(module) => self.write_str(out, &module.body)?,
+                NativeObject::Nothing(_) => {}
+                NativeObject::Date(date) => out.push_str(&date.to_string()),
+                NativeObject::Delta(delta) => out.push_str(&delta.to_string()),
+                NativeObject::Module(module) => self.write_str(out, &module.body)?,
                 _ => self.write_repr(out, value, 0)?,
             },
             other => self.write_repr(out, other, 0)?,
@@ -225,7 +225,7 @@ impl Vm<'_> {
                     if i > 0 {
                         out.push_str(", ");
                     }
-                    self.write_repr(out, &V::done(&key.to_value()), depth + 1)?;
+                    self.write_repr(out, &V::from_finished(&key.to_value()), depth + 1)?;
                     out.push_str(": ");
                     self.write_repr(out, value, depth + 1)?;
                 }
@@ -242,14 +242,14 @@ impl Vm<'_> {
             V::Object(_) => out.push_str(&str_of(&self.finalize(value)?)),
             V::Lazy(lazy) => self.write_repr(out, &self.load_value(&lazy.0, &lazy.1)?, depth)?,
             V::Native(native) => match &**native {
-                Native::Date(date) => out.push_str(&date.repr()),
-                Native::Delta(delta) => out.push_str(&delta.repr()),
-                Native::Group(key, items) => {
+                NativeObject::Date(date) => out.push_str(&date.repr()),
+                NativeObject::Delta(delta) => out.push_str(&delta.repr()),
+                NativeObject::Group(key, items) => {
                     out.push('(');
                     sequence(out, &[key.clone(), items.clone()])?;
                     out.push(')');
                 }
-                Native::Bytes(bytes) => {
+                NativeObject::Bytes(bytes) => {
                     out.push_str("b'");
                     for &b in bytes.iter() {
                         let _ = match b {
@@ -264,7 +264,7 @@ impl Vm<'_> {
                     }
                     out.push('\'');
                 }
-                Native::Namespace(attributes) => {
+                NativeObject::Namespace(attributes) => {
                     out.push_str("<Namespace {");
                     for (i, (name, value)) in attributes.0.borrow().iter().enumerate() {
                         if i > 0 {
@@ -275,11 +275,11 @@ impl Vm<'_> {
                     }
                     out.push_str("}>");
                 }
-                Native::Macro(object) => {
+                NativeObject::Macro(object) => {
                     let _ = write!(out, "<Macro {}>", str_repr(&object.definition.name));
                 }
-                Native::Nothing(_) => out.push_str("Undefined"),
-                Native::Loop(state) => {
+                NativeObject::Nothing(_) => out.push_str("Undefined"),
+                NativeObject::Loop(state) => {
                     let _ = write!(out, "<LoopContext {}/{}>", state.index.get() + 1, state.items.len());
                 }
                 other => {
@@ -298,16 +298,16 @@ impl Vm<'_> {
             V::Tuple(items) => {
                 items.iter().map(|item| self.check_element(item.clone())).collect::<Result<_>>()?
             }
-            V::Dict(map) => map.keys().iter().map(|key| V::done(&key.to_value())).collect(),
-            V::Object(object) => object.keys().iter().map(|key| V::done(&key.to_value())).collect(),
+            V::Dict(map) => map.keys().iter().map(|key| V::from_finished(&key.to_value())).collect(),
+            V::Object(object) => object.keys().iter().map(|key| V::from_finished(&key.to_value())).collect(),
             V::Str(text) => text.chars().map(|c| V::text(c.to_string())).collect(),
             V::Range(range) => self.unfold(*range)?,
             V::Lazy(lazy) => return self.iterate(&self.load_value(&lazy.0, &lazy.1)?),
             V::Native(native) => match &**native {
-                Native::Group(key, items) => vec![key.clone(), items.clone()],
-                Native::Bytes(bytes) => bytes.iter().map(|b| V::Int(i64::from(*b))).collect(),
-                Native::Nothing(_) => Vec::new(),
-                Native::Loop(state) => state.items.clone(),
+                NativeObject::Group(key, items) => vec![key.clone(), items.clone()],
+                NativeObject::Bytes(bytes) => bytes.iter().map(|b| V::Int(i64::from(*b))).collect(),
+                NativeObject::Nothing(_) => Vec::new(),
+                NativeObject::Loop(state) => state.items.clone(),
                 other => {
                     return Err(Error::runtime(format!("'{}' object is not iterable", other.type_name())));
                 }
@@ -338,10 +338,10 @@ impl Vm<'_> {
             V::Range(range) => range.len(),
             V::Object(object) => object.keys().len(),
             V::Native(native) => match &**native {
-                Native::Group(..) => 2,
-                Native::Bytes(bytes) => bytes.len(),
-                Native::Loop(state) => state.items.len(),
-                Native::Nothing(_) => 0,
+                NativeObject::Group(..) => 2,
+                NativeObject::Bytes(bytes) => bytes.len(),
+                NativeObject::Loop(state) => state.items.len(),
+                NativeObject::Nothing(_) => 0,
                 other => {
                     return Err(Error::runtime(format!(
                         "object of type '{}' has no len()",
@@ -431,7 +431,7 @@ impl Vm<'_> {
                 let mut out = Dict::new();
                 for key in object.keys() {
                     if let Some(var) = object.get(&key)? {
-                        let value = self.bound(var, &Realm::Root)?;
+                        let value = self.bound(var, &RenderScope::Root)?;
                         out.insert(key, self.finish_value(&value, depth + 1)?);
                     }
                 }
@@ -440,9 +440,9 @@ impl Vm<'_> {
             V::Omit => Value::Omit,
             V::Lazy(lazy) => return self.finish_value(&self.load_value(&lazy.0, &lazy.1)?, depth),
             V::Native(native) => match &**native {
-                Native::Group(key, items) => sequence(&[key.clone(), items.clone()])?,
-                Native::Date(date) => date.value(),
-                Native::Bytes(bytes) => Value::from(quorate_value::raw::decode(bytes)),
+                NativeObject::Group(key, items) => sequence(&[key.clone(), items.clone()])?,
+                NativeObject::Date(date) => date.value(),
+                NativeObject::Bytes(bytes) => Value::from(quorate_value::raw::decode(bytes)),
                 _ => return Err(unsupported(value)),
             },
             V::Range(_) => return Err(unsupported(value)),
@@ -450,12 +450,12 @@ impl Vm<'_> {
     }
 
     /// Renders the templates in a shared value. If there is nothing to do, returns the same value.
-    pub(crate) fn finish_shared(&self, value: &Value, realm: &Realm, depth: usize) -> Result<Value> {
+    pub(crate) fn finish_shared(&self, value: &Value, realm: &RenderScope, depth: usize) -> Result<Value> {
         self.check_stack()?;
         if depth > 200 {
             return Err(Error::runtime("a value contains itself, or is nested too deeply"));
         }
-        if !needs_rendering(value, matches!(realm, Realm::Done)) {
+        if !needs_rendering(value, matches!(realm, RenderScope::Done)) {
             if value.holds_secret() {
                 self.record_secret_read();
             }
@@ -508,10 +508,10 @@ fn needs_rendering(value: &Value, done: bool) -> bool {
 fn unsupported(value: &V) -> Error {
     let name = match value {
         V::Native(native) => match &**native {
-            Native::Global(global) => global.type_name,
+            NativeObject::Global(global) => global.type_name,
             other => other.type_name(),
         },
         other => other.type_name(),
     };
-    Error::new(Kind::Runtime, format!("Type '{name}' is unsupported for variable storage."))
+    Error::new(TemplateErrorKind::Runtime, format!("Type '{name}' is unsupported for variable storage."))
 }

@@ -2,9 +2,9 @@
 
 use super::{Env, Frame, Vm};
 use crate::ast::*;
-use crate::error::{Error, Kind, Result};
+use crate::error::{Error, Result, TemplateErrorKind};
 use crate::ops;
-use crate::rt::{Native, V};
+use crate::rt::{NativeObject, V};
 use indexmap::IndexMap;
 use quorate_value::{Str, Value, str_repr};
 use std::rc::Rc;
@@ -39,7 +39,7 @@ impl Vm<'_> {
         {
             return Ok(V::Str(text.clone().untrusted()));
         }
-        Ok(V::done(value))
+        Ok(V::from_finished(value))
     }
 
     fn eval_all(&self, exprs: &[Expr], frame: &Rc<Frame>, env: &Rc<Env>) -> Result<Vec<V>> {
@@ -99,7 +99,7 @@ impl Vm<'_> {
                 } else if let Some(otherwise) = otherwise {
                     self.eval(otherwise, frame, env)?
                 } else {
-                    V::native(Native::Nothing(frame.place(expr.loc).position().0))
+                    V::native(NativeObject::Nothing(frame.place(expr.loc).position().0))
                 }
             }
             ExprKind::Attr(object, name) => {
@@ -157,7 +157,7 @@ impl Vm<'_> {
         }
         match self.ctx.scope.get(name) {
             Some(crate::host::Var::Lazy(value @ Value::Vault(_))) => {
-                Some(V::Lazy(Rc::new((value, crate::rt::Realm::Done))))
+                Some(V::Lazy(Rc::new((value, crate::rt::RenderScope::Done))))
             }
             _ => None,
         }
@@ -194,7 +194,7 @@ impl Vm<'_> {
     ) -> Result<V> {
         let Some(filter) = call.filter else {
             return Err(Error::new(
-                Kind::Runtime,
+                TemplateErrorKind::Runtime,
                 format!("No filter named {} found.", str_repr(&call.name)),
             )
             .at(|| frame.place(call.loc)));
@@ -207,8 +207,11 @@ impl Vm<'_> {
 
     fn test_expr(&self, input: V, call: &TestCall, frame: &Rc<Frame>, env: &Rc<Env>) -> Result<V> {
         let Some(test) = call.test else {
-            return Err(Error::new(Kind::Runtime, format!("No test named {} found.", str_repr(&call.name)))
-                .at(|| frame.place(call.loc)));
+            return Err(Error::new(
+                TemplateErrorKind::Runtime,
+                format!("No test named {} found.", str_repr(&call.name)),
+            )
+            .at(|| frame.place(call.loc)));
         };
         let mut args = self.args(&call.args, frame, env)?;
         args.pos.insert(0, input);
@@ -226,13 +229,13 @@ impl Vm<'_> {
         &self,
         object: &V,
         name: &Arc<str>,
-        place: impl Fn() -> crate::error::Place,
+        place: impl Fn() -> crate::error::TemplatePosition,
     ) -> Result<V> {
         if object.is_undefined() {
             return Ok(object.clone());
         }
         if let V::Native(native) = object
-            && matches!(**native, Native::Nothing(_))
+            && matches!(**native, NativeObject::Nothing(_))
         {
             return Err(native.nothing());
         }
@@ -242,7 +245,7 @@ impl Vm<'_> {
         let found = match object {
             V::Dict(map) => map.get_str(self, name)?,
             V::Object(host) => match host.get(&quorate_value::Key::Str(Arc::clone(name)))? {
-                Some(var) => Some(self.bound(var, &crate::rt::Realm::Root)?),
+                Some(var) => Some(self.bound(var, &crate::rt::RenderScope::Root)?),
                 None => None,
             },
             _ => None,
@@ -254,7 +257,12 @@ impl Vm<'_> {
     }
 
     /// `object[index]`: an element, otherwise an attribute of the Python object.
-    pub(crate) fn item(&self, object: &V, index: &V, place: impl Fn() -> crate::error::Place) -> Result<V> {
+    pub(crate) fn item(
+        &self,
+        object: &V,
+        index: &V,
+        place: impl Fn() -> crate::error::TemplatePosition,
+    ) -> Result<V> {
         if object.is_undefined() {
             return Ok(object.clone());
         }
@@ -262,7 +270,7 @@ impl Vm<'_> {
             return Err((**error).clone());
         }
         if let V::Native(native) = object
-            && matches!(**native, Native::Nothing(_))
+            && matches!(**native, NativeObject::Nothing(_))
         {
             return Err(native.nothing());
         }

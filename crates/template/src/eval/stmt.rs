@@ -1,10 +1,10 @@
 //! Executes statements: output, control flow, assignments, macros, blocks and inheritance.
 
-use super::{Env, Frame, Out, Vm};
+use super::{Env, Frame, RenderOutput, Vm};
 use crate::ast::*;
 use crate::engine::Template;
 use crate::error::{Error, Result};
-use crate::rt::{MacroObject, Module, Native, Realm, V};
+use crate::rt::{ImportedTemplate, MacroObject, NativeObject, RenderScope, V};
 use quorate_value::{Span, str_repr};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ struct Parent(Option<LoadedTemplate>);
 
 impl Vm<'_> {
     /// Runs a whole template, and then its parents.
-    pub(crate) fn run_body(&self, frame: &Rc<Frame>, env: &Rc<Env>, out: &mut Out) -> Result<()> {
+    pub(crate) fn run_body(&self, frame: &Rc<Frame>, env: &Rc<Env>, out: &mut RenderOutput) -> Result<()> {
         let mut frame = Rc::clone(frame);
         if !frame.template.tree().blocks.is_empty() {
             self.register_frame_cycle(&frame);
@@ -69,7 +69,7 @@ impl Vm<'_> {
         stmt: &Stmt,
         frame: &Rc<Frame>,
         env: &Rc<Env>,
-        out: &mut Out,
+        out: &mut RenderOutput,
         parent: &mut Parent,
     ) -> Result<()> {
         match stmt {
@@ -100,7 +100,7 @@ impl Vm<'_> {
         body: &[Stmt],
         frame: &Rc<Frame>,
         env: &Rc<Env>,
-        out: &mut Out,
+        out: &mut RenderOutput,
     ) -> Result<Flow> {
         for stmt in body {
             match stmt {
@@ -150,7 +150,7 @@ impl Vm<'_> {
         Ok(Flow::Normal)
     }
 
-    fn rare(&self, stmt: &Stmt, frame: &Rc<Frame>, env: &Rc<Env>, out: &mut Out) -> Result<()> {
+    fn rare(&self, stmt: &Stmt, frame: &Rc<Frame>, env: &Rc<Env>, out: &mut RenderOutput) -> Result<()> {
         self.check_stack()?;
         match stmt {
             Stmt::Macro(definition) => {
@@ -210,7 +210,7 @@ impl Vm<'_> {
 
     /// Runs a body and applies filters to its output.
     fn captured(&self, chain: &[FilterCall], body: &[Stmt], frame: &Rc<Frame>, env: &Rc<Env>) -> Result<V> {
-        let mut inner = Out::default();
+        let mut inner = RenderOutput::default();
         let scope = Env::inside(env);
         self.exec(body, frame, &scope, &mut inner)?;
         let mut value = match inner.finish() {
@@ -224,7 +224,7 @@ impl Vm<'_> {
     }
 
     fn make_macro(&self, definition: &Arc<Macro>, frame: &Rc<Frame>, env: &Rc<Env>) -> V {
-        V::native(Native::Macro(MacroObject {
+        V::native(NativeObject::Macro(MacroObject {
             definition: Arc::clone(definition),
             frame: Rc::clone(frame),
             env: Rc::clone(env),
@@ -238,7 +238,7 @@ impl Vm<'_> {
         frame: &Rc<Frame>,
         env: &Rc<Env>,
         depth: usize,
-        out: &mut Out,
+        out: &mut RenderOutput,
     ) -> Result<()> {
         let items = match &definition.filter {
             None => items,
@@ -276,7 +276,7 @@ impl Vm<'_> {
         let recurse =
             definition.recursive.then(|| (Arc::clone(definition), Rc::clone(frame), Rc::clone(env)));
         let state = self.new_loop(items, depth, recurse);
-        let looping = V::Native(Rc::new(Native::Loop(Rc::clone(&state))));
+        let looping = V::Native(Rc::new(NativeObject::Loop(Rc::clone(&state))));
         let name: Arc<str> = Arc::from("loop");
         for (index, item) in state.items.iter().enumerate() {
             if !scope.clear_if_unshared() {
@@ -292,14 +292,14 @@ impl Vm<'_> {
         Ok(())
     }
 
-    fn assign(&self, target: &Target, value: V, frame: &Rc<Frame>, env: &Rc<Env>) -> Result<()> {
+    fn assign(&self, target: &AssignTarget, value: V, frame: &Rc<Frame>, env: &Rc<Env>) -> Result<()> {
         match target {
-            Target::Name(name) => env.set(name, value),
-            Target::Attr(name, attribute, loc) => {
+            AssignTarget::Name(name) => env.set(name, value),
+            AssignTarget::Attr(name, attribute, loc) => {
                 let object = self.name(name, frame, env, *loc)?;
                 match &object {
                     V::Native(native) => match &**native {
-                        Native::Namespace(space) => {
+                        NativeObject::Namespace(space) => {
                             let mut space = space.0.borrow_mut();
                             match space.iter_mut().find(|(known, _)| known == attribute) {
                                 Some((_, slot)) => *slot = value,
@@ -311,7 +311,7 @@ impl Vm<'_> {
                     _ => return Err(not_a_namespace().at(|| frame.place(*loc))),
                 }
             }
-            Target::Tuple(targets, loc) => {
+            AssignTarget::Tuple(targets, loc) => {
                 let items = self.iterate(&value).map_err(|error| {
                     let error = if error.is_undefined() {
                         error
@@ -344,7 +344,7 @@ impl Vm<'_> {
         level: usize,
         frame: &Rc<Frame>,
         scope: Option<&Rc<Env>>,
-        out: &mut Out,
+        out: &mut RenderOutput,
     ) -> Result<()> {
         self.check_stack()?;
         let (block, holder, more) = {
@@ -361,9 +361,9 @@ impl Vm<'_> {
             return Err(Error::runtime(format!("Required block {} not found", str_repr(name))));
         }
         let env = Env::inside(scope.unwrap_or(&holder.top));
-        let parent = V::native(Native::Super(Arc::clone(name), more, Rc::clone(&holder)));
+        let parent = V::native(NativeObject::Super(Arc::clone(name), more, Rc::clone(&holder)));
         env.set(&Arc::from("super"), parent);
-        env.set(&Arc::from("self"), V::native(Native::Blocks(Rc::clone(&holder))));
+        env.set(&Arc::from("self"), V::native(NativeObject::Blocks(Rc::clone(&holder))));
         self.exec(&block.body, &holder, &env, out)?;
         Ok(())
     }
@@ -398,7 +398,13 @@ impl Vm<'_> {
         }))
     }
 
-    fn include(&self, include: &Include, frame: &Rc<Frame>, env: &Rc<Env>, out: &mut Out) -> Result<()> {
+    fn include(
+        &self,
+        include: &IncludeStmt,
+        frame: &Rc<Frame>,
+        env: &Rc<Env>,
+        out: &mut RenderOutput,
+    ) -> Result<()> {
         self.check_stack()?;
         let name = self.eval(&include.template, frame, env)?;
         let (template, origin) = match self.load_any(&name, frame) {
@@ -413,7 +419,7 @@ impl Vm<'_> {
         } else {
             Rc::new(Env::default())
         };
-        let realm = if include.with_context { frame.realm.clone() } else { Realm::Empty };
+        let realm = if include.with_context { frame.realm.clone() } else { RenderScope::Empty };
         let inner = Frame::new(&template, realm, Rc::clone(&top), origin);
         self.run_body(&inner, &top, out)
     }
@@ -429,15 +435,15 @@ impl Vm<'_> {
         } else {
             Rc::clone(&top)
         };
-        let realm = if import.with_context { frame.realm.clone() } else { Realm::Empty };
+        let realm = if import.with_context { frame.realm.clone() } else { RenderScope::Empty };
         let inner = Frame::new(&template, realm, Rc::clone(&outer), origin);
-        let mut out = Out::default();
+        let mut out = RenderOutput::default();
         self.run_body(&inner, &outer, &mut out)?;
         match &import.names {
             ImportNames::Module(alias) => {
                 let name = Arc::from(template.name().unwrap_or("<template>"));
-                let module = Module { name, env: outer, body: out.finish() };
-                env.set(alias, V::native(Native::Module(module)));
+                let module = ImportedTemplate { name, env: outer, body: out.finish() };
+                env.set(alias, V::native(NativeObject::Module(module)));
             }
             ImportNames::Names(names) => {
                 for (name, alias) in names {

@@ -3,8 +3,8 @@
 use super::{Filter, filter};
 use crate::addresses::{Net, grouped, hardware, hardware_bytes, merge};
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
-use crate::methods::whole;
+use crate::eval::{ArgValues, Vm};
+use crate::methods::integer_argument;
 use crate::rt::{Map, V};
 use num_bigint::BigInt;
 use quorate_value::{Key, Str, str_repr};
@@ -263,27 +263,27 @@ fn family(vm: &Vm, value: &V, query: &str, version: Option<bool>) -> Result<V> {
     }
 }
 
-fn ipaddr(vm: &Vm, args: Args) -> Result<V> {
+fn ipaddr(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, query, version, _] = args.bind("ipaddr", ["value", "query", "version", "alias"], 1)?;
     let version = match version {
         None | Some(V::Null) => None,
-        Some(version) => Some(whole(&version)? == 6),
+        Some(version) => Some(integer_argument(&version)? == 6),
     };
     family(vm, &value.unwrap_or(V::Null), &query_text(vm, query)?, version)
 }
 
-fn ipv4(vm: &Vm, args: Args) -> Result<V> {
+fn ipv4(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, query] = args.bind("ipv4", ["value", "query"], 1)?;
     family(vm, &value.unwrap_or(V::Null), &query_text(vm, query)?, Some(false))
 }
 
-fn ipv6(vm: &Vm, args: Args) -> Result<V> {
+fn ipv6(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, query] = args.bind("ipv6", ["value", "query"], 1)?;
     family(vm, &value.unwrap_or(V::Null), &query_text(vm, query)?, Some(true))
 }
 
 /// Puts IPv6 addresses in brackets. Other values stay as they are.
-fn ipwrap(vm: &Vm, args: Args) -> Result<V> {
+fn ipwrap(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, _] = args.bind("ipwrap", ["value", "query"], 1)?;
     let one = |value: &V| match Input::of(value).filter(|given| given.net.v6) {
         Some(given) => text(wrap(&given)),
@@ -300,7 +300,7 @@ fn first(args: &[Option<V>]) -> Option<Input> {
     args.first()?.as_ref().and_then(Input::of)
 }
 
-fn ipsubnet(vm: &Vm, args: Args) -> Result<V> {
+fn ipsubnet(vm: &Vm, args: ArgValues) -> Result<V> {
     let bound = args.bind("ipsubnet", ["value", "query", "index"], 1)?;
     let Some(given) = first(&bound) else { return Ok(NO) };
     let [_, query, index] = bound;
@@ -328,7 +328,7 @@ fn ipsubnet(vm: &Vm, args: Args) -> Result<V> {
     let index = match index {
         None | Some(V::Null) => None,
         Some(V::Str(text)) => text.parse::<i128>().ok(),
-        Some(index) => Some(i128::from(whole(&index)?)),
+        Some(index) => Some(i128::from(integer_argument(&index)?)),
     };
     let larger = |prefix: u8| {
         let net = Net { prefix, ..net };
@@ -361,7 +361,7 @@ fn ipsubnet(vm: &Vm, args: Args) -> Result<V> {
     Ok(text(part.cidr(part.ip)))
 }
 
-fn ipmath(vm: &Vm, args: Args) -> Result<V> {
+fn ipmath(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, amount] = args.bind("ipmath", ["value", "amount"], 2)?;
     let value = value.unwrap_or(V::Null);
     let Some(given) = Input::of(&value) else {
@@ -377,7 +377,7 @@ fn ipmath(vm: &Vm, args: Args) -> Result<V> {
                 str_repr(&text)
             ))
         })?,
-        other => whole(&other)?,
+        other => integer_argument(&other)?,
     };
     let ip = BigInt::from(given.net.ip) + amount;
     let limit = Net { prefix: 0, ..given.net }.last();
@@ -387,7 +387,7 @@ fn ipmath(vm: &Vm, args: Args) -> Result<V> {
     }
 }
 
-fn nthhost(vm: &Vm, args: Args) -> Result<V> {
+fn nthhost(vm: &Vm, args: ArgValues) -> Result<V> {
     let bound = args.bind("nthhost", ["value", "query"], 2)?;
     let Some(given) = first(&bound).filter(|given| !given.net.is_single()) else { return Ok(NO) };
     let [_, index] = bound;
@@ -396,42 +396,42 @@ fn nthhost(vm: &Vm, args: Args) -> Result<V> {
     Ok(text(given.net.show(ip)))
 }
 
-fn usable_at(args: Args, function: &'static str, sign: i64) -> Result<V> {
+fn usable_at(args: ArgValues, function: &'static str, sign: i64) -> Result<V> {
     let bound = args.bind(function, ["value", "offset"], 2)?;
     let Some(given) = first(&bound).filter(|given| !given.net.is_single()) else { return Ok(V::Null) };
     let [_, offset] = bound;
-    let offset = i128::from(whole(&offset.unwrap_or(V::Null))?) * i128::from(sign);
+    let offset = i128::from(integer_argument(&offset.unwrap_or(V::Null))?) * i128::from(sign);
     let net = given.net;
     let ip = BigInt::from(net.ip) + offset;
     let found = u128::try_from(ip).ok().filter(|ip| (net.first_usable()..=net.last_usable()).contains(ip));
     Ok(found.map_or(V::Null, |ip| text(net.show(ip))))
 }
 
-fn next_nth_usable(_: &Vm, args: Args) -> Result<V> {
+fn next_nth_usable(_: &Vm, args: ArgValues) -> Result<V> {
     usable_at(args, "next_nth_usable", 1)
 }
 
-fn previous_nth_usable(_: &Vm, args: Args) -> Result<V> {
+fn previous_nth_usable(_: &Vm, args: ArgValues) -> Result<V> {
     usable_at(args, "previous_nth_usable", -1)
 }
 
-fn two_networks(args: Args, function: &'static str) -> Result<Option<(Net, Net)>> {
+fn two_networks(args: ArgValues, function: &'static str) -> Result<Option<(Net, Net)>> {
     let [a, b] = args.bind(function, ["value", "test"], 2)?;
     let net = |value: &Option<V>| value.as_ref().and_then(Input::of).map(|given| given.net);
     Ok(net(&a).zip(net(&b)))
 }
 
-fn network_in_network(_: &Vm, args: Args) -> Result<V> {
+fn network_in_network(_: &Vm, args: ArgValues) -> Result<V> {
     Ok(V::Bool(two_networks(args, "network_in_network")?.is_some_and(|(whole, part)| whole.contains(part))))
 }
 
-fn network_in_usable(_: &Vm, args: Args) -> Result<V> {
+fn network_in_usable(_: &Vm, args: ArgValues) -> Result<V> {
     Ok(V::Bool(two_networks(args, "network_in_usable")?.is_some_and(|(whole, part)| {
         whole.v6 == part.v6 && whole.first_usable() <= part.first() && part.last() <= whole.last_usable()
     })))
 }
 
-fn reduce_on_network(vm: &Vm, args: Args) -> Result<V> {
+fn reduce_on_network(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, network] = args.bind("reduce_on_network", ["value", "network"], 2)?;
     let Some(network) = network.as_ref().and_then(Input::of) else { return Ok(V::list(Vec::new())) };
     let mut out = Vec::new();
@@ -443,7 +443,7 @@ fn reduce_on_network(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::list(out))
 }
 
-fn cidr_merge(vm: &Vm, args: Args) -> Result<V> {
+fn cidr_merge(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, action] = args.bind("cidr_merge", ["value", "action"], 1)?;
     let action = action.map_or(Ok(Str::new("merge")), |action| vm.to_text(&action))?;
     let mut nets = Vec::new();
@@ -482,7 +482,7 @@ fn cidr_merge(vm: &Vm, args: Args) -> Result<V> {
     }
 }
 
-fn format_hardware_address(vm: &Vm, args: Args, alias: &'static str) -> Result<V> {
+fn format_hardware_address(vm: &Vm, args: ArgValues, alias: &'static str) -> Result<V> {
     let [value, query, _] = args.bind(alias, ["value", "query", "alias"], 1)?;
     let value = value.unwrap_or(V::Null);
     let query = query_text(vm, query)?;
@@ -512,16 +512,16 @@ fn format_hardware_address(vm: &Vm, args: Args, alias: &'static str) -> Result<V
     })
 }
 
-fn hwaddr(vm: &Vm, args: Args) -> Result<V> {
+fn hwaddr(vm: &Vm, args: ArgValues) -> Result<V> {
     format_hardware_address(vm, args, "hwaddr")
 }
 
-fn macaddr(vm: &Vm, args: Args) -> Result<V> {
+fn macaddr(vm: &Vm, args: ArgValues) -> Result<V> {
     format_hardware_address(vm, args, "macaddr")
 }
 
 /// The address that a host configures for itself in a network, from its hardware address.
-fn slaac(vm: &Vm, args: Args) -> Result<V> {
+fn slaac(vm: &Vm, args: ArgValues) -> Result<V> {
     let bound = args.bind("slaac", ["value", "query"], 2)?;
     let Some(given) = first(&bound).filter(|given| given.net.v6) else { return Ok(NO) };
     let [_, mac] = bound;
@@ -532,7 +532,7 @@ fn slaac(vm: &Vm, args: Args) -> Result<V> {
     Ok(text(given.net.show(network | u128::from(id))))
 }
 
-fn ip4_hex(vm: &Vm, args: Args) -> Result<V> {
+fn ip4_hex(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, delimiter] = args.bind("ip4_hex", ["arg", "delimiter"], 1)?;
     let delimiter = query_text(vm, delimiter)?;
     let value = value.unwrap_or(V::Null);
@@ -547,7 +547,7 @@ fn ip4_hex(vm: &Vm, args: Args) -> Result<V> {
 /// Maximum number of addresses that `usable_range` lists.
 const MAX_RANGE: u128 = 1 << 16;
 
-fn usable_range(vm: &Vm, args: Args) -> Result<V> {
+fn usable_range(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("usable_range", ["ip"], 1)?;
     let value = value.unwrap_or(V::Null);
     let wrong = |what: String| Error::runtime(format!("Error while using plugin 'usable_range': {what}"));
@@ -568,13 +568,13 @@ fn usable_range(vm: &Vm, args: Args) -> Result<V> {
 }
 
 /// The first bits of an IPv6 address as groups, or the last ones if the amount is negative.
-fn ipcut(vm: &Vm, args: Args) -> Result<V> {
+fn ipcut(vm: &Vm, args: ArgValues) -> Result<V> {
     let bound = args.bind("ipcut", ["value", "amount"], 2)?;
     let Some(given) = first(&bound).filter(|given| given.net.v6) else {
         let shown = bound[0].as_ref().map_or(Ok(String::new()), |value| vm.to_str(value))?;
         return Err(Error::runtime(format!("You must pass a valid IPv6 address; {shown} is invalid")));
     };
-    let amount = whole(&bound[1].clone().unwrap_or(V::Null))?;
+    let amount = integer_argument(&bound[1].clone().unwrap_or(V::Null))?;
     let bits = format!("{:0128b}", given.net.ip);
     let count = usize::try_from(amount.unsigned_abs()).unwrap_or(128).min(128);
     let part = if amount < 0 { &bits[128 - count..] } else { &bits[..count] };
@@ -589,7 +589,7 @@ fn ipcut(vm: &Vm, args: Args) -> Result<V> {
     Ok(text(groups.join(":")))
 }
 
-fn ipv6form(vm: &Vm, args: Args) -> Result<V> {
+fn ipv6form(vm: &Vm, args: ArgValues) -> Result<V> {
     let bound = args.bind("ipv6form", ["value", "format"], 2)?;
     let Some(given) = first(&bound).filter(|given| given.net.v6) else {
         let shown = bound[0].as_ref().map_or(Ok(String::new()), |value| vm.to_str(value))?;

@@ -3,8 +3,8 @@
 use super::sequence::{ValueSet, flag};
 use super::{Filter, filter};
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
-use crate::methods::whole;
+use crate::eval::{ArgValues, Vm};
+use crate::methods::integer_argument;
 use crate::ops;
 use crate::rt::{Map, V};
 use indexmap::IndexMap;
@@ -51,7 +51,7 @@ enum Merge {
     PrependNew,
 }
 
-pub(super) fn combine(vm: &Vm, mut args: Args) -> Result<V> {
+pub(super) fn combine(vm: &Vm, mut args: ArgValues) -> Result<V> {
     let recursive = args.take("recursive");
     let recursive = flag(vm, recursive, false)?;
     let merge = args.take("list_merge");
@@ -140,7 +140,7 @@ fn merge_lists(vm: &Vm, low: &V, high: &V, merge: Merge) -> Result<V> {
     }))
 }
 
-fn dict2items(vm: &Vm, args: Args) -> Result<V> {
+fn dict2items(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, key_name, value_name] =
         args.bind("dict_to_list_of_dict_key_value_elements", ["mydict", "key_name", "value_name"], 1)?;
     let value = value.unwrap_or(V::Null);
@@ -153,7 +153,7 @@ fn dict2items(vm: &Vm, args: Args) -> Result<V> {
     let (key_name, value_name) = (text(vm, key_name, "key")?, text(vm, value_name, "value")?);
     let entries = ops::entries_of(vm, &value)?.into_iter().map(|(key, value)| {
         let pair = [
-            (Key::from(key_name.as_str()), V::done(&key.to_value())),
+            (Key::from(key_name.as_str()), V::from_finished(&key.to_value())),
             (Key::from(value_name.as_str()), value),
         ];
         dict(pair.into_iter().collect())
@@ -161,7 +161,7 @@ fn dict2items(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::list(entries.collect()))
 }
 
-fn items2dict(vm: &Vm, args: Args) -> Result<V> {
+fn items2dict(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, key_name, value_name] =
         args.bind("list_of_dict_key_value_elements_to_dict", ["mylist", "key_name", "value_name"], 1)?;
     let value = value.unwrap_or(V::Null);
@@ -228,11 +228,11 @@ fn flatten_into(vm: &Vm, value: &V, levels: i64, skip_nulls: bool, out: &mut Vec
     Ok(())
 }
 
-fn flatten(vm: &Vm, args: Args) -> Result<V> {
+fn flatten(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, levels, skip_nulls] = args.bind("flatten", ["mylist", "levels", "skip_nulls"], 1)?;
     let levels = match levels {
         None | Some(V::Null) => -1,
-        Some(levels) => whole(&levels)?,
+        Some(levels) => integer_argument(&levels)?,
     };
     let skip_nulls = flag(vm, skip_nulls, true)?;
     let mut out = Vec::new();
@@ -240,12 +240,12 @@ fn flatten(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::list(out))
 }
 
-fn two_lists(vm: &Vm, args: Args, function: &'static str) -> Result<(Vec<V>, Vec<V>)> {
+fn two_lists(vm: &Vm, args: ArgValues, function: &'static str) -> Result<(Vec<V>, Vec<V>)> {
     let [a, b] = args.bind(function, ["a", "b"], 2)?;
     Ok((vm.iterate(&a.unwrap_or(V::Null))?, vm.iterate(&b.unwrap_or(V::Null))?))
 }
 
-fn union(vm: &Vm, args: Args) -> Result<V> {
+fn union(vm: &Vm, args: ArgValues) -> Result<V> {
     let (a, b) = two_lists(vm, args, "union")?;
     distinct(vm, a.into_iter().chain(b), |_| Ok(true))
 }
@@ -269,19 +269,19 @@ fn seen(vm: &Vm, items: &[V]) -> Result<ValueSet> {
     Ok(seen)
 }
 
-fn intersect(vm: &Vm, args: Args) -> Result<V> {
+fn intersect(vm: &Vm, args: ArgValues) -> Result<V> {
     let (a, b) = two_lists(vm, args, "intersect")?;
     let b = seen(vm, &b)?;
     distinct(vm, a.into_iter(), |item| b.has(vm, item))
 }
 
-fn difference(vm: &Vm, args: Args) -> Result<V> {
+fn difference(vm: &Vm, args: ArgValues) -> Result<V> {
     let (a, b) = two_lists(vm, args, "difference")?;
     let b = seen(vm, &b)?;
     distinct(vm, a.into_iter(), |item| Ok(!b.has(vm, item)?))
 }
 
-fn symmetric_difference(vm: &Vm, args: Args) -> Result<V> {
+fn symmetric_difference(vm: &Vm, args: ArgValues) -> Result<V> {
     let (a, b) = two_lists(vm, args, "symmetric_difference")?;
     let (in_a, in_b) = (seen(vm, &a)?, seen(vm, &b)?);
     distinct(vm, a.into_iter().chain(b), |item| Ok(in_a.has(vm, item)? != in_b.has(vm, item)?))
@@ -316,9 +316,9 @@ pub(crate) fn cartesian(columns: &[Vec<V>]) -> Result<Vec<Vec<V>>> {
     Ok(rows)
 }
 
-fn product(vm: &Vm, mut args: Args) -> Result<V> {
+fn product(vm: &Vm, mut args: ArgValues) -> Result<V> {
     let repeat = args.take("repeat");
-    let repeat = repeat.as_ref().map_or(Ok(1), whole)?.clamp(0, 1000) as usize;
+    let repeat = repeat.as_ref().map_or(Ok(1), integer_argument)?.clamp(0, 1000) as usize;
     if let Some((name, _)) = args.named.first() {
         return Err(Error::runtime(format!("product() got an unexpected keyword argument '{name}'")));
     }
@@ -354,10 +354,10 @@ fn pick(items: &[V], size: usize, ordered: bool, picked: &mut Vec<usize>, out: &
     Ok(())
 }
 
-fn combinations(vm: &Vm, args: Args) -> Result<V> {
+fn combinations(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, size] = args.bind("combinations", ["iterable", "r"], 2)?;
     let items = vm.iterate(&value.unwrap_or(V::Null))?;
-    let size = whole(&size.unwrap_or(V::Null))?;
+    let size = integer_argument(&size.unwrap_or(V::Null))?;
     let size = usize::try_from(size).map_err(|_| Error::runtime("r must be non-negative"))?;
     if size > items.len() {
         return Ok(V::list(Vec::new()));
@@ -365,12 +365,12 @@ fn combinations(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::list(choose(&items, size, false)?))
 }
 
-fn permutations(vm: &Vm, args: Args) -> Result<V> {
+fn permutations(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, size] = args.bind("permutations", ["iterable", "r"], 1)?;
     let items = vm.iterate(&value.unwrap_or(V::Null))?;
     let size = match size {
         None | Some(V::Null) => items.len() as i64,
-        Some(size) => whole(&size)?,
+        Some(size) => integer_argument(&size)?,
     };
     let size = usize::try_from(size).map_err(|_| Error::runtime("r must be non-negative"))?;
     if size > items.len() {
@@ -379,7 +379,7 @@ fn permutations(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::list(choose(&items, size, true)?))
 }
 
-fn extract(vm: &Vm, args: Args) -> Result<V> {
+fn extract(vm: &Vm, args: ArgValues) -> Result<V> {
     let [item, container, more] = args.bind("extract", ["item", "container", "morekeys"], 2)?;
     let mut path = vec![item.unwrap_or(V::Null)];
     match more {
@@ -389,7 +389,7 @@ fn extract(vm: &Vm, args: Args) -> Result<V> {
     }
     let mut value = container.unwrap_or(V::Null);
     for key in &path {
-        value = vm.item(&value, key, || crate::error::Place {
+        value = vm.item(&value, key, || crate::error::TemplatePosition {
             template: None,
             origin: quorate_value::Span::default(),
             text: std::sync::Arc::from(""),
@@ -400,7 +400,7 @@ fn extract(vm: &Vm, args: Args) -> Result<V> {
     Ok(value)
 }
 
-fn rekey_on_member(vm: &Vm, args: Args) -> Result<V> {
+fn rekey_on_member(vm: &Vm, args: ArgValues) -> Result<V> {
     let [data, key, duplicates] = args.bind("rekey_on_member", ["data", "key", "duplicates"], 2)?;
     let key = vm.to_text(&key.unwrap_or(V::Null))?;
     let duplicates = text(vm, duplicates, "error")?;
@@ -428,7 +428,7 @@ fn rekey_on_member(vm: &Vm, args: Args) -> Result<V> {
         if out.contains_key(&new_key) && duplicates.as_str() == "error" {
             return Err(Error::runtime(format!(
                 "Key {} is not unique, cannot convert to dict.",
-                vm.to_repr(&V::done(&new_key.to_value()))?
+                vm.to_repr(&V::from_finished(&new_key.to_value()))?
             )));
         }
         out.insert(new_key, item);
@@ -436,7 +436,7 @@ fn rekey_on_member(vm: &Vm, args: Args) -> Result<V> {
     Ok(dict(out))
 }
 
-fn subelements(vm: &Vm, args: Args) -> Result<V> {
+fn subelements(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, path, skip] = args.bind("subelements", ["obj", "subelements", "skip_missing"], 2)?;
     let skip = flag(vm, skip, false)?;
     let value = value.unwrap_or(V::Null);

@@ -3,10 +3,10 @@
 use super::sequence::{ValueSet, flag};
 use super::{Filter, filter};
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
+use crate::eval::{ArgValues, Vm};
 use crate::methods::sort_by;
 use crate::ops;
-use crate::pyre::{self, Flags};
+use crate::python_regex::{self, PatternFlags};
 use crate::random::Random;
 use crate::rt::{Map, V};
 use indexmap::IndexMap;
@@ -56,25 +56,25 @@ fn class(value: &V) -> String {
     format!("<class '{}'>", value.type_name())
 }
 
-fn json_query(vm: &Vm, args: Args) -> Result<V> {
+fn json_query(vm: &Vm, args: ArgValues) -> Result<V> {
     let [data, expression] = args.bind("json_query", ["data", "expr"], 2)?;
     let data = vm.finalize(&data.unwrap_or(V::Null))?;
     let expression = vm.to_text(&expression.unwrap_or(V::Null))?;
-    crate::jmes::search(&expression, &data).map(|found: Value| V::done(&found))
+    crate::jmespath::search(&expression, &data).map(|found: Value| V::from_finished(&found))
 }
 
-fn dict(vm: &Vm, args: Args) -> Result<V> {
+fn dict(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("dict_filter", ["sequence"], 1)?;
     Ok(mapping(ops::entries_of(vm, &value.unwrap_or(V::Null))?.into_iter().collect()))
 }
 
-fn dict_kv(vm: &Vm, args: Args) -> Result<V> {
+fn dict_kv(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, key] = args.bind("dict_kv", ["value", "key"], 2)?;
     let key = vm.key(&key.unwrap_or(V::Null))?;
     Ok(mapping([(key, value.unwrap_or(V::Null))].into_iter().collect()))
 }
 
-fn counter(vm: &Vm, args: Args) -> Result<V> {
+fn counter(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("counter", ["sequence"], 1)?;
     let value = value.unwrap_or(V::Null);
     if !matches!(value, V::Str(_) | V::List(_) | V::Tuple(_)) {
@@ -100,7 +100,7 @@ fn counter(vm: &Vm, args: Args) -> Result<V> {
     Ok(mapping(out))
 }
 
-fn accumulate(vm: &Vm, args: Args) -> Result<V> {
+fn accumulate(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("list_accumulate", ["sequence"], 1)?;
     let value = value.unwrap_or(V::Null);
     if !matches!(value, V::Str(_) | V::List(_) | V::Tuple(_) | V::Range(_)) {
@@ -120,7 +120,7 @@ fn accumulate(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::list(out))
 }
 
-fn crc32(vm: &Vm, args: Args) -> Result<V> {
+fn crc32(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("crc32s", ["value"], 1)?;
     let value = value.unwrap_or(V::Null);
     let V::Str(text) = &value else {
@@ -140,7 +140,7 @@ fn crc32(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::text(format!("{:x}", !crc)))
 }
 
-fn unicode_normalize(vm: &Vm, args: Args) -> Result<V> {
+fn unicode_normalize(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, form] = args.bind("unicode_normalize", ["data", "form"], 1)?;
     let value = value.unwrap_or(V::Null);
     let V::Str(text) = &value else {
@@ -156,7 +156,7 @@ fn unicode_normalize(vm: &Vm, args: Args) -> Result<V> {
     }))
 }
 
-fn groupby_as_dict(vm: &Vm, args: Args) -> Result<V> {
+fn groupby_as_dict(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, attribute] = args.bind("groupby_as_dict", ["sequence", "attribute"], 2)?;
     let value = value.unwrap_or(V::Null);
     let attribute = vm.to_text(&attribute.unwrap_or(V::Null))?;
@@ -212,7 +212,9 @@ impl Matching {
             Matching::Equal => target == name,
             Matching::StartsWith => name.starts_with(target),
             Matching::EndsWith => name.ends_with(target),
-            Matching::Regex => pyre::compile(target, Flags::default(), true, name)?.find(name, 0)?.is_some(),
+            Matching::Regex => {
+                python_regex::compile(target, PatternFlags::default(), true, name)?.find(name, 0)?.is_some()
+            }
         })
     }
 }
@@ -261,7 +263,7 @@ fn targets(vm: &Vm, value: Option<V>) -> Result<Vec<Str>> {
     Ok(targets)
 }
 
-fn filtered(vm: &Vm, args: Args, function: &'static str, keep: bool) -> Result<V> {
+fn filtered(vm: &Vm, args: ArgValues, function: &'static str, keep: bool) -> Result<V> {
     let [value, target, matching] = args.bind(function, ["data", "target", "matching_parameter"], 1)?;
     let rows = rows(vm, &value.unwrap_or(V::Null))?;
     let matching = Matching::of(vm, matching)?;
@@ -270,7 +272,7 @@ fn filtered(vm: &Vm, args: Args, function: &'static str, keep: bool) -> Result<V
     for row in rows {
         let mut kept = IndexMap::new();
         for (key, value) in row {
-            let name = vm.to_text(&V::done(&key.to_value()))?;
+            let name = vm.to_text(&V::from_finished(&key.to_value()))?;
             let mut hit = false;
             for target in &targets {
                 hit = hit || matching.matches(target, &name)?;
@@ -284,11 +286,11 @@ fn filtered(vm: &Vm, args: Args, function: &'static str, keep: bool) -> Result<V
     Ok(V::list(out))
 }
 
-fn keep_keys(vm: &Vm, args: Args) -> Result<V> {
+fn keep_keys(vm: &Vm, args: ArgValues) -> Result<V> {
     filtered(vm, args, "keep_keys", true)
 }
 
-fn remove_keys(vm: &Vm, args: Args) -> Result<V> {
+fn remove_keys(vm: &Vm, args: ArgValues) -> Result<V> {
     filtered(vm, args, "remove_keys", false)
 }
 
@@ -308,7 +310,7 @@ pub(super) fn renames(vm: &Vm, target: Option<V>) -> Result<Vec<(Str, Str)>> {
     Ok(out)
 }
 
-fn replace_keys(vm: &Vm, args: Args) -> Result<V> {
+fn replace_keys(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, target, matching] = args.bind("replace_keys", ["data", "target", "matching_parameter"], 1)?;
     let rows = rows(vm, &value.unwrap_or(V::Null))?;
     let matching = Matching::of(vm, matching)?;
@@ -317,7 +319,7 @@ fn replace_keys(vm: &Vm, args: Args) -> Result<V> {
     for row in rows {
         let mut renamed = IndexMap::new();
         for (key, value) in row {
-            let name = vm.to_text(&V::done(&key.to_value()))?;
+            let name = vm.to_text(&V::from_finished(&key.to_value()))?;
             let mut new = None;
             for (before, after) in &renames {
                 if new.is_none() && matching.matches(before, &name)? {
@@ -332,7 +334,7 @@ fn replace_keys(vm: &Vm, args: Args) -> Result<V> {
 }
 
 /// The lists in the arguments. With `flatten`, each argument is a list of lists.
-fn lists(vm: &Vm, mut args: Args) -> Result<Vec<Vec<V>>> {
+fn lists(vm: &Vm, mut args: ArgValues) -> Result<Vec<Vec<V>>> {
     let flat = args.take("flatten");
     let flat = flag(vm, flat, false)?;
     if let Some((name, _)) = args.named.first() {
@@ -371,7 +373,7 @@ fn distinct(vm: &Vm, items: Vec<V>) -> Result<Vec<V>> {
     Ok(out)
 }
 
-fn fold(vm: &Vm, args: Args, join: impl Fn(Vec<V>, Vec<V>) -> Result<Vec<V>>) -> Result<V> {
+fn fold(vm: &Vm, args: ArgValues, join: impl Fn(Vec<V>, Vec<V>) -> Result<Vec<V>>) -> Result<V> {
     let mut all = lists(vm, args)?.into_iter();
     let mut out = match all.next() {
         Some(first) => distinct(vm, first)?,
@@ -394,26 +396,26 @@ fn keeping(vm: &Vm, a: Vec<V>, b: &[V], present: bool) -> Result<Vec<V>> {
     Ok(out)
 }
 
-fn lists_union(vm: &Vm, args: Args) -> Result<V> {
+fn lists_union(vm: &Vm, args: ArgValues) -> Result<V> {
     fold(vm, args, |a, b| Ok([a, b].concat()))
 }
 
-fn lists_intersect(vm: &Vm, args: Args) -> Result<V> {
+fn lists_intersect(vm: &Vm, args: ArgValues) -> Result<V> {
     fold(vm, args, |a, b| keeping(vm, a, &b, true))
 }
 
-fn lists_difference(vm: &Vm, args: Args) -> Result<V> {
+fn lists_difference(vm: &Vm, args: ArgValues) -> Result<V> {
     fold(vm, args, |a, b| keeping(vm, a, &b, false))
 }
 
-fn lists_symmetric_difference(vm: &Vm, args: Args) -> Result<V> {
+fn lists_symmetric_difference(vm: &Vm, args: ArgValues) -> Result<V> {
     fold(vm, args, |a, b| {
         let only_b = keeping(vm, b.clone(), &a, false)?;
         Ok([keeping(vm, a, &b, false)?, only_b].concat())
     })
 }
 
-fn lists_mergeby(vm: &Vm, mut args: Args) -> Result<V> {
+fn lists_mergeby(vm: &Vm, mut args: ArgValues) -> Result<V> {
     let recursive = args.take("recursive");
     let merge = args.take("list_merge");
     let index = args.take("index").or_else(|| if args.pos.len() > 1 { args.pos.pop() } else { None });
@@ -473,7 +475,7 @@ fn lists_mergeby(vm: &Vm, mut args: Args) -> Result<V> {
         match known {
             None => merged.push((key, item)),
             Some(at) => {
-                let mut both = Args { pos: vec![merged[at].1.clone(), item], named: Vec::new() };
+                let mut both = ArgValues { pos: vec![merged[at].1.clone(), item], named: Vec::new() };
                 both.named.extend(recursive.clone().map(|value| ("recursive".into(), value)));
                 both.named.extend(merge.clone().map(|value| ("list_merge".into(), value)));
                 merged[at].1 = super::collection::combine(vm, both)?;
@@ -484,7 +486,7 @@ fn lists_mergeby(vm: &Vm, mut args: Args) -> Result<V> {
     Ok(V::list(sorted.into_iter().map(|(_, item)| item).collect()))
 }
 
-fn random_mac(vm: &Vm, args: Args) -> Result<V> {
+fn random_mac(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, seed] = args.bind("random_mac", ["value", "seed"], 1)?;
     let value = value.unwrap_or(V::Null);
     let V::Str(prefix) = &value else {
@@ -522,7 +524,7 @@ fn random_mac(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::text(out))
 }
 
-fn version_sort(vm: &Vm, args: Args) -> Result<V> {
+fn version_sort(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, reverse] = args.bind("version_sort", ["value", "reverse"], 1)?;
     let reverse = flag(vm, reverse, false)?;
     let mut items = Vec::new();
@@ -537,7 +539,7 @@ fn version_sort(vm: &Vm, args: Args) -> Result<V> {
             }
         }
     }
-    let sorted = sort_by(items, reverse, |a, b| crate::tests::loose(a, b).map(Some))?;
+    let sorted = sort_by(items, reverse, |a, b| crate::jinja_tests::loose(a, b).map(Some))?;
     Ok(V::list(sorted.into_iter().map(V::Str).collect()))
 }
 
@@ -559,7 +561,7 @@ fn unit_of(name: &str, month: f64, year: f64) -> Option<f64> {
     })
 }
 
-fn convert(vm: &Vm, mut args: Args, unit: Option<&str>) -> Result<V> {
+fn convert(vm: &Vm, mut args: ArgValues, unit: Option<&str>) -> Result<V> {
     let mut length = |name: &str, usual: f64| match args.take(name) {
         None => Ok(usual),
         Some(value) => match ops::Num::of(&value) {
@@ -614,39 +616,39 @@ fn convert(vm: &Vm, mut args: Args, unit: Option<&str>) -> Result<V> {
     Ok(V::Float(rounded))
 }
 
-fn to_time_unit(vm: &Vm, args: Args) -> Result<V> {
+fn to_time_unit(vm: &Vm, args: ArgValues) -> Result<V> {
     convert(vm, args, None)
 }
 
-fn to_milliseconds(vm: &Vm, args: Args) -> Result<V> {
+fn to_milliseconds(vm: &Vm, args: ArgValues) -> Result<V> {
     convert(vm, args, Some("ms"))
 }
 
-fn to_seconds(vm: &Vm, args: Args) -> Result<V> {
+fn to_seconds(vm: &Vm, args: ArgValues) -> Result<V> {
     convert(vm, args, Some("s"))
 }
 
-fn to_minutes(vm: &Vm, args: Args) -> Result<V> {
+fn to_minutes(vm: &Vm, args: ArgValues) -> Result<V> {
     convert(vm, args, Some("m"))
 }
 
-fn to_hours(vm: &Vm, args: Args) -> Result<V> {
+fn to_hours(vm: &Vm, args: ArgValues) -> Result<V> {
     convert(vm, args, Some("h"))
 }
 
-fn to_days(vm: &Vm, args: Args) -> Result<V> {
+fn to_days(vm: &Vm, args: ArgValues) -> Result<V> {
     convert(vm, args, Some("d"))
 }
 
-fn to_weeks(vm: &Vm, args: Args) -> Result<V> {
+fn to_weeks(vm: &Vm, args: ArgValues) -> Result<V> {
     convert(vm, args, Some("w"))
 }
 
-fn to_months(vm: &Vm, args: Args) -> Result<V> {
+fn to_months(vm: &Vm, args: ArgValues) -> Result<V> {
     convert(vm, args, Some("mo"))
 }
 
-fn to_years(vm: &Vm, args: Args) -> Result<V> {
+fn to_years(vm: &Vm, args: ArgValues) -> Result<V> {
     convert(vm, args, Some("y"))
 }
 
@@ -704,7 +706,7 @@ pub fn csv(text: &str, delimiter: char, skip_blanks: bool) -> Vec<Vec<String>> {
     rows
 }
 
-fn from_csv(vm: &Vm, args: Args) -> Result<V> {
+fn from_csv(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, dialect, fieldnames, delimiter, skip, _] = args.bind(
         "from_csv",
         ["data", "dialect", "fieldnames", "delimiter", "skipinitialspace", "strict"],
@@ -752,7 +754,7 @@ fn from_csv(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::list(rows.collect()))
 }
 
-fn from_ini(vm: &Vm, args: Args) -> Result<V> {
+fn from_ini(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("from_ini", ["obj"], 1)?;
     let value = value.unwrap_or(V::Null);
     let V::Str(text) = &value else {
@@ -830,7 +832,7 @@ fn from_ini(vm: &Vm, args: Args) -> Result<V> {
     Ok(mapping(out))
 }
 
-fn to_ini(vm: &Vm, args: Args) -> Result<V> {
+fn to_ini(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("to_ini", ["obj"], 1)?;
     let value = value.unwrap_or(V::Null);
     let V::Dict(map) = &value else {
@@ -846,13 +848,13 @@ fn to_ini(vm: &Vm, args: Args) -> Result<V> {
         let V::Dict(entries) = &section else {
             return Err(wrong(format!("'{}' object has no attribute 'items'", section.type_name())));
         };
-        let mut text = format!("[{}]\n", vm.to_str(&V::done(&name.to_value()))?);
+        let mut text = format!("[{}]\n", vm.to_str(&V::from_finished(&name.to_value()))?);
         for (key, value) in entries.entries(vm)? {
             if !matches!(value, V::Str(_) | V::Int(_) | V::Big(_) | V::Float(_) | V::Bool(_)) {
                 return Err(wrong("option values must be strings".into()));
             }
             let value = vm.to_str(&value)?.replace('\n', "\n\t");
-            let _ = writeln!(text, "{} = {value}", vm.to_str(&V::done(&key.to_value()))?);
+            let _ = writeln!(text, "{} = {value}", vm.to_str(&V::from_finished(&key.to_value()))?);
         }
         parts.push(text);
     }

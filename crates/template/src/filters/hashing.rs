@@ -4,10 +4,10 @@ use super::sequence::flag;
 use super::{Filter, filter};
 use crate::encoding::{decode, encode};
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
+use crate::eval::{ArgValues, Vm};
 use crate::hashes::{digest, hex};
-use crate::methods::whole;
-use crate::rt::{Native, V};
+use crate::methods::integer_argument;
+use crate::rt::{NativeObject, V};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use quorate_value::Str;
@@ -27,17 +27,17 @@ fn text(vm: &Vm, value: Option<V>, default: &str) -> Result<Str> {
     value.map_or_else(|| Ok(Str::new(default)), |value| vm.to_text(&value))
 }
 
-fn b64encode(vm: &Vm, args: Args) -> Result<V> {
+fn b64encode(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, encoding, urlsafe] = args.bind("b64encode", ["string", "encoding", "urlsafe"], 1)?;
     let encoding = text(vm, encoding, "utf-8")?;
     let bytes = match value.unwrap_or(V::Null) {
         V::Native(native) => match &*native {
-            Native::Bytes(bytes) => bytes.to_vec(),
+            NativeObject::Bytes(bytes) => bytes.to_vec(),
             _ => encode(&vm.to_text(&V::Native(native))?, &encoding, "strict")?,
         },
         other => {
             let text = vm.to_text(&other)?;
-            if quorate_value::raw::holds(&text) {
+            if quorate_value::raw::has_invalid_bytes(&text) {
                 quorate_value::raw::encode(&text)
             } else {
                 encode(&text, &encoding, "strict")?
@@ -48,7 +48,7 @@ fn b64encode(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::text(engine.encode(bytes)))
 }
 
-fn b64decode(vm: &Vm, args: Args) -> Result<V> {
+fn b64decode(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, encoding, urlsafe] = args.bind("b64decode", ["string", "encoding", "urlsafe"], 1)?;
     let encoding = text(vm, encoding, "utf-8")?;
     let value = text(vm, value, "")?;
@@ -89,15 +89,15 @@ fn b64decode(vm: &Vm, args: Args) -> Result<V> {
 
 fn bytes_of(vm: &Vm, value: Option<V>) -> Result<Vec<u8>> {
     match value.unwrap_or(V::Null) {
-        V::Native(native) if matches!(&*native, Native::Bytes(_)) => match &*native {
-            Native::Bytes(bytes) => Ok(bytes.to_vec()),
+        V::Native(native) if matches!(&*native, NativeObject::Bytes(_)) => match &*native {
+            NativeObject::Bytes(bytes) => Ok(bytes.to_vec()),
             _ => Ok(Vec::new()),
         },
         other => Ok(quorate_value::raw::encode(&vm.to_text(&other)?)),
     }
 }
 
-fn hash(vm: &Vm, args: Args) -> Result<V> {
+fn hash(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, algorithm] = args.bind("get_hash", ["data", "hashtype"], 1)?;
     let algorithm = text(vm, algorithm, "sha1")?;
     let bytes = bytes_of(vm, value)?;
@@ -107,21 +107,21 @@ fn hash(vm: &Vm, args: Args) -> Result<V> {
     }
 }
 
-fn hash_with(vm: &Vm, args: Args, algorithm: &'static str) -> Result<V> {
+fn hash_with(vm: &Vm, args: ArgValues, algorithm: &'static str) -> Result<V> {
     let [value] = args.bind(algorithm, ["data"], 1)?;
     let bytes = bytes_of(vm, value)?;
     Ok(V::text(hex(&digest(algorithm, &bytes).unwrap_or_default())))
 }
 
-fn md5(vm: &Vm, args: Args) -> Result<V> {
+fn md5(vm: &Vm, args: ArgValues) -> Result<V> {
     hash_with(vm, args, "md5")
 }
 
-fn sha1(vm: &Vm, args: Args) -> Result<V> {
+fn sha1(vm: &Vm, args: ArgValues) -> Result<V> {
     hash_with(vm, args, "sha1")
 }
 
-fn password_hash(vm: &Vm, args: Args) -> Result<V> {
+fn password_hash(vm: &Vm, args: ArgValues) -> Result<V> {
     let [password, kind, salt, size, rounds, ident] = args.bind(
         "get_encrypted_password",
         ["password", "hashtype", "salt", "salt_size", "rounds", "ident"],
@@ -162,7 +162,7 @@ fn password_hash(vm: &Vm, args: Args) -> Result<V> {
     } else {
         salt
     };
-    let rounds = given(rounds).map(|rounds| whole(&rounds)).transpose()?;
+    let rounds = given(rounds).map(|rounds| integer_argument(&rounds)).transpose()?;
     let ident = given(ident).map(|ident| vm.to_text(&ident)).transpose()?;
     let hashed = hashed(&password, kind, &salt, rounds, ident.as_deref())?;
     // not marked as secret here: `run_filter` does that if the password is secret
@@ -252,7 +252,7 @@ fn hashed(
 /// The namespace in which ansible-core makes UUIDs from text.
 const NAMESPACE: &str = "361e6d51-faec-444a-9079-341386da8e2e";
 
-fn to_uuid(vm: &Vm, args: Args) -> Result<V> {
+fn to_uuid(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, namespace] = args.bind("to_uuid", ["string", "namespace"], 1)?;
     let value = text(vm, value, "")?;
     let namespace = text(vm, namespace, NAMESPACE)?;

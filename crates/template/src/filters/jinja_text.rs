@@ -3,8 +3,8 @@
 use super::sequence::flag;
 use super::{Filter, filter};
 use crate::error::{Error, Result};
-use crate::eval::{Args, MAX_TEXT, Vm, check_size};
-use crate::methods::{text as strings, whole};
+use crate::eval::{ArgValues, MAX_TEXT, Vm, check_size};
+use crate::methods::{integer_argument, text as strings};
 use crate::rt::V;
 use quorate_value::Str;
 
@@ -30,25 +30,25 @@ pub(super) static FILTERS: [Filter; 19] = [
     filter("xmlattr", xmlattr),
 ];
 
-fn only_argument(vm: &Vm, args: Args, function: &'static str) -> Result<Str> {
+fn only_argument(vm: &Vm, args: ArgValues, function: &'static str) -> Result<Str> {
     let [value] = args.bind(function, ["s"], 1)?;
     vm.to_text(&value.unwrap_or(V::Null))
 }
 
-fn upper(vm: &Vm, args: Args) -> Result<V> {
+fn upper(vm: &Vm, args: ArgValues) -> Result<V> {
     Ok(V::text(only_argument(vm, args, "do_upper")?.to_uppercase()))
 }
 
-fn lower(vm: &Vm, args: Args) -> Result<V> {
+fn lower(vm: &Vm, args: ArgValues) -> Result<V> {
     Ok(V::text(only_argument(vm, args, "do_lower")?.to_lowercase()))
 }
 
-fn capitalize(vm: &Vm, args: Args) -> Result<V> {
+fn capitalize(vm: &Vm, args: ArgValues) -> Result<V> {
     Ok(V::text(strings::capitalize(&only_argument(vm, args, "do_capitalize")?)))
 }
 
 /// Capitalizes each word. Words end at blanks, dashes and opening brackets.
-fn title(vm: &Vm, args: Args) -> Result<V> {
+fn title(vm: &Vm, args: ArgValues) -> Result<V> {
     let text = only_argument(vm, args, "do_title")?;
     let mut out = String::with_capacity(text.len());
     let mut begins = true;
@@ -63,7 +63,7 @@ fn title(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::text(out))
 }
 
-fn string(vm: &Vm, args: Args) -> Result<V> {
+fn string(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("soft_str", ["s"], 1)?;
     match value.unwrap_or(V::Null) {
         text @ V::Str(_) => Ok(text),
@@ -87,7 +87,7 @@ pub(super) fn html(text: &str) -> String {
     out
 }
 
-fn escape(vm: &Vm, args: Args) -> Result<V> {
+fn escape(vm: &Vm, args: ArgValues) -> Result<V> {
     let text = only_argument(vm, args, "escape")?;
     if text.is_markup() {
         return Ok(V::Str(text));
@@ -95,16 +95,16 @@ fn escape(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::Str(Str::from(html(&text)).markup(true)))
 }
 
-fn force_escape(vm: &Vm, args: Args) -> Result<V> {
+fn force_escape(vm: &Vm, args: ArgValues) -> Result<V> {
     let text = only_argument(vm, args, "do_forceescape")?;
     Ok(V::Str(Str::from(html(&text)).markup(true)))
 }
 
-fn safe(vm: &Vm, args: Args) -> Result<V> {
+fn safe(vm: &Vm, args: ArgValues) -> Result<V> {
     Ok(V::Str(only_argument(vm, args, "do_mark_safe")?.markup(true)))
 }
 
-fn trim(vm: &Vm, args: Args) -> Result<V> {
+fn trim(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, chars] = args.bind("do_trim", ["value", "chars"], 1)?;
     let text = vm.to_text(&value.unwrap_or(V::Null))?;
     let kept = match chars {
@@ -126,13 +126,13 @@ pub(crate) fn check_replaced_size(text: &str, old: &str, new: &str) -> Result<()
     check_size(text.len().saturating_add(count.saturating_mul(new.len())), MAX_TEXT)
 }
 
-fn replace(vm: &Vm, args: Args) -> Result<V> {
+fn replace(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, old, new, count] = args.bind("do_replace", ["s", "old", "new", "count"], 3)?;
     let text = |value: Option<V>| vm.to_text(&value.unwrap_or(V::Null));
     let (value, old, new) = (text(value)?, text(old)?, text(new)?);
     let count = match count {
         None | Some(V::Null) => -1,
-        Some(count) => whole(&count)?,
+        Some(count) => integer_argument(&count)?,
     };
     check_replaced_size(&value, &old, &new)?;
     Ok(V::text(match usize::try_from(count) {
@@ -141,8 +141,8 @@ fn replace(vm: &Vm, args: Args) -> Result<V> {
     }))
 }
 
-fn format(vm: &Vm, args: Args) -> Result<V> {
-    let Args { mut pos, named } = args;
+fn format(vm: &Vm, args: ArgValues) -> Result<V> {
+    let ArgValues { mut pos, named } = args;
     if pos.is_empty() {
         return Err(Error::runtime("do_format() missing 1 required positional argument: 'value'"));
     }
@@ -159,7 +159,7 @@ fn format(vm: &Vm, args: Args) -> Result<V> {
     crate::format::percent(vm, &text, &values).map(V::text)
 }
 
-fn indent(vm: &Vm, args: Args) -> Result<V> {
+fn indent(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, width, first, blank] = args.bind("do_indent", ["s", "width", "first", "blank"], 1)?;
     let text = match value.unwrap_or(V::Null) {
         V::Str(text) => text,
@@ -174,7 +174,7 @@ fn indent(vm: &Vm, args: Args) -> Result<V> {
     let indention = match width {
         None => "    ".to_owned(),
         Some(V::Str(text)) => text.to_string(),
-        Some(width) => " ".repeat(whole(&width)?.clamp(0, 1 << 20) as usize),
+        Some(width) => " ".repeat(integer_argument(&width)?.clamp(0, 1 << 20) as usize),
     };
     // a newline at the end counts as the beginning of another line
     let text = text.as_str().to_owned() + "\n";
@@ -195,10 +195,10 @@ fn indent(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::text(out))
 }
 
-fn center(vm: &Vm, args: Args) -> Result<V> {
+fn center(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, width] = args.bind("do_center", ["value", "width"], 1)?;
     let text = vm.to_text(&value.unwrap_or(V::Null))?;
-    let width = width.as_ref().map_or(Ok(80), whole)?.clamp(0, 1 << 20) as usize;
+    let width = width.as_ref().map_or(Ok(80), integer_argument)?.clamp(0, 1 << 20) as usize;
     Ok(V::text(strings::center(&text, width, ' ')))
 }
 
@@ -207,11 +207,11 @@ fn clamped_integer(value: &V) -> Result<i64> {
     match value {
         V::Big(number) if number.sign() == num_bigint::Sign::Minus => Ok(i64::MIN),
         V::Big(_) => Ok(i64::MAX),
-        other => whole(other),
+        other => integer_argument(other),
     }
 }
 
-fn truncate(vm: &Vm, args: Args) -> Result<V> {
+fn truncate(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, length, kill, end, leeway] =
         args.bind("do_truncate", ["s", "length", "killwords", "end", "leeway"], 1)?;
     let text = vm.to_text(&value.unwrap_or(V::Null))?;
@@ -241,13 +241,13 @@ fn truncate(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::text(kept.to_owned() + &end))
 }
 
-fn wordcount(vm: &Vm, args: Args) -> Result<V> {
+fn wordcount(vm: &Vm, args: ArgValues) -> Result<V> {
     let text = only_argument(vm, args, "do_wordcount")?;
     let words = text.split(|c: char| !(c.is_alphanumeric() || c == '_')).filter(|word| !word.is_empty());
     Ok(V::size(words.count()))
 }
 
-fn striptags(vm: &Vm, args: Args) -> Result<V> {
+fn striptags(vm: &Vm, args: ArgValues) -> Result<V> {
     let text = only_argument(vm, args, "do_striptags")?;
     let mut rest = text.to_string();
     while let Some(start) = rest.find("<!--") {
@@ -270,7 +270,7 @@ fn striptags(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::text(plain))
 }
 
-fn wordwrap(vm: &Vm, args: Args) -> Result<V> {
+fn wordwrap(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, width, break_long, separator, break_hyphens] =
         args.bind("do_wordwrap", ["s", "width", "break_long_words", "wrapstring", "break_on_hyphens"], 1)?;
     let text = match value.unwrap_or(V::Null) {
@@ -282,7 +282,7 @@ fn wordwrap(vm: &Vm, args: Args) -> Result<V> {
             )));
         }
     };
-    let width = width.as_ref().map_or(Ok(79), whole)?;
+    let width = width.as_ref().map_or(Ok(79), integer_argument)?;
     if width <= 0 {
         return Err(Error::runtime(format!("invalid width {width} (must be > 0)")));
     }
@@ -371,7 +371,7 @@ fn wrap(line: &str, width: usize, break_long: bool, break_hyphens: bool) -> Vec<
     lines
 }
 
-fn xmlattr(vm: &Vm, args: Args) -> Result<V> {
+fn xmlattr(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, space] = args.bind("do_xmlattr", ["d", "autospace"], 1)?;
     let space = flag(vm, space, true)?;
     let mut parts = Vec::new();
@@ -383,7 +383,7 @@ fn xmlattr(vm: &Vm, args: Args) -> Result<V> {
         if matches!(value, V::Null) || value.is_undefined() {
             continue;
         }
-        let key = vm.to_str(&V::done(&key.to_value()))?;
+        let key = vm.to_str(&V::from_finished(&key.to_value()))?;
         if key.contains([' ', '/', '>', '=', '\t', '\n', '\r', '\u{c}']) {
             return Err(Error::runtime(format!(
                 "Invalid character in attribute name: {}",

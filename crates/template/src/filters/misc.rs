@@ -4,11 +4,11 @@ use super::sequence::flag;
 use super::{Filter, filter};
 use crate::dates::DateTime;
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
-use crate::host::Encrypt;
-use crate::methods::whole;
+use crate::eval::{ArgValues, Vm};
+use crate::host::EncryptRequest;
+use crate::methods::integer_argument;
 use crate::ops::Num;
-use crate::rt::{Native, V};
+use crate::rt::{NativeObject, V};
 use quorate_value::{Str, Value, str_repr};
 
 pub(super) static FILTERS: [Filter; 10] = [
@@ -28,7 +28,7 @@ fn text(vm: &Vm, value: Option<V>, default: &str) -> Result<Str> {
     value.map_or_else(|| Ok(Str::new(default)), |value| vm.to_text(&value))
 }
 
-fn bool(vm: &Vm, args: Args) -> Result<V> {
+fn bool(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("to_bool", ["value"], 1)?;
     let value = value.unwrap_or(V::Null);
     let known = match &value {
@@ -54,7 +54,7 @@ fn bool(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::Bool(known.unwrap_or(false)))
 }
 
-fn mandatory(vm: &Vm, args: Args) -> Result<V> {
+fn mandatory(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, message] = args.bind("mandatory", ["a", "msg"], 1)?;
     let value = value.unwrap_or(V::Null);
     let V::Undefined(error) = &value else { return Ok(value) };
@@ -70,7 +70,7 @@ fn mandatory(vm: &Vm, args: Args) -> Result<V> {
     Err(Error::runtime(format!("Mandatory variable {name}not defined.")))
 }
 
-fn ternary(vm: &Vm, args: Args) -> Result<V> {
+fn ternary(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, yes, no, none] = args.bind("ternary", ["value", "true_val", "false_val", "none_val"], 3)?;
     let value = value.unwrap_or(V::Null);
     if let (V::Null, Some(none)) = (&value, &none)
@@ -82,7 +82,7 @@ fn ternary(vm: &Vm, args: Args) -> Result<V> {
     Ok(yes.unwrap_or(V::Null))
 }
 
-fn type_debug(_: &Vm, args: Args) -> Result<V> {
+fn type_debug(_: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("type_debug", ["obj"], 1)?;
     Ok(V::str(value.unwrap_or(V::Null).type_name()))
 }
@@ -96,7 +96,7 @@ pub(crate) fn shell_quote(text: &str) -> String {
     format!("'{}'", text.replace('\'', "'\"'\"'"))
 }
 
-fn quote(vm: &Vm, args: Args) -> Result<V> {
+fn quote(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("quote", ["a"], 1)?;
     match value.unwrap_or(V::Null) {
         V::Null => Ok(V::str("''")),
@@ -105,7 +105,7 @@ fn quote(vm: &Vm, args: Args) -> Result<V> {
     }
 }
 
-fn comment(vm: &Vm, mut args: Args) -> Result<V> {
+fn comment(vm: &Vm, mut args: ArgValues) -> Result<V> {
     let style = if args.pos.len() > 1 { Some(args.pos.remove(1)) } else { args.take("style") };
     let style = text(vm, style, "plain")?;
     let (mut beginning, mut decoration, mut end) = match style.as_str() {
@@ -132,7 +132,7 @@ fn comment(vm: &Vm, mut args: Args) -> Result<V> {
     let stripped = decoration.trim_end();
     let prefix = option("prefix")?.unwrap_or_else(|| stripped.to_owned());
     let postfix = option("postfix")?.unwrap_or_else(|| stripped.to_owned());
-    let mut count = |name: &str| args.take(name).map_or(Ok(1), |value| whole(&value));
+    let mut count = |name: &str| args.take(name).map_or(Ok(1), |value| integer_argument(&value));
     let (prefix_count, postfix_count) = (count("prefix_count")?, count("postfix_count")?);
     let value = match args.pos.first() {
         Some(V::Str(text)) => text.clone(),
@@ -174,7 +174,7 @@ fn comment(vm: &Vm, mut args: Args) -> Result<V> {
     Ok(V::text(out))
 }
 
-fn strftime(vm: &Vm, args: Args) -> Result<V> {
+fn strftime(vm: &Vm, args: ArgValues) -> Result<V> {
     let [format, second, utc] = args.bind("strftime", ["string_format", "second", "utc"], 1)?;
     let format = text(vm, format, "")?;
     let utc = flag(vm, utc, false)?;
@@ -206,17 +206,17 @@ fn invalid_second(shown: &str) -> Error {
     Error::runtime(format!("Invalid value for epoch value ({shown})"))
 }
 
-fn to_datetime(vm: &Vm, args: Args) -> Result<V> {
+fn to_datetime(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, format] = args.bind("to_datetime", ["string", "format"], 1)?;
     let value = match value.unwrap_or(V::Null) {
-        V::Native(native) if matches!(&*native, Native::Date(_)) => return Ok(V::Native(native)),
+        V::Native(native) if matches!(&*native, NativeObject::Date(_)) => return Ok(V::Native(native)),
         value => vm.to_text(&value)?,
     };
     let format = text(vm, format, "%Y-%m-%d %H:%M:%S")?;
-    Ok(V::native(Native::Date(DateTime::parse(&value, &format)?)))
+    Ok(V::native(NativeObject::Date(DateTime::parse(&value, &format)?)))
 }
 
-fn unvault(vm: &Vm, args: Args) -> Result<V> {
+fn unvault(vm: &Vm, args: ArgValues) -> Result<V> {
     let [vaulted, secret, vault_id, _] =
         args.bind("do_unvault", ["vault", "secret", "vault_id", "vaultid"], 2)?;
     // the input may be a variable that the run cannot decrypt; this filter has its own password
@@ -238,7 +238,7 @@ fn unvault(vm: &Vm, args: Args) -> Result<V> {
 }
 
 /// `vault` encrypts text. The result is not secret, even if the input is.
-fn vault(vm: &Vm, args: Args) -> Result<V> {
+fn vault(vm: &Vm, args: ArgValues) -> Result<V> {
     let [plain, secret, salt, vault_id, wrap, _] =
         args.bind("do_vault", ["data", "secret", "salt", "vault_id", "wrap_object", "vaultid"], 2)?;
     let (plain, secret) = (text(vm, plain, "")?, text(vm, secret, "")?);
@@ -248,13 +248,16 @@ fn vault(vm: &Vm, args: Args) -> Result<V> {
         Some(salt) => Some(vm.to_text(&salt)?),
     };
     let request =
-        Encrypt { plain: &plain, password: &secret, salt: salt.as_deref(), vault_id: Some(&vault_id) };
+        EncryptRequest { plain: &plain, password: &secret, salt: salt.as_deref(), vault_id: Some(&vault_id) };
     if salt.is_none() {
         vm.record_impure_read();
     }
     let vaulted = vm.ctx.world.encrypt(&request)?;
     if flag(vm, wrap, false)? {
-        return Ok(V::Lazy(std::rc::Rc::new((Value::Vault(Str::from(vaulted)), crate::rt::Realm::Done))));
+        return Ok(V::Lazy(std::rc::Rc::new((
+            Value::Vault(Str::from(vaulted)),
+            crate::rt::RenderScope::Done,
+        ))));
     }
     Ok(V::text(vaulted))
 }

@@ -3,8 +3,8 @@
 use super::sequence::flag;
 use super::{Filter, filter};
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
-use crate::methods::whole;
+use crate::eval::{ArgValues, Vm};
+use crate::methods::integer_argument;
 use crate::ops::Num;
 use crate::rt::V;
 use num_bigint::BigInt;
@@ -25,7 +25,7 @@ pub(super) static FILTERS: [Filter; 10] = [
     filter("round", round),
 ];
 
-fn abs(_: &Vm, args: Args) -> Result<V> {
+fn abs(_: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("abs", ["x"], 1)?;
     let value = value.unwrap_or(V::Null);
     match Num::of(&value) {
@@ -91,11 +91,11 @@ pub(crate) fn parse_float(text: &str) -> Option<f64> {
     text.replace('_', "").parse().ok()
 }
 
-fn int(vm: &Vm, args: Args) -> Result<V> {
+fn int(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, default, base] = args.bind("do_int", ["value", "default", "base"], 1)?;
     let value = value.unwrap_or(V::Null);
     let default = default.unwrap_or(V::Int(0));
-    let base = base.as_ref().map_or(Ok(10), whole)?;
+    let base = base.as_ref().map_or(Ok(10), integer_argument)?;
     if base != 0 && !(2..=36).contains(&base) {
         return Ok(default);
     }
@@ -121,7 +121,7 @@ fn int(vm: &Vm, args: Args) -> Result<V> {
     })
 }
 
-fn float(_: &Vm, args: Args) -> Result<V> {
+fn float(_: &Vm, args: ArgValues) -> Result<V> {
     let [value, default] = args.bind("do_float", ["value", "default"], 1)?;
     let value = value.unwrap_or(V::Null);
     let default = default.unwrap_or(V::Float(0.0));
@@ -131,10 +131,10 @@ fn float(_: &Vm, args: Args) -> Result<V> {
     })
 }
 
-fn round(vm: &Vm, args: Args) -> Result<V> {
+fn round(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, precision, method] = args.bind("do_round", ["value", "precision", "method"], 1)?;
     let value = value.unwrap_or(V::Null);
-    let precision = precision.as_ref().map_or(Ok(0), whole)?;
+    let precision = precision.as_ref().map_or(Ok(0), integer_argument)?;
     let method = method.map_or(Ok(Str::new("common")), |method| vm.to_text(&method))?;
     let Some(number) = Num::of(&value) else {
         return Err(Error::runtime(format!("type {} doesn't define __round__ method", value.type_name())));
@@ -193,7 +193,7 @@ fn number(value: &V, what: &str) -> Result<f64> {
     }
 }
 
-fn log(_: &Vm, args: Args) -> Result<V> {
+fn log(_: &Vm, args: ArgValues) -> Result<V> {
     let [value, base] = args.bind("logarithm", ["x", "base"], 1)?;
     let value = number(&value.unwrap_or(V::Null), "log()")?;
     if value <= 0.0 {
@@ -208,14 +208,14 @@ fn log(_: &Vm, args: Args) -> Result<V> {
     }))
 }
 
-fn pow(_: &Vm, args: Args) -> Result<V> {
+fn pow(_: &Vm, args: ArgValues) -> Result<V> {
     let [value, power] = args.bind("power", ["x", "y"], 2)?;
     let value = number(&value.unwrap_or(V::Null), "pow()")?;
     let power = number(&power.unwrap_or(V::Null), "pow()")?;
     Ok(V::Float(value.powf(power)))
 }
 
-fn root(_: &Vm, args: Args) -> Result<V> {
+fn root(_: &Vm, args: ArgValues) -> Result<V> {
     let [value, base] = args.bind("inversepower", ["x", "base"], 1)?;
     let value = number(&value.unwrap_or(V::Null), "root()")?;
     let base = base.map_or(Ok(2.0), |base| number(&base, "root()"))?;
@@ -228,7 +228,7 @@ fn root(_: &Vm, args: Args) -> Result<V> {
     Ok(V::Float(value.powf(1.0 / base)))
 }
 
-fn filesizeformat(vm: &Vm, args: Args) -> Result<V> {
+fn filesizeformat(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, binary] = args.bind("do_filesizeformat", ["value", "binary"], 1)?;
     let value = value.unwrap_or(V::Null);
     let bytes = match &value {
@@ -263,7 +263,7 @@ fn filesizeformat(vm: &Vm, args: Args) -> Result<V> {
 const SIZES: [(char, u32); 9] =
     [('Y', 8), ('Z', 7), ('E', 6), ('P', 5), ('T', 4), ('G', 3), ('M', 2), ('K', 1), ('B', 0)];
 
-fn human_readable(vm: &Vm, args: Args) -> Result<V> {
+fn human_readable(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, bits, unit] = args.bind("human_readable", ["size", "isbits", "unit"], 1)?;
     let value = value.unwrap_or(V::Null);
     let bits = flag(vm, bits, false)?;
@@ -298,7 +298,7 @@ fn human_readable(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::text(format!("{:.2} {suffix}", size / limit)))
 }
 
-fn human_to_bytes(vm: &Vm, args: Args) -> Result<V> {
+fn human_to_bytes(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, default, bits] = args.bind("human_to_bytes", ["size", "default_unit", "isbits"], 1)?;
     let value = vm.to_text(&value.unwrap_or(V::Null))?;
     let bits = flag(vm, bits, false)?;

@@ -2,8 +2,8 @@
 
 use super::{Filter, filter};
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
-use crate::host::Files;
+use crate::eval::{ArgValues, Vm};
+use crate::host::FileAccess;
 use crate::rt::V;
 use quorate_value::Str;
 use std::path::Path;
@@ -25,7 +25,7 @@ pub(super) static FILTERS: [Filter; 14] = [
     filter("win_splitdrive", win_splitdrive),
 ];
 
-fn only_argument(vm: &Vm, args: Args, function: &'static str) -> Result<Str> {
+fn only_argument(vm: &Vm, args: ArgValues, function: &'static str) -> Result<Str> {
     let [value] = args.bind(function, ["path"], 1)?;
     match value.unwrap_or(V::Null) {
         V::Str(text) => Ok(text),
@@ -45,7 +45,7 @@ fn not_a_path(value: &V) -> Error {
     }
 }
 
-fn files<'v>(vm: &'v Vm) -> Result<&'v dyn Files> {
+fn files<'v>(vm: &'v Vm) -> Result<&'v dyn FileAccess> {
     vm.record_impure_read();
     vm.ctx.world.files().ok_or_else(|| Error::runtime("files of the controller cannot be accessed here"))
 }
@@ -58,15 +58,15 @@ fn split(path: &str) -> (&str, &str) {
     (if trimmed.is_empty() { head } else { trimmed }, tail)
 }
 
-fn basename(vm: &Vm, args: Args) -> Result<V> {
+fn basename(vm: &Vm, args: ArgValues) -> Result<V> {
     Ok(V::str(split(&only_argument(vm, args, "basename")?).1))
 }
 
-fn dirname(vm: &Vm, args: Args) -> Result<V> {
+fn dirname(vm: &Vm, args: ArgValues) -> Result<V> {
     Ok(V::str(split(&only_argument(vm, args, "dirname")?).0))
 }
 
-fn splitext(vm: &Vm, args: Args) -> Result<V> {
+fn splitext(vm: &Vm, args: ArgValues) -> Result<V> {
     let path = only_argument(vm, args, "splitext")?;
     let name = path.rfind('/').map_or(0, |at| at + 1);
     let dot = path[name..].rfind('.').map(|at| name + at);
@@ -100,7 +100,7 @@ fn normal(path: &str) -> String {
     if joined.is_empty() { ".".into() } else { joined }
 }
 
-fn normpath(vm: &Vm, args: Args) -> Result<V> {
+fn normpath(vm: &Vm, args: ArgValues) -> Result<V> {
     Ok(V::text(normal(&only_argument(vm, args, "normpath")?)))
 }
 
@@ -119,7 +119,7 @@ fn join(parts: &[Str]) -> String {
     out
 }
 
-fn path_join(vm: &Vm, args: Args) -> Result<V> {
+fn path_join(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("path_join", ["paths"], 1)?;
     match value.unwrap_or(V::Null) {
         V::Str(text) => Ok(V::Str(text)),
@@ -146,7 +146,7 @@ fn path_join(vm: &Vm, args: Args) -> Result<V> {
     }
 }
 
-fn commonpath(vm: &Vm, args: Args) -> Result<V> {
+fn commonpath(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("commonpath", ["paths"], 1)?;
     let value = value.unwrap_or(V::Null);
     if !matches!(value, V::List(_) | V::Tuple(_)) {
@@ -181,7 +181,7 @@ fn commonpath(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::text(if absolute { "/" } else { "" }.to_owned() + &common.join("/")))
 }
 
-fn relpath(vm: &Vm, args: Args) -> Result<V> {
+fn relpath(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, start] = args.bind("relpath", ["path", "start"], 1)?;
     let (path, start) = match (value.unwrap_or(V::Null), start) {
         (V::Str(path), None | Some(V::Null)) => (path, Str::new(".")),
@@ -209,12 +209,12 @@ fn relpath(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::text(if all.is_empty() { ".".to_owned() } else { all.join("/") }))
 }
 
-fn realpath(vm: &Vm, args: Args) -> Result<V> {
+fn realpath(vm: &Vm, args: ArgValues) -> Result<V> {
     let path = only_argument(vm, args, "realpath")?;
     Ok(V::text(files(vm)?.real_path(Path::new(path.as_str())).display().to_string()))
 }
 
-fn expanduser(vm: &Vm, args: Args) -> Result<V> {
+fn expanduser(vm: &Vm, args: ArgValues) -> Result<V> {
     let path = only_argument(vm, args, "expanduser")?;
     let Some(rest) = path.strip_prefix('~') else { return Ok(V::Str(path.clone())) };
     let (user, tail) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
@@ -237,7 +237,7 @@ fn expanduser(vm: &Vm, args: Args) -> Result<V> {
     })
 }
 
-fn expandvars(vm: &Vm, args: Args) -> Result<V> {
+fn expandvars(vm: &Vm, args: ArgValues) -> Result<V> {
     let text = only_argument(vm, args, "expandvars")?;
     vm.record_impure_read();
     let mut out = String::with_capacity(text.len());
@@ -264,7 +264,7 @@ fn expandvars(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::text(out))
 }
 
-fn fileglob(vm: &Vm, args: Args) -> Result<V> {
+fn fileglob(vm: &Vm, args: ArgValues) -> Result<V> {
     let pattern = only_argument(vm, args, "fileglob")?;
     let files = files(vm)?;
     let found = files.glob(&pattern).into_iter().filter(|path| files.is_file(path));
@@ -297,15 +297,15 @@ fn win_split(path: &str) -> (String, &str) {
     (format!("{drive}{}", if trimmed.is_empty() { head } else { trimmed }), tail)
 }
 
-fn win_basename(vm: &Vm, args: Args) -> Result<V> {
+fn win_basename(vm: &Vm, args: ArgValues) -> Result<V> {
     Ok(V::str(win_split(&only_argument(vm, args, "basename")?).1))
 }
 
-fn win_dirname(vm: &Vm, args: Args) -> Result<V> {
+fn win_dirname(vm: &Vm, args: ArgValues) -> Result<V> {
     Ok(V::text(win_split(&only_argument(vm, args, "dirname")?).0))
 }
 
-fn win_splitdrive(vm: &Vm, args: Args) -> Result<V> {
+fn win_splitdrive(vm: &Vm, args: ArgValues) -> Result<V> {
     let path = only_argument(vm, args, "splitdrive")?;
     let (drive, rest) = drive(&path);
     Ok(V::pair(V::str(drive), V::str(rest)))

@@ -3,7 +3,7 @@
 use super::sequence::flag;
 use super::{Filter, filter};
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
+use crate::eval::{ArgValues, Vm};
 use crate::rt::V;
 use quorate_value::Str;
 
@@ -37,54 +37,54 @@ pub(crate) fn tags(value: &V) -> Vec<&'static str> {
     tags
 }
 
-fn only_argument(args: Args, name: &'static str) -> Result<V> {
+fn only_argument(args: ArgValues, name: &'static str) -> Result<V> {
     let [value] = args.bind(name, ["value"], 1)?;
     Ok(value.unwrap_or(V::Null))
 }
 
-fn apply_trust(_: &Vm, args: Args) -> Result<V> {
+fn apply_trust(_: &Vm, args: ArgValues) -> Result<V> {
     Ok(match only_argument(args, "apply_trust")? {
         V::Str(text) => V::Str(text.trusted()),
         other => other,
     })
 }
 
-fn same(_: &Vm, args: Args) -> Result<V> {
+fn same(_: &Vm, args: ArgValues) -> Result<V> {
     only_argument(args, "dump_object")
 }
 
-fn finalize(vm: &Vm, args: Args) -> Result<V> {
+fn finalize(vm: &Vm, args: ArgValues) -> Result<V> {
     let value = only_argument(args, "finalize")?;
-    Ok(V::done(&vm.finalize(&value)?))
+    Ok(V::from_finished(&vm.finalize(&value)?))
 }
 
-fn origin(_: &Vm, args: Args) -> Result<V> {
+fn origin(_: &Vm, args: ArgValues) -> Result<V> {
     Ok(match only_argument(args, "origin")? {
         V::Str(text) if text.span().is_known() => V::text(text.span().to_string()),
         _ => V::Null,
     })
 }
 
-fn python_literal_eval(vm: &Vm, args: Args) -> Result<V> {
+fn python_literal_eval(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, ignore] = args.bind("python_literal_eval", ["value", "ignore_errors"], 1)?;
     let value = value.unwrap_or(V::Null);
     let V::Str(text) = &value else {
         return Err(Error::runtime(format!("Filter `data` must be `str`, not {:?}.", value.type_name())));
     };
     match super::serial::read_json(text) {
-        Ok(found) => Ok(V::done(&found)),
+        Ok(found) => Ok(V::from_finished(&found)),
         Err(_) if flag(vm, ignore, false)? => Ok(V::Str(text.clone())),
         Err(error) => Err(error),
     }
 }
 
-fn tag_names(_: &Vm, args: Args) -> Result<V> {
+fn tag_names(_: &Vm, args: ArgValues) -> Result<V> {
     Ok(V::list(
         tags(&only_argument(args, "tag_names")?).into_iter().map(|name| V::Str(Str::new(name))).collect(),
     ))
 }
 
-fn true_type(_: &Vm, args: Args) -> Result<V> {
+fn true_type(_: &Vm, args: ArgValues) -> Result<V> {
     let value = only_argument(args, "true_type")?;
     Ok(match &value {
         V::Str(_) if !tags(&value).is_empty() => V::str("_AnsibleTaggedStr"),

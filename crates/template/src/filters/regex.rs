@@ -3,9 +3,9 @@
 use super::sequence::flag;
 use super::{Filter, filter};
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
-use crate::methods::whole;
-use crate::pyre::{self, Flags};
+use crate::eval::{ArgValues, Vm};
+use crate::methods::integer_argument;
+use crate::python_regex::{self, PatternFlags};
 use crate::rt::V;
 use quorate_value::Str;
 
@@ -20,17 +20,19 @@ fn text(vm: &Vm, value: Option<V>) -> Result<Str> {
     value.map_or(Ok(Str::default()), |value| vm.to_text(&value))
 }
 
-fn regex_replace(vm: &Vm, args: Args) -> Result<V> {
+fn regex_replace(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, pattern, replacement, ignore_case, multiline, count, mandatory] = args.bind(
         "regex_replace",
         ["value", "pattern", "replacement", "ignorecase", "multiline", "count", "mandatory_count"],
         0,
     )?;
     let (value, pattern, replacement) = (text(vm, value)?, text(vm, pattern)?, text(vm, replacement)?);
-    let flags = Flags { ignore_case: flag(vm, ignore_case, false)?, multiline: flag(vm, multiline, false)? };
-    let count = count.as_ref().map_or(Ok(0), whole)?.max(0) as usize;
-    let mandatory = mandatory.as_ref().map_or(Ok(0), whole)?;
-    let (out, found) = pyre::compile(&pattern, flags, false, &value)?.replace(&value, &replacement, count)?;
+    let flags =
+        PatternFlags { ignore_case: flag(vm, ignore_case, false)?, multiline: flag(vm, multiline, false)? };
+    let count = count.as_ref().map_or(Ok(0), integer_argument)?.max(0) as usize;
+    let mandatory = mandatory.as_ref().map_or(Ok(0), integer_argument)?;
+    let (out, found) =
+        python_regex::compile(&pattern, flags, false, &value)?.replace(&value, &replacement, count)?;
     if mandatory > 0 && mandatory != found as i64 {
         return Err(Error::runtime(format!(
             "'{pattern}' should match {mandatory} times, but matches {found} times in '{value}'",
@@ -41,13 +43,15 @@ fn regex_replace(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::text(out))
 }
 
-fn regex_findall(vm: &Vm, args: Args) -> Result<V> {
+fn regex_findall(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, pattern, multiline, ignore_case] =
         args.bind("regex_findall", ["value", "regex", "multiline", "ignorecase"], 2)?;
     let (value, pattern) = (text(vm, value)?, text(vm, pattern)?);
-    let flags = Flags { ignore_case: flag(vm, ignore_case, false)?, multiline: flag(vm, multiline, false)? };
-    let compiled = pyre::compile(&pattern, flags, false, &value)?;
-    let group = |found: &pyre::Match, group: usize| V::str(found.text(group, &value).unwrap_or(""));
+    let flags =
+        PatternFlags { ignore_case: flag(vm, ignore_case, false)?, multiline: flag(vm, multiline, false)? };
+    let compiled = python_regex::compile(&pattern, flags, false, &value)?;
+    let group =
+        |found: &python_regex::PatternMatch, group: usize| V::str(found.text(group, &value).unwrap_or(""));
     let groups = compiled.groups();
     let out = compiled.find_all(&value, usize::MAX)?.into_iter().map(|found| match groups {
         0 => group(&found, 0),
@@ -57,10 +61,11 @@ fn regex_findall(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::list(out.collect()))
 }
 
-fn regex_search(vm: &Vm, mut args: Args) -> Result<V> {
+fn regex_search(vm: &Vm, mut args: ArgValues) -> Result<V> {
     let multiline = args.take("multiline");
     let ignore_case = args.take("ignorecase");
-    let flags = Flags { ignore_case: flag(vm, ignore_case, false)?, multiline: flag(vm, multiline, false)? };
+    let flags =
+        PatternFlags { ignore_case: flag(vm, ignore_case, false)?, multiline: flag(vm, multiline, false)? };
     if let Some((name, _)) = args.named.iter().find(|(name, _)| !matches!(&**name, "regex" | "value")) {
         return Err(Error::runtime(format!("regex_search() got an unexpected keyword argument '{name}'")));
     }
@@ -72,7 +77,7 @@ fn regex_search(vm: &Vm, mut args: Args) -> Result<V> {
         }
     };
     let (value, pattern) = (text(vm, args.pos.first().cloned())?, vm.to_text(&pattern)?);
-    let compiled = pyre::compile(&pattern, flags, false, &value)?;
+    let compiled = python_regex::compile(&pattern, flags, false, &value)?;
     let Some(found) = compiled.find(&value, 0)? else { return Ok(V::Null) };
     let mut wanted = Vec::new();
     for group in args.pos.iter().skip(1) {
@@ -96,12 +101,12 @@ fn regex_search(vm: &Vm, mut args: Args) -> Result<V> {
     Ok(V::list(wanted.into_iter().map(group).collect()))
 }
 
-fn regex_escape(vm: &Vm, args: Args) -> Result<V> {
+fn regex_escape(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, kind] = args.bind("regex_escape", ["string", "re_type"], 1)?;
     let value = text(vm, value)?;
     let kind = kind.map_or(Ok(Str::new("python")), |kind| vm.to_text(&kind))?;
     match kind.as_str() {
-        "python" => Ok(V::text(pyre::quote(&value))),
+        "python" => Ok(V::text(python_regex::quote(&value))),
         "posix_basic" => {
             let mut out = String::with_capacity(value.len());
             for c in value.chars() {

@@ -4,12 +4,12 @@
 
 use super::{Filter, filter, find};
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
+use crate::eval::{ArgValues, Vm};
+use crate::methods::integer_argument;
 use crate::methods::text::split_by;
-use crate::methods::whole;
 use crate::ops;
 use crate::random::Random;
-use crate::rt::{Native, V};
+use crate::rt::{NativeObject, V};
 use num_bigint::BigInt;
 use quorate_value::{Str, str_repr};
 use std::cmp::Ordering;
@@ -55,7 +55,7 @@ fn input(value: Option<V>) -> V {
     value.unwrap_or(V::Null)
 }
 
-fn default(vm: &Vm, args: Args) -> Result<V> {
+fn default(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, other, boolean] = args.bind("do_default", ["value", "default_value", "boolean"], 1)?;
     let value = input(value);
     let missing =
@@ -63,17 +63,17 @@ fn default(vm: &Vm, args: Args) -> Result<V> {
     Ok(if missing { other.unwrap_or_else(|| V::str("")) } else { value })
 }
 
-fn length(vm: &Vm, args: Args) -> Result<V> {
+fn length(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("len", ["obj"], 1)?;
     Ok(V::size(vm.length(&input(value))?))
 }
 
-fn list(vm: &Vm, args: Args) -> Result<V> {
+fn list(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("do_list", ["value"], 1)?;
     Ok(V::list(vm.iterate(&input(value))?))
 }
 
-fn first(vm: &Vm, args: Args) -> Result<V> {
+fn first(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("do_first", ["seq"], 1)?;
     let value = input(value);
     let found = match &value {
@@ -83,7 +83,7 @@ fn first(vm: &Vm, args: Args) -> Result<V> {
     found.ok_or_else(|| Error::undefined("No first item, sequence was empty."))
 }
 
-fn last(vm: &Vm, args: Args) -> Result<V> {
+fn last(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("do_last", ["seq"], 1)?;
     let value = input(value);
     let found = match &value {
@@ -93,9 +93,9 @@ fn last(vm: &Vm, args: Args) -> Result<V> {
     found.ok_or_else(|| Error::undefined("No last item, sequence was empty."))
 }
 
-fn batch(vm: &Vm, args: Args) -> Result<V> {
+fn batch(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, size, fill] = args.bind("do_batch", ["value", "linecount", "fill_with"], 2)?;
-    let size = whole(&input(size))?.max(0) as usize;
+    let size = integer_argument(&input(size))?.max(0) as usize;
     let mut out = Vec::new();
     let mut row = Vec::new();
     for item in vm.iterate(&input(value))? {
@@ -116,10 +116,10 @@ fn batch(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::list(out))
 }
 
-fn slice(vm: &Vm, args: Args) -> Result<V> {
+fn slice(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, slices, fill] = args.bind("sync_do_slice", ["value", "slices", "fill_with"], 2)?;
     let items = vm.iterate(&input(value))?;
-    let slices = whole(&input(slices))?;
+    let slices = integer_argument(&input(slices))?;
     if slices == 0 {
         return Err(Error::runtime("integer division or modulo by zero"));
     }
@@ -141,7 +141,7 @@ fn slice(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::list(out))
 }
 
-fn reverse(vm: &Vm, args: Args) -> Result<V> {
+fn reverse(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("do_reverse", ["value"], 1)?;
     let value = input(value);
     if let V::Str(text) = &value {
@@ -157,7 +157,7 @@ fn reverse(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::list(items))
 }
 
-fn items(vm: &Vm, args: Args) -> Result<V> {
+fn items(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("do_items", ["value"], 1)?;
     match input(value) {
         value @ (V::Dict(_) | V::Object(_)) => {
@@ -168,13 +168,13 @@ fn items(vm: &Vm, args: Args) -> Result<V> {
 }
 
 fn pair((key, value): (quorate_value::Key, V)) -> V {
-    V::pair(V::done(&key.to_value()), value)
+    V::pair(V::from_finished(&key.to_value()), value)
 }
 
-fn join(vm: &Vm, args: Args) -> Result<V> {
+fn join(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, separator, attribute] = args.bind("sync_do_join", ["value", "d", "attribute"], 1)?;
     let separator = separator.map_or(Ok(Str::default()), |separator| vm.to_text(&separator))?;
-    let path = attribute.filter(|a| !matches!(a, V::Null)).map(|a| Path::of(vm, &a)).transpose()?;
+    let path = attribute.filter(|a| !matches!(a, V::Null)).map(|a| AttributePath::of(vm, &a)).transpose()?;
     let mut out = String::new();
     for (index, item) in vm.iterate(&input(value))?.into_iter().enumerate() {
         if index > 0 {
@@ -190,7 +190,7 @@ fn join(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::text(out))
 }
 
-fn attr(vm: &Vm, args: Args) -> Result<V> {
+fn attr(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, name] = args.bind("do_attr", ["obj", "name"], 2)?;
     let value = input(value);
     let name = vm.to_text(&input(name))?;
@@ -205,11 +205,11 @@ fn attr(vm: &Vm, args: Args) -> Result<V> {
 }
 
 /// The path to an attribute: `a.b.0`, or an index.
-pub(super) struct Path(Vec<V>);
+pub(super) struct AttributePath(Vec<V>);
 
-impl Path {
-    pub(super) fn of(vm: &Vm, value: &V) -> Result<Path> {
-        Ok(Path(match value {
+impl AttributePath {
+    pub(super) fn of(vm: &Vm, value: &V) -> Result<AttributePath> {
+        Ok(AttributePath(match value {
             V::Str(text) => text
                 .split('.')
                 .map(|part| match part.parse::<i64>() {
@@ -243,8 +243,8 @@ impl Path {
     }
 }
 
-fn no_place() -> crate::error::Place {
-    crate::error::Place {
+fn no_place() -> crate::error::TemplatePosition {
+    crate::error::TemplatePosition {
         template: None,
         origin: quorate_value::Span::default(),
         text: std::sync::Arc::from(""),
@@ -255,7 +255,7 @@ fn no_place() -> crate::error::Place {
 
 /// What `map` applies to each item: an attribute or another filter.
 enum Mapper {
-    Attribute(Path, Option<V>),
+    Attribute(AttributePath, Option<V>),
     Filter(&'static Filter, Vec<V>, Vec<(std::sync::Arc<str>, V)>),
 }
 
@@ -273,18 +273,18 @@ impl Mapper {
                 let mut all = Vec::with_capacity(pos.len() + 1);
                 all.push(item);
                 all.extend(pos.iter().cloned());
-                vm.run_filter(filter, Args { pos: all, named: named.clone() })
+                vm.run_filter(filter, ArgValues { pos: all, named: named.clone() })
             }
         }
     }
 }
 
 /// Returns the input if it is undefined. Other undefined arguments are left to the inner filter or test.
-fn undefined_input(args: &Args) -> Option<V> {
+fn undefined_input(args: &ArgValues) -> Option<V> {
     args.pos.first().filter(|value| value.is_undefined()).cloned()
 }
 
-fn map(vm: &Vm, mut args: Args) -> Result<V> {
+fn map(vm: &Vm, mut args: ArgValues) -> Result<V> {
     if let Some(undefined) = undefined_input(&args) {
         return Ok(undefined);
     }
@@ -294,7 +294,7 @@ fn map(vm: &Vm, mut args: Args) -> Result<V> {
         if let Some((name, _)) = args.named.first() {
             return Err(Error::runtime(format!("Unexpected keyword argument {}", str_repr(name))));
         }
-        Mapper::Attribute(Path::of(vm, &attribute)?, default.filter(|d| !matches!(d, V::Null)))
+        Mapper::Attribute(AttributePath::of(vm, &attribute)?, default.filter(|d| !matches!(d, V::Null)))
     } else {
         if args.pos.len() < 2 {
             return Err(Error::runtime("map requires a filter argument"));
@@ -316,39 +316,39 @@ fn map(vm: &Vm, mut args: Args) -> Result<V> {
     Ok(V::list(out))
 }
 
-fn select(vm: &Vm, args: Args) -> Result<V> {
+fn select(vm: &Vm, args: ArgValues) -> Result<V> {
     choose(vm, args, true, false)
 }
 
-fn reject(vm: &Vm, args: Args) -> Result<V> {
+fn reject(vm: &Vm, args: ArgValues) -> Result<V> {
     choose(vm, args, false, false)
 }
 
-fn selectattr(vm: &Vm, args: Args) -> Result<V> {
+fn selectattr(vm: &Vm, args: ArgValues) -> Result<V> {
     choose(vm, args, true, true)
 }
 
-fn rejectattr(vm: &Vm, args: Args) -> Result<V> {
+fn rejectattr(vm: &Vm, args: ArgValues) -> Result<V> {
     choose(vm, args, false, true)
 }
 
-fn choose(vm: &Vm, args: Args, wanted: bool, by_attribute: bool) -> Result<V> {
+fn choose(vm: &Vm, args: ArgValues, wanted: bool, by_attribute: bool) -> Result<V> {
     if let Some(undefined) = undefined_input(&args) {
         return Ok(undefined);
     }
-    let Args { mut pos, named } = args;
+    let ArgValues { mut pos, named } = args;
     let path = if by_attribute {
         if pos.len() < 2 {
             return Err(Error::runtime("Missing parameter for attribute name"));
         }
-        Some(Path::of(vm, &pos.remove(1))?)
+        Some(AttributePath::of(vm, &pos.remove(1))?)
     } else {
         None
     };
     let test = if pos.len() > 1 {
         let name = pos.remove(1);
         let name = vm.to_text(&name)?;
-        match crate::tests::find(&name) {
+        match crate::jinja_tests::find(&name) {
             Some(test) => Some(test),
             None => return Err(Error::runtime(format!("No test named {}.", str_repr(&name)))),
         }
@@ -371,7 +371,7 @@ fn choose(vm: &Vm, args: Args, wanted: bool, by_attribute: bool) -> Result<V> {
                 let mut all = Vec::with_capacity(extra.len() + 1);
                 all.push(subject);
                 all.extend(extra.iter().cloned());
-                let found = vm.run_test(test, Args { pos: all, named: named.clone() })?;
+                let found = vm.run_test(test, ArgValues { pos: all, named: named.clone() })?;
                 vm.truth(&found)?
             }
         };
@@ -390,7 +390,7 @@ fn fold(value: V, case_sensitive: bool) -> V {
     }
 }
 
-fn sort(vm: &Vm, args: Args) -> Result<V> {
+fn sort(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, reverse, case, attribute] =
         args.bind("do_sort", ["value", "reverse", "case_sensitive", "attribute"], 1)?;
     let (reverse, case) = (flag(vm, reverse, false)?, flag(vm, case, false)?);
@@ -399,10 +399,10 @@ fn sort(vm: &Vm, args: Args) -> Result<V> {
         None | Some(V::Null) => {}
         Some(V::Str(text)) => {
             for part in text.split(',') {
-                paths.push(Path::of(vm, &V::str(part.trim()))?);
+                paths.push(AttributePath::of(vm, &V::str(part.trim()))?);
             }
         }
-        Some(other) => paths.push(Path::of(vm, &other)?),
+        Some(other) => paths.push(AttributePath::of(vm, &other)?),
     }
     let mut keyed = Vec::new();
     for item in vm.iterate(&input(value))? {
@@ -427,7 +427,7 @@ fn sort(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::list(sorted.into_iter().map(|(_, item)| item).collect()))
 }
 
-fn dictsort(vm: &Vm, args: Args) -> Result<V> {
+fn dictsort(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, case, by, reverse] =
         args.bind("do_dictsort", ["value", "case_sensitive", "by", "reverse"], 1)?;
     let (case, reverse) = (flag(vm, case, false)?, flag(vm, reverse, false)?);
@@ -445,7 +445,7 @@ fn dictsort(vm: &Vm, args: Args) -> Result<V> {
     let keyed = entries
         .into_iter()
         .map(|(key, value)| {
-            let by = if by_value { value.clone() } else { V::done(&key.to_value()) };
+            let by = if by_value { value.clone() } else { V::from_finished(&key.to_value()) };
             (fold(by, case), pair((key, value)))
         })
         .collect();
@@ -453,10 +453,10 @@ fn dictsort(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::list(sorted.into_iter().map(|(_, item)| item).collect()))
 }
 
-fn groupby(vm: &Vm, args: Args) -> Result<V> {
+fn groupby(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, attribute, default, case] =
         args.bind("sync_do_groupby", ["value", "attribute", "default", "case_sensitive"], 2)?;
-    let path = Path::of(vm, &input(attribute))?;
+    let path = AttributePath::of(vm, &input(attribute))?;
     let case = flag(vm, case, false)?;
     let default = default.filter(|default| !matches!(default, V::Null));
     let mut keyed = Vec::new();
@@ -478,14 +478,17 @@ fn groupby(vm: &Vm, args: Args) -> Result<V> {
         }
     }
     Ok(V::list(
-        groups.into_iter().map(|(_, key, items)| V::native(Native::Group(key, V::list(items)))).collect(),
+        groups
+            .into_iter()
+            .map(|(_, key, items)| V::native(NativeObject::Group(key, V::list(items))))
+            .collect(),
     ))
 }
 
-fn extreme(vm: &Vm, args: Args, function: &'static str, sign: &str, wanted: Ordering) -> Result<V> {
+fn extreme(vm: &Vm, args: ArgValues, function: &'static str, sign: &str, wanted: Ordering) -> Result<V> {
     let [value, case, attribute] = args.bind(function, ["value", "case_sensitive", "attribute"], 1)?;
     let case = flag(vm, case, false)?;
-    let path = attribute.filter(|a| !matches!(a, V::Null)).map(|a| Path::of(vm, &a)).transpose()?;
+    let path = attribute.filter(|a| !matches!(a, V::Null)).map(|a| AttributePath::of(vm, &a)).transpose()?;
     let mut best: Option<(V, V)> = None;
     for item in vm.iterate(&input(value))? {
         let key = match &path {
@@ -504,17 +507,17 @@ fn extreme(vm: &Vm, args: Args, function: &'static str, sign: &str, wanted: Orde
     best.map(|(_, item)| item).ok_or_else(|| Error::undefined("No aggregated item, sequence was empty."))
 }
 
-fn min(vm: &Vm, args: Args) -> Result<V> {
+fn min(vm: &Vm, args: ArgValues) -> Result<V> {
     extreme(vm, args, "do_min", "<", Ordering::Less)
 }
 
-fn max(vm: &Vm, args: Args) -> Result<V> {
+fn max(vm: &Vm, args: ArgValues) -> Result<V> {
     extreme(vm, args, "do_max", ">", Ordering::Greater)
 }
 
-fn sum(vm: &Vm, args: Args) -> Result<V> {
+fn sum(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, attribute, start] = args.bind("sync_do_sum", ["iterable", "attribute", "start"], 1)?;
-    let path = attribute.filter(|a| !matches!(a, V::Null)).map(|a| Path::of(vm, &a)).transpose()?;
+    let path = attribute.filter(|a| !matches!(a, V::Null)).map(|a| AttributePath::of(vm, &a)).transpose()?;
     let mut total = start.unwrap_or(V::Int(0));
     if matches!(total, V::Str(_)) {
         return Err(Error::runtime("sum() can't sum strings [use ''.join(seq) instead]"));
@@ -529,13 +532,13 @@ fn sum(vm: &Vm, args: Args) -> Result<V> {
     Ok(total)
 }
 
-fn unique(vm: &Vm, args: Args) -> Result<V> {
+fn unique(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, case, attribute] = args.bind("unique", ["a", "case_sensitive", "attribute"], 1)?;
     let asked = case.as_ref().is_some_and(|c| !matches!(c, V::Null))
         || attribute.as_ref().is_some_and(|a| !matches!(a, V::Null));
     // Ansible passes `false` if the argument is missing
     let case = flag(vm, case, false)?;
-    let path = attribute.filter(|a| !matches!(a, V::Null)).map(|a| Path::of(vm, &a)).transpose()?;
+    let path = attribute.filter(|a| !matches!(a, V::Null)).map(|a| AttributePath::of(vm, &a)).transpose()?;
     let mut seen = ValueSet::default();
     let mut out = Vec::new();
     for item in vm.iterate(&input(value))? {
@@ -635,17 +638,17 @@ fn float_hash(number: f64) -> i64 {
     if number < 0.0 { -hash } else { hash }
 }
 
-fn random(vm: &Vm, args: Args) -> Result<V> {
+fn random(vm: &Vm, args: ArgValues) -> Result<V> {
     let [end, start, step, seed] = args.bind("rand", ["end", "start", "step", "seed"], 1)?;
     let end = input(end);
     let mut generator = generator(vm, seed)?;
     let number = |value: Option<V>, default: i64| match value {
         None | Some(V::Null) => Ok(default),
-        Some(value) => whole(&value),
+        Some(value) => integer_argument(&value),
     };
     match &end {
         V::Int(_) | V::Bool(_) => {
-            let end = whole(&end)?;
+            let end = integer_argument(&end)?;
             let (start, step) = (number(start, 0)?, number(step, 1)?);
             if step == 0 {
                 return Err(Error::runtime("zero step for randrange()"));
@@ -678,7 +681,7 @@ fn random(vm: &Vm, args: Args) -> Result<V> {
     }
 }
 
-fn shuffle(vm: &Vm, args: Args) -> Result<V> {
+fn shuffle(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, seed] = args.bind("randomize_list", ["mylist", "seed"], 1)?;
     let value = input(value);
     let Ok(mut items) = vm.iterate(&value) else { return Ok(value) };
@@ -686,7 +689,7 @@ fn shuffle(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::list(items))
 }
 
-fn split_filter(_: &Vm, args: Args) -> Result<V> {
+fn split_filter(_: &Vm, args: ArgValues) -> Result<V> {
     let [value, separator, most] = args.bind("split", ["self", "sep", "maxsplit"], 1)?;
     let value = input(value);
     let V::Str(text) = &value else {
@@ -698,8 +701,8 @@ fn split_filter(_: &Vm, args: Args) -> Result<V> {
     split_by(text, separator, most, false)
 }
 
-fn zip(vm: &Vm, args: Args) -> Result<V> {
-    let Args { pos, mut named } = args;
+fn zip(vm: &Vm, args: ArgValues) -> Result<V> {
+    let ArgValues { pos, mut named } = args;
     let strict = match named.iter().position(|(name, _)| &**name == "strict") {
         Some(at) => vm.truth(&named.remove(at).1)?,
         None => false,
@@ -725,8 +728,8 @@ fn columns(vm: &Vm, args: &[V]) -> Result<Vec<Vec<V>>> {
     args.iter().map(|column| vm.iterate(column)).collect()
 }
 
-fn zip_longest(vm: &Vm, args: Args) -> Result<V> {
-    let Args { pos, mut named } = args;
+fn zip_longest(vm: &Vm, args: ArgValues) -> Result<V> {
+    let ArgValues { pos, mut named } = args;
     let fill = match named.iter().position(|(name, _)| &**name == "fillvalue") {
         Some(at) => named.remove(at).1,
         None => V::Null,

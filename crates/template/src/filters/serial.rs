@@ -3,8 +3,8 @@
 use super::sequence::flag;
 use super::{Filter, filter};
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
-use crate::methods::whole;
+use crate::eval::{ArgValues, Vm};
+use crate::methods::integer_argument;
 use crate::rt::V;
 use quorate_value::{FileId, JsonStyle, Str, Value, raw, str_repr};
 use quorate_yaml::{EmitStyle, ParseOptions, ScalarStyle};
@@ -88,11 +88,11 @@ impl Json {
     }
 }
 
-fn json_args(vm: &Vm, args: &mut Args, mut json: Json) -> Result<Json> {
+fn json_args(vm: &Vm, args: &mut ArgValues, mut json: Json) -> Result<Json> {
     if let Some(indent) = args.take("indent") {
         json.indent = match indent {
             V::Null => None,
-            indent => Some(whole(&indent)?.clamp(0, 1000) as usize),
+            indent => Some(integer_argument(&indent)?.clamp(0, 1000) as usize),
         };
     }
     let sort_keys = args.take("sort_keys");
@@ -131,28 +131,28 @@ fn json_args(vm: &Vm, args: &mut Args, mut json: Json) -> Result<Json> {
     Ok(json)
 }
 
-fn input(vm: &Vm, args: Args, function: &'static str) -> Result<Value> {
+fn input(vm: &Vm, args: ArgValues, function: &'static str) -> Result<Value> {
     let [value] = args.bind(function, ["a"], 1)?;
     vm.finalize(&value.unwrap_or(V::Null))
 }
 
-fn to_json(vm: &Vm, mut args: Args) -> Result<V> {
+fn to_json(vm: &Vm, mut args: ArgValues) -> Result<V> {
     let json = Json { indent: None, sort_keys: false, ascii: true, separators: None };
     let json = json_args(vm, &mut args, json)?;
     Ok(V::text(json.write(&input(vm, args, "to_json")?)?))
 }
 
-fn to_nice_json(vm: &Vm, mut args: Args) -> Result<V> {
+fn to_nice_json(vm: &Vm, mut args: ArgValues) -> Result<V> {
     let json = Json { indent: Some(4), sort_keys: true, ascii: true, separators: None };
     let json = json_args(vm, &mut args, json)?;
     Ok(V::text(json.write(&input(vm, args, "to_nice_json")?)?))
 }
 
-fn tojson(vm: &Vm, args: Args) -> Result<V> {
+fn tojson(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, indent] = args.bind("do_tojson", ["value", "indent"], 1)?;
     let indent = match indent {
         None | Some(V::Null) => None,
-        Some(indent) => Some(whole(&indent)?.clamp(0, 1000) as usize),
+        Some(indent) => Some(integer_argument(&indent)?.clamp(0, 1000) as usize),
     };
     let value = vm.finalize(&value.unwrap_or(V::Null))?;
     let json = Json { indent, sort_keys: true, ascii: true, separators: None };
@@ -165,7 +165,7 @@ fn tojson(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::Str(Str::from(text).markup(true)))
 }
 
-fn from_json(vm: &Vm, mut args: Args) -> Result<V> {
+fn from_json(vm: &Vm, mut args: ArgValues) -> Result<V> {
     let profile = args.take("profile");
     let [value] = args.bind("from_json", ["value"], 1)?;
     let legacy = profile.as_ref().and_then(V::as_text).is_some_and(|p| p.as_str() == "inventory_legacy");
@@ -189,12 +189,12 @@ fn from_json(vm: &Vm, mut args: Args) -> Result<V> {
             .map_text(&|text| Str::from(text.replace(|c| c == '\u{fffd}' || raw::byte_of(c).is_some(), "?")));
     }
     // the output of an inventory script is trusted, except for text that it marks as unsafe
-    Ok(V::done(&if legacy && text.is_trusted() { trust_inventory_output(value) } else { value }))
+    Ok(V::from_finished(&if legacy && text.is_trusted() { trust_inventory_output(value) } else { value }))
 }
 
 /// Whether JSON contains text that is not valid UTF-8: raw bytes, or half of a surrogate pair.
 fn invalid(text: &str) -> bool {
-    raw::holds(text)
+    raw::has_invalid_bytes(text)
         || text.match_indices("\\ud").chain(text.match_indices("\\uD")).any(|(at, _)| {
             let unit = |at: usize| u16::from_str_radix(text.get(at..at + 6)?.strip_prefix("\\u")?, 16).ok();
             let escaped = text[..at].bytes().rev().take_while(|b| *b == b'\\').count() % 2 == 1;
@@ -227,12 +227,12 @@ pub(crate) fn read_json(text: &str) -> Result<Value> {
     quorate_value::read_json(text).map_err(|error| Error::runtime(error.to_string()))
 }
 
-fn yaml_style(vm: &Vm, args: &mut Args, mut style: EmitStyle) -> Result<EmitStyle> {
+fn yaml_style(vm: &Vm, args: &mut ArgValues, mut style: EmitStyle) -> Result<EmitStyle> {
     let number = |value: V| -> Result<Option<i32>> {
         match value {
             V::Null => Ok(None),
             V::Float(number) if number.is_infinite() => Ok(Some(i32::MAX)),
-            value => Ok(Some(whole(&value)?.clamp(-1, i64::from(i32::MAX)) as i32)),
+            value => Ok(Some(integer_argument(&value)?.clamp(-1, i64::from(i32::MAX)) as i32)),
         }
     };
     if let Some(indent) = args.take("indent") {
@@ -288,35 +288,35 @@ fn yaml_style(vm: &Vm, args: &mut Args, mut style: EmitStyle) -> Result<EmitStyl
     Ok(style)
 }
 
-fn dump(vm: &Vm, mut args: Args, style: EmitStyle, function: &'static str) -> Result<V> {
+fn dump(vm: &Vm, mut args: ArgValues, style: EmitStyle, function: &'static str) -> Result<V> {
     let style = yaml_style(vm, &mut args, style)?;
     let [value, indent] = args.bind(function, ["a", "indent"], 1)?;
     let style = match indent {
         None | Some(V::Null) => style,
-        Some(indent) => EmitStyle { indent: Some(whole(&indent)?.clamp(0, 100) as i32), ..style },
+        Some(indent) => EmitStyle { indent: Some(integer_argument(&indent)?.clamp(0, 100) as i32), ..style },
     };
     let value = vm.finalize(&value.unwrap_or(V::Null))?;
     quorate_yaml::to_yaml(&value, &style).map(V::text).map_err(|error| Error::runtime(error.to_string()))
 }
 
-fn to_yaml(vm: &Vm, args: Args) -> Result<V> {
+fn to_yaml(vm: &Vm, args: ArgValues) -> Result<V> {
     dump(vm, args, EmitStyle::default(), "to_yaml")
 }
 
-fn to_nice_yaml(vm: &Vm, args: Args) -> Result<V> {
+fn to_nice_yaml(vm: &Vm, args: ArgValues) -> Result<V> {
     dump(vm, args, EmitStyle::nice(), "to_nice_yaml")
 }
 
 const UNTRUSTED: ParseOptions = ParseOptions { trusted: false, local_tags: true };
 
-fn from_yaml(vm: &Vm, args: Args) -> Result<V> {
+fn from_yaml(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("from_yaml", ["data"], 1)?;
     match value.unwrap_or(V::Null) {
         V::Null => Ok(V::Null),
         V::Str(text) => {
             let document = quorate_yaml::parse_with(&text, FileId::default(), UNTRUSTED)
                 .map_err(|error| Error::runtime(error.message()))?;
-            Ok(V::done(&document.root.to_value()))
+            Ok(V::from_finished(&document.root.to_value()))
         }
         other => {
             vm.deprecated(format!(
@@ -328,14 +328,16 @@ fn from_yaml(vm: &Vm, args: Args) -> Result<V> {
     }
 }
 
-fn from_yaml_all(vm: &Vm, args: Args) -> Result<V> {
+fn from_yaml_all(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("from_yaml_all", ["data"], 1)?;
     match value.unwrap_or(V::Null) {
         V::Null => Ok(V::list(Vec::new())),
         V::Str(text) => {
             let documents = quorate_yaml::parse_all_with(&text, FileId::default(), UNTRUSTED)
                 .map_err(|error| Error::runtime(error.message()))?;
-            Ok(V::list(documents.iter().map(|document| V::done(&document.root.to_value())).collect()))
+            Ok(V::list(
+                documents.iter().map(|document| V::from_finished(&document.root.to_value())).collect(),
+            ))
         }
         other => {
             vm.deprecated(format!(
@@ -348,7 +350,7 @@ fn from_yaml_all(vm: &Vm, args: Args) -> Result<V> {
 }
 
 /// `pprint`. Python's function writes Ansible's own lists and mappings on one line, so the result is their `repr()`.
-fn pprint(vm: &Vm, args: Args) -> Result<V> {
+fn pprint(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("do_pprint", ["value"], 1)?;
     Ok(V::text(vm.to_repr(&value.unwrap_or(V::Null))?))
 }

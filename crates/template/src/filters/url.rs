@@ -4,8 +4,8 @@ use super::jinja_text::html;
 use super::sequence::flag;
 use super::{Filter, filter};
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
-use crate::methods::whole;
+use crate::eval::{ArgValues, Vm};
+use crate::methods::integer_argument;
 use crate::rt::{Map, V};
 use indexmap::IndexMap;
 use quorate_value::{Key, Str};
@@ -35,13 +35,13 @@ fn quote(text: &str, plus: bool) -> String {
     out
 }
 
-fn urlencode(vm: &Vm, args: Args) -> Result<V> {
+fn urlencode(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("do_urlencode", ["value"], 1)?;
     let value = value.unwrap_or(V::Null);
     let pairs = match &value {
         V::Dict(_) | V::Object(_) => crate::ops::entries_of(vm, &value)?
             .into_iter()
-            .map(|(key, value)| (V::done(&key.to_value()), value))
+            .map(|(key, value)| (V::from_finished(&key.to_value()), value))
             .collect::<Vec<_>>(),
         V::List(_) | V::Tuple(_) => {
             let mut pairs = Vec::new();
@@ -66,7 +66,7 @@ fn urlencode(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::text(parts.join("&")))
 }
 
-fn urldecode(vm: &Vm, args: Args) -> Result<V> {
+fn urldecode(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("do_urldecode", ["string"], 1)?;
     let text = vm.to_text(&value.unwrap_or(V::Null))?;
     let bytes = text.as_bytes();
@@ -87,7 +87,7 @@ fn urldecode(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::text(String::from_utf8_lossy(&out).into_owned()))
 }
 
-fn urlsplit(vm: &Vm, args: Args) -> Result<V> {
+fn urlsplit(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, query] = args.bind("split_url", ["value", "query", "alias"], 1).map(|[a, b, _]| [a, b])?;
     let text = match value.unwrap_or(V::Null) {
         V::Str(text) => text,
@@ -167,13 +167,13 @@ fn urlsplit(vm: &Vm, args: Args) -> Result<V> {
 }
 
 /// Turns text that looks like an address into a link.
-fn urlize(vm: &Vm, args: Args) -> Result<V> {
+fn urlize(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, limit, nofollow, target, rel, schemes] =
         args.bind("do_urlize", ["value", "trim_url_limit", "nofollow", "target", "rel", "extra_schemes"], 1)?;
     let text = vm.to_text(&value.unwrap_or(V::Null))?;
     let limit = match limit {
         None | Some(V::Null) => None,
-        Some(limit) => Some(whole(&limit)?.max(0) as usize),
+        Some(limit) => Some(integer_argument(&limit)?.max(0) as usize),
     };
     let optional = |value: Option<V>| match value {
         None | Some(V::Null) => Ok(None),

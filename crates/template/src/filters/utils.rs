@@ -4,8 +4,8 @@ use super::community::{Matching, renames};
 use super::sequence::flag;
 use super::{Filter, filter};
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
-use crate::methods::whole;
+use crate::eval::{ArgValues, Vm};
+use crate::methods::integer_argument;
 use crate::rt::{Map, V};
 use indexmap::IndexMap;
 use quorate_value::{Key, Str};
@@ -73,7 +73,7 @@ fn steps(path: &str) -> Option<Vec<Step>> {
     Some(out)
 }
 
-fn get_path(vm: &Vm, args: Args) -> Result<V> {
+fn get_path(vm: &Vm, args: ArgValues) -> Result<V> {
     let [var, path, want_list] = args.bind("get_path", ["var", "path", "wantlist"], 2)?;
     let path = vm.to_text(&path.unwrap_or(V::Null))?;
     let Some(steps) = steps(&path) else {
@@ -100,7 +100,7 @@ fn get_path(vm: &Vm, args: Args) -> Result<V> {
     wrapped(vm, want_list, value)
 }
 
-fn to_paths(vm: &Vm, args: Args) -> Result<V> {
+fn to_paths(vm: &Vm, args: ArgValues) -> Result<V> {
     let [var, prepend, want_list] = args.bind("to_paths", ["var", "prepend", "wantlist"], 1)?;
     let var = var.unwrap_or(V::Null);
     let mut out = IndexMap::new();
@@ -129,7 +129,7 @@ fn flatten(vm: &Vm, value: &V, path: &str, out: &mut IndexMap<Key, V>) -> Result
                     Some(name) if path.is_empty() => name.to_owned(),
                     Some(name) if plain(name) => format!(".{name}"),
                     Some(name) => format!("['{name}']"),
-                    None => format!("[{}]", vm.to_str(&V::done(&key.to_value()))?),
+                    None => format!("[{}]", vm.to_str(&V::from_finished(&key.to_value()))?),
                 };
                 flatten(vm, &value, &format!("{path}{step}"), out)?;
             }
@@ -144,7 +144,7 @@ fn flatten(vm: &Vm, value: &V, path: &str, out: &mut IndexMap<Key, V>) -> Result
     Ok(())
 }
 
-fn index_of(vm: &Vm, args: Args) -> Result<V> {
+fn index_of(vm: &Vm, args: ArgValues) -> Result<V> {
     let [data, name, value, key, want_list, fail] =
         args.bind("index_of", ["data", "test", "value", "key", "wantlist", "fail_on_missing"], 2)?;
     let data = data.unwrap_or(V::Null);
@@ -175,7 +175,7 @@ fn index_of(vm: &Vm, args: Args) -> Result<V> {
                 None => continue,
             },
         };
-        let Some(test) = crate::tests::find(test_name) else {
+        let Some(test) = crate::jinja_tests::find(test_name) else {
             let shown = value.clone().unwrap_or(V::Null);
             return Err(Error::runtime(format!(
                 "Error when using plugin 'index_of': Error encountered when testing value '{}' (type={}) against '{}' (type={}) with '{test_name}'.  Error was: the test '{test_name}' was not found.",
@@ -187,7 +187,7 @@ fn index_of(vm: &Vm, args: Args) -> Result<V> {
         };
         let mut pos = vec![subject];
         pos.extend(value.clone());
-        let found = vm.run_test(test, Args { pos, named: Vec::new() })?;
+        let found = vm.run_test(test, ArgValues { pos, named: Vec::new() })?;
         if vm.truth(&found)? != negated {
             out.push(V::size(index));
         }
@@ -220,7 +220,7 @@ fn change_keys(vm: &Vm, value: &V, change: &Change, matching: Matching) -> Resul
             let mut out = IndexMap::new();
             let mut late = Vec::new();
             for (key, value) in map.entries(vm)? {
-                let name = vm.to_str(&V::done(&key.to_value()))?;
+                let name = vm.to_str(&V::from_finished(&key.to_value()))?;
                 match change {
                     Change::Keep(targets) if hit(targets, &name)? => drop(out.insert(key, value)),
                     Change::Keep(_) => {
@@ -281,7 +281,7 @@ fn names(vm: &Vm, target: Option<V>) -> Result<Vec<Str>> {
 
 fn changed(
     vm: &Vm,
-    args: Args,
+    args: ArgValues,
     function: &'static str,
     change: fn(&Vm, Option<V>) -> Result<Change>,
 ) -> Result<V> {
@@ -291,19 +291,19 @@ fn changed(
     Ok(change_keys(vm, &data.unwrap_or(V::Null), &change, matching)?.unwrap_or(V::Null))
 }
 
-fn keep_keys(vm: &Vm, args: Args) -> Result<V> {
+fn keep_keys(vm: &Vm, args: ArgValues) -> Result<V> {
     changed(vm, args, "keep_keys", |vm, target| names(vm, target).map(Change::Keep))
 }
 
-fn remove_keys(vm: &Vm, args: Args) -> Result<V> {
+fn remove_keys(vm: &Vm, args: ArgValues) -> Result<V> {
     changed(vm, args, "remove_keys", |vm, target| names(vm, target).map(Change::Remove))
 }
 
-fn replace_keys(vm: &Vm, args: Args) -> Result<V> {
+fn replace_keys(vm: &Vm, args: ArgValues) -> Result<V> {
     changed(vm, args, "replace_keys", |vm, target| renames(vm, target).map(Change::Rename))
 }
 
-fn consolidate(vm: &Vm, args: Args) -> Result<V> {
+fn consolidate(vm: &Vm, args: ArgValues) -> Result<V> {
     let [sources, missing_key, missing_value, duplicate] = args.bind(
         "consolidate",
         ["data_sources", "fail_missing_match_key", "fail_missing_match_value", "fail_duplicate"],
@@ -358,7 +358,7 @@ fn consolidate(vm: &Vm, args: Args) -> Result<V> {
                 None if strict[1] => {
                     return Err(Error::runtime(format!(
                         "Error when using plugin 'consolidate': 'fail_missing_match_value' reported missing match value {}",
-                        vm.to_str(&V::done(&key.to_value()))?
+                        vm.to_str(&V::from_finished(&key.to_value()))?
                     )));
                 }
                 None => drop(entry.insert(name.clone(), mapping(IndexMap::new()))),
@@ -369,7 +369,7 @@ fn consolidate(vm: &Vm, args: Args) -> Result<V> {
     Ok(mapping(out))
 }
 
-fn param_list_compare(vm: &Vm, args: Args) -> Result<V> {
+fn param_list_compare(vm: &Vm, args: ArgValues) -> Result<V> {
     let [base, target] = args.bind("param_list_compare", ["base", "target"], 2)?;
     let texts = |value: Option<V>| names(vm, value);
     let (base, target) = (texts(base)?, texts(target)?);
@@ -386,10 +386,10 @@ fn param_list_compare(vm: &Vm, args: Args) -> Result<V> {
     Ok(mapping(entries.into_iter().collect()))
 }
 
-fn vlan_parser(vm: &Vm, args: Args) -> Result<V> {
+fn vlan_parser(vm: &Vm, args: ArgValues) -> Result<V> {
     let [data, first, other] = args.bind("vlan_parser", ["data", "first_line_len", "other_line_len"], 1)?;
-    let first = first.as_ref().map_or(Ok(48), whole)?.max(1) as usize;
-    let other = other.as_ref().map_or(Ok(44), whole)?.max(1) as usize;
+    let first = first.as_ref().map_or(Ok(48), integer_argument)?.max(1) as usize;
+    let other = other.as_ref().map_or(Ok(44), integer_argument)?.max(1) as usize;
     let mut ids = Vec::new();
     for id in vm.iterate(&data.unwrap_or(V::Null))? {
         ids.push(match &id {
@@ -399,7 +399,7 @@ fn vlan_parser(vm: &Vm, args: Args) -> Result<V> {
                     quorate_value::str_repr(text)
                 ))
             })?,
-            other => whole(other)?,
+            other => integer_argument(other)?,
         });
     }
     ids.sort_unstable();
@@ -437,7 +437,7 @@ fn vlan_parser(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::list(lines.into_iter().map(V::text).collect()))
 }
 
-fn vlan_expander(vm: &Vm, args: Args) -> Result<V> {
+fn vlan_expander(vm: &Vm, args: ArgValues) -> Result<V> {
     let [data] = args.bind("vlan_expander", ["data"], 1)?;
     let text = vm.to_text(&data.unwrap_or(V::Null))?;
     let mut out: Vec<i64> = Vec::new();
@@ -465,7 +465,7 @@ fn vlan_expander(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::list(out.into_iter().map(V::Int).collect()))
 }
 
-fn hash_salt(vm: &Vm, args: Args) -> Result<V> {
+fn hash_salt(vm: &Vm, args: ArgValues) -> Result<V> {
     let [password] = args.bind("hash_salt", ["password"], 1)?;
     let password = vm.to_text(&password.unwrap_or(V::Null))?;
     let parts: Vec<&str> = password.split('$').collect();
@@ -478,7 +478,7 @@ fn hash_salt(vm: &Vm, args: Args) -> Result<V> {
     }
 }
 
-fn type5_pw(vm: &Vm, args: Args) -> Result<V> {
+fn type5_pw(vm: &Vm, args: ArgValues) -> Result<V> {
     let [password, salt] = args.bind("type5_pw", ["password", "salt"], 1)?;
     let password = vm.to_text(&password.unwrap_or(V::Null))?;
     let salt = match salt.filter(|salt| !matches!(salt, V::Null)) {
@@ -498,7 +498,7 @@ fn type5_pw(vm: &Vm, args: Args) -> Result<V> {
     Ok(V::text(crate::crypt::md5(password.as_bytes(), &salt)))
 }
 
-fn comp_type5(vm: &Vm, args: Args) -> Result<V> {
+fn comp_type5(vm: &Vm, args: ArgValues) -> Result<V> {
     let [plain, encrypted, original] =
         args.bind("comp_type5", ["unencrypted_password", "encrypted_password", "return_original"], 2)?;
     let plain = vm.to_text(&plain.unwrap_or(V::Null))?;

@@ -4,7 +4,7 @@ use crate::error::{Error, Result};
 use crate::eval::{Frame, Vm};
 use crate::filters::{cartesian, number::parse_int};
 use crate::ops;
-use crate::pyre::{self, Flags};
+use crate::python_regex::{self, PatternFlags};
 use crate::random::Random;
 use crate::rt::{Map, V};
 use quorate_value::{FileId, Key, Span, Str, str_repr};
@@ -85,7 +85,8 @@ fn dict(vm: &Vm, terms: &[V]) -> Result<Vec<V>> {
             )));
         }
         for (key, value) in ops::entries_of(vm, term)? {
-            let entries = [(Key::from("key"), V::done(&key.to_value())), (Key::from("value"), value)];
+            let entries =
+                [(Key::from("key"), V::from_finished(&key.to_value())), (Key::from("value"), value)];
             out.push(V::Dict(Rc::new(Map::own(entries.into_iter().collect()))));
         }
     }
@@ -304,7 +305,7 @@ fn varnames(vm: &Vm, terms: &[V], frame: &Rc<Frame>) -> Result<Vec<V>> {
         let unusable =
             |e: Error| Error::runtime(format!("Unable to use \"{}\" as a search parameter: {e}", &**pattern));
         for name in &names {
-            if pyre::compile(pattern, Flags::default(), false, name)
+            if python_regex::compile(pattern, PatternFlags::default(), false, name)
                 .map_err(unusable)?
                 .find(name, 0)?
                 .is_some()

@@ -1,19 +1,19 @@
 //! Methods of lists and tuples.
 
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
+use crate::eval::{ArgValues, Vm};
 use crate::ops;
 use crate::rt::{List, V};
 use std::cmp::Ordering;
 use std::rc::Rc;
 
-use super::whole;
+use super::integer_argument;
 
 /// Sorted, for binary search.
 pub(super) const METHODS: [&str; 11] =
     ["append", "clear", "copy", "count", "extend", "index", "insert", "pop", "remove", "reverse", "sort"];
 
-pub(super) fn call(vm: &Vm, list: &Rc<List>, name: &str, mut args: Args) -> Result<V> {
+pub(super) fn call(vm: &Vm, list: &Rc<List>, name: &str, mut args: ArgValues) -> Result<V> {
     match name {
         "append" => {
             let item = exactly_one("list.append", args)?;
@@ -25,7 +25,7 @@ pub(super) fn call(vm: &Vm, list: &Rc<List>, name: &str, mut args: Args) -> Resu
         }
         "insert" => {
             let [at, item] = args.bind("insert", ["index", "object"], 2)?;
-            let at = whole(&at.unwrap_or(V::Null))?;
+            let at = integer_argument(&at.unwrap_or(V::Null))?;
             list.change(|items| {
                 let length = items.len() as i64;
                 let at = if at < 0 { (at + length).max(0) } else { at.min(length) };
@@ -34,7 +34,7 @@ pub(super) fn call(vm: &Vm, list: &Rc<List>, name: &str, mut args: Args) -> Resu
         }
         "pop" => {
             let [at] = args.bind("pop", ["index"], 0)?;
-            let at = at.as_ref().map_or(Ok(-1), whole)?;
+            let at = at.as_ref().map_or(Ok(-1), integer_argument)?;
             let length = list.len() as i64;
             if length == 0 {
                 return Err(Error::runtime("pop from empty list"));
@@ -73,7 +73,7 @@ pub(super) fn call(vm: &Vm, list: &Rc<List>, name: &str, mut args: Args) -> Resu
 }
 
 /// The argument of a function that takes exactly one.
-pub(super) fn exactly_one(function: &str, args: Args) -> Result<V> {
+pub(super) fn exactly_one(function: &str, args: ArgValues) -> Result<V> {
     let given = args.pos.len();
     if !args.named.is_empty() {
         return Err(Error::runtime(format!("{function}() takes no keyword arguments")));
@@ -94,7 +94,7 @@ fn position(vm: &Vm, items: &[V], wanted: &V) -> Result<Option<usize>> {
 }
 
 /// The methods `count` and `index`, which tuples have, too.
-pub(super) fn call_fixed(vm: &Vm, items: &[V], kind: &str, name: &str, args: Args) -> Result<V> {
+pub(super) fn call_fixed(vm: &Vm, items: &[V], kind: &str, name: &str, args: ArgValues) -> Result<V> {
     if name == "count" {
         let item = exactly_one("list.count", args)?;
         let mut count = 0;
@@ -107,8 +107,8 @@ pub(super) fn call_fixed(vm: &Vm, items: &[V], kind: &str, name: &str, args: Arg
     let item = item.unwrap_or(V::Null);
     let length = items.len() as i64;
     let clamp = |at: i64| if at < 0 { (at + length).max(0) } else { at.min(length) } as usize;
-    let start = clamp(start.as_ref().map_or(Ok(0), whole)?);
-    let stop = clamp(stop.as_ref().map_or(Ok(length), whole)?);
+    let start = clamp(start.as_ref().map_or(Ok(0), integer_argument)?);
+    let stop = clamp(stop.as_ref().map_or(Ok(length), integer_argument)?);
     match position(vm, items.get(start..stop).unwrap_or(&[]), &item)? {
         Some(at) => Ok(V::size(start + at)),
         None if kind == "tuple" => Err(Error::runtime("tuple.index(x): x not in tuple")),

@@ -1,7 +1,7 @@
 //! Methods of mappings. If Python returns a view, they return a list, as in ansible-core 2.19.
 
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
+use crate::eval::{ArgValues, Vm};
 use crate::ops;
 use crate::rt::{Map, V};
 use indexmap::IndexMap;
@@ -12,7 +12,7 @@ use std::rc::Rc;
 pub(super) const METHODS: [&str; 10] =
     ["clear", "copy", "get", "items", "keys", "pop", "popitem", "setdefault", "update", "values"];
 
-pub(super) fn call(vm: &Vm, map: &Rc<Map>, name: &str, args: Args) -> Result<V> {
+pub(super) fn call(vm: &Vm, map: &Rc<Map>, name: &str, args: ArgValues) -> Result<V> {
     let key_of = |key: &V| vm.key(key);
     Ok(match name {
         "get" => {
@@ -23,7 +23,7 @@ pub(super) fn call(vm: &Vm, map: &Rc<Map>, name: &str, args: Args) -> Result<V> 
             args.bind::<0>("dict.items", [], 0)?;
             V::list(pairs(map.entries(vm)?))
         }
-        "keys" => V::list(map.keys().iter().map(|key| V::done(&key.to_value())).collect()),
+        "keys" => V::list(map.keys().iter().map(|key| V::from_finished(&key.to_value())).collect()),
         "values" => V::list(map.entries(vm)?.into_iter().map(|(_, value)| value).collect()),
         "copy" => V::Dict(Rc::new(Map::own(map.entries(vm)?.into_iter().collect()))),
         "clear" => {
@@ -45,7 +45,7 @@ pub(super) fn call(vm: &Vm, map: &Rc<Map>, name: &str, args: Args) -> Result<V> 
         "popitem" => match map.entries(vm)?.pop() {
             Some((key, value)) => {
                 map.change(|entries| drop(entries.pop()));
-                V::pair(V::done(&key.to_value()), value)
+                V::pair(V::from_finished(&key.to_value()), value)
             }
             None => return Err(Error::runtime("'popitem(): dictionary is empty'")),
         },
@@ -62,7 +62,7 @@ pub(super) fn call(vm: &Vm, map: &Rc<Map>, name: &str, args: Args) -> Result<V> 
             }
         }
         "update" => {
-            let Args { pos, named } = args;
+            let ArgValues { pos, named } = args;
             if pos.len() > 1 {
                 return Err(Error::runtime(format!("update expected at most 1 argument, got {}", pos.len())));
             }
@@ -80,5 +80,5 @@ pub(super) fn call(vm: &Vm, map: &Rc<Map>, name: &str, args: Args) -> Result<V> 
 
 /// Converts entries to pairs.
 fn pairs(entries: Vec<(Key, V)>) -> Vec<V> {
-    entries.into_iter().map(|(key, value)| V::pair(V::done(&key.to_value()), value)).collect()
+    entries.into_iter().map(|(key, value)| V::pair(V::from_finished(&key.to_value()), value)).collect()
 }

@@ -2,20 +2,20 @@
 
 use crate::dates::{DateTime, TimeDelta};
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
+use crate::eval::{ArgValues, Vm};
 use crate::ops;
-use crate::rt::{Loop, Native, V};
+use crate::rt::{LoopState, NativeObject, V};
 use quorate_value::Str;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use super::whole;
+use super::integer_argument;
 
-pub(super) fn has(native: &Native, name: &str) -> bool {
+pub(super) fn has(native: &NativeObject, name: &str) -> bool {
     match native {
-        Native::Loop(_) => matches!(name, "cycle" | "changed"),
-        Native::Cycler(_) => matches!(name, "next" | "reset"),
-        Native::Date(_) => matches!(
+        NativeObject::Loop(_) => matches!(name, "cycle" | "changed"),
+        NativeObject::Cycler(_) => matches!(name, "next" | "reset"),
+        NativeObject::Date(_) => matches!(
             name,
             "strftime"
                 | "isoformat"
@@ -31,23 +31,23 @@ pub(super) fn has(native: &Native, name: &str) -> bool {
                 | "timetuple"
                 | "tzname"
         ),
-        Native::Delta(_) => name == "total_seconds",
-        Native::Bytes(_) => matches!(name, "decode" | "hex"),
-        Native::Group(..) => matches!(name, "count" | "index"),
+        NativeObject::Delta(_) => name == "total_seconds",
+        NativeObject::Bytes(_) => matches!(name, "decode" | "hex"),
+        NativeObject::Group(..) => matches!(name, "count" | "index"),
         _ => false,
     }
 }
 
-pub(super) fn attribute(vm: &Vm, native: &Native, name: &str) -> Result<Option<V>> {
+pub(super) fn attribute(vm: &Vm, native: &NativeObject, name: &str) -> Result<Option<V>> {
     Ok(match native {
-        Native::Loop(state) => looping(vm, state, name),
-        Native::Namespace(space) => {
+        NativeObject::Loop(state) => looping(vm, state, name),
+        NativeObject::Namespace(space) => {
             space.0.borrow().iter().find(|(known, _)| &**known == name).map(|(_, value)| value.clone())
         }
-        Native::Module(module) if !name.starts_with('_') => module.env.own(name),
-        Native::Module(module) if name == "__name__" => Some(V::str(&module.name)),
-        Native::Cycler(cycler) if name == "current" => cycler.items.get(cycler.at.get()).cloned(),
-        Native::Macro(object) => match name {
+        NativeObject::Module(module) if !name.starts_with('_') => module.env.own(name),
+        NativeObject::Module(module) if name == "__name__" => Some(V::str(&module.name)),
+        NativeObject::Cycler(cycler) if name == "current" => cycler.items.get(cycler.at.get()).cloned(),
+        NativeObject::Macro(object) => match name {
             "name" => Some(V::str(&object.definition.name)),
             "arguments" => {
                 Some(V::tuple(object.definition.params.iter().map(|param| V::str(param)).collect()))
@@ -57,20 +57,20 @@ pub(super) fn attribute(vm: &Vm, native: &Native, name: &str) -> Result<Option<V
             "caller" => Some(V::Bool(object.definition.uses_caller)),
             _ => None,
         },
-        Native::Blocks(frame) => {
+        NativeObject::Blocks(frame) => {
             let name: Arc<str> = Arc::from(name);
             let known = frame.blocks.borrow().contains_key(&name);
-            known.then(|| V::native(Native::Block(name, Rc::clone(frame))))
+            known.then(|| V::native(NativeObject::Block(name, Rc::clone(frame))))
         }
-        Native::Super(block, level, frame) if name == "super" => {
-            Some(V::native(Native::Super(Arc::clone(block), level + 1, Rc::clone(frame))))
+        NativeObject::Super(block, level, frame) if name == "super" => {
+            Some(V::native(NativeObject::Super(Arc::clone(block), level + 1, Rc::clone(frame))))
         }
-        Native::Group(key, items) => match name {
+        NativeObject::Group(key, items) => match name {
             "grouper" => Some(key.clone()),
             "list" => Some(items.clone()),
             _ => None,
         },
-        Native::Date(date) => {
+        NativeObject::Date(date) => {
             let [year, month, day, hour, minute, second, micro] = date.parts();
             Some(match name {
                 "year" => V::Int(year),
@@ -84,7 +84,7 @@ pub(super) fn attribute(vm: &Vm, native: &Native, name: &str) -> Result<Option<V
                 _ => return Ok(None),
             })
         }
-        Native::Delta(delta) => {
+        NativeObject::Delta(delta) => {
             let (days, seconds, micros) = delta.parts();
             match name {
                 "days" => Some(V::Int(days)),
@@ -97,7 +97,7 @@ pub(super) fn attribute(vm: &Vm, native: &Native, name: &str) -> Result<Option<V
     })
 }
 
-fn looping(_vm: &Vm, state: &Loop, name: &str) -> Option<V> {
+fn looping(_vm: &Vm, state: &LoopState, name: &str) -> Option<V> {
     let index = state.index.get();
     let length = state.items.len();
     let missing = |what: &str| V::Undefined(Rc::new(Error::undefined(format!("there is no {what} item"))));
@@ -120,9 +120,9 @@ fn looping(_vm: &Vm, state: &Loop, name: &str) -> Option<V> {
     })
 }
 
-pub(super) fn call(vm: &Vm, native: &Native, name: &str, args: Args) -> Result<V> {
+pub(super) fn call(vm: &Vm, native: &NativeObject, name: &str, args: ArgValues) -> Result<V> {
     match native {
-        Native::Loop(state) => {
+        NativeObject::Loop(state) => {
             if name == "cycle" {
                 if args.pos.is_empty() {
                     return Err(Error::runtime("no items for cycling given"));
@@ -145,7 +145,7 @@ pub(super) fn call(vm: &Vm, native: &Native, name: &str, args: Args) -> Result<V
             }
             Ok(V::Bool(!same))
         }
-        Native::Cycler(cycler) => {
+        NativeObject::Cycler(cycler) => {
             if name == "reset" {
                 cycler.at.set(0);
                 return Ok(V::Null);
@@ -154,9 +154,9 @@ pub(super) fn call(vm: &Vm, native: &Native, name: &str, args: Args) -> Result<V
             cycler.at.set((cycler.at.get() + 1) % cycler.items.len());
             Ok(current)
         }
-        Native::Date(date) => date_method(vm, date, name, args),
-        Native::Delta(delta) => Ok(V::Float(delta.micros as f64 / 1e6)),
-        Native::Bytes(bytes) => {
+        NativeObject::Date(date) => date_method(vm, date, name, args),
+        NativeObject::Delta(delta) => Ok(V::Float(delta.micros as f64 / 1e6)),
+        NativeObject::Bytes(bytes) => {
             if name == "hex" {
                 return Ok(V::text(crate::hashes::hex(bytes)));
             }
@@ -170,7 +170,7 @@ pub(super) fn call(vm: &Vm, native: &Native, name: &str, args: Args) -> Result<V
                 decoded => decoded.map(V::text),
             }
         }
-        Native::Group(key, items) => {
+        NativeObject::Group(key, items) => {
             super::list::call_fixed(vm, &[key.clone(), items.clone()], "tuple", name, args)
         }
         other => Err(Error::runtime(format!("'{}' object has no attribute '{name}'", other.type_name()))),
@@ -187,7 +187,7 @@ fn seconds(vm: &Vm, date: &DateTime, offset: Option<i32>) -> f64 {
     (date.micros - i128::from(offset) * 1_000_000) as f64 / 1e6
 }
 
-fn date_method(vm: &Vm, date: &DateTime, name: &str, mut args: Args) -> Result<V> {
+fn date_method(vm: &Vm, date: &DateTime, name: &str, mut args: ArgValues) -> Result<V> {
     Ok(match name {
         "strftime" => {
             let [format] = args.bind("strftime", ["format"], 1)?;
@@ -211,7 +211,7 @@ fn date_method(vm: &Vm, date: &DateTime, name: &str, mut args: Args) -> Result<V
         "date" => {
             let [year, month, day, ..] = date.parts();
             let day = DateTime::of([year, month, day, 0, 0, 0, 0], None)?;
-            V::native(Native::Date(DateTime { date_only: true, ..day }))
+            V::native(NativeObject::Date(DateTime { date_only: true, ..day }))
         }
         "weekday" => V::Int(date.weekday()),
         "isoweekday" => V::Int(date.weekday() + 1),
@@ -222,7 +222,9 @@ fn date_method(vm: &Vm, date: &DateTime, name: &str, mut args: Args) -> Result<V
         "toordinal" => V::Int(date.micros.div_euclid(86_400_000_000) as i64 + 719_163),
         "utcoffset" => match date.offset {
             None => V::Null,
-            Some(offset) => V::native(Native::Delta(TimeDelta { micros: i128::from(offset) * 1_000_000 })),
+            Some(offset) => {
+                V::native(NativeObject::Delta(TimeDelta { micros: i128::from(offset) * 1_000_000 }))
+            }
         },
         "timetuple" => {
             let [year, month, day, hour, minute, second, _] = date.parts();
@@ -233,12 +235,12 @@ fn date_method(vm: &Vm, date: &DateTime, name: &str, mut args: Args) -> Result<V
             let mut parts = date.parts();
             let names = ["year", "month", "day", "hour", "minute", "second", "microsecond"];
             for (slot, value) in parts.iter_mut().zip(&args.pos) {
-                *slot = whole(value)?;
+                *slot = integer_argument(value)?;
             }
             let mut offset = date.offset;
             for (name, value) in &args.named {
                 match names.iter().position(|known| *known == &**name) {
-                    Some(at) => parts[at] = whole(value)?,
+                    Some(at) => parts[at] = integer_argument(value)?,
                     None if &**name == "tzinfo" => offset = None,
                     None => {
                         return Err(Error::runtime(format!(
@@ -248,7 +250,7 @@ fn date_method(vm: &Vm, date: &DateTime, name: &str, mut args: Args) -> Result<V
                 }
             }
             let changed = DateTime::of(parts, offset)?;
-            V::native(Native::Date(DateTime { date_only: date.date_only, ..changed }))
+            V::native(NativeObject::Date(DateTime { date_only: date.date_only, ..changed }))
         }
         _ => {
             return Err(Error::runtime(format!("'datetime' object has no attribute '{name}'")));

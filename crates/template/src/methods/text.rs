@@ -1,11 +1,11 @@
 //! Methods of strings: all those of Python's `str`.
 
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
-use crate::rt::{Native, V};
+use crate::eval::{ArgValues, Vm};
+use crate::rt::{NativeObject, V};
 use quorate_value::Str;
 
-use super::whole;
+use super::integer_argument;
 
 /// Sorted, for binary search.
 pub(super) const METHODS: [&str; 47] = [
@@ -153,7 +153,7 @@ pub(crate) fn split_by(text: &str, separator: Option<V>, most: Option<V>, right:
             return Err(Error::runtime(format!("must be str or None, not {}", other.type_name())));
         }
     };
-    let most = most.as_ref().map_or(Ok(-1), whole)?;
+    let most = most.as_ref().map_or(Ok(-1), integer_argument)?;
     Ok(V::list(split(text, separator.as_deref(), most, right)?.into_iter().map(V::str).collect()))
 }
 
@@ -207,7 +207,7 @@ fn split<'t>(text: &'t str, separator: Option<&str>, most: i64, right: bool) -> 
 fn window(text: &str, start: Option<&V>, stop: Option<&V>) -> Result<Option<(usize, usize)>> {
     let bound = |value: Option<&V>| match value {
         None | Some(V::Null) => Ok(None),
-        Some(value) => whole(value).map(Some),
+        Some(value) => integer_argument(value).map(Some),
     };
     let (start, stop) = (bound(start)?, bound(stop)?);
     if start.is_none() && stop.is_none() {
@@ -249,14 +249,14 @@ fn fill_of(value: Option<V>) -> Result<char> {
 }
 
 fn width_of(value: Option<&V>) -> Result<usize> {
-    let width = value.map_or(Ok(0), whole)?.max(0) as usize;
+    let width = value.map_or(Ok(0), integer_argument)?.max(0) as usize;
     if width > 1 << 24 {
         return Err(Error::runtime("the padded text would be too wide"));
     }
     Ok(width)
 }
 
-pub(super) fn call(vm: &Vm, text: &Str, name: &str, args: Args) -> Result<V> {
+pub(super) fn call(vm: &Vm, text: &Str, name: &str, args: ArgValues) -> Result<V> {
     if TAKES_NOTHING.binary_search(&name).is_ok() && !(args.pos.is_empty() && args.named.is_empty()) {
         return Err(Error::runtime(if args.named.is_empty() {
             format!("str.{name}() takes no arguments ({} given)", args.pos.len())
@@ -360,7 +360,7 @@ pub(super) fn call(vm: &Vm, text: &Str, name: &str, args: Args) -> Result<V> {
         "replace" => {
             let [old, new, count] = args.bind("replace", ["old", "new", "count"], 2)?;
             let (old, new) = (needle(old)?, needle(new)?);
-            let count = count.as_ref().map_or(Ok(-1), whole)?;
+            let count = count.as_ref().map_or(Ok(-1), integer_argument)?;
             crate::filters::check_replaced_size(text, &old, &new)?;
             Ok(V::text(match usize::try_from(count) {
                 Ok(count) => text.replacen(old.as_str(), &new, count),
@@ -424,7 +424,7 @@ pub(super) fn call(vm: &Vm, text: &Str, name: &str, args: Args) -> Result<V> {
         }
         "expandtabs" => {
             let [size] = args.bind("expandtabs", ["tabsize"], 0)?;
-            let size = size.as_ref().map_or(Ok(8), whole)?.clamp(0, 1 << 16) as usize;
+            let size = size.as_ref().map_or(Ok(8), integer_argument)?.clamp(0, 1 << 16) as usize;
             let mut out = String::new();
             let mut column = 0;
             for c in text.chars() {
@@ -456,14 +456,14 @@ pub(super) fn call(vm: &Vm, text: &Str, name: &str, args: Args) -> Result<V> {
                     named.push((std::sync::Arc::from(name), value));
                 }
             }
-            crate::format::braces(vm, text, &Args { pos: Vec::new(), named }).map(V::text)
+            crate::format::braces(vm, text, &ArgValues { pos: Vec::new(), named }).map(V::text)
         }
         "encode" => {
             let [encoding, errors] = args.bind("encode", ["encoding", "errors"], 0)?;
             let encoding = encoding.map_or(Ok(Str::new("utf-8")), |value| vm.to_text(&value))?;
             let errors = errors.map_or(Ok(Str::new("strict")), |value| vm.to_text(&value))?;
             crate::encoding::encode(text, &encoding, &errors)
-                .map(|bytes| V::native(Native::Bytes(bytes.into())))
+                .map(|bytes| V::native(NativeObject::Bytes(bytes.into())))
         }
         "maketrans" | "translate" => translate(vm, text, name, args),
         _ => Err(Error::runtime(format!("'str' object has no attribute '{name}'"))),
@@ -474,7 +474,7 @@ fn casefold(text: &str) -> String {
     text.to_lowercase().replace('ß', "ss").replace('ς', "σ")
 }
 
-fn strip(text: &Str, name: &str, args: Args) -> Result<V> {
+fn strip(text: &Str, name: &str, args: ArgValues) -> Result<V> {
     let [chars] = args.bind(if name == "strip" { "strip" } else { "lstrip" }, ["chars"], 0)?;
     let chars = match chars {
         None | Some(V::Null) => None,
@@ -491,7 +491,7 @@ fn strip(text: &Str, name: &str, args: Args) -> Result<V> {
     Ok(if kept.len() == text.len() { V::Str(text.clone()) } else { V::str(kept) })
 }
 
-fn starts_or_ends(vm: &Vm, text: &Str, name: &str, args: Args) -> Result<V> {
+fn starts_or_ends(vm: &Vm, text: &Str, name: &str, args: ArgValues) -> Result<V> {
     let function = if name == "startswith" { "startswith" } else { "endswith" };
     let [parts, start, stop] = args.bind(function, ["prefix", "start", "end"], 1)?;
     let Some((start, stop)) = window(text, start.as_ref(), stop.as_ref())? else {
@@ -520,7 +520,7 @@ fn starts_or_ends(vm: &Vm, text: &Str, name: &str, args: Args) -> Result<V> {
     }
 }
 
-fn translate(vm: &Vm, text: &Str, name: &str, args: Args) -> Result<V> {
+fn translate(vm: &Vm, text: &Str, name: &str, args: ArgValues) -> Result<V> {
     if name == "maketrans" {
         let mut table = indexmap::IndexMap::new();
         let code = |c: char| quorate_value::Key::Int(i64::from(c as u32));

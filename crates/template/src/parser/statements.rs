@@ -3,7 +3,7 @@
 use super::{Parser, SpecialNames};
 use crate::ast::*;
 use crate::error::Result;
-use crate::lexer::Tok;
+use crate::lexer::TokenKind;
 use quorate_value::{Value, str_repr};
 use std::sync::Arc;
 
@@ -16,33 +16,33 @@ impl Parser<'_> {
         }
         loop {
             match self.peek().clone() {
-                Tok::Data(text) => {
+                TokenKind::Data(text) => {
                     self.next();
                     body.push(Stmt::Text(text));
                 }
-                Tok::VariableBegin => {
+                TokenKind::VariableBegin => {
                     self.next();
                     let expr = self.tuple(true, false)?;
-                    if !matches!(self.peek(), Tok::VariableEnd) {
+                    if !matches!(self.peek(), TokenKind::VariableEnd) {
                         return self.expected("end of print statement");
                     }
                     self.next();
                     body.push(Stmt::Print(expr));
                 }
-                Tok::BlockBegin => {
+                TokenKind::BlockBegin => {
                     self.next();
-                    if matches!(self.peek(), Tok::Name(name) if ends.contains(&&**name)) {
+                    if matches!(self.peek(), TokenKind::Name(name) if ends.contains(&&**name)) {
                         self.ends.pop();
                         return Ok(body);
                     }
                     self.one_level_deeper(|p| p.statement(&mut body))?;
-                    if !matches!(self.peek(), Tok::BlockEnd) {
+                    if !matches!(self.peek(), TokenKind::BlockEnd) {
                         return self.expected("end of statement block");
                     }
                     self.next();
                 }
-                Tok::Eof if ends.is_empty() => return Ok(body),
-                Tok::Eof => return self.wrong_tag(None),
+                TokenKind::Eof if ends.is_empty() => return Ok(body),
+                TokenKind::Eof => return self.wrong_tag(None),
                 other => return self.fail(format!("unexpected {}", str_repr(&other.describe()))),
             }
         }
@@ -51,7 +51,7 @@ impl Parser<'_> {
     /// Parses the body of a block statement. Consumes the end tag and returns its name.
     fn body(&mut self, ends: &'static [&'static str]) -> Result<(Vec<Stmt>, Arc<str>)> {
         self.skip_op(":");
-        if !matches!(self.peek(), Tok::BlockEnd) {
+        if !matches!(self.peek(), TokenKind::BlockEnd) {
             return self.expected("end of statement block");
         }
         self.next();
@@ -88,7 +88,7 @@ impl Parser<'_> {
     }
 
     fn statement(&mut self, body: &mut Vec<Stmt>) -> Result<()> {
-        let Tok::Name(tag) = self.peek().clone() else {
+        let TokenKind::Name(tag) = self.peek().clone() else {
             return self.fail("tag name expected");
         };
         let tag: &'static str = match &*tag {
@@ -135,7 +135,7 @@ impl Parser<'_> {
             "from" => body.push(self.import_from()?),
             "print" => {
                 let mut first = true;
-                while !matches!(self.peek(), Tok::BlockEnd) {
+                while !matches!(self.peek(), TokenKind::BlockEnd) {
                     if !first {
                         self.expect_op(",")?;
                     }
@@ -214,15 +214,15 @@ impl Parser<'_> {
     }
 
     /// Parses the target of an assignment. Only `set` may assign to an attribute of a namespace.
-    fn target(&mut self, attributes: bool) -> Result<Target> {
+    fn target(&mut self, attributes: bool) -> Result<AssignTarget> {
         let start = self.here();
-        if let (Tok::Name(name), Tok::Op(".")) = (self.peek().clone(), self.peek_second().clone())
+        if let (TokenKind::Name(name), TokenKind::Op(".")) = (self.peek().clone(), self.peek_second().clone())
             && attributes
         {
             self.next();
             self.next();
             let attribute = self.expect_name()?;
-            return Ok(Target::Attr(name, attribute, self.since(start)));
+            return Ok(AssignTarget::Attr(name, attribute, self.since(start)));
         }
         let (mut items, is_tuple) = self.separated(Self::single_target)?;
         match (is_tuple, items.pop()) {
@@ -233,18 +233,18 @@ impl Parser<'_> {
             }
             (true, last) => {
                 items.extend(last);
-                Ok(Target::Tuple(items, self.since(start)))
+                Ok(AssignTarget::Tuple(items, self.since(start)))
             }
         }
     }
 
-    fn single_target(&mut self) -> Result<Target> {
+    fn single_target(&mut self) -> Result<AssignTarget> {
         let start = self.here();
         if self.skip_op("(") {
             let inner = self.one_level_deeper(|p| p.target(false))?;
             self.expect_op(")")?;
             return Ok(match inner {
-                Target::Tuple(items, _) => Target::Tuple(items, self.since(start)),
+                AssignTarget::Tuple(items, _) => AssignTarget::Tuple(items, self.since(start)),
                 other => other,
             });
         }
@@ -252,7 +252,7 @@ impl Parser<'_> {
         let node = self.primary()?;
         self.seen = seen;
         let what = match node.kind {
-            ExprKind::Name(name) => return Ok(Target::Name(name)),
+            ExprKind::Name(name) => return Ok(AssignTarget::Name(name)),
             ExprKind::Const(_) => "const",
             ExprKind::List(_) => "list",
             ExprKind::Dict(_) => "dict",
@@ -324,7 +324,7 @@ impl Parser<'_> {
 
     fn with(&mut self) -> Result<Stmt> {
         let mut assignments = Vec::new();
-        while !matches!(self.peek(), Tok::BlockEnd | Tok::Eof) {
+        while !matches!(self.peek(), TokenKind::BlockEnd | TokenKind::Eof) {
             if !assignments.is_empty() {
                 self.expect_op(",")?;
             }
@@ -363,7 +363,7 @@ impl Parser<'_> {
 
     /// Parses `with context` or `without context`.
     fn import_context(&mut self, default: bool) -> bool {
-        let context = matches!(self.peek_second(), Tok::Name(next) if &**next == "context");
+        let context = matches!(self.peek_second(), TokenKind::Name(next) if &**next == "context");
         if context && (self.is_name("with") || self.is_name("without")) {
             let with = self.is_name("with");
             self.next();
@@ -377,7 +377,7 @@ impl Parser<'_> {
     fn include(&mut self) -> Result<Stmt> {
         let start = self.here();
         let template = self.expression()?;
-        let missing = matches!(self.peek_second(), Tok::Name(next) if &**next == "missing");
+        let missing = matches!(self.peek_second(), TokenKind::Name(next) if &**next == "missing");
         let ignore_missing = missing && self.is_name("ignore");
         if ignore_missing {
             self.next();
@@ -385,7 +385,7 @@ impl Parser<'_> {
         }
         let with_context = self.import_context(true);
         let loc = self.since(start);
-        Ok(Stmt::Include(Box::new(Include { template, ignore_missing, with_context }), loc))
+        Ok(Stmt::Include(Box::new(IncludeStmt { template, ignore_missing, with_context }), loc))
     }
 
     fn import(&mut self) -> Result<Stmt> {
@@ -406,14 +406,16 @@ impl Parser<'_> {
         let mut context = None;
         loop {
             let before = self.at;
-            if !names.is_empty() || matches!(self.peek_second(), Tok::Name(next) if &**next == "context") {
+            if !names.is_empty()
+                || matches!(self.peek_second(), TokenKind::Name(next) if &**next == "context")
+            {
                 let with = self.import_context(false);
                 if self.at != before {
                     context = Some(with);
                     break;
                 }
             }
-            if !names.is_empty() && matches!(self.peek(), Tok::BlockEnd) {
+            if !names.is_empty() && matches!(self.peek(), TokenKind::BlockEnd) {
                 break;
             }
             let at = self.here();

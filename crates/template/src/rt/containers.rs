@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 /// The variables with which the templates in a shared value are rendered.
 #[derive(Clone)]
-pub(crate) enum Realm {
+pub(crate) enum RenderScope {
     /// None, because the value is finished: nothing in it is rendered.
     Done,
     /// None, for a template that is included or imported without context.
@@ -30,7 +30,7 @@ pub(crate) struct List(RefCell<Items>);
 
 enum Items {
     Own(Vec<V>),
-    Shared { base: Arc<Vec<Value>>, realm: Realm, rendered: HashMap<usize, V> },
+    Shared { base: Arc<Vec<Value>>, realm: RenderScope, rendered: HashMap<usize, V> },
 }
 
 /// A mapping that can change while several values refer to it.
@@ -38,7 +38,7 @@ pub(crate) struct Map(RefCell<Entries>);
 
 enum Entries {
     Own(IndexMap<Key, V>),
-    Shared { base: Arc<Dict>, realm: Realm, rendered: HashMap<usize, V> },
+    Shared { base: Arc<Dict>, realm: RenderScope, rendered: HashMap<usize, V> },
 }
 
 /// A list that cannot change.
@@ -119,15 +119,15 @@ fn can_change(value: &V) -> bool {
 }
 
 /// Converts an element that is not rendered yet, for a container that is no longer shared.
-fn unrendered_element(value: &Value, realm: &Realm) -> V {
+fn unrendered_element(value: &Value, realm: &RenderScope) -> V {
     match value {
-        Value::Str(text) if text.is_template() && !matches!(realm, Realm::Done) => {
+        Value::Str(text) if text.is_template() && !matches!(realm, RenderScope::Done) => {
             V::Lazy(Rc::new((value.clone(), realm.clone())))
         }
         Value::Vault(_) => V::Lazy(Rc::new((value.clone(), realm.clone()))),
         Value::List(items) => V::List(Rc::new(List::shared(Arc::clone(items), realm.clone()))),
         Value::Dict(entries) => V::Dict(Rc::new(Map::shared(Arc::clone(entries), realm.clone()))),
-        other => V::done(other),
+        other => V::from_finished(other),
     }
 }
 
@@ -136,7 +136,7 @@ impl List {
         List(RefCell::new(Items::Own(items)))
     }
 
-    pub(crate) fn shared(base: Arc<Vec<Value>>, realm: Realm) -> Self {
+    pub(crate) fn shared(base: Arc<Vec<Value>>, realm: RenderScope) -> Self {
         List(RefCell::new(Items::Shared { base, realm, rendered: HashMap::new() }))
     }
 
@@ -208,7 +208,7 @@ impl List {
     }
 
     /// The caller's list, if nothing in it has been rendered or changed.
-    pub(crate) fn untouched(&self) -> Option<(Arc<Vec<Value>>, Realm)> {
+    pub(crate) fn untouched(&self) -> Option<(Arc<Vec<Value>>, RenderScope)> {
         match &*self.0.borrow() {
             Items::Shared { base, realm, rendered } if rendered.is_empty() => {
                 Some((Arc::clone(base), realm.clone()))
@@ -223,7 +223,7 @@ impl Map {
         Map(RefCell::new(Entries::Own(entries)))
     }
 
-    pub(crate) fn shared(base: Arc<Dict>, realm: Realm) -> Self {
+    pub(crate) fn shared(base: Arc<Dict>, realm: RenderScope) -> Self {
         Map(RefCell::new(Entries::Shared { base, realm, rendered: HashMap::new() }))
     }
 
@@ -325,7 +325,7 @@ impl Map {
     }
 
     /// The caller's mapping, if nothing in it has been rendered or changed.
-    pub(crate) fn untouched(&self) -> Option<(Arc<Dict>, Realm)> {
+    pub(crate) fn untouched(&self) -> Option<(Arc<Dict>, RenderScope)> {
         match &*self.0.borrow() {
             Entries::Shared { base, realm, rendered } if rendered.is_empty() => {
                 Some((Arc::clone(base), realm.clone()))

@@ -11,14 +11,14 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 /// An object that is not plain data.
-pub(crate) enum Native {
+pub(crate) enum NativeObject {
     /// `range`, `lookup`, `now`, ...
     Global(&'static Global),
     Method(Method),
     Macro(MacroObject),
-    Loop(Rc<Loop>),
+    Loop(Rc<LoopState>),
     Namespace(Namespace),
-    Module(Module),
+    Module(ImportedTemplate),
     Cycler(Cycler),
     Joiner(Joiner),
     /// `super()`: the definition of the block with this name at this level; 0 is the most derived one.
@@ -51,7 +51,7 @@ pub(crate) struct MacroObject {
 }
 
 /// The variable `loop` in a `for`.
-pub(crate) struct Loop {
+pub(crate) struct LoopState {
     pub(crate) items: Vec<V>,
     pub(crate) index: Cell<usize>,
     pub(crate) depth: usize,
@@ -70,7 +70,7 @@ impl Drop for Namespace {
 }
 
 /// An imported template.
-pub(crate) struct Module {
+pub(crate) struct ImportedTemplate {
     pub(crate) name: Arc<str>,
     pub(crate) env: Rc<Env>,
     pub(crate) body: V,
@@ -88,31 +88,31 @@ pub(crate) struct Joiner {
     pub(crate) used: Cell<bool>,
 }
 
-impl Native {
+impl NativeObject {
     pub(crate) fn type_name(&self) -> &'static str {
         match self {
-            Native::Global(global) => global.type_name,
-            Native::Method(_) => "builtin_function_or_method",
-            Native::Macro(_) => "Macro",
-            Native::Loop(_) => "LoopContext",
-            Native::Namespace(_) => "Namespace",
-            Native::Module(_) => "TemplateModule",
-            Native::Cycler(_) => "Cycler",
-            Native::Joiner(_) => "Joiner",
-            Native::Super(..) | Native::Block(..) => "BlockReference",
-            Native::Blocks(_) => "TemplateReference",
-            Native::Date(date) => date.type_name(),
-            Native::Delta(_) => "timedelta",
-            Native::Bytes(_) => "bytes",
-            Native::Group(..) => "GroupTuple",
-            Native::Nothing(_) => "Undefined",
+            NativeObject::Global(global) => global.type_name,
+            NativeObject::Method(_) => "builtin_function_or_method",
+            NativeObject::Macro(_) => "Macro",
+            NativeObject::Loop(_) => "LoopContext",
+            NativeObject::Namespace(_) => "Namespace",
+            NativeObject::Module(_) => "TemplateModule",
+            NativeObject::Cycler(_) => "Cycler",
+            NativeObject::Joiner(_) => "Joiner",
+            NativeObject::Super(..) | NativeObject::Block(..) => "BlockReference",
+            NativeObject::Blocks(_) => "TemplateReference",
+            NativeObject::Date(date) => date.type_name(),
+            NativeObject::Delta(_) => "timedelta",
+            NativeObject::Bytes(_) => "bytes",
+            NativeObject::Group(..) => "GroupTuple",
+            NativeObject::Nothing(_) => "Undefined",
         }
     }
 
-    /// The error for using [`Native::Nothing`] as a value.
+    /// The error for using [`NativeObject::Nothing`] as a value.
     pub(crate) fn nothing(&self) -> Error {
         let line = match self {
-            Native::Nothing(line) => *line,
+            NativeObject::Nothing(line) => *line,
             _ => 0,
         };
         Error::runtime(format!(

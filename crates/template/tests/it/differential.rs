@@ -3,7 +3,7 @@
 //! `known.txt` lists the known differences with their reasons. The test also fails if an entry no longer differs.
 
 use crate::world::{Files, expressions};
-use quorate_template::{Context, Engine, Source, Style, World as _};
+use quorate_template::{Engine, RenderContext, Surroundings as _, TemplateSource, TemplateSyntax};
 use quorate_value::{Dict, Span, Str, Value, from_json_str, repr};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -23,16 +23,18 @@ fn variables() -> Dict {
 }
 
 fn answer(engine: &Engine, scope: &Dict, line: &str) -> Result<String, String> {
-    let ctx = Context::new(scope).with_world(&Files);
+    let ctx = RenderContext::new(scope).with_world(&Files);
     let written = |text: &str| Str::written(text, Span::default());
     let result = match line.split_at(line.len().min(2)) {
         ("C:", text) => engine.condition(&Value::Str(written(text)), &ctx).map(Value::Bool),
         ("E:", text) => engine.eval_expression(&written(text), &ctx),
         ("N:", text) => engine.render_str(&written(&text.replace("\\n", "\n")), &ctx),
         ("T:", name) => match Files.template(name, None) {
-            Ok(Some(Source { text, .. })) => {
-                engine.render_file(&Source { name: Arc::from(name), text }, &Style::file(), &ctx)
-            }
+            Ok(Some(TemplateSource { text, .. })) => engine.render_file(
+                &TemplateSource { name: Arc::from(name), text },
+                &TemplateSyntax::file(),
+                &ctx,
+            ),
             _ => panic!("there is no template {name}"),
         },
         _ => engine.render_str(&written(line), &ctx),

@@ -2,7 +2,10 @@
 
 use crate::world::Files;
 use proptest::prelude::*;
-use quorate_template::{Context, Engine, Kind, Notice, Object, Options, Scope, Source, Style, Var, World};
+use quorate_template::{
+    Engine, EngineOptions, Notice, Object, RenderContext, Scope, Surroundings, TemplateErrorKind,
+    TemplateSource, TemplateSyntax, Var,
+};
 use quorate_value::{Dict, FileId, Key, Span, Str, Value, dict};
 use std::cell::RefCell;
 use std::path::Path;
@@ -23,7 +26,7 @@ fn scope() -> Dict {
 
 fn render(text: &str) -> quorate_template::Result<Value> {
     let scope = scope();
-    Engine::default().render_str(&written(text), &Context::new(&scope).with_world(&Files))
+    Engine::default().render_str(&written(text), &RenderContext::new(&scope).with_world(&Files))
 }
 
 /// Pieces that form almost valid templates.
@@ -153,14 +156,14 @@ proptest! {
         let _unused = render(&text);
         let _unused = render(&format!("{{{{ {text} }}}}"));
         let ctx_scope = scope();
-        let _unused = Engine::default().condition(&Value::Str(written(&text)), &Context::new(&ctx_scope));
+        let _unused = Engine::default().condition(&Value::Str(written(&text)), &RenderContext::new(&ctx_scope));
     }
 
     #[test]
     fn text_that_is_not_trusted_is_only_text(text in "(\\{\\{|\\}\\}|\\{%|%\\}|[ -~])*") {
         let mut scope = scope();
         scope.insert("data", Str::new(&text));
-        let ctx = Context::new(&scope);
+        let ctx = RenderContext::new(&scope);
         let engine = Engine::default();
         prop_assert_eq!(engine.render_str(&written("{{ data }}"), &ctx).unwrap(), Value::from(text.as_str()));
         prop_assert_eq!(engine.render_value(&Value::from(text.as_str()), &ctx).unwrap(), Value::from(text.as_str()));
@@ -173,7 +176,7 @@ proptest! {
         let mut scope = Dict::new();
         scope.insert("f", Value::Float(number));
         scope.insert("i", whole);
-        let ctx = Context::new(&scope);
+        let ctx = RenderContext::new(&scope);
         for text in [format!("{{{{ '{{:{spec}}}'.format(f) }}}}"), format!("{{{{ '{{:{spec}}}'.format(i) }}}}"), format!("{{{{ '%{spec}' % f }}}}")] {
             let _unused = Engine::default().render_str(&written(&text), &ctx);
         }
@@ -321,13 +324,13 @@ fn engines_and_templates_are_shared_between_threads() {
 
 #[test]
 fn extensions_are_available_if_enabled() {
-    let engine = |change: fn(&mut Style)| {
-        let mut options = Options::default();
+    let engine = |change: fn(&mut TemplateSyntax)| {
+        let mut options = EngineOptions::default();
         change(&mut options.style);
         Engine::new(options)
     };
     let scope = scope();
-    let ctx = Context::new(&scope);
+    let ctx = RenderContext::new(&scope);
     let text = "{% set x = [] %}{% for i in range(5) %}{% if i == 1 %}{% continue %}{% endif %}{% if i == 3 %}{% break %}{% endif %}{% do x.append(i) %}{% endfor %}{{ x }}";
     let both = engine(|style| (style.do_statement, style.loop_controls) = (true, true));
     let expected = Value::list([Value::Int(0), Value::Int(2)]);
@@ -338,10 +341,10 @@ fn extensions_are_available_if_enabled() {
 
 #[test]
 fn broken_conditions_use_python_truth_if_allowed() {
-    let engine = Engine::new(Options { allow_broken_conditionals: true, ..Options::default() });
+    let engine = Engine::new(EngineOptions { allow_broken_conditionals: true, ..EngineOptions::default() });
     let scope = scope();
     let world = Listener::default();
-    let ctx = Context::new(&scope).with_world(&world);
+    let ctx = RenderContext::new(&scope).with_world(&world);
     for (text, expected) in [
         ("b", true),
         ("''", false),
@@ -363,7 +366,7 @@ fn broken_conditions_use_python_truth_if_allowed() {
 fn variables_that_depend_on_themselves_are_errors() {
     for text in ["{{ rec }}", "{{ x }}"] {
         let error = render(text).unwrap_err();
-        assert_eq!(*error.kind(), Kind::Recursion, "{text}");
+        assert_eq!(*error.kind(), TemplateErrorKind::Recursion, "{text}");
         assert!(error.to_string().starts_with("Recursive loop detected in template"));
     }
     let via: Vec<_> =
@@ -374,7 +377,7 @@ fn variables_that_depend_on_themselves_are_errors() {
 #[test]
 fn errors_have_a_position() {
     let scope = dict! { "etcd_port" => 1i64, "url" => written("http://{{ etcd_prot }}") };
-    let ctx = Context::new(&scope);
+    let ctx = RenderContext::new(&scope);
     let error = Engine::default().render_str(&written("x\n  {{ url | upper }}"), &ctx).unwrap_err();
     assert_eq!(error.to_string(), "'etcd_prot' is undefined");
     assert_eq!((error.name(), error.similar()), (Some("etcd_prot"), &["etcd_port".to_owned()][..]));
@@ -389,9 +392,9 @@ fn errors_have_a_position() {
 /// A world with a single template file, which every name finds. Its text begins at a known position.
 struct OneFile(&'static str, Span);
 
-impl World for OneFile {
-    fn template(&self, name: &str, _from: Option<&str>) -> quorate_template::Result<Option<Source>> {
-        Ok(Some(Source { name: name.into(), text: Str::written(self.0, self.1) }))
+impl Surroundings for OneFile {
+    fn template(&self, name: &str, _from: Option<&str>) -> quorate_template::Result<Option<TemplateSource>> {
+        Ok(Some(TemplateSource { name: name.into(), text: Str::written(self.0, self.1) }))
     }
 }
 
@@ -401,7 +404,7 @@ fn errors_in_another_template_have_its_position() {
     let scope = scope();
     for outer in ["{% include 'part.j2' %}", "{% import 'part.j2' as part %}", "{% extends 'part.j2' %}"] {
         let world = OneFile("text\n{{ b.position }}", Span::new(file, 1, 1));
-        let ctx = Context::new(&scope).with_world(&world);
+        let ctx = RenderContext::new(&scope).with_world(&world);
         let error = Engine::default().render_str(&written(outer), &ctx).unwrap_err();
         let place = error.place().unwrap();
         assert_eq!(place.origin.file, file, "{outer}");
@@ -468,7 +471,7 @@ fn another_hosts_templates_see_that_hosts_variables() {
         "list" => Value::list([Value::from(written("{{ name }}")), Value::from(written("{{ nope }}"))]),
     };
     let here = Own(dict! { "name" => "web1", "nope" => "here" }, Rc::new(Hosts(Rc::new(there))));
-    let ctx = Context::new(&here);
+    let ctx = RenderContext::new(&here);
     let engine = Engine::default();
     let render = |text: &str| engine.render_str(&written(text), &ctx);
     assert_eq!(
@@ -495,7 +498,7 @@ fn another_hosts_templates_see_that_hosts_variables() {
 #[derive(Default)]
 struct Listener(RefCell<Vec<Notice>>);
 
-impl World for Listener {
+impl Surroundings for Listener {
     fn notice(&self, notice: Notice) {
         self.0.borrow_mut().push(notice);
     }
@@ -505,14 +508,14 @@ impl World for Listener {
 fn templates_in_literals_of_conditions_are_rendered_with_a_warning() {
     let scope = dict! { "a" => 1i64 };
     let world = Listener::default();
-    let ctx = Context::new(&scope).with_world(&world);
+    let ctx = RenderContext::new(&scope).with_world(&world);
     let engine = Engine::default();
     assert!(engine.condition(&Value::Str(written("'{{ a }}x' == '1x'")), &ctx).unwrap());
     assert!(
         matches!(&world.0.borrow()[..], [Notice::Warning(words)] if words.contains("embedded templates"))
     );
     let error = engine.condition(&Value::from("a == 1"), &ctx).unwrap_err();
-    assert_eq!(*error.kind(), Kind::Untrusted);
+    assert_eq!(*error.kind(), TemplateErrorKind::Untrusted);
 }
 
 #[test]
@@ -548,7 +551,7 @@ fn results_of_a_run_are_freed() {
         "{% for i in [1] %}{% set o = object %}{% macro m() %}{{ o is mapping }}{% endmacro %}{{ m() }}{% endfor %}",
         "{% macro m() %}{{ caller() }}{% endmacro %}{% set o = object %}{% call m() %}{{ o is mapping }}{% endcall %}",
     ] {
-        let value = Engine::default().render_str(&written(text), &Context::new(&scope)).unwrap();
+        let value = Engine::default().render_str(&written(text), &RenderContext::new(&scope)).unwrap();
         assert_eq!(value, Value::Bool(true), "{text}");
         assert_eq!(Rc::strong_count(&counter), 2, "{text}");
     }

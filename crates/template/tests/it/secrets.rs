@@ -1,7 +1,7 @@
 //! Secrets stay marked through templates, conditions and errors.
 
 use crate::world::Files;
-use quorate_template::{Context, Engine};
+use quorate_template::{Engine, RenderContext};
 use quorate_value::{Dict, Span, Str, Value, dict};
 
 fn written(text: &str) -> Str {
@@ -24,7 +24,7 @@ fn scope() -> Dict {
 
 fn render(text: &str) -> quorate_template::Result<Value> {
     let scope = scope();
-    Engine::default().render_str(&written(text), &Context::new(&scope).with_world(&Files))
+    Engine::default().render_str(&written(text), &RenderContext::new(&scope).with_world(&Files))
 }
 
 #[test]
@@ -101,7 +101,7 @@ struct RecodedSecrets(std::cell::RefCell<Vec<String>>);
 #[derive(Default)]
 struct KnownSecret(RecodedSecrets);
 
-impl quorate_template::World for KnownSecret {
+impl quorate_template::Surroundings for KnownSecret {
     fn secrets_in(&self, text: &str) -> Vec<String> {
         text.matches("hunter2").map(str::to_owned).collect()
     }
@@ -129,12 +129,12 @@ fn altered_secrets_and_parsed_data_are_reported() {
         ("{{ ('a: {b: c}' | from_yaml).a.b }}", r#"{"a": {"b": "c"}}"#),
     ] {
         let known = KnownSecret::default();
-        Engine::default().render_str(&written(text), &Context::new(&scope).with_world(&known)).unwrap();
+        Engine::default().render_str(&written(text), &RenderContext::new(&scope).with_world(&known)).unwrap();
         assert_eq!(known.0.0.take().join(" "), expected, "{text}");
     }
 }
 
-impl quorate_template::World for RecodedSecrets {
+impl quorate_template::Surroundings for RecodedSecrets {
     fn recoded(&self, secret: &str) {
         self.0.borrow_mut().push(secret.to_owned());
     }
@@ -145,7 +145,9 @@ fn recoded_secrets_are_reported() {
     let scope = scope();
     let recoded_by = |text: &str| {
         let recoded = RecodedSecrets::default();
-        Engine::default().render_str(&written(text), &Context::new(&scope).with_world(&recoded)).unwrap();
+        Engine::default()
+            .render_str(&written(text), &RenderContext::new(&scope).with_world(&recoded))
+            .unwrap();
         recoded.0.take().join(" ")
     };
     for (text, expected) in [
@@ -169,7 +171,7 @@ fn recoded_secrets_are_reported() {
 /// A world with the files and vaults of the reference's examples.
 struct Examples;
 
-impl quorate_template::World for Examples {
+impl quorate_template::Surroundings for Examples {
     fn lookup(
         &self,
         call: &quorate_template::LookupCall,
@@ -180,7 +182,7 @@ impl quorate_template::World for Examples {
         Some(Ok(vec![Value::Str(Str::new(text).secret())]))
     }
 
-    fn encrypt(&self, request: &quorate_template::Encrypt<'_>) -> quorate_template::Result<String> {
+    fn encrypt(&self, request: &quorate_template::EncryptRequest<'_>) -> quorate_template::Result<String> {
         Ok(format!("$ANSIBLE_VAULT;1.1;AES256\n{}", request.plain))
     }
 
@@ -215,7 +217,7 @@ fn every_filter_keeps_secrets_secret() {
             continue;
         }
         untested.remove(name);
-        let context = Context::new(&scope).with_world(&Examples);
+        let context = RenderContext::new(&scope).with_world(&Examples);
         match Engine::default().render_str(&written(&format!("{{{{ {template} }}}}")), &context) {
             Ok(value) if all_secret(&value) => {}
             Ok(_) => lost.push(format!("{template} loses the mark")),

@@ -1,6 +1,6 @@
 //! The world for the tests: template files in a directory, a few environment variables, and a vault with one key.
 
-use quorate_template::{Error, Kind, Result, Source, World};
+use quorate_template::{Error, Result, Surroundings, TemplateErrorKind, TemplateSource};
 use quorate_value::{Span, Str};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -12,21 +12,21 @@ pub(crate) fn expressions() -> PathBuf {
 
 pub(crate) struct Files;
 
-impl World for Files {
+impl Surroundings for Files {
     fn env(&self, name: &str) -> Option<String> {
         (name == "HOME").then(|| "/root".to_owned())
     }
 
-    fn template(&self, name: &str, _from: Option<&str>) -> Result<Option<Source>> {
+    fn template(&self, name: &str, _from: Option<&str>) -> Result<Option<TemplateSource>> {
         let path = expressions().join("templates").join(name);
         let Ok(text) = std::fs::read_to_string(&path) else { return Ok(None) };
-        Ok(Some(Source { name: Arc::from(name), text: Str::written(&text, Span::default()) }))
+        Ok(Some(TemplateSource { name: Arc::from(name), text: Str::written(&text, Span::default()) }))
     }
 
     fn decrypt(&self, vaulted: &str) -> Result<Str> {
         vaulted
             .strip_prefix("$VAULT;")
             .map(Str::new)
-            .ok_or_else(|| Error::new(Kind::Vault, "not a vault of the tests'"))
+            .ok_or_else(|| Error::new(TemplateErrorKind::Vault, "not a vault of the tests'"))
     }
 }

@@ -4,7 +4,7 @@
 
 use proptest::prelude::*;
 use quorate_vault::{
-    Secret, SecretSource, VaultError, VaultSecrets, decrypt, encrypt, encrypt_with_salt, is_vault,
+    SecretSource, VaultError, VaultPassword, VaultSecrets, decrypt, encrypt, encrypt_with_salt, is_vault,
     read_password_file, vault_id,
 };
 use std::os::unix::fs::PermissionsExt as _;
@@ -17,8 +17,8 @@ const BINARY: &str = include_str!("fixtures/bin.vault");
 const EMPTY: &str = include_str!("fixtures/empty.vault");
 const SALTED: &str = include_str!("fixtures/salted.vault");
 
-fn secret(password: &str) -> Secret {
-    Secret::new(password.as_bytes()).unwrap()
+fn secret(password: &str) -> VaultPassword {
+    VaultPassword::new(password.as_bytes()).unwrap()
 }
 
 fn secrets(list: &[(&str, &str)]) -> VaultSecrets {
@@ -183,7 +183,7 @@ fn passwords_are_read_from_files_scripts_and_vaults() {
     let vaulted = file("vaulted", &inner, 0o600);
     assert!(opens(&vaulted, "x", &secrets(&[("outer", "outer")])));
     assert!(matches!(read_password_file(&vaulted, "x", &none), Err(VaultError::NoSecrets)));
-    assert!(matches!(Secret::new(b" \n"), Err(VaultError::EmptySecret)));
+    assert!(matches!(VaultPassword::new(b" \n"), Err(VaultError::EmptySecret)));
 }
 
 proptest! {

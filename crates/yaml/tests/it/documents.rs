@@ -2,7 +2,7 @@
 
 use crate::{read, value};
 use quorate_value::{Dict, Key, Value, dict};
-use quorate_yaml::{MAX_DEPTH, Node, NodeKind, ParseOptions, Warning, parse_all, parse_file, parse_with};
+use quorate_yaml::{MAX_DEPTH, Node, NodeKind, ParseOptions, YamlWarning, parse_all, parse_file, parse_with};
 use serde_json::Value as Json;
 use std::path::Path;
 
@@ -116,7 +116,7 @@ fn scalars_with_ansible_tags_resolve_like_plain_ones() {
 #[test]
 fn duplicates_warn_and_the_last_wins() {
     let document = read("a: 1\nb: 2\na: 3\nc: {<<: {d: 1}, d: 2}\n").unwrap();
-    let [Warning::DuplicateKey { key, first, second }] = &document.warnings[..] else {
+    let [YamlWarning::DuplicateKey { key, first, second }] = &document.warnings[..] else {
         panic!("{:?}", document.warnings)
     };
     assert_eq!((key.as_str(), first.line, second.line), ("a", 1, 3));

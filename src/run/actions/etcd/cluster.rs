@@ -1,15 +1,15 @@
 //! `etcd_info`, `etcd_health` and `etcd_guard`: query the state of a cluster from the controller, and check that its
 //! members may stop.
 
-use super::session::Session;
+use super::session::EtcdSession;
 use crate::report::Event;
-use crate::run::Cause;
+use crate::run::FailureCause;
 use crate::run::actions::ActionCall;
 use crate::run::guard::cluster::Cluster;
 use crate::run::guard::reach::answered;
 use crate::run::guard::{Intent, RefusedStep};
-use crate::run::task::Failure;
-use quorate_etcd::{Condition, Observation, Role, SeenMember, Target};
+use crate::run::task::TaskFailure;
+use quorate_etcd::{MemberCondition, MemberRole, Observation, SeenMember, TargetMember};
 use quorate_value::{Dict, Value, dict};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -17,11 +17,11 @@ use std::time::{Duration, Instant};
 /// Time between two observations.
 const PAUSE: Duration = Duration::from_millis(100);
 
-pub(super) async fn info(call: &ActionCall<'_>) -> Result<Dict, Failure> {
-    let mut session = Session::open(call).await?;
+pub(super) async fn info(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
+    let mut session = EtcdSession::open(call).await?;
     let mut seen = session.look().await;
     let asked = Duration::from_secs(session.args.int("timeout").unwrap_or(0).max(0) as u64);
-    let patience = if asked.is_zero() { asked } else { session.cluster.patience(asked) };
+    let patience = if asked.is_zero() { asked } else { session.cluster.election_timeout(asked) };
     let began = Instant::now();
     while !seen.commits() && began.elapsed() < patience && !call.run.is_interrupted() {
         tokio::time::sleep(PAUSE).await;
@@ -37,10 +37,10 @@ pub(super) async fn info(call: &ActionCall<'_>) -> Result<Dict, Failure> {
 
 /// Voters whose data differs from that of the majority, at a revision that all of them have. Empty if this cannot be
 /// determined.
-async fn differing_voters(session: &Session<'_>, seen: &Observation) -> Vec<String> {
+async fn differing_voters(session: &EtcdSession<'_>, seen: &Observation) -> Vec<String> {
     let voters: Vec<&SeenMember> = seen
         .voters()
-        .filter(|voter| voter.condition == Condition::Healthy && voter.status.is_some())
+        .filter(|voter| voter.condition == MemberCondition::Healthy && voter.status.is_some())
         .collect();
     let revisions = voters.iter().filter_map(|voter| voter.status.as_ref()).map(|status| status.revision);
     let Some(revision) = revisions.min() else { return Vec::new() };
@@ -69,8 +69,8 @@ fn cluster_result(cluster: &Cluster, seen: &Observation, trouble: Option<&str>) 
         Some(Value::from(dict! {
             "id" => super::member::id_text(id), "name" => &member.name,
             "peer_urls" => list(&member.peer_urls), "client_urls" => list(&member.client_urls),
-            "learner" => member.role == Role::Learner, "started" => !member.name.is_empty(),
-            "healthy" => member.role == Role::Voter && member.condition == Condition::Healthy,
+            "learner" => member.role == MemberRole::Learner, "started" => !member.name.is_empty(),
+            "healthy" => member.role == MemberRole::Voter && member.condition == MemberCondition::Healthy,
             "host" => member.host.as_deref().unwrap_or_default(), "condition" => member.condition.to_string(),
             "leader" => seen.leader == Some(id), "status" => status(member),
         }))
@@ -104,12 +104,12 @@ fn status(member: &SeenMember) -> Value {
 }
 
 fn describe_host(seen: &Observation, host: &str) -> String {
-    match seen.find(&Target::host(host)) {
+    match seen.find(&TargetMember::host(host)) {
         None => format!("{host} was not queried"),
         Some(member) => match &member.condition {
-            Condition::Healthy => format!("{host} answers"),
-            Condition::NotServing(why) => format!("{host} answers, but has no quorum ({why})"),
-            Condition::Down => format!("{host} does not answer: connection refused"),
+            MemberCondition::Healthy => format!("{host} answers"),
+            MemberCondition::NotServing(why) => format!("{host} answers, but has no quorum ({why})"),
+            MemberCondition::Down => format!("{host} does not answer: connection refused"),
             other => format!("{host}: {other}"),
         },
     }
@@ -122,8 +122,8 @@ enum Expect {
     Learner,
 }
 
-pub(super) async fn health(call: &ActionCall<'_>) -> Result<Dict, Failure> {
-    let session = Session::open(call).await?;
+pub(super) async fn health(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
+    let session = EtcdSession::open(call).await?;
     let args = &session.args;
     let expect = if args.text("expect") == "learner" { Expect::Learner } else { Expect::Voters };
     let count = args.int("count").map(|count| count.max(0) as u64);
@@ -131,12 +131,12 @@ pub(super) async fn health(call: &ActionCall<'_>) -> Result<Dict, Failure> {
     if call.check {
         return Ok(dict! {"changed" => false, "skipped" => true});
     }
-    let Session { cluster, mut reach, .. } = session;
+    let EtcdSession { cluster, mut reach, .. } = session;
     let began = Instant::now();
     let mut next = Duration::from_secs(5);
     loop {
-        let seen = reach.look().await;
-        call.run.saw(cluster.name(), &seen, cluster.policy.max_lag);
+        let seen = reach.observe().await;
+        call.run.record_cluster(cluster.name(), &seen, cluster.policy.max_lag);
         let missing = missing_conditions(&cluster, &seen, expect, count);
         if missing.is_empty() {
             return Ok(cluster_result(&cluster, &seen, reach.trouble.as_deref()));
@@ -150,7 +150,7 @@ pub(super) async fn health(call: &ActionCall<'_>) -> Result<Dict, Failure> {
                 missing.join("; ")
             );
             let unreachable = cluster.spec.members.iter().find(|spec| {
-                seen.find(&Target::host(&spec.host)).is_none_or(|member| member.status.is_none())
+                seen.find(&TargetMember::host(&spec.host)).is_none_or(|member| member.status.is_none())
             });
             let help = match (unreachable, cluster.units.as_slice()) {
                 (Some(spec), [unit]) => Some(format!(
@@ -159,7 +159,7 @@ pub(super) async fn health(call: &ActionCall<'_>) -> Result<Dict, Failure> {
                 )),
                 _ => None,
             };
-            return Err(Failure { help, ..Failure::action(message) }.because(Cause::Unhealthy));
+            return Err(TaskFailure { help, ..TaskFailure::action(message) }.because(FailureCause::Unhealthy));
         }
         if elapsed >= next {
             next = elapsed + Duration::from_secs(5);
@@ -182,7 +182,7 @@ fn missing_conditions(
     let mut ids = Vec::new();
     for spec in &cluster.spec.members {
         let host = &spec.host;
-        let Some(member) = seen.find(&Target::host(host)) else {
+        let Some(member) = seen.find(&TargetMember::host(host)) else {
             missing.push(format!("{host} was not queried"));
             continue;
         };
@@ -194,11 +194,11 @@ fn missing_conditions(
         ids.push(status.cluster);
         if status.leader.is_none() {
             missing.push(format!("{host} has no leader"));
-        } else if let Condition::Stranger(_) | Condition::Corrupt = member.condition {
+        } else if let MemberCondition::Stranger(_) | MemberCondition::Corrupt = member.condition {
             missing.push(format!("{host}: {}", member.condition));
         } else if expect == Expect::Voters && status.learner {
             missing.push(format!("{host} is still a learner"));
-        } else if expect == Expect::Voters && member.condition != Condition::Healthy {
+        } else if expect == Expect::Voters && member.condition != MemberCondition::Healthy {
             missing.push(format!("linearizable reads fail on {host}: {}", member.condition));
         }
     }
@@ -218,8 +218,8 @@ fn missing_conditions(
     missing
 }
 
-pub(super) async fn guard(call: &ActionCall<'_>) -> Result<Dict, Failure> {
-    let mut session = Session::open(call).await?;
+pub(super) async fn guard(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
+    let mut session = EtcdSession::open(call).await?;
     session.cluster.fenced = session.args.strings("fenced");
     let (args, cluster) = (&session.args, &session.cluster);
     let intent = match args.text("step") {
@@ -231,7 +231,7 @@ pub(super) async fn guard(call: &ActionCall<'_>) -> Result<Dict, Failure> {
     if let Some(stranger) =
         hosts.iter().find(|host| !cluster.spec.members.iter().any(|member| member.host == **host))
     {
-        return Err(Failure::action(format!("hosts: {stranger} is not a host of this cluster")));
+        return Err(TaskFailure::action(format!("hosts: {stranger} is not a host of this cluster")));
     }
     call.run.guard.question(call, cluster, intent, &hosts).await.map_err(|refusal| {
         call.run.emit(Event::Refused { text: refusal.text.clone() });

@@ -6,7 +6,7 @@
 use super::snapshot::{passphrase, saved_at, stamp, stored_facts};
 use crate::connect::{Blob, BlobSource};
 use crate::run::actions::{ActionCall, files};
-use crate::run::task::Failure;
+use crate::run::task::TaskFailure;
 use quorate_agent::protocol::hex;
 use quorate_value::{Dict, Value, dict, str_of};
 use sha2::Digest as _;
@@ -19,10 +19,10 @@ const HASH: usize = 32;
 /// The size of etcd's database is a multiple of this.
 const SECTOR: u64 = 512;
 
-pub(super) async fn copy(call: &ActionCall<'_>) -> Result<Dict, Failure> {
+pub(super) async fn copy(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let args = super::checked(call)?;
     let path = Path::new(args.text("src"));
-    let wrong = |text: &str| Failure::action(format!("{} {text}", path.display()));
+    let wrong = |text: &str| TaskFailure::action(format!("{} {text}", path.display()));
     let io = |error: std::io::Error| wrong(&format!("cannot be read: {error}"));
     let meta = match std::fs::metadata(path) {
         Ok(meta) if meta.is_file() => meta,

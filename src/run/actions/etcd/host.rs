@@ -6,9 +6,9 @@
 //! **Invariant:** the host is only read. The data stays in memory, and is in no result, event or file.
 
 use crate::run::actions::{ActionCall, remote};
-use crate::run::guard::shell::Packages;
+use crate::run::guard::shell::UpgradedPackages;
 use base64::Engine as _;
-use quorate_etcd::Login;
+use quorate_etcd::EtcdLogin;
 use quorate_etcd::tls::ClientIdentity;
 use quorate_value::{Dict, FileId, Value, dict, str_of};
 use std::collections::HashMap;
@@ -20,7 +20,7 @@ pub(crate) struct Credentials {
     /// CA, certificate and key.
     pub(crate) identity: Option<ClientIdentity>,
     /// A user of etcd's authentication.
-    pub(crate) login: Option<Login>,
+    pub(crate) login: Option<EtcdLogin>,
 }
 
 /// Shell script that prints etcdctl's environment in a login shell, then the command line and the environment of each
@@ -42,8 +42,8 @@ pub(crate) async fn credentials(call: &ActionCall<'_>) -> Vec<Credentials> {
     let mut found = Vec::new();
     let variable = |name: &str| environment.get(&format!("ETCDCTL_{name}")).filter(|value| !value.is_empty());
     let login = variable("USER").map(|user| match (user.split_once(':'), variable("PASSWORD")) {
-        (Some((user, password)), None) => Login::new(user, Zeroizing::new(password.to_owned())),
-        (_, password) => Login::new(user, Zeroizing::new(password.cloned().unwrap_or_default())),
+        (Some((user, password)), None) => EtcdLogin::new(user, Zeroizing::new(password.to_owned())),
+        (_, password) => EtcdLogin::new(user, Zeroizing::new(password.cloned().unwrap_or_default())),
     });
     let files = [variable("CACERT"), variable("CERT"), variable("KEY")].map(|path| path.cloned());
     let own = identity(call, "", files).await;
@@ -151,15 +151,19 @@ done
 exit 0"#;
 
 /// Whether a task that upgrades packages may restart the member on this host.
-pub(crate) async fn may_upgrade(call: &ActionCall<'_>, packages: &Packages, units: &[String]) -> bool {
+pub(crate) async fn may_upgrade(
+    call: &ActionCall<'_>,
+    packages: &UpgradedPackages,
+    units: &[String],
+) -> bool {
     let mut names = vec!["etcd-server", "etcd"];
     if units.iter().any(|unit| unit == "docker") {
         names.extend(crate::run::guard::shell::DOCKER_PACKAGES);
     }
     let new = match packages {
-        Packages { has_version: true, .. } => "given",
-        Packages { refreshed: true, .. } => "refreshed",
-        Packages { .. } => "",
+        UpgradedPackages { has_version: true, .. } => "given",
+        UpgradedPackages { refreshed: true, .. } => "refreshed",
+        UpgradedPackages { .. } => "",
     };
     let mut words = vec![new];
     words.extend(names);

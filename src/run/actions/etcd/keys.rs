@@ -1,25 +1,25 @@
 //! `etcd_key` and `etcd_lock`: set or delete a key, and hold a lock.
 
-use super::session::{Session, to_failure};
+use super::session::{EtcdSession, to_failure};
 use crate::run::actions::ActionCall;
-use crate::run::task::Failure;
-use quorate_etcd::kv::Read;
+use crate::run::task::TaskFailure;
+use quorate_etcd::kv::ReadConsistency;
 use quorate_value::{Dict, dict};
 use std::time::Duration;
 
-pub(super) async fn key(call: &ActionCall<'_>) -> Result<Dict, Failure> {
-    let mut session = Session::open(call).await?;
+pub(super) async fn key(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
+    let mut session = EtcdSession::open(call).await?;
     let (client, _) = session.any_voter().await?;
     let args = &session.args;
     let name = args.text("name").as_bytes();
     if name.is_empty() {
-        return Err(Failure::action("name: the key must not be empty"));
+        return Err(TaskFailure::action("name: the key must not be empty"));
     }
     if args.text("state") == "absent" {
         let there = if args.bool("prefix") {
-            client.get_prefix(name, Read::Linearizable).await.map_err(to_failure)?.len() as u64
+            client.get_prefix(name, ReadConsistency::Linearizable).await.map_err(to_failure)?.len() as u64
         } else {
-            u64::from(client.get(name, Read::Linearizable).await.map_err(to_failure)?.is_some())
+            u64::from(client.get(name, ReadConsistency::Linearizable).await.map_err(to_failure)?.is_some())
         };
         if there > 0 && !call.check {
             if args.bool("prefix") {
@@ -31,10 +31,10 @@ pub(super) async fn key(call: &ActionCall<'_>) -> Result<Dict, Failure> {
         return Ok(dict! {"changed" => there > 0, "deleted" => there as i64});
     }
     if args.bool("prefix") {
-        return Err(Failure::action("prefix is only valid with state: absent"));
+        return Err(TaskFailure::action("prefix is only valid with state: absent"));
     }
     let value = args.text("value").as_bytes();
-    let has = client.get(name, Read::Linearizable).await.map_err(to_failure)?;
+    let has = client.get(name, ReadConsistency::Linearizable).await.map_err(to_failure)?;
     let mut revision = has.as_ref().map_or(0, |kv| kv.mod_revision);
     let changed = has.is_none_or(|kv| kv.value != value);
     if changed && !call.check {
@@ -43,8 +43,8 @@ pub(super) async fn key(call: &ActionCall<'_>) -> Result<Dict, Failure> {
     Ok(dict! {"changed" => changed, "revision" => revision})
 }
 
-pub(super) async fn lock(call: &ActionCall<'_>) -> Result<Dict, Failure> {
-    let mut session = Session::open(call).await?;
+pub(super) async fn lock(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
+    let mut session = EtcdSession::open(call).await?;
     let key = session.args.text("name").to_owned();
     let cluster = session.cluster.name().to_owned();
     let guard = &call.run.guard;

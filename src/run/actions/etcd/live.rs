@@ -6,14 +6,14 @@
 
 use super::{checked, context, endpoint, pki, required, shown};
 use crate::run::actions::{ActionCall, remote};
-use crate::run::guard::reach::{Through, access, identity};
-use crate::run::task::Failure;
-use quorate_etcd::live::{Facts, Verdict};
+use crate::run::guard::reach::{HelperRoute, access, identity};
+use crate::run::task::TaskFailure;
+use quorate_etcd::live::{Liveness, LivenessFacts};
 use quorate_etcd::observe::{ClusterSpec, SpecMember};
 use quorate_etcd::{Access, Endpoint, EtcdError, MemberClient, peer_http};
 use quorate_value::{Dict, Value, dict, str_of};
 
-pub(super) async fn live(call: &ActionCall<'_>) -> Result<Dict, Failure> {
+pub(super) async fn live(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     checked(call)?;
     let client = endpoint("endpoint", &required(call, "endpoint")?)?;
     let peer = endpoint("peer", &required(call, "peer")?)?;
@@ -41,7 +41,7 @@ pub(super) async fn live(call: &ActionCall<'_>) -> Result<Dict, Failure> {
             peer: peer.clone(),
         }],
     };
-    let through = Through::new(call.target.clone(), call.become_.cloned());
+    let through = HelperRoute::new(call.target.clone(), call.become_.cloned());
     let access = access(&context(call), &spec, identity(&pki(call)?).0, Some(through));
     let facts = remote::module(call, "etcd_facts", facts_args, Vec::new()).await?;
     if facts.get("failed").is_some_and(Value::is_truthy) {
@@ -53,19 +53,19 @@ pub(super) async fn live(call: &ActionCall<'_>) -> Result<Dict, Failure> {
     let known = |name: &str| facts.get(name).and_then(Value::as_bool);
     let log_says =
         |name: &str| facts.get("log").and_then(Value::as_dict).and_then(|log| log.get(name)?.as_int());
-    let mut seen = Facts {
+    let mut seen = LivenessFacts {
         log_empty: log_says("index") == Some(0) && log_says("commit") == Some(0),
         unit_active: state.as_deref().map(|state| !matches!(state, "inactive" | "failed")),
         process_holds_dir: holders.as_ref().map(|pids| !pids.is_empty()),
         wal_exists: known("wal"),
         db_exists: known("db"),
-        ..Facts::default()
+        ..LivenessFacts::default()
     };
-    if Verdict::of(seen) != Verdict::Live {
+    if Liveness::of(seen) != Liveness::Live {
         (seen.grpc_answers, seen.peer_answers) =
             tokio::join!(Box::pin(grpc(&client, &access)), Box::pin(peer_answers(&peer, &access)));
     }
-    let now = Verdict::of(seen);
+    let now = Liveness::of(seen);
     let host = call.delegated.unwrap_or(call.host);
     let verdict = call.run.forecast.get().map_or(now, |forecast| forecast.planned_verdict(host, &data, now));
     let mut why: Vec<String> = Vec::new();
@@ -75,7 +75,7 @@ pub(super) async fn live(call: &ActionCall<'_>) -> Result<Dict, Failure> {
     for (answer, url) in [(seen.grpc_answers, &client), (seen.peer_answers, &peer)] {
         match answer {
             Some(true) => why.push(format!("{url} answers")),
-            None if verdict == Verdict::Unknown => {
+            None if verdict == Liveness::Unknown => {
                 why.push(format!("{} does not answer", shown(url.address())))
             }
             _ => {}
@@ -108,16 +108,16 @@ pub(super) async fn live(call: &ActionCall<'_>) -> Result<Dict, Failure> {
     }
     let wal = match verdict {
         _ if verdict == now => seen.wal_exists.unwrap_or(true),
-        Verdict::Absent => false,
+        Liveness::Absent => false,
         _ => true,
     };
     let why: Value = why.iter().map(Value::from).collect();
     Ok(dict! {
-        "changed" => false, "live" => verdict == Verdict::Live, "verdict" => verdict.to_string(),
+        "changed" => false, "live" => verdict == Liveness::Live, "verdict" => verdict.to_string(),
         "wal" => wal, "why" => why,
         "process" => facts.get("process").cloned().unwrap_or(Value::Null),
         // the cluster that the data belongs to, according to the log
-        "log" => facts.get("log").filter(|_| verdict != Verdict::Absent).cloned().unwrap_or(Value::Null),
+        "log" => facts.get("log").filter(|_| verdict != Liveness::Absent).cloned().unwrap_or(Value::Null),
         "aside" => facts.get("aside").cloned().unwrap_or(Value::Null),
         "machine" => facts.get("machine").cloned().unwrap_or(Value::Null),
         "pkg_mgr" => facts.get("pkg_mgr").cloned().unwrap_or(Value::Null),

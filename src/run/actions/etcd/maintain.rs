@@ -1,24 +1,24 @@
 //! `etcd_defrag`, `etcd_compact` and `etcd_alarm`: free disk space, and disarm alarms.
 
-use super::session::{Session, to_failure};
+use super::session::{EtcdSession, to_failure};
 use crate::run::actions::ActionCall;
-use crate::run::task::Failure;
+use crate::run::task::TaskFailure;
 use quorate_etcd::observation::Alarm;
-use quorate_etcd::ops::Done;
-use quorate_etcd::settle::Expected;
-use quorate_etcd::{Observation, Role, SeenMember, Step, Timing, wait_settled};
+use quorate_etcd::ops::OperationResult;
+use quorate_etcd::settle::ExpectedState;
+use quorate_etcd::{ClusterChange, MemberRole, Observation, SeenMember, SettleTiming, wait_settled};
 use quorate_value::{Dict, Value, dict};
 use std::time::Duration;
 
-pub(super) async fn defrag(call: &ActionCall<'_>) -> Result<Dict, Failure> {
-    let mut session = Session::open(call).await?;
+pub(super) async fn defrag(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
+    let mut session = EtcdSession::open(call).await?;
     let named = session.member_ref();
     let percent = session.args.int("min_free_percent").unwrap_or(30).clamp(0, 100) as u64;
     let bytes = session.args.int("min_free_bytes").unwrap_or(100 << 20).max(0) as u64;
     let worth = |member: &SeenMember| {
         let Some(status) = &member.status else { return false };
         let free = status.db_size.saturating_sub(status.db_in_use);
-        member.role == Role::Voter && free >= bytes && free * 100 >= status.db_size * percent
+        member.role == MemberRole::Voter && free >= bytes && free * 100 >= status.db_size * percent
     };
     let sizes = |seen: &Observation| {
         let status = named.find(seen).and_then(|member| member.status.clone());
@@ -26,10 +26,10 @@ pub(super) async fn defrag(call: &ActionCall<'_>) -> Result<Dict, Failure> {
     };
     let seen = session.look().await;
     let Some(member) = named.find(&seen) else {
-        return Err(Failure::action(format!("{named} is not in the member list")));
+        return Err(TaskFailure::action(format!("{named} is not in the member list")));
     };
     if member.status.is_none() {
-        return Err(Failure::action(format!("{named} does not answer: {}", member.condition)));
+        return Err(TaskFailure::action(format!("{named} does not answer: {}", member.condition)));
     }
     let (before, used) = sizes(&seen);
     let sizes_result = |changed: bool, after: u64| {
@@ -39,7 +39,7 @@ pub(super) async fn defrag(call: &ActionCall<'_>) -> Result<Dict, Failure> {
         return Ok(sizes_result(false, before));
     }
     let (id, target) = (member.id, super::session::MemberRef::target(member));
-    let step = Step::Defragment(target.clone());
+    let step = ClusterChange::Defragment(target.clone());
     if call.check {
         call.run.guard.would_refuse(call, &session.cluster, &step, &seen);
         return Ok(sizes_result(true, used));
@@ -55,23 +55,23 @@ pub(super) async fn defrag(call: &ActionCall<'_>) -> Result<Dict, Failure> {
         session.move_leader(None, &[id]).await?;
     }
     let member = named.find(&change.seen).cloned();
-    let member = member.ok_or_else(|| Failure::action(format!("{named} is not in the member list")))?;
+    let member = member.ok_or_else(|| TaskFailure::action(format!("{named} is not in the member list")))?;
     let done = session.client(&member).await?.defragment().await;
-    let expected = Expected::voter(target, id);
-    let timing = Timing { settle: Duration::ZERO, ..Timing::for_database(before) };
+    let expected = ExpectedState::voter(target, id);
+    let timing = SettleTiming { settle: Duration::ZERO, ..SettleTiming::for_database(before) };
     let back = wait_settled(&session.reach.spec, &session.reach.access, &expected, timing, |_, _| {}).await;
     if let Err(missing) = back {
         let what = format!("{named} is not healthy after its defragmentation: {missing}");
         change.poison(what.clone());
-        return Err(Failure::action(what));
+        return Err(TaskFailure::action(what));
     }
     done.map_err(to_failure)?;
     let seen = session.look().await;
     Ok(sizes_result(true, sizes(&seen).0))
 }
 
-pub(super) async fn compact(call: &ActionCall<'_>) -> Result<Dict, Failure> {
-    let mut session = Session::open(call).await?;
+pub(super) async fn compact(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
+    let mut session = EtcdSession::open(call).await?;
     let keep = session.args.int("keep").unwrap_or(0).max(0);
     let (client, _) = session.any_voter().await?;
     let now = client.status().await.map_err(to_failure)?.revision;
@@ -83,11 +83,11 @@ pub(super) async fn compact(call: &ActionCall<'_>) -> Result<Dict, Failure> {
         return Ok(dict! {"changed" => true, "revision" => revision});
     }
     let done = client.compact(revision).await.map_err(to_failure)?;
-    Ok(dict! {"changed" => done == Done::Now, "revision" => revision})
+    Ok(dict! {"changed" => done == OperationResult::Now, "revision" => revision})
 }
 
-pub(super) async fn alarm(call: &ActionCall<'_>) -> Result<Dict, Failure> {
-    let mut session = Session::open(call).await?;
+pub(super) async fn alarm(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
+    let mut session = EtcdSession::open(call).await?;
     let corrupt = session.args.text("alarm") == "corrupt";
     let kind = if corrupt { Alarm::Corrupt } else { Alarm::NoSpace };
     let (client, seen) = session.any_voter().await?;
@@ -101,7 +101,7 @@ pub(super) async fn alarm(call: &ActionCall<'_>) -> Result<Dict, Failure> {
         return Ok(dict! {"changed" => false, "disarmed" => Value::list(Vec::new())});
     }
     if corrupt && !session.args.bool("force") {
-        return Err(Failure::action(
+        return Err(TaskFailure::action(
             "the alarm CORRUPT is raised: the data of the members differs, and disarming the alarm would hide that. \
              First replace the member whose data differs (etcd-replace.yml), then disarm the alarm with `force: \
              true`",
@@ -111,7 +111,7 @@ pub(super) async fn alarm(call: &ActionCall<'_>) -> Result<Dict, Failure> {
         client.disarm(kind, None).await.map_err(to_failure)?;
         let left = client.alarms().await.map_err(to_failure)?;
         if left.iter().any(|(_, alarm)| *alarm == kind) {
-            return Err(Failure::action(
+            return Err(TaskFailure::action(
                 "the alarm was raised again: free space on every member first (compact and defragment)",
             ));
         }

@@ -5,18 +5,19 @@
 //! **Invariant:** a request with an unknown outcome is never repeated without checking: the member list is read again,
 //! and shows whether the change was made.
 
-use super::session::{MemberRef, Session, message, to_failure};
+use super::session::{EtcdSession, MemberRef, message, to_failure};
 use crate::forecast::{ANNOUNCED, MemberChange, is_planned};
 use crate::run::actions::ActionCall;
-use crate::run::task::Failure;
+use crate::run::task::TaskFailure;
 use quorate_agent::module::FailureKind;
 use quorate_etcd::error::Answer;
-use quorate_etcd::observation::View;
-use quorate_etcd::ops::Enter;
-use quorate_etcd::settle::Expected;
+use quorate_etcd::observation::ListAgreement;
+use quorate_etcd::ops::JoinAs;
+use quorate_etcd::settle::ExpectedState;
 use quorate_etcd::start::{LocalDir, initial_cluster};
 use quorate_etcd::{
-    Condition, Endpoint, MemberId, Observation, Role, SeenMember, Step, Timing, wait_settled,
+    ClusterChange, Endpoint, MemberCondition, MemberId, MemberRole, Observation, SeenMember, SettleTiming,
+    wait_settled,
 };
 use quorate_value::{Dict, Value, dict};
 use std::time::Duration;
@@ -27,8 +28,8 @@ const PATIENCE: Duration = Duration::from_secs(20);
 /// Maximum time until a change of the member list has reached all members.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(15);
 
-pub(super) async fn member(call: &ActionCall<'_>) -> Result<Dict, Failure> {
-    let mut session = Session::open(call).await?;
+pub(super) async fn member(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
+    let mut session = EtcdSession::open(call).await?;
     match session.args.text("state") {
         "absent" => absent(&mut session).await,
         "promoted" => promoted(&mut session).await,
@@ -38,7 +39,7 @@ pub(super) async fn member(call: &ActionCall<'_>) -> Result<Dict, Failure> {
 }
 
 /// The result of the module, which has the same keys for every state.
-fn result(session: &Session<'_>, seen: &Observation, member: Option<&SeenMember>, changed: bool) -> Dict {
+fn result(session: &EtcdSession<'_>, seen: &Observation, member: Option<&SeenMember>, changed: bool) -> Dict {
     let mut result = dict! {"changed" => changed};
     let Some(member) = member else {
         result.insert("id", "");
@@ -52,9 +53,9 @@ fn result(session: &Session<'_>, seen: &Observation, member: Option<&SeenMember>
     let peer = member.peer_urls.first().and_then(|url| url.parse::<Endpoint>().ok());
     result.insert("id", member.id.map(id_text).unwrap_or_default());
     result.insert("name", name.clone());
-    result.insert("learner", member.role == Role::Learner);
+    result.insert("learner", member.role == MemberRole::Learner);
     result.insert("started", !member.name.is_empty());
-    result.insert("healthy", member.condition == Condition::Healthy);
+    result.insert("healthy", member.condition == MemberCondition::Healthy);
     result.insert("members", list(seen));
     if let Some(peer) = peer {
         let me = LocalDir { name, peer, initialised: false, founded: None };
@@ -69,7 +70,7 @@ pub(super) fn id_text(id: MemberId) -> String {
 }
 
 /// Records for the plan how this task would change the member list.
-fn record_planned_change(session: &Session<'_>, change: MemberChange) {
+fn record_planned_change(session: &EtcdSession<'_>, change: MemberChange) {
     if let Some(forecast) = session.call.run.forecast.get() {
         forecast.record_member_change(session.cluster.name(), change);
     }
@@ -85,27 +86,30 @@ pub(super) fn list(seen: &Observation) -> Value {
             Some(Value::from(dict! {
                 "id" => id_text(id), "name" => &member.name, "host" => member.host.as_deref().unwrap_or_default(),
                 "peer_urls" => urls(&member.peer_urls), "client_urls" => urls(&member.client_urls),
-                "learner" => member.role == Role::Learner, "started" => !member.name.is_empty(),
-                "healthy" => member.role == Role::Voter && member.condition == Condition::Healthy,
+                "learner" => member.role == MemberRole::Learner, "started" => !member.name.is_empty(),
+                "healthy" => member.role == MemberRole::Voter && member.condition == MemberCondition::Healthy,
             }))
         })
         .collect()
 }
 
-async fn present(session: &mut Session<'_>) -> Result<Dict, Failure> {
+async fn present(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     let named = session.member_ref();
     let peer: Endpoint = match &named {
         MemberRef::Peer(url) => super::endpoint("peer", url)?,
         MemberRef::Host(host) => session.inventory_member(host)?.peer.clone(),
         MemberRef::Id(_) | MemberRef::Name(_) => {
-            return Err(Failure::action(
+            return Err(TaskFailure::action(
                 "a new member has no ID and no name yet: set `host` or `peer` instead",
             ));
         }
     };
     let learner = session.args.bool("learner");
-    let step =
-        if learner { Step::AddLearner { peer: peer.clone() } } else { Step::AddVoter { peer: peer.clone() } };
+    let step = if learner {
+        ClusterChange::AddLearner { peer: peer.clone() }
+    } else {
+        ClusterChange::AddVoter { peer: peer.clone() }
+    };
     let seen = session.look().await;
     if let Some(member) = named.find(&seen) {
         return Ok(result(session, &seen, Some(member), false));
@@ -121,33 +125,36 @@ async fn present(session: &mut Session<'_>) -> Result<Dict, Failure> {
     let mut changed = false;
     if let Some(change) = &change {
         let client = session.voter(&change.seen, None).await?;
-        let enter = if learner { Enter::AsLearner } else { Enter::AsVoter };
+        let enter = if learner { JoinAs::AsLearner } else { JoinAs::AsVoter };
         match client.member_add_patiently(&peer, enter, PATIENCE).await {
             Ok(_) => changed = true,
             // it exists already, or the outcome is unknown: the member list is read below
-            Err(error) if error.says(&Answer::MemberExists) || error.says(&Answer::PeerUrlExists) => {}
+            Err(error)
+                if error.is_answer(&Answer::MemberExists) || error.is_answer(&Answer::PeerUrlExists) => {}
             Err(error) if error.outcome_unknown() => {
                 session.emit(format!("{error}; checking whether the change was made"));
                 changed = true;
             }
             Err(error) => {
-                return Err(Failure::action(format!("cannot add {peer} to the cluster: {error}")));
+                return Err(TaskFailure::action(format!("cannot add {peer} to the cluster: {error}")));
             }
         }
     }
     let seen = session
         .wait_until(PROPAGATION_TIMEOUT, |seen| {
-            let agreed = matches!(seen.view, View::Agreed { .. });
+            let agreed = matches!(seen.view, ListAgreement::Agreed { .. });
             (!agreed || named.find(seen).is_none())
                 .then(|| "the new member is not in the member list yet".to_owned())
         })
         .await
-        .map_err(|why| Failure::action(format!("{peer} was added, but {why}. Run the same command again")))?;
+        .map_err(|why| {
+            TaskFailure::action(format!("{peer} was added, but {why}. Run the same command again"))
+        })?;
     let member = named.find(&seen);
     Ok(result(session, &seen, member, changed))
 }
 
-async fn promoted(session: &mut Session<'_>) -> Result<Dict, Failure> {
+async fn promoted(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     let named = session.member_ref();
     let timeout = Duration::from_secs(session.args.int("timeout").unwrap_or(300).max(1) as u64);
     let seen = session.look().await;
@@ -158,12 +165,12 @@ async fn promoted(session: &mut Session<'_>) -> Result<Dict, Failure> {
         if session.call.check {
             return Ok(result(session, &seen, None, true)); // in a run, an earlier task would have added it
         }
-        return Err(Failure::action(format!(
+        return Err(TaskFailure::action(format!(
             "{named} is not in the member list: add it first, with `state: present`"
         )));
     };
     let (id, target) = (member.id, MemberRef::target(member));
-    if member.role == Role::Voter && !member.name.is_empty() {
+    if member.role == MemberRole::Voter && !member.name.is_empty() {
         return Ok(result(session, &seen, Some(member), false));
     }
     if session.call.check {
@@ -173,43 +180,53 @@ async fn promoted(session: &mut Session<'_>) -> Result<Dict, Failure> {
         return Ok(result(session, &seen, Some(member), true));
     }
     let mut changed = false;
-    if member.role == Role::Learner {
-        wait_for_member(session, &Expected::learner(target.clone(), id), timeout).await.map_err(|why| {
-            Failure::action(format!(
-                "{named} was not promoted: {why}. It stays a learner; run the same command again"
-            ))
-        })?;
+    if member.role == MemberRole::Learner {
+        wait_for_member(session, &ExpectedState::learner(target.clone(), id), timeout).await.map_err(
+            |why| {
+                TaskFailure::action(format!(
+                    "{named} was not promoted: {why}. It stays a learner; run the same command again"
+                ))
+            },
+        )?;
         let wanted = |seen: &Observation| {
             let member = named.find(seen)?;
-            (member.role == Role::Learner).then(|| Step::Promote(MemberRef::target(member)))
+            (member.role == MemberRole::Learner).then(|| ClusterChange::Promote(MemberRef::target(member)))
         };
         let change = session.call.run.guard.begin(session.call, &session.cluster, wanted).await;
         if let Some(change) = change.map_err(|refusal| session.refused(refusal))? {
             let client = session.voter(&change.seen, None).await?;
-            let id = id.ok_or_else(|| Failure::action(format!("{named} has no ID")))?;
+            let id = id.ok_or_else(|| TaskFailure::action(format!("{named} has no ID")))?;
             match client.member_promote_patiently(id, PATIENCE).await {
-                Ok(done) => changed = done == quorate_etcd::ops::Done::Now,
+                Ok(done) => changed = done == quorate_etcd::ops::OperationResult::Now,
                 Err(error) if error.outcome_unknown() => changed = true,
-                Err(error) => return Err(Failure::action(format!("{named} was not promoted: {error}"))),
+                Err(error) => return Err(TaskFailure::action(format!("{named} was not promoted: {error}"))),
             }
         }
     }
-    wait_for_member(session, &Expected::voter(target, id), timeout)
+    wait_for_member(session, &ExpectedState::voter(target, id), timeout)
         .await
-        .map_err(|why| Failure::action(format!("{named} is not a healthy voter: {why}")))?;
+        .map_err(|why| TaskFailure::action(format!("{named} is not a healthy voter: {why}")))?;
     let seen = session.look().await;
     Ok(result(session, &seen, named.find(&seen), changed))
 }
 
+/// A member did not reach the expected state in time.
+#[derive(Debug, thiserror::Error)]
+#[error("{missing} (after {} s)", waited.as_secs())]
+struct NotReady {
+    missing: quorate_etcd::settle::UnmetCondition,
+    waited: Duration,
+}
+
 async fn wait_for_member(
-    session: &Session<'_>,
-    expected: &Expected,
+    session: &EtcdSession<'_>,
+    expected: &ExpectedState,
     deadline: Duration,
-) -> Result<(), String> {
-    let timing = Timing { poll: Duration::from_millis(300), deadline, settle: Duration::ZERO };
+) -> Result<(), NotReady> {
+    let timing = SettleTiming { poll: Duration::from_millis(300), deadline, settle: Duration::ZERO };
     let mut last = 0;
     let began = std::time::Instant::now();
-    let progress = |_: &Observation, missing: Option<&quorate_etcd::settle::Missing>| {
+    let progress = |_: &Observation, missing: Option<&quorate_etcd::settle::UnmetCondition>| {
         let elapsed = began.elapsed().as_secs();
         if let Some(missing) = missing.filter(|_| elapsed >= last + 5) {
             last = elapsed;
@@ -219,10 +236,10 @@ async fn wait_for_member(
     wait_settled(&session.reach.spec, &session.reach.access, expected, timing, progress)
         .await
         .map(drop)
-        .map_err(|missing| format!("{missing} (after {} s)", began.elapsed().as_secs()))
+        .map_err(|missing| NotReady { missing, waited: began.elapsed() })
 }
 
-async fn absent(session: &mut Session<'_>) -> Result<Dict, Failure> {
+async fn absent(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     let named = session.member_ref();
     let seen = session.look().await;
     let Some(member) = named.find(&seen) else {
@@ -231,9 +248,9 @@ async fn absent(session: &mut Session<'_>) -> Result<Dict, Failure> {
         }
         return Ok(result(session, &seen, None, false));
     };
-    let id = member.id.ok_or_else(|| Failure::action(format!("{named} has no ID")))?;
+    let id = member.id.ok_or_else(|| TaskFailure::action(format!("{named} has no ID")))?;
     if session.call.check {
-        let step = Step::Remove(MemberRef::target(member));
+        let step = ClusterChange::Remove(MemberRef::target(member));
         session.call.run.guard.would_refuse(session.call, &session.cluster, &step, &seen);
         record_planned_change(session, MemberChange::Removed { id });
         if let (Some(forecast), Some(host)) = (session.call.run.forecast.get(), &member.host) {
@@ -241,7 +258,8 @@ async fn absent(session: &mut Session<'_>) -> Result<Dict, Failure> {
         }
         return Ok(result(session, &seen, Some(member), true));
     }
-    let wanted = |seen: &Observation| named.find(seen).map(|member| Step::Remove(MemberRef::target(member)));
+    let wanted =
+        |seen: &Observation| named.find(seen).map(|member| ClusterChange::Remove(MemberRef::target(member)));
     let change = session.call.run.guard.begin(session.call, &session.cluster, wanted).await;
     let Some(change) = change.map_err(|refusal| session.refused(refusal))? else {
         let seen = session.look().await;
@@ -259,19 +277,19 @@ async fn absent(session: &mut Session<'_>) -> Result<Dict, Failure> {
         Err(error) if error.outcome_unknown() => {
             session.emit(format!("{error}; checking whether the change was made"));
         }
-        Err(error) => return Err(Failure::action(format!("{named} was not removed: {error}"))),
+        Err(error) => return Err(TaskFailure::action(format!("{named} was not removed: {error}"))),
     }
     let seen = session
         .wait_until(PROPAGATION_TIMEOUT, |seen| {
             if seen.members.iter().any(|member| member.id == Some(id)) {
                 return Some("the removed member is still in the member list".to_owned());
             }
-            let serve = matches!(seen.view, View::Agreed { .. })
+            let serve = matches!(seen.view, ListAgreement::Agreed { .. })
                 && seen.leader_known_by >= quorate_etcd::quorum(seen.voters().count());
             (!serve).then(|| "the remaining members do not agree on the new member list yet".to_owned())
         })
         .await
-        .map_err(|why| Failure::action(format!("{named}: {why}. Run the same command again")))?;
+        .map_err(|why| TaskFailure::action(format!("{named}: {why}. Run the same command again")))?;
     let mut result = result(session, &seen, None, true);
     result.insert("id", id.to_string());
     drop(change);
@@ -279,12 +297,12 @@ async fn absent(session: &mut Session<'_>) -> Result<Dict, Failure> {
 }
 
 /// Changes the peer URL of a member that has moved with its data.
-async fn updated(session: &mut Session<'_>) -> Result<Dict, Failure> {
+async fn updated(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     let named = session.member_ref();
     let peer = super::endpoint(
         "peer",
         session.args.nonempty("peer").ok_or_else(|| {
-            Failure::action("missing required arguments: peer").because(FailureKind::MissingArgument)
+            TaskFailure::action("missing required arguments: peer").because(FailureKind::MissingArgument)
         })?,
     )?;
     let is_there = |seen: &Observation| {
@@ -299,7 +317,7 @@ async fn updated(session: &mut Session<'_>) -> Result<Dict, Failure> {
         return Ok(result(session, &seen, member.as_ref(), false));
     }
     let Some(id) = before else {
-        return Err(Failure::action(format!("{named} is not in the member list")));
+        return Err(TaskFailure::action(format!("{named} is not in the member list")));
     };
     if session.call.check {
         record_planned_change(session, MemberChange::Moved { id, peer: peer.to_string() });
@@ -307,7 +325,7 @@ async fn updated(session: &mut Session<'_>) -> Result<Dict, Failure> {
     }
     let wanted = |seen: &Observation| {
         let member = seen.members.iter().find(|member| member.id == Some(id))?;
-        (is_there(seen) != Some(id)).then(|| Step::UpdatePeer(MemberRef::target(member)))
+        (is_there(seen) != Some(id)).then(|| ClusterChange::UpdatePeer(MemberRef::target(member)))
     };
     let change = session.call.run.guard.begin(session.call, &session.cluster, wanted).await;
     let change = change.map_err(|refusal| session.refused(refusal))?;
@@ -324,19 +342,19 @@ async fn updated(session: &mut Session<'_>) -> Result<Dict, Failure> {
             (is_there(seen) != Some(id)).then(|| "the member list still has the old URL".to_owned())
         })
         .await
-        .map_err(Failure::action)?;
+        .map_err(TaskFailure::action)?;
     let member = seen.members.iter().find(|member| member.id == Some(id)).cloned();
     Ok(result(session, &seen, member.as_ref(), change.is_some()))
 }
 
-pub(super) async fn leader(call: &ActionCall<'_>) -> Result<Dict, Failure> {
-    let mut session = Session::open(call).await?;
+pub(super) async fn leader(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
+    let mut session = EtcdSession::open(call).await?;
     let seen = session.look().await;
-    let id = |host: &str| -> Result<MemberId, Failure> {
+    let id = |host: &str| -> Result<MemberId, TaskFailure> {
         let found = seen.voters().find(|voter| voter.host.as_deref() == Some(host) || voter.name == host);
         found
             .and_then(|voter| voter.id)
-            .ok_or_else(|| Failure::action(format!("{host} is not a voter of the cluster")))
+            .ok_or_else(|| TaskFailure::action(format!("{host} is not a voter of the cluster")))
     };
     let to = session.args.nonempty("to").map(id).transpose()?;
     let mut away: Vec<MemberId> = Vec::new();
@@ -360,6 +378,6 @@ pub(super) async fn leader(call: &ActionCall<'_>) -> Result<Dict, Failure> {
         return Err(session.without_quorum(&seen));
     }
     let leader =
-        session.move_leader(to, &away).await.map_err(|failure| Failure::action(message(&failure)))?;
+        session.move_leader(to, &away).await.map_err(|failure| TaskFailure::action(message(&failure)))?;
     Ok(dict! {"changed" => true, "leader" => leader})
 }

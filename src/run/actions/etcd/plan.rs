@@ -1,14 +1,14 @@
 //! `etcd_plan`: compares the inventory with the cluster.
 
-use super::session::Session;
+use super::session::EtcdSession;
 use crate::run::actions::ActionCall;
 use crate::run::guard::cluster::{GuardContext, flag};
-use crate::run::task::Failure;
-use quorate_etcd::decision::{Action, HostFacts, LogEnd, Request, Situation};
-use quorate_etcd::live::Verdict;
+use crate::run::task::TaskFailure;
+use quorate_etcd::decision::{HostFacts, LogEnd, OperationStep, Situation, WantedOperation};
+use quorate_etcd::live::Liveness;
 use quorate_etcd::observe::ClusterSpec;
-use quorate_etcd::sync::{Change, Desired, Todo};
-use quorate_etcd::{Condition, Observation};
+use quorate_etcd::sync::{DesiredState, SyncChange, SyncStep};
+use quorate_etcd::{MemberCondition, Observation};
 use quorate_value::{Dict, Value, dict, str_of};
 use std::path::Path;
 use std::time::Duration;
@@ -16,18 +16,18 @@ use std::time::Duration;
 /// Maximum time to wait for an election, or for a member that systemd restarts.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(super) async fn plan(call: &ActionCall<'_>) -> Result<Dict, Failure> {
-    let mut session = Session::open(call).await?;
+pub(super) async fn plan(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
+    let mut session = EtcdSession::open(call).await?;
     if session.args.nonempty("operation").is_some() {
         return remaining_steps(&mut session).await;
     }
-    let mut desired = Desired {
+    let mut desired = DesiredState {
         allow_destroy: session.args.int("allow_destroy").unwrap_or(1).max(0) as usize,
         snapshot: session
             .args
             .nonempty("snapshots")
             .and_then(|dir| super::snapshot::newest_unless_purged(Path::new(dir), session.cluster.name())),
-        ..Desired::default()
+        ..DesiredState::default()
     };
     for (host, verdict) in session.args.dict("hosts").into_iter().flat_map(Dict::iter) {
         desired.verdicts.insert(host.json_text().into_owned(), verdict_of(&str_of(verdict)));
@@ -65,18 +65,18 @@ pub(super) async fn plan(call: &ActionCall<'_>) -> Result<Dict, Failure> {
     })
 }
 
-fn verdict_of(word: &str) -> Verdict {
+fn verdict_of(word: &str) -> Liveness {
     match word {
-        "live" => Verdict::Live,
-        "dormant" => Verdict::Dormant,
-        "remnant" => Verdict::Remnant,
-        "absent" => Verdict::Absent,
-        _ => Verdict::Unknown,
+        "live" => Liveness::Live,
+        "dormant" => Liveness::Dormant,
+        "remnant" => Liveness::Remnant,
+        "absent" => Liveness::Absent,
+        _ => Liveness::Unknown,
     }
 }
 
 /// `operation`: returns the remaining steps, or the reason why there are none, with advice.
-async fn remaining_steps(session: &mut Session<'_>) -> Result<Dict, Failure> {
+async fn remaining_steps(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     let context: GuardContext = super::context(session.call);
     let spec = session.cluster.spec.clone();
     let learners: Vec<String> = spec
@@ -94,17 +94,17 @@ async fn remaining_steps(session: &mut Session<'_>) -> Result<Dict, Failure> {
     let request = match session.args.text("operation") {
         "create" => {
             let ids = session.args.strings("replaces");
-            Request::Create { replaces: ids.iter().filter_map(|id| id.parse().ok()).collect() }
+            WantedOperation::Create { replaces: ids.iter().filter_map(|id| id.parse().ok()).collect() }
         }
-        "bring_up" => Request::BringUp { hosts: on },
+        "bring_up" => WantedOperation::BringUp { hosts: on },
         "replace" => match on.as_slice() {
-            [host] => Request::Replace { host: host.clone() },
-            _ => return Err(Failure::action("on: `replace` needs exactly one host")),
+            [host] => WantedOperation::Replace { host: host.clone() },
+            _ => return Err(TaskFailure::action("on: `replace` needs exactly one host")),
         },
-        "remove" => Request::Remove { hosts: on },
-        "restart" => Request::Restart { hosts: on, outage: session.cluster.policy.allow_outage },
-        "purge" => Request::Purge { hosts: on },
-        _ => Request::Recover {
+        "remove" => WantedOperation::Remove { hosts: on },
+        "restart" => WantedOperation::Restart { hosts: on, outage: session.cluster.policy.allow_outage },
+        "purge" => WantedOperation::Purge { hosts: on },
+        _ => WantedOperation::Recover {
             fenced: session.args.strings("fenced"),
             survivor: session.args.nonempty("survivor").map(str::to_owned),
         },
@@ -139,7 +139,7 @@ fn facts_of(given: &Value) -> HostFacts {
         })
     });
     HostFacts {
-        verdict: part("verdict").map_or(Verdict::Unknown, |word| verdict_of(&str_of(word))),
+        verdict: part("verdict").map_or(Liveness::Unknown, |word| verdict_of(&str_of(word))),
         log,
         copy: flag("copy"),
         ended: flag("ended"),
@@ -150,61 +150,64 @@ fn facts_of(given: &Value) -> HostFacts {
 }
 
 /// A step in results: `do`, and its hosts or the ID of its member.
-fn step_result(step: &Action) -> Dict {
+fn step_result(step: &OperationStep) -> Dict {
     let (verb, hosts) = match step {
-        Action::Found(hosts) => ("found", hosts.clone()),
-        Action::RemoveMember(id) => {
+        OperationStep::Found(hosts) => ("found", hosts.clone()),
+        OperationStep::RemoveMember(id) => {
             return dict! {"do" => "remove_member", "hosts" => Value::list([]), "id" => id.to_string()};
         }
-        Action::Start(host) => ("start", vec![host.clone()]),
-        Action::AddLearner(host) => ("add_learner", vec![host.clone()]),
-        Action::Join(host) => ("join", vec![host.clone()]),
-        Action::Promote(host) => ("promote", vec![host.clone()]),
-        Action::Stop(host) => ("stop", vec![host.clone()]),
-        Action::MoveAside(host) => ("move_aside", vec![host.clone()]),
-        Action::Restart(host) => ("restart", vec![host.clone()]),
-        Action::ForceNew(host) => ("force_new", vec![host.clone()]),
+        OperationStep::Start(host) => ("start", vec![host.clone()]),
+        OperationStep::AddLearner(host) => ("add_learner", vec![host.clone()]),
+        OperationStep::Join(host) => ("join", vec![host.clone()]),
+        OperationStep::Promote(host) => ("promote", vec![host.clone()]),
+        OperationStep::Stop(host) => ("stop", vec![host.clone()]),
+        OperationStep::MoveAside(host) => ("move_aside", vec![host.clone()]),
+        OperationStep::Restart(host) => ("restart", vec![host.clone()]),
+        OperationStep::ForceNew(host) => ("force_new", vec![host.clone()]),
     };
     dict! {"do" => verb, "hosts" => hosts.iter().map(Value::from).collect::<Value>(), "id" => ""}
 }
 
 /// A problem that may end by itself. Steps that are planned because of it would be useless or refused.
-fn temporary_problem(spec: &ClusterSpec, desired: &Desired, seen: &Observation) -> Option<String> {
-    let verdict = |host: &str| desired.verdicts.get(host).copied().unwrap_or(Verdict::Unknown);
+fn temporary_problem(spec: &ClusterSpec, desired: &DesiredState, seen: &Observation) -> Option<String> {
+    let verdict = |host: &str| desired.verdicts.get(host).copied().unwrap_or(Liveness::Unknown);
     if !seen.commits() {
         // members that are stopped do not take part in an election
         let running =
-            spec.members.iter().filter(|m| matches!(verdict(&m.host), Verdict::Live | Verdict::Unknown));
+            spec.members.iter().filter(|m| matches!(verdict(&m.host), Liveness::Live | Liveness::Unknown));
         let elects = running.count() >= quorate_etcd::quorum(spec.members.len());
         return (elects && seen.anyone_answers()).then(|| "no quorum".to_owned());
     }
     let unhealthy = seen.members.iter().find(|member| {
-        let runs = member.host.as_ref().is_some_and(|host| verdict(host) == Verdict::Live);
-        runs && matches!(member.condition, Condition::Down | Condition::Silent | Condition::NotServing(_))
+        let runs = member.host.as_ref().is_some_and(|host| verdict(host) == Liveness::Live);
+        runs && matches!(
+            member.condition,
+            MemberCondition::Down | MemberCondition::Silent | MemberCondition::NotServing(_)
+        )
     })?;
     Some(format!("{} is running, but not healthy: {}", unhealthy.label(), unhealthy.condition))
 }
 
-fn word(change: Change) -> &'static str {
+fn word(change: SyncChange) -> &'static str {
     match change {
-        Change::Create => "create",
-        Change::Start => "start",
-        Change::RemoveDead | Change::Remove => "remove",
-        Change::Replace => "replace",
-        Change::Add => "add",
+        SyncChange::Create => "create",
+        SyncChange::Start => "start",
+        SyncChange::RemoveDead | SyncChange::Remove => "remove",
+        SyncChange::Replace => "replace",
+        SyncChange::Add => "add",
     }
 }
 
-fn step(todo: &Todo) -> Dict {
+fn step(todo: &SyncStep) -> Dict {
     let id = todo.id.map(|id| id.to_string()).unwrap_or_default();
     let address = todo.peer.parse::<quorate_etcd::Endpoint>().map(|url| url.address().host.clone());
     dict! {
         "do" => word(todo.change), "host" => &todo.host, "id" => id, "name" => &todo.name,
-        "dead" => todo.change == Change::RemoveDead, "peer" => &todo.peer,
+        "dead" => todo.change == SyncChange::RemoveDead, "peer" => &todo.peer,
         "address" => address.unwrap_or_default(), "why" => &todo.why,
     }
 }
 
-fn line(todo: &Todo) -> String {
+fn line(todo: &SyncStep) -> String {
     format!("{:8} {}: {}", word(todo.change), todo.name, todo.why)
 }

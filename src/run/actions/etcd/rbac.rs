@@ -3,16 +3,16 @@
 //! **Invariant:** authentication is turned on only if a login as root is possible afterwards.
 
 use super::logins::patroni_without_login;
-use super::session::{Session, to_failure};
+use super::session::{EtcdSession, to_failure};
 use crate::run::actions::ActionCall;
-use crate::run::task::Failure;
+use crate::run::task::TaskFailure;
 use quorate_etcd::error::Answer;
-use quorate_etcd::rbac::{Auth, Permission, PermissionType};
+use quorate_etcd::rbac::{AuthState, Permission, PermissionType};
 use quorate_value::{Dict, dict};
 use zeroize::Zeroizing;
 
-pub(super) async fn user(call: &ActionCall<'_>) -> Result<Dict, Failure> {
-    let mut session = Session::open(call).await?;
+pub(super) async fn user(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
+    let mut session = EtcdSession::open(call).await?;
     let (client, _) = session.any_voter().await?;
     let args = &session.args;
     let name = args.text("name");
@@ -21,8 +21,8 @@ pub(super) async fn user(call: &ActionCall<'_>) -> Result<Dict, Failure> {
         if has.is_none() {
             return Ok(dict! {"changed" => false});
         }
-        if name == "root" && client.auth_status().await.map_err(to_failure)? == Auth::Enabled {
-            return Err(Failure::action(
+        if name == "root" && client.auth_status().await.map_err(to_failure)? == AuthState::Enabled {
+            return Err(TaskFailure::action(
                 "cannot delete the user root while authentication is on: it could not be turned off again",
             ));
         }
@@ -44,7 +44,7 @@ pub(super) async fn user(call: &ActionCall<'_>) -> Result<Dict, Failure> {
             // passwords can be compared only by a login, which is impossible while authentication is off
             let same = match client.authenticate(name, password).await {
                 Ok(()) => true,
-                Err(error) if error.says(&Answer::AuthNotEnabled) => false,
+                Err(error) if error.is_answer(&Answer::AuthNotEnabled) => false,
                 Err(error) if error.answer().is_some() => false,
                 Err(error) => return Err(to_failure(error)),
             };
@@ -64,7 +64,7 @@ pub(super) async fn user(call: &ActionCall<'_>) -> Result<Dict, Failure> {
             changed = true;
             if !call.check {
                 client.user_grant(name, role).await.map_err(|error| {
-                    Failure::action(format!(
+                    TaskFailure::action(format!(
                         "cannot grant the role {role} to the user {name}: {error}. If the role does not exist, \
                          create it with the module etcd_role or the variable etcd_roles"
                     ))
@@ -84,17 +84,19 @@ pub(super) async fn user(call: &ActionCall<'_>) -> Result<Dict, Failure> {
 /// A permission as etcd stores it: key, end of the range, and type.
 type Stored = (Vec<u8>, Vec<u8>, PermissionType);
 
-fn wanted(args: &quorate_agent::args::Args) -> Result<Vec<Stored>, Failure> {
+fn wanted(args: &quorate_agent::args::Args) -> Result<Vec<Stored>, TaskFailure> {
     let mut all = Vec::new();
     for item in args.dicts("permissions") {
         let key = item.text("key").as_bytes().to_vec();
         let recursive = item.bool("recursive");
         let end = item.nonempty("range_end").map(|end| end.as_bytes().to_vec());
         if recursive && end.is_some() {
-            return Err(Failure::action("permissions: `recursive` and `range_end` are mutually exclusive"));
+            return Err(TaskFailure::action(
+                "permissions: `recursive` and `range_end` are mutually exclusive",
+            ));
         }
         if key.is_empty() && !recursive {
-            return Err(Failure::action(
+            return Err(TaskFailure::action(
                 "permissions: an empty `key` means every key, and needs `recursive: true`",
             ));
         }
@@ -125,8 +127,8 @@ fn prefix_end(prefix: &[u8]) -> Vec<u8> {
     vec![0]
 }
 
-pub(super) async fn role(call: &ActionCall<'_>) -> Result<Dict, Failure> {
-    let mut session = Session::open(call).await?;
+pub(super) async fn role(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
+    let mut session = EtcdSession::open(call).await?;
     let wanted = wanted(&session.args)?;
     let (client, _) = session.any_voter().await?;
     let args = &session.args;
@@ -184,10 +186,10 @@ pub(super) async fn role(call: &ActionCall<'_>) -> Result<Dict, Failure> {
     Ok(dict! {"changed" => changed})
 }
 
-pub(super) async fn auth(call: &ActionCall<'_>) -> Result<Dict, Failure> {
-    let mut session = Session::open(call).await?;
+pub(super) async fn auth(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
+    let mut session = EtcdSession::open(call).await?;
     let (client, _) = session.any_voter().await?;
-    let on = client.auth_status().await.map_err(to_failure)? == Auth::Enabled;
+    let on = client.auth_status().await.map_err(to_failure)? == AuthState::Enabled;
     let wanted = session.args.text("state") == "enabled";
     if on == wanted {
         return Ok(dict! {"changed" => false, "enabled" => on, "was_enabled" => on});
@@ -195,14 +197,14 @@ pub(super) async fn auth(call: &ActionCall<'_>) -> Result<Dict, Failure> {
     if wanted {
         let root = client.user("root").await.map_err(to_failure)?;
         if !root.is_some_and(|roles| roles.iter().any(|role| role == "root")) {
-            return Err(Failure::action(
+            return Err(TaskFailure::action(
                 "cannot turn authentication on: it could not be turned off again, since there is no user root with \
                  the role root. Create this user first: etcd_user: {name: root, roles: [root]}",
             ));
         }
         // while authentication is off, etcd does not check logins, so it can only be checked that there is one
         if session.args.nonempty("login_user") != Some("root") && !has_root_cn(&session.cluster.pki.cert) {
-            return Err(Failure::action(format!(
+            return Err(TaskFailure::action(format!(
                 "cannot turn authentication on: afterwards, no login as root would succeed, since the certificate {} \
                  does not have CN=root, and login_user is not root. Use a certificate for CN=root, or set \
                  login_user: root with login_password",
@@ -216,7 +218,7 @@ pub(super) async fn auth(call: &ActionCall<'_>) -> Result<Dict, Failure> {
         Vec::new()
     };
     if !locked_out.is_empty() {
-        return Err(Failure::action(format!(
+        return Err(TaskFailure::action(format!(
             "cannot turn authentication on: Patroni on {} has no etcd user, so its primary would step down. Nothing \
              was changed. Set `etcd_auth: true` in the cluster's variables and run etcd-auth.yml, or set \
              pg_etcd_user and pg_etcd_password",
@@ -232,7 +234,7 @@ pub(super) async fn auth(call: &ActionCall<'_>) -> Result<Dict, Failure> {
         // a new client, because the first one could not log in while authentication was off
         let (client, _) = session.any_voter().await?;
         client.users().await.map_err(|error| {
-            Failure::action(format!("authentication is on now, but the login as root fails: {error}"))
+            TaskFailure::action(format!("authentication is on now, but the login as root fails: {error}"))
         })?;
     }
     Ok(dict! {"changed" => true, "enabled" => wanted, "was_enabled" => on})

@@ -11,9 +11,9 @@ mod error;
 
 use super::checked;
 use crate::run::actions::ActionCall;
-use crate::run::task::Failure;
+use crate::run::task::TaskFailure;
 use quorate_agent::system::files::Algorithm;
-use quorate_agent::system::http::{self, Request};
+use quorate_agent::system::http::{self, HttpRequest};
 use quorate_value::{Dict, Value, dict};
 use std::collections::HashMap;
 use std::fs::File;
@@ -31,12 +31,15 @@ const SUMS: &str = "SHA256SUMS";
 /// the newest one, so `3.6` means this one there.
 pub(crate) const TESTED: &[&str] = &["3.5.33", "3.6.14", "3.7.1"];
 
-pub(super) async fn release(call: &ActionCall<'_>) -> Result<Dict, Failure> {
+pub(super) async fn release(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let args = checked(call)?;
     let find = |name: &str| {
         crate::vars::render::find_file(call.scope, "files", name).map_err(|searched| {
             let places: Vec<String> = searched.iter().map(|path| path.display().to_string()).collect();
-            Failure::action(format!("cannot find {name} on the controller; searched: {}", places.join(", ")))
+            TaskFailure::action(format!(
+                "cannot find {name} on the controller; searched: {}",
+                places.join(", ")
+            ))
         })
     };
     let (files, url) = (args.strings("files"), args.text("url"));
@@ -65,8 +68,8 @@ pub(super) async fn release(call: &ActionCall<'_>) -> Result<Dict, Failure> {
     };
     let found = tokio::task::spawn_blocking(move || wanted.get()).await;
     found
-        .map_err(|error| Failure::action(error.to_string()))?
-        .map_err(|error| Failure::action(error.to_string()))
+        .map_err(|error| TaskFailure::action(error.to_string()))?
+        .map_err(|error| TaskFailure::action(error.to_string()))
 }
 
 /// The name of an architecture on etcd's release page.
@@ -277,11 +280,11 @@ impl ReleaseRequest {
     }
 
     fn download(&self, url: &str) -> Result<Box<dyn io::Read>, ReadError> {
-        let request = Request {
+        let request = HttpRequest {
             timeout: Duration::from_secs(30),
             proxy_environment: Some(self.environment.clone()),
             decompress: false,
-            ..Request::get(url)
+            ..HttpRequest::get(url)
         };
         let response = http::fetch(&request)?;
         if !response.is_good() {

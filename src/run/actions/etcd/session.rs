@@ -1,6 +1,6 @@
 //! The cluster that a module works on: finds it, connects to it, observes it, and creates clients of its members.
 //!
-//! In: checked arguments. Out: a [`Session`].
+//! In: checked arguments. Out: a [`EtcdSession`].
 //!
 //! Not here: the requests to members, which are in the files of the modules.
 
@@ -10,13 +10,13 @@ use crate::run::actions::ActionCall;
 use crate::run::guard::RefusedStep;
 use crate::run::guard::cluster::{Cluster, GuardContext, Pki, election, pki as inventory_pki, policy};
 use crate::run::guard::lease::endpoints;
-use crate::run::guard::reach::{Reach, identity};
-use crate::run::task::Failure;
+use crate::run::guard::reach::{ClusterConnections, identity};
+use crate::run::task::TaskFailure;
 use quorate_agent::args::Args;
 use quorate_etcd::observe::{ClusterSpec, SpecMember};
 use quorate_etcd::{
-    Access, Condition, Endpoint, EtcdError, Login, MemberClient, MemberId, Observation, Role, SeenMember,
-    Target,
+    Access, Endpoint, EtcdError, EtcdLogin, MemberClient, MemberCondition, MemberId, MemberRole, Observation,
+    SeenMember, TargetMember,
 };
 use quorate_value::{Value, str_of};
 use std::path::PathBuf;
@@ -26,16 +26,16 @@ use zeroize::Zeroizing;
 /// Time between two observations.
 pub(super) const PAUSE: Duration = Duration::from_millis(300);
 
-pub(super) struct Session<'a> {
+pub(super) struct EtcdSession<'a> {
     pub(super) call: &'a ActionCall<'a>,
     pub(super) args: Args,
     pub(super) cluster: Cluster,
-    pub(super) reach: Reach,
+    pub(super) reach: ClusterConnections,
 }
 
-impl<'a> Session<'a> {
+impl<'a> EtcdSession<'a> {
     /// Checks the arguments, and finds the cluster.
-    pub(super) async fn open(call: &'a ActionCall<'a>) -> Result<Session<'a>, Failure> {
+    pub(super) async fn open(call: &'a ActionCall<'a>) -> Result<EtcdSession<'a>, TaskFailure> {
         let args = super::checked(call)?;
         let context = context(call);
         let key = if args.has("client_key") || call.module == "etcd_key" { "client_key" } else { "key" };
@@ -49,14 +49,14 @@ impl<'a> Session<'a> {
             key: given(key, |pki| pki.key),
         };
         let login = args.nonempty("login_user").map(|user| {
-            Login::new(user, Zeroizing::new(args.str("login_password").unwrap_or_default().to_owned()))
+            EtcdLogin::new(user, Zeroizing::new(args.str("login_password").unwrap_or_default().to_owned()))
         });
         let mut cluster = match found {
             Some(cluster) => cluster,
             None => {
                 let urls = args.strings("endpoints");
                 if urls.is_empty() {
-                    return Err(Failure::action(format!(
+                    return Err(TaskFailure::action(format!(
                         "the etcd cluster of {} is unknown: the variable `etcd_cluster` is not set. Set it, or \
                          choose a cluster with `cluster`, `members` or `endpoints`",
                         call.host
@@ -77,15 +77,15 @@ impl<'a> Session<'a> {
             }
         };
         cluster.pki = pki;
-        let mut reach = Reach::new(&context, &cluster, None);
+        let mut reach = ClusterConnections::new(&context, &cluster, None);
         reach.access.login = login;
-        Ok(Session { call, args, cluster, reach })
+        Ok(EtcdSession { call, args, cluster, reach })
     }
 
     /// Observes the cluster. While a plan is made, returns the state that the earlier tasks would leave.
     pub(super) async fn look(&mut self) -> Observation {
-        let seen = self.reach.look().await;
-        self.call.run.saw(self.cluster.name(), &seen, self.cluster.policy.max_lag);
+        let seen = self.reach.observe().await;
+        self.call.run.record_cluster(self.cluster.name(), &seen, self.cluster.policy.max_lag);
         match self.call.run.forecast.get() {
             Some(forecast) => forecast.planned_cluster(&self.cluster.spec, seen),
             None => seen,
@@ -108,9 +108,9 @@ impl<'a> Session<'a> {
     }
 
     /// The member of a host in the inventory.
-    pub(super) fn inventory_member(&self, host: &str) -> Result<&SpecMember, Failure> {
+    pub(super) fn inventory_member(&self, host: &str) -> Result<&SpecMember, TaskFailure> {
         self.cluster.spec.members.iter().find(|member| member.host == host).ok_or_else(|| {
-            Failure::action(format!(
+            TaskFailure::action(format!(
                 "{host} is not a host of cluster \"{}\" in the inventory",
                 self.cluster.name()
             ))
@@ -126,9 +126,9 @@ impl<'a> Session<'a> {
     }
 
     /// Connects to this member.
-    pub(super) async fn client(&self, member: &SeenMember) -> Result<MemberClient, Failure> {
+    pub(super) async fn client(&self, member: &SeenMember) -> Result<MemberClient, TaskFailure> {
         let url = self.url(member).ok_or_else(|| {
-            Failure::action(format!("cannot connect to member {}: it has never started", member.label()))
+            TaskFailure::action(format!("cannot connect to member {}: it has never started", member.label()))
         })?;
         MemberClient::connect(&url, &self.reach.access).await.map_err(to_failure)
     }
@@ -138,9 +138,9 @@ impl<'a> Session<'a> {
         &self,
         seen: &Observation,
         avoid: Option<MemberId>,
-    ) -> Result<MemberClient, Failure> {
+    ) -> Result<MemberClient, TaskFailure> {
         let mut voters: Vec<&SeenMember> =
-            seen.voters().filter(|voter| voter.condition == Condition::Healthy).collect();
+            seen.voters().filter(|voter| voter.condition == MemberCondition::Healthy).collect();
         voters.sort_by_key(|voter| {
             let avoided = avoid.is_some() && voter.id == avoid;
             (avoided, voter.id != seen.leader, voter.lag.unwrap_or(u64::MAX))
@@ -150,9 +150,9 @@ impl<'a> Session<'a> {
     }
 
     /// Connects to any healthy voter. Waits for one, for example during an election.
-    pub(super) async fn any_voter(&mut self) -> Result<(MemberClient, Observation), Failure> {
+    pub(super) async fn any_voter(&mut self) -> Result<(MemberClient, Observation), TaskFailure> {
         let began = Instant::now();
-        let patience = self.cluster.patience(Duration::from_secs(10));
+        let patience = self.cluster.election_timeout(Duration::from_secs(10));
         loop {
             let seen = self.look().await;
             match self.voter(&seen, None).await {
@@ -165,10 +165,13 @@ impl<'a> Session<'a> {
         }
     }
 
-    pub(super) fn without_quorum(&self, seen: &Observation) -> Failure {
+    pub(super) fn without_quorum(&self, seen: &Observation) -> TaskFailure {
         let line = seen.members_line(Instant::now());
         let trouble = self.reach.trouble.as_ref().map(|text| format!(" ({text})")).unwrap_or_default();
-        Failure::action(format!("no quorum of cluster \"{}\" answers{trouble}: {line}", self.cluster.name()))
+        TaskFailure::action(format!(
+            "no quorum of cluster \"{}\" answers{trouble}: {line}",
+            self.cluster.name()
+        ))
     }
 
     /// Moves the leadership to `to`, or to the follower that is furthest ahead and not in `away_from`. Returns the new
@@ -177,9 +180,9 @@ impl<'a> Session<'a> {
         &mut self,
         to: Option<MemberId>,
         away_from: &[MemberId],
-    ) -> Result<String, Failure> {
+    ) -> Result<String, TaskFailure> {
         let began = Instant::now();
-        let patience = self.cluster.patience(Duration::from_secs(15));
+        let patience = self.cluster.election_timeout(Duration::from_secs(15));
         loop {
             let seen = self.look().await;
             let leader = seen.voters().find(|voter| voter.id.is_some() && voter.id == seen.leader);
@@ -194,12 +197,12 @@ impl<'a> Session<'a> {
                 None => "the cluster has no leader".to_owned(),
                 Some(leader) => {
                     let candidates = seen.voters().filter(|voter| {
-                        voter.condition == Condition::Healthy && voter.id != leader.id && fits(voter.id)
+                        voter.condition == MemberCondition::Healthy && voter.id != leader.id && fits(voter.id)
                     });
                     let next_leader = candidates.min_by_key(|voter| voter.lag.unwrap_or(u64::MAX));
                     match next_leader.and_then(|next_leader| next_leader.id) {
                         None => {
-                            return Err(Failure::action(
+                            return Err(TaskFailure::action(
                                 "cannot move the leadership: there is no other healthy voter",
                             ));
                         }
@@ -216,7 +219,7 @@ impl<'a> Session<'a> {
                 }
             };
             if began.elapsed() >= patience || self.call.run.is_interrupted() {
-                return Err(Failure::action(format!("cannot move the leadership: {why}")));
+                return Err(TaskFailure::action(format!("cannot move the leadership: {why}")));
             }
             tokio::time::sleep(PAUSE / 2).await;
         }
@@ -224,12 +227,12 @@ impl<'a> Session<'a> {
 
     /// Observes the cluster until `missing` returns nothing. The wait is longer if the election timeout is longer than
     /// the default.
-    pub(super) async fn wait_until(
+    pub(super) async fn wait_until<Missing: std::fmt::Display>(
         &mut self,
         patience: Duration,
-        mut missing: impl FnMut(&Observation) -> Option<String>,
-    ) -> Result<Observation, String> {
-        let (began, patience) = (Instant::now(), self.cluster.patience(patience));
+        mut missing: impl FnMut(&Observation) -> Option<Missing>,
+    ) -> Result<Observation, Missing> {
+        let (began, patience) = (Instant::now(), self.cluster.election_timeout(patience));
         let mut next = Duration::from_secs(5);
         loop {
             let seen = self.look().await;
@@ -256,7 +259,7 @@ impl<'a> Session<'a> {
     }
 
     /// Reports a refusal, and returns it as the task's failure.
-    pub(super) fn refused(&self, refusal: RefusedStep) -> Failure {
+    pub(super) fn refused(&self, refusal: RefusedStep) -> TaskFailure {
         self.call.run.emit(Event::Refused { text: refusal.text.clone() });
         refusal.into_failure()
     }
@@ -274,7 +277,7 @@ pub(super) enum MemberRef {
 impl MemberRef {
     /// Finds the member's entry in the member list.
     pub(super) fn find<'s>(&self, seen: &'s Observation) -> Option<&'s SeenMember> {
-        seen.members.iter().filter(|member| member.role != Role::Unlisted).find(|member| match self {
+        seen.members.iter().filter(|member| member.role != MemberRole::Unlisted).find(|member| match self {
             MemberRef::Id(id) => member.id.is_some_and(|own| own.to_string().trim_start_matches('0') == id),
             MemberRef::Peer(peer) => {
                 member.peer_urls.iter().any(|url| quorate_etcd::endpoint::same_place(url, peer))
@@ -285,10 +288,10 @@ impl MemberRef {
     }
 
     /// The member as a target for the guard.
-    pub(super) fn target(member: &SeenMember) -> Target {
+    pub(super) fn target(member: &SeenMember) -> TargetMember {
         match (member.id, &member.host) {
-            (Some(id), _) => Target::Id(id),
-            (None, host) => Target::host(host.clone().unwrap_or_default()),
+            (Some(id), _) => TargetMember::Id(id),
+            (None, host) => TargetMember::host(host.clone().unwrap_or_default()),
         }
     }
 }
@@ -304,11 +307,11 @@ impl std::fmt::Display for MemberRef {
 }
 
 /// Turns an error of etcd into a failure of the task.
-pub(super) fn to_failure(error: EtcdError) -> Failure {
-    Failure::action(error.to_string())
+pub(super) fn to_failure(error: EtcdError) -> TaskFailure {
+    TaskFailure::action(error.to_string())
 }
 
-pub(super) fn message(failure: &Failure) -> String {
+pub(super) fn message(failure: &TaskFailure) -> String {
     failure.result.get("msg").map(str_of).unwrap_or_default()
 }
 
@@ -325,7 +328,7 @@ fn find_cluster(
     context: &GuardContext,
     call: &ActionCall<'_>,
     args: &Args,
-) -> Result<Option<Cluster>, Failure> {
+) -> Result<Option<Cluster>, TaskFailure> {
     if let Some(given) = args.dict("members") {
         let spec = ClusterSpec {
             name: args
@@ -355,13 +358,13 @@ fn find_cluster(
         let of = |host: &String| Cluster::of(context, host).filter(|cluster| cluster.name() == name);
         return match hosts.iter().find_map(of) {
             Some(cluster) => Ok(Some(cluster)),
-            None => Err(Failure::action(format!("no host in the inventory has `etcd_cluster: {name}`"))),
+            None => Err(TaskFailure::action(format!("no host in the inventory has `etcd_cluster: {name}`"))),
         };
     }
     Ok(Cluster::of(context, call.host))
 }
 
-fn parse_members(given: &quorate_value::Dict) -> Result<Vec<SpecMember>, Failure> {
+fn parse_members(given: &quorate_value::Dict) -> Result<Vec<SpecMember>, TaskFailure> {
     let mut members = Vec::with_capacity(given.len());
     for (host, entry) in given.iter() {
         let host = host.json_text().into_owned();
@@ -370,7 +373,7 @@ fn parse_members(given: &quorate_value::Dict) -> Result<Vec<SpecMember>, Failure
                 Value::Dict(parts) => parts.get(name).filter(|value| !value.is_null()).map(str_of),
                 _ => None,
             };
-            value.ok_or_else(|| Failure::action(format!("members: {host} has no `{name}`")))
+            value.ok_or_else(|| TaskFailure::action(format!("members: {host} has no `{name}`")))
         };
         members.push(SpecMember {
             client: endpoint(&format!("members: {host}: endpoint"), &part("endpoint")?)?,
@@ -383,7 +386,7 @@ fn parse_members(given: &quorate_value::Dict) -> Result<Vec<SpecMember>, Failure
 }
 
 /// Gets the member list from the first endpoint that answers.
-async fn discover(name: String, urls: &[String], access: &Access) -> Result<ClusterSpec, Failure> {
+async fn discover(name: String, urls: &[String], access: &Access) -> Result<ClusterSpec, TaskFailure> {
     let mut why = String::new();
     for text in urls {
         let url = endpoint("endpoints", text)?;
@@ -405,5 +408,5 @@ async fn discover(name: String, urls: &[String], access: &Access) -> Result<Clus
         }
         return Ok(ClusterSpec { name, members });
     }
-    Err(Failure::action(format!("cannot get the member list from any of the endpoints: {why}")))
+    Err(TaskFailure::action(format!("cannot get the member list from any of the endpoints: {why}")))
 }

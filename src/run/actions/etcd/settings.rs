@@ -9,11 +9,11 @@
 
 use super::checked;
 use crate::run::actions::{ActionCall, remote};
-use crate::run::task::Failure;
+use crate::run::task::TaskFailure;
 use quorate_agent::args::nearest;
 use quorate_value::{Dict, Value, dict, str_of};
 
-pub(super) async fn settings(call: &ActionCall<'_>) -> Result<Dict, Failure> {
+pub(super) async fn settings(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let args = checked(call)?;
     let empty = Dict::new();
     let command = args.strings("command");
@@ -34,7 +34,7 @@ pub(super) async fn settings(call: &ActionCall<'_>) -> Result<Dict, Failure> {
     if wrong.is_empty() {
         return Ok(dict! {"changed" => false});
     }
-    Err(Failure::action(format!("etcd_extra_config: {}", wrong.join("; "))))
+    Err(TaskFailure::action(format!("etcd_extra_config: {}", wrong.join("; "))))
 }
 
 /// The minor version: `6` for `etcd Version: 3.6.14` and for `3.6`.

@@ -3,20 +3,20 @@
 //! **Invariant:** a snapshot file whose name does not end with `.part` is complete, and its hash was verified. A data
 //! directory with its final name is a complete restore of exactly the snapshot and the token in its marker file.
 
-use super::session::{Session, to_failure};
+use super::session::{EtcdSession, to_failure};
 use crate::run::actions::incoming::IncomingFile;
 use crate::run::actions::{ActionCall, remote};
-use crate::run::task::Failure;
+use crate::run::task::TaskFailure;
 use quorate_agent::args::Args;
 use quorate_etcd::snapshot::{SnapshotInfo, save};
-use quorate_etcd::{Condition, EtcdError, Observation, Role, SeenMember};
+use quorate_etcd::{EtcdError, MemberCondition, MemberRole, Observation, SeenMember};
 use quorate_value::{Dict, Value, dict, str_of};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-pub(super) async fn snapshot(call: &ActionCall<'_>) -> Result<Dict, Failure> {
-    let mut session = Session::open(call).await?;
+pub(super) async fn snapshot(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
+    let mut session = EtcdSession::open(call).await?;
     let dest = session.args.text("dest").to_owned();
     let directory = dest.ends_with('/') || Path::new(&dest).is_dir();
     let passphrase = passphrase(&session.args)?;
@@ -42,7 +42,7 @@ pub(super) async fn snapshot(call: &ActionCall<'_>) -> Result<Dict, Failure> {
     if call.check {
         return Ok(dict! {"changed" => true, "dest" => path.display().to_string(), "from" => member.label()});
     }
-    let io = |error: std::io::Error| Failure::action(format!("{}: {error}", path.display()));
+    let io = |error: std::io::Error| TaskFailure::action(format!("{}: {error}", path.display()));
     if let Some(parent) = path.parent().filter(|parent| !parent.as_os_str().is_empty() && !parent.exists()) {
         std::fs::create_dir_all(parent).map_err(io)?;
         std::fs::set_permissions(parent, std::fs::Permissions::from_mode(0o700)).map_err(io)?;
@@ -60,7 +60,7 @@ pub(super) async fn snapshot(call: &ActionCall<'_>) -> Result<Dict, Failure> {
         Some(secret) => {
             let plain = zeroize::Zeroizing::new(std::fs::read(&part).map_err(io)?);
             let text = quorate_vault::encrypt(&plain, &secret, None)
-                .map_err(|error| Failure::action(format!("{}: {error}", path.display())))?;
+                .map_err(|error| TaskFailure::action(format!("{}: {error}", path.display())))?;
             write_private(&part, text.as_bytes()).map_err(io)?;
             file_hash(&part).map_err(io)?
         }
@@ -93,35 +93,35 @@ pub(super) async fn snapshot(call: &ActionCall<'_>) -> Result<Dict, Failure> {
     Ok(result)
 }
 
-pub(super) fn passphrase(args: &Args) -> Result<Option<quorate_vault::Secret>, Failure> {
+pub(super) fn passphrase(args: &Args) -> Result<Option<quorate_vault::VaultPassword>, TaskFailure> {
     let Some(file) = args.nonempty("passphrase_file") else { return Ok(None) };
     let bytes = std::fs::read(file)
         .map(zeroize::Zeroizing::new)
-        .map_err(|error| Failure::action(format!("passphrase_file: cannot use {file}: {error}")))?;
+        .map_err(|error| TaskFailure::action(format!("passphrase_file: cannot use {file}: {error}")))?;
     let text = std::str::from_utf8(&bytes).map_or(bytes.as_slice(), |text| text.trim_end().as_bytes());
     if text.is_empty() {
-        return Err(Failure::action(format!("passphrase_file: {file} is empty")));
+        return Err(TaskFailure::action(format!("passphrase_file: {file} is empty")));
     }
-    quorate_vault::Secret::new(text)
+    quorate_vault::VaultPassword::new(text)
         .map(Some)
-        .map_err(|error| Failure::action(format!("passphrase_file: cannot use {file}: {error}")))
+        .map_err(|error| TaskFailure::action(format!("passphrase_file: cannot use {file}: {error}")))
 }
 
 /// The member that sends the snapshot: the follower that is furthest ahead, else the leader, else a voter without
 /// quorum, else a learner.
-fn source(session: &Session<'_>, seen: &Observation) -> Result<SeenMember, Failure> {
+fn source(session: &EtcdSession<'_>, seen: &Observation) -> Result<SeenMember, TaskFailure> {
     if let Some(host) = session.args.nonempty("host") {
         let member =
             seen.members.iter().find(|member| member.host.as_deref() == Some(host) && member.id.is_some());
         return member
             .cloned()
-            .ok_or_else(|| Failure::action(format!("{host} is not a member of the cluster")));
+            .ok_or_else(|| TaskFailure::action(format!("{host} is not a member of the cluster")));
     }
     let rank = |member: &&SeenMember| {
         let status = member.status.as_ref();
         let class = match (member.role, &member.condition) {
-            (Role::Voter, Condition::Healthy) => 0,
-            (Role::Voter, _) => 1,
+            (MemberRole::Voter, MemberCondition::Healthy) => 0,
+            (MemberRole::Voter, _) => 1,
             _ => 2,
         };
         let leads = member.id.is_some() && member.id == seen.leader;
@@ -129,19 +129,23 @@ fn source(session: &Session<'_>, seen: &Observation) -> Result<SeenMember, Failu
     };
     let answering = seen.members.iter().filter(|member| member.status.is_some() && member.id.is_some());
     answering.min_by_key(rank).cloned().ok_or_else(|| {
-        Failure::action(format!("no member answers: {}", seen.members_line(std::time::Instant::now())))
+        TaskFailure::action(format!("no member answers: {}", seen.members_line(std::time::Instant::now())))
     })
 }
 
-async fn write(session: &Session<'_>, member: &SeenMember, part: &Path) -> Result<SnapshotInfo, Failure> {
+async fn write(
+    session: &EtcdSession<'_>,
+    member: &SeenMember,
+    part: &Path,
+) -> Result<SnapshotInfo, TaskFailure> {
     let client = session.client(member).await?;
-    let io = |error: std::io::Error| Failure::action(format!("{}: {error}", part.display()));
+    let io = |error: std::io::Error| TaskFailure::action(format!("{}: {error}", part.display()));
     let size = client.status().await.map_err(to_failure)?.db_size;
     let folder = part.parent().unwrap_or(Path::new("."));
     let mut file = IncomingFile::new(open(part).map_err(io)?, size, folder)
         .map_err(|error| io(std::io::Error::other(error)))?;
     let info = save(&client, &mut file, |_| {}).await.map_err(|error| match error {
-        EtcdError::Local(why) => Failure::action(format!("{}: {why}", part.display())),
+        EtcdError::Local(why) => TaskFailure::action(format!("{}: {why}", part.display())),
         other => to_failure(other),
     })?;
     file.sync().await.map_err(io)?;
@@ -194,7 +198,7 @@ fn list_snapshots(dir: &Path, cluster: &str) -> Vec<PathBuf> {
 }
 
 /// A snapshot on the controller, with the facts from the JSON file beside it.
-pub(crate) struct Stored {
+pub(crate) struct StoredSnapshot {
     pub(crate) path: PathBuf,
     pub(crate) age: Duration,
     pub(crate) bytes: u64,
@@ -210,12 +214,12 @@ pub(super) fn stored_facts(path: &Path) -> Option<Value> {
 }
 
 /// The snapshots of a cluster in a directory, the newest first, including those that were saved before it was purged.
-pub(crate) fn stored(dir: &Path, cluster: &str) -> Vec<Stored> {
+pub(crate) fn stored(dir: &Path, cluster: &str) -> Vec<StoredSnapshot> {
     let one = |path: PathBuf| {
         let file = std::fs::metadata(&path).ok()?;
         let facts = stored_facts(&path);
         let field = |key: &str| facts.as_ref()?.as_dict()?.get(key).cloned();
-        Some(Stored {
+        Some(StoredSnapshot {
             age: age(&path),
             bytes: file.len(),
             version: field("version").map(|version| str_of(&version)),
@@ -325,12 +329,12 @@ mv -T "$new" "$data"
 echo done
 "#;
 
-pub(super) async fn restore(call: &ActionCall<'_>) -> Result<Dict, Failure> {
+pub(super) async fn restore(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let args = super::checked(call)?;
     let data = args.text("data");
     let bump = args.text("bump");
     if bump != "auto" && (bump.is_empty() || !bump.bytes().all(|byte| byte.is_ascii_digit())) {
-        return Err(Failure::action(format!("bump must be `auto` or a whole number, not `{bump}`")));
+        return Err(TaskFailure::action(format!("bump must be `auto` or a whole number, not `{bump}`")));
     }
     let mut words: Vec<String> = vec!["sh".into(), "-c".into(), RESTORE.into(), "restore".into()];
     words.extend(
@@ -361,7 +365,7 @@ pub(super) async fn restore(call: &ActionCall<'_>) -> Result<Dict, Failure> {
         let lines: Vec<&str> = said.lines().filter(|line| !line.trim().is_empty()).collect();
         let last = lines.iter().rev().take(3).rev().copied().collect::<Vec<_>>().join(" ");
         let last = if last.is_empty() { text("msg") } else { last };
-        return Err(Failure::action(format!("cannot restore {data}: {last}")));
+        return Err(TaskFailure::action(format!("cannot restore {data}: {last}")));
     }
     let mut result = dict! {"changed" => text("stdout").lines().last() != Some("same"), "data" => data};
     if !call.check {
@@ -371,7 +375,7 @@ pub(super) async fn restore(call: &ActionCall<'_>) -> Result<Dict, Failure> {
             remote::module_now(call, "etcd_log", dict! {"data" => data, "state" => "restored"}).await?;
         if hidden.get("failed").is_some_and(Value::is_truthy) {
             let why = hidden.get("msg").map(str_of).unwrap_or_default();
-            return Err(Failure::action(format!("{data} was restored, but cannot be used yet: {why}")));
+            return Err(TaskFailure::action(format!("{data} was restored, but cannot be used yet: {why}")));
         }
         result.insert("hidden", hidden.get("hidden").cloned());
     }

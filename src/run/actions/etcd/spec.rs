@@ -3,15 +3,15 @@
 //! Every module that connects to a cluster finds it in the same three ways: `members`, `endpoints`, or the inventory.
 
 use quorate_agent::modules::etcd_service::PROCESS;
-use quorate_agent::spec::{Check, Kind, Lit, Param, RequiredIf, Rules, Spec};
+use quorate_agent::spec::{CheckSupport, ConstValue, Param, ParamRules, ParamType, RequiredIf, Spec};
 
 /// The parameters of a module, followed by those that select the cluster.
 macro_rules! cluster {
     ($($param:expr,)*) => {
         &[
             $($param,)*
-            Param::new("members", Kind::Dict).doc("Members of the cluster: a dictionary of hosts, each with `name`, `endpoint` (client URL) and `peer` (peer URL) of its member. Default: the members of the host's cluster in the inventory, unless `endpoints` is set."),
-            Param::list("endpoints", Kind::Str).doc("Client URLs of one or more members of the cluster. The other members are found in its member list."),
+            Param::new("members", ParamType::Dict).doc("Members of the cluster: a dictionary of hosts, each with `name`, `endpoint` (client URL) and `peer` (peer URL) of its member. Default: the members of the host's cluster in the inventory, unless `endpoints` is set."),
+            Param::list("endpoints", ParamType::Str).doc("Client URLs of one or more members of the cluster. The other members are found in its member list."),
             Param::str("cluster").doc("Name of the cluster: `etcd_cluster` in the inventory. Needed only for a host that belongs to no cluster."),
             Param::path("ca").doc("File on the controller with the CA certificates of the cluster. Default: `etcd_operator.ca`, else `ca.crt` in `pki_dir`."),
             Param::path("cert").doc("File on the controller with the operator's certificate. Default: `etcd_operator.cert`, else `etcd/root.crt` in `pki_dir`."),
@@ -23,7 +23,7 @@ macro_rules! cluster {
 }
 
 const fn module(name: &'static str, summary: &'static str) -> Spec {
-    Spec::new(name, summary).collection("quorate").world()
+    Spec::new(name, summary).collection("quorate").visible_to_others()
 }
 
 const HOST: Param =
@@ -44,8 +44,8 @@ const PERMISSION: &[Param] = &[
 pub static SPECS: &[Spec] = &[
     module("etcd_guard", "Check that members of an etcd cluster can stop without loss of quorum, and allow later tasks to stop them").params(cluster![
         Param::str("step").required().choices(&["purge", "stop", "restart"]).doc("What the later tasks do with these members."),
-        Param::list("hosts", Kind::Str).required().doc("Hosts of the members to check."),
-        Param::list("fenced", Kind::Str).doc("For `purge`: hosts that do not answer, and are confirmed to stay off. Their members count as lost."),
+        Param::list("hosts", ParamType::Str).required().doc("Hosts of the members to check."),
+        Param::list("fenced", ParamType::Str).doc("For `purge`: hosts that do not answer, and are confirmed to stay off. Their members count as lost."),
     ]),
     module("etcd_health", "Wait until members of an etcd cluster are healthy").params(cluster![
         Param::int("count").doc("Number of started members that the cluster must have."),
@@ -60,10 +60,10 @@ pub static SPECS: &[Spec] = &[
         Param::str("endpoint").required().doc("Client URL of the member."),
         Param::str("peer").required().doc("Peer URL of the member."),
         Param::str("unit").default_str("etcd").doc("systemd unit of the member."),
-        Param::new("process", Kind::Dict).options(PROCESS).apply_defaults().doc("How the member runs, if it has no systemd unit."),
+        Param::new("process", ParamType::Dict).options(PROCESS).apply_defaults().doc("How the member runs, if it has no systemd unit."),
         Param::path("data").required().doc("Data directory of the member."),
-        Param::list("programs", Kind::Path).doc("Paths of programs on the host. The result `programs` has those that exist, each with its real path."),
-        Param::list("files", Kind::Path).doc("Text files on the host to read. The result `files` has those that exist, each with its text."),
+        Param::list("programs", ParamType::Path).doc("Paths of programs on the host. The result `programs` has those that exist, each with its real path."),
+        Param::list("files", ParamType::Path).doc("Text files on the host to read. The result `files` has those that exist, each with its text."),
         Param::path("ca").doc("File on the controller with the CA certificates of the cluster."),
         Param::path("cert").doc("File on the controller with the operator's certificate."),
         Param::path("key").doc("File on the controller with the operator's private key."),
@@ -79,9 +79,9 @@ pub static SPECS: &[Spec] = &[
     ]),
     module("etcd_leader", "Move the leadership of an etcd cluster").params(cluster![
         Param::str("to").doc("Host of the new leader."),
-        Param::list("away_from", Kind::Str).doc("Hosts that must not lead. Default: the host of the task."),
+        Param::list("away_from", ParamType::Str).doc("Hosts that must not lead. Default: the host of the task."),
     ])
-    .rules(Rules { mutually_exclusive: &[&["to", "away_from"]], ..Rules::NONE }),
+    .rules(ParamRules { mutually_exclusive: &[&["to", "away_from"]], ..ParamRules::NONE }),
     module("etcd_snapshot", "Save a snapshot of an etcd cluster on the controller, and verify its hash").params(cluster![
         Param::path("dest").required().doc("File on the controller, or a directory (an existing one, or a path that ends with `/`). In a directory, the file name has the cluster's name and the time."),
         HOST.doc("Host of the member that sends the snapshot. Default: the follower with the newest data."),
@@ -89,7 +89,7 @@ pub static SPECS: &[Spec] = &[
         Param::int("keep").doc("Number of snapshots of the cluster to keep in the directory. Older ones are deleted."),
         Param::path("passphrase_file").doc("File with a passphrase, with which the snapshot is encrypted as an Ansible vault. Encryption needs memory for three times the snapshot's size."),
     ])
-    .check(Check::Partial),
+    .check(CheckSupport::Partial),
     module("etcd_snapshot_copy", "Verify a snapshot on the controller, and copy it to the host").params(&[
         Param::path("src").required().doc("Snapshot file on the controller, encrypted or not."),
         Param::path("dest").doc("Path on the host for the decrypted snapshot. Without it, the snapshot is only verified."),
@@ -129,13 +129,13 @@ pub static SPECS: &[Spec] = &[
         Param::str("state").default_str("present").choices(STATE).doc("Whether the user exists."),
         Param::str("password").no_log().doc("Password of the user. A user without one can only log in with a certificate that has the user's name as its common name."),
         Param::str("update_password").default_str("always").choices(&["always", "on_create"]).no_log_false().doc("`always`: change the password of an existing user if it differs. `on_create`: set the password only for new users."),
-        Param::list("roles", Kind::Str).doc("Roles of the user. Other roles are revoked, unless `append` is on."),
+        Param::list("roles", ParamType::Str).doc("Roles of the user. Other roles are revoked, unless `append` is on."),
         Param::bool("append").default_bool(false).doc("Whether the user keeps its other roles."),
     ]),
     module("etcd_role", "Manage roles of etcd's authentication").params(cluster![
         Param::str("name").required().doc("Name of the role."),
         Param::str("state").default_str("present").choices(STATE).doc("Whether the role exists."),
-        Param::list("permissions", Kind::Dict).options(PERMISSION).doc("Permissions of the role. Other permissions are revoked, unless `append` is on."),
+        Param::list("permissions", ParamType::Dict).options(PERMISSION).doc("Permissions of the role. Other permissions are revoked, unless `append` is on."),
         Param::bool("append").default_bool(false).doc("Whether the role keeps its other permissions."),
     ]),
     module("etcd_auth", "Turn etcd's authentication on or off").params(cluster![
@@ -146,8 +146,8 @@ pub static SPECS: &[Spec] = &[
         Param::str("value").no_log_false().doc("Value of the key."),
         Param::str("state").default_str("present").choices(STATE).doc("Whether the key exists."),
         Param::bool("prefix").default_bool(false).doc("For `absent`: whether to delete all keys that begin with `name`."),
-        Param::new("members", Kind::Dict).doc("Members of the cluster: a dictionary of hosts, each with `name`, `endpoint` (client URL) and `peer` (peer URL) of its member. Default: the members of the host's cluster in the inventory, unless `endpoints` is set."),
-        Param::list("endpoints", Kind::Str).doc("Client URLs of one or more members of the cluster. The other members are found in its member list."),
+        Param::new("members", ParamType::Dict).doc("Members of the cluster: a dictionary of hosts, each with `name`, `endpoint` (client URL) and `peer` (peer URL) of its member. Default: the members of the host's cluster in the inventory, unless `endpoints` is set."),
+        Param::list("endpoints", ParamType::Str).doc("Client URLs of one or more members of the cluster. The other members are found in its member list."),
         Param::str("cluster").doc("Name of the cluster: `etcd_cluster` in the inventory. Needed only for a host that belongs to no cluster."),
         Param::path("ca").doc("File on the controller with the CA certificates of the cluster."),
         Param::path("cert").doc("File on the controller with the operator's certificate."),
@@ -155,19 +155,19 @@ pub static SPECS: &[Spec] = &[
         Param::str("login_user").doc("etcd user to log in as, if the certificate is not sufficient."),
         Param::str("login_password").no_log().doc("Password of `login_user`."),
     ])
-    .rules(Rules { required_if: &[RequiredIf::str("state", "present", &["value"])], ..Rules::NONE }),
+    .rules(ParamRules { required_if: &[RequiredIf::str("state", "present", &["value"])], ..ParamRules::NONE }),
     module("etcd_lock", "Hold a lock in etcd until the end of the run").params(cluster![
         Param::str("name").default_str("quorate/lock").doc("Key of the lock. The default is the lock that every run takes before it changes the cluster."),
         Param::str("state").default_str("present").choices(STATE).doc("`present`: the run holds the lock. `absent`: the lock is released."),
         Param::int("timeout").default_int(60).doc("Seconds to wait while another run holds the lock."),
     ]),
     module("etcd_plan", "Compare an etcd cluster with the inventory, and return the steps that make them equal").params(cluster![
-        Param::new("hosts", Kind::Dict).doc("The `verdict` that `etcd_live` returned for each host. With `operation`: the whole result of `etcd_live` for each host, with these additional keys if they are known: `obstacle` (why no member can run there now), `stale` (the member runs with an older configuration), `copy` (the data was restored from a copy), `ended` (the process exited without a request, with status 0) and `joined` (the ID with which the member joined in this operation)."),
-        Param::new("data_of", Kind::Dict).doc("For each host, the ID of the cluster to which its data belongs."),
+        Param::new("hosts", ParamType::Dict).doc("The `verdict` that `etcd_live` returned for each host. With `operation`: the whole result of `etcd_live` for each host, with these additional keys if they are known: `obstacle` (why no member can run there now), `stale` (the member runs with an older configuration), `copy` (the data was restored from a copy), `ended` (the process exited without a request, with status 0) and `joined` (the ID with which the member joined in this operation)."),
+        Param::new("data_of", ParamType::Dict).doc("For each host, the ID of the cluster to which its data belongs."),
         Param::str("operation").choices(&["create", "bring_up", "replace", "remove", "restart", "purge", "recover"]).doc("Return the remaining steps of this operation instead of a comparison. Execute only the first step, then call the module again, until no step is left."),
-        Param::list("on", Kind::Str).doc("Hosts to which the operation applies. Default: all hosts of the cluster."),
-        Param::list("replaces", Kind::Str).doc("For `create`: IDs of clusters whose data may be removed."),
-        Param::list("fenced", Kind::Str).doc("For `recover`: hosts that are off and stay off."),
+        Param::list("on", ParamType::Str).doc("Hosts to which the operation applies. Default: all hosts of the cluster."),
+        Param::list("replaces", ParamType::Str).doc("For `create`: IDs of clusters whose data may be removed."),
+        Param::list("fenced", ParamType::Str).doc("For `recover`: hosts that are off and stay off."),
         Param::str("survivor").doc("For `recover`: the host whose data was confirmed as the newest that is left."),
         Param::int("allow_destroy").default_int(1).doc("Number of members that may be removed."),
         Param::path("snapshots").doc("Folder on the controller with the cluster's snapshots. If it has one and no host has data, no empty cluster is created."),
@@ -175,14 +175,14 @@ pub static SPECS: &[Spec] = &[
     Spec::new("etcd_release", "Download the programs of an official etcd release to the controller").collection("quorate").params(&[
         Param::str("version").doc("The release, such as `3.6.14`. `3.6` means the newest 3.6 release in a folder or, with a URL, the newest one that Quorate was tested with. Optional with `files`."),
         Param::str("url").default_str("https://github.com/etcd-io/etcd/releases/download").doc("URL, or folder on the controller, that has the releases as `vX.Y.Z/etcd-vX.Y.Z-linux-ARCH.tar.gz`, with `SHA256SUMS` beside each tarball."),
-        Param::list("files", Kind::Path).default(Lit::List(&[])).doc("Tarballs on the controller to use instead of `url`, with the file names of the release page. If `SHA256SUMS` exists beside a tarball, its checksum is verified."),
+        Param::list("files", ParamType::Path).default(ConstValue::List(&[])).doc("Tarballs on the controller to use instead of `url`, with the file names of the release page. If `SHA256SUMS` exists beside a tarball, its checksum is verified."),
         Param::str("machine").required().doc("Architecture of the host, as printed by `uname -m`."),
         Param::path("cache").required().doc("Folder on the controller for the unpacked programs. Existing programs are not downloaded again."),
     ]),
     Spec::new("etcd_settings", "Check that an etcd release supports settings of the configuration file").collection("quorate").params(&[
-        Param::new("settings", Kind::Dict).required().doc("Settings of the configuration file, with their values."),
+        Param::new("settings", ParamType::Dict).required().doc("Settings of the configuration file, with their values."),
         Param::str("version").default_str("").doc("The release, such as `3.6.14`, or the output of `etcd --version`. Without it, a setting is valid if any release supports it."),
-        Param::list("command", Kind::Str).default(Lit::List(&[])).doc("Command that prints the release on the host, such as `[etcd, --version]`. Replaces `version`."),
+        Param::list("command", ParamType::Str).default(ConstValue::List(&[])).doc("Command that prints the release on the host, such as `[etcd, --version]`. Replaces `version`."),
     ]),
 ];
 

@@ -1,13 +1,13 @@
 //! Block devices, and the links to them in `/dev/disk`.
 
-use crate::system::facts::Host;
+use crate::system::facts::FactSource;
 use quorate_value::{Dict, Value, dict};
 use std::collections::BTreeMap;
 
 type Links = BTreeMap<String, Vec<String>>;
 
 /// The facts `devices` and `device_links`.
-pub(super) fn devices(host: &Host) -> Dict {
+pub(super) fn devices(host: &FactSource) -> Dict {
     let ids = links(host, "/dev/disk/by-id");
     let uuids = links(host, "/dev/disk/by-uuid");
     let labels = links(host, "/dev/disk/by-label");
@@ -59,7 +59,7 @@ pub(super) fn devices(host: &Host) -> Dict {
     }
 }
 
-fn device(host: &Host, name: &str) -> Dict {
+fn device(host: &FactSource, name: &str) -> Dict {
     let base = format!("/sys/block/{name}");
     let file = |file: &str| host.line(&format!("{base}/{file}"));
     let mut facts = dict! {"virtual" => 1i64};
@@ -90,7 +90,7 @@ fn device(host: &Host, name: &str) -> Dict {
     facts
 }
 
-fn partition(host: &Host, name: &str, part: &str) -> Dict {
+fn partition(host: &FactSource, name: &str, part: &str) -> Dict {
     let base = format!("/sys/block/{name}/{part}");
     let file = |file: &str| host.line(&format!("{base}/{file}"));
     let sector = host
@@ -129,7 +129,7 @@ fn human_size(bytes: f64) -> String {
     format!("{bytes:.2} Bytes")
 }
 
-fn holders(host: &Host, base: &str) -> Value {
+fn holders(host: &FactSource, base: &str) -> Value {
     let names = host.list(&format!("{base}/holders")).into_iter().map(|name| {
         if name.starts_with("dm-") {
             host.line(&format!("/sys/block/{name}/dm/name")).unwrap_or(name)
@@ -141,7 +141,7 @@ fn holders(host: &Host, base: &str) -> Value {
 }
 
 /// The names of the links in a directory, by the name of the device to which they lead.
-fn links(host: &Host, directory: &str) -> Links {
+fn links(host: &FactSource, directory: &str) -> Links {
     let mut found = Links::new();
     for name in host.list(directory) {
         if let Some(target) = host.link(&format!("{directory}/{name}")) {
@@ -155,7 +155,7 @@ fn links(host: &Host, directory: &str) -> Links {
     found
 }
 
-fn masters(host: &Host) -> Links {
+fn masters(host: &FactSource) -> Links {
     let mut found = Links::new();
     for name in host.list("/sys/block") {
         for slave in host.list(&format!("/sys/block/{name}/slaves")) {

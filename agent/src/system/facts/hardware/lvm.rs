@@ -1,10 +1,10 @@
 //! LVM: volume groups, logical and physical volumes.
 
-use crate::system::facts::Host;
+use crate::system::facts::FactSource;
 use quorate_value::{Dict, Value, dict};
 
 /// The fact `lvm`. It is `N/A` without root privileges or without LVM's programs.
-pub(super) fn lvm(host: &Host) -> Value {
+pub(super) fn lvm(host: &FactSource) -> Value {
     if !host.is_live() || !rustix::process::geteuid().is_root() || host.program("vgs").is_none() {
         return Value::from("N/A");
     }

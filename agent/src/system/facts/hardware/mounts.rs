@@ -1,6 +1,6 @@
 //! Mounted file systems, with their devices, UUIDs and usage.
 
-use crate::system::facts::Host;
+use crate::system::facts::FactSource;
 use quorate_value::{Dict, Value, dict};
 use std::collections::HashMap;
 use std::sync::mpsc;
@@ -78,7 +78,7 @@ fn bind_mounts(mountinfo: &str) -> Vec<String> {
 }
 
 /// The fact `mounts`: the file systems that are on a device or a server.
-pub(super) fn mounts(host: &Host) -> Value {
+pub(super) fn mounts(host: &FactSource) -> Value {
     let table = host.read("/etc/mtab").or_else(|| host.read("/proc/mounts")).unwrap_or_default();
     let binds = bind_mounts(&host.read("/proc/self/mountinfo").unwrap_or_default());
     let uuids = uuids(host);
@@ -118,13 +118,13 @@ pub(super) fn mounts(host: &Host) -> Value {
         .collect()
 }
 
-fn real_device(host: &Host, device: &str) -> String {
+fn real_device(host: &FactSource, device: &str) -> String {
     let path = std::fs::canonicalize(host.path(device));
     path.map_or_else(|_| device.to_owned(), |path| path.to_string_lossy().into_owned())
 }
 
 /// UUIDs by the path of the device.
-fn uuids(host: &Host) -> HashMap<String, String> {
+fn uuids(host: &FactSource) -> HashMap<String, String> {
     let directory = "/dev/disk/by-uuid";
     let names = host.list(directory);
     names.into_iter().map(|uuid| (real_device(host, &format!("{directory}/{uuid}")), uuid)).collect()
@@ -132,7 +132,7 @@ fn uuids(host: &Host) -> HashMap<String, String> {
 
 /// The usage of each file system. Those that may hang because of a server are queried in threads, and together get no
 /// more time than the host's time limit.
-fn sizes(host: &Host, entries: &[MountEntry]) -> Vec<Dict> {
+fn sizes(host: &FactSource, entries: &[MountEntry]) -> Vec<Dict> {
     if !host.is_live() {
         return vec![Dict::new(); entries.len()];
     }

@@ -1,7 +1,7 @@
 //! Elliptic curves for ECDSA.
 
-use super::super::Trouble;
-use super::Secret;
+use super::super::PkiError;
+use super::SecretBytes;
 use zeroize::Zeroizing;
 
 /// An elliptic curve.
@@ -49,8 +49,8 @@ macro_rules! with_curve {
     };
 }
 
-fn invalid_key() -> Trouble {
-    Trouble::new("Invalid EC key")
+fn invalid_key() -> PkiError {
+    PkiError::new("Invalid EC key")
 }
 
 impl Curve {
@@ -89,11 +89,11 @@ impl Curve {
     }
 
     /// Generates a secret number.
-    pub fn generate(self) -> Result<Secret, Trouble> {
+    pub fn generate(self) -> Result<SecretBytes, PkiError> {
         loop {
-            let mut bytes: Secret = Zeroizing::new(vec![0; self.size()]);
+            let mut bytes: SecretBytes = Zeroizing::new(vec![0; self.size()]);
             getrandom::fill(&mut bytes)
-                .map_err(|error| Trouble(format!("could not get random numbers: {error}")))?;
+                .map_err(|error| PkiError(format!("could not get random numbers: {error}")))?;
             if self == Curve::P521 {
                 bytes[0] &= 1;
             }
@@ -105,7 +105,7 @@ impl Curve {
     }
 
     /// The public point for a secret number, uncompressed.
-    pub fn public(self, secret: &[u8]) -> Result<Vec<u8>, Trouble> {
+    pub fn public(self, secret: &[u8]) -> Result<Vec<u8>, PkiError> {
         with_curve!(self, curve => {
             let key = curve::ecdsa::SigningKey::from_slice(secret).map_err(|_| invalid_key())?;
             Ok(key.verifying_key().to_sec1_point(false).as_bytes().to_vec())
@@ -129,7 +129,7 @@ impl Curve {
     }
 
     /// Signs a digest. Returns the signature as DER.
-    pub fn sign(self, secret: &[u8], digest: &[u8]) -> Result<Vec<u8>, Trouble> {
+    pub fn sign(self, secret: &[u8], digest: &[u8]) -> Result<Vec<u8>, PkiError> {
         use p256::ecdsa::signature::hazmat::PrehashSigner as _;
         with_curve!(self, curve => {
             let key = curve::ecdsa::SigningKey::from_slice(secret).map_err(|_| invalid_key())?;

@@ -1,6 +1,6 @@
 //! Digest algorithms, for signatures and for fingerprints.
 
-use super::super::{Trouble, colons, der};
+use super::super::{PkiError, colon_hex, der};
 use sha2::Digest as _;
 
 /// A digest algorithm for signatures.
@@ -41,14 +41,14 @@ impl Digest {
     }
 
     /// Finds an algorithm for new signatures by its name in tasks.
-    pub fn named(name: &str) -> Result<Digest, Trouble> {
+    pub fn named(name: &str) -> Result<Digest, PkiError> {
         Ok(match name {
             "sha1" => Digest::Sha1,
             "sha256" => Digest::Sha256,
             "sha384" => Digest::Sha384,
             "sha512" => Digest::Sha512,
-            "md5" => return Err(Trouble::new("MD5 is not allowed for new signatures")),
-            _ => return Err(Trouble(format!("Unsupported digest \"{name}\""))),
+            "md5" => return Err(PkiError::new("MD5 is not allowed for new signatures")),
+            _ => return Err(PkiError(format!("Unsupported digest \"{name}\""))),
         })
     }
 
@@ -157,7 +157,7 @@ pub fn fingerprint(algorithm: &str, bytes: &[u8]) -> Option<String> {
         }
         _ => return None,
     };
-    Some(colons(&digest))
+    Some(colon_hex(&digest))
 }
 
 /// The fingerprints of some bytes by all algorithms.

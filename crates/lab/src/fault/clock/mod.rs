@@ -12,9 +12,9 @@ mod patch;
 
 pub(crate) use keeper::keep;
 
-use crate::error::At;
+use crate::error::IoContext;
 use crate::paths::Paths;
-use crate::state::Host;
+use crate::state::LabHost;
 use crate::{LabError, Result, cgroup, command, host};
 use rustix::process::{Pid, Signal, kill_process};
 use std::ffi::OsString;
@@ -23,13 +23,13 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
-fn cgroup_of(paths: &Paths, host: &Host) -> Result<PathBuf> {
+fn cgroup_of(paths: &Paths, host: &LabHost) -> Result<PathBuf> {
     Ok(cgroup::labs()?.join(&paths.lab).join(format!("clock-{}", host.index)))
 }
 
 /// Sets the host's clock ahead by this time (behind, if it is negative) and keeps it so. `helper` is the command that
 /// runs the keeper.
-pub(crate) fn set(paths: &Paths, host: &Host, milliseconds: i64, helper: &[OsString]) -> Result<()> {
+pub(crate) fn set(paths: &Paths, host: &LabHost, milliseconds: i64, helper: &[OsString]) -> Result<()> {
     clear(paths, host)?;
     host::leader(paths, host)?;
     let cg = cgroup_of(paths, host)?;
@@ -61,7 +61,7 @@ pub(crate) fn set(paths: &Paths, host: &Host, milliseconds: i64, helper: &[OsStr
 }
 
 /// Restores the host's clock.
-pub(crate) fn clear(paths: &Paths, host: &Host) -> Result<()> {
+pub(crate) fn clear(paths: &Paths, host: &LabHost) -> Result<()> {
     let cg = cgroup_of(paths, host)?;
     // The keeper restores the original code and exits. The signal is repeated, because the keeper may miss one between
     // two checks of its flag.
@@ -82,7 +82,7 @@ pub(crate) fn clear(paths: &Paths, host: &Host) -> Result<()> {
 }
 
 /// Whether the keeper runs.
-pub(crate) fn is_active(paths: &Paths, host: &Host) -> Result<bool> {
+pub(crate) fn is_active(paths: &Paths, host: &LabHost) -> Result<bool> {
     Ok(cgroup::has_processes(&cgroup_of(paths, host)?))
 }
 

@@ -1,7 +1,7 @@
 //! Errors of getting the programs of a release.
 
 use super::SUMS;
-use quorate_agent::system::http::Trouble;
+use quorate_agent::system::http::HttpError;
 use std::io;
 use thiserror::Error;
 
@@ -70,7 +70,7 @@ pub(super) enum ReadError {
     #[error(transparent)]
     File(#[from] io::Error),
     #[error(transparent)]
-    Web(#[from] Trouble),
+    Web(#[from] HttpError),
     /// The message of the server's error status.
     #[error("{0}")]
     Status(String),

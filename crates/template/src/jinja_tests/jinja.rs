@@ -3,10 +3,10 @@
 use super::{Test, test};
 use crate::ast::{Binary, Compare};
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
+use crate::eval::{ArgValues, Vm};
 use crate::ops;
-use crate::pyre::{self, Flags};
-use crate::rt::{Native, V};
+use crate::python_regex::{self, PatternFlags};
+use crate::rt::{NativeObject, V};
 use quorate_value::Str;
 use std::rc::Rc;
 
@@ -69,12 +69,12 @@ pub(super) static TESTS: [Test; 56] = [
     test("urn", urn),
 ];
 
-fn only_argument(args: Args, function: &'static str) -> Result<V> {
+fn only_argument(args: ArgValues, function: &'static str) -> Result<V> {
     let [value] = args.bind(function, ["value"], 1)?;
     Ok(value.unwrap_or(V::Null))
 }
 
-fn two_arguments(args: Args, function: &'static str) -> Result<(V, V)> {
+fn two_arguments(args: ArgValues, function: &'static str) -> Result<(V, V)> {
     let given = args.pos.len() + args.named.len();
     if given != 2 {
         return Err(Error::runtime(format!("{function} expected 2 arguments, got {given}")));
@@ -83,99 +83,99 @@ fn two_arguments(args: Args, function: &'static str) -> Result<(V, V)> {
     Ok((a.unwrap_or(V::Null), b.unwrap_or(V::Null)))
 }
 
-fn eq(vm: &Vm, args: Args) -> Result<bool> {
+fn eq(vm: &Vm, args: ArgValues) -> Result<bool> {
     let (a, b) = two_arguments(args, "eq")?;
     ops::equal(vm, &a, &b)
 }
 
-fn ne(vm: &Vm, args: Args) -> Result<bool> {
+fn ne(vm: &Vm, args: ArgValues) -> Result<bool> {
     let (a, b) = two_arguments(args, "ne")?;
     Ok(!ops::equal(vm, &a, &b)?)
 }
 
-fn lt(vm: &Vm, args: Args) -> Result<bool> {
+fn lt(vm: &Vm, args: ArgValues) -> Result<bool> {
     let (a, b) = two_arguments(args, "lt")?;
     ops::compare(vm, Compare::Lt, &a, &b)
 }
 
-fn le(vm: &Vm, args: Args) -> Result<bool> {
+fn le(vm: &Vm, args: ArgValues) -> Result<bool> {
     let (a, b) = two_arguments(args, "le")?;
     ops::compare(vm, Compare::Le, &a, &b)
 }
 
-fn gt(vm: &Vm, args: Args) -> Result<bool> {
+fn gt(vm: &Vm, args: ArgValues) -> Result<bool> {
     let (a, b) = two_arguments(args, "gt")?;
     ops::compare(vm, Compare::Gt, &a, &b)
 }
 
-fn ge(vm: &Vm, args: Args) -> Result<bool> {
+fn ge(vm: &Vm, args: ArgValues) -> Result<bool> {
     let (a, b) = two_arguments(args, "ge")?;
     ops::compare(vm, Compare::Ge, &a, &b)
 }
 
-fn is_in(vm: &Vm, args: Args) -> Result<bool> {
+fn is_in(vm: &Vm, args: ArgValues) -> Result<bool> {
     let (part, whole) = two_arguments(args, "in")?;
     ops::contains(vm, &whole, &part)
 }
 
-fn contains(vm: &Vm, args: Args) -> Result<bool> {
+fn contains(vm: &Vm, args: ArgValues) -> Result<bool> {
     let (whole, part) = two_arguments(args, "contains")?;
     ops::contains(vm, &whole, &part)
 }
 
-fn defined(_: &Vm, args: Args) -> Result<bool> {
+fn defined(_: &Vm, args: ArgValues) -> Result<bool> {
     Ok(!only_argument(args, "test_defined")?.is_missing()?)
 }
 
-fn undefined(_: &Vm, args: Args) -> Result<bool> {
+fn undefined(_: &Vm, args: ArgValues) -> Result<bool> {
     only_argument(args, "test_undefined")?.is_missing()
 }
 
-fn none(_: &Vm, args: Args) -> Result<bool> {
+fn none(_: &Vm, args: ArgValues) -> Result<bool> {
     Ok(matches!(only_argument(args, "test_none")?, V::Null))
 }
 
-fn boolean(_: &Vm, args: Args) -> Result<bool> {
+fn boolean(_: &Vm, args: ArgValues) -> Result<bool> {
     Ok(matches!(only_argument(args, "test_boolean")?, V::Bool(_)))
 }
 
-fn is_true(_: &Vm, args: Args) -> Result<bool> {
+fn is_true(_: &Vm, args: ArgValues) -> Result<bool> {
     Ok(matches!(only_argument(args, "test_true")?, V::Bool(true)))
 }
 
-fn is_false(_: &Vm, args: Args) -> Result<bool> {
+fn is_false(_: &Vm, args: ArgValues) -> Result<bool> {
     Ok(matches!(only_argument(args, "test_false")?, V::Bool(false)))
 }
 
-fn integer(_: &Vm, args: Args) -> Result<bool> {
+fn integer(_: &Vm, args: ArgValues) -> Result<bool> {
     Ok(matches!(only_argument(args, "test_integer")?, V::Int(_) | V::Big(_)))
 }
 
-fn float(_: &Vm, args: Args) -> Result<bool> {
+fn float(_: &Vm, args: ArgValues) -> Result<bool> {
     Ok(matches!(only_argument(args, "test_float")?, V::Float(_)))
 }
 
-fn number(_: &Vm, args: Args) -> Result<bool> {
+fn number(_: &Vm, args: ArgValues) -> Result<bool> {
     Ok(matches!(only_argument(args, "test_number")?, V::Int(_) | V::Big(_) | V::Float(_) | V::Bool(_)))
 }
 
-fn string(_: &Vm, args: Args) -> Result<bool> {
+fn string(_: &Vm, args: ArgValues) -> Result<bool> {
     Ok(matches!(only_argument(args, "test_string")?, V::Str(_)))
 }
 
-fn mapping(_: &Vm, args: Args) -> Result<bool> {
+fn mapping(_: &Vm, args: ArgValues) -> Result<bool> {
     Ok(matches!(only_argument(args, "test_mapping")?, V::Dict(_) | V::Object(_)))
 }
 
-fn sequence(vm: &Vm, args: Args) -> Result<bool> {
+fn sequence(vm: &Vm, args: ArgValues) -> Result<bool> {
     let value = only_argument(args, "test_sequence")?;
     Ok(match &value {
-        V::Native(native) => matches!(**native, Native::Group(..) | Native::Bytes(_)),
+        V::Native(native) => matches!(**native, NativeObject::Group(..) | NativeObject::Bytes(_)),
         other => vm.length(other).is_ok(),
     })
 }
 
-fn iterable(vm: &Vm, args: Args) -> Result<bool> {
+fn iterable(vm: &Vm, args: ArgValues) -> Result<bool> {
     let value = only_argument(args, "test_iterable")?;
     Ok(match &value {
         V::Range(_) => true,
@@ -183,23 +183,23 @@ fn iterable(vm: &Vm, args: Args) -> Result<bool> {
     })
 }
 
-fn callable(_: &Vm, args: Args) -> Result<bool> {
+fn callable(_: &Vm, args: ArgValues) -> Result<bool> {
     Ok(match only_argument(args, "callable")? {
         V::Native(native) => matches!(
             &*native,
-            Native::Global(_)
-                | Native::Method(_)
-                | Native::Macro(_)
-                | Native::Joiner(_)
-                | Native::Super(..)
-                | Native::Block(..)
-                | Native::Loop(_)
+            NativeObject::Global(_)
+                | NativeObject::Method(_)
+                | NativeObject::Macro(_)
+                | NativeObject::Joiner(_)
+                | NativeObject::Super(..)
+                | NativeObject::Block(..)
+                | NativeObject::Loop(_)
         ),
         _ => false,
     })
 }
 
-fn sameas(_: &Vm, args: Args) -> Result<bool> {
+fn sameas(_: &Vm, args: ArgValues) -> Result<bool> {
     let (a, b) = two_arguments(args, "test_sameas")?;
     Ok(match (&a, &b) {
         (V::Null, V::Null) | (V::Omit, V::Omit) => true,
@@ -215,7 +215,7 @@ fn sameas(_: &Vm, args: Args) -> Result<bool> {
     })
 }
 
-fn escaped(_: &Vm, args: Args) -> Result<bool> {
+fn escaped(_: &Vm, args: ArgValues) -> Result<bool> {
     Ok(only_argument(args, "test_escaped")?.as_text().is_some_and(Str::is_markup))
 }
 
@@ -224,21 +224,21 @@ fn remainder(vm: &Vm, value: &V, by: &V) -> Result<bool> {
     ops::equal(vm, &rest, &V::Int(0))
 }
 
-fn divisibleby(vm: &Vm, args: Args) -> Result<bool> {
+fn divisibleby(vm: &Vm, args: ArgValues) -> Result<bool> {
     let [value, by] = args.bind("test_divisibleby", ["value", "num"], 2)?;
     remainder(vm, &value.unwrap_or(V::Null), &by.unwrap_or(V::Null))
 }
 
-fn even(vm: &Vm, args: Args) -> Result<bool> {
+fn even(vm: &Vm, args: ArgValues) -> Result<bool> {
     remainder(vm, &only_argument(args, "test_even")?, &V::Int(2))
 }
 
-fn odd(vm: &Vm, args: Args) -> Result<bool> {
+fn odd(vm: &Vm, args: ArgValues) -> Result<bool> {
     let rest = ops::binary(vm, Binary::Mod, &only_argument(args, "test_odd")?, &V::Int(2))?;
     ops::equal(vm, &rest, &V::Int(1))
 }
 
-fn nan(_: &Vm, args: Args) -> Result<bool> {
+fn nan(_: &Vm, args: ArgValues) -> Result<bool> {
     let value = only_argument(args, "isnan")?;
     match ops::Num::of(&value) {
         Some(number) => Ok(number.float().is_nan()),
@@ -246,7 +246,7 @@ fn nan(_: &Vm, args: Args) -> Result<bool> {
     }
 }
 
-fn cased(vm: &Vm, args: Args, upper: bool) -> Result<bool> {
+fn cased(vm: &Vm, args: ArgValues, upper: bool) -> Result<bool> {
     let text = vm.to_text(&only_argument(args, "test_lower")?)?;
     let (wanted, other): (fn(char) -> bool, fn(char) -> bool) = if upper {
         (char::is_uppercase, char::is_lowercase)
@@ -256,23 +256,23 @@ fn cased(vm: &Vm, args: Args, upper: bool) -> Result<bool> {
     Ok(text.chars().any(wanted) && !text.chars().any(other))
 }
 
-fn lower(vm: &Vm, args: Args) -> Result<bool> {
+fn lower(vm: &Vm, args: ArgValues) -> Result<bool> {
     cased(vm, args, false)
 }
 
-fn upper(vm: &Vm, args: Args) -> Result<bool> {
+fn upper(vm: &Vm, args: ArgValues) -> Result<bool> {
     cased(vm, args, true)
 }
 
-fn filter(vm: &Vm, args: Args) -> Result<bool> {
+fn filter(vm: &Vm, args: ArgValues) -> Result<bool> {
     Ok(crate::filters::find(&vm.to_text(&only_argument(args, "test_filter")?)?).is_some())
 }
 
-fn is_test(vm: &Vm, args: Args) -> Result<bool> {
+fn is_test(vm: &Vm, args: ArgValues) -> Result<bool> {
     Ok(super::find(&vm.to_text(&only_argument(args, "test_test")?)?).is_some())
 }
 
-fn all(vm: &Vm, args: Args) -> Result<bool> {
+fn all(vm: &Vm, args: ArgValues) -> Result<bool> {
     for item in vm.iterate(&only_argument(args, "all")?)? {
         if !vm.truth(&item)? {
             return Ok(false);
@@ -281,7 +281,7 @@ fn all(vm: &Vm, args: Args) -> Result<bool> {
     Ok(true)
 }
 
-fn any(vm: &Vm, args: Args) -> Result<bool> {
+fn any(vm: &Vm, args: ArgValues) -> Result<bool> {
     for item in vm.iterate(&only_argument(args, "any")?)? {
         if vm.truth(&item)? {
             return Ok(true);
@@ -291,7 +291,7 @@ fn any(vm: &Vm, args: Args) -> Result<bool> {
 }
 
 /// With `convert_bool`, text and numbers that stand for a boolean are converted first.
-fn truth_of(vm: &Vm, args: Args, function: &'static str) -> Result<bool> {
+fn truth_of(vm: &Vm, args: ArgValues, function: &'static str) -> Result<bool> {
     let [value, convert] = args.bind(function, ["value", "convert_bool"], 1)?;
     let value = value.unwrap_or(V::Null);
     let convert = convert.map_or(Ok(false), |convert| vm.truth(&convert))?;
@@ -301,11 +301,11 @@ fn truth_of(vm: &Vm, args: Args, function: &'static str) -> Result<bool> {
     vm.truth(&value)
 }
 
-fn truthy(vm: &Vm, args: Args) -> Result<bool> {
+fn truthy(vm: &Vm, args: ArgValues) -> Result<bool> {
     truth_of(vm, args, "truthy")
 }
 
-fn falsy(vm: &Vm, args: Args) -> Result<bool> {
+fn falsy(vm: &Vm, args: ArgValues) -> Result<bool> {
     Ok(!truth_of(vm, args, "falsy")?)
 }
 
@@ -327,17 +327,17 @@ fn within(vm: &Vm, part: &V, whole: &V) -> Result<bool> {
     Ok(true)
 }
 
-fn subset(vm: &Vm, args: Args) -> Result<bool> {
+fn subset(vm: &Vm, args: ArgValues) -> Result<bool> {
     let (a, b) = two_arguments(args, "issubset")?;
     within(vm, &a, &b)
 }
 
-fn superset(vm: &Vm, args: Args) -> Result<bool> {
+fn superset(vm: &Vm, args: ArgValues) -> Result<bool> {
     let (a, b) = two_arguments(args, "issuperset")?;
     within(vm, &b, &a)
 }
 
-fn regex_with(vm: &Vm, args: Args, default: &str) -> Result<bool> {
+fn regex_with(vm: &Vm, args: ArgValues, default: &str) -> Result<bool> {
     let [value, pattern, ignore_case, multiline, kind] =
         args.bind("regex", ["value", "pattern", "ignorecase", "multiline", "match_type"], 1)?;
     let text = |value: Option<V>, default: &str| match value {
@@ -348,30 +348,30 @@ fn regex_with(vm: &Vm, args: Args, default: &str) -> Result<bool> {
     let flag = |value: Option<V>| value.map_or(Ok(false), |value| vm.truth(&value));
     let (value, pattern) = (text(value, "")?, text(pattern, "")?);
     let kind = text(kind, default)?;
-    let flags = Flags { ignore_case: flag(ignore_case)?, multiline: flag(multiline)? };
+    let flags = PatternFlags { ignore_case: flag(ignore_case)?, multiline: flag(multiline)? };
     let (pattern, anchored) = match kind.as_str() {
         "match" => (pattern, true),
         "fullmatch" => (Str::from(format!("(?:{})\\Z", pattern.as_str())), true),
         _ => (pattern, false),
     };
-    Ok(pyre::compile(&pattern, flags, anchored, &value)?.find(&value, 0)?.is_some())
+    Ok(python_regex::compile(&pattern, flags, anchored, &value)?.find(&value, 0)?.is_some())
 }
 
-fn matches(vm: &Vm, args: Args) -> Result<bool> {
+fn matches(vm: &Vm, args: ArgValues) -> Result<bool> {
     regex_with(vm, args, "match")
 }
 
-fn search(vm: &Vm, args: Args) -> Result<bool> {
+fn search(vm: &Vm, args: ArgValues) -> Result<bool> {
     regex_with(vm, args, "search")
 }
 
-fn regex(vm: &Vm, args: Args) -> Result<bool> {
+fn regex(vm: &Vm, args: ArgValues) -> Result<bool> {
     regex_with(vm, args, "search")
 }
 
 /// The scheme and the network location, as `urlparse` finds them. `None` if the value is not text, or has another
 /// scheme than those allowed.
-fn address(vm: &Vm, args: Args) -> Result<Option<(String, String)>> {
+fn address(vm: &Vm, args: ArgValues) -> Result<Option<(String, String)>> {
     let [value, schemes] = args.bind("uri", ["value", "schemes"], 1)?;
     let text = match value.unwrap_or(V::Null) {
         V::Null => Str::default(),
@@ -403,14 +403,14 @@ fn address(vm: &Vm, args: Args) -> Result<Option<(String, String)>> {
     Ok(Some((scheme, host.to_owned())))
 }
 
-fn uri(vm: &Vm, args: Args) -> Result<bool> {
+fn uri(vm: &Vm, args: ArgValues) -> Result<bool> {
     Ok(address(vm, args)?.is_some())
 }
 
-fn url(vm: &Vm, args: Args) -> Result<bool> {
+fn url(vm: &Vm, args: ArgValues) -> Result<bool> {
     Ok(address(vm, args)?.is_some_and(|(_, host)| !host.is_empty()))
 }
 
-fn urn(vm: &Vm, args: Args) -> Result<bool> {
+fn urn(vm: &Vm, args: ArgValues) -> Result<bool> {
     Ok(address(vm, args)?.is_some_and(|(scheme, _)| scheme == "urn"))
 }

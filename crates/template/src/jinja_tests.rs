@@ -10,7 +10,7 @@ mod version;
 pub(crate) use version::loose;
 
 use crate::error::Result;
-use crate::eval::{Args, Vm};
+use crate::eval::{ArgValues, Vm};
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
@@ -20,7 +20,7 @@ pub(crate) struct Test {
     /// Whether it is called with undefined arguments. If not, its result is undefined, too.
     pub(crate) accepts_undefined: bool,
     /// `None` for a plug-in of the main program.
-    pub(crate) run: Option<fn(&Vm, Args) -> Result<bool>>,
+    pub(crate) run: Option<fn(&Vm, ArgValues) -> Result<bool>>,
 }
 
 impl std::fmt::Debug for Test {
@@ -30,7 +30,7 @@ impl std::fmt::Debug for Test {
 }
 
 /// An entry for a test that does not accept undefined arguments.
-const fn test(name: &'static str, run: fn(&Vm, Args) -> Result<bool>) -> Test {
+const fn test(name: &'static str, run: fn(&Vm, ArgValues) -> Result<bool>) -> Test {
     Test { name, accepts_undefined: false, run: Some(run) }
 }
 

@@ -11,7 +11,7 @@ use std::rc::Rc;
 
 /// `re.IGNORECASE` and `re.MULTILINE`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
-pub(crate) struct Flags {
+pub(crate) struct PatternFlags {
     pub(crate) ignore_case: bool,
     pub(crate) multiline: bool,
 }
@@ -22,11 +22,11 @@ pub(crate) struct Pattern {
 }
 
 /// A match: the byte ranges of its groups. The first one is the whole match.
-pub(crate) struct Match {
+pub(crate) struct PatternMatch {
     pub(crate) groups: Vec<Option<(usize, usize)>>,
 }
 
-impl Match {
+impl PatternMatch {
     pub(crate) fn span(&self) -> (usize, usize) {
         self.groups.first().copied().flatten().unwrap_or((0, 0))
     }
@@ -39,7 +39,7 @@ impl Match {
 #[derive(PartialEq, Eq, Hash)]
 struct Key {
     pattern: String,
-    flags: Flags,
+    flags: PatternFlags,
     anchored: bool,
     newline: bool,
 }
@@ -52,7 +52,7 @@ thread_local! {
 }
 
 /// Compiles a pattern for searching in `text`. If it is anchored, it matches only at the beginning, as in `re.match`.
-pub(crate) fn compile(pattern: &str, flags: Flags, anchored: bool, text: &str) -> Result<Rc<Pattern>> {
+pub(crate) fn compile(pattern: &str, flags: PatternFlags, anchored: bool, text: &str) -> Result<Rc<Pattern>> {
     // only text that ends with a newline needs the slower form of `$`
     let newline = text.ends_with('\n') && pattern.contains('$');
     let key = Key { pattern: pattern.to_owned(), flags, anchored, newline };
@@ -91,12 +91,12 @@ pub(crate) fn compile(pattern: &str, flags: Flags, anchored: bool, text: &str) -
 
 impl Pattern {
     /// The first match from a byte position.
-    pub(crate) fn find(&self, text: &str, from: usize) -> Result<Option<Match>> {
+    pub(crate) fn find(&self, text: &str, from: usize) -> Result<Option<PatternMatch>> {
         let captures = self
             .regex
             .captures_from_pos(text, from)
             .map_err(|error| Error::runtime(format!("cannot match the regular expression: {error}")))?;
-        Ok(captures.map(|captures| Match {
+        Ok(captures.map(|captures| PatternMatch {
             groups: (0..captures.len())
                 .map(|group| captures.get(group).map(|found| (found.start(), found.end())))
                 .collect(),
@@ -114,8 +114,8 @@ impl Pattern {
     }
 
     /// All matches, as `finditer` returns them, but at most `most`.
-    pub(crate) fn find_all(&self, text: &str, most: usize) -> Result<Vec<Match>> {
-        let mut out: Vec<Match> = Vec::new();
+    pub(crate) fn find_all(&self, text: &str, most: usize) -> Result<Vec<PatternMatch>> {
+        let mut out: Vec<PatternMatch> = Vec::new();
         let mut at = 0;
         let mut last_empty = None;
         while at <= text.len() && out.len() < most {
@@ -281,7 +281,7 @@ mod tests {
     use super::*;
 
     fn sub(pattern: &str, replacement: &str, text: &str) -> String {
-        let compiled = compile(pattern, Flags::default(), false, text).unwrap();
+        let compiled = compile(pattern, PatternFlags::default(), false, text).unwrap();
         compiled.replace(text, replacement, 0).unwrap().0
     }
 
@@ -318,7 +318,7 @@ mod tests {
             ("a", r"\1", "invalid group reference 1 at position 1"),
             ("a", r"\q", r"bad escape \q at position 0"),
         ] {
-            let result = compile(pattern, Flags::default(), false, "a")
+            let result = compile(pattern, PatternFlags::default(), false, "a")
                 .and_then(|compiled| compiled.replace("a", replacement, 0));
             assert_eq!(result.err().map(|error| error.detail().to_owned()).as_deref(), Some(expected));
         }

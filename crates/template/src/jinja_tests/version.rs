@@ -2,14 +2,14 @@
 
 use super::{Test, test};
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
+use crate::eval::{ArgValues, Vm};
 use crate::rt::V;
 use quorate_value::{Str, str_repr};
 use std::cmp::Ordering;
 
 pub(super) static TESTS: [Test; 2] = [test("version", version), test("version_compare", version)];
 
-fn version(vm: &Vm, args: Args) -> Result<bool> {
+fn version(vm: &Vm, args: ArgValues) -> Result<bool> {
     let [value, wanted, operator, strict, kind] =
         args.bind("version_compare", ["value", "version", "operator", "strict", "version_type"], 2)?;
     let text = |value: Option<V>| vm.to_text(&value.unwrap_or(V::Null));
@@ -198,9 +198,9 @@ fn pep440(a: &str, b: &str) -> Result<Ordering> {
 }
 
 fn parse_pep440(text: &str) -> Result<Pep440> {
-    let pattern = crate::pyre::compile(
+    let pattern = crate::python_regex::compile(
         r"^v?(?:(\d+)!)?(\d+(?:\.\d+)*)(?:[-_.]?(a|b|c|rc|alpha|beta|pre|preview)[-_.]?(\d+)?)?(?:-(\d+)|[-_.]?(post|rev|r)[-_.]?(\d+)?)?(?:[-_.]?(dev)[-_.]?(\d+)?)?(?:\+([a-z0-9]+(?:[-_.][a-z0-9]+)*))?$",
-        crate::pyre::Flags { ignore_case: true, multiline: false },
+        crate::python_regex::PatternFlags { ignore_case: true, multiline: false },
         true,
         text,
     )?;

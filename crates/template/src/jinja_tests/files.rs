@@ -1,9 +1,9 @@
-//! Tests of the controller's files, which come from [`crate::World::files`].
+//! Tests of the controller's files, which come from [`crate::Surroundings::files`].
 
 use super::{Test, test};
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
-use crate::host::Files;
+use crate::eval::{ArgValues, Vm};
+use crate::host::FileAccess;
 use crate::rt::V;
 use quorate_value::Str;
 use std::path::Path;
@@ -26,7 +26,7 @@ pub(super) static TESTS: [Test; 15] = [
     test("vaulted_file", vaulted_file),
 ];
 
-fn only_argument(vm: &Vm, args: Args, name: &'static str) -> Result<Str> {
+fn only_argument(vm: &Vm, args: ArgValues, name: &'static str) -> Result<Str> {
     let [path] = args.bind(name, ["path"], 1)?;
     text(vm, path)
 }
@@ -45,48 +45,48 @@ fn text(vm: &Vm, value: Option<V>) -> Result<Str> {
     }
 }
 
-fn files<'v>(vm: &'v Vm) -> Result<&'v dyn Files> {
+fn files<'v>(vm: &'v Vm) -> Result<&'v dyn FileAccess> {
     vm.record_impure_read();
     vm.ctx.world.files().ok_or_else(|| Error::runtime("files of the controller cannot be accessed here"))
 }
 
-fn is_abs(vm: &Vm, args: Args) -> Result<bool> {
+fn is_abs(vm: &Vm, args: ArgValues) -> Result<bool> {
     Ok(only_argument(vm, args, "isabs")?.starts_with('/'))
 }
 
-fn exists(vm: &Vm, args: Args) -> Result<bool> {
+fn exists(vm: &Vm, args: ArgValues) -> Result<bool> {
     let path = only_argument(vm, args, "exists")?;
     Ok(files(vm)?.exists(Path::new(path.as_str())))
 }
 
-fn link_exists(vm: &Vm, args: Args) -> Result<bool> {
+fn link_exists(vm: &Vm, args: ArgValues) -> Result<bool> {
     let path = only_argument(vm, args, "lexists")?;
     let path = Path::new(path.as_str());
     let files = files(vm)?;
     Ok(files.exists(path) || files.is_link(path))
 }
 
-fn is_dir(vm: &Vm, args: Args) -> Result<bool> {
+fn is_dir(vm: &Vm, args: ArgValues) -> Result<bool> {
     let path = only_argument(vm, args, "isdir")?;
     Ok(files(vm)?.is_dir(Path::new(path.as_str())))
 }
 
-fn is_file(vm: &Vm, args: Args) -> Result<bool> {
+fn is_file(vm: &Vm, args: ArgValues) -> Result<bool> {
     let path = only_argument(vm, args, "isfile")?;
     Ok(files(vm)?.is_file(Path::new(path.as_str())))
 }
 
-fn is_link(vm: &Vm, args: Args) -> Result<bool> {
+fn is_link(vm: &Vm, args: ArgValues) -> Result<bool> {
     let path = only_argument(vm, args, "islink")?;
     Ok(files(vm)?.is_link(Path::new(path.as_str())))
 }
 
-fn is_mount(vm: &Vm, args: Args) -> Result<bool> {
+fn is_mount(vm: &Vm, args: ArgValues) -> Result<bool> {
     let path = only_argument(vm, args, "ismount")?;
     Ok(files(vm)?.is_mount(Path::new(path.as_str())))
 }
 
-fn same_file(vm: &Vm, args: Args) -> Result<bool> {
+fn same_file(vm: &Vm, args: ArgValues) -> Result<bool> {
     let [a, b] = args.bind("samefile", ["f1", "f2"], 2)?;
     let (a, b) = (text(vm, a)?, text(vm, b)?);
     files(vm)?
@@ -94,7 +94,7 @@ fn same_file(vm: &Vm, args: Args) -> Result<bool> {
         .ok_or_else(|| Error::runtime(format!("[Errno 2] No such file or directory: '{}'", a.as_str())))
 }
 
-fn vaulted_file(vm: &Vm, args: Args) -> Result<bool> {
+fn vaulted_file(vm: &Vm, args: ArgValues) -> Result<bool> {
     let path = only_argument(vm, args, "vaulted_file")?;
     files(vm)?
         .begins_with(Path::new(path.as_str()), b"$ANSIBLE_VAULT;")

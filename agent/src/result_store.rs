@@ -40,7 +40,7 @@ const READER_WAIT: Duration = Duration::from_secs(10);
 
 /// How a job's result is stored.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct Keep {
+pub struct StoreRequest {
     /// The run's secret key.
     pub seal: [u8; 32],
     /// The run's name for the job.
@@ -50,7 +50,7 @@ pub struct Keep {
     pub ends: bool,
 }
 
-impl std::fmt::Debug for Keep {
+impl std::fmt::Debug for StoreRequest {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Keep({})", self.name)
     }
@@ -74,7 +74,7 @@ pub fn controller_left() {
 }
 
 /// Whether a result should be stored for a later request.
-pub fn should_store(keep: &Keep, result: &Dict) -> bool {
+pub fn should_store(keep: &StoreRequest, result: &Dict) -> bool {
     let failed = result.get("failed").is_some_and(quorate_value::Value::is_truthy);
     let controller_left = CONTROLLER_LEFT.load(std::sync::atomic::Ordering::Acquire);
     !failed || (keep.ends && (!controller_left || result.contains_key("rc")))
@@ -163,12 +163,12 @@ fn remove_old_files(folder: &Path) {
 pub const BEGUN: &str = "_begun";
 
 /// Records that a job has begun.
-pub fn store_start(keep: &Keep) {
+pub fn store_start(keep: &StoreRequest) {
     store(keep, &quorate_value::dict! {BEGUN => true});
 }
 
 /// Stores a result. Errors are ignored: if the result is missing later, the task runs again.
-pub fn store(keep: &Keep, result: &Dict) {
+pub fn store(keep: &StoreRequest, result: &Dict) {
     let Ok(plain) = postcard::to_allocvec(&(&keep.name, result)) else { return };
     if plain.len() > MAX_RESULT_BYTES {
         return;
@@ -304,7 +304,7 @@ mod tests {
     /// Runs itself in a process whose files can have a few KiB only, like those on a full disk.
     #[test]
     fn a_failed_write_does_not_hide_later_results() {
-        const NAME: &str = "kept::tests::a_failed_write_does_not_hide_later_results";
+        const NAME: &str = "result_store::tests::a_failed_write_does_not_hide_later_results";
         if std::env::var_os("QUORATE_SMALL_FILES").is_none() {
             let home = tempfile::tempdir().unwrap();
             let output = std::process::Command::new("sh")
@@ -318,7 +318,7 @@ mod tests {
             assert!(output.status.success() && text.contains("1 passed"), "{text}");
             return;
         }
-        let keep = |name: &str| Keep { seal: [3; 32], name: name.into(), ends: false };
+        let keep = |name: &str| StoreRequest { seal: [3; 32], name: name.into(), ends: false };
         store(&keep("first"), &dict! {"rc" => 0i64});
         store(&keep("large"), &dict! {"stdout" => "x".repeat(100_000)});
         store(&keep("last"), &dict! {"rc" => 0i64});

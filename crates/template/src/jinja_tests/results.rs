@@ -2,7 +2,7 @@
 
 use super::{Test, test};
 use crate::error::{Error, Result};
-use crate::eval::{Args, Vm};
+use crate::eval::{ArgValues, Vm};
 use crate::rt::V;
 
 pub(super) static TESTS: [Test; 15] = [
@@ -23,7 +23,7 @@ pub(super) static TESTS: [Test; 15] = [
     test("vault_encrypted", vault_encrypted),
 ];
 
-fn only_argument(args: Args, name: &'static str) -> Result<V> {
+fn only_argument(args: ArgValues, name: &'static str) -> Result<V> {
     let [value] = args.bind(name, ["result"], 1)?;
     Ok(value.unwrap_or(V::Null))
 }
@@ -45,31 +45,31 @@ fn is_true(vm: &Vm, value: Option<V>) -> Result<bool> {
     value.map_or(Ok(false), |value| vm.truth(&value))
 }
 
-fn failed(vm: &Vm, args: Args) -> Result<bool> {
+fn failed(vm: &Vm, args: ArgValues) -> Result<bool> {
     let result = only_argument(args, "failed")?;
     let found = field(vm, &result, "failed", "failed")?;
     is_true(vm, found)
 }
 
-fn succeeded(vm: &Vm, args: Args) -> Result<bool> {
+fn succeeded(vm: &Vm, args: ArgValues) -> Result<bool> {
     let result = only_argument(args, "success")?;
     let found = field(vm, &result, "failed", "failed")?;
     Ok(!is_true(vm, found)?)
 }
 
-fn unreachable(vm: &Vm, args: Args) -> Result<bool> {
+fn unreachable(vm: &Vm, args: ArgValues) -> Result<bool> {
     let result = only_argument(args, "unreachable")?;
     let found = field(vm, &result, "unreachable", "unreachable")?;
     is_true(vm, found)
 }
 
-fn reachable(vm: &Vm, args: Args) -> Result<bool> {
+fn reachable(vm: &Vm, args: ArgValues) -> Result<bool> {
     let result = only_argument(args, "reachable")?;
     let found = field(vm, &result, "unreachable", "unreachable")?;
     Ok(!is_true(vm, found)?)
 }
 
-fn timedout(vm: &Vm, args: Args) -> Result<bool> {
+fn timedout(vm: &Vm, args: ArgValues) -> Result<bool> {
     let result = only_argument(args, "timedout")?;
     let found = field(vm, &result, "timedout", "timedout")?;
     match found {
@@ -81,7 +81,7 @@ fn timedout(vm: &Vm, args: Args) -> Result<bool> {
     }
 }
 
-fn changed(vm: &Vm, args: Args) -> Result<bool> {
+fn changed(vm: &Vm, args: ArgValues) -> Result<bool> {
     let result = only_argument(args, "changed")?;
     if let Some(found) = field(vm, &result, "changed", "changed")? {
         return vm.truth(&found);
@@ -99,13 +99,13 @@ fn changed(vm: &Vm, args: Args) -> Result<bool> {
     Ok(false)
 }
 
-fn skipped(vm: &Vm, args: Args) -> Result<bool> {
+fn skipped(vm: &Vm, args: ArgValues) -> Result<bool> {
     let result = only_argument(args, "skipped")?;
     let found = field(vm, &result, "skipped", "skipped")?;
     is_true(vm, found)
 }
 
-fn finished(vm: &Vm, args: Args) -> Result<bool> {
+fn finished(vm: &Vm, args: ArgValues) -> Result<bool> {
     let result = only_argument(args, "finished")?;
     match field(vm, &result, "finished", "finished")? {
         // a task that did not run in the background has finished
@@ -114,7 +114,7 @@ fn finished(vm: &Vm, args: Args) -> Result<bool> {
     }
 }
 
-fn started(vm: &Vm, args: Args) -> Result<bool> {
+fn started(vm: &Vm, args: ArgValues) -> Result<bool> {
     let result = only_argument(args, "started")?;
     match field(vm, &result, "started", "started")? {
         None => Ok(true),
@@ -122,7 +122,7 @@ fn started(vm: &Vm, args: Args) -> Result<bool> {
     }
 }
 
-fn vault_encrypted(vm: &Vm, args: Args) -> Result<bool> {
+fn vault_encrypted(vm: &Vm, args: ArgValues) -> Result<bool> {
     let value = only_argument(args, "vault_encrypted")?;
     match &value {
         V::Str(text) => Ok(text.is_vaulted()),

@@ -3,7 +3,7 @@
 use super::{Test, test};
 use crate::addresses::{Net, hardware};
 use crate::error::Result;
-use crate::eval::{Args, Vm};
+use crate::eval::{ArgValues, Vm};
 use crate::rt::V;
 
 pub(super) static TESTS: [Test; 23] = [
@@ -39,40 +39,40 @@ fn parse(vm: &Vm, value: Option<V>) -> Result<Option<(Net, bool)>> {
 }
 
 /// The argument of a test that has only one.
-fn only_argument(vm: &Vm, args: Args) -> Result<Option<(Net, bool)>> {
+fn only_argument(vm: &Vm, args: ArgValues) -> Result<Option<(Net, bool)>> {
     let [value] = args.bind("ip", ["ip"], 1)?;
     parse(vm, value)
 }
 
-fn address(vm: &Vm, args: Args, holds: fn(Net) -> bool) -> Result<bool> {
+fn address(vm: &Vm, args: ArgValues, holds: fn(Net) -> bool) -> Result<bool> {
     Ok(only_argument(vm, args)?.is_some_and(|(net, written)| !written && holds(net)))
 }
 
-fn ip(vm: &Vm, args: Args) -> Result<bool> {
+fn ip(vm: &Vm, args: ArgValues) -> Result<bool> {
     Ok(only_argument(vm, args)?.is_some())
 }
 
-fn ipv4(vm: &Vm, args: Args) -> Result<bool> {
+fn ipv4(vm: &Vm, args: ArgValues) -> Result<bool> {
     Ok(only_argument(vm, args)?.is_some_and(|(net, _)| !net.v6))
 }
 
-fn ipv6(vm: &Vm, args: Args) -> Result<bool> {
+fn ipv6(vm: &Vm, args: ArgValues) -> Result<bool> {
     Ok(only_argument(vm, args)?.is_some_and(|(net, _)| net.v6))
 }
 
-fn ip_address(vm: &Vm, args: Args) -> Result<bool> {
+fn ip_address(vm: &Vm, args: ArgValues) -> Result<bool> {
     address(vm, args, |_| true)
 }
 
-fn ipv4_address(vm: &Vm, args: Args) -> Result<bool> {
+fn ipv4_address(vm: &Vm, args: ArgValues) -> Result<bool> {
     address(vm, args, |net| !net.v6)
 }
 
-fn ipv6_address(vm: &Vm, args: Args) -> Result<bool> {
+fn ipv6_address(vm: &Vm, args: ArgValues) -> Result<bool> {
     address(vm, args, |net| net.v6)
 }
 
-fn ipv4_netmask(vm: &Vm, args: Args) -> Result<bool> {
+fn ipv4_netmask(vm: &Vm, args: ArgValues) -> Result<bool> {
     let [mask] = args.bind("ipv4_netmask", ["mask"], 1)?;
     let mask = vm.to_text(&mask.unwrap_or(V::Null))?;
     let ones = |(mask, _): (Net, bool)| {
@@ -81,70 +81,70 @@ fn ipv4_netmask(vm: &Vm, args: Args) -> Result<bool> {
     Ok(Net::parse(&mask).is_some_and(ones))
 }
 
-fn ipv4_hostmask(vm: &Vm, args: Args) -> Result<bool> {
+fn ipv4_hostmask(vm: &Vm, args: ArgValues) -> Result<bool> {
     address(vm, args, |net| !net.v6 && (net.ip + 1).is_power_of_two())
 }
 
-fn ipv6_ipv4_mapped(vm: &Vm, args: Args) -> Result<bool> {
+fn ipv6_ipv4_mapped(vm: &Vm, args: ArgValues) -> Result<bool> {
     address(vm, args, |net| net.v6 && net.ip >> 32 == 0xffff)
 }
 
-fn ipv6_sixtofour(vm: &Vm, args: Args) -> Result<bool> {
+fn ipv6_sixtofour(vm: &Vm, args: ArgValues) -> Result<bool> {
     address(vm, args, |net| net.v6 && net.ip >> 112 == 0x2002)
 }
 
-fn ipv6_teredo(vm: &Vm, args: Args) -> Result<bool> {
+fn ipv6_teredo(vm: &Vm, args: ArgValues) -> Result<bool> {
     address(vm, args, |net| net.v6 && net.ip >> 96 == 0x2001_0000)
 }
 
-fn loopback(vm: &Vm, args: Args) -> Result<bool> {
+fn loopback(vm: &Vm, args: ArgValues) -> Result<bool> {
     address(vm, args, Net::is_loopback)
 }
 
-fn multicast(vm: &Vm, args: Args) -> Result<bool> {
+fn multicast(vm: &Vm, args: ArgValues) -> Result<bool> {
     address(vm, args, Net::is_multicast)
 }
 
-fn private(vm: &Vm, args: Args) -> Result<bool> {
+fn private(vm: &Vm, args: ArgValues) -> Result<bool> {
     address(vm, args, Net::is_private)
 }
 
-fn public(vm: &Vm, args: Args) -> Result<bool> {
+fn public(vm: &Vm, args: ArgValues) -> Result<bool> {
     address(vm, args, Net::is_public)
 }
 
-fn reserved(vm: &Vm, args: Args) -> Result<bool> {
+fn reserved(vm: &Vm, args: ArgValues) -> Result<bool> {
     address(vm, args, Net::is_reserved)
 }
 
-fn unspecified(vm: &Vm, args: Args) -> Result<bool> {
+fn unspecified(vm: &Vm, args: ArgValues) -> Result<bool> {
     address(vm, args, |net| net.ip == 0)
 }
 
-fn mac(vm: &Vm, args: Args) -> Result<bool> {
+fn mac(vm: &Vm, args: ArgValues) -> Result<bool> {
     let [value] = args.bind("mac", ["mac"], 1)?;
     Ok(hardware(&vm.to_text(&value.unwrap_or(V::Null))?).is_some())
 }
 
-fn two_networks(vm: &Vm, args: Args) -> Result<Option<(Net, Net)>> {
+fn two_networks(vm: &Vm, args: ArgValues) -> Result<Option<(Net, Net)>> {
     let [a, b] = args.bind("in_network", ["ip", "network"], 2)?;
     Ok(parse(vm, a)?.zip(parse(vm, b)?).map(|((a, _), (b, _))| (a, b)))
 }
 
-fn in_network(vm: &Vm, args: Args) -> Result<bool> {
+fn in_network(vm: &Vm, args: ArgValues) -> Result<bool> {
     Ok(two_networks(vm, args)?.is_some_and(|(ip, network)| network.contains(ip)))
 }
 
-fn subnet_of(vm: &Vm, args: Args) -> Result<bool> {
+fn subnet_of(vm: &Vm, args: ArgValues) -> Result<bool> {
     Ok(two_networks(vm, args)?.is_some_and(|(part, whole)| whole.contains(part)))
 }
 
-fn supernet_of(vm: &Vm, args: Args) -> Result<bool> {
+fn supernet_of(vm: &Vm, args: ArgValues) -> Result<bool> {
     Ok(two_networks(vm, args)?.is_some_and(|(whole, part)| whole.contains(part)))
 }
 
 /// The number of networks that contain the address.
-fn count(vm: &Vm, args: Args) -> Result<usize> {
+fn count(vm: &Vm, args: ArgValues) -> Result<usize> {
     let [ip, networks] = args.bind("in_any_network", ["ip", "networks"], 2)?;
     let Some((ip, _)) = parse(vm, ip)? else { return Ok(0) };
     let mut count = 0;
@@ -154,10 +154,10 @@ fn count(vm: &Vm, args: Args) -> Result<usize> {
     Ok(count)
 }
 
-fn in_any_network(vm: &Vm, args: Args) -> Result<bool> {
+fn in_any_network(vm: &Vm, args: ArgValues) -> Result<bool> {
     Ok(count(vm, args)? > 0)
 }
 
-fn in_one_network(vm: &Vm, args: Args) -> Result<bool> {
+fn in_one_network(vm: &Vm, args: ArgValues) -> Result<bool> {
     Ok(count(vm, args)? == 1)
 }
