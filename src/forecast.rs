@@ -155,6 +155,8 @@ pub struct PlannedCall {
     pub module: String,
     /// Rendered arguments.
     pub args: Dict,
+    /// `environment`.
+    pub environment: Vec<(String, String)>,
     /// The user of the privilege escalation, if any.
     pub become_: Option<String>,
     /// The host to which the task is delegated, if any.
@@ -171,6 +173,8 @@ pub struct PlannedCall {
     pub after: PlannedContent,
     /// If the arguments or the difference have a secret: the variables and files that it comes from.
     pub secret: Option<Vec<String>>,
+    /// The same for `environment`.
+    pub environment_secret: Option<Vec<String>>,
 }
 
 impl PlannedCall {
@@ -206,12 +210,14 @@ fn holds_secret(value: &Value) -> bool {
     value.holds_secret() || texts.iter().any(|text| crate::secrets::contains_secret(text))
 }
 
-/// The variables that a task uses and that have a secret, each with the place of its definition.
-fn secret_sources(call: &CallRequest<'_>) -> Vec<String> {
+/// The variables in these values of a task that have a secret, each with the place of its definition.
+fn secret_sources(call: &CallRequest<'_>, written: &[Value]) -> Vec<String> {
     let mut names = std::collections::BTreeSet::new();
-    crate::program::graph::words(&call.step.task.action.args, &mut |word| {
-        names.insert(word.to_owned());
-    });
+    for value in written {
+        crate::program::graph::words(value, &mut |word| {
+            names.insert(word.to_owned());
+        });
+    }
     names
         .iter()
         .filter_map(|name| {
@@ -226,6 +232,15 @@ fn secret_sources(call: &CallRequest<'_>) -> Vec<String> {
             holds_secret(&value).then(|| format!("`{name}`{place}"))
         })
         .collect()
+}
+
+/// The sources of the secrets in `environment`; `None` if it has none.
+fn environment_secret(call: &CallRequest<'_>) -> Option<Vec<String>> {
+    let sources = secret_sources(call, &call.step.keywords.environment);
+    let secret = call.environment.iter().filter(|(_, value)| crate::secrets::contains_secret(value));
+    let names = secret.map(|(name, _)| format!("`{name}` of `environment`"));
+    let all: Vec<String> = if sources.is_empty() { names.collect() } else { sources };
+    (!all.is_empty()).then_some(all)
 }
 
 /// The ID of a member that a task of the plan would add, until etcd chooses the real one.
@@ -244,6 +259,8 @@ pub struct CallRequest<'a> {
     pub module: &'a str,
     /// The module's arguments.
     pub args: &'a Dict,
+    /// `environment`.
+    pub environment: &'a [(String, String)],
     /// The user of the privilege escalation, if any.
     pub become_user: Option<&'a str>,
     /// The host to which the task is delegated, if any.
@@ -296,9 +313,14 @@ impl Forecast {
             changes: false,
             diff: String::new(),
             after: PlannedContent::Unknown,
-            secret: call.args.values().any(holds_secret).then(Vec::new),
+            secret: call
+                .args
+                .values()
+                .any(holds_secret)
+                .then(|| secret_sources(call, std::slice::from_ref(&call.step.task.action.args))),
+            environment: call.environment.to_vec(),
+            environment_secret: environment_secret(call),
         };
-        let seen = PlannedCall { secret: seen.secret.map(|_| secret_sources(call)), ..seen };
         self.inner().calls.entry((call.step.id, call.host.to_string())).or_default().push(seen);
     }
 

@@ -361,6 +361,15 @@ pub fn load_project(
             ),
         ));
     }
+    // an encrypted source may set anything, such as the address of a host
+    let mut errors =
+        loaded.failures.iter().flat_map(|failure| &failure.attempts).flat_map(|attempt| &attempt.errors);
+    if !quorate_style
+        && let Some(error) =
+            errors.find(|error| matches!(error, quorate_inventory::InventoryError::Vault { .. }))
+    {
+        return Err(CommandError::new(4, error.to_string()));
+    }
     let limit_text = (!shape.limit.is_empty()).then(|| shape.limit.join(","));
     let limit = match &limit_text {
         None => None,

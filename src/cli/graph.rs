@@ -98,7 +98,7 @@ fn graph(args: &Args) -> Result<(), CommandError> {
     };
     match &args.output {
         None => display::out(output.trim_end()),
-        Some(path) => std::fs::write(path, output)
+        Some(path) => crate::report::file::write(path, &crate::secrets::scrub(&output))
             .map_err(|e| CommandError::start(format!("cannot write {}: {e}", path.display())))?,
     }
     Ok(())

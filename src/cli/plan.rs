@@ -166,7 +166,6 @@ fn save(
     items: Vec<(PlanItem, Vec<PlannedCall>)>,
     path: &Path,
 ) -> Result<(), CommandError> {
-    use std::io::Write as _;
     let cannot =
         |e: &dyn std::fmt::Display| CommandError::start(format!("cannot write {}: {e}", path.display()));
     let shape = &args.shape;
@@ -184,12 +183,7 @@ fn save(
         items: items.into_iter().map(|(item, _)| item).collect(),
     };
     let text = serde_json::to_string_pretty(&plan).map_err(|e| cannot(&e))?;
-    // a temporary file has the mode 0600, and replaces an old file in one step
-    let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let mut file = tempfile::NamedTempFile::new_in(dir).map_err(|e| cannot(&e))?;
-    file.write_all(text.as_bytes()).and_then(|()| file.write_all(b"\n")).map_err(|e| cannot(&e))?;
-    file.persist(path).map_err(|e| cannot(&e.error))?;
-    Ok(())
+    crate::report::file::replace(path, &(text + "\n")).map_err(|e| cannot(&e))
 }
 
 /// The plan as text, and the number of its changes.

@@ -14,7 +14,7 @@ use crate::playbook::{InheritedKeyword, Play};
 use crate::program::barriers::BarrierRules;
 use crate::program::{Barrier, Program, StepContext, StepId, TagFilter};
 use crate::report::{Event, Recap};
-use crate::vars::{PlayVars, TaskScope, render};
+use crate::vars::{PlayVars, TaskScope, find_vars_file, render};
 use quorate_value::{Dict, Value, str_of};
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, PoisonError};
@@ -285,16 +285,7 @@ impl Runner {
                             continue;
                         }
                     };
-                    let path = std::path::Path::new(&name);
-                    let path = if path.is_absolute() {
-                        path.to_path_buf()
-                    } else {
-                        [vars.dir.join("vars").join(path), vars.dir.join(path), path.to_path_buf()]
-                            .into_iter()
-                            .find(|p| p.exists())
-                            .unwrap_or_else(|| vars.dir.join(path))
-                    };
-                    if path.exists() {
+                    if let Some(path) = find_vars_file(&vars.dir, &name) {
                         all.update(&loader.play_vars_file(&path)?);
                         found = true;
                         break;

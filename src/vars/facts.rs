@@ -15,7 +15,7 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 /// Variables for connections, privilege escalation and plug-ins whose names have none of [`RESERVED_PREFIXES`].
-const RESERVED: [&str; 28] = [
+const RESERVED: [&str; 27] = [
     "add_group",
     "add_host",
     "ansible_async_dir",
@@ -38,7 +38,6 @@ const RESERVED: [&str; 28] = [
     "ansible_private_key_file",
     "ansible_remote_tmp",
     "ansible_rsync_path",
-    "ansible_scp_if_ssh",
     "ansible_search_path",
     "ansible_service_mgr_use",
     "ansible_timeout",
@@ -47,7 +46,7 @@ const RESERVED: [&str; 28] = [
 ];
 
 /// Prefixes of variables for connections and privilege escalation.
-const RESERVED_PREFIXES: [&str; 14] = [
+const RESERVED_PREFIXES: [&str; 15] = [
     "ansible_become_",
     "ansible_doas_",
     "ansible_docker_",
@@ -56,6 +55,7 @@ const RESERVED_PREFIXES: [&str; 14] = [
     "ansible_paramiko_",
     "ansible_podman_",
     "ansible_psrp_",
+    "ansible_scp_",
     "ansible_sftp_",
     "ansible_shell_",
     "ansible_ssh_",
@@ -292,6 +292,7 @@ mod tests {
             "ansible_python_interpreter",
             "ansible_kubectl_pod",
             "ansible_docker_extra_args",
+            "ansible_scp_extra_args",
             "inventory_hostname",
             "hostvars",
             "etcd_allow_outage",

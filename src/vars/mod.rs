@@ -15,7 +15,7 @@ mod view;
 pub use plugins::Plugins;
 pub(crate) use plugins::python;
 pub use scope::{PlayVars, TaskScope, collect_roles, roles_in_context};
-pub use sources::{unreadable, whole_file};
+pub use sources::{find_vars_file, unreadable, whole_file};
 pub use store::{CommandLine, HostVars, InventoryAddition, RunOptions, SharedVars, VarsSnapshot};
 pub use view::{BatchProgress, Position, TaskView};
 

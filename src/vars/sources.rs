@@ -11,7 +11,7 @@ use crate::playbook::Play;
 use quorate_inventory::{HostId, Inventory, InventoryError, Limit};
 use quorate_value::{Dict, FileId, Key, Span, Value};
 use quorate_yaml::nearest;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 impl SharedVars {
@@ -21,9 +21,13 @@ impl SharedVars {
     /// # Errors
     /// A source cannot be read.
     pub fn check_sources(self: &Arc<Self>, plays: &[Play], limit: Option<&Limit>) -> Result<(), Diag> {
-        for play in plays {
+        for (index, play) in plays.iter().enumerate() {
             let vars = Arc::new(PlayVars::new(play));
             self.begin_play(&vars.dir);
+            // the first play reads its files before its first task
+            if index > 0 {
+                self.check_vars_files(play, &vars.dir)?;
+            }
             let read_lock = |lock: &std::sync::RwLock<Arc<Dict>>| {
                 lock.read().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
             };
@@ -59,6 +63,20 @@ impl SharedVars {
         Ok(())
     }
 
+    /// Checks the `vars_files` of a play that exist already, and whose names are not templates. Earlier plays may create
+    /// the others, or set variables in their names.
+    fn check_vars_files(&self, play: &Play, dir: &Path) -> Result<(), Diag> {
+        for entry in &play.vars_files {
+            // of several alternatives, only the first one is certain to be used
+            let first = entry.as_list().map_or(Some(entry), <[Value]>::first);
+            let name = first.and_then(Value::as_text).filter(|name| !name.is_template());
+            if let Some(path) = name.and_then(|name| find_vars_file(dir, name.as_str())) {
+                self.loader().check_yaml(&path)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Checks that the variables of a host can be read.
     ///
     /// # Errors
@@ -68,6 +86,11 @@ impl SharedVars {
         let Some(id) = inventory.host_id(host) else { return Ok(()) };
         inventory.host_vars(id).map(drop).map_err(|error| Diag::error("E0303", error.located()))
     }
+}
+
+/// The file that an entry of `vars_files` names, if it exists. `dir` is the folder of the playbook.
+pub fn find_vars_file(dir: &Path, name: &str) -> Option<PathBuf> {
+    [dir.join("vars").join(name), dir.join(name), PathBuf::from(name)].into_iter().find(|path| path.exists())
 }
 
 /// Fails if a variable looks like a misspelt `etcd_safeguard`. Otherwise, a playbook could purge the cluster that the

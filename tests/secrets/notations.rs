@@ -216,3 +216,22 @@ fn names_of_hosts_stay_readable() {
         assert!(shown.contains(text), "{text}: {shown}");
     }
 }
+
+#[test]
+fn secrets_that_look_like_words_or_have_unusual_names_are_masked() {
+    let play = r#"
+- hosts: all
+  gather_facts: false
+  vars: {mysql_password_root: Rt7-quince, secret_key_base: 9f86d081884c, url: "https://joe:medlarjelly@db/"}
+  tasks:
+    - {command: cat word, register: word, no_log: true}
+    - {slurp: {src: phrase}, register: phrase, no_log: true}
+    - debug: {msg: "{{ word.stdout }}, {{ phrase.content | b64decode | trim }}"}
+    - debug: {msg: "{{ mysql_password_root }} {{ secret_key_base }} {{ url | urlsplit('password') }} shown"}
+"#;
+    let files = [("play.yml", play), ("word", "damsonplumcheese\n"), ("phrase", "sloe gin in winter\n")];
+    let shown = Project::new("a: 1", &files)
+        .run("play play.yml -i h1, -c local -vv --report run.html --events run.jsonl --junit run.xml");
+    assert!(shown.contains("******** ******** ******** shown"), "{shown}");
+    assert_eq!(leaks(&shown, &["quince", "9f86d081884c", "medlar", "damson", "sloe gin"]), [""; 0]);
+}

@@ -4,6 +4,9 @@
 //! host that prints a password returns plain bytes, and so does a diff of files. So all text for users and files is
 //! searched for the secrets of this run, and they are replaced by asterisks.
 //!
+//! Code that reads a secret calls a `register…` function; code that prints calls [`scrub`]. `named` decides which names
+//! are those of secrets, and `search` finds secrets in every notation.
+//!
 //! **Invariant:** this module never changes what a run does, only what it shows.
 //!
 //! Words such as `postgres` or `5432` in a vault are not masked, since that would make the output unreadable: a text is
@@ -130,7 +133,7 @@ pub fn register_named(vars: &Dict) {
 /// a lookup.
 pub fn register_variable(name: &str, value: &str) {
     if collects_plain()
-        && let Some(named) = named::kind(name)
+        && let Some(named) = named::kind_of_variable(name)
     {
         register_named_text(value, NameContext::Value(named));
     }
@@ -202,7 +205,7 @@ impl NameContext {
             let is_list = [name, one].map(named::kind) == [Some(SecretKind::Password); 2];
             is_list.then_some(NameContext::Passwords)
         };
-        match (name.and_then(named::kind), around) {
+        match (name.and_then(named::kind_of_variable), around) {
             (Some(named), _) => name.and_then(of_name).unwrap_or(NameContext::Value(named)),
             (None, _) if name == Some("responses") => NameContext::Answers,
             (None, NameContext::Passwords) if !name.is_some_and(named::is_description) => {
@@ -325,6 +328,7 @@ const CENSORED: [&str; 2] = ["VALUE_SPECIFIED_IN_NO_LOG_PARAMETER", "NOT_LOGGING
 pub fn register_facts(vars: &Dict) {
     if collects_plain() {
         vars.values().for_each(register_mixed);
+        vars.values().filter_map(Value::as_str).for_each(register_single_line);
     }
 }
 
@@ -347,6 +351,14 @@ fn register_output(text: &str) {
     learn_plain(text.lines().map(str::trim).filter(|line| is_mixed(line)));
     learn_plain(text.lines().filter(|line| line.contains(char::is_whitespace)).flat_map(named::generated));
     register_json(text);
+}
+
+/// Masks hidden output that is one line, even if it does not look generated: it is probably the secret itself.
+fn register_single_line(text: &str) {
+    let line = text.trim();
+    if !line.contains('\n') && is_distinctive(line) && is_value(SecretKind::Password, line) {
+        learn_plain(std::iter::once(line));
+    }
 }
 
 /// Masks the values with the name of a secret in JSON.
@@ -407,6 +419,7 @@ pub fn register_result(result: &Dict) {
                 register_mixed(value);
             }
         }
+        result.get("stdout").and_then(Value::as_str).into_iter().for_each(register_single_line);
         // Its messages, and the arguments that are part of the result.
         register_hidden_entries(result);
         // `slurp` returns the content of files in Base64.
@@ -414,7 +427,9 @@ pub fn register_result(result: &Dict) {
             result.get("content").and_then(Value::as_str).filter(|_| result.contains_key("encoding"))
             && let Ok(plain) = base64::Engine::decode(&base64::engine::general_purpose::STANDARD, text)
         {
-            register_output(&String::from_utf8_lossy(&plain));
+            let plain = String::from_utf8_lossy(&plain);
+            register_output(&plain);
+            register_single_line(&plain);
         }
         register_named(result);
     }

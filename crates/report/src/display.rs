@@ -40,6 +40,9 @@ pub struct OutputStyle {
     pub columns: usize,
 }
 
+/// Whether this program prints colours. If not, colour codes in its output are from a host, and are removed.
+static HAS_COLOURS: AtomicBool = AtomicBool::new(false);
+
 impl OutputStyle {
     /// Detects the look for standard output. Colours are used on a terminal unless `no_colour` is set, and always with
     /// `force`.
@@ -52,7 +55,9 @@ impl OutputStyle {
             })
             .flatten()
             .unwrap_or(0);
-        OutputStyle { colour: force || (terminal && !no_colour), columns: columns.saturating_sub(1).max(79) }
+        let colour = force || (terminal && !no_colour);
+        HAS_COLOURS.fetch_or(colour, Ordering::Relaxed);
+        OutputStyle { colour, columns: columns.saturating_sub(1).max(79) }
     }
 
     /// Adds the colour for a tone, to each line separately. Without colours, the text stays as it is.
@@ -269,7 +274,7 @@ pub fn one_line(text: &str) -> std::borrow::Cow<'_, str> {
 
 /// Whether a character can be printed as it is. Control characters for the text direction cannot: they show words in
 /// another order than the one in which programs read them.
-pub(crate) fn is_printable(c: char) -> bool {
+pub fn is_printable(c: char) -> bool {
     match c {
         '\n' | '\t' => true,
         '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => false,
@@ -291,6 +296,11 @@ fn push_escaped(out: &mut String, c: char) {
 /// Escapes control characters except for line ends and colours. Output of a host must not be able to move the cursor
 /// over earlier output, set the terminal's title, or make the terminal send input.
 fn escape_control_characters(text: &str) -> std::borrow::Cow<'_, str> {
+    escape_except_colours(text, HAS_COLOURS.load(Ordering::Relaxed))
+}
+
+/// Escapes control characters except for line ends. Colour codes are kept or removed.
+fn escape_except_colours(text: &str, keep_colours: bool) -> std::borrow::Cow<'_, str> {
     if text.chars().all(is_printable) {
         return text.into();
     }
@@ -298,7 +308,9 @@ fn escape_control_characters(text: &str) -> std::borrow::Cow<'_, str> {
     let mut rest = text;
     while let Some(c) = rest.chars().next() {
         if let Some(length) = colour_code_length(rest) {
-            out.push_str(&rest[..length]);
+            if keep_colours {
+                out.push_str(&rest[..length]);
+            }
             rest = &rest[length..];
             continue;
         }
@@ -383,6 +395,7 @@ pub fn log(text: &str) {
         "INFO"
     };
     let user = quorate_agent::system::users::current().map(|user| user.name).unwrap_or_default();
+    let text = escape_except_colours(text, false);
     let text = text.trim_start_matches('\n');
     if text.is_empty() {
         return;
@@ -431,9 +444,9 @@ mod tests {
             ("a\u{202e}b\u{2066}c", "a\\u202eb\\u2066c"),
             ("عربي עברית", "عربي עברית"),
         ] {
-            assert_eq!(escape_control_characters(text), shown);
-            assert_eq!(displayable(text), shown);
+            assert_eq!(escape_except_colours(text, true), shown);
         }
+        assert_eq!(displayable("\x1b[30;40mblack\x1b[0m \x1b[2J"), "black ␛[2J", "without a terminal");
         assert_eq!(escape_controls("a\x1b[31mred\r\nb\tc"), "a␛[31mred\nb\tc", "nor coloured by a host");
     }
 

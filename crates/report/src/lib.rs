@@ -317,7 +317,7 @@ impl Event {
             | Event::NoHostsRemaining
             | Event::Probed(_) => {}
             Event::HostStarted { host: name, .. } => host(name),
-            Event::Finished(recap) | Event::PlaybookEnded(recap) => recap.harmless(),
+            Event::Finished(recap) | Event::PlaybookEnded(recap) => recap.sanitize(),
             // line ends that are written in the playbook stay in the name, as in ansible-core; those of rendered values
             // do not
             Event::TaskStarted { step, title, .. } => {
@@ -338,9 +338,9 @@ impl Event {
             }
             Event::Item { label: text, outcome, .. } => {
                 label(text);
-                outcome.harmless();
+                outcome.sanitize();
             }
-            Event::Retry { outcome, .. } | Event::Result { outcome, .. } => outcome.harmless(),
+            Event::Retry { outcome, .. } | Event::Result { outcome, .. } => outcome.sanitize(),
             Event::Included { what, hosts, label: text } => {
                 plain(what);
                 mask(what);
@@ -358,7 +358,7 @@ impl Event {
 }
 
 impl Recap {
-    fn harmless(&mut self) {
+    fn sanitize(&mut self) {
         if self.hosts.keys().any(|host| display::one_line(host) != **host) {
             for (host, counts) in std::mem::take(&mut self.hosts) {
                 self.hosts.entry(Arc::from(display::one_line(&host))).or_default().add(&counts);
@@ -371,7 +371,7 @@ impl Recap {
 }
 
 impl ReportedResult {
-    fn harmless(&mut self) {
+    fn sanitize(&mut self) {
         crate::secrets::of_host(|| self.result.values().for_each(crate::secrets::register_shown));
         let host = display::one_line(&self.host);
         if *host != *self.host {

@@ -10,9 +10,10 @@
 
 use crate::forecast::{ExpectedStatus, PlanItem, PlannedCall};
 use crate::playbook::short_name;
+use crate::report::display;
 use indexmap::IndexMap;
 use quorate_agent::system::shlex;
-use quorate_value::{Dict, Value, str_of};
+use quorate_value::{Dict, Value, raw, str_of};
 use sha2::{Digest as _, Sha256};
 
 /// The script of a whole plan, with a part for each host.
@@ -37,7 +38,7 @@ pub(super) fn script(items: &[(PlanItem, Vec<PlannedCall>)]) -> String {
                 }
                 Err(why) => {
                     lines.push(comment(&format!("NOT SCRIPTED: {why}")));
-                    if item.outlook == ExpectedStatus::Change {
+                    if item.outlook == ExpectedStatus::Change || runs_command(call) {
                         lines.push(format!(
                             "by_hand {}",
                             quoted(&one_line(&format!("{}: {why}", item.title)))
@@ -136,8 +137,45 @@ fn name_of(name: &str) -> Result<String, NotScripted> {
     if name.starts_with('-') { Err(NotScripted::OptionAsName(name.to_owned())) } else { Ok(quoted(name)) }
 }
 
+/// Whether output would show this character in another form, so that it cannot be in the script as it is. NUL is left
+/// to [`NotScripted::Nul`].
+fn needs_printf(c: char) -> bool {
+    c != '\0' && (!display::is_printable(c) || raw::byte_of(c).is_some())
+}
+
+/// A text as one word of the shell, with only printable characters: `printf` creates the others.
 fn quoted(text: &str) -> String {
-    shlex::quote(text)
+    if !text.contains(needs_printf) {
+        return shlex::quote(text);
+    }
+    let mut word = String::new();
+    for part in text.split_inclusive(needs_printf) {
+        let plain = part.trim_end_matches(needs_printf);
+        if !plain.is_empty() {
+            word += &shlex::quote(plain);
+        }
+        if let Some(c) = part[plain.len()..].chars().next() {
+            let bytes = raw::byte_of(c).map_or_else(|| c.to_string().into_bytes(), |byte| vec![byte]);
+            let escapes: String = bytes.iter().map(|byte| format!("\\{byte:03o}")).collect();
+            word += &format!("\"$(printf '{escapes}')\"");
+        }
+    }
+    word
+}
+
+fn joined(words: &[String]) -> String {
+    words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ")
+}
+
+/// Whether the task runs a command, whose effect a plan cannot know.
+fn runs_command(call: &PlannedCall) -> bool {
+    matches!(short_name(&call.module), "command" | "shell" | "raw" | "script")
+}
+
+/// A line as one simple command, which a program such as `sudo` or `env` can run.
+fn simple_command(line: &str) -> String {
+    let compound = line.starts_with('(') || line.contains(" || ");
+    if compound { format!("sh -c {}", quoted(line)) } else { line.to_owned() }
 }
 
 /// A command that another user runs, with sudo. Its here-document stays outside: the shell that reads the script reads
@@ -145,8 +183,7 @@ fn quoted(text: &str) -> String {
 fn become_(user: Option<&str>, line: &str) -> String {
     let Some(user) = user else { return line.to_owned() };
     let flag = if user == "root" { String::new() } else { format!("-u {} ", quoted(user)) };
-    let compound = line.starts_with('(') || line.contains(" || ");
-    if compound { format!("sudo {flag}sh -c {}", quoted(line)) } else { format!("sudo {flag}{line}") }
+    format!("sudo {flag}{}", simple_command(line))
 }
 
 struct Args<'a>(&'a Dict);
@@ -220,6 +257,9 @@ fn write_command(path: &str, content: &str) -> String {
 
 /// A command with `text` as its standard input. `text` must be empty or end with a line end.
 fn here_document(command: &str, text: &str) -> String {
+    if text.contains(needs_printf) {
+        return format!("(printf %s {} | {command})", quoted(text));
+    }
     let mut end = "END".to_owned();
     while text.lines().any(|line| line == end) {
         end.push('_');
@@ -232,7 +272,7 @@ fn here_document(command: &str, text: &str) -> String {
 fn content_of(diff: &str) -> Option<String> {
     let mut out = String::new();
     let mut whole = false;
-    for line in diff.lines() {
+    for line in diff.split_terminator('\n') {
         if let Some(place) = line.strip_prefix("@@ ") {
             if !place.starts_with("-0,0 ") {
                 return None;
@@ -253,7 +293,7 @@ fn content_of(diff: &str) -> Option<String> {
 /// plan was made, then `sed` changes them. (`patch` is missing on many hosts.) `None` if `sed` cannot make the change.
 fn edit_commands(diff: &str, path: &str) -> Option<Vec<String>> {
     let (mut before, mut places, mut edits) = (String::new(), Vec::new(), String::new());
-    let mut lines = diff[diff.find("@@ ")?..].lines().peekable();
+    let mut lines = diff[diff.find("@@ ")?..].split_terminator('\n').peekable();
     while let Some(line) = lines.next() {
         let (first, count) = old_lines(line)?;
         let (mut after, mut only_added) = (Vec::new(), true);
@@ -344,7 +384,14 @@ fn commands(call: &PlannedCall, item: &PlanItem) -> Result<Vec<String>, NotScrip
     if call.hidden {
         return Err(NotScripted::Hidden);
     }
-    if let Some(sources) = &call.secret {
+    let module = short_name(&call.module);
+    let module = module.strip_prefix("quorate.etcd.").unwrap_or(module);
+    // the commands for other modules do not depend on the environment
+    let needs_environment =
+        matches!(module, "command" | "shell" | "package" | "apt" | "dnf" | "yum" | "get_url");
+    if let Some(sources) =
+        call.secret.as_ref().or(call.environment_secret.as_ref().filter(|_| needs_environment))
+    {
         let text = |names: &[&str]| {
             let found = names.iter().find_map(|name| call.args.get(*name)).map(str_of);
             found.filter(|text| !crate::secrets::contains_secret(text))
@@ -367,8 +414,6 @@ fn commands(call: &PlannedCall, item: &PlanItem) -> Result<Vec<String>, NotScrip
         let target = args.text(&["dest", "path"]).unwrap_or_default();
         return Err(NotScripted::Masked(target));
     }
-    let module = short_name(&call.module);
-    let module = module.strip_prefix("quorate.etcd.").unwrap_or(module);
     let needs_no_content = matches!(
         module,
         "command" | "shell" | "raw" | "service" | "systemd" | "systemd_service" | "etcd_service"
@@ -381,14 +426,19 @@ fn commands(call: &PlannedCall, item: &PlanItem) -> Result<Vec<String>, NotScrip
     match module {
         "command" | "shell" | "raw" => {
             let argv = args.list(&["argv"]);
-            let text = match argv.as_slice() {
-                [] => args.need(&["_raw_params", "cmd"])?,
-                words => shlex::join(words),
+            let shell = args.text(&["executable"]).map_or_else(|| "sh".to_owned(), |shell| path_of(&shell));
+            let mut line = match (module, argv.as_slice()) {
+                ("command", []) => joined(&shlex::split(&args.need(&["_raw_params", "cmd"])?)?),
+                ("command", words) => joined(words),
+                (_, []) => format!("{shell} -c {}", quoted(&args.need(&["_raw_params", "cmd"])?)),
+                (_, words) => format!("{shell} -c {}", quoted(&joined(words))),
             };
-            let mut line = match module {
-                "command" => shlex::join(&shlex::split(&text)?),
-                _ => format!("sh -c {}", quoted(&text)),
-            };
+            if let Some(mut input) = args.text(&["stdin"]) {
+                if call.args.get("stdin_add_newline").and_then(Value::to_bool_loose) != Some(false) {
+                    input.push('\n');
+                }
+                line = format!("(printf %s {} | {line})", quoted(&input));
+            }
             if let Some(dir) = args.text(&["chdir"]) {
                 line = format!("sh -c {}", quoted(&format!("cd {} && {line}", quoted(&dir))));
             }
@@ -525,9 +575,16 @@ fn commands(call: &PlannedCall, item: &PlanItem) -> Result<Vec<String>, NotScrip
         }
         "lineinfile" | "blockinfile" | "replace" | "ini_file" => {
             let path = args.need(&["path", "dest"])?;
-            match edit_commands(diff, &path) {
-                Some(lines) => out.extend(lines),
-                None => return Err(NotScripted::UnknownChanges(path)),
+            // `sed` cannot add lines to a file that is empty or does not exist
+            if let Some(content) = content_of(diff) {
+                let folder =
+                    path.rsplit_once('/').map(|(folder, _)| folder).filter(|folder| !folder.is_empty());
+                out.extend(folder.map(|folder| format!("mkdir -p {}", path_of(folder))));
+                out.push(write_command(&path, &content));
+            } else {
+                out.extend(
+                    edit_commands(diff, &path).ok_or_else(|| NotScripted::UnknownChanges(path.clone()))?,
+                );
             }
             out.extend(ownership(&args, &path));
         }
@@ -539,6 +596,11 @@ fn commands(call: &PlannedCall, item: &PlanItem) -> Result<Vec<String>, NotScrip
     }
     if out.is_empty() {
         return Err(NotScripted::NoCommands);
+    }
+    if needs_environment && !call.environment.is_empty() {
+        let pairs = call.environment.iter().map(|(name, value)| name_of(&format!("{name}={value}")));
+        let pairs = pairs.collect::<Result<Vec<_>, _>>()?.join(" ");
+        out = out.iter().map(|line| format!("env {pairs} {}", simple_command(line))).collect();
     }
     if out.iter().any(|line| line.contains('\0')) {
         return Err(NotScripted::Nul);
@@ -557,6 +619,8 @@ mod tests {
         PlannedCall {
             module: module.into(),
             secret,
+            environment: Vec::new(),
+            environment_secret: None,
             args,
             become_: None,
             delegated: None,

@@ -75,6 +75,7 @@ impl ActionCall<'_> {
             scope: self.scope,
             module: &self.module,
             args: &self.args,
+            environment: &self.environment,
             become_user: self.become_.map(|become_| become_.user.as_str()),
             delegated: self.delegated,
             hidden: self.no_log,

@@ -33,7 +33,7 @@ use std::time::{Duration, Instant};
 /// Hosts at the same position start such a step at the same moment. If no further host has arrived for this time, none
 /// is expected any more.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(2);
-/// The same for steps without a barrier (`file`, packages), which each host starts when it reaches them.
+/// The same for steps without a barrier (such as `file`), which each host starts when it reaches them.
 const ARRIVAL_TIMEOUT_WITHOUT_BARRIER: Duration = Duration::from_secs(10);
 /// Time between two checks whether all hosts have arrived.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);

@@ -247,7 +247,14 @@ impl Loader {
         Ok(None)
     }
 
-    fn parsed(&self, path: &Path, bytes: Vec<u8>) -> Loaded<Arc<Node>> {
+    /// Checks that a YAML file can be decrypted and parsed. It is not kept, since a task may change it before it is needed.
+    pub fn check_yaml(&self, path: &Path) -> Loaded<()> {
+        let bytes = quorate_value::read(path).map_err(|e| cannot_read(path, &e))?;
+        self.document(path, bytes).map(drop)
+    }
+
+    /// The document in a file, and whether the file is encrypted.
+    fn document(&self, path: &Path, bytes: Vec<u8>) -> Loaded<(quorate_yaml::Document, bool)> {
         let vaulted = bytes.starts_with(b"$ANSIBLE_VAULT");
         let bytes = self.env.decrypt(path, bytes)?;
         let text = String::from_utf8(bytes).map_err(|e| not_utf8(path, e.as_bytes(), vaulted))?;
@@ -258,7 +265,11 @@ impl Loader {
         if vaulted {
             self.vaulted.lock().expect("no panic while reading").insert(file);
         }
-        let document = quorate_yaml::parse(&text, file).map_err(|e| yaml_diag(&e))?;
+        Ok((quorate_yaml::parse(&text, file).map_err(|e| yaml_diag(&e))?, vaulted))
+    }
+
+    fn parsed(&self, path: &Path, bytes: Vec<u8>) -> Loaded<Arc<Node>> {
+        let (document, vaulted) = self.document(path, bytes)?;
         for warning in &document.warnings {
             let mut diag = Diag::warning("W0101", warning.to_string()).at(warning.span());
             if let quorate_yaml::YamlWarning::DuplicateKey { key, .. } = warning {

@@ -294,6 +294,27 @@ pub(super) fn kind(name: &str) -> Option<SecretKind> {
     }
 }
 
+/// Words with which a variable describes a secret, and does not contain it: `password_file`, `token_ttl`.
+const ATTRIBUTES: &str = "age algorithm annotation authentication class cmd command complexity count date dir directory \
+    duration enabled encryption endpoint engine env expiration expire expires expiry field file filename files format \
+    group header host id interval label length lifetime location lock max message method min mode msg name names namespace \
+    options owner param path pattern policy prefix prompt provider ref regex regexp result scheme scope script server source \
+    src stat store suffix template time timeout ttl type uri url user username var version";
+
+/// Like [`kind`], for a variable or a key of a mapping. There, the word for a secret may also be followed by its purpose:
+/// `mysql_password_root`, `secret_key_base`. Such a name proves less, so the value must look like a token.
+pub(super) fn kind_of_variable(name: &str) -> Option<SecretKind> {
+    kind(name).or_else(|| {
+        let name = may_have_names(name).then(|| name.to_lowercase())?;
+        let words: Vec<&str> = name.split(['_', '-', '.']).collect();
+        let is_secret = |word: &&str| ["password", "passwd", "passphrase", "secret", "token"].contains(word);
+        let after = &words[words.iter().position(is_secret)? + 1..];
+        let describes = after.iter().any(|word| ATTRIBUTES.split(' ').any(|attribute| attribute == *word));
+        let is_exception = EXCEPTIONS.iter().any(|other| name.contains(other));
+        (!after.is_empty() && !describes && !is_exception).then_some(SecretKind::Token)
+    })
+}
+
 /// How many kinds of characters a text has: lower case, upper case, digits, other characters. `-`, `_` and `.` do not
 /// count: they are in many names that are not secret.
 fn kinds(text: &str) -> usize {
@@ -431,6 +452,18 @@ mod tests {
             "item",
         ] {
             assert_eq!(kind(name), None, "{name}");
+        }
+    }
+
+    #[test]
+    fn name_of_a_variable_may_end_with_the_purpose_of_its_secret() {
+        for name in ["mysql_password_root", "password_admin", "secret_key_base", "TOKEN_GITHUB"] {
+            assert_eq!(kind_of_variable(name), Some(SecretKind::Token), "{name}");
+        }
+        for name in
+            ["password_file", "token_ttl", "secret_admin_name", "etcd_token", "etcd_token_old", "tokenizer_x"]
+        {
+            assert_eq!(kind_of_variable(name), None, "{name}");
         }
     }
 

@@ -118,7 +118,13 @@ fn urlsplit(vm: &Vm, args: ArgValues) -> Result<V> {
     let (username, password) = match user {
         None => (V::Null, V::Null),
         Some(user) => match user.split_once(':') {
-            Some((name, password)) => (V::str(name), V::str(password)),
+            Some((name, password)) => {
+                // outside of its URL, it is no longer recognised by its place
+                vm.ctx
+                    .world
+                    .parsed(&quorate_value::Value::from(quorate_value::dict! {"password" => password}));
+                (V::str(name), V::str(password))
+            }
             None => (V::str(user), V::Null),
         },
     };
