@@ -54,7 +54,7 @@
 - name: Check the names of the container and the image
   ansible.builtin.assert:
     that: not etcd_contained or etcd_image is not search(' ') and etcd_container is match('^[A-Za-z0-9][A-Za-z0-9_.-]*$')
-    fail_msg: "invalid name: etcd_container is `{{ etcd_container }}`, and etcd_image is `{{ etcd_image }}`. Nothing was changed"
+    fail_msg: "etcd_container (`{{ etcd_container }}`) or etcd_image (`{{ etcd_image }}`) has a character that such a name cannot have. Nothing was changed. Correct it in the inventory"
     quiet: true
 
 - name: Check the name of the cluster

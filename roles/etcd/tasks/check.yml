@@ -53,7 +53,7 @@
   register: etcd_trial
   changed_when: false
   failed_when: false
-  when: etcd_doom and not etcd_removing and not etcd_keep | bool and etcd_runtime == 'systemd' and not etcd_release_due
+  when: etcd_purges_host and not etcd_removing and not etcd_keep | bool and etcd_runtime == 'systemd' and not etcd_release_due
 
 - name: Check that etcd starts with the new configuration
   ansible.builtin.assert:

@@ -23,4 +23,4 @@
   when: etcd_init == 'existing'
 
 - ansible.builtin.import_tasks: folder.yml
-  when: etcd_runtime == 'systemd' and not etcd_removing and not etcd_doom
+  when: etcd_runtime == 'systemd' and not etcd_removing and not etcd_purges_host

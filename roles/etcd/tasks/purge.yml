@@ -2,44 +2,44 @@
 # Later purges delete the oldest of these copies, but never the only copy of the data.
 - name: Record whether the member is purged
   ansible.builtin.set_fact:
-    etcd_doomed: "{{ etcd_doom }}"
+    etcd_is_purged: "{{ etcd_purges_host }}"
 
 # A whole cluster may be purged. Some of its members may be purged only if the others keep a quorum.
 - name: Check with the guard that these members may be purged
   etcd_guard:
     step: purge
-    hosts: "{{ doomed }}"
+    hosts: "{{ purged }}"
     members: "{{ etcd_members }}"
     ca: "{{ etcd_operator.ca }}"
     cert: "{{ etcd_operator.cert }}"
     key: "{{ etcd_operator.key }}"
   vars:
-    doomed: >-
-      {{ etcd_here | map('extract', hostvars) | selectattr('etcd_doomed') | map(attribute='inventory_hostname') | list }}
+    purged: >-
+      {{ etcd_here | map('extract', hostvars) | selectattr('etcd_is_purged') | map(attribute='inventory_hostname') | list }}
   delegate_to: localhost
   become: false
   when:
     - inventory_hostname == etcd_speaker
-    - doomed | length > 0
+    - purged | length > 0
 
 # The whole cluster is purged: without a snapshot, its data would be on the hosts only, and later purges could delete it.
 - name: Save a snapshot of the data
   ansible.builtin.include_tasks: save.yml
   when:
     - inventory_hostname == etcd_speaker
-    - doomed
+    - purged
     - etcd_last_copies
     - etcd_known.live | default(false)
     - etcd_backup_before | int > 0
   vars:
-    doomed: "{{ etcd_here | map('extract', hostvars) | selectattr('etcd_doomed') | list | length > 0 }}"
+    purged: "{{ etcd_here | map('extract', hostvars) | selectattr('etcd_is_purged') | list | length > 0 }}"
 
 - name: Check whether the unit exists
   ansible.builtin.stat:
     path: /etc/systemd/system/etcd.service
     get_checksum: false
   register: etcd_unit_there
-  when: etcd_doomed and etcd_runtime == 'systemd'
+  when: etcd_is_purged and etcd_runtime == 'systemd'
 
 # A removed member has stopped by itself. Its unit is disabled all the same: systemd takes links that are left in
 # /etc/rc*.d for an enabled unit, a later run would not enable it, and it would not start at the next boot.
@@ -53,7 +53,7 @@
   vars:
     leads: "{{ etcd_here | length > 1 and etcd_entry.id | default('none') == etcd_known.leader | default('') }}"
   when:
-    - etcd_doomed
+    - etcd_is_purged
     - not leads
     - etcd_is_live or etcd_runtime != 'systemd' or etcd_unit_there.stat.exists
 
@@ -68,7 +68,7 @@
     leads: "{{ etcd_here | length > 1 and etcd_entry.id | default('none') == etcd_known.leader | default('') }}"
     waits_for: "{{ etcd_here | map('extract', hostvars) | map(attribute='etcd_ended') | length }}"
   when:
-    - etcd_doomed
+    - etcd_is_purged
     - leads
     - waits_for | int > 0
     - etcd_is_live or etcd_runtime != 'systemd' or etcd_unit_there.stat.exists
@@ -90,7 +90,7 @@
   retries: 10
   delay: 1
   when:
-    - etcd_doomed
+    - etcd_is_purged
     - etcd_is_live
     - not ansible_check_mode
 
@@ -99,7 +99,7 @@
     argv: [sh, -c, "{{ etcd_put_aside }}", sh, "{{ etcd_data }}", "{{ etcd_purged_as }}"]
     removes: "{{ etcd_data }}{{ '' if etcd_beside == etcd_data else '/member' }}"
   register: etcd_moved
-  when: etcd_doomed
+  when: etcd_is_purged
 
 # A file `.saved` in a directory means that a snapshot or another member has the data, too.
 - name: Find purged data that also exists elsewhere
@@ -136,7 +136,7 @@
     - /run/etcd
   register: etcd_removed
   when:
-    - etcd_doomed
+    - etcd_is_purged
     - etcd_removing
 
 # A failed unit stays in systemd's list, even without its file.
@@ -152,5 +152,5 @@
   loop: "{{ groups['infra'] | default([]) }}"
   delegate_to: "{{ item }}"
   when:
-    - etcd_doomed
+    - etcd_is_purged
     - etcd_removing

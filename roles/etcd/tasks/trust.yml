@@ -30,4 +30,4 @@
     quiet: true
   when:
     - etcd_seen is not defined or etcd_seen.wal | default(true) or etcd_is_live
-    - not etcd_doomed | default(false) and not (etcd_init == 'new' and etcd_may_clean)    # the CA of a purged member does not matter
+    - not etcd_is_purged | default(false) and not (etcd_init == 'new' and etcd_may_clean)    # the CA of a purged member does not matter

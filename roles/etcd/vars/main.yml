@@ -59,7 +59,7 @@ etcd_clientless: "{{ etcd_leavers + etcd_learners + etcd_outside }}"
 etcd_outside: "{{ etcd_outside_text | from_yaml or [] }}"
 etcd_outside_text: |
   {% set now = hostvars[etcd_speaker].etcd_cluster_seen | default({}) %}
-  {% if now.quorum | default(false) and not etcd_doomed | default(false) %}
+  {% if now.quorum | default(false) and not etcd_is_purged | default(false) %}
   {% set listed = now.members | map(attribute='peer_urls') | flatten %}
   {% for host in etcd_hosts if etcd_members[host].peer not in listed %}
   - {{ host | to_json }}
@@ -125,7 +125,7 @@ etcd_setup_input:
   token: "{{ etcd_token | string }}"
   data: "{{ etcd_data }}"
   configures: "{{ etcd_conf_file is defined or etcd_runtime != 'systemd' }}"
-  purged: "{{ etcd_doomed | default(false) }}"
+  purged: "{{ etcd_is_purged | default(false) }}"
   joined: "{{ etcd_joined.content | default('') | b64decode | trim }}"
   neighbours: "{{ etcd_kin.stdout_lines | default([]) }}"
   cluster: "{{ hostvars[etcd_speaker].etcd_cluster_seen | default(etcd_before | default({})) }}"
@@ -142,11 +142,12 @@ etcd_arrival_input:
   intact_too: "{{ etcd_replace_intact | default(false) | bool }}"
   makes_room: "{{ etcd_sync_makes_room | default(false) | bool }}"
   allow_degraded: "{{ etcd_allow_degraded | default(false) | bool }}"
+  keeps_files: "{{ etcd_keep | bool }}"
   may_purge: "{{ etcd_may_clean }}"
   protection: "{{ etcd_protection }}"
   cluster: "{{ etcd_before }}"
   seen: "{{ etcd_seen }}"
-etcd_doom: "{{ etcd_setup.purge }}"
+etcd_purges_host: "{{ etcd_setup.purge }}"
 etcd_has_data: "{{ etcd_setup.has_data }}"
 etcd_joining: "{{ etcd_setup.joins }}"
 etcd_new: "{{ etcd_setup.founds }}"    # the run creates a cluster, and does not only start members of an existing one
@@ -285,7 +286,7 @@ etcd_program_paths: ["{{ etcd_released_program }}", /usr/bin/etcd]
 etcd_machine: "{{ [etcd_on_host.machine | default('', true)] | select('match', '[a-z0-9_]+\\Z') | first | default('') }}"   # part of a path on the controller
 etcd_programs_there: "{{ etcd_on_host.programs | default({}, true) }}"
 etcd_program_there: "{{ etcd_program_paths | select('in', etcd_programs_there) | first | default('none') }}"
-etcd_program_stays: "{{ etcd_program_there != 'none' and (etcd_seen is not defined or (etcd_has_data and not etcd_doom) or etcd_program_kept | default(false)) }}"
+etcd_program_stays: "{{ etcd_program_there != 'none' and (etcd_seen is not defined or (etcd_has_data and not etcd_purges_host) or etcd_program_kept | default(false)) }}"
 etcd_programs_from: "{{ etcd_source if etcd_source_missed is not defined else 'package' }}"    # see tasks/fallback.yml
 etcd_program: >-
   {{ etcd_program_there if etcd_program_stays else etcd_released_program if etcd_programs_from != 'package' else '/usr/bin/etcd' }}

@@ -53,6 +53,13 @@
   block:
     - ansible.builtin.import_role:
         name: etcd_preflight
+    - name: Check that the new host may be configured
+      ansible.builtin.assert:
+        that: not etcd_keep | bool or etcd_seen.wal and etcd_moved
+        fail_msg: >-
+          etcd_keep is on for {{ etcd_to }}, so Quorate would not configure and start the member there. Nothing was changed. Set
+          etcd_keep: false in this host's line of the inventory. With TLS, also put the CA's key in files/pki/ca.key
+        quiet: true
     - name: Check that the new host is empty
       ansible.builtin.assert:
         that: etcd_moved or etcd_seen.verdict in ['absent', 'remnant'] or left

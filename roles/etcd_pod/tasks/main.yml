@@ -40,25 +40,25 @@
   check_mode: false
   delegate_to: localhost
   become: false
-  when: etcd_corpse_here
-  vars: &corpse
-    etcd_corpse_here: "{{ etcd_mine.started | default(false) and not etcd_mine.healthy and not etcd_mine.learner }}"
+  when: etcd_member_is_dead
+  vars: &dead
+    etcd_member_is_dead: "{{ etcd_mine.started | default(false) and not etcd_mine.healthy and not etcd_mine.learner }}"
 
 - name: Check that the member's data is lost
   ansible.builtin.assert:
-    that: not etcd_corpse_here or etcd_replace_intact | default(false) | bool or gone
+    that: not etcd_member_is_dead or etcd_replace_intact | default(false) | bool or gone
     fail_msg: >-
       member {{ etcd_mine.id }} on {{ inventory_hostname }} is not healthy, but {{ 'still has its data: if you delete its pod, it comes back as the same member' if etcd_pod_data.rc | default(1) == 0
       else 'it is unknown whether its data is lost: ' ~ etcd_pod_data.stderr_lines | default([]) | last | default('kubectl exec failed') }}. Nothing was changed. If the data is lost or damaged: -e etcd_replace_intact=true
     quiet: true
   vars:
-    <<: *corpse
+    <<: *dead
     gone: "{{ etcd_pod_data.rc | default(0) != 0 and 'No such file' in etcd_pod_data.stderr | default('') }}"
 
 - name: Replace the old member with a new one
   when: etcd_mine == {} or not etcd_mine.healthy or etcd_mine.learner
   vars:
-    <<: *corpse
+    <<: *dead
     made: "{{ etcd_pod_set.stdout | from_json }}"
     flags: "{{ made.spec.template.spec.containers | to_json }}"
     # as a flag with its value after `=` or in the next argument, or as an environment variable
@@ -107,7 +107,7 @@
       etcd_member:
         state: absent
         id: "{{ etcd_mine.id }}"
-      when: etcd_corpse_here
+      when: etcd_member_is_dead
 
     - name: Announce the new member
       etcd_member:

@@ -45,8 +45,8 @@
 # Playbooks that update clients leave out hosts with etcd_leaving, since the new member first has no vote.
 - name: Record what is replaced
   ansible.builtin.set_fact:
-    etcd_corpse: "{{ etcd_arrival.removes != '' }}"
-    etcd_corpse_id: "{{ etcd_arrival.removes }}"
-    etcd_corpse_dead: "{{ etcd_arrival.is_dead }}"
-    etcd_corpse_data: "{{ etcd_arrival.has_leftovers }}"
+    etcd_has_old_member: "{{ etcd_arrival.removes != '' }}"
+    etcd_old_member_id: "{{ etcd_arrival.removes }}"
+    etcd_old_member_dead: "{{ etcd_arrival.is_dead }}"
+    etcd_old_member_data: "{{ etcd_arrival.has_leftovers }}"
     etcd_leaving: "{{ etcd_arrival.is_away }}"

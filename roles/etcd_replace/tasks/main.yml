@@ -20,7 +20,7 @@
         state: stopped
         process: "{{ etcd_process }}"
         data: "{{ etcd_data }}"
-      when: etcd_corpse_dead and etcd_before.cluster_ids | length < 2
+      when: etcd_old_member_dead and etcd_before.cluster_ids | length < 2
     - ansible.builtin.import_role:
         name: etcd
         tasks_from: release
@@ -43,7 +43,7 @@
     - ansible.builtin.import_role:
         name: etcd
         tasks_from: backup
-      when: etcd_corpse
+      when: etcd_has_old_member
 
     # If a snapshot was restored on this host only, a separate cluster runs at the member's address.
     - name: Check with the guard that the separate cluster on this host may be purged
@@ -51,22 +51,22 @@
         step: purge
         hosts: ["{{ inventory_hostname }}"]
         members: "{{ {inventory_hostname: etcd_me} }}"
-      when: etcd_corpse and etcd_before.cluster_ids | length > 1
+      when: etcd_has_old_member and etcd_before.cluster_ids | length > 1
 
     - name: Stop the separate cluster on this host
       etcd_service:
         state: stopped
         process: "{{ etcd_process }}"
         data: "{{ etcd_data }}"
-      when: etcd_corpse and etcd_before.cluster_ids | length > 1
+      when: etcd_has_old_member and etcd_before.cluster_ids | length > 1
 
     - name: Remove the dead member from the cluster
       etcd_member:
         state: absent
-        id: "{{ etcd_corpse_id }}"
+        id: "{{ etcd_old_member_id }}"
       vars:
         etcd_allow_shrink: true   # only until the new member is added
-      when: etcd_corpse
+      when: etcd_has_old_member
 
     # the data of a removed member cannot be used any more
     - ansible.builtin.import_role:
@@ -77,10 +77,10 @@
         etcd_rest: "{{ etcd_hosts | reject('in', [inventory_hostname]) | list }}"
         etcd_init: existing
         etcd_removing: false
-        etcd_doom: true
+        etcd_purges_host: true
         etcd_is_live: "{{ etcd_seen.verdict in ['live', 'unknown'] }}"
       when:
-        - etcd_corpse or etcd_corpse_data
+        - etcd_has_old_member or etcd_old_member_data
         - etcd_seen.verdict not in ['absent', 'remnant'] or etcd_seen.wal
 
     - ansible.builtin.import_role:

@@ -158,7 +158,7 @@
         name: etcd
         tasks_from: install
       vars:
-        etcd_doomed: "{{ not etcd_restored }}"    # the restored data is created and read with the release in etcd_version
+        etcd_is_purged: "{{ not etcd_restored }}"    # the restored data is created and read with the release in etcd_version
     - ansible.builtin.import_role:
         name: etcd
         tasks_from: dir
@@ -203,7 +203,7 @@
         tasks_from: conf
       vars:
         etcd_init: new
-        etcd_doomed: true     # the new data, which this file depends on, is not in place yet
+        etcd_is_purged: true     # the new data, which this file depends on, is not in place yet
       when: not etcd_restored
     - ansible.builtin.import_role:
         name: etcd

@@ -50,7 +50,7 @@
         etcd_rest: "{{ etcd_hosts | reject('in', [inventory_hostname]) | list }}"
         etcd_init: existing
         etcd_removing: true
-        etcd_doom: true
+        etcd_purges_host: true
 
 - name: Report that the host could not be purged
   ansible.builtin.debug:

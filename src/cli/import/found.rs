@@ -511,7 +511,7 @@ impl FoundCluster {
         if self.adopted {
             out.push_str(
                 "\n        # Quorate did not set up these members: it keeps their units, files and certificates as \
-                 they are, and\n        # manages only the membership. Without this line, the role replaces the \
+                 they are, and\n        # creates no members. Without this line, the role replaces the \
                  configuration, which restarts the\n        # members one by one, and needs the CA's key in \
                  files/pki/ca.key.\n        etcd_keep: true\n",
             );

@@ -8,6 +8,7 @@
 //!
 //! * A member is removed only if another one can be added afterwards: etcd allows one learner at a time, and accepts no
 //!   new member while a voter is down.
+//! * A member is announced only if the role may then configure and start it.
 //! * Data that its member can start with is given up only if the user has asked for that.
 
 use serde::{Deserialize, Serialize};
@@ -36,6 +37,8 @@ pub struct ArrivalInput {
     pub makes_room: bool,
     /// `etcd_allow_degraded`.
     pub allow_degraded: bool,
+    /// `etcd_keep`: the role must not write the unit and the configuration of this host.
+    pub keeps_files: bool,
     /// The host's data may be purged.
     pub may_purge: bool,
     /// Why the data must not be purged, as shown to the user.
@@ -74,8 +77,11 @@ impl ArrivalInput {
             has_leftovers: self.has_leftovers(),
             is_away: self.removed().is_some()
                 || self.entry().is_none_or(|member| !member.started || member.learner),
-            add_refusal: self.cannot_add().unwrap_or_default(),
-            replace_refusal: self.cannot_replace().unwrap_or_default(),
+            add_refusal: self.cannot_add().or_else(|| self.cannot_configure("add")).unwrap_or_default(),
+            replace_refusal: self
+                .cannot_replace()
+                .or_else(|| self.cannot_configure("replace"))
+                .unwrap_or_default(),
         }
     }
 
@@ -114,6 +120,22 @@ impl ArrivalInput {
     fn names<'m>(members: impl Iterator<Item = &'m MemberReport>) -> Option<String> {
         let names: Vec<&str> = members.map(|member| member.name.as_str()).collect();
         (!names.is_empty()).then(|| names.join(", "))
+    }
+
+    /// A new member needs a configuration with the present member list. Without one, it would be announced and never
+    /// start.
+    fn cannot_configure(&self, verb: &str) -> Option<String> {
+        let host = &self.host;
+        let is_new = self.removed().is_some()
+            || self.entry().is_none_or(|member| !member.started && self.has_no_data());
+        (self.keeps_files && is_new).then(|| {
+            format!(
+                "cannot {verb} {host}: etcd_keep is on, so Quorate would not configure and start the new member. Nothing \
+                 was changed. Set etcd_keep: false in this host's line of the inventory. With TLS, also put the CA's \
+                 key in files/pki/ca.key. If a unit with another name than `etcd` ran a member on this host, stop and \
+                 disable it"
+            )
+        })
     }
 
     fn cannot_add(&self) -> Option<String> {
@@ -217,5 +239,47 @@ impl ArrivalInput {
                  replace the member with -e etcd_replace_intact=true"
             )
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PEER: &str = "https://c:2380";
+
+    /// The decision for a host in this state. `member` says whether its member is healthy, if it has one.
+    fn decide(keeps_files: bool, member: Option<bool>, verdict: Liveness) -> Arrival {
+        let member = member.map(|healthy| MemberReport {
+            id: "c1".into(),
+            peer_urls: vec![PEER.into()],
+            started: true,
+            healthy,
+            ..MemberReport::default()
+        });
+        let cluster = ClusterReport { members: member.into_iter().collect(), ..ClusterReport::default() };
+        let seen =
+            HostReport { verdict: Some(verdict), wal: verdict == Liveness::Dormant, ..HostReport::default() };
+        ArrivalInput {
+            host: "c".into(),
+            peer: PEER.into(),
+            keeps_files,
+            cluster,
+            seen,
+            ..ArrivalInput::default()
+        }
+        .decide()
+    }
+
+    #[test]
+    fn no_member_is_removed_or_announced_that_the_role_may_not_configure() {
+        let added = |keeps_files| decide(keeps_files, None, Liveness::Absent).add_refusal;
+        assert!(added(true).starts_with("cannot add c: etcd_keep is on"));
+        assert_eq!(added(false), "");
+        let replaced = |keeps_files| decide(keeps_files, Some(false), Liveness::Absent).replace_refusal;
+        assert!(replaced(true).starts_with("cannot replace c: etcd_keep is on"));
+        assert_eq!(replaced(false), "");
+        // its own unit starts a member that has its data
+        assert_eq!(decide(true, Some(false), Liveness::Dormant).add_refusal, "");
     }
 }
