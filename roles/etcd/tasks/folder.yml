@@ -13,12 +13,14 @@
   changed_when: false
   check_mode: false
   ignore_unreachable: true
-  any_errors_fatal: false   ## otherwise an unreachable host would end the play for all hosts, without a message
+  any_errors_fatal: false   # otherwise an unreachable host would end the play for all hosts, without a message
 
 - name: Check that etcd_data is this directory
   ansible.builtin.assert:
-    that: etcd_folder.stdout | default('') == ''
+    that: there == ''
     fail_msg: >-
-      {{ inventory_hostname }}: the member has its data in {{ etcd_folder.stdout }}, but etcd_data is {{ etcd_data }}: it would not find its data at its next start.
-      /etc/etcd/etcd.conf was not changed. Set `etcd_data: {{ etcd_folder.stdout }}` in the inventory. To use another directory, remove the member and add it again
+      {{ inventory_hostname }}: the member has its data in {{ there }}, but etcd_data is {{ etcd_data }}: it would not find its data at its next start.
+      /etc/etcd/etcd.conf was not changed. Set `etcd_data: {{ there }}` in the inventory. To use another directory, remove the member and add it again
     quiet: true
+  vars:
+    there: "{{ etcd_folder.stdout | default('') }}"   # an unreachable host has no output, and fail_msg is rendered in any case

@@ -173,7 +173,14 @@ impl RecoveryInput {
             return refusals;
         }
         if self.survivor().is_none() {
-            refusals.push("no host has any data left: restore a snapshot with etcd-restore.yml".to_owned());
+            // a restore loses the later writes, which a host that does not answer may still have
+            refusals.push(match self.unreachable().join(", ").as_str() {
+                "" => "no host has any data left: restore a snapshot with etcd-restore.yml".to_owned(),
+                hosts => format!(
+                    "no data was found, but there is no answer from {hosts}: start these hosts, or repair ssh to them. \
+                     If their data is lost, restore a snapshot with etcd-restore.yml"
+                ),
+            });
         }
         let unreachable: Vec<&str> =
             self.unreachable().into_iter().filter(|host| !self.fenced.iter().any(|it| it == host)).collect();
