@@ -12,6 +12,22 @@
     group: "{{ etcd_owner }}"
     mode: "0700"
 
+# Before a member is announced or started: it would end at once, with the reason only in its log.
+- name: Check that etcd's user can reach the data directory
+  ansible.builtin.command:
+    argv:
+      - sh
+      - -c
+      - |
+        runuser -u "$2" -- test -w "$1" && exit
+        echo "user $2 cannot reach $1: a directory above it is closed to this user. Open it with chmod o+x, or choose another etcd_data" >&2
+        exit 1
+      - sh
+      - "{{ etcd_data }}"
+      - "{{ etcd_owner }}"
+  changed_when: false
+  when: etcd_owner != 'root' and not ansible_check_mode
+
 - name: Create the configuration directory
   ansible.builtin.file:
     path: /etc/etcd
