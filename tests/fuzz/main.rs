@@ -29,6 +29,7 @@ targets! {
     http "../../fuzz/fuzz_targets/http.rs",
     inventory "../../fuzz/fuzz_targets/inventory.rs",
     pattern "../../fuzz/fuzz_targets/pattern.rs",
+    secrets "../../fuzz/fuzz_targets/secrets.rs",
     ssh_config "../../fuzz/fuzz_targets/ssh_config.rs",
     template "../../fuzz/fuzz_targets/template.rs",
     vault "../../fuzz/fuzz_targets/vault.rs",

@@ -139,7 +139,10 @@ fn clone_with_login(login: &str, encoded: &'static str) {
         }
         let out = std::fs::read_to_string(at("out")).unwrap();
         assert!(out.contains(changed), "{out}");
-        let lines: Vec<&str> = seen.lines().filter(|line| line.contains("s3cr3t")).collect();
+        // the list also has the processes of other tests, with their secrets
+        let secret = login.rsplit(':').next().unwrap();
+        let has_secret = |line: &&str| line.contains(secret) || line.contains(&secret.replace("%20", " "));
+        let lines: Vec<&str> = seen.lines().filter(has_secret).collect();
         assert!(lines.is_empty(), "{}", lines.join("\n"));
         assert!(seen.contains(&format!("http://127.0.0.1:{port}/x.git")), "git was seen");
     }

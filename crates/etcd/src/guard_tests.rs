@@ -182,11 +182,13 @@ const LIES: &[(&str, &str, &str, &str)] = &[
     ("h1=leader/h1,h4,h5 h2 h3=down h4=foreign:out:ok/h1,h4,h5 h5=foreign:out:ok/h1,h4,h5", "restart h2", "", "G0106"),
     // A member without a list of its own contradicts a list, too, if it answers as a voter.
     ("h1=leader/h1 h2=listless h3=down",     "restart h2",     "",         "G0106"),
-    // Members that agree outvote one that does not.
-    ("h1=leader/h1 h2 h3",                   "restart h2",     "",         "yes 2/3 need 2"),
-    ("h1=ok+9000/h1 h2=leader h3",           "restart h2",     "",         "yes 2/3 need 2"),
+    // Members that agree outvote one that does not. Its vote is not counted on.
+    ("h1=leader/h1 h2 h3",                   "restart h1",     "",         "yes 2/3 need 2"),
+    ("h1=leader/h1 h2 h3",                   "restart h2",     "",         "G0102"),
+    ("h1=ok+9000/h1 h2=leader h3",           "restart h2",     "",         "G0102"),
     ("h1=claimant h2=leader h3",             "restart h3",     "",         "yes 2/3 need 2"),
-    ("h1=leader/h1 h2 h3 h4 h5=down",        "restart h2",     "degraded", "yes 3/5 need 3"),
+    ("h1=leader/h1 h2 h3 h4 h5",             "restart h2",     "degraded", "yes 3/5 need 3"),
+    ("h1=leader/h1 h2 h3 h4 h5=down",        "restart h2",     "degraded", "G0102"),
     // It does not matter which list is right if all members in all lists are purged.
     ("h1=leader/h1,~h2,~h3 h2 h3=down",      "purge h1,h2,h3", "",         "yes 0/1 need 1"),
     ("h1=leader/h1 h2 h3=down h4=foreign:down", "purge h1,h2,h3", "",      "G0106"),

@@ -22,8 +22,9 @@ pub fn open(vault: &str, with: &VaultSecrets) -> Result<Zeroizing<Vec<u8>>, Vaul
     let plain = quorate_vault::decrypt(vault, with)?;
     let text = quorate_value::raw::decode(&plain);
     if quorate_value::raw::has_invalid_bytes(&text) || text.contains('\0') {
-        // A key, such as `munge.key`: a host can print it in Base64.
-        learn(std::iter::once(text.as_str()).filter(|text| text.len() >= 8));
+        // A key, such as `munge.key`: a host can print it in Base64, and a difference has U+FFFD for its invalid bytes.
+        let lossy = String::from_utf8_lossy(&plain);
+        learn([text.as_str(), &lossy].into_iter().filter(|_| plain.len() >= 8));
     }
     let text = text.trim();
     // `{% endif %}` is also in other templates.
