@@ -635,7 +635,7 @@ fn text_after(result: &Dict) -> Option<String> {
 
 /// The name of a module without its collection.
 fn base_name(module: &str) -> &str {
-    let known = ["ansible.posix.", "community.crypto.", "community.general."];
+    let known = ["ansible.posix.", "community.crypto.", "community.general.", "quorate.etcd."];
     known.iter().find_map(|collection| module.strip_prefix(collection)).unwrap_or_else(|| short_name(module))
 }
 
@@ -647,7 +647,9 @@ fn created_paths(module: &str, args: &Dict) -> Vec<String> {
     }
     let names: &[&str] = match base_name(module) {
         "file" => &["path", "dest", "name"],
-        "copy" | "template" | "get_url" | "unarchive" | "assemble" | "synchronize" => &["dest"],
+        "copy" | "template" | "get_url" | "unarchive" | "assemble" | "synchronize" | "etcd_snapshot_copy" => {
+            &["dest"]
+        }
         "openssl_privatekey" | "openssl_csr" | "x509_certificate" | "x509_crl" | "openssl_pkcs12"
         | "openssl_dhparam" | "openssh_keypair" | "openssl_publickey" => &["path"],
         "lineinfile" | "blockinfile" | "ini_file" => &["path", "dest"],
