@@ -8,7 +8,7 @@
 # age to monitoring. etcd-timer.yml runs it regularly.
 #
 # The .json file beside each snapshot contains its cluster, member, revision, release and SHA-256. A snapshot contains every
-# secret in the store: encrypt it, or keep it where nobody else can read it.
+# secret in the store: encrypt it, or keep it where only you can read it.
 ---
 - name: etcd-backup
   hosts: etcd

@@ -13,6 +13,7 @@ mod found;
 use super::common::{self, CommonArgs};
 use super::error::CommandError;
 use super::host_script::{self, ScriptOutputs};
+use crate::connect::quote;
 use crate::report::display;
 use clap::Parser;
 use found::{ClientKeys, EtcdProcess, FoundCluster};
@@ -216,11 +217,10 @@ fn fetch_client_keys(
 ) -> Result<ClientKeys, CommandError> {
     let mut why = String::from("none is configured there");
     for (ca, cert, key) in process.client_files() {
-        let quote = |path: &str| format!("'/proc/{}/root{}'", process.pid, path.replace('\'', "'\\''"));
         // the file as the process sees it, or else on the host: a client's files are often outside of the container
         let read_file = |path: &str| {
-            let plain = path.replace('\'', "'\\''");
-            format!("{{ base64 -w0 {} 2>/dev/null || base64 -w0 '{plain}'; }} && echo", quote(path))
+            let (inside, outside) = (quote(&format!("/proc/{}/root{path}", process.pid)), quote(path));
+            format!("{{ base64 -w0 {inside} 2>/dev/null || base64 -w0 {outside}; }} && echo")
         };
         let script =
             format!("{} && {} && {} && echo done", read_file(&ca), read_file(&cert), read_file(&key));

@@ -65,7 +65,7 @@ impl Drop for Scratch {
         if let Some(mut input) = self.guard.stdin.take()
             && deleted
         {
-            input.write_all(b"\n").ok(); // if the guard was killed, there is nothing to tell it
+            input.write_all(b"\n").ok(); // if the guard was killed, it needs no line
         }
         self.guard.wait().ok();
     }

@@ -1,5 +1,7 @@
 //! Splits and quotes words by the rules of POSIX shells, like Python's `shlex`.
 
+pub use quorate_value::quote::shell as quote;
+
 use crate::module::Failure;
 
 /// Why a line cannot be split, with Python's messages.
@@ -61,16 +63,6 @@ pub fn split(line: &str) -> Result<Vec<String>, SplitError> {
     }
     words.extend(word);
     Ok(words)
-}
-
-/// Quotes a word for a shell if this is necessary.
-pub fn quote(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "@%+=:,./-_".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', "'\"'\"'"))
-    }
 }
 
 /// Quotes words for a shell, and joins them.

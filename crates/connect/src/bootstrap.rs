@@ -7,6 +7,7 @@
 use super::link::Link;
 use super::process::Channel;
 use super::{Become, ConnectError, ConnectStage, Target};
+pub use quorate_value::quote::shell_always as quote;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
@@ -17,11 +18,6 @@ const HELPER_ARCH: &str = env!("QUORATE_HELPER_ARCH");
 
 /// The part of the helper's file name on hosts that tells versions apart: the beginning of its hash.
 pub(super) const HELPER_NAME: &str = env!("QUORATE_HELPER_NAME");
-
-/// Quotes a text as one word for a POSIX shell.
-pub fn quote(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "'\\''"))
-}
 
 /// Shell function: whether a directory belongs to the user, and no other user can replace it. In a directory that all
 /// users can write to, another user could replace a symbolic link by a directory between two checks. So the function

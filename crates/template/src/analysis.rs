@@ -349,39 +349,17 @@ impl Walk {
 
 /// The names that are most similar to a mistyped one, best first.
 pub(crate) fn similar_names(wanted: &str, names: Vec<Arc<str>>) -> Vec<String> {
+    let letters = |name: &str| name.chars().collect::<Vec<_>>();
     let limit = (wanted.chars().count() / 3).clamp(1, 3);
     let mut found: Vec<(usize, Arc<str>)> = names
         .into_iter()
         .filter(|name| name.len().abs_diff(wanted.len()) <= limit)
-        .map(|name| (distance(wanted, &name), name))
+        .map(|name| (quorate_value::edit_distance(&letters(wanted), &letters(&name)), name))
         .filter(|(distance, _)| *distance <= limit)
         .collect();
     found.sort();
     found.dedup();
     found.into_iter().take(3).map(|(_, name)| name.to_string()).collect()
-}
-
-/// The number of edits between two names: insert, delete, replace, swap neighbours.
-fn distance(a: &str, b: &str) -> usize {
-    let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());
-    let mut rows = vec![vec![0usize; b.len() + 1]; a.len() + 1];
-    for (i, row) in rows.iter_mut().enumerate() {
-        row[0] = i;
-    }
-    for (j, cell) in rows[0].iter_mut().enumerate() {
-        *cell = j;
-    }
-    for i in 1..=a.len() {
-        for j in 1..=b.len() {
-            let cost = usize::from(a[i - 1] != b[j - 1]);
-            let mut best = (rows[i - 1][j] + 1).min(rows[i][j - 1] + 1).min(rows[i - 1][j - 1] + cost);
-            if i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1] {
-                best = best.min(rows[i - 2][j - 2] + 1);
-            }
-            rows[i][j] = best;
-        }
-    }
-    rows[a.len()][b.len()]
 }
 
 #[cfg(test)]

@@ -12,18 +12,21 @@
 
 pub mod date;
 mod dict;
+mod distance;
 pub mod encoding;
 mod json;
 mod keyed;
 pub mod pattern;
 mod python;
 mod python_json;
+pub mod quote;
 pub mod raw;
 mod span;
 mod text;
 mod wire;
 
 pub use dict::{Dict, Key};
+pub use distance::edit_distance;
 pub use json::{JsonStyle, from_json_str, is_json_too_large, to_json, to_json_pretty};
 pub use keyed::Keyed;
 pub use num_bigint::BigInt;

@@ -1,25 +1,6 @@
 //! "Did you mean": finds the known names that are most similar to an unknown one.
 
-/// Number of edits (insertions, deletions, replacements, swaps of neighbours) between two names.
-fn distance(a: &[char], b: &[char]) -> usize {
-    let width = b.len() + 1;
-    let mut rows = vec![0; (a.len() + 1) * width];
-    for (j, edits) in rows.iter_mut().enumerate().take(width) {
-        *edits = j;
-    }
-    for i in 1..=a.len() {
-        rows[i * width] = i;
-        for j in 1..=b.len() {
-            let replaced = rows[(i - 1) * width + j - 1] + usize::from(a[i - 1] != b[j - 1]);
-            let mut best = replaced.min(rows[(i - 1) * width + j] + 1).min(rows[i * width + j - 1] + 1);
-            if i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1] {
-                best = best.min(rows[(i - 2) * width + j - 2] + 1);
-            }
-            rows[i * width + j] = best;
-        }
-    }
-    rows[a.len() * width + b.len()]
-}
+use quorate_value::edit_distance;
 
 /// The candidates that are similar enough to `name` to be the intended one: at most three, the most similar first.
 ///
@@ -47,7 +28,7 @@ pub fn nearest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) ->
         if candidate == name || folded.len().abs_diff(wanted.len()) > limit {
             continue;
         }
-        let edits = distance(&wanted, &folded);
+        let edits = edit_distance(&wanted, &folded);
         // More than half of the name must be the same; otherwise, `a` would be similar to `b`.
         if edits <= limit && edits * 2 < wanted.len().max(folded.len()).max(1) {
             found.push((edits, candidate));

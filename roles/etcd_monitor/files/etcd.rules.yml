@@ -131,5 +131,5 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "the last test restore of a snapshot of etcd cluster {{ $labels.cluster }} was {{ $value | humanizeDuration }} ago"
-          description: Nobody knows whether the newest snapshots can be restored.
+          description: It is unknown whether the newest snapshots can be restored.
           action: "quorate play playbooks/etcd-backup.yml -e etcd_backup_test=true"

@@ -9,6 +9,7 @@ use crate::vars::render;
 use quorate_agent::protocol::{AsyncSpec, Job, hex};
 use quorate_agent::result_store::StoreRequest;
 use quorate_agent::system::clock;
+use quorate_value::quote::shell_always;
 use quorate_value::{Dict, Value, dict, str_of};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -531,12 +532,12 @@ pub(super) async fn raw(call: &ActionCall<'_>) -> ActionResult {
     }
     let mut line = String::new();
     for (key, value) in &call.environment {
-        line.push_str(&format!("{key}={} ", shell_quote(value)));
+        line.push_str(&format!("{key}={} ", shell_always(value)));
     }
-    let line = if line.is_empty() { command } else { format!("{line}sh -c {}", shell_quote(&command)) };
+    let line = if line.is_empty() { command } else { format!("{line}sh -c {}", shell_always(&command)) };
     let line = if call.target.kind == crate::connect::ConnectionKind::Local {
         let folder = call.run.shared.playbook_dir().display().to_string();
-        format!("cd {} 2>/dev/null; {line}", shell_quote(&folder))
+        format!("cd {} 2>/dev/null; {line}", shell_always(&folder))
     } else {
         line
     };
@@ -556,13 +557,9 @@ pub(super) async fn raw(call: &ActionCall<'_>) -> ActionResult {
     Ok((result, Vec::new()))
 }
 
-fn shell_quote(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "'\\''"))
-}
-
 /// The message for `shutdown`, which would read one that begins with `-` as an option.
 fn quoted_message(message: &str) -> String {
-    let quoted = shell_quote(message);
+    let quoted = shell_always(message);
     if message.starts_with('-') { format!("-- {quoted}") } else { quoted }
 }
 

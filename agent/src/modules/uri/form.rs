@@ -64,15 +64,7 @@ fn pairs(body: &Value) -> Result<Vec<(String, String)>, Failure> {
 
 /// Encodes text like Python's `quote_plus`.
 fn quote(text: &str) -> String {
-    let mut out = String::new();
-    for byte in text.bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'_' | b'.' | b'-' | b'~' => out.push(char::from(byte)),
-            b' ' => out.push('+'),
-            byte => out += &format!("%{byte:02X}"),
-        }
-    }
-    out
+    quorate_value::quote::url(text, true)
 }
 
 fn multipart(body: &Value) -> Result<Encoded, Failure> {

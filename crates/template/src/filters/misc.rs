@@ -87,21 +87,12 @@ fn type_debug(_: &Vm, args: ArgValues) -> Result<V> {
     Ok(V::str(value.unwrap_or(V::Null).type_name()))
 }
 
-/// Quotes text as one word for a POSIX shell.
-pub(crate) fn shell_quote(text: &str) -> String {
-    let safe = |c: char| c.is_ascii_alphanumeric() || "@%+=:,./-_".contains(c);
-    if !text.is_empty() && text.chars().all(safe) {
-        return text.to_owned();
-    }
-    format!("'{}'", text.replace('\'', "'\"'\"'"))
-}
-
 fn quote(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("quote", ["a"], 1)?;
     match value.unwrap_or(V::Null) {
         V::Null => Ok(V::str("''")),
         V::List(_) => Err(Error::runtime("quote() requires a string, not a list")),
-        value => Ok(V::text(shell_quote(&vm.to_text(&value)?))),
+        value => Ok(V::text(quorate_value::quote::shell(&vm.to_text(&value)?))),
     }
 }
 

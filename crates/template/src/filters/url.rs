@@ -8,6 +8,7 @@ use crate::eval::{ArgValues, Vm};
 use crate::methods::integer_argument;
 use crate::rt::{Map, V};
 use indexmap::IndexMap;
+use quorate_value::quote;
 use quorate_value::{Key, Str};
 use std::fmt::Write as _;
 use std::rc::Rc;
@@ -18,22 +19,6 @@ pub(super) static FILTERS: [Filter; 4] = [
     filter("urlize", urlize),
     filter("urlsplit", urlsplit),
 ];
-
-/// Percent-encodes text. With `plus`, a blank becomes `+`, and slashes are encoded, too.
-fn quote(text: &str, plus: bool) -> String {
-    let mut out = String::with_capacity(text.len());
-    for b in text.bytes() {
-        match b {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'_' | b'.' | b'-' | b'~' => out.push(b as char),
-            b'/' if !plus => out.push('/'),
-            b' ' if plus => out.push('+'),
-            b => {
-                let _ = write!(out, "%{b:02X}");
-            }
-        }
-    }
-    out
-}
 
 fn urlencode(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("do_urlencode", ["value"], 1)?;
@@ -57,11 +42,15 @@ fn urlencode(vm: &Vm, args: ArgValues) -> Result<V> {
             }
             pairs
         }
-        other => return Ok(V::text(quote(&vm.to_text(other)?, false))),
+        other => return Ok(V::text(quote::url(&vm.to_text(other)?, false))),
     };
     let mut parts = Vec::new();
     for (key, value) in &pairs {
-        parts.push(format!("{}={}", quote(&vm.to_text(key)?, true), quote(&vm.to_text(value)?, true)));
+        parts.push(format!(
+            "{}={}",
+            quote::url(&vm.to_text(key)?, true),
+            quote::url(&vm.to_text(value)?, true)
+        ));
     }
     Ok(V::text(parts.join("&")))
 }
