@@ -24,10 +24,6 @@ impl SharedVars {
         for (index, play) in plays.iter().enumerate() {
             let vars = Arc::new(PlayVars::new(play));
             self.begin_play(&vars.dir);
-            // the first play reads its files before its first task
-            if index > 0 {
-                self.check_vars_files(play, &vars.dir)?;
-            }
             let read_lock = |lock: &std::sync::RwLock<Arc<Dict>>| {
                 lock.read().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
             };
@@ -41,6 +37,10 @@ impl SharedVars {
                 play.vars.get("quorate_beyond_limit").and_then(Value::to_bool_loose) == Some(true);
             let inventory = self.inventory();
             let hosts = inventory.select_value(&pattern, limit.filter(|_| !beyond_limit)).hosts;
+            // the first play reads its files before its first task; a play without hosts reads none
+            if index > 0 && !hosts.is_empty() {
+                self.check_vars_files(play, &vars.dir)?;
+            }
             let read = |host: HostId| inventory.host_vars(host).map_err(|error| unreadable(&error));
             let mut clustered = false;
             let mut last: Option<Arc<Dict>> = None;
