@@ -264,10 +264,17 @@ impl Lexer<'_> {
                 best = Some((at, begin, after));
             }
         };
-        for (begin, delimiter) in kinds {
-            if !delimiter.is_empty()
-                && let Some(found) = hay.find(delimiter)
-            {
+        // one search for all delimiters: for each tag, a search for one that never comes would read the whole rest
+        let firsts = kinds.map(|(_, delimiter)| delimiter.chars().next());
+        let begins_at = |at: usize| {
+            let there = move |(_, delimiter): &(Begin, &str)| {
+                !delimiter.is_empty() && hay[at..].starts_with(delimiter)
+            };
+            kinds.into_iter().filter(there)
+        };
+        let mut places = hay.match_indices(|c| firsts.contains(&Some(c))).map(|(at, _)| at);
+        if let Some(found) = places.find(|at| begins_at(*at).next().is_some()) {
+            for (begin, delimiter) in begins_at(found) {
                 offer(from + found, begin, from + found + delimiter.len(), delimiter.len());
             }
         }

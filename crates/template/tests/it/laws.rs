@@ -183,6 +183,14 @@ proptest! {
     }
 }
 
+/// The processor time that this thread has used. Unlike the time of a clock, it does not depend on other processes.
+fn processor_seconds() -> u64 {
+    let stat = std::fs::read_to_string("/proc/thread-self/stat").expect("Linux has this file");
+    // `utime` and `stime`, in hundredths of a second
+    let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace().skip(11).take(2);
+    fields.map(|ticks| ticks.parse::<u64>().expect("a number")).sum::<u64>() / 100
+}
+
 #[test]
 fn rendering_is_limited_in_time_and_size() {
     let deep = |open: &str, close: &str, count: usize| {
@@ -199,6 +207,7 @@ fn rendering_is_limited_in_time_and_size() {
         format!("{{{{ a{} }}}}", ".b".repeat(50_000)),
         "{% for x in l %}".repeat(1000),
         "{% if a %}".repeat(10_000),
+        "{% if true %}x{% endif %}".repeat(30_000),
         "{{ range(10**12) | list }}".to_owned(),
         "{{ range(10**12) | length }}".to_owned(),
         "{{ 'x' * 10**12 }}".to_owned(),
@@ -234,9 +243,9 @@ fn rendering_is_limited_in_time_and_size() {
         "{{ lookup('sequence', 'start=1 end=100000000000') }}".to_owned(),
     ] {
         // some of these templates are valid; none may take long or end the process
-        let started = std::time::Instant::now();
+        let started = processor_seconds();
         let _unused = render(&text);
-        assert!(started.elapsed().as_secs() < 20, "{}", &text[..text.len().min(60)]);
+        assert!(processor_seconds() - started < 20, "{}", &text[..text.len().min(60)]);
     }
 }
 
@@ -304,11 +313,11 @@ fn filters_and_methods_take_any_number() {
     for text in methods.map(str::to_owned).into_iter().chain(filters) {
         for number in NUMBERS {
             let text = format!("{{{{ {} }}}}", text.replace('N', &format!("({number})")));
-            let started = std::time::Instant::now();
+            let started = processor_seconds();
             if std::panic::catch_unwind(|| drop(render(&text))).is_err() {
                 panics.push(text.clone());
             }
-            assert!(started.elapsed().as_secs() < 20, "{text}");
+            assert!(processor_seconds() - started < 20, "{text}");
         }
     }
     assert!(panics.is_empty(), "{panics:#?}");
