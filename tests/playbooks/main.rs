@@ -3,7 +3,8 @@
 //! `ansible::FILE::TITLE`: the output is what ansible-core prints. `order::FILE::TITLE`: on hosts that have a helper, the
 //! output is the same with tasks sent ahead as with every barrier of the linear strategy.
 //!
-//! In: `tests/differential/playbooks/*.txt`, written by `gen_playbooks.py` beside it. A case begins with `== TITLE`;
+//! In: `tests/differential/playbooks/*.txt`. `gen_playbooks.py` writes some of them; others, such as `examples.txt`, are
+//! edited by hand. A case begins with `== TITLE`;
 //! `@ PATH` begins a file of it, `> ARGS` is the command line (`--env NAME=VALUE` sets a variable), `| ` precedes lines
 //! of standard output, `! ` those of standard error if the play does not begin, and `? N` is the exit status.
 //! All hosts are the controller itself, so nothing but this program takes part. `order` hides that from Quorate: a case that
