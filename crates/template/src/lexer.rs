@@ -252,54 +252,36 @@ impl Lexer<'_> {
     /// Finds the next tag: its first byte, its kind, and the byte after its opening delimiter. If two delimiters begin
     /// at the same byte, the longer one counts.
     fn next_begin(&self, from: usize) -> Option<(usize, Begin, usize)> {
-        let hay = &self.text[from..];
-        let kinds = [
+        let tags = [
             (Begin::Comment, self.style.comment_start.as_str()),
             (Begin::Block, self.style.block_start.as_str()),
             (Begin::Variable, self.style.variable_start.as_str()),
+            (Begin::Line, self.style.line_statement.as_str()),
+            (Begin::LineComment, self.style.line_comment.as_str()),
         ];
-        let mut best: Option<(usize, Begin, usize)> = None;
-        let mut offer = |at: usize, begin: Begin, after: usize, length: usize| {
-            if best.is_none_or(|(found, _, end)| at < found || (at == found && length > end - found)) {
-                best = Some((at, begin, after));
-            }
-        };
         // one search for all delimiters: for each tag, a search for one that never comes would read the whole rest
-        let firsts = kinds.map(|(_, delimiter)| delimiter.chars().next());
-        let begins_at = |at: usize| {
-            let there = move |(_, delimiter): &(Begin, &str)| {
-                !delimiter.is_empty() && hay[at..].starts_with(delimiter)
-            };
-            kinds.into_iter().filter(there)
-        };
-        let mut places = hay.match_indices(|c| firsts.contains(&Some(c))).map(|(at, _)| at);
-        if let Some(found) = places.find(|at| begins_at(*at).next().is_some()) {
-            for (begin, delimiter) in begins_at(found) {
-                offer(from + found, begin, from + found + delimiter.len(), delimiter.len());
-            }
-        }
-        for (begin, prefix) in
-            [(Begin::Line, &self.style.line_statement), (Begin::LineComment, &self.style.line_comment)]
-        {
-            if !prefix.is_empty()
-                && let Some((start, after)) = self.next_prefix(from, begin, prefix)
-            {
-                offer(start, begin, after, after - start);
-            }
-        }
-        best
+        let firsts = tags.map(|(_, delimiter)| delimiter.chars().next());
+        self.text[from..].match_indices(|c| firsts.contains(&Some(c))).find_map(|(found, _)| {
+            let at = from + found;
+            let there = tags.into_iter().filter_map(|(begin, delimiter)| {
+                let is_there = !delimiter.is_empty() && self.text[at..].starts_with(delimiter);
+                let start = is_there.then(|| self.tag_start(from, at, begin)).flatten()?;
+                Some((start, begin, at + delimiter.len()))
+            });
+            there.min_by_key(|(start, _, after)| (*start, std::cmp::Reverse(*after)))
+        })
     }
 
-    /// Finds the next prefix of a line statement or comment: its first byte, with the blanks before it, and the byte
-    /// after it.
-    fn next_prefix(&self, from: usize, begin: Begin, prefix: &str) -> Option<(usize, usize)> {
-        self.text[from..].match_indices(prefix).find_map(|(found, _)| {
-            let at = from + found;
-            let start = from + self.text[from..at].trim_end_matches([' ', '\t', '\u{b}']).len();
-            let first = start == 0 || self.text[..start].ends_with('\n');
-            // a comment may follow a statement on its line
-            (first || begin == Begin::LineComment).then_some((start, at + prefix.len()))
-        })
+    /// The first byte of a tag whose delimiter is at `at`: the blanks before a line statement or comment belong to it.
+    /// `None` for a line statement that is not the first text of its line.
+    fn tag_start(&self, from: usize, at: usize, begin: Begin) -> Option<usize> {
+        if !matches!(begin, Begin::Line | Begin::LineComment) {
+            return Some(at);
+        }
+        let start = from + self.text[from..at].trim_end_matches([' ', '\t', '\u{b}']).len();
+        let first = start == 0 || self.text[..start].ends_with('\n');
+        // a comment may follow a statement on its line
+        (first || begin == Begin::LineComment).then_some(start)
     }
 
     fn data(&mut self, start: usize, end: usize) {

@@ -208,6 +208,8 @@ fn rendering_is_limited_in_time_and_size() {
         "{% for x in l %}".repeat(1000),
         "{% if a %}".repeat(10_000),
         "{% if true %}x{% endif %}".repeat(30_000),
+        format!("#jinja2:line_statement_prefix:'%'\n{}", "{% if true %}x{% endif %}".repeat(30_000)),
+        format!("#jinja2:line_statement_prefix:'%'\n{}", "% if true\nx\n% endif\n".repeat(30_000)),
         "{{ range(10**12) | list }}".to_owned(),
         "{{ range(10**12) | length }}".to_owned(),
         "{{ 'x' * 10**12 }}".to_owned(),
