@@ -5,7 +5,7 @@ use crate::protocol::{Content, Job, VERSION, read_message, write_message};
 use quorate_value::{Dict, Value, dict};
 use std::io::PipeWriter;
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 struct Helper {
     to: Option<PipeWriter>,
@@ -103,15 +103,22 @@ fn waiting_jobs_can_be_withdrawn() {
 #[test]
 fn cancelling_and_disconnecting_kill_running_jobs() {
     let mut helper = Helper::start();
-    let started = Instant::now();
-    helper.run(1, "shell", dict! {"_raw_params" => "sleep 60; true"}, None);
-    std::thread::sleep(Duration::from_millis(100));
+    let dir = tempfile::tempdir().unwrap();
+    let start_job = |helper: &mut Helper, id: u64| {
+        let at = dir.path().join(id.to_string());
+        let script = format!("touch {0}.begun; sleep 60; touch {0}.ended", at.display());
+        helper.run(id, "shell", dict! {"_raw_params" => script}, None);
+        while !at.with_extension("begun").exists() {
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        at.with_extension("ended")
+    };
+    let cancelled = start_job(&mut helper, 1);
     helper.send(&Request::Cancel { id: 1 });
     assert_eq!(helper.next_result().1.get("msg").and_then(Value::as_str), Some("cancelled"));
-    helper.run(2, "shell", dict! {"_raw_params" => "sleep 60; true"}, None);
-    std::thread::sleep(Duration::from_millis(100));
+    let disconnected = start_job(&mut helper, 2);
     helper.finish();
-    assert!(started.elapsed() < Duration::from_secs(20));
+    assert!(!cancelled.exists() && !disconnected.exists(), "the helper has waited for a job");
 }
 
 #[test]

@@ -125,6 +125,13 @@ proptest! {
     }
 }
 
+/// The processor time that this thread has used, in seconds. It does not depend on other processes.
+fn processor_seconds() -> u64 {
+    let times = std::fs::read_to_string("/proc/thread-self/stat").unwrap();
+    // `utime`, in hundredths of a second
+    times.rsplit(')').next().unwrap().split_whitespace().nth(11).unwrap().parse::<u64>().unwrap() / 100
+}
+
 /// Texts that are slow to read for a quadratic scanner: it would need minutes for each.
 #[test]
 fn pathological_text_is_read_in_linear_time() {
@@ -135,10 +142,10 @@ fn pathological_text_is_read_in_linear_time() {
     ] {
         let text = piece.repeat(SIZE / piece.len());
         for text in [text.clone(), format!("[{text}"), format!("a: |\n  {text}"), format!("\"{text}")] {
-            let begun = std::time::Instant::now();
+            let begun = processor_seconds();
             let _document = read(&text);
-            let took = begun.elapsed();
-            assert!(took.as_secs() < 20, "{piece:?} took {took:?}");
+            let took = processor_seconds() - begun;
+            assert!(took < 20, "{piece:?} took {took} s");
         }
     }
 }
