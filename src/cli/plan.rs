@@ -142,6 +142,7 @@ pub(super) fn dry_run(
         run.forecast.set(forecast.clone()).ok();
         common::watch_interrupts(&run);
         let mut runner = Runner::new(run.clone(), filter, project.limit.clone(), start_at);
+        runner.check_playbooks(books).map_err(|diag| CommandError::from_diag(&diag, colour))?;
         for book in books {
             runner.playbook(book).await.map_err(|diag| CommandError::from_diag(&diag, colour))?;
             if runner.status() != 0 || run.is_interrupted() {

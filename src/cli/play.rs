@@ -318,7 +318,9 @@ fn play(
                     runner.answers(index, ask_vars(play, &project)?);
                 }
             }
-            if let Err(diag) = runner.playbook(book).await {
+            let checked = if number == 0 { runner.check_playbooks(&books) } else { Ok(()) };
+            let outcome = if checked.is_ok() { runner.playbook(book).await } else { checked };
+            if let Err(diag) = outcome {
                 let text = if ansible { ansible_error(&diag) } else { diag.render(project.look.colour) };
                 display::region(Vec::new());
                 display::err(text.strip_suffix('\n').unwrap_or(&text));

@@ -129,6 +129,16 @@ impl Runner {
         self.failed.iter().chain(&self.unreachable).cloned().collect()
     }
 
+    /// Checks before the first of several playbooks that the variables of all of them can be read. A single playbook is
+    /// checked when it begins.
+    pub fn check_playbooks(&self, playbooks: &[Playbook]) -> Result<(), Diag> {
+        if playbooks.len() < 2 {
+            return Ok(());
+        }
+        let plays = playbooks.iter().flat_map(|playbook| &playbook.plays);
+        self.run.shared.check_sources(plays, self.compiler.limit.as_ref())
+    }
+
     /// Runs every play of a playbook.
     pub async fn playbook(&mut self, playbook: &Playbook) -> Result<(), Diag> {
         self.run.shared.check_sources(&playbook.plays, self.compiler.limit.as_ref())?;
@@ -168,12 +178,18 @@ impl Runner {
         self.occurrences.clear();
         let mut vars = PlayVars::new(play);
         self.run.shared.begin_play(&vars.dir);
+        let is_first_play = self.number == 1;
+        if !is_first_play {
+            // earlier plays may have written variable files, such as the address of a new machine
+            self.run.shared.inventory_mut().expire_vars();
+        }
         vars.prompted = Arc::new(answers);
         let vars = Arc::new(vars);
         let localhost: Arc<str> = Arc::from("localhost");
         let scope = TaskScope::new(&self.run.shared, &vars, &localhost, None);
         let named = self.compiler.matched(play, &scope)?;
         let matched = in_order(play, &scope, named.clone())?;
+        self.run.shared.keep_sources(&named, is_first_play)?;
         let name = name_of(play, &scope);
         if let Some(journal) = self.run.journal.get() {
             journal.play(self.number, &name);

@@ -20,8 +20,12 @@ impl SharedVars {
     ///
     /// # Errors
     /// A source cannot be read.
-    pub fn check_sources(self: &Arc<Self>, plays: &[Play], limit: Option<&Limit>) -> Result<(), Diag> {
-        for (index, play) in plays.iter().enumerate() {
+    pub fn check_sources<'a>(
+        self: &Arc<Self>,
+        plays: impl IntoIterator<Item = &'a Play>,
+        limit: Option<&Limit>,
+    ) -> Result<(), Diag> {
+        for (index, play) in plays.into_iter().enumerate() {
             let vars = Arc::new(PlayVars::new(play));
             self.begin_play(&vars.dir);
             let read_lock = |lock: &std::sync::RwLock<Arc<Dict>>| {
@@ -41,26 +45,42 @@ impl SharedVars {
             if index > 0 && !hosts.is_empty() {
                 self.check_vars_files(play, &vars.dir)?;
             }
-            let read = |host: HostId| inventory.host_vars(host).map_err(|error| unreadable(&error));
-            let mut clustered = false;
-            let mut last: Option<Arc<Dict>> = None;
-            for host in hosts {
-                let vars = read(host)?;
-                // hosts of the same groups share their variables
-                if !last.replace(vars.clone()).is_some_and(|last| Arc::ptr_eq(&last, &vars)) {
-                    crate::secrets::register_named(&vars);
-                }
-                if vars.contains_key("etcd_cluster") {
-                    clustered = true;
-                    check_safeguard(&inventory, host, &vars, &self.extra)?;
-                }
-            }
-            if clustered {
-                let members = inventory.group_id("etcd").map(|group| inventory.hosts_of(group));
-                members.unwrap_or_default().into_iter().try_for_each(|host| read(host).map(drop))?;
-            }
+            self.check_hosts(&inventory, &hosts)?;
         }
         Ok(())
+    }
+
+    /// Keeps the variables of a play's hosts for the rest of the run: as in ansible-core, `group_vars/` and `host_vars/`
+    /// count as they are when the first play of a group or host begins. For an etcd cluster, that is the first play of any
+    /// of its members, so that the guard sees the same cluster in all plays.
+    ///
+    /// # Errors
+    /// An earlier play has written a source that cannot be read.
+    pub fn keep_sources(&self, hosts: &[Arc<str>], is_first_play: bool) -> Result<(), Diag> {
+        let mut inventory = self.inventory_mut();
+        let mut hosts: Vec<HostId> = hosts.iter().filter_map(|name| inventory.host_id(name)).collect();
+        hosts.extend(members_beside(&inventory, &hosts));
+        if inventory.keep_vars(&hosts) && !is_first_play {
+            self.check_hosts(&inventory, &hosts)?;
+        }
+        Ok(())
+    }
+
+    /// Reads the variables of these hosts and of the other members of their etcd clusters, and registers their secrets.
+    fn check_hosts(&self, inventory: &Inventory, hosts: &[HostId]) -> Result<(), Diag> {
+        let read = |host: HostId| inventory.host_vars(host).map_err(|error| unreadable(&error));
+        let mut last: Option<Arc<Dict>> = None;
+        for &host in hosts {
+            let vars = read(host)?;
+            // hosts of the same groups share their variables
+            if !last.replace(vars.clone()).is_some_and(|last| Arc::ptr_eq(&last, &vars)) {
+                crate::secrets::register_named(&vars);
+            }
+            if vars.contains_key("etcd_cluster") {
+                check_safeguard(inventory, host, &vars, &self.extra)?;
+            }
+        }
+        members_beside(inventory, hosts).into_iter().try_for_each(|host| read(host).map(drop))
     }
 
     /// Checks the `vars_files` of a play that exist already, and whose names are not templates. Earlier plays may create
@@ -86,6 +106,14 @@ impl SharedVars {
         let Some(id) = inventory.host_id(host) else { return Ok(()) };
         inventory.host_vars(id).map(drop).map_err(|error| Diag::error("E0303", error.located()))
     }
+}
+
+/// All hosts of the group `etcd` if one of these hosts belongs to an etcd cluster, and otherwise none.
+fn members_beside(inventory: &Inventory, hosts: &[HostId]) -> Vec<HostId> {
+    let is_member =
+        |host: &HostId| inventory.host_vars(*host).is_ok_and(|vars| vars.contains_key("etcd_cluster"));
+    let group = inventory.group_id("etcd").filter(|_| hosts.iter().any(is_member));
+    group.map(|group| inventory.hosts_of(group)).unwrap_or_default()
 }
 
 /// The file that an entry of `vars_files` names, if it exists. `dir` is the folder of the playbook.

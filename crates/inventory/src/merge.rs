@@ -15,7 +15,7 @@ use crate::model::{GroupId, HostId, Inventory};
 use crate::var_files::{FileVars, VarsDirectory};
 use crate::vars::{HashBehaviour, Vars, combine_into};
 use quorate_value::{Dict, Key, Span, Value};
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
@@ -204,6 +204,49 @@ impl Inventory {
         self.options.playbook_dir = Some(dir);
         self.sets.values_mut().for_each(|set| set.merged = OnceLock::new());
         self.hosts.values_mut().chain(&mut self.implicit).for_each(|host| host.merged = OnceLock::new());
+    }
+
+    /// Keeps the variables that these hosts and their groups have from files, even if the files change later. Returns
+    /// whether there are some that were not kept before.
+    pub fn keep_vars(&mut self, hosts: &[HostId]) -> bool {
+        let sets: HashSet<usize> = hosts.iter().map(|host| self.host(*host).set).collect();
+        let groups = sets.into_iter().flat_map(|set| self.sets[set].groups.iter().copied());
+        let groups: BTreeSet<GroupId> = groups.chain([self.all()]).collect();
+        let groups: Vec<_> = groups.into_iter().map(|group| self.group(group).name.clone()).collect();
+        let hosts: Vec<_> = hosts.iter().map(|host| self.host(*host).name.clone()).collect();
+        let mut has_grown = false;
+        for base in self.vars_directories().map(Path::to_path_buf).collect::<Vec<_>>() {
+            has_grown |= self.files.keep(&base, VarsDirectory::Group, &groups);
+            has_grown |= self.files.keep(&base, VarsDirectory::Host, &hosts);
+        }
+        has_grown
+    }
+
+    /// Discards all variables from files that are not [kept](Self::keep_vars). They are read again when they are needed.
+    pub fn expire_vars(&mut self) {
+        self.files.expire();
+        let may_change = |kind| {
+            let tests: Vec<_> =
+                self.vars_directories().map(|base| self.files.may_change(base, kind)).collect();
+            move |name: &str| tests.iter().any(|may_change| may_change(name))
+        };
+        let sets: Vec<bool> = {
+            let may_change = may_change(VarsDirectory::Group);
+            let may_change = |group: &GroupId| may_change(&self.group(*group).name);
+            self.sets.values().map(|set| set.groups.iter().chain([&self.all()]).any(may_change)).collect()
+        };
+        let hosts: Vec<bool> = {
+            let may_change = may_change(VarsDirectory::Host);
+            let all = self.hosts.values().chain(&self.implicit);
+            all.map(|host| sets[host.set] || may_change(&host.name)).collect()
+        };
+        for (set, _) in self.sets.values_mut().zip(sets).filter(|(_, expires)| *expires) {
+            set.merged = OnceLock::new();
+        }
+        let all = self.hosts.values_mut().chain(&mut self.implicit);
+        for (host, _) in all.zip(hosts).filter(|(_, expires)| *expires) {
+            host.merged = OnceLock::new();
+        }
     }
 
     /// Warnings about the variable files that were read so far. Each is returned only once.

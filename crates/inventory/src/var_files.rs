@@ -1,7 +1,8 @@
 //! `group_vars/` and `host_vars/`: finds the files of a group or host, and reads them.
 //!
-//! In: directories of inventory sources and of the playbook. Out: variables per group or host. Each file is read once,
-//! when it is needed for the first time.
+//! In: directories of inventory sources and of the playbook. Out: variables per group or host. A file is read when it is
+//! needed for the first time. A play may write the files of hosts that only later plays use, so what was read can
+//! [expire](VarFiles::expire), unless it is [kept](VarFiles::keep).
 //!
 //! **Invariant:** a file of a host or group that is not requested is never opened: an encrypted file without its
 //! password does not fail a run that does not need it.
@@ -11,7 +12,8 @@ use crate::options::{Decrypt, InventoryOptions};
 use crate::plain::{self, PlainEntry, PlainValue};
 use crate::vars::{HashBehaviour, Vars};
 use quorate_value::{FileId, Str};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::hash::{DefaultHasher, Hasher as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
@@ -43,6 +45,14 @@ pub(crate) struct FileVars {
 type Read = Result<Arc<FileVars>, Arc<InventoryError>>;
 type Files = Result<Arc<[Arc<FileVars>]>, Arc<InventoryError>>;
 
+/// A file that was read.
+struct Parsed {
+    /// The hash of its bytes. If they are the same when it is read again, it is not decrypted and parsed again.
+    hash: Option<u64>,
+    expired: bool,
+    vars: Read,
+}
+
 /// The names in a directory, and whether each is a directory.
 type Listing = Arc<BTreeMap<String, bool>>;
 
@@ -52,7 +62,11 @@ pub(crate) struct VarFiles {
     behaviour: HashBehaviour,
     decrypt: Option<Arc<dyn Decrypt>>,
     listings: RwLock<HashMap<PathBuf, Listing>>,
-    read: RwLock<HashMap<PathBuf, Read>>,
+    read: RwLock<HashMap<PathBuf, Parsed>>,
+    /// Variables that no longer change with their files: by directory, then by group or host.
+    kept: HashMap<PathBuf, HashMap<Arc<str>, Files>>,
+    /// Directories that did not exist when a play began. As in ansible-core, they are ignored from then on.
+    absent: HashSet<PathBuf>,
     warnings: Mutex<Vec<InventoryWarning>>,
 }
 
@@ -70,6 +84,8 @@ impl VarFiles {
             decrypt: options.decrypt.clone(),
             listings: RwLock::default(),
             read: RwLock::default(),
+            kept: HashMap::new(),
+            absent: HashSet::new(),
             warnings: Mutex::default(),
         }
     }
@@ -77,6 +93,9 @@ impl VarFiles {
     /// The variables for a group or host from the files below `base`, in the order in which they are merged.
     pub(crate) fn of(&self, base: &Path, kind: VarsDirectory, name: &str) -> Files {
         let directory = base.join(kind.directory());
+        if let Some(files) = self.kept.get(&directory).and_then(|kept| kept.get(name)) {
+            return files.clone();
+        }
         let listing = self.listing(&directory, Some(kind));
         // A host name can be text from another host, so it must not lead to files in other directories.
         if listing.is_empty() || name.starts_with('/') || name.split('/').any(|part| part == "..") {
@@ -101,6 +120,42 @@ impl VarFiles {
             break;
         }
         files.into_iter().map(|path| self.file(&path)).collect()
+    }
+
+    /// Keeps the present variables of these groups or hosts. Returns whether there are some that were not kept before.
+    pub(crate) fn keep(&mut self, base: &Path, kind: VarsDirectory, names: &[Arc<str>]) -> bool {
+        let directory = base.join(kind.directory());
+        if self.absent.contains(&directory) {
+            return false;
+        }
+        if self.listing(&directory, Some(kind)).is_empty() && !directory.is_dir() {
+            self.absent.insert(directory);
+            return false;
+        }
+        let mut kept = self.kept.remove(&directory).unwrap_or_default();
+        let before = kept.len();
+        for name in names {
+            kept.entry(name.clone()).or_insert_with(|| self.of(base, kind, name));
+        }
+        let has_grown = kept.len() > before;
+        self.kept.insert(directory, kept);
+        has_grown
+    }
+
+    /// A test of whether the variables of a group or host from the files below `base` may still change.
+    pub(crate) fn may_change(&self, base: &Path, kind: VarsDirectory) -> impl Fn(&str) -> bool + use<'_> {
+        let directory = base.join(kind.directory());
+        let (is_absent, kept) = (self.absent.contains(&directory), self.kept.get(&directory));
+        move |name| !is_absent && kept.is_none_or(|kept| !kept.contains_key(name))
+    }
+
+    /// Makes the next request for variables that are not kept read the directories and files again.
+    pub(crate) fn expire(&mut self) {
+        let listings = self.listings.get_mut().unwrap_or_else(PoisonError::into_inner);
+        listings.retain(|directory, _| self.absent.contains(directory));
+        for parsed in self.read.get_mut().unwrap_or_else(PoisonError::into_inner).values_mut() {
+            parsed.expired = true;
+        }
     }
 
     /// Warnings since the last call.
@@ -163,34 +218,48 @@ impl VarFiles {
     }
 
     fn file(&self, path: &Path) -> Read {
-        if let Some(known) = self.read.read().unwrap_or_else(PoisonError::into_inner).get(path) {
-            return known.clone();
-        }
-        let read = self
-            .load(path)
-            .map(|vars| Arc::new(FileVars { path: path.to_path_buf(), vars }))
-            .map_err(Arc::new);
+        let earlier = match self.read.read().unwrap_or_else(PoisonError::into_inner).get(path) {
+            Some(known) if !known.expired => return known.vars.clone(),
+            known => known.and_then(|known| Some((known.hash?, known.vars.clone()))),
+        };
+        let bytes = quorate_value::read(path)
+            .map_err(|error| InventoryError::Read { path: path.to_path_buf(), problem: error.to_string() });
+        let hash = bytes.as_ref().ok().map(|bytes| {
+            let mut hasher = DefaultHasher::new();
+            hasher.write(bytes);
+            hasher.finish()
+        });
+        let vars = match earlier {
+            Some((before, vars)) if Some(before) == hash => vars,
+            _ => bytes
+                .and_then(|bytes| self.parse(path, &bytes))
+                .map(|vars| Arc::new(FileVars { path: path.to_path_buf(), vars }))
+                .map_err(Arc::new),
+        };
         let mut all = self.read.write().unwrap_or_else(PoisonError::into_inner);
-        all.entry(path.to_path_buf()).or_insert(read).clone()
+        // another thread may have read it meanwhile
+        if let Some(known) = all.get(path).filter(|known| !known.expired) {
+            return known.vars.clone();
+        }
+        all.insert(path.to_path_buf(), Parsed { hash, expired: false, vars: vars.clone() });
+        vars
     }
 
-    fn load(&self, path: &Path) -> Result<Vars, InventoryError> {
-        let bytes = quorate_value::read(path)
-            .map_err(|error| InventoryError::Read { path: path.to_path_buf(), problem: error.to_string() })?;
+    fn parse(&self, path: &Path, bytes: &[u8]) -> Result<Vars, InventoryError> {
         let vaulted = bytes.starts_with(VAULT_HEADER);
         let (text, file) = if vaulted {
             let problem = |problem: String| InventoryError::Vault { path: path.to_path_buf(), problem };
             let Some(decrypt) = &self.decrypt else {
                 return Err(problem("no vault password was given".into()));
             };
-            let text = decrypt.decrypt(&bytes, path).map_err(|cause| problem(cause.to_string()))?;
+            let text = decrypt.decrypt(bytes, path).map_err(|cause| problem(cause.to_string()))?;
             // The plain text is not registered, since registered text can be shown to the user.
             (Arc::from(text), FileId::register(path, Arc::from("")))
         } else {
-            let shown = String::from_utf8_lossy(&bytes);
+            let shown = String::from_utf8_lossy(bytes);
             let text: Arc<str> = Arc::from(shown.strip_prefix('\u{feff}').unwrap_or(&shown));
             let file = FileId::register(path, text.clone());
-            crate::encoding::decode(&bytes, file)?;
+            crate::encoding::decode(bytes, file)?;
             (text, file)
         };
         let tree = match plain::read(&text, file) {
