@@ -15,38 +15,55 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 /// Variables for connections, privilege escalation and plug-ins whose names have none of [`RESERVED_PREFIXES`].
-const RESERVED: [&str; 27] = [
+const RESERVED: [&str; 44] = [
     "add_group",
     "add_host",
+    "ansible_admin_users",
     "ansible_async_dir",
     "ansible_become",
+    "ansible_common_remote_group",
     "ansible_connection",
+    "ansible_control_path",
+    "ansible_control_path_dir",
     "ansible_delegated_vars",
+    "ansible_deprecation_warnings",
+    "ansible_executable",
+    "ansible_facts_modules",
     "ansible_failed_result",
     "ansible_failed_task",
     "ansible_host",
     "ansible_host_key_checking",
     "ansible_index_var",
+    "ansible_interpreter_python_fallback",
     "ansible_loop",
     "ansible_loop_var",
     "ansible_module_compression",
     "ansible_network_os",
+    "ansible_no_log",
+    "ansible_no_target_syslog",
     "ansible_package_use",
     "ansible_password",
     "ansible_pipelining",
     "ansible_port",
+    "ansible_private_key",
     "ansible_private_key_file",
+    "ansible_private_key_passphrase",
+    "ansible_python_module_rlimit_nofile",
     "ansible_remote_tmp",
     "ansible_rsync_path",
     "ansible_search_path",
     "ansible_service_mgr_use",
+    "ansible_sshpass_prompt",
+    "ansible_system_tmpdirs",
+    "ansible_target_log_info",
     "ansible_timeout",
     "ansible_user",
+    "ansible_win_async_startup_timeout",
     "omit",
 ];
 
 /// Prefixes of variables for connections and privilege escalation.
-const RESERVED_PREFIXES: [&str; 15] = [
+const RESERVED_PREFIXES: [&str; 16] = [
     "ansible_become_",
     "ansible_doas_",
     "ansible_docker_",
@@ -55,6 +72,7 @@ const RESERVED_PREFIXES: [&str; 15] = [
     "ansible_paramiko_",
     "ansible_podman_",
     "ansible_psrp_",
+    "ansible_runas_",
     "ansible_scp_",
     "ansible_sftp_",
     "ansible_shell_",
@@ -72,8 +90,8 @@ const ROLE_PREFIXES: [&str; 4] = ["etcd_", "pg_", "pki_", "quorate_"];
 /// facts, cached facts.
 ///
 /// Variables that decide how tasks run, and what the quorum guard permits, can be set only by users; magic variables
-/// only by the run itself. ansible-core rejects the same names, except for those of the guard and some magic ones.
-/// `ansible_facts` has all facts.
+/// only by the run itself. ansible-core rejects the same names, except for those of the guard, some magic ones, and some
+/// options of its plug-ins. `ansible_facts` has all facts.
 pub(super) fn may_be_variable(name: &str) -> bool {
     // host keys and network bridges are ordinary facts, even if their names have a reserved prefix
     let is_host_key = name.starts_with("ansible_ssh_host_key_") && name != "ansible_ssh_host_key_checking";
@@ -293,6 +311,11 @@ mod tests {
             "ansible_kubectl_pod",
             "ansible_docker_extra_args",
             "ansible_scp_extra_args",
+            "ansible_private_key",
+            "ansible_control_path",
+            "ansible_system_tmpdirs",
+            "ansible_facts_modules",
+            "ansible_runas_user",
             "inventory_hostname",
             "hostvars",
             "etcd_allow_outage",
