@@ -987,7 +987,7 @@ mod tests {
             (r#""{\"p\": \"a&b<c>9'Q\\\"z\\\\x\"}""#, r#""{\"p\": \"********\"}""#),
             (r"<b>a&amp;b&lt;c&gt;9&#39;Q&quot;z\x</b>", "<b>********</b>"),
             // Inside Base64, at any offset.
-            ("eHQwcC1TZWNyZXQ=", "eH********Q="),
+            ("eHQwcC1TZWNyZXQ=", "e********="),
             ("", ""),
         ] {
             assert_eq!(scrub(text), shown);

@@ -236,8 +236,8 @@ impl Seed {
         }
         let found = self.expand(&plain, place)?;
         let [first, last] = [found.start, found.end].map(|at| raw::encode(&plain[..at]).len() * 8);
-        // Letters that also contain bits of the neighbouring bytes are not masked.
-        Some(start + first.div_ceil(6).saturating_sub(missing)..start + last / 6 - missing)
+        // The first and the last letter can also contain bits of the neighbouring bytes.
+        Some(start + (first / 6).saturating_sub(missing)..start + last.div_ceil(6) - missing)
     }
 
     /// Whether the text around a seed can be the secret. This is a fast check of the first difference on each side: the
