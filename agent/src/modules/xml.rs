@@ -1,7 +1,7 @@
 //! `xml`: elements, text and attributes of an XML file, selected by XPath.
 //!
 //! **Invariant:** everything that the task does not select stays as it is: comments, CDATA, prefixes, order and white
-//! space.
+//! space. A change that would make the document unreadable is refused.
 
 mod tree;
 mod xpath;
@@ -12,6 +12,7 @@ use crate::module::{Ctx, Diff, Failure, Module, Outcome};
 use crate::spec::{ConstValue, Param, ParamType, RequiredIf, Spec};
 use crate::system::files;
 use quorate_value::{Dict, Value, dict, str_of};
+use std::collections::BTreeSet;
 use std::path::Path;
 use tree::{NodeId, XmlAttribute, XmlName, XmlTree};
 use xpath::{LocationStep, NodeTest, XpathEvaluator, XpathExpr, XpathItem, XpathValue};
@@ -141,6 +142,9 @@ impl Module for Xml {
             outcome.set("actions", actions);
         }
         let (old, new) = (before.write(true), tree.write(true));
+        if changed {
+            check_readable(&old, &new)?;
+        }
         if changed && ctx.diff && old != new {
             outcome = outcome.diff(Diff::texts(old, new));
         }
@@ -161,6 +165,23 @@ impl Module for Xml {
         }
         Ok(outcome)
     }
+}
+
+/// Fails if a change would make the document unreadable, for example with control characters in a value.
+fn check_readable(old: &str, new: &str) -> Result<(), Failure> {
+    let added = |c: &char| new.matches(*c).count() > old.matches(*c).count();
+    let forbidden: BTreeSet<char> = new.chars().filter(|c| tree::is_forbidden(*c)).collect();
+    if let Some(c) = forbidden.into_iter().find(added) {
+        let code = u32::from(c);
+        return Err(Failure::new(format!(
+            "XML cannot contain the character U+{code:04X}: remove it from the value"
+        )));
+    }
+    XmlTree::parse(new).map(drop).map_err(|error| {
+        Failure::new(format!(
+            "the changed document would not be valid XML ({error}): check the names that the task adds"
+        ))
+    })
 }
 
 /// Decodes a file with the encoding that it declares, or as UTF-8 if it declares none.
@@ -455,9 +476,7 @@ impl Job<'_> {
                 None => (String::new(), text),
             },
         };
-        let first = local.starts_with(|c: char| c.is_alphabetic() || c == '_');
-        let plain = local.chars().all(|c| c.is_alphanumeric() || matches!(c, '_' | '-' | '.' | '·'));
-        if !(first && plain) {
+        if !tree::is_name(local) {
             return Err(Failure::new(format!("Invalid tag name '{text}'")));
         }
         Ok(XmlName { prefix: String::new(), local: local.to_owned(), namespace })
@@ -548,6 +567,9 @@ impl Job<'_> {
     }
 
     fn step_name(&self, prefix: &str, local: &str) -> Result<XmlName, Failure> {
+        if !tree::is_name(local) {
+            return Err(Failure::new(format!("Invalid tag name '{local}'")));
+        }
         let namespace = match prefix {
             "" => String::new(),
             prefix => XpathEvaluator::new(self.tree, self.namespaces)

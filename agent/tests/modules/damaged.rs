@@ -115,6 +115,29 @@ fn damaged_xml_and_xpath_do_not_panic() {
 }
 
 #[test]
+fn xml_file_is_not_made_unreadable() {
+    const DOCUMENT: &str = "<a xmlns='urn:a'/>";
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, DOCUMENT).unwrap();
+    for (mut args, cause) in [
+        (dict! {"xpath" => "/*/b[@c\u{9e}='1']"}, "Invalid tag name 'c\u{9e}'"),
+        (dict! {"xpath" => "/*/b×"}, "Invalid tag name 'b×'"),
+        (dict! {"xpath" => "/*", "attribute" => "m²", "value" => "1"}, "Invalid tag name 'm²'"),
+        (dict! {"xpath" => "/*", "value" => "\u{1b}[1mbold"}, "the character U+001B"),
+        (dict! {"xpath" => "/*/b[@c='\0']"}, "the character U+0000"),
+        (dict! {"xpath" => "/*", "attribute" => "xmlns", "value" => "urn:b"}, "would not be valid XML"),
+    ] {
+        args.insert("path", file.path().to_str().unwrap());
+        let result = run("xml", args);
+        assert!(
+            result.get("msg").and_then(Value::as_str).is_some_and(|msg| msg.contains(cause)),
+            "{result:?}"
+        );
+        assert_eq!(std::fs::read_to_string(&file).unwrap(), DOCUMENT);
+    }
+}
+
+#[test]
 fn damaged_etcd_logs_do_not_panic() {
     let dir = tempfile::tempdir().unwrap();
     let whole = &seed("etcd/segment")[1..];

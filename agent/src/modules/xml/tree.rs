@@ -616,7 +616,7 @@ impl XmlTree {
 }
 
 /// Whether this is a valid name or prefix: <https://www.w3.org/TR/xml-names/#NT-NCName>.
-fn is_name(text: &str) -> bool {
+pub(super) fn is_name(text: &str) -> bool {
     let starts = |c: char| {
         matches!(c, 'a'..='z' | 'A'..='Z' | '_' | '\u{c0}'..='\u{2ff}' | '\u{370}'..='\u{1fff}' | '\u{200c}' | '\u{200d}'
             | '\u{2070}'..='\u{218f}' | '\u{2c00}'..='\u{2fef}' | '\u{3001}'..='\u{fffd}' | '\u{10000}'..='\u{effff}')
@@ -627,6 +627,11 @@ fn is_name(text: &str) -> bool {
             || matches!(c, '0'..='9' | '-' | '.' | '·' | '\u{300}'..='\u{36f}' | '\u{203f}' | '\u{2040}')
     };
     text.starts_with(starts) && text.chars().all(continues)
+}
+
+/// Whether XML cannot contain this character, not even as a reference: <https://www.w3.org/TR/xml/#NT-Char>.
+pub(super) fn is_forbidden(c: char) -> bool {
+    matches!(c, '\0'..='\u{8}' | '\u{b}' | '\u{c}' | '\u{e}'..='\u{1f}' | '\u{fffe}' | '\u{ffff}')
 }
 
 /// The entities that a document declares.
