@@ -263,6 +263,7 @@ impl XmlTree {
             match attribute.key.0 {
                 "xmlns" => element.namespaces.push((String::new(), value)),
                 key => match key.strip_prefix("xmlns:") {
+                    Some(prefix) if !is_name(prefix) => return Err(SyntaxError::InvalidName(key.to_owned())),
                     Some(prefix) => element.namespaces.push((prefix.to_owned(), value)),
                     None => names.push((key.to_owned(), value)),
                 },
@@ -722,6 +723,8 @@ mod tests {
             assert!(why.starts_with(&format!("invalid name '{name}'")), "{name}: {why}");
         }
         assert_eq!(XmlTree::parse("<a 1='x'/>").unwrap_err().to_string(), "invalid name '1', line 1");
+        let why = XmlTree::parse("<a xmlns:='urn:a'/>").unwrap_err().to_string();
+        assert_eq!(why, "invalid name 'xmlns:', line 1");
     }
 
     #[test]
