@@ -108,9 +108,11 @@ fn cancelling_and_disconnecting_kill_running_jobs() {
         let at = dir.path().join(id.to_string());
         let script = format!("touch {0}.begun; sleep 60; touch {0}.ended", at.display());
         helper.run(id, "shell", dict! {"_raw_params" => script}, None);
-        while !at.with_extension("begun").exists() {
+        let has_begun = (0..2000).any(|_| {
             std::thread::sleep(Duration::from_millis(10));
-        }
+            at.with_extension("begun").exists()
+        });
+        assert!(has_begun, "job {id} has not begun");
         at.with_extension("ended")
     };
     let cancelled = start_job(&mut helper, 1);

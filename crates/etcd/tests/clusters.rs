@@ -229,8 +229,9 @@ async fn one_member_grows_to_three_over_tls_and_back() {
         })
         .await;
     assert!(matches!(seen.view, ListAgreement::Agreed { of: 2, .. }), "{:?}", seen.view);
-    // a removed member exits by itself
+    let started = Instant::now();
     while !cluster.nodes[leaver].has_exited() {
+        assert!(started.elapsed() < Duration::from_secs(10), "a removed member exits by itself");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     let gone = vec![cluster.nodes[leaver].name.clone()];
