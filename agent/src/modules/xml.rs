@@ -167,6 +167,11 @@ impl Module for Xml {
     }
 }
 
+/// Fails if `local` is not a valid name. The message has `written`, the name as the task has it.
+fn check_name(local: &str, written: &str) -> Result<(), Failure> {
+    if tree::is_name(local) { Ok(()) } else { Err(Failure::new(format!("Invalid tag name '{written}'"))) }
+}
+
 /// Fails if a change would make the document unreadable, for example with control characters in a value.
 fn check_readable(old: &str, new: &str) -> Result<(), Failure> {
     let added = |c: &char| new.matches(*c).count() > old.matches(*c).count();
@@ -476,9 +481,7 @@ impl Job<'_> {
                 None => (String::new(), text),
             },
         };
-        if !tree::is_name(local) {
-            return Err(Failure::new(format!("Invalid tag name '{text}'")));
-        }
+        check_name(local, text)?;
         Ok(XmlName { prefix: String::new(), local: local.to_owned(), namespace })
     }
 
@@ -567,9 +570,7 @@ impl Job<'_> {
     }
 
     fn step_name(&self, prefix: &str, local: &str) -> Result<XmlName, Failure> {
-        if !tree::is_name(local) {
-            return Err(Failure::new(format!("Invalid tag name '{local}'")));
-        }
+        check_name(local, local)?;
         let namespace = match prefix {
             "" => String::new(),
             prefix => XpathEvaluator::new(self.tree, self.namespaces)

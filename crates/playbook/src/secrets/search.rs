@@ -236,7 +236,7 @@ impl Seed {
         }
         let found = self.expand(&plain, place)?;
         let [first, last] = [found.start, found.end].map(|at| raw::encode(&plain[..at]).len() * 8);
-        // The first and the last letter can also contain bits of the neighbouring bytes.
+        // Every letter with bits of the secret is masked, even if it also has bits of a neighbouring byte.
         Some(start + (first / 6).saturating_sub(missing)..start + last.div_ceil(6) - missing)
     }
 

@@ -1,5 +1,6 @@
 //! Rules for all templates: no panics, limited time and memory, and results are not rendered again.
 
+use crate::processor_time::processor_seconds;
 use crate::world::Files;
 use proptest::prelude::*;
 use quorate_template::{
@@ -181,14 +182,6 @@ proptest! {
             let _unused = Engine::default().render_str(&written(&text), &ctx);
         }
     }
-}
-
-/// The processor time that this thread has used. Unlike the time of a clock, it does not depend on other processes.
-fn processor_seconds() -> u64 {
-    let stat = std::fs::read_to_string("/proc/thread-self/stat").expect("Linux has this file");
-    // `utime` and `stime`, in hundredths of a second
-    let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace().skip(11).take(2);
-    fields.map(|ticks| ticks.parse::<u64>().expect("a number")).sum::<u64>() / 100
 }
 
 #[test]

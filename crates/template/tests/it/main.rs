@@ -4,5 +4,7 @@
 
 mod differential;
 mod laws;
+#[path = "../../../../tests/common/processor_time.rs"]
+mod processor_time;
 mod secrets;
 mod world;

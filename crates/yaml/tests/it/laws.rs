@@ -1,5 +1,6 @@
 //! Properties of random text and values: nothing panics, and written YAML reads back as the same value.
 
+use crate::processor_time::processor_seconds;
 use crate::read;
 use proptest::prelude::*;
 use quorate_value::{BigInt, Dict, FileId, Key, Str, Value};
@@ -123,13 +124,6 @@ proptest! {
         let again = read(&format!("{mark}{written}")).map_err(|error| TestCaseError::fail(format!("{}\n{written:?}", error.report())))?;
         prop_assert_eq!(again.root.to_value(), value, "{:?}", written);
     }
-}
-
-/// The processor time that this thread has used, in seconds. It does not depend on other processes.
-fn processor_seconds() -> u64 {
-    let times = std::fs::read_to_string("/proc/thread-self/stat").unwrap();
-    // `utime`, in hundredths of a second
-    times.rsplit(')').next().unwrap().split_whitespace().nth(11).unwrap().parse::<u64>().unwrap() / 100
 }
 
 /// Texts that are slow to read for a quadratic scanner: it would need minutes for each.

@@ -6,6 +6,8 @@ mod documents;
 mod emit;
 mod errors;
 mod laws;
+#[path = "../../../../tests/common/processor_time.rs"]
+mod processor_time;
 mod scalars;
 mod typed;
 
