@@ -10,11 +10,14 @@
   hosts: etcd
   gather_facts: false
   become: true
-  serial: 1
   any_errors_fatal: true
+  vars:
+    etcd_on: "{{ ansible_play_hosts_all }}"
   roles:
     - etcd_add
 
 - ansible.builtin.import_playbook: etcd-clients.yml
 
 - ansible.builtin.import_playbook: etcd-stale.yml
+
+- ansible.builtin.import_playbook: etcd-verify.yml

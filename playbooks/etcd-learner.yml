@@ -28,3 +28,5 @@
         name: etcd_add
 
 - ansible.builtin.import_playbook: etcd-clients.yml
+
+- ansible.builtin.import_playbook: etcd-verify.yml

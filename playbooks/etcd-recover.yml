@@ -6,6 +6,7 @@
 #                                                   the other hosts again, one by one
 #   … -e etcd_fenced=10.0.0.2,10.0.0.3              confirm that etcd is stopped on these unreachable hosts, and stays stopped:
 #                                                   a member that came back would be a second cluster
+#   … -e etcd_recover_copy=false                    keep no copy of the survivor's data, if its disk has no room for one
 #
 # This is the last resort. If a majority still has its data, the playbook refuses: start those members instead, which loses
 # nothing. If the run is interrupted, the same command finishes it.
@@ -14,27 +15,12 @@
   hosts: etcd
   gather_facts: false
   become: true
-  tasks:
-    - ansible.builtin.import_role:
-        name: etcd_recover
-
-- name: etcd-recover add the other members again
-  hosts: etcd_recover_others
-  gather_facts: false
-  become: true
-  serial: 1
   any_errors_fatal: true
   roles:
-    - etcd_add
-
-- name: etcd-recover add learners again
-  hosts: etcd_recover_learners
-  gather_facts: false
-  become: true
-  serial: 1
-  any_errors_fatal: true
-  roles:
-    - etcd_add
+    - etcd_recover
 
 - ansible.builtin.import_playbook: etcd-clients.yml
+  when: etcd_recover | default('') != ''
+
+- ansible.builtin.import_playbook: etcd-verify.yml
   when: etcd_recover | default('') != ''

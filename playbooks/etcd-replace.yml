@@ -3,7 +3,7 @@
 #   ./etcd-replace.yml -l 10.0.0.4      replace a dead member whose host was rebuilt, or whose data is lost: the old member is
 #                                       removed, and the host gets a new one, as a learner until it has caught up
 #
-# If the data is intact, start the member instead: etcd.yml -l HOST -e etcd_init=existing. To replace it all the same:
+# If the data is intact, start the member instead: etcd-sync.yml. To replace it all the same:
 # -e etcd_replace_intact=true. If the run is interrupted, the same command finishes it.
 ---
 - name: etcd-replace check the member
@@ -11,22 +11,28 @@
   gather_facts: false
   become: true
   any_errors_fatal: true
+  vars:
+    etcd_on: "{{ ansible_play_hosts_all }}"
   tasks:
     - ansible.builtin.import_role:
         name: etcd_replace
         tasks_from: check
 
 - ansible.builtin.import_playbook: etcd-clients.yml
+  when: groups['etcd_clients_due'] is defined
 
 - name: etcd-replace
   hosts: etcd
   gather_facts: false
   become: true
-  serial: 1
   any_errors_fatal: true
+  vars:
+    etcd_on: "{{ ansible_play_hosts_all }}"
   roles:
     - etcd_replace
 
 - ansible.builtin.import_playbook: etcd-clients.yml
 
 - ansible.builtin.import_playbook: etcd-stale.yml
+
+- ansible.builtin.import_playbook: etcd-verify.yml

@@ -12,3 +12,5 @@
   any_errors_fatal: true
   roles:
     - etcd_restart
+
+- ansible.builtin.import_playbook: etcd-verify.yml

@@ -10,6 +10,8 @@
   gather_facts: false
   become: true
   any_errors_fatal: true
+  vars:
+    etcd_on: "{{ ansible_play_hosts_all }}"
   tasks:
     - ansible.builtin.import_role:
         name: etcd_rm
@@ -21,9 +23,12 @@
   hosts: etcd
   gather_facts: false
   become: true
-  serial: 1
   any_errors_fatal: true
+  vars:
+    etcd_on: "{{ ansible_play_hosts_all }}"
   roles:
     - etcd_rm
 
 - ansible.builtin.import_playbook: etcd-stale.yml
+
+- ansible.builtin.import_playbook: etcd-verify.yml

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// The commits of all releases.
-const RELEASES: [&str; 1] = ["560be5c"];
+const RELEASES: [&str; 2] = ["560be5c", "1138dc93"];
 
 fn names(root: &Path) -> BTreeSet<String> {
     let page = |name: &str| std::fs::read_to_string(root.join(format!("docs/reference/{name}.md"))).unwrap();

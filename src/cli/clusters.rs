@@ -72,13 +72,7 @@ fn all(project: &Project, guard: &GuardContext) -> Vec<ConfiguredCluster> {
             continue;
         }
         let scope = guard.scope(&host);
-        let backups = cluster::text(&scope, "etcd_backup_dir").map_or_else(
-            || {
-                let beside = cluster::text(&scope, "inventory_dir").unwrap_or_else(|| ".".into());
-                Path::new(&beside).join("files/backup").join(cluster.name())
-            },
-            PathBuf::from,
-        );
+        let backups = crate::run::etcd::inventory::backups(&scope, cluster.name());
         let days = cluster::text(&scope, "etcd_check_days").and_then(|days| days.trim().parse().ok());
         found.push(ConfiguredCluster { cluster, backups, days: days.unwrap_or(30) });
     }

@@ -1176,6 +1176,7 @@ fn new_run(project: &Project, reader: Box<dyn FnMut(Event) + Send>) -> Arc<Run> 
         forecast: std::sync::OnceLock::new(),
         probe: std::sync::OnceLock::new(),
         saved_plan: std::sync::OnceLock::new(),
+        operations: crate::run::etcd::Operations::default(),
         switches: crate::run::actions::rollback::RollbackBlocks::default(),
         summary: crate::run::summary::RunSummary::default(),
         events: Mutex::new(reader),

@@ -2,9 +2,9 @@
 //!
 //! In: an inventory. Out: a block of text for each cluster, or JSON. The exit status shows whether anything is wrong.
 //!
-//! The members are queried over gRPC. At the same time, a script on each host reports what members cannot: their
-//! certificates, whether they run with an older configuration, and the endpoints in the configuration of clients
-//! (`hosts`).
+//! Problems and their commands come from the planner, on the facts that operations use. At the same time, a script on
+//! each host reports the end of certificates, whether members run with an older configuration, and the endpoints in the
+//! configuration of clients (`hosts`).
 //!
 //! **Invariant:** a host that does not answer delays the output by seconds, and never hides the answers of others.
 //!
@@ -21,11 +21,14 @@ use super::operations;
 use crate::report::display;
 use crate::run::Run;
 use crate::run::actions::etcd::snapshot;
+use crate::run::etcd::facts::{self, Patience};
+use crate::run::etcd::inventory;
 use crate::run::guard::cluster::{Cluster, GuardContext};
 use crate::run::guard::reach::ClusterConnections;
 use clap::Parser;
 use judge::{Backup, ClusterStatus};
 use quorate_etcd::Observation;
+use quorate_planner::Problem;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -34,6 +37,8 @@ use std::time::{Duration, Instant};
 const HOSTS_INTERVAL: Duration = Duration::from_mins(1);
 /// The maximum time to wait for the end of an election.
 const MAX_ELECTION: Duration = Duration::from_secs(3);
+/// The maximum time to wait for the facts of a host.
+const HOST_TIMEOUT: Duration = Duration::from_secs(12);
 /// Seconds to wait for a connection to a host.
 const CONNECT_TIMEOUT: u64 = 3;
 
@@ -76,6 +81,8 @@ struct Watched {
     cluster: Cluster,
     reach: ClusterConnections,
     seen: Option<Observation>,
+    /// The planner's findings; `None` if the hosts were not asked.
+    problems: Option<Vec<Problem>>,
     backups: PathBuf,
     /// Certificates that expire within so many days are reported.
     days: i64,
@@ -112,15 +119,15 @@ async fn show_states(args: &Args, project: &Project, run: &Arc<Run>) -> Result<u
     let mut hosts_queried: Option<Instant> = None;
     loop {
         let members = futures::future::join_all(watched.iter_mut().map(|one| async {
-            let began = Instant::now();
-            let mut seen = one.reach.observe().await;
-            while args.watch.is_none()
-                && may_be_electing(&one.cluster, &seen)
-                && began.elapsed() < MAX_ELECTION
-            {
-                tokio::time::sleep(Duration::from_millis(500)).await;
-                seen = one.reach.observe().await;
-            }
+            let seen = if args.members_only {
+                observe(one, args.watch.is_none()).await
+            } else {
+                let settle = if args.watch.is_none() { MAX_ELECTION } else { Duration::ZERO };
+                let patience = Patience { host: HOST_TIMEOUT, data: HOST_TIMEOUT, settle };
+                let (facts, seen) = facts::collect(&guard, &one.cluster, &mut one.reach, patience).await;
+                one.problems = Some(quorate_planner::findings(&facts, &inventory::of(&guard, &one.cluster)));
+                seen
+            };
             one.seen = Some(match &one.seen {
                 Some(before) => seen.with_earlier_answers(before),
                 None => seen,
@@ -160,6 +167,18 @@ async fn show_states(args: &Args, project: &Project, run: &Arc<Run>) -> Result<u
     }
 }
 
+/// Queries only the members. If it `waits`, an election may end first.
+async fn observe(one: &mut Watched, waits: bool) -> Observation {
+    let began = Instant::now();
+    loop {
+        let seen = one.reach.observe().await;
+        if !waits || !may_be_electing(&one.cluster, &seen) || began.elapsed() >= MAX_ELECTION {
+            return seen;
+        }
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+}
+
 /// Whether there is no quorum although enough members are running for one: they may be electing a leader.
 fn may_be_electing(cluster: &Cluster, seen: &Observation) -> bool {
     let running = seen.members.iter().filter(|member| member.status.is_some()).count();
@@ -177,6 +196,7 @@ fn cluster_states(watched: &[Watched], answers: &hosts::HostAnswers, inventory: 
             seen,
             all_clusters: &all_clusters,
             answers,
+            problems: one.problems.as_deref(),
             access_problem: one.reach.trouble.as_deref(),
             older_backup: backup.is_none()
                 && snapshot::newest(&one.backups, one.cluster.name(), &[]).is_some(),
@@ -198,7 +218,7 @@ fn watched_clusters(
     let found = clusters::selected(project, guard, &args.clusters)?;
     let one = |ConfiguredCluster { cluster, backups, days }| {
         let reach = ClusterConnections::new(guard, &cluster, None);
-        Watched { reach, cluster, seen: None, backups, days }
+        Watched { reach, cluster, seen: None, problems: None, backups, days }
     };
     Ok(found.into_iter().map(one).collect())
 }

@@ -262,6 +262,7 @@ mod tests {
             leader_known_by: 3,
             raft_term: 2,
             alarms: BTreeMap::new(),
+            cuts: Vec::new(),
         }
     }
 

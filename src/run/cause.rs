@@ -29,6 +29,8 @@ pub enum FailureCause {
     Timeout,
     /// A member did not become healthy in time.
     Unhealthy,
+    /// The planner has refused an operation on a cluster, or the cluster is not healthy at its end.
+    Refused,
     /// The host could not be reached, or privilege escalation failed.
     Connection(ConnectStage),
     /// The kind of failure that the module reported.
@@ -46,6 +48,7 @@ impl FailureCause {
             FailureCause::NoFile => "E0412",
             FailureCause::Timeout => "E0414",
             FailureCause::Unhealthy => "E0419",
+            FailureCause::Refused => "E0430",
             FailureCause::NotAList => "E0420",
             FailureCause::Connection(stage) => match stage {
                 ConnectStage::Name => "E0500",

@@ -81,6 +81,7 @@ fn may_repeat_values(failure: &FailureDetails) -> bool {
             | FailureCause::NotBoolean
             | FailureCause::Timeout
             | FailureCause::Unhealthy
+            | FailureCause::Refused
             | FailureCause::Connection(_),
         ) => false,
         Some(_) => true,

@@ -15,6 +15,7 @@
 mod change;
 pub(crate) mod cluster;
 mod group;
+mod identity;
 pub(crate) mod lease;
 mod pods;
 mod question;
@@ -53,6 +54,8 @@ const TRANSIENT_TIMEOUT: Duration = Duration::from_mins(1);
 const RESTART_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum time to wait for an election, or for an overloaded machine.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
+/// Maximum time to wait for a connection between two members, one of which may have just started.
+const RECONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time between two observations of a cluster.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Time between the end of a step and the next one: etcd counts a member as connected only after 5 s.
@@ -139,7 +142,7 @@ impl RefusedStep {
     }
 
     /// Creates a refusal with these lines below its headline.
-    fn of(code: &str, message: String, facts: Vec<String>) -> Self {
+    pub(crate) fn of(code: &str, message: String, facts: Vec<String>) -> Self {
         let mut text = format!("refused[{code}]: {message}");
         for line in facts.iter().map(String::as_str).chain(["nothing was changed"]) {
             text.push_str(&format!("\n  {line}"));
@@ -198,6 +201,11 @@ impl Guard {
         self.refused.load(Ordering::Relaxed)
     }
 
+    /// Records that the planner has refused a step which the guard would refuse, too.
+    pub(crate) fn record_refusal(&self) {
+        self.refused.store(true, Ordering::Relaxed);
+    }
+
     /// Whether a task can concern the guard at all. This makes no connections.
     pub fn is_interested(call: &ActionCall<'_>) -> bool {
         let member = || call.delegated.is_some() || call.scope.lookup("etcd_cluster").is_some();
@@ -221,8 +229,7 @@ impl Guard {
         call: &ActionCall<'_>,
         detected: Vec<DetectedAction>,
     ) -> Result<Option<Permit>, RefusedStep> {
-        let context =
-            GuardContext { run: call.run.clone(), play: call.play.clone(), step: call.step.clone() };
+        let context = GuardContext::of(call);
         // a command about pods can run on any host
         let pod = pods::member_pods(&context, &detected);
         let host = pod.as_ref().map_or(call.delegated.unwrap_or(call.host), |pod| pod.hosts[0].as_str());
@@ -276,6 +283,7 @@ impl Guard {
             cluster_lock,
             preapproved: allowed.is_some(),
             may_use_host_credentials: pod.is_none(),
+            is_identified: pod.is_some(),
         };
         request.use_known_credentials();
         // if the member is down, deleting its files stops no member
@@ -547,6 +555,8 @@ struct GuardRequest<'a> {
     preapproved: bool,
     /// The task runs on the member's host, which may have credentials that the controller lacks.
     may_use_host_credentials: bool,
+    /// It is known which member the host has.
+    is_identified: bool,
 }
 
 impl GuardRequest<'_> {
@@ -613,6 +623,28 @@ impl GuardRequest<'_> {
                 }
             }
         }
+        if !std::mem::replace(&mut self.is_identified, true) {
+            let context = GuardContext::of(self.call);
+            match Box::pin(identity::identify(
+                &context,
+                &self.cluster,
+                &mut self.reach.spec,
+                &seen,
+                &self.host,
+            ))
+            .await
+            {
+                identity::Identity::AsSeen => {}
+                identity::Identity::Moved => seen = self.reach.observe().await,
+                identity::Identity::SecondNameOf(other) => {
+                    if let ClusterChange::Stop(target) | ClusterChange::Restart(target) = &mut self.step {
+                        *target = TargetMember::host(&other);
+                    }
+                    self.host = other;
+                }
+            }
+        }
+        Box::pin(quorate_etcd::links::add_cuts(&mut seen, &self.reach.spec, &self.reach.access)).await;
         let mut state = self.cluster_lock.state();
         if let Some(before) = &state.seen {
             seen = seen.with_earlier_answers(before);
@@ -653,7 +685,7 @@ impl GuardRequest<'_> {
         let broken = seen.voters().filter(|voter| {
             voter.host.as_deref() != Some(&self.host) && !voter.serves(self.cluster.policy.max_lag)
         });
-        let mut patience = Duration::ZERO;
+        let mut patience = if seen.cuts.is_empty() { Duration::ZERO } else { RECONNECT_TIMEOUT };
         for voter in broken {
             let dead = voter.condition == MemberCondition::Down;
             patience = patience.max(match voter.host.as_ref().and_then(|host| state.touched.get(host)) {

@@ -10,6 +10,7 @@ mod batch;
 mod cause;
 mod debugger;
 mod diagnose;
+pub(crate) mod etcd;
 pub mod guard;
 mod includes;
 mod machines;
@@ -66,6 +67,8 @@ pub struct Run {
     pub probe: std::sync::OnceLock<Arc<probe::ClusterProbes>>,
     /// The saved plan from which this run must not deviate (`--plan`).
     pub saved_plan: std::sync::OnceLock<Arc<crate::forecast::PlanEnforcer>>,
+    /// The operations on etcd clusters that are under way.
+    pub(crate) operations: etcd::Operations,
     /// Blocks that are rolled back unless confirmed (`rollback_after`).
     pub switches: actions::rollback::RollbackBlocks,
     /// Messages that are repeated after the recap.

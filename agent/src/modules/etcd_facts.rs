@@ -5,12 +5,16 @@
 //!
 //! **Invariant:** a value that cannot be determined is null, never false.
 
+mod host;
+mod settings;
+
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::modules::etcd_service::{self, PROCESS};
 use crate::spec::{Param, ParamType, Spec};
 use crate::system::wal;
 use quorate_value::{Dict, Value, dict, str_of};
+use settings::StartSettings;
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt as _;
@@ -33,6 +37,9 @@ static SPEC: Spec =
                 "Paths of programs to check. `programs` in the result has those that exist, each with the path to which it resolves.",
             ),
             Param::list("files", ParamType::Path).doc("Text files to read. `files` in the result has those that exist."),
+            Param::str("inspect").choices(&["settings", "data"]).doc(
+                "Also return `host`, with the facts on which operations are planned: the machine, the process, and the settings of the next start. `data` reads the whole log and the whole store, too, to find damage and the member list.",
+            ),
         ]);
 
 impl Module for EtcdFacts {
@@ -45,7 +52,7 @@ impl Module for EtcdFacts {
         let (mut state, process) = etcd_service::inspect(ctx, &process, args.text("unit"))?;
         let data = match args.nonempty("data") {
             Some(data) => data.to_owned(),
-            None => match directory_in_unit(ctx, args.text("unit"), DATA) {
+            None => match directory_in_unit(ctx, args.text("unit"), "data-dir") {
                 Some(data) => data,
                 None => return Ok(Outcome::ok().with("unit_state", state).with("process", process)),
             },
@@ -57,10 +64,23 @@ impl Module for EtcdFacts {
         let (wal, log) = (has_log(&log_dir), read_log_end(&log_dir));
         // a log in another directory counts, too
         let blank = is_blank(&wal, &log)
-            && directory_in_unit(ctx, args.text("unit"), LOG)
+            && directory_in_unit(ctx, args.text("unit"), "wal-dir")
                 .is_none_or(|at| has_log(Path::new(&at)).as_bool() == Some(false));
         let holders = find_holders(&member, Path::new("/proc"));
         let idle = holders.as_list().is_some_and(<[Value]>::is_empty);
+        // data that this user cannot read is neither missing nor damaged
+        let host = args.nonempty("inspect").filter(|_| !wal.is_null()).map(|depth| {
+            let found = host::Found {
+                unit: args.text("unit"),
+                is_active: state.as_str().is_some_and(|state| !matches!(state, "inactive" | "failed")),
+                process: &process,
+                data,
+                log: &log_dir,
+                has_log: wal.as_bool() != Some(false),
+                holders: holders.as_list().map(|pids| pids.iter().filter_map(Value::as_int).collect()),
+            };
+            Value::from(host::describe(ctx, &found, depth == "data"))
+        });
         if idle
             && is_blank(&wal, &log)
             && state.as_str() == Some("activating")
@@ -81,6 +101,7 @@ impl Module for EtcdFacts {
             .with("programs", resolve_programs(&args.strings("programs")))
             .with("files", read_files(&args.strings("files")))
             .with("holders", holders)
+            .with("host", host)
             .with("blank", blank)
             .with("wal", wal)
             .with("db", db)
@@ -96,7 +117,7 @@ pub(crate) fn log_directory(ctx: &Ctx, member: &Path, process: &Dict, unit: &str
         return default;
     }
     let configured = process.get("wal").map(str_of).filter(|path| !path.is_empty());
-    configured.or_else(|| directory_in_unit(ctx, unit, LOG)).map_or(default, PathBuf::from)
+    configured.or_else(|| directory_in_unit(ctx, unit, "wal-dir")).map_or(default, PathBuf::from)
 }
 
 /// Whether the data contains no entries: there is no log, or the log is empty.
@@ -164,65 +185,11 @@ fn read_files(paths: &[String]) -> Dict {
     found
 }
 
-/// The names of a setting: as a flag, as an environment variable, and in a configuration file.
-type Names = &'static [&'static str];
-const DATA: Names = &["--data-dir", "-data-dir", "ETCD_DATA_DIR", "data-dir:"];
-const LOG: Names = &["--wal-dir", "-wal-dir", "ETCD_WAL_DIR", "wal-dir:"];
-
 /// A directory that is set in the unit: on its command line, in an environment variable, or in a file that one of them
 /// refers to. `None` if the unit file has changed and systemd has not reloaded it.
-fn directory_in_unit(ctx: &Ctx, unit: &str, names: Names) -> Option<String> {
-    let unit =
-        unit_properties(ctx, unit, &["ExecStart", "Environment", "EnvironmentFiles", "NeedDaemonReload"])?;
-    if unit.contains("NeedDaemonReload=yes") {
-        return None;
-    }
-    let mut texts = vec![unit];
-    let mut at = 0;
-    while at < texts.len() && at < 8 {
-        if let Some(found) = find_setting(&texts[at], names) {
-            return Some(found);
-        }
-        let files = referenced_files(&texts[at]);
-        texts.extend(files.iter().filter_map(|path| std::fs::read_to_string(path).ok()));
-        at += 1;
-    }
-    None
-}
-
-/// The environment files and configuration files that a text refers to.
-fn referenced_files(text: &str) -> Vec<String> {
-    let environments = text.lines().filter_map(|line| line.strip_prefix("EnvironmentFiles="));
-    let environments = environments.filter_map(|line| line.split_whitespace().next()).map(str::to_owned);
-    environments.chain(find_setting(text, &["--config-file", "-config-file", "ETCD_CONFIG_FILE"])).collect()
-}
-
-/// The value of a setting after `=` or a space, if it is an absolute path. Comments are ignored.
-fn find_setting(text: &str, names: &[&str]) -> Option<String> {
-    let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
-    let trimmed = |word: &str| word.trim_matches(['"', '\'', ';']).to_owned();
-    for line in lines {
-        let mut words = line.split_whitespace().map(trimmed).peekable();
-        while let Some(word) = words.next() {
-            let word = word.strip_prefix("Environment=").unwrap_or(&word).to_owned();
-            for name in names {
-                // in `DAEMON_ARGS="--wal-dir=/x"`, the setting's name follows another variable's name
-                let Some(at) = word.find(name) else { continue };
-                let before = &word[..at];
-                if !(before.is_empty() || before.ends_with(['=', '"', '\''])) {
-                    continue;
-                }
-                match word[at + name.len()..].strip_prefix('=') {
-                    Some(value) => return Some(trimmed(value)).filter(|value| value.starts_with('/')),
-                    None if word.ends_with(name) => {
-                        return words.peek().cloned().filter(|value| value.starts_with('/'));
-                    }
-                    None => {}
-                }
-            }
-        }
-    }
-    None
+fn directory_in_unit(ctx: &Ctx, unit: &str, name: &str) -> Option<String> {
+    let settings = StartSettings::of(ctx, &dict! {"runtime" => "systemd"}, unit);
+    settings.path(name).filter(|_| !settings.is_reload_pending)
 }
 
 /// The IDs of processes that have a file below `member` open. Null if none is found, but there is an etcd process whose
@@ -360,26 +327,6 @@ mod tests {
         let own = format!("[{}]", std::process::id());
         assert_eq!(to_json(&find_holders(&member, Path::new("/proc"))), own);
         drop(open);
-    }
-
-    #[test]
-    fn separate_log_directory_is_found_in_the_settings() {
-        let named = |text: &str| find_setting(text, LOG);
-        let unit = "ExecStart={ path=/usr/bin/etcd ; argv[]=/usr/bin/etcd --wal-dir /fast/wal --name a ; ignore_errors=no }";
-        assert_eq!(named(unit).as_deref(), Some("/fast/wal"));
-        assert_eq!(named("DAEMON_ARGS=\"--wal-dir=/fast/wal --name=a\"").as_deref(), Some("/fast/wal"));
-        assert_eq!(named("Environment=ETCD_NAME=a ETCD_WAL_DIR=/fast/wal").as_deref(), Some("/fast/wal"));
-        assert_eq!(named("data-dir: /data\nwal-dir: \"/fast/wal\"\n").as_deref(), Some("/fast/wal"));
-        assert_eq!(named("# wal-dir: /old\nname: a\n"), None);
-        assert_eq!(named("wal-dir: \n"), None, "empty: beside the data");
-        assert_eq!(
-            find_setting("ETCD_NAME=a\nETCD_DATA_DIR=\"/var/lib/etcd/a\"\n", DATA).as_deref(),
-            Some("/var/lib/etcd/a")
-        );
-        let more = referenced_files(
-            "ExecStart={ argv[]=/usr/bin/etcd --config-file=/etc/etcd.yml ; }\nEnvironmentFiles=/etc/default/etcd (ignore_errors=yes)",
-        );
-        assert_eq!(more, ["/etc/default/etcd", "/etc/etcd.yml"]);
     }
 
     #[test]

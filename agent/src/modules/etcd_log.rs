@@ -19,12 +19,14 @@ static SPEC: Spec = Spec::new(
 .collection("quorate.etcd")
 .params(&[
     Param::path("data").required().doc("The member's data directory."),
-    Param::str("state").choices(&["committed", "restored"]).default_str("committed").doc(
+    Param::str("state").choices(&["committed", "alone", "restored"]).default_str("committed").doc(
         "`committed`: marks all log entries as committed and makes a learner a voting member. Use it only for the one member \
          that starts with `force-new-cluster`: etcd would drop the uncommitted entries, and cannot form a new cluster from a \
-         learner. `restored`: for data restored from a snapshot. Hides the keys in which Patroni recorded its primary, because a \
+         learner. `alone`: the same, and removes all other members, so that the member starts as a cluster of one without \
+         that setting. `restored`: for data restored from a snapshot. Hides the keys in which Patroni recorded its primary, because a \
          replica that finds its own name there becomes a second primary.",
     ),
+    Param::str("peer").doc("For `alone`: the member's peer URL from now on."),
     Param::str("unit").default_str("etcd").doc("The systemd unit that runs the member."),
     Param::new("process", ParamType::Dict)
         .options(PROCESS)
@@ -58,9 +60,14 @@ impl Module for EtcdLog {
         if ctx.check {
             let end = wal::end(&log_dir)
                 .ok_or_else(|| Failure::new(format!("no etcd log found in {}", log_dir.display())))?;
-            return Ok(Outcome::changed_if(end.commit < end.index).with("log", etcd_facts::log_end(&end)));
+            return Ok(Outcome::changed_if(end.commit < end.index || args.text("state") == "alone")
+                .with("log", etcd_facts::log_end(&end)));
         }
-        let (before, after) = wal::commit(&log_dir).map_err(log_error)?;
+        let (before, after) = match args.text("state") {
+            "alone" => wal::history::remove_others(&log_dir, &member.join("snap"), args.nonempty("peer")),
+            _ => wal::commit(&log_dir),
+        }
+        .map_err(log_error)?;
         Ok(Outcome::changed_if(before != after)
             .with("before", etcd_facts::log_end(&before))
             .with("log", etcd_facts::log_end(&after)))

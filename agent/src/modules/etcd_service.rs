@@ -611,7 +611,7 @@ impl Pod {
 }
 
 /// The flags of etcd in a manifest, in order.
-fn manifest_flags(text: &str) -> Vec<String> {
+pub(crate) fn manifest_flags(text: &str) -> Vec<String> {
     let item = |line: &str| {
         let word = line.trim().strip_prefix("- ")?.trim().trim_matches(['"', '\'']).to_owned();
         word.starts_with("--").then_some(word)

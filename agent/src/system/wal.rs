@@ -7,6 +7,8 @@
 //! **Invariant:** existing entries of a log are never changed. New ones are appended in the form in which etcd writes
 //! them.
 
+pub mod history;
+
 use crc::{CRC_32_ISCSI, Crc};
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek as _, SeekFrom, Write as _};
@@ -116,6 +118,11 @@ impl WalEnd {
 /// Marks every entry of a log as committed. Also makes the member a voter if it was a learner, since etcd cannot create
 /// a cluster from a learner. Returns the old and the new end of the log, which are equal if there was nothing to do.
 pub fn commit(directory: &Path) -> io::Result<(WalEnd, WalEnd)> {
+    commit_with(directory, &[])
+}
+
+/// The same, with further changes of the membership as the last entries.
+fn commit_with(directory: &Path, changes: &[Vec<u8>]) -> io::Result<(WalEnd, WalEnd)> {
     let mut files = segments(directory)?;
     let newest = files.pop().ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "no log file found"))?;
     let mut tail = Tail::read(&newest)?;
@@ -138,23 +145,17 @@ pub fn commit(directory: &Path) -> io::Result<(WalEnd, WalEnd)> {
             "it has no state record, because the member has never voted",
         ));
     };
-    if end.commit >= end.index && tail.has_promotion {
+    if end.commit >= end.index && tail.has_promotion && changes.is_empty() {
         return Ok((end, end));
     }
-    let last = end.index.checked_add(1).ok_or_else(|| {
+    let last = end.index.checked_add(1 + changes.len() as u64).ok_or_else(|| {
         io::Error::new(io::ErrorKind::InvalidData, "the index of the last entry is invalid")
     })?;
-    let change = message(&[
+    let promotion = message(&[
         (1, ProtobufField::Number(0)),
         (2, ProtobufField::Number(0)), // add a voter
         (3, ProtobufField::Number(end.member)),
         (4, ProtobufField::Bytes(format!("{{\"id\":{},\"isPromote\":true}}", end.member).as_bytes())),
-    ]);
-    let entry = message(&[
-        (1, ProtobufField::Number(1)), // a change of the membership
-        (2, ProtobufField::Number(end.term)),
-        (3, ProtobufField::Number(last)),
-        (4, ProtobufField::Bytes(&change)),
     ]);
     let state = message(&[
         (1, ProtobufField::Number(term)),
@@ -162,7 +163,16 @@ pub fn commit(directory: &Path) -> io::Result<(WalEnd, WalEnd)> {
         (3, ProtobufField::Number(last)),
     ]);
     let mut sum = tail.sum;
-    let mut bytes = frame(ENTRY, &entry, &mut sum);
+    let mut bytes = Vec::new();
+    for (index, change) in (end.index + 1..=last).zip(std::iter::once(&promotion).chain(changes)) {
+        let entry = message(&[
+            (1, ProtobufField::Number(1)), // a change of the membership
+            (2, ProtobufField::Number(end.term)),
+            (3, ProtobufField::Number(index)),
+            (4, ProtobufField::Bytes(change)),
+        ]);
+        bytes.extend(frame(ENTRY, &entry, &mut sum));
+    }
     bytes.extend(frame(STATE, &state, &mut sum));
 
     let mut file = File::options().write(true).open(newest)?;

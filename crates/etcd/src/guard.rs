@@ -17,7 +17,7 @@
 use std::time::Instant;
 
 use crate::observation::{Alarm, ListAgreement, MemberCondition, MemberRole, Observation, SeenMember};
-use crate::quorum::{VoterCount, quorum};
+use crate::quorum::{VoterCount, largest_connected, quorum};
 use crate::refusal::{Refusal, RefusalReason};
 
 mod display;
@@ -157,12 +157,13 @@ impl DecisionInput<'_> {
         })
     }
 
-    /// The number of healthy voters that remain: they do not leave, and no other step has claimed them.
+    /// The number of healthy voters that remain: they do not leave, no other step has claimed them, and one of them
+    /// reaches the others.
     fn count_staying(&self, leaving: impl Fn(&SeenMember) -> bool) -> usize {
-        self.seen
-            .voters()
-            .filter(|voter| self.is_healthy_voter(voter) && !leaving(voter) && !self.is_claimed(voter))
-            .count()
+        let stays =
+            |voter: &&SeenMember| self.is_healthy_voter(voter) && !leaving(voter) && !self.is_claimed(voter);
+        let staying: Vec<_> = self.seen.voters().filter(stays).filter_map(|voter| voter.id).collect();
+        largest_connected(&staying, &self.seen.cuts)
     }
 
     fn unhealthy_voters(&self, member: Option<&SeenMember>) -> Vec<String> {

@@ -6,27 +6,25 @@
 //! * [`guard::check_step`] reads an observation and a [`ClusterChange`], and grants or refuses the step, with numbers.
 //! * [`settle::settled`] reads observations and decides whether a restarted member is healthy again.
 //!
-//! [`decision`] decides which steps a cluster needs, from an observation, the inventory and a request.
+//! [`facts`] turns an observation into the input of the planner (`quorate_planner`), which decides the steps.
 //!
-//! Other modules: [`ops`], [`kv`], [`rbac`], [`snapshot`] and [`lock`] change a cluster or read its data; [`live`]
-//! decides whether a host has a member, and [`start`] how that member must start.
+//! Other modules: [`ops`], [`kv`], [`rbac`], [`snapshot`] and [`lock`] change a cluster or read its data; [`links`]
+//! finds out which members reach each other.
 //!
 //! **Invariants.** Only [`client`], [`peer_http`] and [`presence`] open connections, and only through a [`Dialer`].
-//! `decision`, `guard`, `live`, `quorum`, `settle::settled` and `start` do no I/O and read no clock. A timeout is
-//! [`EtcdError::Unknown`]: neither a failure nor a success.
+//! `facts`, `guard` and `settle::settled` do no I/O and read no clock. A timeout is [`EtcdError::Unknown`]: neither a
+//! failure nor a success.
 //!
 //! Not here: when to call the guard and what to do while waiting (the scheduler), unit files, certificates on disk, and
 //! everything about hosts rather than members.
 
 pub mod client;
-pub mod decision;
 pub mod dial;
-pub mod endpoint;
 pub mod error;
+pub mod facts;
 pub mod guard;
-pub mod id;
 pub mod kv;
-pub mod live;
+pub mod links;
 pub mod lock;
 pub mod mirror;
 pub mod observation;
@@ -34,17 +32,16 @@ pub mod observe;
 pub mod ops;
 pub mod peer_http;
 pub mod presence;
-pub mod quorum;
 pub mod rbac;
 pub mod refusal;
 pub mod settle;
 pub mod snapshot;
-pub mod start;
-pub mod sync;
 pub mod tls;
 
 #[cfg(test)]
 mod fixture;
+
+pub use quorate_planner::{endpoint, id, live, quorum};
 
 pub use client::{Access, Deadlines, EtcdLogin, MemberClient};
 pub use dial::{BoxStream, Dialer, DirectDialer};
@@ -60,5 +57,4 @@ pub use presence::IdleConnection;
 pub use quorum::{Voter, VoterCount, quorum};
 pub use refusal::{Refusal, RefusalReason};
 pub use settle::{ExpectedState, SettleTiming, settled, wait_settled};
-pub use start::{LocalDir, StartMode, decide};
 pub use tls::ClientIdentity;

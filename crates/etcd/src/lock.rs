@@ -162,6 +162,8 @@ pub async fn any_voter(endpoints: &[Endpoint], access: &Access) -> Result<Member
     for endpoint in endpoints {
         let client = match MemberClient::connect(endpoint, access).await {
             Ok(client) => client,
+            // what a member has answered says more than that another one is down
+            Err(_) if last.answer().is_some() => continue,
             Err(error) => {
                 last = error;
                 continue;
@@ -169,7 +171,8 @@ pub async fn any_voter(endpoints: &[Endpoint], access: &Access) -> Result<Member
         };
         match client.linearizable_read().await {
             Ok(_) => return Ok(client),
-            Err(error) if error.is_answer(&Answer::PermissionDenied) => return Ok(client),
+            // a member waits for the quorum before it checks the user's permission
+            Err(error) if error.denies_access() => return Ok(client),
             Err(error) => last = error,
         }
     }

@@ -305,6 +305,8 @@ pub struct Observation {
     pub raft_term: u64,
     /// Raised alarms of each member.
     pub alarms: BTreeMap<MemberId, Vec<Alarm>>,
+    /// Pairs of healthy voters that have no connection to each other. Empty unless [`links`](crate::links) was asked.
+    pub cuts: Vec<(MemberId, MemberId)>,
 }
 
 impl Observation {
@@ -407,12 +409,39 @@ impl Observation {
         self.alarms.iter().find(|(_, raised)| raised.contains(&alarm)).map(|(id, _)| *id)
     }
 
+    /// The value of `initial-cluster` for the member that joins with this ID and name. etcd requires the URLs of the
+    /// member list, but does not compare the names of other members.
+    pub fn initial_cluster(&self, joining: Option<MemberId>, name: &str) -> String {
+        let mut entries = Vec::new();
+        for member in &self.members {
+            let name = match member.id {
+                None => continue,
+                id if id == joining => name.to_owned(),
+                Some(id) if member.name.is_empty() => format!("unstarted-{id}"),
+                Some(_) => member.name.clone(),
+            };
+            entries.extend(member.peer_urls.iter().map(|url| format!("{name}={url}")));
+        }
+        entries.sort();
+        entries.join(",")
+    }
+
     /// All members in one line, as refusals show them. `now` is used to print the time since a member's last answer.
     pub fn members_line(&self, now: Instant) -> String {
         if self.members.is_empty() {
             return "none known".to_owned();
         }
-        self.members.iter().map(|member| self.describe(member, now)).collect::<Vec<_>>().join(" · ")
+        let label = |id| self.find(&TargetMember::Id(id)).map_or_else(|| id.to_string(), SeenMember::label);
+        let cuts = self
+            .cuts
+            .iter()
+            .map(|(one, other)| format!("{} and {} CANNOT REACH EACH OTHER", label(*one), label(*other)));
+        self.members
+            .iter()
+            .map(|member| self.describe(member, now))
+            .chain(cuts)
+            .collect::<Vec<_>>()
+            .join(" · ")
     }
 
     fn describe(&self, member: &SeenMember, now: Instant) -> String {

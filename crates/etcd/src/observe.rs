@@ -16,7 +16,9 @@ use crate::client::{Access, MemberClient};
 use crate::endpoint::{Endpoint, Scheme, same_place};
 use crate::error::EtcdError;
 use crate::id::MemberId;
-use crate::observation::{EndpointProbe, EndpointResponses, ListedMember, Observation, member_list};
+use crate::observation::{
+    EndpointProbe, EndpointResponses, ListedMember, Observation, SeenMember, member_list,
+};
 use crate::peer_http::{self, PeerMembers};
 
 /// The etcd member of one host in the inventory.
@@ -39,6 +41,16 @@ pub struct ClusterSpec {
     pub name: String,
     /// The cluster's members.
     pub members: Vec<SpecMember>,
+}
+
+impl ClusterSpec {
+    /// The client URL of a member: that of its host, or else the one in the member list.
+    pub fn client_url(&self, member: &SeenMember) -> Option<Endpoint> {
+        let known = self.members.iter().find(|it| Some(&it.host) == member.host.as_ref());
+        known
+            .map(|it| it.client.clone())
+            .or_else(|| member.client_urls.iter().find_map(|url| url.parse().ok()))
+    }
 }
 
 /// If collecting the answers takes longer than this, the members that answered quickly are queried again.

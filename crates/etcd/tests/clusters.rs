@@ -21,9 +21,8 @@ use quorate_etcd::ops::{JoinAs, OperationResult};
 use quorate_etcd::rbac::{AuthState, Permission};
 use quorate_etcd::{
     Access, Address, BoxStream, Claims, ClientIdentity, ClusterChange, Dialer, DirectDialer, EtcdError,
-    EtcdLogin, ExpectedState, GuardPolicy, ListAgreement, LocalDir, MemberClient, MemberCondition,
-    MemberRole, SettleTiming, StartMode, TargetMember, check_step, decide, observe, peer_http, snapshot,
-    wait_settled,
+    EtcdLogin, ExpectedState, GuardPolicy, ListAgreement, MemberClient, MemberCondition, MemberRole,
+    SettleTiming, TargetMember, check_step, observe, peer_http, snapshot, wait_settled,
 };
 use rustix::process::Signal;
 use zeroize::Zeroizing;
@@ -155,19 +154,13 @@ async fn one_member_grows_to_three_over_tls_and_back() {
 
     let first = connect(&cluster, 0).await;
     for at in [1, 2] {
-        let me = LocalDir {
-            name: cluster.nodes[at].name.clone(),
-            peer: cluster.nodes[at].peer.clone(),
-            initialised: cluster.nodes[at].initialised(),
-            founded: None,
-        };
-        assert_eq!(decide(&cluster.see().await, &me), StartMode::AddLearner);
-        assert_eq!(ask(&cluster, ClusterChange::AddLearner { peer: me.peer.clone() }).await, "yes");
+        let (name, peer) = (cluster.nodes[at].name.clone(), cluster.nodes[at].peer.clone());
+        assert_eq!(ask(&cluster, ClusterChange::AddLearner { peer: peer.clone() }).await, "yes");
         let added =
-            first.member_add_patiently(&me.peer, JoinAs::AsLearner, Duration::from_secs(15)).await.unwrap();
+            first.member_add_patiently(&peer, JoinAs::AsLearner, Duration::from_secs(15)).await.unwrap();
         assert_eq!(added.members.len(), at + 1);
         // A second run finds the member in the list, and continues from there.
-        let again = first.member_add(&me.peer, JoinAs::AsLearner).await.unwrap_err();
+        let again = first.member_add(&peer, JoinAs::AsLearner).await.unwrap_err();
         assert!(
             [Answer::MemberExists, Answer::PeerUrlExists, Answer::TooManyLearners]
                 .contains(again.answer().unwrap()),
@@ -181,10 +174,7 @@ async fn one_member_grows_to_three_over_tls_and_back() {
         let early = first.member_promote(added.id).await.unwrap_err();
         assert_eq!(early.answer(), Some(&Answer::LearnerNotInSync));
         assert_eq!(ask(&cluster, ClusterChange::Promote(on(&cluster, at))).await, "G0112");
-        let StartMode::Existing { id, initial_cluster } = decide(&seen, &me) else {
-            panic!("{:?}", decide(&seen, &me));
-        };
-        assert_eq!(id, added.id);
+        let (id, initial_cluster) = (added.id, seen.initial_cluster(Some(added.id), &name));
         cluster.spawn(at, "existing", &initial_cluster);
         let learner = ExpectedState::learner(on(&cluster, at), Some(id));
         wait_settled(&cluster.spec(), &cluster.access(), &learner, QUICK, |_, _| {}).await.unwrap();

@@ -1,5 +1,11 @@
 - ansible.builtin.import_tasks: urls.yml
 
+- name: Check that the store fits into the quota
+  ansible.builtin.assert:
+    that: etcd_setup.configuration_refusal == ''
+    fail_msg: "{{ etcd_setup.configuration_refusal }}. /etc/etcd/etcd.conf was not changed"
+    quiet: true
+
 - ansible.builtin.import_tasks: settings.yml    # not include_tasks, which makes all hosts wait for each other
   when: etcd_extra_config | length > 0
 

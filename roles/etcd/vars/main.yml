@@ -15,7 +15,7 @@ etcd_members: "{{ etcd_members_text | from_yaml }}"
 etcd_members_text: |
   {% for host in etcd_hosts %}
   {% set it = hostvars[host] %}
-  {% set address = it.etcd_address | default(it.ansible_host | default(host)) %}
+  {% set address = it.etcd_address | default('') or it.ansible_host | default('') or it.ansible_ssh_host | default('') or host %}
   {% set dialled = '[' ~ address ~ ']' if ':' in address else address %}
   {% set scheme = 'https://' if it.etcd_tls | default(true) | bool else 'http://' %}
   {{ host | to_json }}:
@@ -84,9 +84,9 @@ etcd_postgres_text: |
 # host: [names and addresses]. No member gets a certificate or a purge for those of another host, whatever it reports.
 etcd_addresses: "{{ etcd_addresses_text | from_yaml }}"
 etcd_addresses_text: |
-  {% for host in groups['all'] | difference(groups['etcd_sync_dead'] | default([]) + groups['etcd_sync_gone'] | default([])) %}
+  {% for host in groups['all'] | difference(groups['etcd_sync_gone'] | default([])) %}
   {% set it = hostvars[host] %}
-  {{ host | to_json }}: {{ [host, it.ansible_host | default(''), it.etcd_address | default(''), it.pg_address | default('')] | unique | to_json }}
+  {{ host | to_json }}: {{ [host, it.ansible_host | default(''), it.ansible_ssh_host | default(''), it.etcd_address | default(''), it.pg_address | default('')] | unique | to_json }}
   {% endfor %}
 
 # The operator's certificate. It works even without a quorum, when etcd accepts no passwords.
@@ -109,7 +109,7 @@ etcd_is_live: "{{ etcd_seen.verdict in ['live', 'unknown'] }}"  # if the state i
 # The content of this host's etcd.conf before this run.
 etcd_noted: "{{ (etcd_seen.files | default({}, true))['/etc/etcd/etcd.conf'] | default('') }}"
 
-# What the run does with this host's member, or why it must not change it. The rules are in crates/etcd/src/decision/setup.rs, with
+# What the run does with this host's member, or why it must not change it. The rules are in crates/planner/src/setup.rs, with
 # tests on random clusters; their input is collected here, from tasks/observe.yml.
 etcd_setup: "{{ lookup('quorate.etcd_setup', etcd_setup_input) }}"
 etcd_setup_input:
@@ -124,6 +124,7 @@ etcd_setup_input:
   protection: "{{ etcd_protection }}"
   token: "{{ etcd_token | string }}"
   data: "{{ etcd_data }}"
+  quota: "{{ etcd_quota_bytes }}"
   configures: "{{ etcd_conf_file is defined or etcd_runtime != 'systemd' }}"
   purged: "{{ etcd_is_purged | default(false) }}"
   joined: "{{ etcd_joined.content | default('') | b64decode | trim }}"
@@ -131,22 +132,6 @@ etcd_setup_input:
   cluster: "{{ hostvars[etcd_speaker].etcd_cluster_seen | default(etcd_before | default({})) }}"
   seen: "{{ etcd_seen | default({}) }}"
   here: "{{ dict(etcd_here | zip(etcd_here | map('extract', hostvars) | map(attribute='etcd_seen', default={}))) }}"
-# The same for a host that joins a running cluster (crates/etcd/src/decision/arrival.rs).
-etcd_arrival: "{{ lookup('quorate.etcd_arrival', etcd_arrival_input) }}"
-etcd_arrival_input:
-  host: "{{ inventory_hostname }}"
-  cluster_name: "{{ etcd_cluster }}"
-  peer: "{{ etcd_me.peer }}"
-  data: "{{ etcd_data }}"
-  joined: "{{ etcd_joined_as.stdout | default('') | trim }}"
-  intact_too: "{{ etcd_replace_intact | default(false) | bool }}"
-  makes_room: "{{ etcd_sync_makes_room | default(false) | bool }}"
-  allow_degraded: "{{ etcd_allow_degraded | default(false) | bool }}"
-  keeps_files: "{{ etcd_keep | bool }}"
-  may_purge: "{{ etcd_may_clean }}"
-  protection: "{{ etcd_protection }}"
-  cluster: "{{ etcd_before }}"
-  seen: "{{ etcd_seen }}"
 etcd_purges_host: "{{ etcd_setup.purge }}"
 etcd_has_data: "{{ etcd_setup.has_data }}"
 etcd_joining: "{{ etcd_setup.joins }}"

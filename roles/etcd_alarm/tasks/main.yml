@@ -14,16 +14,9 @@
     fail_msg: "cluster {{ etcd_cluster }} has no quorum, so its alarms are unknown: {{ etcd_alarms.why | join('; ') }}. Nothing was changed"
     quiet: true
 
-- name: Check that no member has corrupt data
-  ansible.builtin.assert:
-    that: etcd_alarms.alarms | select('search', 'CORRUPT') | list | length == 0
-    fail_msg: >-
-      an alarm is raised: {{ etcd_alarms.alarms | join(', ') }}. Nothing was changed. The data of the members differs: find the member whose data is wrong (etcd-check.yml),
-      replace it (etcd-replace.yml -l HOST -e etcd_replace_intact=true), then clear the alarm with the module etcd_alarm and `force: true`
-    quiet: true
-
+# CORRUPT is not cleared here: etcd-verify.yml names the member to replace.
 - name: Free space, and clear the alarm NOSPACE
-  when: etcd_alarms.alarms | select('search', 'NOSPACE') | list | length > 0
+  when: etcd_alarms.alarms | join is search('NOSPACE') and etcd_alarms.alarms | join is not search('CORRUPT')
   block:
     - name: Save a snapshot
       etcd_snapshot:
@@ -46,25 +39,3 @@
     - name: Disarm the alarm
       etcd_alarm:
       when: inventory_hostname == etcd_speaker
-
-    - name: Check that the cluster accepts writes
-      etcd_key:
-        name: quorate/probe
-        value: "{{ now(utc=true) }}"
-      when: inventory_hostname == etcd_speaker
-
-    - name: Delete the test key
-      etcd_key:
-        name: quorate/probe
-        state: absent
-      when: inventory_hostname == etcd_speaker
-
-- name: Get the alarms again
-  etcd_info:
-  register: etcd_alarms_after
-
-- name: Check that no alarm is left
-  ansible.builtin.assert:
-    that: etcd_alarms_after.alarms | length == 0 or ansible_check_mode
-    fail_msg: "an alarm is still raised: {{ etcd_alarms_after.alarms | join(', ') }}. Run etcd-alarm.yml once more, or increase etcd_quota"
-    quiet: true

@@ -11,4 +11,8 @@ argument_specs:
       etcd_fenced:
         type: str
         default: ""
-        description: Unreachable hosts, separated by commas, to confirm that etcd is stopped there, and stays stopped.
+        description: Unreachable hosts, separated by commas, to confirm that etcd is stopped there, and stays stopped. A member that is not in the inventory is named by its address.
+      etcd_recover_copy:
+        type: bool
+        default: true
+        description: Keep a copy of the data from which the new cluster is created.

@@ -1,8 +1,8 @@
 argument_specs:
   main:
-    short_description: Compare an etcd cluster with the inventory
+    short_description: Make the members of an etcd cluster equal to the inventory
     description:
-      - Compares the members with the hosts of the inventory, and decides which members the playbook etcd-sync.yml adds, replaces and removes.
+      - Creates the cluster, and starts, adds, replaces and removes members. It returns when clients have to be updated; the playbook etcd-sync.yml then runs it again.
     options:
       etcd_sync_destroy:
         type: int

@@ -1,6 +1,6 @@
 galaxy_info:
   author: The Quorate project
-  description: Compare an etcd cluster with the inventory
+  description: Make the members of an etcd cluster equal to the inventory
   license: Apache-2.0
   min_ansible_version: "2.19"
   platforms:

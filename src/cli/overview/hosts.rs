@@ -38,10 +38,6 @@ pub(super) struct HostAnswer {
     pub(super) certificate: Option<i64>,
     /// Its member was started with another configuration than the one that is on the host now.
     pub(super) outdated: bool,
-    /// The data directory in its configuration contains no write-ahead log.
-    pub(super) empty: bool,
-    /// It has no configuration of etcd.
-    pub(super) bare: bool,
     /// The data directory and its free space in MiB, if that is less than 2048 MiB and less than 5 % of the disk.
     pub(super) full: Option<(String, u64)>,
     pub(super) client_endpoints: Vec<ClientEndpoint>,
@@ -64,19 +60,15 @@ const HOST_FACTS: &str = r#"for p in /proc/[0-9]*; do
   [ -z "$cert" ] || sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/s/^/pem /p' "$p/root$cert" 2>/dev/null
   break
 done
-if [ -f /run/etcd/started ]; then
+if [ -f /run/etcd/started ] && [ -f /etc/etcd/etcd.conf ] && [ -f /etc/systemd/system/etcd.service ]; then
   now() { cat "$@" /dev/null 2>/dev/null | grep -Ev '^(initial-|#)' | sha256sum; }
   now /etc/etcd/ca.crt /etc/etcd/etcd.conf /etc/systemd/system/etcd.service | cmp -s - /run/etcd/started ||
     now /etc/etcd/etcd.conf /etc/systemd/system/etcd.service | cmp -s - /run/etcd/started || echo outdated
 fi
 data=$(sed -n 's/^data-dir: *//p' /etc/etcd/etcd.conf 2>/dev/null)
-[ -n "$data" ] || echo bare
 if [ -n "$data" ]; then
   free=$(df -Pk "$data" 2>/dev/null | awk 'NR == 2 { print int($4 / 1024) " " int($4 * 100 / ($2 + 1)) }')
   [ -z "$free" ] || [ "${free#* }" -ge 5 ] || [ "${free% *}" -ge 2048 ] || echo "full ${free% *} $data"
-fi
-if [ -n "$data" ] && ! grep -q '^wal-dir:' /etc/etcd/etcd.conf; then
-  ls "$data"/member/wal/*.wal >/dev/null 2>&1 || echo empty
 fi
 for file in $1; do
   [ -f "$file" ] || continue
@@ -138,8 +130,6 @@ fn read(text: &str) -> Option<HostAnswer> {
                     rest.split_once(' ').and_then(|(free, data)| Some((data.to_owned(), free.parse().ok()?)));
             }
             _ if line == "outdated" => answer.outdated = true,
-            _ if line == "bare" => answer.bare = true,
-            _ if line == "empty" => answer.empty = true,
             _ if line == "done" => complete = true,
             _ => {}
         }

@@ -5,8 +5,8 @@
 use super::hosts::{HostAnswer, HostAnswers};
 use crate::cli::check::count;
 use crate::run::guard::cluster::Cluster;
-use quorate_etcd::observation::Alarm;
 use quorate_etcd::{MemberCondition, MemberRole, Observation, SeenMember};
+use quorate_planner::{Problem, Reason};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -119,6 +119,8 @@ pub(super) struct ClusterFacts<'a> {
     /// The observations of all clusters of the inventory, because an endpoint of another cluster is not wrong.
     pub(super) all_clusters: &'a [&'a Observation],
     pub(super) answers: &'a HostAnswers,
+    /// The planner's findings; `None` if the hosts were not asked.
+    pub(super) problems: Option<&'a [Problem]>,
     /// Why healthy members may not answer, such as a missing client certificate.
     pub(super) access_problem: Option<&'a str>,
     pub(super) backup: Option<Backup>,
@@ -163,9 +165,20 @@ pub(super) fn judge(facts: &ClusterFacts<'_>) -> ClusterStatus {
     let mut next = Vec::new();
     let quorum = seen.commits();
     let known = quorum || seen.members.iter().any(|member| is_known(&member.condition));
-    cluster_problems(facts, known, &mut next);
-    for (member, shown) in seen.members.iter().zip(&members) {
-        member_problems(facts, member, shown, quorum, &mut next);
+    if let Some(why) = facts.access_problem.filter(|_| !known) {
+        next.push(facts.problem(why.to_owned(), None));
+    }
+    match facts.problems {
+        Some(problems) => next.extend(problems.iter().map(|problem| facts.finding(problem))),
+        None if quorum
+            && seen.alarms.is_empty()
+            && members.iter().all(|member| member.healthy && member.host.is_some()) => {}
+        None => next.push(
+            facts.problem("the cause is on the hosts; ask them, too:".to_owned(), Some("quorate status")),
+        ),
+    }
+    for member in &members {
+        host_problems(facts, member, quorum, &mut next);
     }
     if !wrong_endpoints.is_empty() {
         let count = wrong_endpoints.len();
@@ -202,7 +215,9 @@ pub(super) fn judge(facts: &ClusterFacts<'_>) -> ClusterStatus {
         wrong_endpoints,
         not_checked,
         next,
-        absent: !quorum && is_absent(facts),
+        absent: facts
+            .problems
+            .is_some_and(|problems| problems.iter().any(|it| *it.reason == Reason::NotCreated)),
     }
 }
 
@@ -214,6 +229,18 @@ impl ClusterFacts<'_> {
 
     fn problem(&self, why: String, run: Option<&str>) -> NextStep {
         NextStep { why, run: run.map(|run| format!("{run}{}", self.inventory)), advice: false }
+    }
+
+    /// A finding of the planner.
+    fn finding(&self, problem: &Problem) -> NextStep {
+        let condition = problem.advice.as_ref().and_then(|advice| advice.condition);
+        let why = problem.reason.to_string()
+            + &condition.map(|condition| format!("; {condition}:")).unwrap_or_default();
+        let run = problem.advice.as_ref().map(|advice| advice.cure.to_string());
+        NextStep {
+            advice: matches!(*problem.reason, Reason::FoundsAlone(_)),
+            ..self.problem(why, run.as_deref())
+        }
     }
 
     fn advice(&self, why: String, run: &str) -> NextStep {
@@ -253,143 +280,16 @@ fn status(facts: &ClusterFacts<'_>, member: &SeenMember) -> MemberStatus {
     }
 }
 
-/// Whether no host of the cluster has ever had a member. False if a host has not answered.
-fn is_absent(facts: &ClusterFacts<'_>) -> bool {
-    let is_bare = |host: &str| facts.answer(host).is_some_and(|answer| answer.bare);
-    facts.seen.members.iter().all(|member| member.id.is_none())
-        && facts.cluster.spec.members.iter().all(|member| is_bare(&member.host))
-}
-
-/// Adds what to do if clients cannot write, or if that is unknown.
-fn no_quorum(facts: &ClusterFacts<'_>, known: bool, next: &mut Vec<NextStep>) {
-    let seen = facts.seen;
-    if !known {
-        next.push(facts.problem(facts.access_problem.unwrap_or("no member answers").to_owned(), None));
-        return;
-    }
-    // Without a member list, the cluster may not exist yet. The command has `-l` with its hosts, because etcd.yml may
-    // rebuild the other clusters of the inventory, which are running.
-    if seen.members.iter().all(|member| member.id.is_none()) {
-        let hosts: Vec<&str> = facts.cluster.spec.members.iter().map(|member| member.host.as_str()).collect();
-        let create = format!("quorate play playbooks/etcd.yml -l {}", hosts.join(","));
-        if is_absent(facts) {
-            next.push(facts.problem("the cluster does not exist; create it:".into(), Some(&create)));
-            return;
-        }
-        next.push(
-            facts.problem(
-                "no member is running; start them:".into(),
-                Some(&format!("{create} -t etcd_launch")),
-            ),
-        );
-        next.push(facts.problem("if the cluster does not exist yet, create it:".into(), Some(&create)));
-        return;
-    }
-    let down = seen.voters().filter(|voter| voter.condition == MemberCondition::Down);
-    let down: Vec<&str> = down.filter_map(|voter| voter.host.as_deref()).collect();
-    if down.is_empty() {
-        next.push(facts.problem("start the hosts that do not answer".into(), None));
-    } else {
-        let which = format!("start the members that are down ({}):", down.join(", "));
-        next.push(facts.problem(which, Some("quorate sync")));
-    }
-    next.push(facts.problem("only if most members are lost for good:".into(), Some("quorate recover")));
-}
-
-/// Adds the problems of the cluster as a whole.
-fn cluster_problems(facts: &ClusterFacts<'_>, known: bool, next: &mut Vec<NextStep>) {
-    let seen = facts.seen;
-    if !seen.commits() {
-        no_quorum(facts, known, next);
-    }
-    if seen.cluster_ids.len() > 1 {
-        next.push(facts.problem(
-            "the members belong to different clusters: find out which one the clients use before you change \
-             anything"
-                .into(),
-            None,
-        ));
-    }
-    if seen.member_with_alarm(Alarm::NoSpace).is_some() {
-        next.push(facts.problem(
-            "the cluster refuses writes: the database of a member has reached its quota".into(),
-            Some("quorate play playbooks/etcd-alarm.yml"),
-        ));
-    }
-}
-
-/// Adds the problems of a member.
-fn member_problems(
-    facts: &ClusterFacts<'_>,
-    member: &SeenMember,
-    shown: &MemberStatus,
-    quorum: bool,
-    next: &mut Vec<NextStep>,
-) {
-    let label = member.label();
-    let Some(host) = &member.host else {
-        if quorum {
-            next.push(facts.problem(
-                format!("{label} is a member, but not in the inventory: add it there, or remove the member:"),
-                Some("quorate sync"),
-            ));
-        }
-        return;
-    };
-    let answer = facts.answer(host);
-    if let Some((data, free)) = answer.and_then(|answer| answer.full.as_ref()) {
+/// Adds what the script on a member's host has found.
+fn host_problems(facts: &ClusterFacts<'_>, member: &MemberStatus, quorum: bool, next: &mut Vec<NextStep>) {
+    let Some(host) = &member.host else { return };
+    if let Some((data, free)) = facts.answer(host).and_then(|answer| answer.full.as_ref()) {
         next.push(facts.problem(
             format!("the disk of {host} is almost full, with {free} MiB left for {data}: free some space, or enlarge the disk"),
             None,
         ));
     }
-    if !quorum {
-        return;
-    }
-    if member.role == MemberRole::Unlisted {
-        next.push(facts.problem(
-            format!("{host} is in the inventory, but not a member: delete its line, or add the member:"),
-            Some(&format!("quorate add {host}")),
-        ));
-        return;
-    }
-    let replace = format!("quorate replace {host}");
-    match &member.condition {
-        MemberCondition::Healthy if !member.serves(facts.cluster.policy.max_lag) => {
-            let behind = member.lag.unwrap_or_default();
-            next.push(facts.problem(
-                format!("{host} is {behind} entries behind the leader: wait, or check its disk"),
-                None,
-            ));
-        }
-        MemberCondition::Healthy => {}
-        MemberCondition::Down if answer.is_some_and(|answer| answer.empty) => {
-            next.push(facts.problem(format!("{host} has lost its data"), Some(&replace)));
-        }
-        MemberCondition::Down if answer.is_some_and(|answer| answer.bare) => {
-            next.push(facts.problem(
-                format!(
-                    "{host} has no etcd configuration, as after a reinstallation: set up its member again"
-                ),
-                Some("quorate sync"),
-            ));
-        }
-        MemberCondition::Down | MemberCondition::Unstarted => {
-            next.push(facts.problem(format!("etcd is not running on {host}"), Some("quorate sync")));
-        }
-        MemberCondition::Corrupt => {
-            next.push(facts.problem(
-                format!("the data of {host} differs from that of the other members"),
-                Some(&replace),
-            ))
-        }
-        MemberCondition::Unreachable(_) | MemberCondition::Silent => next.push(facts.problem(
-            format!("{host} does not answer: start the host; if it is lost for good:"),
-            Some(&replace),
-        )),
-        other => next.push(facts.problem(format!("{host}: {other}"), None)),
-    }
-    if shown.outdated {
+    if member.outdated && quorum {
         next.push(facts.problem(
             format!("{host} runs with an older configuration than the one on its disk"),
             // not a restart: etcd may not start with that configuration, so `sync` first writes the one of the

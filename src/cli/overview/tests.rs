@@ -6,6 +6,7 @@ use crate::report::display::OutputStyle;
 use crate::run::guard::cluster::{Cluster, ELECTION, Pki};
 use quorate_etcd::observation::{EndpointProbe, ListedMember, StatusResponse};
 use quorate_etcd::{ClusterId, ClusterSpec, EtcdError, GuardPolicy, MemberId, Observation, SpecMember};
+use quorate_planner::{Advice, Cure, Problem, Reason, Request};
 use std::collections::BTreeMap;
 use std::time::Instant;
 
@@ -86,12 +87,18 @@ fn judged(hosts: &[&str], down: &[&str], answers: HostAnswers) -> ClusterStatus 
     judge(&ClusterFacts { all_clusters: &[&seen], ..facts(&cluster, &seen, &answers) })
 }
 
+fn with_findings(down: &[&str], problems: Option<&[Problem]>) -> ClusterStatus {
+    let (cluster, seen) = (cluster(&["a", "b", "c"]), seen(&["a", "b", "c"], down));
+    judge(&ClusterFacts { problems, ..facts(&cluster, &seen, &HostAnswers::default()) })
+}
+
 fn facts<'a>(cluster: &'a Cluster, seen: &'a Observation, answers: &'a HostAnswers) -> ClusterFacts<'a> {
     ClusterFacts {
         cluster,
         seen,
         all_clusters: &[],
         answers,
+        problems: Some(&[]),
         access_problem: None,
         older_backup: false,
         backup: Some(Backup { file: "files/backup/etcd/x.db".into(), age: 7300 }),
@@ -125,18 +132,24 @@ fn healthy_cluster_has_no_next_step() {
 }
 
 #[test]
-fn stopped_member_is_started_by_sync() {
-    let status = judged(&["a", "b", "c"], &["c"], HostAnswers::default());
+fn findings_of_the_planner_are_printed_with_their_commands() {
+    let remove = Cure::Request(Request::Remove { hosts: vec!["c".into()] });
+    let advice = Some(Advice { condition: Some("if it is lost for good"), cure: remove });
+    let status =
+        with_findings(&["c"], Some(&[Problem { reason: Box::new(Reason::Unreachable("c".into())), advice }]));
     assert_eq!((status.state, status.may_fail), (ClusterState::Attention, 0));
-    assert_eq!(runs(&status), ["quorate sync -i prod.yml"]);
+    assert_eq!(
+        status.next[0].why,
+        "c does not answer: start the host, or repair ssh to it; if it is lost for good:"
+    );
+    assert_eq!(runs(&status), ["quorate remove c -i prod.yml"]);
     assert_eq!(show::code(&[status]), status::CHANGES_PENDING);
 }
 
 #[test]
-fn member_without_data_is_replaced() {
-    let answer = HostAnswer { empty: true, ..HostAnswer::default() };
-    let status = judged(&["a", "b", "c"], &["c"], answers(&[("c", answer)]));
-    assert_eq!(runs(&status), ["quorate replace c -i prod.yml"]);
+fn without_the_hosts_no_change_is_advised() {
+    assert_eq!(runs(&with_findings(&["c"], None)), ["quorate status -i prod.yml"]);
+    assert_eq!(with_findings(&[], None).state, ClusterState::Ok);
 }
 
 #[test]
@@ -168,10 +181,8 @@ fn slow_member_is_reported() {
 
 #[test]
 fn cluster_that_does_not_exist_has_not_lost_its_quorum() {
-    let bare = HostAnswer { bare: true, ..HostAnswer::default() };
-    let hosts = ["a", "b", "c"].map(|host| (host, bare.clone()));
-    let status = judged(&["a", "b", "c"], &["a", "b", "c"], answers(&hosts));
-    assert_eq!(runs(&status), ["quorate play playbooks/etcd.yml -l a,b,c -i prod.yml"]);
+    let absent = Problem { reason: Box::new(Reason::NotCreated), advice: None };
+    let status = with_findings(&["a", "b", "c"], Some(&[absent]));
     let text = show::text(&[status], OutputStyle { colour: false, columns: 80 });
     assert!(text.starts_with("etcd: does not exist yet\n"), "{text}");
 }
@@ -180,23 +191,8 @@ fn cluster_that_does_not_exist_has_not_lost_its_quorum() {
 fn worst_cluster_decides_the_exit_status() {
     let well = judged(&["a", "b", "c"], &[], HostAnswers::default());
     let lost = judged(&["a", "b", "c"], &["a", "b", "c"], HostAnswers::default());
-    assert_eq!(
-        (lost.state, runs(&lost)),
-        (
-            ClusterState::NoQuorum,
-            vec![
-                "quorate play playbooks/etcd.yml -l a,b,c -t etcd_launch -i prod.yml",
-                "quorate play playbooks/etcd.yml -l a,b,c -i prod.yml"
-            ]
-        )
-    );
+    assert_eq!(lost.state, ClusterState::NoQuorum);
     assert_eq!(show::code(&[lost, well]), status::FAILED);
-}
-
-#[test]
-fn host_without_a_member_and_member_without_a_host_are_reported() {
-    let status = judged(&["a", "b", "d"], &[], HostAnswers::default());
-    assert_eq!(runs(&status), ["quorate add d -i prod.yml", "quorate sync -i prod.yml"]);
 }
 
 #[test]

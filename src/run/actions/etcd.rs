@@ -6,18 +6,17 @@
 //!
 //! Not here: the guard, which checks every task automatically (`run::guard`).
 
-mod cluster;
+pub(crate) mod cluster;
 mod copy;
 pub(crate) mod host;
 mod keys;
 mod live;
 mod logins;
 mod maintain;
-mod member;
-mod plan;
+pub(crate) mod member;
 mod rbac;
 pub(crate) mod release;
-mod session;
+pub(crate) mod session;
 mod settings;
 pub(crate) mod snapshot;
 mod spec;
@@ -56,7 +55,7 @@ pub(super) const FUNCTIONS: &[(&str, Function)] = &[
     ("etcd_lock", |call| boxed(keys::lock(call))),
     ("etcd_release", |call| boxed(release::release(call))),
     ("etcd_settings", |call| boxed(settings::settings(call))),
-    ("etcd_plan", |call| boxed(plan::plan(call))),
+    ("etcd_plan", |call| boxed(crate::run::etcd::plan(call))),
 ];
 
 /// Converts the result of a module to that of an action without effects.
@@ -106,7 +105,7 @@ fn pki(call: &ActionCall<'_>) -> Result<Pki, TaskFailure> {
 }
 
 fn context(call: &ActionCall<'_>) -> GuardContext {
-    GuardContext { run: call.run.clone(), play: call.play.clone(), step: call.step.clone() }
+    GuardContext::of(call)
 }
 
 /// An address as messages show it.

@@ -54,8 +54,7 @@ impl Guard {
         cluster: &Cluster,
         wanted: impl Fn(&Observation) -> Option<ClusterChange>,
     ) -> Result<Option<PermittedChange>, RefusedStep> {
-        let context =
-            GuardContext { run: call.run.clone(), play: call.play.clone(), step: call.step.clone() };
+        let context = GuardContext::of(call);
         let host = call.host.to_string();
         let mut request = GuardRequest {
             call,
@@ -66,6 +65,7 @@ impl Guard {
             cluster_lock: self.cluster_lock(cluster.name()),
             preapproved: false,
             may_use_host_credentials: false,
+            is_identified: true,
         };
         let refused = |refusal| {
             self.refused.store(true, Ordering::Relaxed);

@@ -30,6 +30,11 @@ pub(crate) struct GuardContext {
 }
 
 impl GuardContext {
+    /// The context of a task.
+    pub(crate) fn of(call: &crate::run::actions::ActionCall<'_>) -> Self {
+        Self { run: call.run.clone(), play: call.play.clone(), step: call.step.clone() }
+    }
+
     /// The variables of a host, as this step would see them there.
     pub(crate) fn scope(&self, host: &str) -> TaskScope {
         TaskScope::new(&self.run.shared, &self.play, &Arc::from(host), Some(&self.step))
@@ -194,7 +199,7 @@ pub(crate) fn policy(context: &GuardContext, scope: &TaskScope) -> GuardPolicy {
 
 /// The options `-i …` for commands in advice, unless the configuration alone selects the same inventory. The commands
 /// must work as they are printed.
-fn inventories(context: &GuardContext) -> String {
+pub(crate) fn inventories(context: &GuardContext) -> String {
     let shared = &context.run.shared;
     let configured = shared.settings.paths("DEFAULT_HOST_LIST");
     let sources = &shared.options.sources;
@@ -243,7 +248,7 @@ pub(crate) fn pki(scope: &TaskScope) -> Pki {
     }
 }
 
-fn value(scope: &TaskScope, name: &str) -> Option<Value> {
+pub(crate) fn value(scope: &TaskScope, name: &str) -> Option<Value> {
     let raw = scope.lookup(name)?;
     render::value(scope, &raw).ok().filter(|value| !matches!(value, Value::Null | Value::Omit))
 }
@@ -261,7 +266,7 @@ pub(crate) fn flag(scope: &TaskScope, name: &str) -> bool {
     value(scope, name).and_then(|value| value.to_bool_loose()).unwrap_or(false)
 }
 
-fn expression(scope: &TaskScope, template: &str) -> Option<String> {
+pub(crate) fn expression(scope: &TaskScope, template: &str) -> Option<String> {
     render::value(scope, &Value::Str(Str::new(template).trusted())).ok().map(|value| str_of(&value))
 }
 

@@ -7,12 +7,13 @@
 //! the holder is a process on this machine that no longer exists, its lock is removed. For any other holder, the run
 //! waits until it releases the lock or the lease expires.
 //!
-//! Without a quorum there is no lock. The steps that are possible then are started manually, and show first what they
+//! Without a quorum, and while an alarm is raised, there is no lock. The steps that are possible then are started manually, and show first what they
 //! will do.
 
 use super::{Guard, GuardRequest, POLL_INTERVAL, RefusedStep};
 use crate::report::Event;
 use crate::run::actions::ActionCall;
+use quorate_etcd::error::Answer;
 use quorate_etcd::lock::{EtcdLock, LockError, evict};
 use quorate_etcd::{Access, Endpoint, EtcdError, MemberRole, Observation};
 use std::collections::HashMap;
@@ -40,12 +41,13 @@ impl Guard {
         endpoints: &[Endpoint],
         seen: &Observation,
     ) -> Result<(), RefusedStep> {
-        if !seen.commits() || seen.member_with_alarm(quorate_etcd::observation::Alarm::NoSpace).is_some() {
+        if !seen.commits() || !seen.alarms.is_empty() {
             return Ok(()); // no lease can be created there
         }
         match self.take(call, cluster, KEY, access, endpoints, TRANSIENT_TIMEOUT).await {
-            // Authentication is on, and there is no login. Then there is no lock, but restarts are possible.
-            Err(error) if is_denied(&error) => {
+            // There can be no lock, for example because authentication is on and there is no login. That must not
+            // prevent a repair; the guard still checks each step.
+            Err(error) if is_impossible(&error) => {
                 let text = format!("cluster \"{cluster}\" is not locked against other runs: {error}");
                 call.run.emit(Event::Verbose(1, text));
                 Ok(())
@@ -103,7 +105,7 @@ impl Guard {
                 }
                 Err(error) => error,
             };
-            if is_denied(&error) {
+            if is_impossible(&error) {
                 return Err(error);
             }
             if let LockError::Held { owner } = &error
@@ -183,9 +185,15 @@ pub(crate) fn endpoints(spec: &quorate_etcd::ClusterSpec, seen: &Observation) ->
     all
 }
 
-/// Whether the members reject the request because authentication is on.
-fn is_denied(error: &LockError) -> bool {
-    matches!(error, LockError::Etcd(error) if error.denies_access())
+/// Whether the members refuse the lock for a reason that waiting does not end.
+fn is_impossible(error: &LockError) -> bool {
+    let is_lasting = |answer: &Answer| {
+        !matches!(
+            answer,
+            Answer::NoLeader | Answer::TooManyRequests | Answer::LeaseNotFound | Answer::Other { .. }
+        )
+    };
+    matches!(error, LockError::Etcd(error) if error.answer().is_some_and(is_lasting))
 }
 
 fn refusal(cluster: &str, key: &str, error: &LockError) -> RefusedStep {

@@ -8,6 +8,7 @@
 //! guard.
 
 use super::cluster::{Cluster, GuardContext};
+use super::identity::{Identity, identify};
 use super::reach::{ClusterConnections, answered};
 use super::{
     Allowed, ELECTION_TIMEOUT, Guard, POLL_INTERVAL, RefusedStep, TRANSIENT_TIMEOUT, is_unsettled, record,
@@ -53,22 +54,40 @@ impl Guard {
         intent: Intent,
         hosts: &[String],
     ) -> Result<Dict, RefusedStep> {
-        let context =
-            GuardContext { run: call.run.clone(), play: call.play.clone(), step: call.step.clone() };
+        let context = GuardContext::of(call);
         let mut reach = ClusterConnections::new(&context, cluster, None);
         let cluster_lock = self.cluster_lock(cluster.name());
         let poisoned = cluster_lock.state().poisoned.clone().filter(|_| intent != Intent::Purge);
         let claims = Claims { held: Vec::new(), poisoned };
         let began = Instant::now();
+        let mut seen = reach.observe().await;
+        let mut members = hosts.to_vec();
+        for host in &mut members {
+            match identify(&context, cluster, &mut reach.spec, &seen, host).await {
+                Identity::AsSeen => {}
+                Identity::Moved => seen = reach.observe().await,
+                Identity::SecondNameOf(other) if intent == Intent::Purge && !hosts.contains(&other) => {
+                    self.record_refusal();
+                    let reason = quorate_planner::Reason::SameMachine { host: host.clone(), other };
+                    return Err(RefusedStep::of(
+                        "G0124",
+                        format!("{}: {reason}", intent.describe(hosts)),
+                        Vec::new(),
+                    ));
+                }
+                Identity::SecondNameOf(other) => *host = other,
+            }
+        }
         let (answer, seen) = loop {
-            let seen = reach.observe().await;
-            match decide(cluster, intent, hosts, &claims, &seen) {
+            quorate_etcd::links::add_cuts(&mut seen, &reach.spec, &reach.access).await;
+            match decide(cluster, intent, &members, &claims, &seen) {
                 Err(why)
-                    if began.elapsed() < patience(cluster, &why.why, hosts, &seen)
+                    if began.elapsed() < patience(cluster, &why.why, &members, &seen)
                         && !call.run.is_interrupted()
                         && !call.check =>
                 {
                     tokio::time::sleep(POLL_INTERVAL).await;
+                    seen = reach.observe().await;
                 }
                 answer => break (answer, seen),
             }
@@ -154,6 +173,7 @@ pub(super) fn patience(
         {
             cluster.election_timeout(ELECTION_TIMEOUT)
         }
+        RefusalReason::WouldLoseQuorum { .. } if !seen.cuts.is_empty() => super::RECONNECT_TIMEOUT,
         _ => Duration::ZERO,
     }
 }
@@ -176,9 +196,7 @@ pub(super) fn decide(
     seen: &Observation,
 ) -> Result<Approval, Box<quorate_etcd::Refusal>> {
     // the confirmation that a host is off does not count for a member that answers
-    let is_fenced = |member: &SeenMember| {
-        member.status.is_none() && member.host.as_ref().is_some_and(|host| cluster.fenced.contains(host))
-    };
+    let is_fenced = |member: &SeenMember| member.status.is_none() && cluster.fenced.contains(&member.label());
     let is_dead = |member: &SeenMember| member.condition.proven_dead() || is_fenced(member);
     let goes = |member: &SeenMember| {
         member.host.as_ref().is_some_and(|host| hosts.contains(host)) || is_fenced(member)
@@ -193,9 +211,8 @@ pub(super) fn decide(
         overridden: None,
     };
     // if members return different lists, "all voters" may be the claim of a single member
-    let fenced =
-        seen.members.iter().filter(|member| is_fenced(member)).filter_map(|member| member.host.as_ref());
-    let leaving: Vec<String> = hosts.iter().chain(fenced).cloned().collect();
+    let fenced = seen.members.iter().filter(|member| is_fenced(member)).map(SeenMember::label);
+    let leaving: Vec<String> = hosts.iter().cloned().chain(fenced).collect();
     if claims.poisoned.is_none() && !seen.is_disputed_beyond(&leaving) {
         if !answered(seen) {
             // The member list is unknown. If a remaining member and one that stops may both be running, they may be a

@@ -97,6 +97,7 @@ pub(in crate::run::guard) fn seen(words: &str) -> Observation {
         leader_known_by: by,
         raft_term: 2,
         alarms: Default::default(),
+        cuts: Vec::new(),
     }
 }
 

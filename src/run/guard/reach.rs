@@ -103,6 +103,13 @@ impl ClusterConnections {
         !seen.commits() && (self.trouble.is_some() || seen.members.iter().any(refuses))
     }
 
+    /// Observes the cluster, and which of its members reach each other.
+    pub(crate) async fn observe_with_cuts(&mut self) -> Observation {
+        let mut seen = self.observe().await;
+        Box::pin(quorate_etcd::links::add_cuts(&mut seen, &self.spec, &self.access)).await;
+        seen
+    }
+
     /// Observes the cluster. If there is no client certificate, plain `http` is tried first.
     pub(crate) async fn observe(&mut self) -> Observation {
         if self.access.identity.is_none()

@@ -1,20 +1,24 @@
-//! Refuses to start a member whose data was deleted: it would vote again under its old ID, without knowing its earlier
-//! votes and writes. Together with an outdated member, it could elect a leader that lacks acknowledged writes.
+//! Refuses a start or restart that would harm the cluster, whichever playbook asks for it:
+//!
+//! * The member has lost its data. It would vote without knowing its earlier votes, and confirmed writes could be lost.
+//! * Its settings have `force-new-cluster`, a quota below the size of its store, or a certificate that has expired,
+//!   while the cluster has a quorum. Without one, `force-new-cluster` may be just what the playbook is for.
 //!
 //! In: a task that starts etcd. Out: nothing, or a [`RefusedStep`]. The host is queried first, and the cluster only if
-//! the data is missing.
-//!
-//! Not here: members that Quorate's roles start, because their units refuse to start without data.
+//! something is suspicious.
 
-use super::cluster::{Cluster, GuardContext};
+use super::cluster::{Cluster, GuardContext, text};
 use super::reach::{ClusterConnections, HelperRoute};
-use super::recognise::Subject;
+use super::recognise::{DetectedEffect, Subject};
 use super::shell::DetectedAction;
 use super::{Observation, RefusedStep};
 use crate::run::actions::ActionCall;
 use crate::run::actions::etcd::host;
+use quorate_etcd::observation::Alarm;
 use quorate_etcd::{MemberRole, TargetMember};
-use quorate_value::Value;
+use quorate_planner::facts::{NextStart, Process};
+use quorate_planner::{Hazard, Reason};
+use quorate_value::{Value, dict};
 
 /// Returns the reason why the member on this host must not start with its current data.
 pub(super) async fn refusal(
@@ -24,26 +28,55 @@ pub(super) async fn refusal(
     action: &DetectedAction,
     name: &str,
 ) -> Option<RefusedStep> {
-    let Subject::Unit(unit) = &action.subject else { return None };
-    if call.check || call.module.ends_with("etcd_service") || unit.contains(['*', '?', '[']) {
-        return None;
+    let is_ours = call.module.ends_with("etcd_service");
+    let mut args = dict! {"inspect" => "settings"};
+    match (&action.subject, call.args.get("process")) {
+        _ if call.check => return None,
+        (_, Some(process)) if is_ours => {
+            args.insert("unit", process.get("name").cloned().unwrap_or_else(|| Value::from("etcd")));
+            args.insert("process", process.clone());
+            args.insert("data", text(&context.scope(name), "etcd_data"));
+        }
+        (Subject::Unit(unit), _) if !unit.contains(['*', '?', '[']) => drop(args.insert("unit", unit)),
+        _ => return None,
     }
     // if the host does not answer, the start is not refused
-    let facts = host::data_of(call, unit).await?;
-    if facts.get("blank").and_then(Value::as_bool) != Some(true) {
+    let facts = host::facts(call, args).await?;
+    let host = facts.get("host").and_then(crate::run::etcd::facts::parse).unwrap_or_default();
+    let is_running = matches!(host.process, Process::Running | Process::Frozen);
+    // a member that is down already costs nothing if it does not come back
+    let next = NextStart {
+        expired_certificate: host.next_start.expired_certificate.filter(|_| is_running),
+        ..host.next_start
+    };
+    let size = host
+        .data
+        .map(|data| data.store_size)
+        .filter(|_| !is_running || action.kind == DetectedEffect::Restart);
+    let is_blank = !is_ours && facts.get("blank").and_then(Value::as_bool) == Some(true);
+    if !is_blank && (size.is_none() || Hazard::of(&next, usize::MAX, size).is_none()) {
         return None;
     }
     let through = HelperRoute::new(call.target.clone(), call.become_.cloned());
-    let mut reach = ClusterConnections::new(context, cluster, Some(through));
-    let id = served_member_id(&reach.observe().await, name)?;
+    let seen = ClusterConnections::new(context, cluster, Some(through)).observe().await;
+    if !is_blank {
+        let members = seen.members.iter().filter(|member| member.role != MemberRole::Unlisted).count();
+        let size = size.filter(|_| seen.member_with_alarm(Alarm::NoSpace).is_none());
+        let hazard = Hazard::of(&next, members, size).filter(|_| seen.commits())?;
+        return Some(RefusedStep::of(
+            "G0123",
+            Reason::Hazard { host: name.to_owned(), hazard }.to_string(),
+            Vec::new(),
+        ));
+    }
+    let id = served_member_id(&seen, name)?;
     let data = facts.get("data").and_then(Value::as_str).unwrap_or("its data directory").to_owned();
     let message = format!(
         "starting etcd on {name}: {data} has no data, and member {id} of cluster \"{}\" would vote without knowing its earlier votes",
         cluster.name()
     );
-    let book = cluster.policy.playbook.replacen("etcd.yml", "etcd-replace.yml", 1);
     let facts = vec![
-        format!("replace the member:  quorate play {book} -l {name}"),
+        format!("replace the member:  quorate replace {name}{}", super::cluster::inventories(context)),
         format!(
             "or manually:  etcdctl member remove {id}, then etcdctl member add, then start etcd with \
              initial-cluster-state: existing"

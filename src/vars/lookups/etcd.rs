@@ -1,13 +1,12 @@
 //! Lookups of the etcd roles: `quorate.etcd_setup`, `quorate.etcd_arrival`, `quorate.etcd_departure` and
 //! `quorate.etcd_recovery`.
 //!
-//! In: a mapping from the role. Out: a mapping for its tasks. The rules are in [`quorate_etcd::decision`].
+//! In: a mapping from the role. Out: a mapping for its tasks. The rules are in [`quorate_planner`]. Only copies of older
+//! roles use the last three.
 
 use super::failed;
-use quorate_etcd::decision::arrival::ArrivalInput;
-use quorate_etcd::decision::departure::DepartureInput;
-use quorate_etcd::decision::recovery::RecoveryInput;
-use quorate_etcd::decision::setup::{SetupInput, SetupRefusal};
+use quorate_planner::released::{ArrivalInput, DepartureInput, RecoveryInput};
+use quorate_planner::setup::{SetupInput, SetupRefusal};
 use quorate_template::{LookupCall, Result};
 use quorate_value::{Value, dict, from_json_str, to_json};
 use serde::Serialize;
@@ -36,6 +35,7 @@ pub(super) fn setup(call: &LookupCall) -> Result<Vec<Value>> {
         "has_served" => setup.has_served, "last_copies" => setup.last_copies,
         "asks_neighbours" => setup.asks_neighbours, "refusal" => text(setup.refusal),
         "start_refusal" => text(setup.start_refusal),
+        "configuration_refusal" => setup.configuration_refusal.map(|it| it.to_string()).unwrap_or_default(),
     })])
 }
 

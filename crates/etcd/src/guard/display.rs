@@ -153,6 +153,12 @@ impl DecisionInput<'_> {
                 hosts.join(", ")
             ));
         }
+        if !self.seen.cuts.is_empty() {
+            lines.insert(
+                0,
+                "first repair the network between the members that cannot reach each other".to_owned(),
+            );
+        }
         if lines.is_empty() {
             lines.push("wait until the steps on other members have ended".to_owned());
         }

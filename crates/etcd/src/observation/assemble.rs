@@ -93,6 +93,7 @@ impl Observation {
             leader_known_by,
             raft_term,
             alarms,
+            cuts: Vec::new(),
         }
     }
 }

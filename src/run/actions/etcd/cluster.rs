@@ -6,10 +6,12 @@ use crate::report::Event;
 use crate::run::FailureCause;
 use crate::run::actions::ActionCall;
 use crate::run::guard::cluster::Cluster;
-use crate::run::guard::reach::answered;
+use crate::run::guard::reach::{ClusterConnections, answered};
 use crate::run::guard::{Intent, RefusedStep};
 use crate::run::task::TaskFailure;
-use quorate_etcd::{MemberCondition, MemberRole, Observation, SeenMember, TargetMember};
+use quorate_etcd::{
+    MemberClient, MemberCondition, MemberId, MemberRole, Observation, SeenMember, TargetMember,
+};
 use quorate_value::{Dict, Value, dict};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -29,35 +31,38 @@ pub(super) async fn info(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     }
     let mut result = cluster_result(&session.cluster, &seen, session.reach.trouble.as_deref());
     if session.args.bool("compare") {
-        let differing = differing_voters(&session, &seen).await;
-        result.insert("differ", differing.iter().map(Value::from).collect::<Value>());
+        let differing = differing_voters(&session.reach, &seen).await.unwrap_or_default();
+        let labels = differing.into_iter().filter_map(|id| Some(seen.find(&TargetMember::Id(id))?.label()));
+        result.insert("differ", labels.map(Value::from).collect::<Value>());
     }
     Ok(result)
 }
 
-/// Voters whose data differs from that of the majority, at a revision that all of them have. Empty if this cannot be
+/// Voters whose data differs from that of the majority, at a revision that all of them have. `None` if this cannot be
 /// determined.
-async fn differing_voters(session: &EtcdSession<'_>, seen: &Observation) -> Vec<String> {
-    let voters: Vec<&SeenMember> = seen
-        .voters()
-        .filter(|voter| voter.condition == MemberCondition::Healthy && voter.status.is_some())
-        .collect();
-    let revisions = voters.iter().filter_map(|voter| voter.status.as_ref()).map(|status| status.revision);
-    let Some(revision) = revisions.min() else { return Vec::new() };
-    let mut hashes: BTreeMap<(i64, u32), Vec<String>> = BTreeMap::new();
+pub(crate) async fn differing_voters(
+    reach: &ClusterConnections,
+    seen: &Observation,
+) -> Option<Vec<MemberId>> {
+    let answers =
+        |voter: &&SeenMember| matches!(voter.condition, MemberCondition::Healthy | MemberCondition::Corrupt);
+    let voters: Vec<&SeenMember> =
+        seen.voters().filter(answers).filter(|voter| voter.status.is_some()).collect();
+    let revision =
+        voters.iter().filter_map(|voter| voter.status.as_ref()).map(|status| status.revision).min()?;
+    let mut hashes: BTreeMap<(i64, u32), Vec<MemberId>> = BTreeMap::new();
     for voter in &voters {
-        let hash = async { session.client(voter).await.ok()?.hash_kv(revision).await.ok() };
-        // a voter that returns no hash is not reported
-        let Some(hash) = hash.await else { continue };
-        hashes.entry((hash.compact_revision, hash.hash)).or_default().push(voter.label());
+        let client = MemberClient::connect(&reach.spec.client_url(voter)?, &reach.access).await.ok()?;
+        let hash = client.hash_kv(revision).await.ok()?;
+        hashes.entry((hash.compact_revision, hash.hash)).or_default().extend(voter.id);
     }
     // a compaction between two answers changes the remaining history, and so the hashes
     if hashes.keys().any(|(compacted, _)| hashes.keys().any(|(other, _)| other != compacted)) {
-        return Vec::new();
+        return None;
     }
-    let most = hashes.values().map(Vec::len).max().unwrap_or(0);
+    let most = hashes.values().map(Vec::len).max()?;
     let agreed = hashes.values().filter(|who| who.len() == most).count() == 1;
-    hashes.into_values().filter(|who| !agreed || who.len() < most).flatten().collect()
+    Some(hashes.into_values().filter(|who| !agreed || who.len() < most).flatten().collect())
 }
 
 /// The result of the modules, from an observation.
@@ -149,6 +154,11 @@ pub(super) async fn health(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
                 elapsed.as_secs(),
                 missing.join("; ")
             );
+            if let Some(problems) = diagnosis(call).await {
+                return Err(
+                    TaskFailure::action(format!("{message}. {problems}")).because(FailureCause::Unhealthy)
+                );
+            }
             let unreachable = cluster.spec.members.iter().find(|spec| {
                 seen.find(&TargetMember::host(&spec.host)).is_none_or(|member| member.status.is_none())
             });
@@ -169,6 +179,14 @@ pub(super) async fn health(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
         }
         tokio::time::sleep(PAUSE).await;
     }
+}
+
+/// What the planner finds wrong with the whole cluster of the task's host.
+async fn diagnosis(call: &ActionCall<'_>) -> Option<String> {
+    let context = super::context(call);
+    let cluster = Cluster::of(&context, call.host).filter(|_| !call.run.is_interrupted())?;
+    let mut reach = ClusterConnections::new(&context, &cluster, None);
+    Box::pin(crate::run::etcd::diagnose(&context, &cluster, &mut reach)).await
 }
 
 /// The conditions that do not hold yet, as shown to the user.

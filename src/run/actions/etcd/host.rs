@@ -186,9 +186,9 @@ async fn read_file(call: &ActionCall<'_>, path: &str) -> Option<Zeroizing<Vec<u8
     base64::engine::general_purpose::STANDARD.decode(content.trim()).ok().map(Zeroizing::new)
 }
 
-/// Facts about the data directory of a unit; `None` if the host does not answer.
-pub(crate) async fn data_of(call: &ActionCall<'_>, unit: &str) -> Option<Dict> {
-    remote::module_now(call, "etcd_facts", dict! {"unit" => unit}).await.ok()
+/// The result of `etcd_facts`; `None` if the host does not answer.
+pub(crate) async fn facts(call: &ActionCall<'_>, args: Dict) -> Option<Dict> {
+    remote::module_now(call, "etcd_facts", args).await.ok()
 }
 
 #[cfg(test)]

@@ -14,7 +14,6 @@ use quorate_etcd::error::Answer;
 use quorate_etcd::observation::ListAgreement;
 use quorate_etcd::ops::JoinAs;
 use quorate_etcd::settle::ExpectedState;
-use quorate_etcd::start::{LocalDir, initial_cluster};
 use quorate_etcd::{
     ClusterChange, Endpoint, MemberCondition, MemberId, MemberRole, Observation, SeenMember, SettleTiming,
     wait_settled,
@@ -50,17 +49,13 @@ fn result(session: &EtcdSession<'_>, seen: &Observation, member: Option<&SeenMem
     let spec = session.cluster.spec.members.iter().find(|spec| spec.host == host);
     let name = spec.and_then(|spec| spec.name.clone()).filter(|_| member.name.is_empty());
     let name = name.unwrap_or_else(|| member.name.clone());
-    let peer = member.peer_urls.first().and_then(|url| url.parse::<Endpoint>().ok());
     result.insert("id", member.id.map(id_text).unwrap_or_default());
     result.insert("name", name.clone());
     result.insert("learner", member.role == MemberRole::Learner);
     result.insert("started", !member.name.is_empty());
     result.insert("healthy", member.condition == MemberCondition::Healthy);
     result.insert("members", list(seen));
-    if let Some(peer) = peer {
-        let me = LocalDir { name, peer, initialised: false, founded: None };
-        result.insert("initial_cluster", initial_cluster(seen, &me));
-    }
+    result.insert("initial_cluster", seen.initial_cluster(member.id, &name));
     result
 }
 
@@ -77,7 +72,7 @@ fn record_planned_change(session: &EtcdSession<'_>, change: MemberChange) {
 }
 
 /// The member list in results.
-pub(super) fn list(seen: &Observation) -> Value {
+pub(crate) fn list(seen: &Observation) -> Value {
     let urls = |urls: &[String]| urls.iter().map(Value::from).collect::<Value>();
     seen.members
         .iter()

@@ -24,18 +24,18 @@ use std::time::{Duration, Instant};
 use zeroize::Zeroizing;
 
 /// Time between two observations.
-pub(super) const PAUSE: Duration = Duration::from_millis(300);
+pub(crate) const PAUSE: Duration = Duration::from_millis(300);
 
-pub(super) struct EtcdSession<'a> {
-    pub(super) call: &'a ActionCall<'a>,
-    pub(super) args: Args,
-    pub(super) cluster: Cluster,
-    pub(super) reach: ClusterConnections,
+pub(crate) struct EtcdSession<'a> {
+    pub(crate) call: &'a ActionCall<'a>,
+    pub(crate) args: Args,
+    pub(crate) cluster: Cluster,
+    pub(crate) reach: ClusterConnections,
 }
 
 impl<'a> EtcdSession<'a> {
     /// Checks the arguments, and finds the cluster.
-    pub(super) async fn open(call: &'a ActionCall<'a>) -> Result<EtcdSession<'a>, TaskFailure> {
+    pub(crate) async fn open(call: &'a ActionCall<'a>) -> Result<EtcdSession<'a>, TaskFailure> {
         let args = super::checked(call)?;
         let context = context(call);
         let key = if args.has("client_key") || call.module == "etcd_key" { "client_key" } else { "key" };
@@ -83,7 +83,7 @@ impl<'a> EtcdSession<'a> {
     }
 
     /// Observes the cluster. While a plan is made, returns the state that the earlier tasks would leave.
-    pub(super) async fn look(&mut self) -> Observation {
+    pub(crate) async fn look(&mut self) -> Observation {
         let seen = self.reach.observe().await;
         self.call.run.record_cluster(self.cluster.name(), &seen, self.cluster.policy.max_lag);
         match self.call.run.forecast.get() {
@@ -119,10 +119,7 @@ impl<'a> EtcdSession<'a> {
 
     /// The client URL of a member.
     pub(super) fn url(&self, member: &SeenMember) -> Option<Endpoint> {
-        let known = self.reach.spec.members.iter().find(|spec| Some(&spec.host) == member.host.as_ref());
-        known
-            .map(|spec| spec.client.clone())
-            .or_else(|| member.client_urls.iter().find_map(|url| url.parse().ok()))
+        self.reach.spec.client_url(member)
     }
 
     /// Connects to this member.
@@ -254,7 +251,7 @@ impl<'a> EtcdSession<'a> {
     }
 
     /// The endpoints for the cluster's lock.
-    pub(super) fn endpoints(&self, seen: &Observation) -> Vec<Endpoint> {
+    pub(crate) fn endpoints(&self, seen: &Observation) -> Vec<Endpoint> {
         endpoints(&self.reach.spec, seen)
     }
 

@@ -244,7 +244,7 @@ pub(crate) fn newest(dir: &Path, cluster: &str, ids: &[String]) -> Option<(PathB
 }
 
 /// The newest snapshot of a cluster, unless it was saved when the cluster was purged.
-pub(super) fn newest_unless_purged(dir: &Path, cluster: &str) -> Option<String> {
+pub(crate) fn newest_unless_purged(dir: &Path, cluster: &str) -> Option<String> {
     let newest = with_purged(dir, cluster).into_iter().next()?;
     let purged = newest.file_name()?.to_str()?.starts_with(&format!("{cluster}-purged-"));
     (!purged).then(|| newest.display().to_string())

@@ -45,7 +45,7 @@ pub static SPECS: &[Spec] = &[
     module("etcd_guard", "Check that members of an etcd cluster can stop without loss of quorum, and allow later tasks to stop them").params(cluster![
         Param::str("step").required().choices(&["purge", "stop", "restart"]).doc("What the later tasks do with these members."),
         Param::list("hosts", ParamType::Str).required().doc("Hosts of the members to check."),
-        Param::list("fenced", ParamType::Str).doc("For `purge`: hosts that do not answer, and are confirmed to stay off. Their members count as lost."),
+        Param::list("fenced", ParamType::Str).doc("For `purge`: hosts that do not answer, or names of members without a host, that are confirmed to stay off. Their members count as lost."),
     ]),
     module("etcd_health", "Wait until members of an etcd cluster are healthy").params(cluster![
         Param::int("count").doc("Number of started members that the cluster must have."),
@@ -161,7 +161,14 @@ pub static SPECS: &[Spec] = &[
         Param::str("state").default_str("present").choices(STATE).doc("`present`: the run holds the lock. `absent`: the lock is released."),
         Param::int("timeout").default_int(60).doc("Seconds to wait while another run holds the lock."),
     ]),
-    module("etcd_plan", "Compare an etcd cluster with the inventory, and return the steps that make them equal").params(cluster![
+    module("etcd_plan", "Plan an operation on an etcd cluster, and return its next step").params(cluster![
+        Param::str("request").choices(&["add", "replace", "remove", "restart", "sync", "recover", "verify"]).doc("The operation. The module collects the facts itself, and returns `step`, the file in `roles/etcd/tasks/steps` that this host has to include, and `continues`, whether to call it again afterwards. All hosts of `on` must run the task. `verify` fails unless the cluster takes a write and its voters are healthy. Without `request`, the module returns the differences between the cluster and the inventory, by the facts in `hosts`."),
+        Param::bool("discard_data").default_bool(false).doc("For `replace`: also replace members whose data is intact."),
+        Param::str("since").doc("For `restart`: leave out members that have started since this time, in seconds since 1970."),
+        Param::str("confirm").doc("For `recover`: the name of the cluster. Without it, the steps are only shown."),
+        Param::bool("copy").default_bool(true).doc("For `recover`: keep a copy of the survivor's data."),
+        Param::bool("show").default_bool(false).doc("With `request`: only report the steps."),
+        Param::bool("pause").default_bool(false).doc("With `request`: do not continue after the step `update_clients`, so that the playbook can update the clients."),
         Param::new("hosts", ParamType::Dict).doc("The `verdict` that `etcd_live` returned for each host. With `operation`: the whole result of `etcd_live` for each host, with these additional keys if they are known: `obstacle` (why no member can run there now), `stale` (the member runs with an older configuration), `copy` (the data was restored from a copy), `ended` (the process exited without a request, with status 0) and `joined` (the ID with which the member joined in this operation)."),
         Param::new("data_of", ParamType::Dict).doc("For each host, the ID of the cluster to which its data belongs."),
         Param::str("operation").choices(&["create", "bring_up", "replace", "remove", "restart", "purge", "recover"]).doc("Return the remaining steps of this operation instead of a comparison. Execute only the first step, then call the module again, until no step is left."),

@@ -1,0 +1,274 @@
+//! The facts that the planner needs about a host: its machine, etcd's process, its data, and its next start.
+//!
+//! Out: a mapping with the fields of `quorate_planner::facts::HostFacts`, and the CAs that the member trusts.
+
+use super::settings::StartSettings;
+use super::{log_end, unit_properties};
+use crate::module::Ctx;
+use crate::system::bolt;
+use crate::system::pki::cert::Certificate;
+use crate::system::wal::{self, history};
+use quorate_value::{Dict, Value, dict, from_json_str, str_of};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+/// Written when a member joins; it has the member's ID.
+const JOINED: &str = "/etc/etcd/joined";
+/// The longest error message that is returned, in characters.
+const LONGEST_ERROR: usize = 300;
+
+/// What `etcd_facts` has found out already.
+pub(super) struct Found<'a> {
+    pub(super) unit: &'a str,
+    /// The unit, container or manifest would run etcd.
+    pub(super) is_active: bool,
+    pub(super) process: &'a Dict,
+    pub(super) data: &'a Path,
+    pub(super) log: &'a Path,
+    pub(super) has_log: bool,
+    /// The processes that have the data open; `None` if this user cannot see them.
+    pub(super) holders: Option<Vec<i64>>,
+}
+
+/// Describes the host. If `verifies`, the whole log and the whole store are read.
+pub(super) fn describe(ctx: &Ctx, found: &Found<'_>, verifies: bool) -> Dict {
+    let settings = StartSettings::of(ctx, found.process, found.unit);
+    let statuses: Vec<(bool, Option<i64>)> =
+        found.holders.iter().flatten().filter_map(|pid| process_status(*pid)).collect();
+    let process = match &found.holders {
+        None => "running",
+        Some(_) if statuses.iter().any(|(is_frozen, _)| *is_frozen) => "frozen",
+        Some(_) if !statuses.is_empty() => "running",
+        Some(_) if found.is_active => "looping",
+        Some(_) => "stopped",
+    };
+    let last_error = (verifies && statuses.is_empty()).then(|| last_error(ctx, found)).flatten();
+    let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
+    let network = std::fs::read_link("/proc/self/ns/net").unwrap_or_default();
+    let boot = read("/proc/sys/kernel/random/boot_id");
+    let is_recent = age(Path::new(JOINED)).is_some_and(|age| age < Duration::from_hours(1));
+    let joined = read(JOINED).trim().to_owned();
+    dict! {
+        "machine" => if boot.is_empty() { String::new() } else { format!("{} {}", boot.trim(), network.display()) },
+        "process" => process,
+        "started" => statuses.iter().filter_map(|(_, started)| *started).min(),
+        "data" => found.has_log.then(|| Value::from(data(found, verifies, last_error.as_deref()))),
+        "last_error" => last_error,
+        "store" => found.data.join("member/snap/db").exists(),
+        "other_directory" => other_directory(&settings, found.data).map(Value::from),
+        "unmounted" => unmounted(found.data, &read("/etc/fstab"), &read("/proc/self/mounts")),
+        "free" => free_bytes(found.data),
+        "configured" => Path::new("/etc/etcd").exists() || found.process.get("shape").is_some() && found.process.get("exists").is_some_and(Value::is_truthy),
+        "next_start" => next_start(&settings),
+        "joined" => (is_recent && u64::from_str_radix(&joined, 16).is_ok()).then_some(joined),
+        "trusts" => settings.path("trusted-ca-file").map(|path| read(&path)).filter(|text| !text.contains("PRIVATE KEY")),
+    }
+}
+
+fn age(path: &Path) -> Option<Duration> {
+    Some(SystemTime::now().duration_since(std::fs::metadata(path).ok()?.modified().ok()?).unwrap_or_default())
+}
+
+fn now() -> i64 {
+    SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |since| since.as_secs() as i64)
+}
+
+/// Whether an etcd process is suspended, and when it started. `None` for other programs, such as a backup.
+fn process_status(pid: i64) -> Option<(bool, Option<i64>)> {
+    let read = |name: &str| std::fs::read_to_string(format!("/proc/{pid}/{name}")).ok();
+    let stat = read("stat")?;
+    let (name, rest) = stat.rsplit_once(')')?;
+    let fields: Vec<&str> = rest.split_whitespace().collect();
+    let group = read("cgroup")
+        .and_then(|text| Some(text.lines().find_map(|line| line.strip_prefix("0::"))?.to_owned()));
+    let events =
+        group.and_then(|group| std::fs::read_to_string(format!("/sys/fs/cgroup{group}/cgroup.events")).ok());
+    let is_frozen = fields.first() == Some(&"T") || events.is_some_and(|text| text.contains("frozen 1"));
+    let started = || {
+        let uptime: f64 = std::fs::read_to_string("/proc/uptime").ok()?.split(' ').next()?.parse().ok()?;
+        Some(now() - uptime as i64 + fields.get(19)?.parse::<i64>().ok()? / 100)
+    };
+    // etcd locks its store, and no reader does
+    let has_lock = || {
+        std::fs::read_to_string("/proc/locks")
+            .is_ok_and(|locks| locks.split_whitespace().any(|word| word == pid.to_string()))
+    };
+    (name.contains("etcd") || has_lock()).then(|| (is_frozen, started()))
+}
+
+fn data(found: &Found<'_>, verifies: bool, last_error: Option<&str>) -> Dict {
+    let snapshots = found.data.join("member/snap");
+    let store = snapshots.join("db");
+    let sizes = |directory: &Path| -> u64 {
+        let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+        entries.filter_map(|entry| entry.metadata().ok()).map(|file| file.len()).sum()
+    };
+    let (mut end, mut damage, mut members) = (wal::end(found.log), None, Vec::new());
+    if verifies {
+        match history::read(found.log, &snapshots) {
+            Ok(history) => {
+                end = Some(history.end).filter(|end| end.member != 0);
+                damage = history.damage;
+                members = history.members.iter().map(|(id, member)| member_result(*id, member)).collect();
+            }
+            Err(error) => damage = Some(format!("cannot read {}: {error}", found.log.display())),
+        }
+        // a running member writes to its store meanwhile, so a page may seem damaged once
+        let verified = || verify_store(&store);
+        damage = damage
+            .or_else(|| verified().and_then(|_| verified()).map(|why| format!("{}: {why}", store.display())));
+        // the leader knows how far this member's log once was
+        let is_behind = |error: &&str| {
+            end.is_some_and(|end| {
+                error.contains("tocommit") && error.contains(&format!("lastIndex({})", end.index))
+            })
+        };
+        damage = damage.or(last_error
+            .filter(is_behind)
+            .map(|_| "it is older than the cluster expects, as after a restore of the machine".into()));
+    }
+    dict! {
+        "log" => end.map(|end| Value::from(log_end(&end))), "damage" => damage, "members" => Value::list(members),
+        "store_size" => std::fs::metadata(&store).map_or(0, |file| file.len() as i64),
+        "size" => (sizes(found.log) + sizes(&snapshots)) as i64,
+    }
+}
+
+fn member_result(id: u64, member: &history::LoggedMember) -> Value {
+    Value::from(dict! {
+        "id" => format!("{id:x}"), "name" => &member.name, "learner" => member.learner, "served" => member.served,
+        "peer_urls" => member.peer_urls.iter().map(Value::from).collect::<Value>(),
+    })
+}
+
+/// Why a store cannot be read. Without a store, etcd rebuilds it from a log that has all entries.
+fn verify_store(store: &Path) -> Option<String> {
+    let file = match std::fs::File::open(store) {
+        Ok(file) => file,
+        Err(error) => {
+            let snapshots = std::fs::read_dir(store.parent()?).ok()?.flatten();
+            let mut names = snapshots.map(|entry| entry.file_name().to_string_lossy().into_owned());
+            return names.any(|name| name.ends_with(".snap")).then(|| error.to_string());
+        }
+    };
+    let read = |bucket: &&str| bolt::for_each_entry(&file, bucket, |_| Ok(())).err();
+    ["meta", "members", "lease", "key"].iter().find_map(read).map(|error| error.to_string())
+}
+
+/// The last error that etcd has logged before it ended, unless it was stopped.
+fn last_error(ctx: &Ctx, found: &Found<'_>) -> Option<String> {
+    let text = |name: &str| found.process.get(name).map(str_of).unwrap_or_default();
+    let output = |words: &[&str]| {
+        let output = ctx.run(&ctx.command(words.iter().copied()).env("LC_ALL", "C")).ok()?;
+        Some(output.stdout_text() + &output.stderr_text())
+    };
+    let log = match text("runtime").as_str() {
+        "systemd" => {
+            let has_failed = !unit_properties(ctx, found.unit, &["Result"])?.contains("=success");
+            (has_failed || found.is_active)
+                .then(|| output(&["journalctl", "-u", found.unit, "-n", "300", "-o", "cat", "-q"]))??
+        }
+        "staticpod" => {
+            let newest =
+                r#"tail -n 300 "$(ls -t /var/log/pods/*_etcd-*/*/*.log | head -n 1)" | cut -d ' ' -f 4-"#;
+            found.is_active.then(|| output(&["sh", "-c", newest]))??
+        }
+        program => output(&[program, "logs", "--tail", "100", &text("name")])?,
+    };
+    fatal_message(&log)
+}
+
+/// The last message of a log with which etcd has ended.
+fn fatal_message(log: &str) -> Option<String> {
+    let message = |line: &str| {
+        if let Ok(entry) = from_json_str(line) {
+            let part = |name: &str| entry.get(name).map(str_of);
+            part("level").filter(|level| ["fatal", "panic"].contains(&level.as_str()))?;
+            return Some([part("msg"), part("error")].into_iter().flatten().collect::<Vec<_>>().join(": "));
+        }
+        let is_fatal = ["panic: ", "flag provided but not defined", "the data of this member is gone"]
+            .iter()
+            .any(|start| line.starts_with(start));
+        line.split_once(" C | ").map(|(_, rest)| rest).or(is_fatal.then_some(line)).map(str::to_owned)
+    };
+    let since_last_success = log.rsplit("ready to serve client requests").next().unwrap_or(log);
+    let printable = |c: char| if c.is_control() { ' ' } else { c };
+    since_last_success
+        .lines()
+        .rev()
+        .find_map(message)
+        .map(|text| text.chars().take(LONGEST_ERROR).map(printable).collect())
+}
+
+fn other_directory(settings: &StartSettings, data: &Path) -> Option<Dict> {
+    let path = settings.path("data-dir")?;
+    let real = |path: &Path| std::fs::canonicalize(path).ok();
+    let end =
+        wal::end(&Path::new(&path).join("member/wal")).filter(|_| real(Path::new(&path)) != real(data))?;
+    Some(dict! {"path" => path, "member" => format!("{:x}", end.member)})
+}
+
+/// The mount point above the data that `fstab` has and `mounts` lacks.
+fn unmounted(data: &Path, fstab: &str, mounts: &str) -> Option<String> {
+    let points = |table: &str| -> BTreeSet<PathBuf> {
+        let lines = table.lines().filter(|line| !line.trim_start().starts_with('#'));
+        lines
+            .filter_map(|line| line.split_whitespace().nth(1))
+            .map(|point| point.replace("\\040", " ").into())
+            .collect()
+    };
+    let mounted = points(mounts);
+    let is_missing = |point: &PathBuf| {
+        let real = std::fs::canonicalize(point).unwrap_or_else(|_| point.clone());
+        point.parent().is_some() && data.starts_with(point) && !mounted.is_empty() && !mounted.contains(&real)
+    };
+    points(fstab).into_iter().find(is_missing).map(|point| point.display().to_string())
+}
+
+fn free_bytes(data: &Path) -> Option<i64> {
+    let disk = data.ancestors().find_map(|path| rustix::fs::statvfs(path).ok())?;
+    i64::try_from(disk.f_bavail.saturating_mul(disk.f_frsize)).ok()
+}
+
+fn next_start(settings: &StartSettings) -> Dict {
+    let value = |name: &str| settings.get(name).map(|it| it.value).unwrap_or_default();
+    let has_expired = |path: &String| {
+        let certificate = std::fs::read(path).ok().and_then(|pem| Certificate::load(&pem).ok());
+        certificate.is_some_and(|it| it.not_after <= now())
+    };
+    let expired =
+        ["cert-file", "peer-cert-file"].iter().filter_map(|name| settings.path(name)).find(has_expired);
+    let cluster = value("initial-cluster");
+    let names: BTreeSet<&str> =
+        cluster.split(',').filter_map(|entry| Some(entry.split_once('=')?.0.trim())).collect();
+    dict! {
+        "force_new_cluster" => settings.enabled("force-new-cluster"),
+        "quota" => value("quota-backend-bytes").parse::<i64>().ok().filter(|quota| *quota > 0),
+        "config_file" => settings.config_file(),
+        "expired_certificate" => expired,
+        "founds_alone" => names.len() == 1 && value("initial-cluster-state") != "existing",
+        "members" => names.iter().map(|name| Value::from(*name)).collect::<Vec<Value>>(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn last_fatal_message_is_found_in_every_format() {
+        let zap = "{\"level\":\"warn\",\"msg\":\"a\"}\n{\"level\":\"fatal\",\"msg\":\"discovery failed\",\"error\":\"port in use\"}\nexit";
+        assert_eq!(fatal_message(zap).as_deref(), Some("discovery failed: port in use"));
+        assert_eq!(fatal_message("2020-01-01 C | etcdmain: denied\n").as_deref(), Some("etcdmain: denied"));
+        assert_eq!(fatal_message("panic: bad page\n\ngoroutine 1\n").as_deref(), Some("panic: bad page"));
+        assert_eq!(fatal_message("panic: old\nready to serve client requests\n"), None);
+    }
+
+    #[test]
+    fn disk_that_is_not_mounted_is_found() {
+        let fstab = "/dev/a / ext4\n# /dev/c /no/etcd ext4\n/dev/b /no xfs\n/dev/d /no-other xfs\n";
+        assert_eq!(unmounted(Path::new("/no/etcd"), fstab, "/dev/a / ext4").as_deref(), Some("/no"));
+        assert_eq!(unmounted(Path::new("/no/etcd"), fstab, "/dev/a / ext4\n/dev/b /no xfs"), None);
+    }
+}

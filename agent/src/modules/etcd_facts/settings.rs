@@ -1,0 +1,295 @@
+//! The settings that the next start of a member would use, wherever they are written.
+//!
+//! In: a unit, a container or a manifest. Out: the value of a setting, and the file that sets it. As in etcd, a
+//! configuration file replaces all flags and environment variables, and a flag comes before a variable.
+
+use super::unit_properties;
+use crate::module::Ctx;
+use crate::modules::etcd_service::container::{self, ContainerSpec};
+use crate::modules::etcd_service::manifest_flags;
+use quorate_value::{Dict, Value, str_of};
+
+/// The value of a setting, and where it is written.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Setting {
+    pub(super) value: String,
+    pub(super) source: String,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct StartSettings {
+    /// Command lines, each with its source.
+    commands: Vec<(Vec<String>, String)>,
+    /// Environment variables; a later one replaces an earlier one.
+    variables: Vec<(String, Setting)>,
+    /// The path of the configuration file on the host, and its text.
+    config: Option<(String, String)>,
+    /// The container, whose paths differ from those of the host.
+    container: Option<ContainerSpec>,
+    /// The unit's files have changed, and systemd has not reloaded them: both versions are in these settings.
+    pub(super) is_reload_pending: bool,
+}
+
+impl StartSettings {
+    /// The settings of a process, as `etcd_service::inspect` describes it.
+    pub(super) fn of(ctx: &Ctx, process: &Dict, unit: &str) -> Self {
+        let name = process.get("name").map(str_of).unwrap_or_default();
+        let mut settings = Self::default();
+        if let Some(shape) = process.get("shape").and_then(Value::as_dict) {
+            let (spec, source) = (ContainerSpec::from_dict(shape), format!("container {name}"));
+            settings.add_variables(spec.env.iter().map(String::as_str), &source);
+            settings.commands.push((spec.argv.clone(), source));
+            settings.container = Some(spec);
+        } else if let Some(manifest) = process.get("manifest") {
+            settings.commands.push((manifest_flags(&str_of(manifest)), name));
+        } else if process.get("runtime").is_some_and(|runtime| str_of(runtime) == "systemd") {
+            let names = [
+                "ExecStart",
+                "Environment",
+                "EnvironmentFiles",
+                "NeedDaemonReload",
+                "FragmentPath",
+                "DropInPaths",
+            ];
+            settings.add_unit(&unit_properties(ctx, unit, &names).unwrap_or_default(), unit, read);
+        }
+        settings.config = settings.path("config-file").and_then(|path| Some((path.clone(), read(&path)?)));
+        settings
+    }
+
+    /// Adds a unit, from the output of `systemctl show`.
+    fn add_unit(&mut self, properties: &str, unit: &str, read: impl Fn(&str) -> Option<String>) {
+        let values = |name: &'static str| {
+            properties.lines().filter_map(move |line| line.strip_prefix(name)?.strip_prefix('='))
+        };
+        let source = format!("unit {unit}");
+        let mut commands: Vec<(String, String)> = Vec::new();
+        for command in
+            values("ExecStart").filter_map(|line| line.split_once("argv[]=")?.1.split(" ; ").next())
+        {
+            commands.push((command.to_owned(), source.clone()));
+        }
+        self.add_variables(
+            values("Environment").flat_map(assignments).collect::<Vec<_>>().iter().map(String::as_str),
+            &source,
+        );
+        self.is_reload_pending = values("NeedDaemonReload").any(|value| value == "yes");
+        let changed = values("FragmentPath").chain(values("DropInPaths")).flat_map(str::split_whitespace);
+        for path in changed.filter(|_| self.is_reload_pending).collect::<Vec<_>>() {
+            let text = read(path).unwrap_or_default().replace("\\\n", " ");
+            for line in text.lines().map(str::trim) {
+                commands.extend(
+                    line.strip_prefix("ExecStart=").map(|command| (command.to_owned(), path.to_owned())),
+                );
+                let pairs = line.strip_prefix("Environment=").map(assignments).unwrap_or_default();
+                self.add_variables(pairs.iter().map(String::as_str), path);
+            }
+        }
+        for path in values("EnvironmentFiles").filter_map(|line| line.split(" (ignore_errors").next()) {
+            self.add_variables(read(path).unwrap_or_default().replace("\\\n", " ").lines(), path);
+        }
+        for (command, source) in commands {
+            let words = self.words(&command);
+            // the unit may run a script that starts etcd
+            let script = words
+                .iter()
+                .take(2)
+                .find_map(|path| Some((path.clone(), read(path).filter(|text| text.starts_with("#!"))?)));
+            self.commands.push((words, source));
+            if let Some((path, text)) = script {
+                self.add_variables(text.lines().filter(|line| line.contains("ETCD_")), &path);
+                let code: Vec<&str> =
+                    text.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
+                self.commands.push((self.words(&code.join(" ")), path));
+            }
+        }
+    }
+
+    /// Adds lines such as `NAME=value`.
+    fn add_variables<'a>(&mut self, lines: impl Iterator<Item = &'a str>, source: &str) {
+        for line in lines.map(str::trim).filter(|line| !line.starts_with(['#', ';'])) {
+            if let Some((name, value)) = line.trim_start_matches("export ").split_once('=') {
+                let setting = Setting { value: unquoted(value).to_owned(), source: source.to_owned() };
+                self.variables.push((name.trim().to_owned(), setting));
+            }
+        }
+    }
+
+    /// The words of a command line, with its variables replaced.
+    fn words(&self, command: &str) -> Vec<String> {
+        let mut text = command.to_owned();
+        let mut variables: Vec<&(String, Setting)> = self.variables.iter().rev().collect();
+        variables.sort_by_key(|(name, _)| std::cmp::Reverse(name.len()));
+        for (name, setting) in variables {
+            text = text
+                .replace(&format!("${{{name}}}"), &setting.value)
+                .replace(&format!("${name}"), &setting.value);
+        }
+        text.split_whitespace()
+            .filter(|word| *word != "\\")
+            .map(|word| word.replace(['"', '\''], ""))
+            .collect()
+    }
+
+    /// A setting by the name of its flag. In a configuration file, the first key with this name counts.
+    pub(super) fn get(&self, name: &str) -> Option<Setting> {
+        if let Some((path, text)) = &self.config {
+            return config_value(text, name).map(|value| Setting { value, source: path.clone() });
+        }
+        let flag = self.commands.iter().find_map(|(words, source)| {
+            let is_bare =
+                words.iter().any(|word| word.trim_start_matches('-') == name && word.starts_with('-'));
+            let value = container::flag(words, name)?;
+            // a boolean flag takes no separate value
+            Some(Setting {
+                value: if is_bare && name == "force-new-cluster" { "true".into() } else { value },
+                source: source.clone(),
+            })
+        });
+        let variable = format!("ETCD_{}", name.to_uppercase().replace('-', "_"));
+        flag.or_else(|| {
+            self.variables
+                .iter()
+                .rev()
+                .find(|(name, _)| *name == variable)
+                .map(|(_, setting)| setting.clone())
+        })
+    }
+
+    /// The source of a boolean setting, if it is true.
+    pub(super) fn enabled(&self, name: &str) -> Option<String> {
+        let is_true =
+            |it: &Setting| ["true", "t", "1", "yes", "y", "on"].contains(&it.value.to_lowercase().as_str());
+        self.get(name).filter(is_true).map(|it| it.source)
+    }
+
+    /// A setting that is an absolute path, as the host has it.
+    pub(super) fn path(&self, name: &str) -> Option<String> {
+        let path = self.get(name).map(|it| it.value).filter(|path| path.starts_with('/'))?;
+        self.container.as_ref().map_or_else(|| Some(path.clone()), |container| container.on_host(&path))
+    }
+
+    pub(super) fn config_file(&self) -> Option<&str> {
+        self.config.as_ref().map(|(path, _)| path.as_str())
+    }
+}
+
+/// The text of a small file, without the marks that editors of other systems add.
+fn read(path: &str) -> Option<String> {
+    std::fs::metadata(path).ok().filter(|file| file.is_file() && file.len() < 1 << 20)?;
+    let text = String::from_utf8_lossy(&std::fs::read(path).ok()?).replace("\r\n", "\n");
+    Some(text.trim_start_matches('\u{feff}').to_owned())
+}
+
+fn unquoted(value: &str) -> &str {
+    value.trim().trim_matches(['"', '\''])
+}
+
+/// The assignments of a unit's `Environment=`.
+fn assignments(line: &str) -> Vec<String> {
+    crate::system::shlex::split(line).unwrap_or_default()
+}
+
+/// The scalar after `name:` in YAML or JSON.
+fn config_value(text: &str, name: &str) -> Option<String> {
+    let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+    let mut lines = lines.map(|line| line.split(" #").next().unwrap_or(line)).peekable();
+    while let Some(line) = lines.next() {
+        for (at, _) in line.match_indices(name) {
+            let before = line[..at].trim_end_matches(['"', '\'']).trim_end();
+            let Some(rest) =
+                line[at + name.len()..].trim_start_matches(['"', '\'', ' ', '\t']).strip_prefix(':')
+            else {
+                continue;
+            };
+            if !(before.is_empty() || before.ends_with(['{', ','])) {
+                continue;
+            }
+            let is_continued =
+                |next: &&str| rest.trim().is_empty() && next.starts_with([' ', '\t']) && !next.contains(": ");
+            let rest = lines.peek().copied().filter(is_continued).unwrap_or(rest).trim();
+            let value = match rest.chars().next() {
+                Some(quote @ ('"' | '\'')) => rest[1..].split(quote).next().unwrap_or_default(),
+                _ if before.is_empty() => rest.trim_end_matches([',', '}']),
+                _ => rest.split([',', '}']).next().unwrap_or_default(),
+            };
+            return Some(value.trim().to_owned());
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The settings of a unit with these properties, on a host with these files.
+    fn unit(properties: &str, files: &[(&str, &str)]) -> StartSettings {
+        let mut settings = StartSettings::default();
+        let read =
+            |path: &str| files.iter().find(|(name, _)| *name == path).map(|(_, text)| (*text).to_owned());
+        settings.add_unit(properties, "etcd", read);
+        settings.config = settings.path("config-file").and_then(|path| Some((path.clone(), read(&path)?)));
+        settings
+    }
+
+    fn exec(command: &str) -> String {
+        format!(
+            "ExecStart={{ path=/x ; argv[]={command} ; ignore_errors=no }}\nEnvironmentFiles=/env (ignore_errors=yes)\n"
+        )
+    }
+
+    #[test]
+    fn force_new_cluster_is_found_wherever_it_is_set() {
+        let source =
+            |command: &str, files: &[(&str, &str)]| unit(&exec(command), files).enabled("force-new-cluster");
+        assert_eq!(source("/usr/bin/etcd --force-new-cluster --name a", &[]).as_deref(), Some("unit etcd"));
+        assert_eq!(source("/usr/bin/etcd --force-new-cluster=false", &[]), None);
+        assert_eq!(
+            source("/usr/bin/etcd", &[("/env", "ETCD_FORCE_NEW_CLUSTER=\"true\"")]).as_deref(),
+            Some("/env")
+        );
+        assert_eq!(source("/usr/bin/etcd", &[("/env", "# ETCD_FORCE_NEW_CLUSTER=true")]), None);
+        assert!(
+            source("/usr/bin/etcd $DAEMON_ARGS", &[("/env", "DAEMON_ARGS=\"--name a -force-new-cluster\"")])
+                .is_some()
+        );
+        let script = "#!/bin/sh\n# --force-new-cluster=false\nexec etcd \\\n  --force-new-cluster\n";
+        assert_eq!(source("/bin/run", &[("/bin/run", script)]).as_deref(), Some("/bin/run"));
+        for config in [
+            "force-new-cluster: True # once",
+            "{\"name\": \"a\", \"force-new-cluster\": true}",
+            "'force-new-cluster':\n  yes",
+        ] {
+            assert_eq!(source("etcd --config-file /c", &[("/c", config)]).as_deref(), Some("/c"), "{config}");
+        }
+        let ignored = [("/c", "# force-new-cluster: true"), ("/env", "ETCD_FORCE_NEW_CLUSTER=true")];
+        assert_eq!(
+            source("etcd --config-file=/c", &ignored),
+            None,
+            "a configuration file replaces the environment"
+        );
+    }
+
+    #[test]
+    fn unit_that_is_not_reloaded_yet_counts_in_both_versions() {
+        let properties = exec("/usr/bin/etcd") + "NeedDaemonReload=yes\nDropInPaths=/a.conf\n";
+        let settings =
+            unit(&properties, &[("/a.conf", "[Service]\nEnvironment=\"ETCD_FORCE_NEW_CLUSTER=true\"\n")]);
+        assert_eq!(settings.enabled("force-new-cluster").as_deref(), Some("/a.conf"));
+    }
+
+    #[test]
+    fn directories_are_found_in_the_settings() {
+        let log = |properties: &str, files: &[(&str, &str)]| unit(properties, files).path("wal-dir");
+        assert_eq!(
+            log(&exec("/usr/bin/etcd --wal-dir /fast/wal --name a"), &[]).as_deref(),
+            Some("/fast/wal")
+        );
+        assert_eq!(log("Environment=ETCD_NAME=a ETCD_WAL_DIR=/fast/wal", &[]).as_deref(), Some("/fast/wal"));
+        let config = |text| log(&exec("etcd --config-file=/c"), &[("/c", text)]);
+        assert_eq!(config("data-dir: /data\nwal-dir: \"/fast/wal\"\n").as_deref(), Some("/fast/wal"));
+        assert_eq!(config("# wal-dir: /old\nname: a\n"), None);
+        assert_eq!(config("wal-dir: \nname: a\n"), None, "empty: beside the data");
+    }
+}

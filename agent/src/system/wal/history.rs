@@ -1,0 +1,265 @@
+//! What a member's whole log says: whether it is intact, and who the members are at its end.
+//!
+//! In: the directories of the log and of the snapshots of a member that may have no quorum. Out: a [`History`].
+//!
+//! The IDs of the members come from the newest snapshot and the changes after it, as in raft. The store only adds names
+//! and URLs: it may lag behind the log, and the restore of etcd 3.4 leaves the members of the old cluster in it.
+
+use super::{ENTRY, ProtobufField, Records, WalEnd, fields, message, number, segments};
+use crate::system::bolt;
+use quorate_value::{Value, dict, from_json_str, str_of, to_json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::{self, BufReader};
+use std::path::Path;
+
+// Types of changes of the membership.
+const ADD_VOTER: u64 = 0;
+const REMOVE: u64 = 1;
+const UPDATE: u64 = 2;
+const ADD_LEARNER: u64 = 3;
+
+/// An entry of the member list.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct LoggedMember {
+    /// Its name; empty if it has not started, or if the store cannot be read.
+    pub name: String,
+    /// URLs for the other members.
+    pub peer_urls: Vec<String>,
+    /// It has no vote.
+    pub learner: bool,
+    /// It has published its client URLs.
+    pub served: bool,
+}
+
+/// The content of a log.
+#[derive(Debug, Default)]
+pub struct History {
+    /// The end of the log, or the last entry before its damage.
+    pub end: WalEnd,
+    /// Where the log is damaged.
+    pub damage: Option<String>,
+    /// The members at the end of the log, by their IDs.
+    pub members: BTreeMap<u64, LoggedMember>,
+}
+
+impl LoggedMember {
+    fn parse(json: &[u8]) -> Self {
+        let value = from_json_str(&String::from_utf8_lossy(json)).unwrap_or_default();
+        let list = |name: &str| {
+            value
+                .get(name)
+                .and_then(Value::as_list)
+                .unwrap_or_default()
+                .iter()
+                .map(str_of)
+                .collect::<Vec<_>>()
+        };
+        Self {
+            name: value.get("name").map(str_of).unwrap_or_default(),
+            peer_urls: list("peerURLs"),
+            learner: value.get("isLearner").is_some_and(Value::is_truthy),
+            served: !list("clientURLs").is_empty(),
+        }
+    }
+}
+
+/// Reads the part of a log that etcd reads when it starts: from the newest snapshot on.
+pub fn read(log: &Path, snapshots: &Path) -> io::Result<History> {
+    let stored = stored_members(&snapshots.join("db"));
+    let mut files = segments(log)?;
+    let first_index = |file: &Path| WalEnd::before(file).map_or(0, |before| before.index);
+    let (from, ids) = newest_snapshot(snapshots).unwrap_or_else(|| {
+        let is_complete = files.first().is_some_and(|file| first_index(file) == 0);
+        let ids = stored.iter().filter(|_| !is_complete).map(|(id, it)| (*id, it.learner));
+        (0, ids.collect())
+    });
+    let unread = files.iter().rposition(|file| first_index(file) < from).unwrap_or(0);
+    files.drain(..unread);
+
+    let mut history = History::default();
+    let mut changes: Vec<(u64, Vec<u8>)> = Vec::new();
+    let sequence = |file: &Path| u64::from_str_radix(file.file_name()?.to_str()?.split('-').next()?, 16).ok();
+    for (at, file) in files.iter().enumerate() {
+        let follows = at == 0 || sequence(&files[at - 1]).and_then(|it| it.checked_add(1)) == sequence(file);
+        history.damage = if follows {
+            read_segment(file, at == 0, &mut history.end, &mut changes)?
+        } else {
+            Some(format!("the file of the log before {} is missing", file.display()))
+        };
+        if history.damage.is_some() {
+            break;
+        }
+    }
+    let member =
+        |(id, learner)| (id, LoggedMember { learner, ..stored.get(&id).cloned().unwrap_or_default() });
+    history.members = ids.into_iter().map(member).collect();
+    let mut removed = BTreeSet::new();
+    for (_, change) in changes.iter().filter(|(index, _)| *index > from) {
+        apply(&mut history.members, &mut removed, change, &stored);
+    }
+    Ok(history)
+}
+
+/// Reads one file of the log into `end` and `changes`. Returns where it is damaged.
+fn read_segment(
+    file: &Path,
+    is_first: bool,
+    end: &mut WalEnd,
+    changes: &mut Vec<(u64, Vec<u8>)>,
+) -> io::Result<Option<String>> {
+    let before = WalEnd::before(file).unwrap_or_default();
+    if is_first {
+        *end = before;
+    } else if end.index < before.index {
+        return Ok(Some(format!("the log lacks entries before {}", file.display())));
+    }
+    let mut records = Records::new(BufReader::new(File::open(file)?));
+    let (mut sum, mut at) = (0, 0);
+    let mut is_intact = true;
+    while let Some(record) = records.next() {
+        if record.checksum(sum) != record.sum {
+            // only the last record can be incomplete after a power failure
+            is_intact = records.next().is_none();
+            break;
+        }
+        sum = record.sum;
+        end.apply(&record);
+        if record.kind == ENTRY {
+            // an entry overwrites those from its index on
+            while changes.last().is_some_and(|(index, _)| *index >= end.index) {
+                changes.pop();
+            }
+            let entry = fields(record.data);
+            if number(&entry, 1) == Some(1) {
+                changes.push((end.index, bytes(&entry, 4).to_vec()));
+            }
+        }
+        at = records.at;
+    }
+    is_intact &= end.member != 0 && !has_later_records(file, at)?;
+    Ok((!is_intact).then(|| format!("{} is damaged at byte {at}", file.display())))
+}
+
+/// Whether the file goes on well after its last readable record, as it does if a length is damaged or a block is
+/// zeroed. What a power failure leaves there is at most one write, which etcd limits to this size by default.
+fn has_later_records(file: &Path, end: u64) -> io::Result<bool> {
+    use std::io::{Read as _, Seek as _};
+    const LARGEST_WRITE: u64 = 2 << 20;
+    let mut file = File::open(file)?;
+    file.seek(io::SeekFrom::Start(end + LARGEST_WRITE))?;
+    let mut rest = Vec::new();
+    file.take(1 << 16).read_to_end(&mut rest)?;
+    Ok(rest.iter().any(|byte| *byte != 0))
+}
+
+/// Applies a change of the membership, unless etcd rejects it.
+fn apply(
+    members: &mut BTreeMap<u64, LoggedMember>,
+    removed: &mut BTreeSet<u64>,
+    change: &[u8],
+    stored: &BTreeMap<u64, LoggedMember>,
+) {
+    let change = fields(change);
+    let (kind, id, context) =
+        (number(&change, 2).unwrap_or(0), number(&change, 3).unwrap_or(0), bytes(&change, 4));
+    let given = LoggedMember::parse(context);
+    let is_taken = members
+        .iter()
+        .any(|(other, it)| *other != id && it.peer_urls.iter().any(|url| given.peer_urls.contains(url)));
+    let promotes = context.windows(16).any(|part| part == b"\"isPromote\":true");
+    let has_learner = members.values().any(|it| it.learner);
+    match (kind, members.get_mut(&id)) {
+        (REMOVE, Some(_)) => {
+            members.remove(&id);
+            removed.insert(id);
+        }
+        (ADD_VOTER, Some(member)) if promotes => member.learner = false,
+        (UPDATE, Some(member)) if !is_taken => member.peer_urls = given.peer_urls,
+        // whether a second learner is accepted depends on a setting
+        (ADD_LEARNER, None) if has_learner && !stored.contains_key(&id) => {}
+        (ADD_VOTER | ADD_LEARNER, None) if !is_taken && !promotes && !removed.contains(&id) => {
+            let known = stored.get(&id).cloned().unwrap_or_else(|| given.clone());
+            members.insert(
+                id,
+                LoggedMember { learner: kind == ADD_LEARNER, peer_urls: given.peer_urls, ..known },
+            );
+        }
+        _ => {}
+    }
+}
+
+/// The first field with this tag that has bytes.
+fn bytes<'a>(fields: &[(u64, ProtobufField<'a>)], which: u64) -> &'a [u8] {
+    let found = fields.iter().find_map(|(tag, part)| match part {
+        ProtobufField::Bytes(bytes) if *tag == which => Some(*bytes),
+        _ => None,
+    });
+    found.unwrap_or_default()
+}
+
+/// The index of the newest readable snapshot, and its members: the ID, and whether it is a learner.
+fn newest_snapshot(directory: &Path) -> Option<(u64, Vec<(u64, bool)>)> {
+    let mut files: Vec<_> = std::fs::read_dir(directory).ok()?.flatten().map(|entry| entry.path()).collect();
+    files.retain(|path| path.extension().is_some_and(|end| end == "snap"));
+    files.sort();
+    files.iter().rev().find_map(|path| {
+        let content = std::fs::read(path).ok()?;
+        let outer = fields(&content);
+        let snapshot = bytes(&outer, 2);
+        if number(&outer, 1)? != u64::from(super::extend_checksum(0, snapshot)) {
+            return None;
+        }
+        let metadata = fields(bytes(&fields(snapshot), 2));
+        let id = |(tag, part): &(u64, ProtobufField<'_>)| match part {
+            ProtobufField::Number(id) if *tag <= 2 => Some((*id, *tag == 2)),
+            _ => None,
+        };
+        Some((number(&metadata, 2)?, fields(bytes(&metadata, 1)).iter().filter_map(id).collect()))
+    })
+}
+
+/// The members in the store, as far as it can be read.
+fn stored_members(store: &Path) -> BTreeMap<u64, LoggedMember> {
+    let mut members = BTreeMap::new();
+    let _read = File::open(store).and_then(|file| {
+        bolt::for_each_entry(&file, "members", |entry| {
+            if let Ok(id) = u64::from_str_radix(&String::from_utf8_lossy(entry.key), 16) {
+                members.insert(id, LoggedMember::parse(entry.value));
+            }
+            Ok(())
+        })
+    });
+    members
+}
+
+/// Commits the whole log, and appends the removal of every other member, as `--force-new-cluster` does. If `peer` is not
+/// the member's URL, it becomes so. The member then starts as a cluster of one, with its usual settings.
+pub fn remove_others(log: &Path, snapshots: &Path, peer: Option<&str>) -> io::Result<(WalEnd, WalEnd)> {
+    let history = read(log, snapshots)?;
+    if let Some(damage) = history.damage {
+        return Err(io::Error::new(io::ErrorKind::InvalidData, damage));
+    }
+    let own = history.end.member;
+    let Some(entry) = history.members.get(&own) else {
+        return Err(io::Error::new(io::ErrorKind::InvalidData, "its member was removed from the cluster"));
+    };
+    let change = |kind, id, context: &str| {
+        let numbers = [(1, 0), (2, kind), (3, id)].map(|(tag, number)| (tag, ProtobufField::Number(number)));
+        message(
+            &numbers.into_iter().chain([(4, ProtobufField::Bytes(context.as_bytes()))]).collect::<Vec<_>>(),
+        )
+    };
+    // etcd ignores the removal of a member that it does not have
+    let mut others: BTreeSet<u64> = history.members.keys().copied().collect();
+    if others.len() > 1 {
+        others.extend(stored_members(&snapshots.join("db")).keys());
+    }
+    let mut changes: Vec<Vec<u8>> =
+        others.iter().filter(|id| **id != own).map(|id| change(REMOVE, *id, "")).collect();
+    if let Some(peer) = peer.filter(|peer| entry.peer_urls != [*peer]) {
+        let urls = to_json(&Value::from(dict! {"peerURLs" => Value::list([Value::from(peer)])}));
+        changes.push(change(UPDATE, own, &format!("{{\"id\":{own},{}", &urls[1..])));
+    }
+    super::commit_with(log, &changes)
+}

@@ -1,0 +1,62 @@
+//! Finds out which members have no connection to each other.
+//!
+//! Followers talk only to the leader, so two of them that cannot reach each other both look healthy. That shows only
+//! when the leader stops. Each member reports its connections in the metric `etcd_network_active_peers`; it notices a
+//! lost one within 5 s. A member whose metrics cannot be read counts as connected.
+
+use futures::future::join_all;
+
+use crate::client::Access;
+use crate::id::MemberId;
+use crate::observation::{MemberCondition, Observation, SeenMember};
+use crate::observe::ClusterSpec;
+use crate::peer_http;
+
+const METRIC: &str = "etcd_network_active_peers{";
+
+/// Sets the `cuts` of an observation.
+pub async fn add_cuts(seen: &mut Observation, spec: &ClusterSpec, access: &Access) {
+    let healthy: Vec<&SeenMember> =
+        seen.voters().filter(|it| it.condition == MemberCondition::Healthy).collect();
+    let ids: Vec<MemberId> = healthy.iter().filter_map(|it| it.id).collect();
+    // two healthy voters are a leader and its follower
+    if ids.len() < 3 {
+        return;
+    }
+    let query = async |member: &&SeenMember| {
+        let url = spec.client_url(member)?;
+        let answer = peer_http::get(&url, access, "/metrics");
+        let answer = tokio::time::timeout(std::time::Duration::from_millis(700), answer).await.ok()?.ok()?;
+        Some((member.id?, connected(&String::from_utf8_lossy(&answer.body))?))
+    };
+    let mut cuts = Vec::new();
+    for (id, peers) in join_all(healthy.iter().map(query)).await.into_iter().flatten() {
+        let lost = ids.iter().filter(|other| **other != id && !peers.contains(other));
+        cuts.extend(lost.map(|other| (id.min(*other), id.max(*other))));
+    }
+    cuts.sort_unstable();
+    cuts.dedup();
+    seen.cuts = cuts;
+}
+
+/// The members that these metrics report as connected; `None` if they lack the metric.
+fn connected(metrics: &str) -> Option<Vec<MemberId>> {
+    let peer = |line: &str| {
+        let (labels, value) = line.strip_prefix(METRIC)?.split_once("} ")?;
+        let id = labels.split_once("Remote=\"")?.1.split('"').next()?.parse().ok();
+        id.filter(|_| value.trim().parse::<f64>().is_ok_and(|count| count > 0.0))
+    };
+    metrics.contains(METRIC).then(|| metrics.lines().filter_map(peer).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_active_peers_are_connected() {
+        let metrics = "etcd_network_active_peers{Local=\"a\",Remote=\"b\"} 1\netcd_network_active_peers{Local=\"a\",Remote=\"c\"} 0\n";
+        assert_eq!(connected(metrics), Some(vec![MemberId::new(0xb)]));
+        assert_eq!(connected("404 page not found"), None);
+    }
+}

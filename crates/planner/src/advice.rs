@@ -1,0 +1,195 @@
+//! The command that leads out of a problem.
+//!
+//! Each [`Reason`] has its cures in one table, best first. A request is advised only if the planner accepts it on the
+//! same facts, and has something to do for it.
+
+use std::fmt;
+
+use crate::state::{Data, State};
+use crate::{Facts, Hazard, Inventory, Reason, Request, findings, operations};
+
+/// Something that is wrong, and what to run.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Problem {
+    /// What is wrong.
+    pub reason: Box<Reason>,
+    /// What to run; `None` if the user has to act first, as the reason says.
+    pub advice: Option<Advice>,
+}
+
+/// A command, and when to run it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Advice {
+    /// What the user has to be sure of first, such as `if it is lost for good`.
+    pub condition: Option<&'static str>,
+    /// The command.
+    pub cure: Cure,
+}
+
+/// A command.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Cure {
+    /// A request that the planner accepts.
+    Request(Request),
+    /// Issue new certificates.
+    Renew,
+    /// Replace the CA, and all certificates.
+    NewCa,
+    /// Compact and defragment the store, and clear the alarm.
+    FreeSpace,
+    /// Restore a snapshot.
+    Restore,
+}
+
+impl fmt::Display for Cure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Request(request) => request.fmt(f),
+            Self::Renew => f.write_str("quorate renew"),
+            Self::NewCa => f.write_str("quorate play playbooks/etcd-cert.yml -e etcd_cert=ca"),
+            Self::FreeSpace => f.write_str("quorate play playbooks/etcd-alarm.yml"),
+            Self::Restore => f.write_str("quorate restore SNAPSHOT"),
+        }
+    }
+}
+
+/// The advice for a refusal: the cure of its reason, or else of the first thing that is wrong with the cluster.
+pub(crate) fn for_refusal(
+    facts: &Facts,
+    inventory: &Inventory,
+    refused: &Request,
+    reason: Reason,
+) -> Problem {
+    // an advised command runs on the hosts that it needs
+    let mut inventory = inventory.clone();
+    inventory.hosts.iter_mut().for_each(|host| host.outside_run = false);
+    let is_other = |advice: &Advice| advice.cure != Cure::Request(refused.clone());
+    let advice = if reason.is_about_others() {
+        let acute = findings(facts, &inventory).into_iter().filter(|it| it.reason.is_acute());
+        acute.filter_map(|it| it.advice).find(is_other)
+    } else {
+        cure(&State::new(facts, &inventory, &[]), &reason, Some(refused)).ok().filter(is_other)
+    };
+    Problem { reason: Box::new(reason), advice }
+}
+
+/// The first cure of a reason that can be carried out. Otherwise the reason why the best one is refused, if there is one.
+pub(crate) fn cure(
+    state: &State<'_>,
+    reason: &Reason,
+    refused: Option<&Request>,
+) -> Result<Advice, Option<Reason>> {
+    let request = |condition, request: Request| Advice { condition, cure: Cure::Request(request) };
+    let other = |condition, cure| vec![Advice { condition, cure }];
+    let one = |host: &String| vec![host.clone()];
+    let replace = |host, discard_data| Request::Replace { hosts: one(host), discard_data };
+    let remove = |host| Request::Remove { hosts: one(host) };
+    let (fenced, copy) = match refused {
+        Some(Request::Recover { fenced, copy, .. }) => (fenced.clone(), *copy),
+        _ => (Vec::new(), true),
+    };
+    let sync = request(None, Request::SYNC);
+    let candidates = match reason {
+        Reason::NotCreated
+        | Reason::OnlyStopped(_)
+        | Reason::Stopped { .. }
+        | Reason::Moved(_)
+        | Reason::Joining(_) => vec![sync],
+        Reason::Corrupt(members) => members
+            .first()
+            .map(|host| request(None, replace(host, false)))
+            .into_iter()
+            .chain([sync])
+            .collect(),
+        Reason::NotInInventory(_) => vec![request(Some("unless you add it there"), Request::SYNC)],
+        Reason::TooManyRemovals { members, .. } => {
+            vec![request(Some("to confirm"), Request::Sync { destroy: members.len() })]
+        }
+        Reason::Pending { member, .. } => vec![sync, request(Some("to give it up"), remove(member))],
+        Reason::NotMember(host) => {
+            vec![request(Some("unless you delete it there"), Request::Add { hosts: one(host) }), sync]
+        }
+        Reason::Frozen(host) => vec![request(None, Request::Restart { hosts: one(host), since: None }), sync],
+        Reason::DataLost(host) | Reason::Damaged { host, .. } => {
+            vec![
+                request(None, replace(host, false)),
+                sync,
+                request(Some("to go on without it"), remove(host)),
+            ]
+        }
+        Reason::LogMissing(host) | Reason::ForeignData { host, .. } | Reason::Clone { host, .. }
+            if !state.contested =>
+        {
+            let condition = Some("if that data is not needed");
+            vec![request(condition, replace(host, true)), request(condition, remove(host))]
+        }
+        Reason::Unreachable(host) if state.entry(host).is_some_and(|it| !it.is_healthy()) => {
+            vec![request(Some("if it is lost for good"), remove(host))]
+        }
+        Reason::MajorityLost { .. } => vec![sync, request(None, Request::SHOW_RECOVERY)],
+        Reason::NoAnswer(_) => vec![request(Some("only if they are lost for good"), Request::SHOW_RECOVERY)],
+        Reason::Disconnected(_) => {
+            vec![request(Some("if their addresses have changed"), Request::SHOW_RECOVERY)]
+        }
+        Reason::NotFenced(silent) => {
+            vec![request(
+                Some("if they are off and stay off"),
+                Request::Recover { confirmed: true, fenced: silent.clone(), copy },
+            )]
+        }
+        Reason::NoRoom { copy: true, .. } => {
+            vec![request(
+                Some("to do without the copy"),
+                Request::Recover { confirmed: false, fenced, copy: false },
+            )]
+        }
+        Reason::NothingLeft(_) => other(Some("if the data is lost"), Cure::Restore),
+        Reason::Certificates(_) => other(Some("if they are lost"), Cure::NewCa),
+        Reason::CertificatesExpired(_) | Reason::Hazard { hazard: Hazard::Expired(_), .. } => {
+            other(None, Cure::Renew)
+        }
+        Reason::Hazard { host, .. } => {
+            let host = state.host(host).filter(|it| it.data == Data::Own).ok_or(None)?;
+            state.check_start(host, true).map_err(|other| Some(other).filter(|other| other != reason))?;
+            return operations::plan(state.clone(), &Request::SYNC).map(|_| sync).map_err(Some);
+        }
+        Reason::NoSpace { size } => {
+            let is_raised = state
+                .inventory
+                .hosts
+                .iter()
+                .all(|host| !host.keeps_files && host.quota > Some(size / 10 * 11));
+            let is_accepted = is_raised && operations::plan(state.clone(), &Request::SYNC).is_ok();
+            return Ok(if is_accepted { sync } else { Advice { condition: None, cure: Cure::FreeSpace } });
+        }
+        _ => Vec::new(),
+    };
+    let mut obstacle = None;
+    for advice in candidates {
+        match accepted(state, advice) {
+            Ok(advice) => return Ok(advice),
+            Err(other) => obstacle = obstacle.or(other.filter(|other| other != reason)),
+        }
+    }
+    Err(obstacle)
+}
+
+/// The advice if the planner accepts it, with the options that it needs for that.
+fn accepted(state: &State<'_>, advice: Advice) -> Result<Advice, Option<Reason>> {
+    let Cure::Request(request) = &advice.cure else { return Ok(advice) };
+    let instead = |condition, request| {
+        accepted(state, Advice { condition: Some(condition), cure: Cure::Request(request) })
+    };
+    match operations::plan(state.clone(), request) {
+        Ok(plan) if plan.steps.is_empty() => Err(None),
+        Ok(_) => Ok(advice),
+        Err(Reason::TooManyRemovals { members, .. }) => {
+            instead("to remove or replace several members", Request::Sync { destroy: members.len() })
+        }
+        Err(Reason::NoRoom { copy: true, .. }) => instead(
+            "without a copy of the data, for which there is no room",
+            Request::Recover { confirmed: false, fenced: Vec::new(), copy: false },
+        ),
+        Err(reason) => Err(Some(reason)),
+    }
+}

@@ -1,0 +1,278 @@
+//! What can be observed of a cluster and of its hosts, as plain data.
+//!
+//! **Invariant:** only what members and hosts can report. What could not be determined is `None` or missing, and never
+//! looks like "no".
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::id::{ClusterId, MemberId};
+
+/// Main configuration file of the members that Quorate sets up.
+pub const CONFIGURATION: &str = "/etc/etcd/etcd.conf";
+
+/// All facts about one cluster at one moment.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Facts {
+    /// The answers of the members.
+    pub cluster: ClusterFacts,
+    /// The answers of the hosts, by their names in the inventory. A host that does not answer is missing.
+    pub hosts: BTreeMap<String, HostFacts>,
+}
+
+/// The answers of the members.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ClusterFacts {
+    /// The cluster whose list `members` is.
+    pub id: Option<ClusterId>,
+    /// Whether decisions may rely on `members`.
+    pub list: ListState,
+    /// The member list.
+    pub members: Vec<Member>,
+    /// What answers at the client URL of each host, also if the host has no member in the list.
+    pub ports: BTreeMap<String, Health>,
+    /// The leader.
+    pub leader: Option<MemberId>,
+    /// The alarm NOSPACE is raised.
+    pub no_space: bool,
+    /// The alarm CORRUPT is raised.
+    pub corrupt: bool,
+    /// The members whose data differs from that of the majority. `None` if the data was not compared.
+    pub differing: Option<Vec<MemberId>>,
+    /// Pairs of running members that have no connection to each other.
+    pub cuts: Vec<(MemberId, MemberId)>,
+}
+
+/// Whether the members agree on their list.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum ListState {
+    /// A quorum returned it.
+    Agreed,
+    /// Too few members returned it.
+    #[default]
+    Partial,
+    /// Members contradict each other. One line for each list.
+    Disputed(Vec<String>),
+}
+
+/// An entry of a member list.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct Member {
+    /// Its ID.
+    pub id: MemberId,
+    /// Its name; empty if it was added and has not started yet.
+    #[serde(default)]
+    pub name: String,
+    /// URLs for the other members.
+    #[serde(default)]
+    pub peer_urls: Vec<String>,
+    /// It has no vote.
+    #[serde(default)]
+    pub learner: bool,
+    /// It has run in this cluster, so it may have voted.
+    #[serde(default)]
+    pub served: bool,
+    /// Its host in the inventory.
+    #[serde(skip)]
+    pub host: Option<String>,
+    /// How it answers.
+    #[serde(skip)]
+    pub health: Health,
+    /// The size of its store in bytes.
+    #[serde(skip)]
+    pub size: Option<u64>,
+}
+
+impl Member {
+    /// The name to show: its host, else its name, else its ID.
+    pub fn label(&self) -> String {
+        match &self.host {
+            Some(host) => host.clone(),
+            None if self.name.is_empty() => self.id.to_string(),
+            None => self.name.clone(),
+        }
+    }
+
+    pub(crate) fn is_healthy(&self) -> bool {
+        self.health == Health::Healthy
+    }
+}
+
+/// How a member answers clients.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Health {
+    /// A voter that completes reads which need a quorum, or a learner that has a leader.
+    Healthy,
+    /// It has a quorum, but has yet to apply so many entries.
+    Behind(u64),
+    /// It runs, but does not serve clients. The reason.
+    NotServing(String),
+    /// Its port accepts connections, but there is no answer.
+    Silent,
+    /// Nothing listens at its port.
+    Down,
+    /// It rejects the controller's certificate or login, or the controller rejects its certificate. The reason.
+    Rejects(String),
+    /// There is no connection to its host.
+    #[default]
+    Unreachable,
+}
+
+/// The answer of a host.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+pub struct HostFacts {
+    /// Identifies the running machine; empty if unknown. A clone has another value.
+    pub machine: String,
+    /// The state of etcd's process.
+    pub process: Process,
+    /// When the process started, in seconds since 1970.
+    pub started: Option<i64>,
+    /// The last error in the log of a process that has ended.
+    pub last_error: Option<String>,
+    /// The write-ahead log; `None` if the data directory has none.
+    pub data: Option<DataFacts>,
+    /// The data directory has a store.
+    pub store: bool,
+    /// The directory that the member's settings name, if it has a log and is not the one of the inventory.
+    pub other_directory: Option<OtherDirectory>,
+    /// The mount point of the data directory, if `/etc/fstab` has it and nothing is mounted there.
+    pub unmounted: Option<String>,
+    /// Free bytes on the disk of the data directory.
+    pub free: Option<u64>,
+    /// Files of a member are left: a configuration of Quorate, a container or a manifest.
+    pub configured: bool,
+    /// The settings that the next start would use.
+    pub next_start: NextStart,
+    /// The member that joined on this host within the last hour.
+    pub joined: Option<MemberId>,
+    /// The member trusts none of the CAs on the controller.
+    #[serde(skip)]
+    pub distrusts: bool,
+}
+
+/// The state of etcd's process.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Process {
+    /// There is none.
+    #[default]
+    Stopped,
+    /// It runs.
+    Running,
+    /// It exists, but a signal or the freezer has suspended it.
+    Frozen,
+    /// It has ended, and its runtime starts it again and again.
+    Looping,
+}
+
+/// The data of a member.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+pub struct DataFacts {
+    /// The end of the log; `None` if it cannot be read.
+    pub log: Option<LogEnd>,
+    /// Why etcd cannot start with this data. The data of healthy members is not verified.
+    pub damage: Option<String>,
+    /// The member list at the end of the log; empty if it was not read.
+    pub members: Vec<Member>,
+    /// Bytes of the store.
+    pub store_size: u64,
+    /// Bytes of log and store together.
+    pub size: u64,
+}
+
+/// A data directory that is not the one of the inventory.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct OtherDirectory {
+    /// Its path.
+    pub path: String,
+    /// The member whose data it has.
+    pub member: MemberId,
+}
+
+/// The settings that the next start of a member would use.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+pub struct NextStart {
+    /// The file that sets `force-new-cluster`.
+    pub force_new_cluster: Option<String>,
+    /// `quota-backend-bytes`, if it is set.
+    pub quota: Option<u64>,
+    /// The configuration file, if etcd reads one.
+    pub config_file: Option<String>,
+    /// A certificate that has expired, by the host's clock.
+    pub expired_certificate: Option<String>,
+    /// Without data, the member would create a cluster of itself alone.
+    pub founds_alone: bool,
+    /// The names in `initial-cluster`.
+    pub members: Vec<String>,
+}
+
+/// The member and cluster that a write-ahead log belongs to, and its last entry.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogEnd {
+    /// The member that wrote the log.
+    pub member: MemberId,
+    /// The cluster that the member belongs to.
+    pub cluster: ClusterId,
+    /// The term of the last entry. This is not the term of the member's last vote, which also grows with every lost
+    /// election.
+    pub term: u64,
+    /// The index of the last entry.
+    pub index: u64,
+    /// The index up to which entries are known to be committed.
+    pub commit: u64,
+}
+
+impl LogEnd {
+    /// Whether the log has no entry. An etcd that was started after its data was lost leaves such a log, which has no
+    /// record of any vote.
+    pub(crate) fn is_blank(&self) -> bool {
+        self.index == 0 && self.commit == 0
+    }
+
+    /// The order in which raft elects a leader: by the term of the last entry, then by its index.
+    pub(crate) fn rank(&self) -> (u64, u64) {
+        (self.term, self.index)
+    }
+}
+
+impl HostFacts {
+    /// The end of the log, if it has any entry.
+    pub(crate) fn log(&self) -> Option<LogEnd> {
+        self.data.as_ref()?.log.filter(|log| !log.is_blank())
+    }
+}
+
+impl ClusterFacts {
+    /// Whether an etcd answers at the client URL of a host.
+    pub(crate) fn answers_on(&self, host: &str) -> bool {
+        self.ports
+            .get(host)
+            .is_some_and(|it| !matches!(it, Health::Silent | Health::Down | Health::Unreachable))
+    }
+
+    /// Whether a voter has just completed a read that needs a quorum.
+    pub(crate) fn commits(&self) -> bool {
+        self.members.iter().any(|it| !it.learner && matches!(it.health, Health::Healthy | Health::Behind(_)))
+    }
+}
+
+impl Facts {
+    /// Whether the facts may change within seconds by themselves: a running member is starting, catching up or
+    /// electing a leader. A plan on such facts could be refused for no lasting reason.
+    pub fn is_unsettled(&self) -> bool {
+        let runs = |host: &str| self.hosts.get(host).is_some_and(|it| it.process == Process::Running);
+        let cluster = &self.cluster;
+        if !cluster.commits() {
+            let answers = |health: &Health| matches!(health, Health::NotServing(_));
+            let running = cluster.ports.iter().filter(|(host, health)| runs(host) || answers(health));
+            let voters = cluster.members.iter().filter(|it| !it.learner).count();
+            return running.count()
+                >= crate::quorum::quorum(if voters == 0 { cluster.ports.len() } else { voters });
+        }
+        let may_recover = |it: &Member| it.served && !it.is_healthy() && it.host.as_deref().is_some_and(runs);
+        cluster.list != ListState::Agreed
+            || !cluster.cuts.is_empty()
+            || cluster.members.iter().any(may_recover)
+    }
+}

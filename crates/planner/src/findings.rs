@@ -1,0 +1,102 @@
+//! What is wrong with a cluster: for `quorate status`, and for the check at the end of an operation.
+
+use crate::facts::{Health, Member, Process};
+use crate::state::{Data, State};
+use crate::{Facts, Inventory, Problem, Reason, Runtime, advice};
+
+/// Returns the problems of a cluster, the most urgent first. Without a quorum, there is only that one.
+pub fn findings(facts: &Facts, inventory: &Inventory) -> Vec<Problem> {
+    let state = State::new(facts, inventory, &[]);
+    let blocking =
+        state.check_identities().and_then(|()| state.check_quorum()).and_then(|()| state.check_one_cluster());
+    let mut reasons = blocking.map_or_else(|reason| vec![reason], |()| state.problems());
+    reasons.sort_by_key(|reason| !reason.is_acute());
+    let mut problems: Vec<Problem> = Vec::new();
+    // what prevents the cure of a problem is a problem, too
+    while let Some(reason) = reasons.get(problems.len()).cloned() {
+        let cure = advice::cure(&state, &reason, None);
+        let is_new = |obstacle: &Reason| !reasons.contains(obstacle) && !obstacle.is_about_others();
+        reasons.extend(cure.clone().err().flatten().filter(is_new));
+        problems.push(Problem { reason: Box::new(reason), advice: cure.ok() });
+    }
+    problems
+}
+
+impl State<'_> {
+    /// The problems of a cluster that has a quorum.
+    fn problems(&self) -> Vec<Reason> {
+        let mut reasons: Vec<Reason> = self.members.iter().filter_map(|it| self.member_problem(it)).collect();
+        if self.corrupt {
+            reasons.push(Reason::Corrupt(self.differing()));
+        }
+        if self.facts.cluster.no_space {
+            reasons.push(Reason::NoSpace { size: self.store_size() });
+        }
+        if !self.cuts().is_empty() {
+            reasons.push(Reason::Cut(self.cuts()));
+        }
+        for host in &self.hosts {
+            let Some(entry) = self.entry(&host.wanted.name) else {
+                reasons.push(Reason::NotMember(host.name()));
+                continue;
+            };
+            if host.data == Data::Own {
+                reasons.extend(self.check_start(host, false).err());
+                let founds_alone = host.facts.is_some_and(|it| it.next_start.founds_alone);
+                reasons.extend(
+                    (founds_alone && self.members.len() > 1).then(|| Reason::FoundsAlone(host.name())),
+                );
+                reasons
+                    .extend((entry.is_healthy() && self.has_moved(host)).then(|| Reason::Moved(host.name())));
+            }
+        }
+        reasons.extend(
+            self.members.iter().filter(|it| it.host.is_none()).map(|it| Reason::NotInInventory(it.label())),
+        );
+        reasons
+    }
+
+    fn member_problem(&self, member: &Member) -> Option<Reason> {
+        let not_serving =
+            |why: &str| Some(Reason::NotServing { member: member.label(), why: why.to_owned() });
+        let by_its_answer = || match &member.health {
+            Health::Healthy => None,
+            Health::Behind(entries) => {
+                not_serving(&format!("it is {entries} entries behind the leader. Wait, or check its disk"))
+            }
+            Health::NotServing(why) | Health::Rejects(why) => not_serving(why),
+            Health::Silent => not_serving("it accepts connections, but does not answer"),
+            Health::Down => not_serving("nothing listens at its port"),
+            Health::Unreachable => not_serving("the controller cannot connect to it"),
+        };
+        let Some(host) = self.host_of(member).filter(|host| host.wanted.runtime != Runtime::StatefulSet)
+        else {
+            return by_its_answer();
+        };
+        let is_joining = member.learner && (!member.served || member.is_healthy() && !host.wanted.learner);
+        match (&host.data, &member.health) {
+            _ if is_joining && host.data != Data::Unknown => Some(Reason::Joining(host.name())),
+            (Data::Unknown, Health::Unreachable) => Some(Reason::Unreachable(host.name())),
+            (Data::Unknown, _) if !member.served => Some(Reason::Unreachable(host.name())),
+            (Data::Unknown, _) | (Data::Own, Health::Healthy) => by_its_answer(),
+            (Data::Own, _) if host.process == Process::Frozen || member.health == Health::Silent => {
+                Some(Reason::Frozen(host.name()))
+            }
+            (Data::Own, _) if host.process == Process::Running => match &member.health {
+                Health::Rejects(_)
+                    if host.facts.is_some_and(|it| it.next_start.expired_certificate.is_some()) =>
+                {
+                    Some(Reason::CertificatesExpired(vec![host.name()]))
+                }
+                _ if self.has_moved(host) => Some(Reason::Moved(host.name())),
+                _ => by_its_answer(),
+            },
+            (Data::Own, _) => Some(Reason::Stopped {
+                host: host.name(),
+                error: host.facts.and_then(|it| it.last_error.clone()),
+            }),
+            _ if !member.served => Some(Reason::Stopped { host: host.name(), error: None }),
+            _ => Some(self.data_problem(host)),
+        }
+    }
+}

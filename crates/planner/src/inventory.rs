@@ -1,0 +1,81 @@
+//! What the inventory says about a cluster, and which risks the user accepts.
+
+/// A cluster as the inventory describes it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Inventory {
+    /// `etcd_cluster`.
+    pub cluster: String,
+    /// Its hosts, in the order of `etcd_seq`.
+    pub hosts: Vec<WantedHost>,
+    /// `etcd_allow_outage`: a cluster of one or two voters may be unavailable during a restart.
+    pub allow_outage: bool,
+    /// `etcd_allow_degraded`: members may change while others are not healthy.
+    pub allow_degraded: bool,
+    /// `etcd_allow_shrink`: a removal may leave fewer than three voters.
+    pub allow_shrink: bool,
+    /// `--override-guard=quorum`: a restart may cost the quorum.
+    pub override_guard: bool,
+    /// The newest snapshot of a cluster with this name, unless the cluster was purged on purpose.
+    pub snapshot: Option<String>,
+}
+
+/// A host of the cluster in the inventory.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct WantedHost {
+    /// Its name in the inventory.
+    pub name: String,
+    /// The name that Quorate gives its member.
+    pub member: String,
+    /// The peer URL of its member.
+    pub peer: String,
+    /// `etcd_data`.
+    pub data: String,
+    /// `etcd_runtime`.
+    pub runtime: Runtime,
+    /// `etcd_quota` in bytes; `None` if it is not valid.
+    pub quota: Option<u64>,
+    /// `etcd_learner`: its member stays a learner.
+    pub learner: bool,
+    /// `etcd_keep`: Quorate writes neither its unit nor its configuration.
+    pub keeps_files: bool,
+    /// No safeguard protects data of another cluster on this host.
+    pub may_purge: bool,
+    /// `-l` excludes the host, so no step can run there.
+    pub outside_run: bool,
+}
+
+/// What runs a member's process.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Runtime {
+    /// A unit.
+    #[default]
+    Systemd,
+    /// A container of podman.
+    Podman,
+    /// A container of Docker.
+    Docker,
+    /// A static pod of kubelet.
+    StaticPod,
+    /// A pod of a `StatefulSet`. Its process and its data cannot be inspected.
+    StatefulSet,
+}
+
+impl Runtime {
+    const ALL: [Self; 5] = [Self::Systemd, Self::Podman, Self::Docker, Self::StaticPod, Self::StatefulSet];
+
+    /// Its name in `etcd_runtime`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Systemd => "systemd",
+            Self::Podman => "podman",
+            Self::Docker => "docker",
+            Self::StaticPod => "staticpod",
+            Self::StatefulSet => "statefulset",
+        }
+    }
+
+    /// The runtime with this name.
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|runtime| runtime.name() == name)
+    }
+}

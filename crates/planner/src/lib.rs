@@ -1,0 +1,51 @@
+//! The planner: decides what an operation does to an etcd cluster.
+//!
+//! **[`Facts`] × [`Inventory`] × [`Request`] → [`Plan`], or a [`Problem`] with advice.**
+//!
+//! An [`Operation`] is the loop around this: the caller carries out the first step, collects the facts again, and asks
+//! again, until no step is left. So the same request completes an operation that was interrupted at any step.
+//! [`findings`] lists the problems of a cluster for `quorate status`, and for the check at the end of an operation.
+//! [`setup`] decides for `etcd.yml`, whose tasks are fixed because tags select from them.
+//!
+//! **Invariants.** Pure: no clock, no I/O.
+//!
+//! * A member whose data is lost never starts under its old ID: it would vote without knowing its earlier votes.
+//! * Members are those of the cluster's own list, from the disks if there is no quorum. A member is identified by its ID,
+//!   a cluster by its ID, and a host by its machine.
+//! * The first step is taken only if the last one is possible. The exception is the start of stopped members, which
+//!   loses nothing.
+//! * A command is advised only if the planner accepts it on the same facts.
+//!
+//! Not here: collecting facts and carrying out steps (`src/run/etcd`, `roles/etcd/tasks/steps`), and the guard, which
+//! checks each step again right before it runs (`quorate_etcd::guard`).
+
+mod advice;
+pub mod endpoint;
+pub mod facts;
+mod findings;
+pub mod id;
+mod inventory;
+pub mod live;
+mod operation;
+mod operations;
+pub mod quorum;
+mod reason;
+pub mod released;
+mod request;
+pub mod setup;
+mod state;
+mod step;
+
+pub use advice::{Advice, Cure, Problem};
+pub use facts::Facts;
+pub use findings::findings;
+pub use inventory::{Inventory, Runtime, WantedHost};
+pub use operation::Operation;
+pub use reason::{Hazard, Reason};
+pub use request::Request;
+pub use step::{Plan, Removal, Step};
+
+/// Returns all steps that a request needs on these facts, or the reason why it is refused.
+pub fn plan(facts: &Facts, inventory: &Inventory, request: &Request) -> Result<Plan, Problem> {
+    Operation::new(request.clone()).next(facts, inventory)
+}

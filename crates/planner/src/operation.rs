@@ -1,0 +1,46 @@
+//! The loop of an operation: plan, carry out the first step, plan again.
+//!
+//! **Invariant:** an operation remembers only the steps that it has carried out, and needs them only to avoid repeating
+//! steps whose effect cannot be observed, such as a restart. A new operation with the same request is as safe.
+
+use crate::state::State;
+use crate::{Facts, Inventory, Plan, Problem, Reason, Request, Step, advice, operations};
+
+/// A step that is still needed after it was carried out so often has no effect.
+const MAX_REPEATS: usize = 4;
+
+/// A request, and the steps that were carried out for it.
+#[derive(Debug, Clone)]
+pub struct Operation {
+    request: Request,
+    done: Vec<Step>,
+}
+
+impl Operation {
+    /// Begins an operation.
+    pub fn new(request: Request) -> Self {
+        Self { request, done: Vec::new() }
+    }
+
+    /// Returns the remaining steps. The caller carries out the first one before it calls this again, unless the plan
+    /// has to be confirmed.
+    pub fn next(&mut self, facts: &Facts, inventory: &Inventory) -> Result<Plan, Problem> {
+        let state = State::new(facts, inventory, &self.done);
+        let plan = operations::plan(state.clone(), &self.request).and_then(|plan| match plan.steps.first() {
+            Some(step) if self.done.iter().filter(|done| *done == step).count() >= MAX_REPEATS => {
+                Err(Reason::NoProgress(step.clone()))
+            }
+            _ => Ok(plan),
+        });
+        let plan = plan.map_err(|reason| advice::for_refusal(facts, inventory, &self.request, reason))?;
+        if plan.confirm.is_none() {
+            self.done.extend(plan.steps.first().cloned());
+        }
+        Ok(plan)
+    }
+
+    /// The steps that [`next`](Self::next) has handed out.
+    pub fn done(&self) -> &[Step] {
+        &self.done
+    }
+}

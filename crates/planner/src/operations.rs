@@ -1,0 +1,183 @@
+//! The rules of the operations, and the checks that all of them share.
+
+mod join;
+mod leave;
+mod recover;
+mod restart;
+mod start;
+mod sync;
+
+pub(crate) use recover::survey;
+
+use crate::facts::{CONFIGURATION, Health, HostFacts, ListState, Process};
+use crate::state::{Data, Host, State};
+use crate::{Plan, Reason, Request};
+
+/// Whether the steps that were added to the state may be carried out.
+type Planned = Result<(), Reason>;
+
+pub(crate) fn plan(mut state: State<'_>, request: &Request) -> Result<Plan, Reason> {
+    state.check_identities()?;
+    let mut confirm = None;
+    match request {
+        Request::Add { hosts } => state.add(hosts)?,
+        Request::Replace { hosts, discard_data } => state.replace(hosts, *discard_data)?,
+        Request::Remove { hosts } => state.remove(hosts)?,
+        Request::Restart { hosts, since } => state.restart(hosts, *since)?,
+        Request::Sync { destroy } => state.sync(*destroy)?,
+        Request::Recover { confirmed, fenced, copy } => confirm = state.recover(*confirmed, fenced, *copy)?,
+    }
+    let is_outside = |host: &&String| state.host(host).is_some_and(|it| it.wanted.outside_run);
+    if let Some(host) = state.steps.iter().flat_map(crate::Step::hosts).find(is_outside) {
+        return Err(Reason::OutsideRun(host.clone()));
+    }
+    Ok(Plan { steps: state.steps, notes: state.notes, confirm })
+}
+
+impl State<'_> {
+    /// Checks that it is clear who the members are.
+    pub(crate) fn check_identities(&self) -> Planned {
+        for (at, host) in self.hosts.iter().enumerate() {
+            let machine = |it: &Host<'_>| it.facts.map(|it| it.machine.clone()).filter(|it| !it.is_empty());
+            let is_same = |it: &&Host<'_>| {
+                machine(host).is_some() && machine(it) == machine(host) && it.wanted.data == host.wanted.data
+            };
+            if let Some(other) = self.hosts[..at].iter().find(is_same) {
+                let (first, second) =
+                    if self.entry(&host.wanted.name).is_some() { (host, other) } else { (other, host) };
+                return Err(Reason::SameMachine { host: second.name(), other: first.name() });
+            }
+        }
+        match &self.facts.cluster.list {
+            ListState::Disputed(lists) => Err(Reason::ListsDiffer(lists.clone())),
+            ListState::Partial if self.facts.cluster.commits() => Err(Reason::TooFewVisible),
+            _ => Ok(()),
+        }
+    }
+
+    /// Checks that most hosts with data have that of the same cluster.
+    pub(crate) fn check_one_cluster(&self) -> Planned {
+        if self.contested { Err(self.two_clusters()) } else { Ok(()) }
+    }
+
+    fn two_clusters(&self) -> Reason {
+        Reason::TwoClusters(
+            self.hosts.iter().filter_map(|host| Some((host.name(), host.log()?.cluster))).collect(),
+        )
+    }
+
+    /// Checks that data which seems to be missing is not only somewhere else.
+    pub(crate) fn check_directory(&self, host: &Host<'_>) -> Planned {
+        let Some(facts) = host.facts else { return Ok(()) };
+        let is_ours = facts.next_start.config_file.as_deref() == Some(CONFIGURATION);
+        match &facts.other_directory {
+            Some(other) if is_ours || self.members.iter().any(|it| it.id == other.member) => {
+                Err(Reason::DataElsewhere {
+                    host: host.name(),
+                    there: other.path.clone(),
+                    wanted: host.wanted.data.clone(),
+                })
+            }
+            _ => match &facts.unmounted {
+                Some(point) if host.data != Data::Own => {
+                    Err(Reason::Unmounted { host: host.name(), point: point.clone() })
+                }
+                _ => Ok(()),
+            },
+        }
+    }
+
+    /// Whether a host was configured for a cluster with other members, which may still have the data.
+    fn knows_others(&self, host: &HostFacts) -> bool {
+        let is_listed = |name: &String| self.hosts.iter().any(|it| it.wanted.member == *name);
+        host.next_start.config_file.as_deref() == Some(CONFIGURATION)
+            && !host.next_start.members.iter().all(is_listed)
+    }
+
+    pub(crate) fn check_quorum(&self) -> Planned {
+        if self.quorum { Ok(()) } else { Err(self.without_quorum()) }
+    }
+
+    /// Checks that the controller's certificates are not the reason why members seem to be down.
+    fn check_access(&self) -> Planned {
+        let rejects = |(host, health): (&String, &Health)| match health {
+            Health::Rejects(why) => Some(format!("{host}: {why}")),
+            _ => None,
+        };
+        let mut why: Vec<String> = self.facts.cluster.ports.iter().filter_map(rejects).collect();
+        let with_data = self.hosts.iter().filter(|host| host.data == Data::Own);
+        let distrusting = with_data.clone().filter(|host| host.facts.is_some_and(|it| it.distrusts));
+        why.extend(distrusting.map(|host| format!("{} trusts another CA than the controller", host.name())));
+        if why.is_empty() {
+            return Ok(());
+        }
+        let has_expired =
+            |host: &&Host<'_>| host.facts.is_some_and(|it| it.next_start.expired_certificate.is_some());
+        match with_data.filter(has_expired).map(Host::name).collect::<Vec<_>>() {
+            expired if expired.is_empty() => Err(Reason::Certificates(why)),
+            expired => Err(Reason::CertificatesExpired(expired)),
+        }
+    }
+
+    /// Why the cluster has no quorum.
+    pub(crate) fn without_quorum(&self) -> Reason {
+        let checked = self.check_one_cluster().and_then(|()| self.check_access());
+        let with_data: Vec<&Host<'_>> = self.voters_with_data().collect();
+        let (running, stopped): (Vec<&Host<'_>>, Vec<&Host<'_>>) =
+            with_data.iter().partition(|host| host.process == Process::Running);
+        let names = |hosts: &[&Host<'_>]| hosts.iter().map(|host| host.name()).collect();
+        if let Err(reason) = checked {
+            return reason;
+        }
+        if running.len() >= self.need() || (with_data.len() >= self.need() && self.has_lost_addresses()) {
+            return Reason::Disconnected(names(&with_data));
+        }
+        if with_data.len() >= self.need() {
+            return Reason::OnlyStopped(names(&stopped));
+        }
+        if let Some(reason) = self.hosts.iter().find_map(|host| self.check_directory(host).err()) {
+            return reason;
+        }
+        let silent = self.silent();
+        let is_used = |host: &Host<'_>| {
+            host.data != Data::Missing
+                || host.has_process()
+                || host.facts.is_some_and(|it| self.knows_others(it))
+        };
+        if !silent.is_empty() && (self.members.is_empty() || with_data.len() + silent.len() >= self.need()) {
+            Reason::NoAnswer(silent)
+        } else if self.hosts.iter().any(|host| host.data == Data::Own) {
+            Reason::MajorityLost { left: with_data.len(), voters: self.voters().count() }
+        } else if !silent.is_empty() {
+            Reason::NoAnswer(silent)
+        } else if self.members.is_empty()
+            && !self.hosts.iter().any(is_used)
+            && self.inventory.snapshot.is_none()
+        {
+            Reason::NotCreated
+        } else {
+            Reason::NothingLeft(self.inventory.snapshot.clone())
+        }
+    }
+
+    /// Whether so many voters have new addresses that the member list connects no quorum.
+    fn has_lost_addresses(&self) -> bool {
+        self.voters().count() > 1
+            && self.voters_with_data().filter(|host| !self.has_moved(host)).count() < self.need()
+    }
+
+    /// Hosts that do not answer, and members without a host in the inventory: they may run, and may have newer data.
+    /// A member is named by its address.
+    pub(crate) fn silent(&self) -> Vec<String> {
+        let hosts = self.hosts.iter().filter(|host| host.data == Data::Unknown).map(Host::name);
+        let address = |member: &crate::facts::Member| {
+            let url = member.peer_urls.first().and_then(|url| url.parse::<crate::endpoint::Endpoint>().ok());
+            let is_plain =
+                |text: &String| text.chars().all(|c| c.is_ascii_alphanumeric() || ".:_-".contains(c));
+            url.map(|url| url.address().host.clone())
+                .filter(is_plain)
+                .unwrap_or_else(|| member.id.to_string())
+        };
+        hosts.chain(self.members.iter().filter(|it| it.host.is_none()).map(address)).collect()
+    }
+}

@@ -1,0 +1,275 @@
+//! Adding and replacing members.
+//!
+//! A member is removed only if its successor can be added: etcd allows one learner at a time, and accepts no new member
+//! while a voter is down or an alarm is raised. So dead members are all removed first, and healthy ones in turn.
+
+use super::Planned;
+use crate::facts::{Member, Process};
+use crate::state::{Data, Host, State};
+use crate::{Reason, Removal, Step};
+
+/// What may happen to the member that a host has already.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Replaces {
+    /// It stays.
+    Never,
+    /// It is replaced if it cannot start with its data.
+    Lost,
+    /// It is replaced, unless it is itself the replacement.
+    Always,
+}
+
+impl State<'_> {
+    pub(super) fn add(&mut self, hosts: &[String]) -> Planned {
+        self.check_quorum()?;
+        self.start(&self.named(hosts).into_iter().filter(|host| host.data == Data::Own).collect::<Vec<_>>())?;
+        self.join(hosts, Replaces::Never, false)
+    }
+
+    pub(super) fn replace(&mut self, hosts: &[String], discard_data: bool) -> Planned {
+        self.check_quorum()?;
+        let replaces = if discard_data { Replaces::Always } else { Replaces::Lost };
+        let mut resumed = Vec::new();
+        for host in self.named(hosts) {
+            let Some(entry) = self.entry(&host.wanted.name).filter(|it| it.served) else { continue };
+            if host.data != Data::Own || self.is_replaced(&host, replaces)? {
+                continue;
+            }
+            if entry.learner {
+                resumed.push(host);
+            } else if !entry.is_healthy() {
+                return Err(Reason::Intact { host: host.name(), is_new: discard_data });
+            } else if self.done.is_empty() && !discard_data {
+                let note = format!(
+                    "the member on {} is healthy, so it is not replaced; --discard-data replaces it all the same",
+                    host.name()
+                );
+                self.notes.push(note);
+            }
+        }
+        self.start(&resumed)?;
+        self.join(hosts, replaces, false)
+    }
+
+    /// Gives each of these hosts a member with the role that the inventory wants. If it `makes_room`, a standing learner
+    /// among them is removed while the others join.
+    pub(super) fn join(&mut self, hosts: &[String], replaces: Replaces, makes_room: bool) -> Planned {
+        let (mut arrivals, mut replaced) = (Vec::new(), Vec::new());
+        for host in self.named(hosts) {
+            let entry = self.entry(&host.wanted.name);
+            let is_complete = entry.is_some_and(|it| it.served && (!it.learner || host.wanted.learner));
+            if self.is_replaced(&host, replaces)? {
+                replaced.push(host.name());
+            } else if is_complete {
+                continue;
+            }
+            self.check_arrival(&host, replaces)?;
+            arrivals.push(host);
+        }
+        let is_announced =
+            |host: &Host<'_>| replaced.contains(&host.wanted.name) || self.entry(&host.wanted.name).is_none();
+        let standing = self.named(hosts).into_iter().find(|host| {
+            let is_learner = self.entry(&host.wanted.name).is_some_and(|it| it.learner);
+            makes_room && is_learner && host.wanted.learner && !replaced.contains(&host.wanted.name)
+        });
+        let standing = standing.filter(|it| it.data != Data::Unknown && arrivals.iter().any(is_announced));
+        if let Some(host) =
+            standing.as_ref().filter(|it| !arrivals.iter().any(|host| host.wanted == it.wanted))
+        {
+            self.check_new_member(host)?;
+            arrivals.push(host.clone());
+        }
+        // a member that is already joining comes first, and learners that stay come last
+        arrivals.sort_by_key(|host| (host.wanted.learner, is_announced(host), self.is_serving(host)));
+        let announces = arrivals.iter().any(is_announced);
+        for host in &arrivals {
+            self.push_once(Step::Prepare(host.name()));
+        }
+        if announces && !self.corrupt {
+            self.push_once(Step::Snapshot);
+        }
+        let (alive, dead): (Vec<Host<'_>>, Vec<Host<'_>>) =
+            self.named(&replaced).into_iter().partition(|host| self.is_serving(host));
+        if !replaced.is_empty() && !self.done.iter().any(|step| matches!(step, Step::UpdateClients(_))) {
+            // clients need a member that stays
+            let stays = self.voters().any(|it| it.host.as_ref().is_some_and(|host| !replaced.contains(host)));
+            self.push(Step::UpdateClients(if stays { replaced.clone() } else { Vec::new() }));
+        }
+        for host in &dead {
+            self.remove_for_successor(host, Removal::Replaced)?;
+        }
+        let learners = alive.iter().filter(|host| self.entry(&host.wanted.name).is_some_and(|it| it.learner));
+        for host in learners.cloned().collect::<Vec<_>>() {
+            self.remove_for_successor(&host, Removal::Replaced)?;
+        }
+        if let Some(host) = &standing {
+            self.remove_for_successor(host, Removal::ForNow)?;
+        }
+        if announces {
+            self.clear_corrupt()?;
+        }
+        for host in &arrivals {
+            if alive.iter().any(|it| it.wanted == host.wanted) {
+                self.remove_for_successor(host, Removal::Replaced)?;
+            }
+            self.push_arrival(&host.wanted.name)?;
+        }
+        Ok(())
+    }
+
+    /// Whether the host's member is healthy, with data that may be used.
+    fn is_serving(&self, host: &Host<'_>) -> bool {
+        host.data == Data::Own && self.entry(&host.wanted.name).is_some_and(Member::is_healthy)
+    }
+
+    /// Whether the host's present member has to make way for a new one.
+    fn is_replaced(&self, host: &Host<'_>, replaces: Replaces) -> Result<bool, Reason> {
+        let Some(entry) = self.entry(&host.wanted.name) else { return Ok(false) };
+        if !entry.served {
+            // it can join with this entry, unless its address or its data is no longer right
+            return Ok(replaces != Replaces::Never
+                && (self.has_moved(host) || matches!(host.data, Data::Damaged(_))));
+        }
+        let is_new = host.facts.is_some_and(|it| it.joined == Some(entry.id))
+            || self.done.contains(&Step::Join(host.name()));
+        let problem = match &host.data {
+            Data::Own => return Ok(replaces == Replaces::Always && !is_new),
+            Data::Unknown if entry.is_healthy() && replaces != Replaces::Always => return Ok(false),
+            Data::Unknown => return Err(Reason::Unreachable(host.name())),
+            _ if entry.is_healthy() && self.has_moved(host) => {
+                Reason::NameTaken { host: host.name(), name: entry.name.clone() }
+            }
+            _ => self.data_problem(host),
+        };
+        let is_lost = matches!(problem, Reason::DataLost(_) | Reason::Damaged { .. });
+        let may_discard =
+            matches!(problem, Reason::LogMissing(_) | Reason::ForeignData { .. } | Reason::Clone { .. });
+        match replaces {
+            Replaces::Lost if is_lost => Ok(true),
+            Replaces::Always if is_lost || may_discard => Ok(true),
+            _ => Err(problem),
+        }
+    }
+
+    /// What is wrong with the data of a host that cannot start its member.
+    pub(crate) fn data_problem(&self, host: &Host<'_>) -> Reason {
+        match (self.check_directory(host), &host.data) {
+            (Err(reason), _) => reason,
+            (_, Data::Unknown) => Reason::Unreachable(host.name()),
+            (_, Data::Damaged(why)) => Reason::Damaged { host: host.name(), why: why.clone() },
+            (_, Data::StoreOnly) => Reason::LogMissing(host.name()),
+            (_, Data::Foreign) => Reason::ForeignData { host: host.name(), runs: host.has_process() },
+            (_, Data::CopyOf(other)) => Reason::Clone { host: host.name(), other: other.clone() },
+            (_, Data::Missing | Data::Blank | Data::Removed | Data::Own) => Reason::DataLost(host.name()),
+        }
+    }
+
+    /// Checks that the host can get its member, and that what is on it may be moved aside.
+    fn check_arrival(&self, host: &Host<'_>, replaces: Replaces) -> Planned {
+        let entry = self.entry(&host.wanted.name);
+        let is_idle = !host.has_process();
+        let may_discard = replaces == Replaces::Always && (is_idle || entry.is_some());
+        match &host.data {
+            Data::Unknown => return Err(Reason::Unreachable(host.name())),
+            Data::Own if !self.is_replaced(host, replaces)? => return Ok(()),
+            Data::Foreign if !(may_discard || host.wanted.may_purge && is_idle) => {
+                return Err(self.data_problem(host));
+            }
+            // the other host may be this machine under another name
+            Data::CopyOf(other) if !may_discard || self.host(other).is_none_or(|it| it.facts.is_none()) => {
+                return Err(self.data_problem(host));
+            }
+            // an etcd with its data somewhere else
+            Data::Missing
+                if entry.is_none()
+                    && host.process == Process::Running
+                    && self.facts.cluster.answers_on(&host.wanted.name) =>
+            {
+                return Err(Reason::ForeignData { host: host.name(), runs: true });
+            }
+            _ => {}
+        }
+        if replaces != Replaces::Always {
+            self.check_directory(host)?;
+        }
+        self.check_new_member(host)
+    }
+
+    /// Checks that a new member can be configured on the host.
+    fn check_new_member(&self, host: &Host<'_>) -> Planned {
+        if host.wanted.keeps_files {
+            return Err(Reason::KeepsFiles(host.name()));
+        }
+        let size = self.store_size();
+        if self.facts.cluster.no_space {
+            return Err(Reason::NoSpace { size });
+        }
+        if let Some(quota) = host.wanted.quota.filter(|quota| (1..size).contains(quota)) {
+            return Err(Reason::QuotaTooSmall { quota, size });
+        }
+        // the member receives the store as one file, and its old data stays
+        match host.facts.and_then(|it| it.free) {
+            Some(free) if free < size => {
+                Err(Reason::NoRoom { host: host.name(), free, needed: size, copy: false })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Removes the host's member, if it still has the old one.
+    fn remove_for_successor(&mut self, host: &Host<'_>, why: Removal) -> Planned {
+        let Some(entry) = self.entry(&host.wanted.name).cloned() else { return Ok(()) };
+        if host.data == Data::Foreign && host.has_process() {
+            self.push(Step::StopOtherCluster(host.name()));
+        } else if host.has_process() && !entry.is_healthy() && host.data != Data::Own {
+            self.push(Step::Stop(host.name()));
+        }
+        self.remove_member(&entry, why)
+    }
+
+    /// Clears the alarm CORRUPT once the members that are left have the same data.
+    pub(super) fn clear_corrupt(&mut self) -> Planned {
+        if !self.corrupt {
+            return Ok(());
+        }
+        if self.facts.cluster.differing.is_none() || !self.differing().is_empty() {
+            return Err(Reason::Corrupt(self.differing()));
+        }
+        // the data of a voter that does not answer has not been compared
+        if !self.broken_voters().is_empty() {
+            return Err(Reason::Broken(self.broken_voters()));
+        }
+        self.push(Step::ClearCorrupt);
+        Ok(())
+    }
+
+    /// The remaining steps until the host has its member.
+    fn push_arrival(&mut self, name: &str) -> Planned {
+        let Some(host) = self.host(name).cloned() else { return Ok(()) };
+        if host.data != Data::Own && (host.data != Data::Missing || host.has_process()) {
+            self.push(Step::MoveAside(host.name()));
+        }
+        if self.entry(name).is_none() {
+            if let Some(other) = self.members.iter().find(|it| it.learner || !it.served && !it.is_healthy()) {
+                return Err(Reason::Pending { member: other.label(), learner: other.learner });
+            }
+            self.check_others_healthy()?;
+            self.push(Step::AddLearner(host.name()));
+        }
+        if self.entry(name).is_some_and(|it| !it.served) {
+            self.push(Step::Join(host.name()));
+        }
+        if self.entry(name).is_some_and(|it| it.learner) && !host.wanted.learner {
+            self.check_others_healthy()?;
+            self.push(Step::Promote(host.name()));
+        }
+        Ok(())
+    }
+
+    pub(super) fn check_others_healthy(&self) -> Planned {
+        match self.broken_voters() {
+            broken if broken.is_empty() || self.inventory.allow_degraded => Ok(()),
+            broken => Err(Reason::Broken(broken)),
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! Creating a new cluster from the newest data that is left.
+//!
+//! * The survivor has the latest entry of all hosts whose member can start: the higher term of the last entry, then the
+//!   higher index, as in raft's elections. A learner counts, too.
+//! * If a majority has its data and can start, no data is given up.
+//! * Every other member of the cluster's own list is stopped, or confirmed to stay off.
+
+use super::join::Replaces;
+use crate::facts::Process;
+use crate::state::{Data, Host, State};
+use crate::{Reason, Request, Step};
+
+/// Room that etcd needs to start: two files of its log.
+const ROOM_TO_START: u64 = 128 << 20;
+
+impl<'a> State<'a> {
+    /// Returns the request that confirms the steps, if they are only shown.
+    pub(super) fn recover(
+        &mut self,
+        confirmed: bool,
+        fenced: &[String],
+        copy: bool,
+    ) -> Result<Option<Request>, Reason> {
+        let silent = if self.quorum { Vec::new() } else { self.silent() };
+        if self.quorum && !confirmed {
+            self.notes.push("the cluster has a quorum, so it needs no recovery".to_owned());
+            return Ok(None);
+        }
+        if self.quorum {
+            self.check_one_cluster()?;
+        } else {
+            self.choose_survivor(confirmed.then_some(fenced), &silent, copy)?;
+        }
+        // only hosts without a member join: a member that was in the cluster all along is no concern of a recovery
+        let joins = |host: &&Host<'_>| {
+            host.data != Data::Unknown
+                && !host.wanted.outside_run
+                && self.entry(&host.wanted.name).is_none_or(|it| it.learner)
+        };
+        let hosts: Vec<String> = self.hosts.iter().filter(joins).map(Host::name).collect();
+        // clients need the recovered cluster more than its other members
+        let recovered = self.clone();
+        if let Err(reason) = self.add_again(&hosts) {
+            if recovered.steps.is_empty() {
+                return Err(reason);
+            }
+            *self = recovered;
+            self.notes.push(format!("WARNING: the other hosts cannot join afterwards: {reason}"));
+        }
+        Ok((!confirmed).then_some(Request::Recover { confirmed: true, fenced: silent, copy }))
+    }
+
+    fn add_again(&mut self, hosts: &[String]) -> super::Planned {
+        self.start(&self.named(hosts))?;
+        self.join(hosts, Replaces::Lost, false)
+    }
+
+    /// Adds the steps until the survivor serves clients. `fenced` is `None` if they are only shown.
+    fn choose_survivor(
+        &mut self,
+        fenced: Option<&[String]>,
+        silent: &[String],
+        copy: bool,
+    ) -> super::Planned {
+        // an interrupted recovery has left a cluster of one member
+        if self.voters().count() == 1
+            && self.voters_with_data().any(|host| host.process != Process::Running && !self.has_moved(host))
+        {
+            return self.start(&self.hosts.clone());
+        }
+        if self.hosts.iter().any(|host| host.data == Data::Foreign) {
+            return Err(self.two_clusters());
+        }
+        let reason = self.without_quorum();
+        let may_recover =
+            matches!(reason, Reason::MajorityLost { .. } | Reason::NoAnswer(_) | Reason::Disconnected(_));
+        let has_moved_alone = self.voters().count() == 1 && matches!(reason, Reason::OnlyStopped(_));
+        let Some(survivor) = self.survivor().filter(|_| may_recover || has_moved_alone) else {
+            return Err(reason);
+        };
+        if fenced.is_some_and(|fenced| !silent.iter().all(|name| fenced.contains(name))) {
+            return Err(Reason::NotFenced(silent.to_vec()));
+        }
+        // a disk that is not mounted may have the newest data
+        self.hosts.iter().try_for_each(|host| self.check_directory(host))?;
+        self.check_start(&survivor, true)?;
+        let size = survivor.facts.and_then(|it| it.data.as_ref()).map_or(0, |data| data.size);
+        if let Some(free) =
+            survivor.facts.and_then(|it| it.free).filter(|free| copy && *free < size + ROOM_TO_START)
+        {
+            return Err(Reason::NoRoom {
+                host: survivor.name(),
+                free,
+                needed: size + ROOM_TO_START,
+                copy: true,
+            });
+        }
+        if self.done.is_empty() {
+            self.notes.extend(survey(self));
+        }
+        // no member of the old cluster may start again beside the new one
+        for host in self.hosts.clone() {
+            let is_used = host.has_process() || host.data != Data::Missing;
+            if is_used && host.data != Data::Unknown && host.wanted != survivor.wanted {
+                self.push(Step::Abandon(host.name()));
+            }
+        }
+        self.push(Step::ForceNew { host: survivor.name(), copy });
+        Ok(())
+    }
+
+    /// The host with the latest entry. If several have it, a voter is preferred, then the first in the inventory.
+    pub(crate) fn survivor(&self) -> Option<Host<'a>> {
+        let weight = |host: &&Host<'_>| {
+            (host.log().map(|log| log.rank()), self.entry(&host.wanted.name).is_some_and(|it| !it.learner))
+        };
+        self.hosts
+            .iter()
+            .rev()
+            .filter(|host| host.data == Data::Own && host.log().is_some())
+            .max_by_key(weight)
+            .cloned()
+    }
+
+    /// Whether the survivor is certain to have every confirmed write: each quorum has a voter whose log is known and not
+    /// ahead of the survivor's.
+    fn keeps_all_writes(&self, survivor: &Host<'_>) -> bool {
+        let rank = |host: &Host<'_>| host.log().map(|log| log.rank());
+        let known = self.voters_with_data().count();
+        let is_ahead = |host: &Host<'_>| host.data != Data::Foreign && rank(host) > rank(survivor);
+        self.voters().count() - known < self.need() && !self.hosts.iter().any(is_ahead)
+    }
+}
+
+/// Which data is left, and what a recovery would lose. One line for each host and for each other member.
+pub(crate) fn survey(state: &State<'_>) -> Vec<String> {
+    let line = |host: &Host<'_>| {
+        let end = host
+            .log()
+            .map(|log| format!(", last log entry {} in term {}", log.index, log.term))
+            .unwrap_or_default();
+        let what = match &host.data {
+            Data::Unknown => "no answer".to_owned(),
+            Data::Missing | Data::Blank | Data::StoreOnly => {
+                "no data; if a disk is missing on this host, mount it first".to_owned()
+            }
+            Data::Own if state.entry(&host.wanted.name).is_some_and(|it| it.learner) => {
+                format!("learner{end}")
+            }
+            Data::Own => format!("voter{end}"),
+            Data::Damaged(why) => format!("damaged data ({why}){end}"),
+            Data::Removed => format!("data of a removed member{end}"),
+            Data::CopyOf(other) => format!("a copy of the data of {other}{end}"),
+            Data::Foreign => "data of another cluster".to_owned(),
+        };
+        format!("{}: {what}", host.name())
+    };
+    let mut lines: Vec<String> = state.hosts.iter().map(line).collect();
+    let strangers = state.members.iter().filter(|it| it.host.is_none());
+    lines.extend(strangers.map(|it| {
+        format!("{} at {}: a member, but not in the inventory", it.label(), it.peer_urls.join(", "))
+    }));
+    if let Some(survivor) = state.survivor() {
+        let loss = if state.keeps_all_writes(&survivor) {
+            "a recovery loses no writes"
+        } else {
+            "a recovery loses all writes that it has not received"
+        };
+        lines.push(format!("host with the newest data: {}; {loss}", survivor.name()));
+    }
+    lines
+}

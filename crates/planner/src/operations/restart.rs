@@ -1,0 +1,45 @@
+//! Restarting members: those that are not healthy first, the leader last, so that the leadership changes only once.
+
+use super::Planned;
+use crate::state::{Data, Host, State};
+use crate::{Reason, Step};
+
+impl State<'_> {
+    pub(super) fn restart(&mut self, names: &[String], since: Option<i64>) -> Planned {
+        if !self.inventory.override_guard {
+            self.check_quorum()?;
+        }
+        let mut hosts = self.named(names);
+        hosts.retain(|host| self.entry(&host.wanted.name).is_some());
+        if hosts.is_empty() && since.is_none() {
+            return Err(Reason::NotMember(names.join(", ")));
+        }
+        let is_fresh = |host: &Host<'_>| {
+            since.zip(host.facts.and_then(|it| it.started)).is_some_and(|(since, at)| at >= since)
+        };
+        hosts.retain(|host| !is_fresh(host) && !self.done.contains(&Step::Restart(host.name())));
+        hosts.sort_by_key(|host| {
+            self.entry(&host.wanted.name)
+                .map(|it| (it.is_healthy(), Some(it.id) == self.facts.cluster.leader))
+        });
+        for host in hosts {
+            if host.data != Data::Own {
+                return Err(self.data_problem(&host));
+            }
+            self.check_start(&host, false)?;
+            let voter = self.entry(&host.wanted.name).filter(|it| it.is_healthy() && !it.learner);
+            if let Some(member) = voter.filter(|_| !self.inventory.override_guard) {
+                let voters = self.voters().count();
+                let during = self.count_without(member.id, voters);
+                if voters <= 2 && !self.inventory.allow_outage {
+                    return Err(Reason::Outage { voters });
+                }
+                if voters > 2 && !during.has_quorum() {
+                    return Err(self.would_lose_quorum(member, during, true));
+                }
+            }
+            self.push(Step::Restart(host.name()));
+        }
+        Ok(())
+    }
+}

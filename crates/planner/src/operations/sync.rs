@@ -1,0 +1,123 @@
+//! Making the members equal to the hosts of the inventory.
+//!
+//! The order never lowers the fault tolerance before it has been raised: stopped members are started, dead members are
+//! removed, missing ones are added, and only then healthy members are removed.
+
+use super::Planned;
+use super::join::Replaces;
+use crate::facts::{Health, HostFacts, Member};
+use crate::state::{Data, Host, State};
+use crate::{Reason, Removal, Step};
+
+impl State<'_> {
+    pub(super) fn sync(&mut self, destroy: usize) -> Planned {
+        if let Some(host) = self.hosts.iter().find(|host| host.wanted.outside_run) {
+            return Err(Reason::OutsideRun(host.name()));
+        }
+        self.check_one_cluster()?;
+        self.hosts
+            .iter()
+            .filter(|host| host.data == Data::Own)
+            .try_for_each(|host| self.check_directory(host))?;
+        if !self.quorum && self.is_new() {
+            let voters = self.hosts.iter().filter(|host| !host.wanted.learner).map(Host::name).collect();
+            self.members.clear();
+            self.push(Step::Create(voters));
+        }
+        self.start(&self.hosts.clone())?;
+        // Starting members loses nothing, and may be what clients wait for. So a refusal of the rest comes afterwards.
+        let started = self.clone();
+        let rest = self.change_members(destroy);
+        if rest.is_err() && matches!(started.steps.last(), Some(Step::Start(_) | Step::Stop(_))) {
+            *self = started;
+            return Ok(());
+        }
+        rest
+    }
+
+    /// Whether the cluster is yet to be created, or its creation was interrupted before it elected a leader.
+    fn is_new(&self) -> bool {
+        let is_empty =
+            |it: &HostFacts| it.unmounted.is_none() && it.other_directory.is_none() && !self.knows_others(it);
+        let is_unused = |host: &Host<'_>| match host.data {
+            Data::Missing | Data::StoreOnly => host.facts.is_some_and(is_empty),
+            Data::Own => {
+                host.log().is_some_and(|log| log.term <= 1) && self.members.len() > 1 && !self.has_moved(host)
+            }
+            _ => false,
+        };
+        let is_begun = self.hosts.iter().any(|host| host.data == Data::Own)
+            && self.voters_with_data().count() < self.need();
+        let is_absent = self.hosts.iter().all(|host| host.data == Data::Missing && !host.has_process());
+        // a restore leaves data of the first term, too
+        self.hosts.iter().all(is_unused) && (is_begun || is_absent) && self.inventory.snapshot.is_none()
+    }
+
+    fn change_members(&mut self, destroy: usize) -> Planned {
+        for host in self.hosts.clone() {
+            self.check_quota(&host)?;
+            let Some(entry) = self.entry(&host.wanted.name).cloned() else { continue };
+            if host.data == Data::Own && self.has_moved(&host) {
+                self.check_address_change(&entry)?;
+                self.push(Step::UpdateAddress { host: host.name(), id: entry.id, from: entry.peer_urls });
+            } else if host.wanted.learner && !entry.learner {
+                let note = format!(
+                    "{} is a voter, but a learner in the inventory: to make it one, remove it and add it again",
+                    host.name()
+                );
+                self.notes.push(note);
+            }
+        }
+        // a member that the controller cannot query may be healthy
+        let is_alive = |it: &Member| !it.learner && matches!(it.health, Health::Healthy | Health::Behind(_));
+        let (alive, dead): (Vec<Member>, Vec<Member>) =
+            self.members.iter().filter(|it| it.host.is_none()).cloned().partition(is_alive);
+        let why = |it: &Member| Removal::NotInInventory {
+            peer: it.peer_urls.first().cloned().unwrap_or_default(),
+            healthy: it.is_healthy(),
+        };
+        if !(self.corrupt || alive.is_empty() && dead.is_empty()) {
+            self.push_once(Step::Snapshot);
+        }
+        self.remove_members(dead, why)?;
+        // a host that does not answer keeps the member that it has
+        let is_left_alone =
+            |host: &&Host<'_>| host.data == Data::Unknown && self.entry(&host.wanted.name).is_some();
+        let hosts: Vec<String> =
+            self.hosts.iter().filter(|host| !is_left_alone(host)).map(Host::name).collect();
+        self.join(&hosts, Replaces::Lost, true)?;
+        self.clear_corrupt()?;
+        if !alive.is_empty() {
+            self.push_once(Step::UpdateClients(Vec::new()));
+            self.remove_members(alive, why)?;
+        }
+        let has_room = |host: &Host<'_>| {
+            let quota = host.facts.and_then(|it| it.next_start.quota);
+            quota.is_some_and(|quota| quota > self.store_size() / 10 * 11) && quota == host.wanted.quota
+        };
+        if self.facts.cluster.no_space && self.hosts.iter().all(has_room) {
+            self.push_once(Step::ClearNoSpace);
+        }
+        let destroyed = |step: &Step| match step {
+            Step::RemoveMember { label, why, .. } if *why != Removal::ForNow => Some(label.clone()),
+            _ => None,
+        };
+        let mut members: Vec<String> = self.done.iter().chain(&self.steps).filter_map(destroyed).collect();
+        members.dedup();
+        if members.len() > destroy {
+            Err(Reason::TooManyRemovals { members, allowed: destroy })
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Checks that the others have a quorum while the member is stopped.
+    fn check_address_change(&self, member: &Member) -> Planned {
+        let during = self.count_without(member.id, self.voters().count());
+        match self.voters().count() {
+            _ if during.has_quorum() => Ok(()),
+            ..=2 => Err(Reason::TooSmallToMove(member.label())),
+            _ => Err(self.would_lose_quorum(member, during, true)),
+        }
+    }
+}

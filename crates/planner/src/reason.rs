@@ -1,0 +1,401 @@
+//! What is wrong with a cluster or a request, as data, and as a sentence for the user.
+//!
+//! A sentence names the cause, and what only the user can do about it. Commands are [`Advice`](crate::Advice).
+
+use std::fmt;
+
+use crate::Step;
+use crate::facts::NextStart;
+use crate::id::ClusterId;
+use crate::quorum::VoterCount;
+
+/// The reason for a refusal, or a finding. A `String` is a host, unless the variant says otherwise.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the sentence of each variant explains it and its fields")]
+pub enum Reason {
+    // who the members are
+    SameMachine {
+        host: String,
+        other: String,
+    },
+    ListsDiffer(Vec<String>),
+    TooFewVisible,
+    TwoClusters(Vec<(String, ClusterId)>),
+    NameTaken {
+        host: String,
+        name: String,
+    },
+    // why there is no quorum
+    NotCreated,
+    OnlyStopped(Vec<String>),
+    Disconnected(Vec<String>),
+    NoAnswer(Vec<String>),
+    MajorityLost {
+        left: usize,
+        voters: usize,
+    },
+    NothingLeft(Option<String>),
+    Certificates(Vec<String>),
+    CertificatesExpired(Vec<String>),
+    // one member
+    Unreachable(String),
+    Stopped {
+        host: String,
+        error: Option<String>,
+    },
+    Frozen(String),
+    NotServing {
+        member: String,
+        why: String,
+    },
+    DataLost(String),
+    Damaged {
+        host: String,
+        why: String,
+    },
+    LogMissing(String),
+    ForeignData {
+        host: String,
+        runs: bool,
+    },
+    Clone {
+        host: String,
+        other: String,
+    },
+    DataElsewhere {
+        host: String,
+        there: String,
+        wanted: String,
+    },
+    Unmounted {
+        host: String,
+        point: String,
+    },
+    Hazard {
+        host: String,
+        hazard: Hazard,
+    },
+    FoundsAlone(String),
+    NotMember(String),
+    NotInInventory(String),
+    Moved(String),
+    TooSmallToMove(String),
+    Joining(String),
+    // the cluster
+    NoSpace {
+        size: u64,
+    },
+    Corrupt(Vec<String>),
+    Cut(Vec<(String, String)>),
+    // the request
+    OutsideRun(String),
+    Intact {
+        host: String,
+        is_new: bool,
+    },
+    KeepsFiles(String),
+    QuotaTooSmall {
+        quota: u64,
+        size: u64,
+    },
+    NoRoom {
+        host: String,
+        free: u64,
+        needed: u64,
+        copy: bool,
+    },
+    Pending {
+        member: String,
+        learner: bool,
+    },
+    Broken(Vec<String>),
+    LastVoter,
+    WouldLoseQuorum {
+        member: String,
+        restart: bool,
+        after: VoterCount,
+        broken: Vec<String>,
+        cuts: Vec<(String, String)>,
+    },
+    Shrinks {
+        voters: usize,
+    },
+    Outage {
+        voters: usize,
+    },
+    TooManyRemovals {
+        members: Vec<String>,
+        allowed: usize,
+    },
+    NotFenced(Vec<String>),
+    NoProgress(Step),
+}
+
+/// A setting with which the next start of a member would harm its cluster, or fail.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Hazard {
+    /// This file sets `force-new-cluster`.
+    ForcesNewCluster(String),
+    /// The quota is below the size of the store.
+    Quota {
+        /// The quota in bytes.
+        quota: u64,
+        /// The size of the store.
+        size: u64,
+    },
+    /// This certificate has expired.
+    Expired(String),
+}
+
+impl Hazard {
+    /// The hazard in the settings of one of so many members, whose store has this size.
+    pub fn of(next: &NextStart, members: usize, size: Option<u64>) -> Option<Self> {
+        let forces = next.force_new_cluster.clone().filter(|_| members > 1).map(Self::ForcesNewCluster);
+        let quota = next.quota.zip(size).filter(|(quota, size)| (1..*size).contains(quota));
+        let quota = quota.map(|(quota, size)| Self::Quota { quota, size });
+        forces.or(quota).or_else(|| next.expired_certificate.clone().map(Self::Expired))
+    }
+}
+
+fn mib(bytes: u64) -> String {
+    format!("{} MiB", bytes.div_ceil(1 << 20))
+}
+
+fn pairs(cuts: &[(String, String)]) -> String {
+    cuts.iter().map(|(one, other)| format!("{one} and {other}")).collect::<Vec<_>>().join(", ")
+}
+
+impl fmt::Display for Hazard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::ForcesNewCluster(file) => write!(
+                f,
+                "it would throw all other members out, with the writes that they take meanwhile: {file} sets \
+                 force-new-cluster. Delete that setting"
+            ),
+            Self::Quota { quota, size } => write!(
+                f,
+                "the cluster would refuse all writes: the member's quota is {}, and its store has {}. Raise \
+                 etcd_quota, or quota-backend-bytes in a configuration of your own",
+                mib(*quota),
+                mib(*size)
+            ),
+            Self::Expired(file) => write!(f, "the other members would reject it: {file} has expired"),
+        }
+    }
+}
+
+impl Reason {
+    /// The code of the guard's refusal for the same reason, if the guard would refuse the step, too.
+    pub fn guard_code(&self) -> Option<&'static str> {
+        match self {
+            Self::WouldLoseQuorum { restart: true, .. } => Some("G0102"),
+            Self::Outage { .. } => Some("G0110"),
+            _ => None,
+        }
+    }
+
+    /// Whether a request is refused because of another problem of the cluster, whose cure is then the way out.
+    pub(crate) fn is_about_others(&self) -> bool {
+        matches!(
+            self,
+            Self::Broken(_)
+                | Self::WouldLoseQuorum { .. }
+                | Self::Intact { .. }
+                | Self::NoProgress(_)
+                | Self::Corrupt(_)
+        )
+    }
+
+    /// Whether clients suffer from this now, or the cluster tolerates fewer failures than its size promises.
+    pub fn is_acute(&self) -> bool {
+        !matches!(
+            self,
+            Self::Hazard { .. }
+                | Self::FoundsAlone(_)
+                | Self::NotMember(_)
+                | Self::NotInInventory(_)
+                | Self::Moved(_)
+                | Self::TooSmallToMove(_)
+                | Self::Joining(_)
+                | Self::Cut(_)
+        )
+    }
+}
+
+impl fmt::Display for Reason {
+    #[expect(clippy::too_many_lines, reason = "a table with one sentence for each variant")]
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let list = |names: &[String]| names.join(", ");
+        f.write_str(&match self {
+            Self::SameMachine { host, other } => {
+                format!("{host} and {other} are the same machine: delete {host} from the inventory")
+            }
+            Self::ListsDiffer(lists) => format!(
+                "the members return different member lists. If this does not end within seconds, find out which one \
+                 is wrong: {}",
+                lists.join("; ")
+            ),
+            Self::TooFewVisible => "the cluster has a quorum, but the controller reaches too few of its members: \
+                                    repair the connections to their hosts"
+                .to_owned(),
+            Self::TwoClusters(hosts) => format!(
+                "the hosts have data of different clusters ({}): find out which one the clients use, and move the \
+                 data of the others aside with etcd.yml -t etcd_purge -l HOST",
+                list(&hosts.iter().map(|(host, id)| format!("{host}: {id}")).collect::<Vec<_>>())
+            ),
+            Self::NameTaken { host, name } => {
+                format!("member {name} runs on another host than {host}: give {host} an etcd_seq of its own")
+            }
+            Self::NotCreated => "the cluster does not exist: no host has any data".to_owned(),
+            Self::OnlyStopped(hosts) => format!(
+                "the cluster has no quorum, but a majority of the members still has its data: etcd is not running \
+                 on {}",
+                list(hosts)
+            ),
+            Self::Disconnected(hosts) => format!(
+                "the cluster has no quorum: the members on {} have their data, but cannot reach each other. Check \
+                 the network and the peer port between them",
+                list(hosts)
+            ),
+            Self::NoAnswer(hosts) => format!(
+                "the cluster has no quorum, and there is no answer from {}: start these hosts, or repair ssh to them",
+                list(hosts)
+            ),
+            Self::MajorityLost { left, voters } => {
+                format!("the cluster has no quorum, and only {left} of its {voters} voters can start with their data")
+            }
+            Self::NothingLeft(None) => "the cluster has no quorum, and no host has data that a member can start \
+                                        with. If disks are missing, mount them"
+                .to_owned(),
+            Self::NothingLeft(Some(snapshot)) => format!(
+                "no host of the inventory has data that a member can start with, but a snapshot of the cluster \
+                 exists: {snapshot}. If the cluster runs on other hosts, add them to the inventory again. To create \
+                 an empty cluster: -e etcd_sync_create=true"
+            ),
+            Self::Certificates(why) => format!(
+                "the certificates are wrong, but the data may be intact ({}). Put the cluster's CA and the \
+                 operator's certificate into pki_dir",
+                why.join("; ")
+            ),
+            Self::CertificatesExpired(hosts) => format!("the certificates of {} have expired", list(hosts)),
+            Self::Unreachable(host) => format!("{host} does not answer: start the host, or repair ssh to it"),
+            Self::Stopped { host, error: None } => format!("etcd is not running on {host}"),
+            Self::Stopped { host, error: Some(error) } => format!("etcd is not running on {host}; its log says: {error}"),
+            Self::Frozen(host) => format!("etcd on {host} is frozen: its process exists, but does not answer"),
+            Self::NotServing { member, why } => format!("{member} does not serve clients: {why}"),
+            Self::DataLost(host) => format!("{host} has lost its data"),
+            Self::Damaged { host, why } => format!("the data of {host} cannot be used: {why}"),
+            Self::LogMissing(host) => format!(
+                "{host} has a store, but no write-ahead log. If the log is in a separate directory (--wal-dir), start \
+                 the member"
+            ),
+            Self::ForeignData { host, runs: true } => format!(
+                "an etcd already runs on {host}, and belongs to another cluster. If that cluster is in use, remove \
+                 {host} from it, with that cluster's inventory"
+            ),
+            Self::ForeignData { host, runs: false } => format!("the data on {host} belongs to another cluster"),
+            Self::Clone { host, other } => format!(
+                "{host} has the data of the member on {other}: it is the same machine under another name, or a clone \
+                 of it. If it is the same, delete {host} from the inventory. If it is a clone, stop etcd on it"
+            ),
+            Self::DataElsewhere { host, there, wanted } => format!(
+                "{host}: the member has its data in {there}, but etcd_data is {wanted}. Set `etcd_data: {there}` in \
+                 the inventory. To use another directory, remove the member and add it again"
+            ),
+            Self::Unmounted { host, point } => format!(
+                "the disk of {host} is not mounted at {point}: mount it. If it is lost, delete its line from /etc/fstab"
+            ),
+            Self::Hazard { host, hazard } => format!("if etcd on {host} started again, {hazard}"),
+            Self::FoundsAlone(host) => format!(
+                "if {host} lost its data, it would create a second cluster: set initial-cluster-state to existing there"
+            ),
+            Self::NotMember(host) => format!("{host} is in the inventory, but not a member"),
+            Self::NotInInventory(member) => format!("{member} is a member, but not in the inventory"),
+            Self::Moved(host) => format!("the member list has another address for {host} than the inventory"),
+            Self::TooSmallToMove(host) => format!(
+                "with fewer than 3 voters, only a recovery can change the address of {host}; it loses no writes. Stop \
+                 etcd there, and run quorate recover"
+            ),
+            Self::Joining(host) => format!("{host} has not finished joining the cluster"),
+            Self::NoSpace { size } => format!(
+                "the cluster refuses writes: the store has reached its quota, at {}. If compacting it does not free \
+                 enough, delete keys, or raise etcd_quota and sync",
+                mib(*size)
+            ),
+            Self::Corrupt(members) if members.is_empty() => {
+                "the cluster refuses writes: the alarm CORRUPT is raised".to_owned()
+            }
+            Self::Corrupt(members) => {
+                format!("the cluster refuses writes: the alarm CORRUPT is raised, and the data of {} differs", list(members))
+            }
+            Self::Cut(cuts) => format!("{} cannot reach each other: check the network and the peer port between them", pairs(cuts)),
+            Self::OutsideRun(host) => format!("{host} is not in this run, and is needed: run the command without -l"),
+            Self::Intact { host, is_new: false } => format!(
+                "{host} does not need to be replaced: its member is not healthy, but still has its data. \
+                 --discard-data replaces it all the same"
+            ),
+            Self::Intact { host, is_new: true } => format!(
+                "the member on {host} is not healthy, but it joined within the last hour, so it counts as the \
+                 replacement. To replace it again, first delete /etc/etcd/joined on that host"
+            ),
+            Self::KeepsFiles(host) => format!(
+                "etcd_keep is on for {host}, so Quorate would not configure and start a new member there. Set \
+                 etcd_keep: false in this host's line of the inventory. With TLS, also put the CA's key in \
+                 files/pki/ca.key. If a unit with another name than `etcd` ran a member on this host, stop and \
+                 disable it"
+            ),
+            Self::QuotaTooSmall { quota, size } => format!(
+                "etcd_quota is {}, but the store has {}: the cluster would refuse all writes. Raise etcd_quota; a \
+                 colleague may have done so in a newer version of the inventory",
+                mib(*quota),
+                mib(*size)
+            ),
+            Self::NoRoom { host, free, needed, copy } => format!(
+                "{host} needs {} for {}, but only {} are free on the disk of its data: free some space, or enlarge \
+                 the disk",
+                mib(*needed),
+                if *copy { "a copy of its data" } else { "the store" },
+                mib(*free)
+            ),
+            Self::Pending { member, learner: true } => format!("{member} is a learner, and etcd allows one learner at a time"),
+            Self::Pending { member, learner: false } => format!("{member} was added and has never started, so etcd accepts no other member"),
+            Self::Broken(members) => format!(
+                "the member list must not change while others are not healthy ({}). To continue anyway: -e \
+                 etcd_allow_degraded=true",
+                list(members)
+            ),
+            Self::LastVoter => "this would remove all members with a vote. To destroy the whole cluster: etcd.yml -t etcd_purge".to_owned(),
+            Self::WouldLoseQuorum { member, restart, after, broken, cuts } => format!(
+                "{} {member} would leave the cluster without a quorum: {} of {} voters would be healthy and \
+                 connected, and {} are needed{}{}",
+                if *restart { "restarting" } else { "removing" },
+                after.healthy,
+                after.voters,
+                after.need,
+                if broken.is_empty() { String::new() } else { format!(". Not healthy: {}", list(broken)) },
+                if cuts.is_empty() { String::new() } else { format!(". {} cannot reach each other", pairs(cuts)) },
+            ),
+            Self::Shrinks { voters } => format!(
+                "too few voters would remain to tolerate a failure (voters: {voters}), and etcd_allow_shrink is off. \
+                 Add another member first. To shrink the cluster anyway: -e etcd_allow_shrink=true"
+            ),
+            Self::Outage { voters } => format!(
+                "a restart would make the cluster unavailable: it has only {voters} {}. If the outage is acceptable: \
+                 -e etcd_allow_outage=true",
+                if *voters == 1 { "voter" } else { "voters" }
+            ),
+            Self::TooManyRemovals { members, allowed } => format!(
+                "this run would remove {} members ({}), but without confirmation it removes at most {allowed}",
+                members.len(),
+                list(members)
+            ),
+            Self::NotFenced(hosts) => format!(
+                "no answer from {}: if etcd ran there, it could be a second cluster, and it may have newer data. If \
+                 the inventory lacks these members, add them",
+                list(hosts)
+            ),
+            Self::NoProgress(step) => format!("this step was carried out several times, and is still needed: {step}"),
+        })
+    }
+}

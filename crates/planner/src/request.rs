@@ -1,0 +1,80 @@
+//! What a user asks for, and the command that asks for it.
+
+use std::fmt;
+
+/// An operation on a cluster. Hosts are names of the inventory.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub enum Request {
+    /// Make each host a healthy member. A member that has lost its data is not replaced.
+    Add {
+        /// The hosts.
+        hosts: Vec<String>,
+    },
+    /// Give each host a new member, if its present one has lost its data.
+    Replace {
+        /// The hosts.
+        hosts: Vec<String>,
+        /// Also replace members whose data is intact.
+        discard_data: bool,
+    },
+    /// Remove the members of these hosts, and purge the hosts.
+    Remove {
+        /// The hosts.
+        hosts: Vec<String>,
+    },
+    /// Restart members, one after another.
+    Restart {
+        /// The hosts.
+        hosts: Vec<String>,
+        /// Leave out members that have started since this time, in seconds since 1970.
+        since: Option<i64>,
+    },
+    /// Make the members equal to the hosts of the inventory.
+    Sync {
+        /// The number of members that may be removed or replaced.
+        destroy: usize,
+    },
+    /// Create a new cluster from the newest data that is left.
+    Recover {
+        /// The user accepts the loss that the plan names. Otherwise the plan is only shown.
+        confirmed: bool,
+        /// Hosts that are off and stay off. A member that is not in the inventory is named by its address.
+        fenced: Vec<String>,
+        /// Keep a copy of the survivor's data.
+        copy: bool,
+    },
+}
+
+impl Request {
+    /// `quorate sync` without options.
+    pub const SYNC: Self = Self::Sync { destroy: 1 };
+    /// `quorate recover` without options.
+    pub const SHOW_RECOVERY: Self = Self::Recover { confirmed: false, fenced: Vec::new(), copy: true };
+}
+
+/// The command line of the request.
+impl fmt::Display for Request {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Add { hosts } => write!(f, "quorate add {}", hosts.join(" ")),
+            Self::Replace { hosts, discard_data } => {
+                let flag = if *discard_data { " --discard-data" } else { "" };
+                write!(f, "quorate replace {}{flag}", hosts.join(" "))
+            }
+            Self::Remove { hosts } => write!(f, "quorate remove {}", hosts.join(" ")),
+            Self::Restart { hosts, .. } => write!(f, "quorate restart {}", hosts.join(" ")),
+            Self::Sync { destroy: 1 } => f.write_str("quorate sync"),
+            Self::Sync { destroy } => write!(f, "quorate sync -e etcd_sync_destroy={destroy}"),
+            Self::Recover { confirmed, fenced, copy } => {
+                f.write_str("quorate recover")?;
+                if !fenced.is_empty() {
+                    write!(f, " --fenced {}", fenced.join(","))?;
+                }
+                if !copy {
+                    f.write_str(" -e etcd_recover_copy=false")?;
+                }
+                f.write_str(if *confirmed { " --yes" } else { "" })
+            }
+        }
+    }
+}

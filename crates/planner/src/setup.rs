@@ -1,0 +1,468 @@
+//! Decides what `etcd.yml` does with the member of one host: keep and start it, purge it, create a cluster with it, let
+//! it join an existing cluster, or refuse the run.
+//!
+//! In: the purpose of the run, the report of the cluster's members, and the state of all hosts of the run
+//! ([`SetupInput`], in the format that the modules `etcd_info` and `etcd_live` return). Out: a [`Setup`]. The role
+//! `etcd` gets it through the lookup `quorate.etcd_setup` and carries it out; the tests in `tests/simulation/setup.rs` do the same with
+//! random clusters.
+//!
+//! **Invariants.** Pure: no clock, no I/O. A refusal on any host ends the run before the first change.
+//!
+//! * A member that has voted never starts without its data under the same ID.
+//! * A cluster is created only if no host of the run has data of an existing cluster, and no other member of the
+//!   cluster is running.
+//! * Data is purged only if the run is allowed to do so, or if its member was removed from the cluster and can never
+//!   start with the data again.
+//!
+//! Not here: whether the rest of a cluster keeps its quorum while a part is purged (the guard).
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+
+use crate::Reason;
+use crate::facts::{CONFIGURATION, LogEnd};
+use crate::live::Liveness;
+
+mod refusal;
+
+pub use refusal::SetupRefusal;
+
+/// The purpose of the run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Purpose {
+    /// Set up healthy members.
+    #[default]
+    Build,
+    /// `-t etcd_clean`: purge the members, unless a safeguard protects them.
+    Clean,
+    /// `-t etcd_purge`: purge the members, even if a safeguard protects them.
+    Purge,
+}
+
+/// The input of the decision about one host.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub struct SetupInput {
+    /// The host's name in the inventory.
+    pub host: String,
+    /// The cluster's name in the inventory.
+    pub cluster_name: String,
+    /// The name of the host's member.
+    pub member: String,
+    /// The member's peer URL in the inventory.
+    pub peer: String,
+    /// Peer URLs of all members in the inventory.
+    pub peers: Vec<String>,
+    /// `etcd_init: existing`: the member joins an existing cluster. Otherwise the run creates one.
+    pub existing: bool,
+    /// The purpose of the run.
+    pub purpose: Purpose,
+    /// `etcd_clean` is on, and no safeguard protects the data.
+    pub may_purge: bool,
+    /// The safeguard that protects the data, as shown to the user.
+    pub protection: String,
+    /// `etcd_token`.
+    pub token: String,
+    /// `etcd_data`.
+    pub data: String,
+    /// `etcd_quota` in bytes; 0 if it is not known.
+    pub quota: u64,
+    /// This run writes `etcd.conf`, or the member does not run under systemd.
+    pub configures: bool,
+    /// This run has already purged the member.
+    pub purged: bool,
+    /// The ID of the member that was last added on this host.
+    pub joined: String,
+    /// The members of the cluster that the host's current member belongs to. The first item is the source: `listed` by
+    /// the cluster, or `noted` in the configuration. The others are peer URLs. Empty if this was not queried.
+    pub neighbours: Vec<String>,
+    /// The report of the cluster's members.
+    pub cluster: ClusterReport,
+    /// The report of the host.
+    pub seen: HostReport,
+    /// The reports of all hosts of the run.
+    pub here: BTreeMap<String, HostReport>,
+}
+
+/// The result of the module `etcd_info`.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub struct ClusterReport {
+    /// At least one member answers.
+    pub live: bool,
+    /// Clients can write.
+    pub quorum: bool,
+    /// IDs of all clusters that answer.
+    pub cluster_ids: Vec<String>,
+    /// The member list.
+    pub members: Vec<MemberReport>,
+    /// The state of each member, as shown to the user.
+    pub why: Vec<String>,
+}
+
+/// One entry of the member list.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub struct MemberReport {
+    /// The member's ID.
+    pub id: String,
+    /// The member's name.
+    pub name: String,
+    /// Its peer URLs.
+    pub peer_urls: Vec<String>,
+    /// Its client URLs; empty until the member has started once.
+    pub client_urls: Vec<String>,
+    /// It has a name. The members that create a cluster have one before their first start.
+    pub started: bool,
+    /// It answers linearizable reads, which need a quorum.
+    pub healthy: bool,
+    /// It is a learner.
+    pub learner: bool,
+    /// Its host in the inventory.
+    pub host: String,
+    /// Its condition, as shown to the user.
+    pub condition: String,
+    /// Its status; empty if it does not answer.
+    pub status: StatusReport,
+}
+
+/// The status of a member.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub struct StatusReport {
+    /// The size of its store in bytes.
+    pub db_size: u64,
+}
+
+/// The result of the module `etcd_live`.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub struct HostReport {
+    /// Whether an etcd process runs, and whether there is data.
+    pub verdict: Option<Liveness>,
+    /// There is a write-ahead log.
+    pub wal: bool,
+    /// The end of the log; `None` if it could not be read.
+    pub log: Option<LogEnd>,
+    /// The content of [`CONFIGURATION`] and [`JOINING`], if these files exist.
+    pub files: Option<BTreeMap<String, String>>,
+    /// The reasons for the verdict, as shown to the user.
+    pub why: Vec<String>,
+}
+
+/// What the run does with the host's member.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Setup {
+    /// The member is stopped, and its data is moved aside.
+    pub purge: bool,
+    /// The member starts with its existing data.
+    pub has_data: bool,
+    /// The member starts without data. The cluster already has it in the member list.
+    pub joins: bool,
+    /// The member starts without data, and creates a cluster together with others.
+    pub founds: bool,
+    /// The cluster is still being created: not all of its first members have been healthy yet. This includes a member
+    /// that already has data.
+    pub is_new_cluster: bool,
+    /// The member has run in this cluster before, so the member list has its client URLs.
+    pub has_served: bool,
+    /// No snapshot and no other member has the data that is purged.
+    pub last_copies: bool,
+    /// The input `neighbours` is needed for a final decision.
+    pub asks_neighbours: bool,
+    /// Why the run must end before it changes anything.
+    pub refusal: Option<SetupRefusal>,
+    /// Why the member must not start.
+    pub start_refusal: Option<SetupRefusal>,
+    /// Why the configuration must not be written.
+    pub configuration_refusal: Option<Reason>,
+}
+
+/// While this file exists, the member may start without data. The unit deletes it as soon as the member is healthy.
+pub const JOINING: &str = "/etc/etcd/joining";
+/// A log with fewer entries than this can belong to a cluster that is still being created: it has an entry for each
+/// member and for a few elections.
+const CREATION_LOG_LIMIT: u64 = 100;
+
+impl ClusterReport {
+    /// The entry of the member list with this peer URL.
+    fn member_at(&self, peer: &String) -> Option<&MemberReport> {
+        self.members.iter().find(|member| member.peer_urls.contains(peer))
+    }
+
+    /// Whether the host has data of a member that this cluster has removed, and no process uses it. No member can ever
+    /// start with such data again.
+    fn has_removed(&self, seen: &HostReport) -> bool {
+        let Some(log) = seen.log else { return false };
+        let is_listed = |member: &MemberReport| member.id == log.member.to_string();
+        matches!(seen.verdict, Some(Liveness::Dormant | Liveness::Remnant))
+            && self.cluster_ids == [log.cluster.to_string()]
+            && !self.members.iter().any(is_listed)
+    }
+}
+
+impl HostReport {
+    /// Whether a member runs on the host, or may run there because the state is unknown.
+    fn is_live(&self) -> bool {
+        matches!(self.verdict.unwrap_or(Liveness::Unknown), Liveness::Live | Liveness::Unknown)
+    }
+
+    /// A value of the etcd.conf that the last run wrote, and the comment after it.
+    fn configured_value(&self, key: &str) -> (&str, &str) {
+        let text = self.files.as_ref().and_then(|files| files.get(CONFIGURATION)).map_or("", String::as_str);
+        let mut values = text.lines().filter_map(|line| line.strip_prefix(key)?.strip_prefix(':'));
+        let line = values.next().unwrap_or("");
+        let (value, comment) = line.split_once(" #").unwrap_or((line, ""));
+        (value.trim().trim_matches('"').trim(), comment)
+    }
+
+    fn configured_token(&self) -> &str {
+        self.configured_value("initial-cluster-token").0
+    }
+
+    /// The value of `initial-cluster-state`. A run sets it to `existing` as soon as all members of a new cluster are
+    /// healthy. If the run was interrupted before that, the value is still `new`. Then the file [`JOINING`] shows
+    /// whether this member was healthy; if it was and its data is lost, it must not start as a new one.
+    fn configured_state(&self) -> &str {
+        let (state, comment) = self.configured_value("initial-cluster-state");
+        let is_there = self.files.as_ref().is_some_and(|files| files.contains_key(JOINING));
+        let has_served = comment.contains(JOINING) && !is_there;
+        if has_served && !self.wal { "existing" } else { state }
+    }
+
+    /// Whether the host has data with a record of the member's votes.
+    fn remembers(&self) -> bool {
+        let is_blank = self.log.is_some_and(|log| log.is_blank());
+        self.wal && self.verdict != Some(Liveness::Remnant) && !is_blank
+    }
+
+    /// The cluster that the data belongs to, if the data has a record of votes.
+    fn cluster(&self) -> Option<String> {
+        self.log.filter(|_| self.remembers()).map(|log| log.cluster.to_string())
+    }
+
+    /// Whether the host has data of a cluster that was fully created, and not of one that is still being created.
+    fn is_of_created_cluster(&self) -> bool {
+        let is_blank = self.log.is_some_and(|log| log.is_blank());
+        let is_long = self.log.is_none_or(|log| log.index >= CREATION_LOG_LIMIT);
+        self.wal && !is_blank && (is_long || self.configured_state() != "new")
+    }
+}
+
+impl SetupInput {
+    /// Decides what to do with the host's member.
+    pub fn decide(&self) -> Setup {
+        let (has_data, joins) = (self.has_data(), self.joins());
+        let founds = !has_data && !joins && self.creates_cluster();
+        Setup {
+            purge: self.purges(),
+            has_data,
+            joins,
+            founds,
+            is_new_cluster: founds || (has_data && self.is_being_created()),
+            has_served: self.has_served(),
+            last_copies: self.hosts_outside_run() == 0 || !self.cluster.quorum,
+            asks_neighbours: (self.seen.is_live() || self.seen.wal) && (self.purges() || !self.existing),
+            refusal: self.first_refusal(),
+            start_refusal: self.cannot_start(),
+            configuration_refusal: self.quota_too_small(),
+        }
+    }
+
+    /// Refuses a new quota below the size of the cluster's store.
+    fn quota_too_small(&self) -> Option<Reason> {
+        let size = self.cluster.members.iter().map(|member| member.status.db_size).max()?;
+        let is_new = self.seen.configured_value("quota-backend-bytes").0 != self.quota.to_string();
+        let keeps_store = self.existing || self.has_data();
+        (is_new && keeps_store && (1..size).contains(&self.quota))
+            .then_some(Reason::QuotaTooSmall { quota: self.quota, size })
+    }
+
+    fn only_purges(&self) -> bool {
+        self.purpose != Purpose::Build
+    }
+
+    /// The number of the cluster's hosts that are not in this run.
+    fn hosts_outside_run(&self) -> usize {
+        self.peers.len().saturating_sub(self.here.len())
+    }
+
+    /// This host's entry in the member list.
+    fn entry(&self) -> Option<&MemberReport> {
+        self.cluster.member_at(&self.peer)
+    }
+
+    fn has_served(&self) -> bool {
+        self.entry().is_some_and(|entry| entry.started && !entry.client_urls.is_empty())
+    }
+
+    /// Whether the host has data of a previous member, but is in the member list as a new one. If the new member's ID
+    /// is the one recorded when it joined, the data comes from that interrupted join. It must stay, since the cluster
+    /// counts on the member's votes.
+    fn has_old_data(&self) -> bool {
+        let announced = self.entry().is_some_and(|entry| !entry.started && entry.id != self.joined);
+        self.existing && announced && (self.seen.is_live() || self.seen.wal)
+    }
+
+    fn purges(&self) -> bool {
+        let old = self.has_old_data();
+        self.purpose == Purpose::Purge
+            || (old && self.cluster.has_removed(&self.seen))
+            || (self.may_purge && (!self.existing || self.purpose == Purpose::Clean || old))
+    }
+
+    fn has_data(&self) -> bool {
+        self.seen.wal && !self.purged
+    }
+
+    fn joins(&self) -> bool {
+        self.existing && !self.has_data()
+    }
+
+    /// Whether a member without data belongs to a cluster that does not exist yet.
+    fn creates_cluster(&self) -> bool {
+        let is_new = self.seen.configured_state() != "existing" || self.hosts_outside_run() == 0;
+        self.purged || self.is_being_created() || (self.hosts_with_data().is_empty() && is_new)
+    }
+
+    /// Hosts of this run with data of a cluster that was fully created.
+    fn hosts_with_data(&self) -> Vec<&str> {
+        let of_a_cluster = self.here.iter().filter(|(_, seen)| seen.is_of_created_cluster());
+        of_a_cluster.map(|(host, _)| host.as_str()).collect()
+    }
+
+    /// Whether an earlier run was interrupted while it created this cluster. Then this run completes that and purges
+    /// nothing. Other members may be healthy already: they list this one by its address, and it has not voted.
+    fn is_being_created(&self) -> bool {
+        let seen = &self.seen;
+        let is_awaited = self.entry().is_some_and(|entry| entry.client_urls.is_empty());
+        seen.configured_state() == "new"
+            && seen.configured_token() == self.token
+            && (is_awaited || self.hosts_with_data().is_empty())
+    }
+
+    /// The first reason to refuse this run.
+    fn first_refusal(&self) -> Option<SetupRefusal> {
+        let keeps = self.existing && !self.has_old_data() && !self.only_purges();
+        let purges = self.may_purge || self.purpose == Purpose::Purge;
+        if self.seen.is_live() && !purges && !self.is_being_created() && !keeps {
+            return Some(SetupRefusal::Runs);
+        }
+        self.refuse_other_cluster().or_else(|| match (self.only_purges(), self.existing) {
+            (true, _) => None,
+            (false, false) => self.cannot_create().or_else(|| self.refuse_other_data()),
+            (false, true) => self.cannot_join().or_else(|| self.refuse_other_data()),
+        })
+    }
+
+    /// Refuses data of a cluster other than the one that answers. If no cluster answers, only the one whose data most
+    /// hosts of the run have is accepted.
+    fn refuse_other_data(&self) -> Option<SetupRefusal> {
+        let own = self.seen.cluster().filter(|_| !self.purges())?;
+        let answering = &self.cluster.cluster_ids;
+        let mut hosts: BTreeMap<String, usize> = BTreeMap::new();
+        for cluster in self.here.values().filter_map(HostReport::cluster) {
+            *hosts.entry(cluster).or_default() += 1;
+        }
+        let same = hosts.remove(&own).unwrap_or(1);
+        let id = if answering.is_empty() {
+            hosts.into_iter().find(|(_, count)| *count >= same)?.0
+        } else if answering.contains(&own) {
+            return None;
+        } else {
+            answering[0].clone()
+        };
+        Some(SetupRefusal::OtherData { own, id })
+    }
+
+    /// Refuses a member of a cluster with other members. Two inventories may give their clusters the same name, so
+    /// clusters are distinguished by their members.
+    fn refuse_other_cluster(&self) -> Option<SetupRefusal> {
+        let (source, all) = self.neighbours.split_first()?;
+        let unknown = |url: &&String| !url.is_empty() && !self.peers.contains(url);
+        let strangers: Vec<String> = all.iter().filter(unknown).cloned().collect();
+        // a member that its cluster lists at this host's address is running there, so not even `-t etcd_purge` may
+        // purge it
+        let forced = self.purpose == Purpose::Purge && (!all.contains(&self.peer) || source == "noted");
+        (!strangers.is_empty() && !forced)
+            .then(|| SetupRefusal::OtherCluster { members: all.to_vec(), strangers })
+    }
+
+    /// Refuses to start a member without data that would create a second cluster or vote again without knowing its
+    /// earlier votes.
+    fn cannot_start(&self) -> Option<SetupRefusal> {
+        if !self.configures && !self.has_data() && self.seen.configured_token().is_empty() {
+            return Some(SetupRefusal::NotSetUp);
+        }
+        if !self.purged && !self.has_data() && self.has_lost_data() {
+            return Some(self.data_gone());
+        }
+        let founds = !self.has_data() && !self.existing && !self.purged;
+        (founds && self.cluster.live && !self.is_being_created()).then_some(SetupRefusal::Beside)
+    }
+
+    fn cannot_create(&self) -> Option<SetupRefusal> {
+        let token = self.seen.configured_token();
+        let hosts_with_data = self.hosts_with_data();
+        if self.hosts_outside_run() > 0 && self.cluster.live {
+            return Some(SetupRefusal::Splits);
+        }
+        let had_data = self.seen.is_live() || self.seen.wal || self.seen.configured_state() == "existing";
+        if self.hosts_outside_run() > 0 && had_data && self.purges() && !self.is_being_created() {
+            return Some(SetupRefusal::RebuildsPart);
+        }
+        if (self.seen.is_live() || self.seen.wal) && !token.is_empty() && token != self.token {
+            return Some(SetupRefusal::OtherToken(token.to_owned()));
+        }
+        if !self.may_purge && !self.seen.remembers() && !self.is_being_created() {
+            if !hosts_with_data.is_empty() {
+                return Some(SetupRefusal::Forgot(hosts_with_data.into_iter().map(str::to_owned).collect()));
+            }
+            if self.seen.configured_state() == "existing" {
+                return Some(SetupRefusal::AllGone);
+            }
+            if !token.is_empty() && token != self.token {
+                return Some(SetupRefusal::HalfRestored(token.to_owned()));
+            }
+        }
+        // a host outside the run may have the only data of a cluster whose other members were removed
+        if self.hosts_outside_run() > 0 && !self.seen.remembers() && !self.is_being_created() {
+            return Some(SetupRefusal::RebuildsPart);
+        }
+        (self.here.len() <= self.peers.len() / 2)
+            .then_some(SetupRefusal::TooFew { here: self.here.len(), of: self.peers.len() })
+    }
+
+    /// Whether the member has run before and its data is lost. Its process may still be active, because systemd
+    /// restarts the unit in a loop.
+    fn has_lost_data(&self) -> bool {
+        let is_healthy = self.entry().is_some_and(|entry| entry.healthy);
+        self.has_served() && !is_healthy && !self.seen.remembers()
+    }
+
+    fn data_gone(&self) -> SetupRefusal {
+        let id = self.entry().map(|entry| entry.id.clone()).unwrap_or_default();
+        SetupRefusal::DataGone { id, quorum: self.cluster.quorum }
+    }
+
+    fn cannot_join(&self) -> Option<SetupRefusal> {
+        if self.cluster.cluster_ids.len() > 1 {
+            return Some(SetupRefusal::TwoClusters(self.cluster.cluster_ids.clone()));
+        }
+        // a learner answers, but does not return the member list
+        let is_known = self.cluster.live && !self.cluster.members.is_empty();
+        if !is_known && !self.seen.remembers() {
+            return Some(SetupRefusal::NothingToJoin);
+        }
+        if is_known && self.entry().is_none() {
+            return Some(SetupRefusal::NotAnnounced);
+        }
+        if self.has_lost_data() {
+            return Some(self.data_gone());
+        }
+        (self.has_old_data() && !self.may_purge && !self.cluster.has_removed(&self.seen))
+            .then_some(SetupRefusal::OldData)
+    }
+}

@@ -1,0 +1,187 @@
+//! The steps of a plan. Each has a file in `roles/etcd/tasks/steps`, and can be repeated safely.
+
+use std::fmt;
+
+use crate::Request;
+use crate::id::MemberId;
+
+/// The answer to a request that is accepted.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Plan {
+    /// The remaining steps in their order.
+    pub steps: Vec<Step>,
+    /// What the user has to know besides, one sentence each.
+    pub notes: Vec<String>,
+    /// If the steps are only shown: the request that carries them out.
+    pub confirm: Option<Request>,
+}
+
+/// One step. A `String` is the name of a host in the inventory.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Step {
+    /// Create a cluster on these hosts.
+    Create(Vec<String>),
+    /// Start these members with their data, all at once, and wait until they are healthy.
+    Start(Vec<String>),
+    /// Stop a member that is not healthy.
+    Stop(String),
+    /// Stop the separate cluster that runs on the host of a member.
+    StopOtherCluster(String),
+    /// Restart a member, and wait until it is healthy.
+    Restart(String),
+    /// Check the host, and install programs and certificates. The cluster is not changed.
+    Prepare(String),
+    /// Save a snapshot, unless a recent one exists.
+    Snapshot,
+    /// Give clients the members without these hosts.
+    UpdateClients(Vec<String>),
+    /// Remove an entry from the member list.
+    RemoveMember {
+        /// Its ID.
+        id: MemberId,
+        /// Its host, or its name if it has no host in the inventory.
+        label: String,
+        /// Why it is removed.
+        why: Removal,
+    },
+    /// Stop what runs on a host that has no member, and move its data aside.
+    MoveAside(String),
+    /// The same, and delete the member's unit, configuration and certificates.
+    Purge(String),
+    /// Add the host to the member list, as a learner.
+    AddLearner(String),
+    /// Configure and start a member that is in the list and has not run yet.
+    Join(String),
+    /// Wait until a learner has caught up, and give it its vote.
+    Promote(String),
+    /// Stop the member, write its new address to the member list, and start it there.
+    UpdateAddress {
+        /// Its host.
+        host: String,
+        /// Its ID.
+        id: MemberId,
+        /// Its peer URLs in the member list.
+        from: Vec<String>,
+    },
+    /// Clear the alarm CORRUPT.
+    ClearCorrupt,
+    /// Clear the alarm NOSPACE.
+    ClearNoSpace,
+    /// In a recovery: stop a member of the old cluster for good, and move its data aside.
+    Abandon(String),
+    /// In a recovery: make this member the only one of its cluster, and start it.
+    ForceNew {
+        /// Its host.
+        host: String,
+        /// Copy its data first.
+        copy: bool,
+    },
+}
+
+/// Why a member is removed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Removal {
+    /// The user has named it.
+    Requested,
+    /// Its host gets a new member.
+    Replaced,
+    /// It is a learner, and is added again later: etcd allows one learner at a time.
+    ForNow,
+    /// It has no host in the inventory.
+    NotInInventory {
+        /// Its first peer URL.
+        peer: String,
+        /// Whether it is healthy.
+        healthy: bool,
+    },
+}
+
+impl Step {
+    /// The name of its file.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Create(_) => "create",
+            Self::Start(_) => "start",
+            Self::Stop(_) => "stop",
+            Self::StopOtherCluster(_) => "stop_other_cluster",
+            Self::Restart(_) => "restart",
+            Self::Prepare(_) => "prepare",
+            Self::Snapshot => "snapshot",
+            Self::UpdateClients(_) => "update_clients",
+            Self::RemoveMember { .. } => "remove_member",
+            Self::MoveAside(_) => "move_aside",
+            Self::Purge(_) => "purge",
+            Self::AddLearner(_) => "add_learner",
+            Self::Join(_) => "join",
+            Self::Promote(_) => "promote",
+            Self::UpdateAddress { .. } => "update_address",
+            Self::ClearCorrupt => "clear_corrupt",
+            Self::ClearNoSpace => "clear_no_space",
+            Self::Abandon(_) => "abandon",
+            Self::ForceNew { .. } => "force_new",
+        }
+    }
+
+    /// The hosts on which it runs. A step without hosts only talks to the cluster.
+    pub fn hosts(&self) -> &[String] {
+        match self {
+            Self::Create(hosts) | Self::Start(hosts) => hosts,
+            Self::Stop(host)
+            | Self::StopOtherCluster(host)
+            | Self::Restart(host)
+            | Self::Prepare(host)
+            | Self::MoveAside(host)
+            | Self::Purge(host)
+            | Self::AddLearner(host)
+            | Self::Join(host)
+            | Self::Promote(host)
+            | Self::Abandon(host)
+            | Self::UpdateAddress { host, .. }
+            | Self::ForceNew { host, .. } => std::slice::from_ref(host),
+            Self::Snapshot
+            | Self::UpdateClients(_)
+            | Self::RemoveMember { .. }
+            | Self::ClearCorrupt
+            | Self::ClearNoSpace => &[],
+        }
+    }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let hosts = self.hosts().join(", ");
+        match self {
+            Self::Create(_) => write!(f, "create the cluster on {hosts}"),
+            Self::Start(_) => write!(f, "start {hosts}"),
+            Self::Stop(_) => write!(f, "stop {hosts}"),
+            Self::StopOtherCluster(_) => write!(f, "stop the separate cluster on {hosts}"),
+            Self::Restart(_) => write!(f, "restart {hosts}"),
+            Self::Prepare(_) => write!(f, "prepare {hosts}"),
+            Self::Snapshot => f.write_str("save a snapshot, unless a recent one exists"),
+            Self::UpdateClients(without) if without.is_empty() => f.write_str("update the clients"),
+            Self::UpdateClients(without) => write!(f, "update the clients, without {}", without.join(", ")),
+            Self::RemoveMember { label, why, .. } => match why {
+                Removal::Requested | Removal::Replaced => write!(f, "remove the member on {label}"),
+                Removal::ForNow => {
+                    write!(f, "remove the learner on {label} for now: etcd allows one at a time")
+                }
+                Removal::NotInInventory { .. } => write!(f, "remove {label}, which is not in the inventory"),
+            },
+            Self::MoveAside(_) => write!(f, "move the old data of {hosts} aside"),
+            Self::Purge(_) => write!(f, "purge {hosts}"),
+            Self::AddLearner(_) => write!(f, "add {hosts} as a learner"),
+            Self::Join(_) => write!(f, "start the new member on {hosts}"),
+            Self::Promote(_) => write!(f, "promote {hosts}"),
+            Self::UpdateAddress { from, .. } => {
+                write!(f, "move {hosts}: its address is {} in the cluster", from.join(", "))
+            }
+            Self::ClearCorrupt => f.write_str("clear the alarm CORRUPT"),
+            Self::ClearNoSpace => f.write_str("clear the alarm NOSPACE"),
+            Self::Abandon(_) => write!(f, "stop {hosts}, and move its data aside"),
+            Self::ForceNew { copy: true, .. } => write!(f, "create a new cluster from the data of {hosts}"),
+            Self::ForceNew { copy: false, .. } => {
+                write!(f, "create a new cluster from the data of {hosts}, without keeping a copy")
+            }
+        }
+    }
+}

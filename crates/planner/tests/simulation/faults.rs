@@ -1,0 +1,141 @@
+//! What can happen to a cluster and to its inventory, in the words of the scenarios.
+
+use crate::raft::{Disk, FIRST_CLUSTER, Host, Payload, Peer, World, index};
+use std::rc::Rc;
+
+impl World {
+    /// Applies a line such as `stop h1 h2`.
+    pub(crate) fn fault(&mut self, line: &str) {
+        let (what, rest) = line.split_once(' ').unwrap_or((line, ""));
+        let hosts: Vec<usize> = rest.split_whitespace().map(index).collect();
+        match (what, hosts.as_slice()) {
+            ("write", []) => return self.write(),
+            ("lower-quota", []) => self.low_quota = true,
+            ("raise-quota", []) => self.low_quota = false,
+            ("forbid-shrinking", []) => self.keeps_size = true,
+            ("fill", []) => {
+                (self.no_space, self.low_quota) = (true, true);
+                self.hosts.iter_mut().for_each(|host| host.low_quota = true);
+            }
+            ("alarm", []) => self.no_space = true,
+            // the new host has the etcd_seq of the old one, whose line is deleted
+            ("reassign", [old, new]) => {
+                (self.hosts[*old].listed, self.hosts[*new].listed, self.hosts[*new].seq) =
+                    (false, true, Some(*old))
+            }
+            ("separate", [one, other]) => self.cuts.push((*one.min(other), *one.max(other))),
+            ("second-name", [alias, of]) => {
+                self.hosts[*alias] = Host { listed: true, alias_of: Some(*of), ..Host::default() }
+            }
+            ("clone", [new, of]) => {
+                self.hosts[*new] =
+                    Host { listed: true, disk: self.hosts[*of].disk.clone(), ..Host::default() }
+            }
+            _ => hosts.iter().for_each(|host| self.host_fault(what, *host)),
+        }
+        self.settle();
+    }
+
+    fn host_fault(&mut self, what: &str, at: usize) {
+        let foreign = self.next_id % FIRST_CLUSTER;
+        let has_leader = self.leader().is_some();
+        let host = &mut self.hosts[at];
+        if [
+            "stop",
+            "off",
+            "gone",
+            "lose-data",
+            "lose-log",
+            "start-blank",
+            "unmount",
+            "damage",
+            "foreign",
+            "move",
+        ]
+        .contains(&what)
+        {
+            (host.runs, host.loops, host.frozen) = (false, false, false);
+        }
+        match what {
+            "stop" => {}
+            "off" => host.off = true,
+            "gone" => (host.off, host.gone) = (true, true),
+            // the unit starts when the host boots
+            "on" | "start" if !host.gone => {
+                host.off = false;
+                let is_safe = !host.forces_new
+                    && !host.low_quota
+                    && host.disk.as_ref().is_some_and(|it| it.cluster >= FIRST_CLUSTER && !it.log.is_empty());
+                if what == "start" || is_safe && host.configured {
+                    self.start(at, false);
+                }
+            }
+            "on" => {}
+            "freeze" => host.frozen = host.runs && !host.loops,
+            "cut" => host.cut = true,
+            "hide" => host.hidden = true,
+            "heal" => {
+                (host.cut, host.hidden) = (false, false);
+                self.cuts.retain(|(one, other)| *one != at && *other != at);
+            }
+            "lose-data" => host.disk = None,
+            "lose-log" => host.store_only |= host.disk.take().is_some(),
+            // a unit of others starts without its data, again and again
+            "start-blank" => {
+                host.disk = host.disk.take().map(|disk| Disk {
+                    member: disk.member,
+                    cluster: disk.cluster,
+                    ..Disk::default()
+                });
+                host.loops = host.disk.is_some() && !host.off;
+            }
+            "unmount" => host.unmounted = host.unmounted.take().or_else(|| host.disk.take()),
+            "mount" => {
+                if let Some(disk) = host.unmounted.take() {
+                    (host.disk, host.runs, host.loops) = (Some(disk), false, false);
+                }
+            }
+            "damage" => host.disk.iter_mut().for_each(|disk| disk.damaged = true),
+            "corrupt" => {
+                if let Some(disk) = host.disk.as_mut().filter(|_| host.runs && has_leader) {
+                    (disk.differs, self.corrupt) = (true, true);
+                }
+            }
+            // it is a cluster of one with the same name, which would be healthy at once
+            "foreign" => {
+                let members = Rc::new(vec![Peer {
+                    id: 1000 + foreign,
+                    host: at,
+                    address: host.address,
+                    learner: false,
+                }]);
+                let log = Rc::new(vec![(1, Payload::Members(members)), (2, Payload::Nothing)]);
+                host.disk = Some(Disk {
+                    member: 1000 + foreign,
+                    cluster: foreign,
+                    log,
+                    commit: 2,
+                    vote_term: 2,
+                    ..Disk::default()
+                });
+                self.next_id += 1;
+            }
+            // elections that an isolated member loses raise its term
+            "campaign" => host.disk.iter_mut().filter(|_| host.cut).for_each(|disk| disk.vote_term += 20),
+            "move" => host.address += 1,
+            "force-flag" => host.forces_new = true,
+            "low-quota" => host.low_quota = true,
+            "expire" => host.expired = host.configured,
+            "founds-alone" => host.founds_alone = true,
+            "distrust" => host.distrusts = true,
+            "tight" => host.tight = true,
+            "keep" => host.keeps_files = true,
+            "other-directory" => host.other_directory = true,
+            "list" => host.listed = true,
+            "list-learner" => (host.listed, host.learner) = (true, true),
+            "unlist" => host.listed = false,
+            "lie" => self.liar = Some(at),
+            _ => panic!("unknown fault: {what}"),
+        }
+    }
+}

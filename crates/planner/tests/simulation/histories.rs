@@ -1,0 +1,330 @@
+//! Random faults and commands, which are interrupted at any step. A failure prints its history as a scenario.
+
+use crate::operator::{End, Operator};
+use crate::raft::{FIRST_CLUSTER, SeededRandom, index, name};
+use quorate_etcd::{Claims, ClusterChange, GuardPolicy, TargetMember, check_step};
+use quorate_planner::{Advice, Cure, Problem, Reason, Request, Step};
+
+#[rustfmt::skip] // a list of words
+const FAULTS: [&str; 27] = [
+    "stop", "stop", "off", "off", "on", "on", "gone", "freeze", "cut", "heal", "hide", "lose-data", "lose-data", "lose-log",
+    "start-blank", "unmount", "damage", "corrupt", "foreign", "campaign", "move", "force-flag", "low-quota", "expire", "tight",
+    "list", "unlist",
+];
+
+/// Following the advice takes at most so many commands.
+const MAX_COMMANDS: usize = 3;
+
+fn random_fault(it: &Operator, dice: &mut SeededRandom) -> String {
+    let (listed, all) = (it.world.listed(), it.world.hosts.len());
+    let (host, other) = (listed[dice.below(listed.len())], dice.below(all));
+    match FAULTS.get(dice.below(FAULTS.len() + 3)) {
+        Some(&"list") => format!("list h{other}"),
+        Some(&"unlist") if listed.iter().filter(|at| !it.world.hosts[**at].learner).count() < 2 => {
+            "write".into()
+        }
+        // only a majority can tell which data is right
+        Some(&"corrupt" | &"foreign")
+            if it.world.corrupt || it.world.members().iter().filter(|it| !it.learner).count() < 3 =>
+        {
+            "write".into()
+        }
+        // etcd gives no hash of a learner's store
+        Some(&"corrupt") if it.world.members().iter().any(|it| it.learner && it.host == host) => {
+            "write".into()
+        }
+        Some(fault) => format!("{fault} h{host}"),
+        None if host != other && dice.chance(60) => format!("separate h{host} h{other}"),
+        None => ["lower-quota", "fill", "write"][dice.below(3)].into(),
+    }
+}
+
+fn random_command(it: &Operator, dice: &mut SeededRandom) -> String {
+    let listed = it.world.listed();
+    let host = name(listed[dice.below(listed.len())]);
+    match dice.below(10) {
+        0 => format!("quorate add {host}"),
+        1 => format!("quorate replace {host}"),
+        2 => format!("quorate replace {host} --discard-data"),
+        3 => format!("quorate remove {host}"),
+        4 => "quorate restart".into(),
+        5 => format!("quorate restart {host}"),
+        6 => "quorate recover".into(),
+        7 => "quorate sync -e etcd_sync_destroy=5".into(),
+        _ => "quorate sync".into(),
+    }
+}
+
+impl Operator {
+    /// Runs a command to its end: confirms what is shown, and runs it again after an interruption.
+    fn complete(&mut self, command: &str, cut: Option<usize>) -> End {
+        match self.run(command, cut) {
+            End::Shown(confirm) => self.complete(&confirm.to_string(), cut),
+            End::Interrupted => {
+                let was_begun = cut != Some(0)
+                    && !self
+                        .transcript
+                        .iter()
+                        .rev()
+                        .take(cut.unwrap_or(0) + 1)
+                        .any(|line| line.starts_with("    start"));
+                let end = self.run(command, None);
+                if let End::Refused(problem) = &end
+                    && was_begun
+                    && !self
+                        .transcript
+                        .iter()
+                        .rev()
+                        .take(40)
+                        .any(|line| line.contains("cannot join afterwards"))
+                {
+                    self.world
+                        .violations
+                        .push(format!("the same command does not finish it: {}", problem.reason));
+                }
+                end
+            }
+            end => end,
+        }
+    }
+
+    /// Does by hand what a reason asks for. Returns false if there is nothing to do.
+    fn repair(&mut self, reason: &Reason) -> bool {
+        let before = self.transcript.len();
+        let all: Vec<usize> = (0..self.world.hosts.len()).collect();
+        let gone: Vec<String> =
+            all.iter().filter(|at| self.world.hosts[**at].gone).copied().map(name).collect();
+        let is_gone = |host: &String| gone.contains(host);
+        let mut on = |hosts: &[usize], faults: &[&str]| {
+            for (at, fault) in hosts.iter().flat_map(|at| faults.iter().map(move |fault| (*at, *fault))) {
+                let host = &self.world.hosts[at];
+                let applies = match fault {
+                    "on" => host.off && !host.gone,
+                    "heal" => {
+                        host.cut
+                            || host.hidden
+                            || self.world.cuts.iter().any(|(one, other)| [*one, *other].contains(&at))
+                    }
+                    "mount" => host.unmounted.is_some(),
+                    _ => host.disk.as_ref().is_some_and(|disk| disk.cluster < FIRST_CLUSTER) && !host.off,
+                };
+                if applies {
+                    self.fault(&format!("{fault} h{at}"));
+                }
+            }
+        };
+        match reason {
+            Reason::Unreachable(host) => on(&[index(host)], &["on", "heal"]),
+            Reason::NotMember(host) if is_gone(host) => self.fault(&format!("unlist {host}")),
+            Reason::NoAnswer(_)
+            | Reason::TooFewVisible
+            | Reason::NotServing { .. }
+            | Reason::ListsDiffer(_) => on(&all, &["on", "heal"]),
+            Reason::Disconnected(_) | Reason::Cut(_) => on(&all, &["heal"]),
+            Reason::Unmounted { host, .. } => on(&[index(host)], &["mount"]),
+            Reason::TooSmallToMove(host) => {
+                self.fault(&format!("stop {host}"));
+                self.complete("quorate recover -e etcd_recover_copy=false", None);
+            }
+            Reason::TwoClusters(_) => on(&all, &["lose-data"]),
+            Reason::NoSpace { .. } | Reason::QuotaTooSmall { .. } if self.world.low_quota => {
+                self.fault("raise-quota")
+            }
+            _ => {}
+        }
+        self.transcript.len() > before
+    }
+
+    /// Runs an advised command. Returns false if it is the restore, which gives up the data.
+    fn obey(&mut self, advice: &Advice) -> bool {
+        match &advice.cure {
+            Cure::Restore | Cure::NewCa | Cure::FreeSpace => return false,
+            Cure::Renew => {
+                self.transcript.push("# quorate renew".into());
+                self.world
+                    .hosts
+                    .iter_mut()
+                    .filter(|host| !host.off && !host.hidden)
+                    .for_each(|host| host.expired = false);
+                self.world.settle();
+            }
+            Cure::Request(request) => {
+                let count = self.transcript.len();
+                let end = self.complete(&request.to_string(), None);
+                if matches!(end, End::Refused(_)) && self.transcript[count + 1].starts_with("    refused") {
+                    self.world.violations.push("the advised command is refused".into());
+                }
+                match request {
+                    // the user deletes the line of a removed member
+                    Request::Remove { hosts } if matches!(end, End::Done) => {
+                        self.fault(&format!("unlist {}", hosts[0]))
+                    }
+                    Request::Sync { .. } if matches!(end, End::Done) => self.configure(),
+                    // a member does not become healthy, and its log names the peer that it cannot reach
+                    _ if matches!(end, End::Failed) => drop(self.repair(&Reason::Cut(Vec::new()))),
+                    _ => {}
+                }
+            }
+        }
+        true
+    }
+
+    /// The last play of `sync`: members get the settings of the inventory, and restart with them.
+    fn configure(&mut self) {
+        if !self.world.low_quota {
+            let members = self.world.hosts.iter_mut().filter(|host| host.listed && !host.off && !host.hidden);
+            members.for_each(|host| (host.forces_new, host.low_quota) = (false, false));
+            self.run("quorate sync", None);
+        }
+    }
+
+    /// Follows `quorate status` until it is content. Returns false if it names a loss.
+    fn follow_advice(&mut self) -> bool {
+        let mut commands = 0;
+        while self.world.violations.is_empty() {
+            let problems: Vec<Problem> = self.status();
+            if problems.is_empty() {
+                return true;
+            }
+            if problems.iter().any(|problem| self.repair(&problem.reason)) {
+                continue;
+            }
+            let Some(advice) = problems.iter().find_map(|problem| problem.advice.clone()) else {
+                // the reasons that are left are about hosts that never come back, or about data that nothing can vouch for
+                let is_loss = |it: &Problem| matches!(*it.reason, Reason::NoAnswer(_) | Reason::Corrupt(_));
+                if !problems.iter().any(is_loss) {
+                    self.world.violations.push("the advice ends without a healthy cluster".into());
+                }
+                return false;
+            };
+            // each host that is lost for good, and the certificates, take a command of their own
+            let is_extra = matches!(advice.cure, Cure::Renew | Cure::Request(Request::Remove { .. }));
+            commands += usize::from(!is_extra);
+            if commands > MAX_COMMANDS || self.transcript.len() > 600 {
+                self.world.violations.push("the advice takes too many commands".into());
+            } else if !self.obey(&advice) {
+                return false;
+            }
+        }
+        false
+    }
+}
+
+/// Runs one history. Returns whether it ends with a healthy cluster.
+fn run_history(seed: u64) -> bool {
+    let mut dice = SeededRandom(seed);
+    let voters = [3, 3, 3, 5, 5, 4, 2, 1][dice.below(8)];
+    let mut it = Operator::with_cluster(voters, Some(SeededRandom(!seed)));
+    if dice.chance(25) {
+        it.fault(&format!("list-learner h{voters}"));
+        it.run("quorate sync", None);
+    }
+    for _ in 0..=dice.below(4) {
+        for _ in 0..dice.below(4) {
+            it.fault(&random_fault(&it, &mut dice));
+            it.fault("write");
+        }
+        // writes that only the faults have destroyed
+        it.world.give_up_writes(|_, _| true);
+        // nothing tells the planner that the cluster had other data than the inventory's hosts have
+        let left = it
+            .world
+            .hosts
+            .iter()
+            .filter(|host| host.listed && !host.gone)
+            .flat_map(|host| [&host.disk, &host.unmounted]);
+        if !left.flatten().any(|disk| disk.cluster >= FIRST_CLUSTER && !disk.log.is_empty()) {
+            return false;
+        }
+        it.world.hosts.iter_mut().for_each(|host| host.joined = None);
+        let cut = dice.chance(60).then(|| dice.below(9));
+        it.complete(&random_command(&it, &mut dice), cut);
+    }
+    let is_healthy = it.follow_advice();
+    if is_healthy {
+        let (members, followers) = (it.world.members(), it.world.leaders.first().map(|it| it.1.len()));
+        if it.world.corrupt
+            || it.world.no_space
+            || Some(members.len()) != followers
+            || members.len() != it.world.listed().len()
+        {
+            it.world.violations.push("status is content, and the cluster is not healthy".into());
+        }
+    }
+    assert!(
+        it.world.violations.is_empty(),
+        "seed {seed}:\n{}\n\n{}",
+        it.transcript.join("\n"),
+        it.world.violations.join("\n")
+    );
+    is_healthy
+}
+
+#[test]
+fn no_history_loses_a_write_or_a_quorum_and_advice_leads_out() {
+    let healthy = crate::seeds().filter(|seed| run_history(*seed)).count();
+    // histories in which all data is lost prove little
+    assert!(healthy * 3 > crate::seeds().count() * 2, "only {healthy} histories end with a cluster");
+}
+
+/// After random faults, all members are restarted if the guard allows it, and one member lies about the member list.
+#[test]
+fn no_lie_of_one_member_costs_the_quorum() {
+    let (mut allowed, mut refused) = (0, 0);
+    for seed in crate::seeds() {
+        let (mut dice, voters) = (SeededRandom(seed), if seed % 2 == 0 { 3 } else { 5 });
+        let mut it = Operator::with_cluster(voters, Some(SeededRandom(!seed)));
+        for _ in 0..dice.below(4) {
+            it.fault(&format!(
+                "{} h{}",
+                ["off", "cut", "hide", "lose-data", "stop"][dice.below(5)],
+                dice.below(voters)
+            ));
+        }
+        let liar = dice.below(voters);
+        for host in 0..voters {
+            // if the controller reaches no other member that has a leader, nothing contradicts the lie
+            let followers = it.world.leaders.iter().flat_map(|(_, followers)| followers);
+            if !followers.into_iter().any(|at| *at != liar && !it.world.hosts[*at].hidden) {
+                break;
+            }
+            it.world.liar = Some(liar);
+            let (seen, policy) = (
+                it.world.observe(&it.world.listed()),
+                GuardPolicy { allow_degraded: true, ..GuardPolicy::default() },
+            );
+            if check_step(
+                &ClusterChange::Restart(TargetMember::host(name(host))),
+                &seen,
+                &Claims::default(),
+                &policy,
+                seen.taken,
+            )
+            .is_err()
+            {
+                refused += 1;
+                continue;
+            }
+            allowed += 1;
+            it.world.stop(host);
+            assert!(
+                it.world.leader().is_some(),
+                "seed {seed}: h{liar} lies, h{host} restarts\n{}",
+                it.transcript.join("\n")
+            );
+            it.world.fault(&format!("on h{host}"));
+        }
+    }
+    let count = crate::seeds().count();
+    assert!(allowed > count && refused > count / 2, "{allowed} restarts allowed, {refused} refused");
+}
+
+#[test]
+fn step_without_effect_ends_the_operation() {
+    let mut it = Operator::with_cluster(3, None);
+    it.fault("stop h1");
+    let (facts, inventory) = (it.world.facts(), it.world.inventory(&[]));
+    let mut operation = quorate_planner::Operation::new(Request::SYNC);
+    let problem = (0..10).find_map(|_| operation.next(&facts, &inventory).err()).unwrap();
+    assert_eq!(*problem.reason, Reason::NoProgress(Step::Start(vec![name(1)])));
+}

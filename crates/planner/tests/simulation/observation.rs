@@ -1,0 +1,249 @@
+//! What the controller can see of the world: the answers of members and of hosts, and the inventory.
+
+use crate::raft::{Disk, Host, Peer, World, name};
+use quorate_etcd::error::{Answer, EtcdError};
+use quorate_etcd::observation::{EndpointProbe, EndpointResponses, ListedMember, StatusResponse};
+use quorate_etcd::{
+    Address, ClusterId, ClusterSpec, Endpoint, MemberCondition, MemberId, Observation, Scheme, SpecMember,
+};
+use quorate_planner::facts::{
+    CONFIGURATION, DataFacts, HostFacts, LogEnd, Member, NextStart, OtherDirectory, Process,
+};
+use quorate_planner::{Facts, Inventory, WantedHost};
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+const STORE: u64 = 200 << 20;
+const QUOTA: u64 = 2 << 30;
+
+pub(crate) fn url(host: usize, address: usize, port: u16) -> Endpoint {
+    let suffix = if address == 0 { String::new() } else { format!("-{address}") };
+    Endpoint::new(Scheme::Http, &format!("h{host}{suffix}"), port)
+}
+
+impl World {
+    pub(crate) fn listed(&self) -> Vec<usize> {
+        (0..self.hosts.len()).filter(|host| self.hosts[*host].listed).collect()
+    }
+
+    /// The inventory, for a run on these hosts.
+    pub(crate) fn inventory(&self, run: &[String]) -> Inventory {
+        let host = |at: usize| WantedHost {
+            name: name(at),
+            member: format!("etcd-{}", self.hosts[at].seq.unwrap_or(at)),
+            peer: url(at, self.hosts[at].address, 2380).to_string(),
+            data: "/data/etcd".into(),
+            quota: Some(if self.low_quota { STORE / 2 } else { QUOTA }),
+            learner: self.hosts[at].learner,
+            keeps_files: self.hosts[at].keeps_files,
+            outside_run: !run.is_empty() && !run.contains(&name(at)),
+            ..WantedHost::default()
+        };
+        let hosts = self.listed().into_iter().map(host).collect();
+        Inventory { cluster: "etcd".into(), hosts, allow_shrink: !self.keeps_size, ..Inventory::default() }
+    }
+
+    pub(crate) fn facts(&self) -> Facts {
+        let seen = self.observe(&self.listed());
+        let answering =
+            seen.voters().filter(|it| it.condition == MemberCondition::Healthy).filter_map(|it| it.id);
+        let differs = |id: &MemberId| {
+            self.hosts.iter().any(|it| {
+                it.runs && it.disk.as_ref().is_some_and(|disk| disk.member == id.raw() && disk.differs)
+            })
+        };
+        let (wrong, right): (Vec<MemberId>, Vec<MemberId>) = answering.partition(differs);
+        // each store that differs has a hash of its own
+        let differing = if right.len() > 1 || wrong.is_empty() { wrong } else { [wrong, right].concat() };
+        let cluster = quorate_etcd::facts::cluster_facts(&seen, 1000, self.corrupt.then_some(differing));
+        let is_healthy = |host: &str| {
+            cluster.members.iter().any(|it| {
+                it.host.as_deref() == Some(host) && it.health == quorate_planner::facts::Health::Healthy
+            })
+        };
+        let hosts = self
+            .listed()
+            .into_iter()
+            .filter_map(|at| Some((name(at), self.host_facts(at, !is_healthy(&name(at)))?)));
+        Facts { hosts: hosts.collect(), cluster }
+    }
+
+    pub(crate) fn host_facts(&self, at: usize, verifies: bool) -> Option<HostFacts> {
+        let machine = self.hosts[at].alias_of.unwrap_or(at);
+        let host: &Host = &self.hosts[machine];
+        let member = |peer: &Peer| Member {
+            id: MemberId::new(peer.id),
+            name: self.listed_member(peer).name,
+            peer_urls: vec![url(peer.host, peer.address, 2380).to_string()],
+            learner: peer.learner,
+            served: self.served.contains(&peer.id),
+            host: None,
+            health: quorate_planner::facts::Health::default(),
+            size: None,
+        };
+        let data = |disk: &Disk| DataFacts {
+            log: Some(LogEnd {
+                member: MemberId::new(disk.member),
+                cluster: ClusterId::new(disk.cluster),
+                term: disk.last().0,
+                index: disk.log.len() as u64,
+                commit: disk.commit as u64,
+            }),
+            damage: (verifies && disk.damaged).then(|| "its log is damaged".into()),
+            members: disk
+                .members_at(disk.log.len())
+                .filter(|_| verifies)
+                .map(|all| all.iter().map(member).collect())
+                .unwrap_or_default(),
+            store_size: STORE,
+            size: 2 * STORE,
+        };
+        let elsewhere = host.disk.as_ref().filter(|_| host.other_directory);
+        (!host.off && !host.hidden).then(|| HostFacts {
+            machine: name(machine),
+            process: match host {
+                Host { loops: true, .. } => Process::Looping,
+                Host { runs: true, frozen: true, .. } => Process::Frozen,
+                Host { runs: true, .. } => Process::Running,
+                _ => Process::Stopped,
+            },
+            started: None,
+            last_error: None,
+            data: host.disk.as_ref().filter(|_| !host.other_directory).map(data),
+            store: host.store_only || host.disk.is_some() && !host.other_directory,
+            other_directory: elsewhere.map(|disk| OtherDirectory {
+                path: "/var/lib/etcd".into(),
+                member: MemberId::new(disk.member),
+            }),
+            unmounted: host.unmounted.as_ref().map(|_| "/data".into()),
+            free: Some(if host.tight { STORE + 1 } else { 100 * STORE }),
+            configured: host.configured,
+            next_start: NextStart {
+                force_new_cluster: host.forces_new.then(|| CONFIGURATION.into()),
+                quota: Some(if host.low_quota { STORE / 2 } else { QUOTA }),
+                config_file: (host.configured && !host.keeps_files).then(|| CONFIGURATION.into()),
+                expired_certificate: host.expired.then(|| "/etc/etcd/server.crt".into()),
+                founds_alone: host.founds_alone,
+                members: host.knows.iter().map(|at| format!("etcd-{at}")).collect(),
+            },
+            joined: host.joined.map(MemberId::new),
+            distrusts: host.distrusts,
+        })
+    }
+
+    /// An observation that starts with these hosts, and finds the others through the member list.
+    pub(crate) fn observe(&self, hosts: &[usize]) -> Observation {
+        let member = |at: &usize| SpecMember {
+            host: name(*at),
+            name: Some(format!("etcd-{}", self.hosts[*at].seq.unwrap_or(*at))),
+            client: url(*at, self.hosts[*at].address, 2379),
+            peer: url(*at, self.hosts[*at].address, 2380),
+        };
+        let spec = ClusterSpec { name: "etcd".into(), members: hosts.iter().map(member).collect() };
+        let probes: Vec<EndpointProbe> =
+            hosts.iter().map(|at| self.probe(self.hosts[*at].alias_of.unwrap_or(*at))).collect();
+        let first = Observation::assemble(&spec, &probes, &BTreeMap::new(), Instant::now());
+        let other = |member: &quorate_etcd::SeenMember| {
+            let at = (0..self.hosts.len()).find(|at| {
+                member.client_urls.contains(&url(*at, self.hosts[*at].address, 2379).to_string())
+            })?;
+            (member.host != Some(name(at))).then_some((member.id?, self.probe(at)))
+        };
+        let others: BTreeMap<_, _> =
+            first.members.iter().filter(|it| it.via.is_none()).filter_map(other).collect();
+        let mut seen = if others.is_empty() {
+            first
+        } else {
+            Observation::assemble(&spec, &probes, &others, Instant::now())
+        };
+        let healthy: Vec<MemberId> = seen
+            .voters()
+            .filter(|it| it.condition == MemberCondition::Healthy)
+            .filter_map(|it| it.id)
+            .collect();
+        let id = |at: usize| {
+            self.hosts[at]
+                .disk
+                .as_ref()
+                .map(|disk| MemberId::new(disk.member))
+                .filter(|id| healthy.contains(id))
+        };
+        seen.cuts = self.cuts.iter().filter_map(|(one, other)| id(*one).zip(id(*other))).collect();
+        seen
+    }
+
+    fn probe(&self, host: usize) -> EndpointProbe {
+        let (it, address) = (&self.hosts[host], Address { host: name(host), port: 2379 });
+        let mute = |error| EndpointProbe { grpc: Err(error), peer: None };
+        let members = it.disk.as_ref().and_then(Disk::members);
+        let (disk, members) = match (&it.disk, members) {
+            _ if it.off || it.hidden => {
+                return mute(EtcdError::Unreachable { address, why: "no answer".into() });
+            }
+            _ if !it.runs || it.loops => return mute(EtcdError::Refused { address }),
+            _ if it.expired && !it.frozen => {
+                return mute(EtcdError::Tls { address, why: "certificate expired".into() });
+            }
+            (Some(disk), Some(members)) if !it.frozen => (disk, members),
+            _ => return mute(EtcdError::Silent { address, after: Duration::from_secs(3) }),
+        };
+        let leader =
+            self.leaders.iter().find(|(_, followers)| followers.contains(&host)).map(|(leader, _)| *leader);
+        let learner = members.iter().any(|peer| peer.id == disk.member && peer.learner);
+        let lies = self.liar == Some(host);
+        let alarms = [(self.corrupt, "alarm:CORRUPT"), (self.no_space, "alarm:NOSPACE")];
+        let status = StatusResponse {
+            id: MemberId::new(disk.member),
+            cluster: ClusterId::new(disk.cluster),
+            leader: leader.map(|leader| MemberId::new(self.disk(leader).member)),
+            version: "3.5.32".into(),
+            revision: 1,
+            raft_index: disk.log.len() as u64,
+            raft_applied: disk.commit as u64 + if lies { 500 } else { 0 },
+            raft_term: disk.vote_term,
+            db_size: STORE,
+            db_in_use: STORE,
+            db_quota: None,
+            learner,
+            errors: alarms
+                .iter()
+                .filter(|(is_raised, _)| *is_raised)
+                .map(|(_, text)| (*text).to_owned())
+                .collect(),
+            took: Duration::ZERO,
+        };
+        let no = || EtcdError::Says { answer: Answer::NotSupportedForLearner };
+        let listed = |peer: &Peer| ListedMember {
+            learner: peer.learner || (lies && peer.id != disk.member),
+            ..self.listed_member(peer)
+        };
+        let answers = EndpointResponses {
+            via: "controller".into(),
+            status: Ok(status),
+            list: if learner {
+                Err(no())
+            } else {
+                Ok((MemberId::new(disk.member), members.iter().map(listed).collect()))
+            },
+            read: match leader {
+                _ if learner => Err(no()),
+                None if !lies => Err(EtcdError::Unknown { call: "Range", why: "no answer".into() }),
+                _ => Ok(()),
+            },
+        };
+        EndpointProbe { grpc: Ok(answers), peer: None }
+    }
+
+    fn listed_member(&self, peer: &Peer) -> ListedMember {
+        let served = self.served.contains(&peer.id);
+        // the members that create a cluster have their names from the start
+        let is_named = served || peer.id < 2 * crate::raft::FIRST_CLUSTER;
+        ListedMember {
+            id: MemberId::new(peer.id),
+            name: if is_named { format!("etcd-{}", peer.host) } else { String::new() },
+            peer_urls: vec![url(peer.host, peer.address, 2380).to_string()],
+            client_urls: served.then(|| url(peer.host, peer.address, 2379).to_string()).into_iter().collect(),
+            learner: peer.learner,
+        }
+    }
+}

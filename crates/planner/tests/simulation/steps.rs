@@ -1,0 +1,227 @@
+//! What each step does to the world, and what etcd refuses.
+
+use crate::observation::url;
+use crate::raft::{Disk, FIRST_CLUSTER, Payload, Peer, World, index};
+use quorate_etcd::{Claims, ClusterChange, GuardPolicy, TargetMember, check_step};
+use quorate_planner::Step;
+use std::rc::Rc;
+
+impl World {
+    /// Carries out a step, if the guard allows it.
+    pub(crate) fn carry_out(&mut self, step: &Step) -> Result<(), String> {
+        self.ask_guard(step)?;
+        let hosts: Vec<usize> = step.hosts().iter().map(|host| index(host)).collect();
+        if let Some(host) = hosts.iter().find(|host| self.hosts[**host].off || self.hosts[**host].hidden) {
+            return Err(format!("h{host} is unreachable"));
+        }
+        let host = hosts.first().copied().unwrap_or_default();
+        match step {
+            Step::Create(_) => {
+                for host in &hosts {
+                    self.found(*host, &hosts)?;
+                }
+            }
+            Step::Start(_) => hosts.iter().for_each(|host| self.start(*host, true)),
+            Step::Stop(_) | Step::StopOtherCluster(_) => self.stop(host),
+            Step::Restart(_) => {
+                let voters = self.members().iter().filter(|peer| !peer.learner).count();
+                self.stop(host);
+                if voters > 2 && self.leader().is_none() {
+                    self.violations.push(format!("restarting h{host} cost the cluster its quorum"));
+                }
+                self.start(host, false);
+            }
+            Step::Prepare(_) => (self.hosts[host].expired, self.hosts[host].distrusts) = (false, false),
+            Step::Snapshot | Step::UpdateClients(_) => {}
+            Step::RemoveMember { id, .. } => {
+                self.change_members(|peers| peers.retain(|peer| peer.id != id.raw()))?
+            }
+            Step::MoveAside(_) | Step::Purge(_) | Step::Abandon(_) => {
+                self.stop(host);
+                let it = &mut self.hosts[host];
+                (it.disk, it.store_only) = (None, false);
+                it.configured &= !matches!(step, Step::Purge(_));
+            }
+            Step::AddLearner(_) => self.add_learner(host)?,
+            Step::Join(_) => self.join(host)?,
+            Step::Promote(_) if !self.leaders.iter().any(|(_, followers)| followers.contains(&host)) => {
+                return Err("can only promote a learner member which is in sync with leader".into());
+            }
+            Step::Promote(_) => self.change_members(|peers| {
+                peers.iter_mut().filter(|it| it.host == host).for_each(|it| it.learner = false)
+            })?,
+            Step::UpdateAddress { id, .. } => {
+                self.stop(host);
+                let address = self.hosts[host].address;
+                self.change_members(|peers| {
+                    peers.iter_mut().filter(|it| it.id == id.raw()).for_each(|it| it.address = address)
+                })?;
+                self.start(host, true);
+            }
+            Step::ClearCorrupt => {
+                self.corrupt = false;
+                if self.members().iter().any(|it| self.is_active(it.host) && self.disk(it.host).differs) {
+                    self.violations.push("the alarm is cleared, and a member serves other data".into());
+                }
+            }
+            Step::ClearNoSpace => self.no_space = self.hosts.iter().any(|it| it.runs && it.low_quota),
+            Step::ForceNew { copy, .. } => {
+                self.stop(host);
+                if self.disk(host).damaged || *copy && self.hosts[host].tight {
+                    self.violations.push(format!("h{host} is stopped, and cannot be the survivor"));
+                }
+                let own = Peer {
+                    id: self.disk(host).member,
+                    host,
+                    address: self.hosts[host].address,
+                    learner: false,
+                };
+                let length = self.disk(host).log.len();
+                self.disk_mut(host).force(own, length);
+                self.start(host, true);
+            }
+        }
+        self.settle();
+        let waits = matches!(
+            step,
+            Step::Create(_)
+                | Step::Start(_)
+                | Step::Restart(_)
+                | Step::Join(_)
+                | Step::UpdateAddress { .. }
+                | Step::ForceNew { .. }
+        );
+        match hosts
+            .iter()
+            .find(|host| waits && !self.leaders.iter().any(|(_, followers)| followers.contains(host)))
+        {
+            Some(host) => Err(format!("h{host} does not become healthy")),
+            None => Ok(()),
+        }
+    }
+
+    /// A refusal of the guard means that the planner has planned something unsafe, or something that cannot be done.
+    fn ask_guard(&mut self, step: &Step) -> Result<(), String> {
+        let change = match step {
+            Step::AddLearner(host) => {
+                ClusterChange::AddLearner { peer: url(index(host), self.hosts[index(host)].address, 2380) }
+            }
+            Step::Promote(host) => ClusterChange::Promote(TargetMember::host(host)),
+            Step::RemoveMember { id, .. } => ClusterChange::Remove(TargetMember::Id(*id)),
+            Step::Restart(host) | Step::MoveAside(host) | Step::Purge(host) => {
+                ClusterChange::Purge { hosts: vec![host.clone()] }
+            }
+            _ => return Ok(()),
+        };
+        let (seen, policy) =
+            (self.observe(&self.listed()), GuardPolicy { allow_shrink: true, ..GuardPolicy::default() });
+        let Err(refusal) = check_step(&change, &seen, &Claims::default(), &policy, seen.taken) else {
+            return Ok(());
+        };
+        // a learner that cannot catch up is waited for in vain
+        if !matches!(refusal.why, quorate_etcd::RefusalReason::NotInSync { .. }) {
+            self.violations.push(format!("the guard refuses to {step}: {refusal}"));
+        }
+        Err(refusal.to_string())
+    }
+
+    pub(crate) fn stop(&mut self, host: usize) {
+        let it = &mut self.hosts[host];
+        (it.runs, it.loops, it.frozen) = (false, false, false);
+        self.settle();
+    }
+
+    /// Starts the unit of a host. If the step `configures` it first, it has the settings of the inventory.
+    pub(crate) fn start(&mut self, host: usize, configures: bool) {
+        let (low_quota, listed, served) = (self.low_quota, self.listed(), self.leader().is_some());
+        let it = &mut self.hosts[host];
+        if configures && !it.keeps_files {
+            (it.forces_new, it.expired, it.founds_alone, it.distrusts, it.configured) =
+                (false, false, false, false, true);
+            (it.low_quota, it.knows) = (low_quota, listed);
+        }
+        let Some(disk) = &mut it.disk else { return };
+        (it.runs, it.loops) = (true, disk.damaged);
+        if it.forces_new && !disk.damaged && !disk.log.is_empty() {
+            disk.force(Peer { id: disk.member, host, address: it.address, learner: false }, disk.commit);
+        }
+        if it.low_quota && !std::mem::replace(&mut self.no_space, true) && served {
+            self.violations.push(format!("h{host} starts with a quota below the size of its store"));
+        }
+    }
+
+    fn add_learner(&mut self, host: usize) -> Result<(), String> {
+        let members = self.members();
+        let followers = self.leaders.first().map(|it| it.1.clone()).unwrap_or_default();
+        if members.iter().any(|peer| peer.learner || !followers.contains(&peer.host)) {
+            self.violations.push(format!("etcd refuses to add h{host}: {members:?}"));
+            return Err("too many learners, or unhealthy cluster".into());
+        }
+        self.next_id += 1;
+        let peer = Peer { id: self.next_id, host, address: self.hosts[host].address, learner: true };
+        self.change_members(|peers| peers.push(peer))
+    }
+
+    pub(crate) fn join(&mut self, host: usize) -> Result<(), String> {
+        let peer =
+            self.members().into_iter().find(|peer| peer.host == host).ok_or("member count is unequal")?;
+        let cluster = self.disk(self.leader().unwrap()).cluster;
+        match &self.hosts[host].disk {
+            Some(disk) if disk.member != peer.id => return Err("the data directory is not empty".into()),
+            Some(_) => {}
+            None if self.served.contains(&peer.id) => {
+                self.violations.push(format!("h{host} starts without data, but has voted"))
+            }
+            None => self.hosts[host].disk = Some(Disk { member: peer.id, cluster, ..Disk::default() }),
+        }
+        self.hosts[host].joined = Some(peer.id);
+        self.start(host, true);
+        Ok(())
+    }
+
+    fn change_members(&mut self, change: impl FnOnce(&mut Vec<Peer>)) -> Result<(), String> {
+        let mut members = self.members();
+        change(&mut members);
+        if members.iter().all(|peer| peer.learner) {
+            return Err("no leader, or not enough started members".into());
+        }
+        self.append(Payload::Members(Rc::new(members)))
+    }
+
+    /// Starts a host as one of the first members of a cluster. The same token and hosts give the same IDs.
+    pub(crate) fn found(&mut self, host: usize, all: &[usize]) -> Result<(), String> {
+        let peer = |at: &usize| Peer {
+            id: FIRST_CLUSTER + 1 + *at as u64,
+            host: *at,
+            address: self.hosts[*at].address,
+            learner: false,
+        };
+        let (peers, own): (Vec<Peer>, Peer) = (all.iter().map(peer).collect(), peer(&host));
+        if self
+            .hosts
+            .iter()
+            .flat_map(|it| [&it.disk, &it.unmounted])
+            .flatten()
+            .all(|disk| disk.cluster != FIRST_CLUSTER)
+        {
+            // no disk is left with a record of a vote
+            self.served.clear();
+        }
+        if self.hosts[host].disk.is_none() {
+            if self.served.contains(&own.id) {
+                self.violations.push(format!("h{host} creates a cluster in which it has already voted"));
+            }
+            let log = Rc::new(vec![(1, Payload::Members(Rc::new(peers)))]);
+            self.hosts[host].disk = Some(Disk {
+                member: own.id,
+                cluster: FIRST_CLUSTER,
+                log,
+                commit: 1,
+                vote_term: 1,
+                ..Disk::default()
+            });
+        }
+        self.start(host, true);
+        (!self.hosts[host].off).then_some(()).ok_or(format!("h{host} is off"))
+    }
+}

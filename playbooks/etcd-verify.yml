@@ -1,0 +1,15 @@
+#!/usr/bin/env -S quorate play
+#
+#   ./etcd-verify.yml      check that each cluster takes a write, and that its voters are healthy. Changes no key
+#
+# Operations end with this check. If it fails, its message names the cause and the next command. With
+# -e etcd_allow_degraded=true, a quorum of healthy voters is enough.
+---
+- name: etcd-verify
+  hosts: etcd
+  gather_facts: false
+  become: true
+  tasks:
+    - ansible.builtin.import_role:
+        name: etcd
+        tasks_from: verify

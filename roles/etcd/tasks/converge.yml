@@ -1,0 +1,37 @@
+# Carries out an operation: asks the planner for the next step, includes its file, and asks again until no step is left. The rules
+# are in crates/planner; no file in steps/ has a condition about the cluster.
+#
+#   etcd_request   the arguments of the module etcd_plan
+- name: Plan the next step
+  etcd_plan:
+    request: "{{ etcd_request.request }}"
+    "on": "{{ etcd_request.hosts }}"
+    discard_data: "{{ etcd_request.discard_data | default(omit) }}"
+    since: "{{ etcd_request.since | default(omit) }}"
+    allow_destroy: "{{ etcd_request.allow_destroy | default(omit) }}"
+    confirm: "{{ etcd_request.confirm | default(omit) }}"
+    fenced: "{{ etcd_request.fenced | default(omit) }}"
+    copy: "{{ etcd_request.copy_data | default(omit) }}"
+    show: "{{ etcd_request.show | default(omit) }}"
+    pause: "{{ etcd_request.pause | default(omit) }}"
+  register: etcd_next
+  any_errors_fatal: true
+
+- name: Report the plan
+  ansible.builtin.debug:
+    msg: "{{ etcd_next.report }}"
+  vars:
+    quorate_summary: "{{ etcd_next.ends }}"
+    quorate_confirm: "{{ etcd_next.confirm }}"
+  when: etcd_next.report | length > 0
+
+- name: "Step: {{ etcd_next.title }}"
+  ansible.builtin.include_tasks: "steps/{{ etcd_next.step }}.yml"
+  vars:    # only these hosts are changed: the state of the cluster is read from the others
+    etcd_here: "{{ etcd_next.hosts }}"
+    etcd_rest: "{{ etcd_hosts | difference(etcd_next.hosts) }}"
+  when: etcd_next.step != ''
+
+- name: Continue
+  ansible.builtin.include_tasks: converge.yml
+  when: etcd_next.continues

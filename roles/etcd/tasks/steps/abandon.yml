@@ -1,0 +1,20 @@
+- name: Check with the guard that the old cluster may stop
+  etcd_guard:
+    step: purge
+    hosts: "{{ etcd_next.reachable }}"
+    fenced: "{{ etcd_next.fenced }}"
+
+- ansible.builtin.import_tasks: ../place.yml
+
+# no member of the old cluster may start again beside the new one
+- name: Stop and disable the old member
+  etcd_service:
+    state: stopped
+    enabled: false
+    process: "{{ etcd_process }}"
+    data: "{{ etcd_data }}"
+
+- name: Move the data of the old member aside
+  ansible.builtin.command:
+    argv: [sh, -c, "{{ etcd_put_aside }}", sh, "{{ etcd_data }}", "{{ etcd_purged_as }}"]
+    removes: "{{ etcd_data }}/member"

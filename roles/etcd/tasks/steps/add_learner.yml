@@ -1,0 +1,3 @@
+- name: Announce the member
+  etcd_member:
+    state: present

@@ -1,0 +1,4 @@
+- name: Clear the alarm CORRUPT
+  etcd_alarm:
+    alarm: corrupt
+    force: true

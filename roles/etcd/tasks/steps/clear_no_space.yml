@@ -1,0 +1,2 @@
+- name: Clear the alarm NOSPACE
+  etcd_alarm:

@@ -1,0 +1,54 @@
+# The removal of all other members is appended to the survivor's log, as `force-new-cluster` would do it. So the member starts with its
+# usual unit, container or manifest, and no setting is left behind that would create another cluster at a later start.
+- name: Check with the guard that the old cluster may stop
+  etcd_guard:
+    step: purge
+    hosts: "{{ etcd_next.reachable }}"
+    fenced: "{{ etcd_next.fenced }}"
+
+- ansible.builtin.import_tasks: ../place.yml
+
+- name: Stop the survivor
+  etcd_service:
+    state: stopped
+    process: "{{ etcd_process }}"
+    data: "{{ etcd_data }}"
+
+- name: Back up the data
+  ansible.builtin.command:
+    argv:
+      - sh
+      - -c
+      - |
+        set -e; mkdir -p "${2%/*}"; mkdir -m 0700 "$2"; chown --reference="$1" "$2"
+        cp -a --reflink=auto "$1/member" "$2/" || { rm -rf "$2"; exit 1; }
+      - sh
+      - "{{ etcd_data }}"
+      - "{{ etcd_beside }}.before-recovery-{{ now(utc=true, fmt='%Y%m%dT%H%M%SZ') }}"
+  when: etcd_next['copy']
+
+# the data may be older than the last switch of the PostgreSQL primary
+- name: Rename the keys of Patroni's primary
+  etcd_log:
+    data: "{{ etcd_data }}"
+    state: restored
+  register: etcd_made
+
+- name: Remove all other members from the survivor's log
+  etcd_log:
+    data: "{{ etcd_data }}"
+    state: alone
+    peer: "{{ etcd_me.peer }}"
+    unit: "{{ etcd_process.name }}"
+    process: "{{ etcd_process }}"
+
+- ansible.builtin.import_tasks: start.yml
+  vars:
+    etcd_checked: true
+
+- name: Delete the outdated keys of Patroni
+  etcd_key:
+    name: "{{ item }}"
+    state: absent
+  loop: "{{ etcd_made.hidden | default([]) | select('match', '.*/-[a-z]+\\Z') | list }}"
+  failed_when: false    # no client reads them

@@ -1,0 +1,23 @@
+# Slow steps run before the member list changes, since the cluster tolerates fewer failures until the new member has its vote.
+- vars:
+    etcd_init: existing
+    etcd_admins: []
+    etcd_ca_anew: true    # the CA of the host's old member does not matter
+  block:
+    - name: Get the members of the cluster
+      etcd_info:
+      register: etcd_before
+
+    - ansible.builtin.import_role:
+        name: etcd_preflight
+    - ansible.builtin.import_tasks: ../install.yml
+    - ansible.builtin.import_tasks: ../release.yml
+    - ansible.builtin.import_tasks: ../dir.yml
+
+    - name: Delete the data of an interrupted migration
+      ansible.builtin.file:
+        path: "{{ etcd_data }}/.moving"
+        state: absent
+
+    - ansible.builtin.import_tasks: ../cert_issue.yml
+    - ansible.builtin.import_tasks: ../cert_copy.yml

@@ -1,0 +1,26 @@
+- name: Remove the member from the cluster
+  etcd_member:
+    state: absent
+    id: "{{ etcd_next.id }}"
+  vars:
+    etcd_allow_shrink: true   # the planner has checked it
+
+- name: Record the host of a member that is no longer in the inventory, to purge it later
+  ansible.builtin.add_host:
+    name: "{{ item.host }}"
+    groups: etcd_sync_gone
+    etcd_gone_id: "{{ etcd_next.id }}"
+    etcd_gone_name: "{{ item.name }}"
+    etcd_gone_not_purged: "{{ item.not_purged }}"
+    etcd_gone_target: "{{ item.target }}"
+    etcd_gone_data: "{{ etcd_data }}"
+    etcd_gone_put_aside: "{{ etcd_put_aside }}"
+    etcd_gone_process: { runtime: "{{ etcd_runtime }}", name: "{{ etcd_process.name }}" }
+    etcd_gone_targets: "{{ etcd_targets }}"
+    etcd_gone_operator: "{{ etcd_operator }}"
+    etcd_gone_endpoint: "{{ etcd_me.endpoint | regex_replace('//.*', '') }}//{{ item.dialled }}:{{ etcd_port }}"
+    etcd_gone_peer: "{{ etcd_me.endpoint | regex_replace('//.*', '') }}//{{ item.dialled }}:{{ etcd_peer_port }}"
+  loop: "{{ etcd_next.gone }}"
+  loop_control:
+    label: "{{ item.name }}"
+  changed_when: false

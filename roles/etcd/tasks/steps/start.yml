@@ -1,0 +1,4 @@
+- ansible.builtin.import_role:
+    name: etcd
+  vars:
+    etcd_init: existing

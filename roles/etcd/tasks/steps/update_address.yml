@@ -1,0 +1,20 @@
+# The new address is written to the member list before the member starts: otherwise it would look healthy, although the others cannot
+# connect to it.
+- ansible.builtin.import_tasks: ../look.yml
+- ansible.builtin.import_tasks: ../urls.yml
+  vars:
+    etcd_readdress: true
+
+- name: Stop the member at its old address
+  etcd_service:
+    state: stopped
+    process: "{{ etcd_process }}"
+    data: "{{ etcd_data }}"
+
+- name: Update the address of the member in the cluster
+  etcd_member:
+    state: updated
+    id: "{{ etcd_next.id }}"
+    peer: "{{ etcd_me.peer }}"
+
+- ansible.builtin.import_tasks: start.yml

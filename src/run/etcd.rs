@@ -1,0 +1,40 @@
+//! etcd operations in a run: collects the facts, asks the planner, and hands its steps to the role `etcd`.
+//!
+//! **facts → plan → steps → check.** `roles/etcd/tasks/converge.yml` calls the module `etcd_plan`, includes the file of
+//! the step that it returns, and calls it again until no step is left. `etcd-verify.yml` then checks how it ended.
+//!
+//! Not here: any decision (`quorate_planner`), and the guard, which checks each step again (`run::guard`).
+
+pub(crate) mod facts;
+pub(crate) mod inventory;
+mod operation;
+mod released;
+mod removed_host;
+mod verify;
+
+pub(crate) use operation::Operations;
+pub(crate) use verify::diagnose;
+
+use super::actions::ActionCall;
+use super::actions::etcd::session::EtcdSession;
+use super::task::TaskFailure;
+use quorate_planner::Problem;
+use quorate_value::Dict;
+
+/// The module `etcd_plan`.
+pub(super) async fn plan(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
+    let mut session = EtcdSession::open(call).await?;
+    match session.args.nonempty("request") {
+        None => released::plan(&mut session).await,
+        Some("verify") => verify::verify(&mut session).await,
+        Some(_) => operation::next_step(&mut session).await,
+    }
+}
+
+/// The sentence with the command that leads out of a problem, after a full stop; empty if there is none. `options` are
+/// those that select the inventory.
+fn next_command(problem: &Problem, options: &str) -> String {
+    let Some(advice) = &problem.advice else { return String::new() };
+    let condition = advice.condition.map(|condition| format!(", {condition}")).unwrap_or_default();
+    format!(". Next{condition}: {}{options}", advice.cure)
+}

@@ -1,0 +1,141 @@
+//! Collects the planner's [`Facts`]: from the members over gRPC, and from the helpers on all hosts of the cluster, also
+//! those that `-l` excludes.
+//!
+//! **Invariant:** nothing is changed. Log and store are read whole only on hosts whose member is not healthy.
+
+use super::inventory;
+use crate::run::actions::etcd::cluster::differing_voters;
+use crate::run::guard::cluster::{Cluster, GuardContext};
+use crate::run::guard::reach::{self, ClusterConnections};
+use futures::future::join_all;
+use quorate_agent::protocol::Job;
+use quorate_etcd::observation::Alarm;
+use quorate_etcd::{MemberCondition, MemberRole, Observation, TargetMember};
+use quorate_planner::facts::{HostFacts, Process};
+use quorate_planner::{Facts, Runtime};
+use quorate_value::{Value, str_of, to_json};
+use std::time::{Duration, Instant};
+
+/// Time between two attempts while the facts are unsettled.
+const PAUSE: Duration = Duration::from_millis(300);
+
+/// How long to wait for facts.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Patience {
+    /// For the first answer of a host.
+    pub(crate) host: Duration,
+    /// For a host to read its log and its store.
+    pub(crate) data: Duration,
+    /// For an election, or for a member that is starting.
+    pub(crate) settle: Duration,
+}
+
+impl Patience {
+    /// For facts that decide about changes.
+    pub(crate) const OPERATION: Self =
+        Self { host: Duration::from_mins(1), data: Duration::from_mins(15), settle: Duration::from_secs(10) };
+}
+
+/// Returns the facts, and the observation that they come from.
+pub(crate) async fn collect(
+    context: &GuardContext,
+    cluster: &Cluster,
+    reach: &mut ClusterConnections,
+    patience: Patience,
+) -> (Facts, Observation) {
+    let is_pod = |host: &&str| inventory::runtime(&context.scope(host)) == Runtime::StatefulSet;
+    let (pods, hosts): (Vec<&str>, Vec<&str>) =
+        cluster.spec.members.iter().map(|it| it.host.as_str()).partition(is_pod);
+    // only pods may be able to resolve the names of pods
+    reach::start_helpers(context, pods).await;
+    let began = Instant::now();
+    let (mut answers, seen) = loop {
+        let answers =
+            join_all(hosts.iter().map(|host| query(context, cluster, host, "settings", patience.host)));
+        let (answers, seen) = tokio::join!(answers, reach.observe_with_cuts());
+        let is_late =
+            began.elapsed() >= cluster.election_timeout(patience.settle) || context.run.is_interrupted();
+        if patience.settle.is_zero() || is_late || !assemble(cluster, &seen, &hosts, &answers).is_unsettled()
+        {
+            break (answers, seen);
+        }
+        tokio::time::sleep(PAUSE).await;
+    };
+    let is_healthy = |host: &str| {
+        let member = seen.find(&TargetMember::host(host));
+        member.is_some_and(|it| it.role != MemberRole::Unlisted && it.condition == MemberCondition::Healthy)
+    };
+    let verified = hosts.iter().zip(&mut answers).map(async |(host, answer)| {
+        if answer.as_ref().is_some_and(|it| it.process != Process::Stopped || it.data.is_some())
+            && !is_healthy(host)
+        {
+            *answer = query(context, cluster, host, "data", patience.data).await.or(answer.take());
+        }
+    });
+    join_all(verified).await;
+    let mut facts = assemble(cluster, &seen, &hosts, &answers);
+    if seen.member_with_alarm(Alarm::Corrupt).is_some() {
+        let differing = differing_voters(reach, &seen).await;
+        facts.cluster = quorate_etcd::facts::cluster_facts(&seen, cluster.policy.max_lag, differing);
+    }
+    context.run.record_cluster(cluster.name(), &seen, cluster.policy.max_lag);
+    (facts, seen)
+}
+
+fn assemble(cluster: &Cluster, seen: &Observation, hosts: &[&str], answers: &[Option<HostFacts>]) -> Facts {
+    let answered =
+        hosts.iter().zip(answers).filter_map(|(host, answer)| Some(((*host).to_owned(), answer.clone()?)));
+    Facts {
+        cluster: quorate_etcd::facts::cluster_facts(seen, cluster.policy.max_lag, None),
+        hosts: answered.collect(),
+    }
+}
+
+/// The facts of one host; `None` if it does not answer. `depth` is a value of `inspect` of the module `etcd_facts`.
+pub(crate) async fn query(
+    context: &GuardContext,
+    cluster: &Cluster,
+    host: &str,
+    depth: &str,
+    limit: Duration,
+) -> Option<HostFacts> {
+    let mut scope = context.scope(host);
+    // only root can read the data, whatever the privileges of the task that asks
+    for (name, value) in [("ansible_become", Value::from(true)), ("ansible_become_user", Value::from("root"))]
+    {
+        if scope.lookup(name).is_none() {
+            scope.locals.insert(name, value);
+        }
+    }
+    let (target, become_) =
+        crate::run::target::resolve(&context.run, &scope, &scope, &context.step, Some(host)).ok()?;
+    let mut args = inventory::process_arguments(&scope);
+    args.insert("inspect", depth);
+    let job = Job { module: "etcd_facts".to_owned(), args, ..Job::default() };
+    let run = async {
+        context.run.pool.link(&target, become_.as_ref()).await.ok()?.run(job, Vec::new(), None).await.ok()
+    };
+    let result = tokio::time::timeout(limit, run).await.ok()??;
+    let answer = result.get("host")?;
+    let trusted = answer.get("trusts").filter(|text| !text.is_null()).map(str_of).unwrap_or_default();
+    let ours = std::fs::read_to_string(&cluster.pki.ca).unwrap_or_default();
+    Some(HostFacts { distrusts: distrusts(&trusted, &ours), ..parse(answer)? })
+}
+
+/// Reads `host` in the result of `etcd_facts`.
+pub(crate) fn parse(answer: &Value) -> Option<HostFacts> {
+    serde_json::from_str(&to_json(answer))
+        .inspect_err(|error| tracing::debug!(%error, "facts of a host"))
+        .ok()
+}
+
+/// Whether a member trusts CAs, but none of those on the controller. There are two while the CA is replaced.
+fn distrusts(trusted: &str, ours: &str) -> bool {
+    let certificates = |pem: &str| -> Vec<String> {
+        let bodies =
+            pem.split("-----BEGIN CERTIFICATE-----").skip(1).filter_map(|rest| rest.split("-----").next());
+        bodies.map(|body| body.split_whitespace().collect()).collect()
+    };
+    let (trusted, ours) = (certificates(trusted), certificates(ours));
+    !trusted.is_empty() && !trusted.iter().any(|it| ours.contains(it))
+}
