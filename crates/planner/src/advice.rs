@@ -89,6 +89,8 @@ pub(crate) fn cure(
         _ => (Vec::new(), true),
     };
     let sync = request(None, Request::SYNC);
+    let differences = state.hosts.iter().filter(|host| state.entry(&host.wanted.name).is_none()).count()
+        + state.members.iter().filter(|it| it.host.is_none()).count();
     let candidates = match reason {
         Reason::NotCreated
         | Reason::OnlyStopped(_)
@@ -106,6 +108,8 @@ pub(crate) fn cure(
             vec![request(Some("to confirm"), Request::Sync { destroy: members.len() })]
         }
         Reason::Pending { member, .. } => vec![sync, request(Some("to give it up"), remove(member))],
+        // one command for all differences
+        Reason::NotMember(_) if differences > 1 && accepted(state, sync.clone()).is_ok() => vec![sync],
         Reason::NotMember(host) => {
             vec![request(Some("unless you delete it there"), Request::Add { hosts: one(host) }), sync]
         }

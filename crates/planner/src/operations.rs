@@ -123,17 +123,16 @@ impl State<'_> {
     pub(crate) fn without_quorum(&self) -> Reason {
         let checked = self.check_one_cluster().and_then(|()| self.check_access());
         let with_data: Vec<&Host<'_>> = self.voters_with_data().collect();
-        let (running, stopped): (Vec<&Host<'_>>, Vec<&Host<'_>>) =
-            with_data.iter().partition(|host| host.process == Process::Running);
+        let stopped: Vec<&Host<'_>> = with_data.iter().copied().filter(|host| host.process != Process::Running).collect();
         let names = |hosts: &[&Host<'_>]| hosts.iter().map(|host| host.name()).collect();
         if let Err(reason) = checked {
             return reason;
         }
-        if running.len() >= self.need() || (with_data.len() >= self.need() && self.has_lost_addresses()) {
-            return Reason::Disconnected(names(&with_data));
-        }
         if with_data.len() >= self.need() {
-            return Reason::OnlyStopped(names(&stopped));
+            return match stopped.is_empty() || self.has_lost_addresses() {
+                true => Reason::Disconnected(names(&with_data)),
+                false => Reason::OnlyStopped(names(&stopped)),
+            };
         }
         if let Some(reason) = self.hosts.iter().find_map(|host| self.check_directory(host).err()) {
             return reason;

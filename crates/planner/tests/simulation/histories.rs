@@ -1,7 +1,7 @@
 //! Random faults and commands, which are interrupted at any step. A failure prints its history as a scenario.
 
 use crate::operator::{End, Operator};
-use crate::raft::{FIRST_CLUSTER, SeededRandom, index, name};
+use crate::raft::{Disk, FIRST_CLUSTER, SeededRandom, index, name};
 use quorate_etcd::{Claims, ClusterChange, GuardPolicy, TargetMember, check_step};
 use quorate_planner::{Advice, Cure, Problem, Reason, Request, Step};
 
@@ -61,13 +61,10 @@ impl Operator {
         match self.run(command, cut) {
             End::Shown(confirm) => self.complete(&confirm.to_string(), cut),
             End::Interrupted => {
-                let was_begun = cut != Some(0)
-                    && !self
-                        .transcript
-                        .iter()
-                        .rev()
-                        .take(cut.unwrap_or(0) + 1)
-                        .any(|line| line.starts_with("    start"));
+                // members are started even if the rest is refused
+                let mut steps = self.transcript.iter().rev().take(cut.unwrap_or(0) + 1);
+                let is_start = |line: &String| line.starts_with("    start") || line.starts_with("    stop") && !line.contains(',');
+                let was_begun = cut != Some(0) && !steps.any(is_start);
                 let end = self.run(command, None);
                 if let End::Refused(problem) = &end
                     && was_begun
@@ -121,7 +118,7 @@ impl Operator {
             | Reason::NotServing { .. }
             | Reason::ListsDiffer(_) => on(&all, &["on", "heal"]),
             Reason::Disconnected(_) | Reason::Cut(_) => on(&all, &["heal"]),
-            Reason::Unmounted { host, .. } => on(&[index(host)], &["mount"]),
+            Reason::Unmounted { .. } => on(&all, &["mount"]),
             Reason::TooSmallToMove(host) => {
                 self.fault(&format!("stop {host}"));
                 self.complete("quorate recover -e etcd_recover_copy=false", None);
@@ -227,13 +224,11 @@ fn run_history(seed: u64) -> bool {
         // writes that only the faults have destroyed
         it.world.give_up_writes(|_, _| true);
         // nothing tells the planner that the cluster had other data than the inventory's hosts have
-        let left = it
-            .world
-            .hosts
-            .iter()
-            .filter(|host| host.listed && !host.gone)
-            .flat_map(|host| [&host.disk, &host.unmounted]);
-        if !left.flatten().any(|disk| disk.cluster >= FIRST_CLUSTER && !disk.log.is_empty()) {
+        let left = || it.world.hosts.iter().filter(|host| host.listed && !host.gone);
+        let is_whole = |disk: &Disk| disk.cluster >= FIRST_CLUSTER && !disk.log.is_empty() && !disk.damaged;
+        let visible = || left().filter(|host| !host.off && !host.hidden).filter_map(|host| host.disk.as_ref());
+        let is_misled = visible().any(|disk| disk.cluster < FIRST_CLUSTER) && !visible().any(is_whole);
+        if is_misled || !left().flat_map(|host| [&host.disk, &host.unmounted]).flatten().any(is_whole) {
             return false;
         }
         it.world.hosts.iter_mut().for_each(|host| host.joined = None);

@@ -102,7 +102,8 @@ impl Operator {
     pub(crate) fn run(&mut self, command: &str, cut: Option<usize>) -> End {
         self.transcript.push(command.to_owned());
         let (request, run) = parse(command, &self.world);
-        let had_hashes = self.world.facts().cluster.members.iter().all(|it| it.health == Health::Healthy);
+        let members = self.world.facts().cluster.members;
+        let had_hashes = !members.is_empty() && members.iter().all(|it| it.health == Health::Healthy);
         let mut operation = Operation::new(request.clone());
         let (mut first, mut notes): (Option<Plan>, Vec<String>) = (None, Vec::new());
         loop {
@@ -111,12 +112,14 @@ impl Operator {
                 Ok(plan) => plan,
                 Err(problem) => {
                     // the first plan may end with starts, and a recovery with its survivor
-                    // and alarms and hashes are only known of members that run
+                    // and alarms, hashes and connections are only known of members that run
                     let is_full = matches!(
                         (&*problem.reason, operation.done().last()),
                         (Reason::NoSpace { .. }, Some(Step::ForceNew { .. }))
                     );
-                    let is_news = is_full || self.world.corrupt && !had_hashes;
+                    let has_joined = operation.done().iter().any(|step| matches!(step, Step::Join(_)));
+                    let is_cut = has_joined && matches!(*problem.reason, Reason::Cut(_));
+                    let is_news = is_full || is_cut || self.world.corrupt && !had_hashes;
                     if !is_news
                         && first.is_some_and(|first| {
                             first.steps.len() > count
