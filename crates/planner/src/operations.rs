@@ -123,7 +123,8 @@ impl State<'_> {
     pub(crate) fn without_quorum(&self) -> Reason {
         let checked = self.check_one_cluster().and_then(|()| self.check_access());
         let with_data: Vec<&Host<'_>> = self.voters_with_data().collect();
-        let stopped: Vec<&Host<'_>> = with_data.iter().copied().filter(|host| host.process != Process::Running).collect();
+        let stopped: Vec<&Host<'_>> =
+            with_data.iter().copied().filter(|host| host.process != Process::Running).collect();
         let names = |hosts: &[&Host<'_>]| hosts.iter().map(|host| host.name()).collect();
         if let Err(reason) = checked {
             return reason;

@@ -263,3 +263,92 @@ pub fn remove_others(log: &Path, snapshots: &Path, peer: Option<&str>) -> io::Re
     }
     super::commit_with(log, &changes)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::super::{METADATA, STATE, frame};
+    use super::*;
+
+    const FIRST: &str = "0000000000000000-0000000000000000.wal";
+
+    /// The log of member 1 with these changes, each as its index, its type, the member's ID and the context.
+    fn log(changes: &[(u64, u64, u64, &str)]) -> Vec<u8> {
+        let numbers = |all: &[(u64, u64)]| -> Vec<(u64, ProtobufField<'_>)> {
+            all.iter().map(|(tag, number)| (*tag, ProtobufField::Number(*number))).collect()
+        };
+        let mut sum = 0;
+        let mut bytes = frame(METADATA, &message(&numbers(&[(1, 1), (2, 7)])), &mut sum);
+        for (index, kind, id, context) in changes {
+            let mut change = numbers(&[(2, *kind), (3, *id)]);
+            change.push((4, ProtobufField::Bytes(context.as_bytes())));
+            let (change, mut entry) = (message(&change), numbers(&[(1, 1), (2, 2), (3, *index)]));
+            entry.push((4, ProtobufField::Bytes(&change)));
+            bytes.extend(frame(ENTRY, &message(&entry), &mut sum));
+        }
+        bytes.extend(frame(STATE, &message(&numbers(&[(1, 2), (3, 3)])), &mut sum));
+        bytes
+    }
+
+    fn three_voters() -> Vec<(u64, u64, u64, &'static str)> {
+        let contexts = [r#"{"peerURLs":["a"]}"#, r#"{"peerURLs":["b"]}"#, r#"{"peerURLs":["c"]}"#];
+        (1..).zip(contexts).map(|(id, context)| (id, ADD_VOTER, id, context)).collect()
+    }
+
+    fn directory(bytes: &[u8]) -> tempfile::TempDir {
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::write(directory.path().join(FIRST), bytes).unwrap();
+        directory
+    }
+
+    fn members(directory: &Path) -> Vec<(u64, bool, String)> {
+        let history = read(directory, directory).unwrap();
+        assert_eq!(history.damage, None);
+        history.members.into_iter().map(|(id, it)| (id, it.learner, it.peer_urls.concat())).collect()
+    }
+
+    #[test]
+    fn members_are_those_at_the_end_of_the_log() {
+        let mut changes = three_voters();
+        changes.extend([
+            (4, REMOVE, 2, ""),
+            (5, ADD_VOTER, 2, r#"{"peerURLs":["removed members do not return"]}"#),
+            (6, ADD_LEARNER, 4, r#"{"peerURLs":["d"]}"#),
+            (7, REMOVE, 3, ""),
+            // the next leader has overwritten that removal
+            (7, UPDATE, 3, r#"{"peerURLs":["e"]}"#),
+        ]);
+        let expected = [(1, false, "a".into()), (3, false, "e".into()), (4, true, "d".into())];
+        assert_eq!(members(directory(&log(&changes)).path()), expected);
+    }
+
+    #[test]
+    fn the_survivor_is_left_alone_at_its_new_address() {
+        let data = directory(&log(&three_voters()));
+        let (_, end) = remove_others(data.path(), data.path(), Some("new")).unwrap();
+        assert_eq!(end.commit, end.index);
+        assert_eq!(members(data.path()), [(1, false, "new".into())]);
+    }
+
+    #[test]
+    fn no_changed_or_missing_byte_gives_a_wrong_member() {
+        let whole = log(&three_voters());
+        let all = members(directory(&whole).path());
+        let mut reported = 0;
+        for at in 0..whole.len() {
+            let mut changed = whole.clone();
+            changed[at] ^= 0x55;
+            for bytes in [&changed[..], &whole[..at]] {
+                let data = directory(bytes);
+                let history = read(data.path(), data.path()).unwrap();
+                let is_known =
+                    |(id, it): (&u64, &LoggedMember)| all.contains(&(*id, it.learner, it.peer_urls.concat()));
+                assert!(history.members.iter().all(is_known), "byte {at}");
+                if history.damage.is_some() {
+                    reported += 1;
+                    assert!(remove_others(data.path(), data.path(), None).is_err(), "byte {at}");
+                }
+            }
+        }
+        assert!(reported > whole.len() / 3, "{reported} of {}", whole.len());
+    }
+}

@@ -96,8 +96,7 @@ impl DecisionInput<'_> {
                      playbooks/etcd-alarm.yml".to_owned()
                 }
                 crate::observation::Alarm::Corrupt => {
-                    "find the member whose data differs, then replace it:  quorate play playbooks/etcd-replace.yml \
-                     -l HOST -e etcd_replace_intact=true".to_owned()
+                    "replace the member whose data differs; this command names it:  quorate status".to_owned()
                 }
             }],
             RefusalReason::LastVoter => vec!["to destroy the whole cluster:  quorate play playbooks/etcd.yml -t etcd_purge".to_owned()],
@@ -147,7 +146,8 @@ impl DecisionInput<'_> {
             let dead: Vec<String> = broken.iter().map(|voter| voter.label()).collect();
             lines.push(format!("or remove the unhealthy members first: {}", dead.join(", ")));
         }
-        if let ClusterChange::Purge { hosts } = self.step {
+        // while a voter is down, removing a healthy one is refused, too
+        if let (ClusterChange::Purge { hosts }, true) = (self.step, broken.is_empty()) {
             lines.push(format!(
                 "or first remove the members of these hosts with `etcdctl member remove`: {}",
                 hosts.join(", ")

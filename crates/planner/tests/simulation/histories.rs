@@ -63,7 +63,9 @@ impl Operator {
             End::Interrupted => {
                 // members are started even if the rest is refused
                 let mut steps = self.transcript.iter().rev().take(cut.unwrap_or(0) + 1);
-                let is_start = |line: &String| line.starts_with("    start") || line.starts_with("    stop") && !line.contains(',');
+                let is_start = |line: &String| {
+                    line.starts_with("    start") || line.starts_with("    stop") && !line.contains(',')
+                };
                 let was_begun = cut != Some(0) && !steps.any(is_start);
                 let end = self.run(command, None);
                 if let End::Refused(problem) = &end
@@ -226,7 +228,8 @@ fn run_history(seed: u64) -> bool {
         // nothing tells the planner that the cluster had other data than the inventory's hosts have
         let left = || it.world.hosts.iter().filter(|host| host.listed && !host.gone);
         let is_whole = |disk: &Disk| disk.cluster >= FIRST_CLUSTER && !disk.log.is_empty() && !disk.damaged;
-        let visible = || left().filter(|host| !host.off && !host.hidden).filter_map(|host| host.disk.as_ref());
+        let visible =
+            || left().filter(|host| !host.off && !host.hidden).filter_map(|host| host.disk.as_ref());
         let is_misled = visible().any(|disk| disk.cluster < FIRST_CLUSTER) && !visible().any(is_whole);
         if is_misled || !left().flat_map(|host| [&host.disk, &host.unmounted]).flatten().any(is_whole) {
             return false;

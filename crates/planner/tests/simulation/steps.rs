@@ -109,13 +109,17 @@ impl World {
             Step::Promote(host) => ClusterChange::Promote(TargetMember::host(host)),
             Step::RemoveMember { id, .. } => ClusterChange::Remove(TargetMember::Id(*id)),
             Step::Restart(host) => ClusterChange::Restart(TargetMember::host(host)),
-            Step::MoveAside(host) | Step::Purge(host) => {
-                ClusterChange::Purge { hosts: vec![host.clone()] }
-            }
+            Step::MoveAside(host) | Step::Purge(host) => ClusterChange::Purge { hosts: vec![host.clone()] },
             _ => return Ok(()),
         };
-        let (seen, policy) =
-            (self.observe(&self.listed()), GuardPolicy { allow_shrink: true, allow_degraded: matches!(step, Step::Restart(_)), ..GuardPolicy::default() });
+        let (seen, policy) = (
+            self.observe(&self.listed()),
+            GuardPolicy {
+                allow_shrink: true,
+                allow_degraded: matches!(step, Step::Restart(_)),
+                ..GuardPolicy::default()
+            },
+        );
         let Err(refusal) = check_step(&change, &seen, &Claims::default(), &policy, seen.taken) else {
             return Ok(());
         };
