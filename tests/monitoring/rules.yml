@@ -29,6 +29,7 @@ tests:
       - { series: 'up{job="etcd", cls="etcd", ins="etcd-1", ip="10.0.0.1"}', values: "1x60" }
       - { series: 'up{job="etcd", cls="etcd", ins="etcd-2", ip="10.0.0.2"}', values: "1x20 0x40" }
       - { series: 'up{job="etcd", cls="etcd", ins="etcd-3", ip="10.0.0.3"}', values: "0x60" }
+      - { series: 'etcd_server_has_leader{job="etcd", cls="etcd", ins="etcd-1", ip="10.0.0.1"}', values: "1x20 0x40" }
     promql_expr_test:
       - { expr: 'count(ALERTS{alertname="EtcdMemberDown", alertstate="firing"})', eval_time: 10m, exp_samples: [{ labels: "{}", value: 1 }] }
       - { expr: 'count(ALERTS{alertname="EtcdMemberDown", alertstate="firing"})', eval_time: 50m, exp_samples: [{ labels: "{}", value: 2 }] }
@@ -50,6 +51,28 @@ tests:
               summary: etcd member etcd-3 (10.0.0.3) does not answer
               description: The cluster tolerates one failure fewer.
               action: "quorate play playbooks/etcd-check.yml names the cause. If the host or its data is lost: quorate play playbooks/etcd-replace.yml -l HOST"
+  - name: learners neither make nor break a quorum
+    interval: 1m
+    input_series:
+      # one of three voters is down, and so is the learner
+      - { series: 'up{job="etcd", cls="holds", ins="1"}', values: "1x30" }
+      - { series: 'up{job="etcd", cls="holds", ins="2"}', values: "1x30" }
+      - { series: 'up{job="etcd", cls="holds", ins="3"}', values: "0x30" }
+      - { series: 'up{job="etcd", cls="holds", ins="learner"}', values: "0x30" }
+      - { series: 'etcd_server_has_leader{job="etcd", cls="holds", ins="1"}', values: "1x30" }
+      - { series: 'etcd_server_is_learner{job="etcd", cls="holds", ins="1"}', values: "0x30" }
+      # one of two voters is down, and the learner remembers it as its leader
+      - { series: 'up{job="etcd", cls="lost", ins="1"}', values: "1x30" }
+      - { series: 'up{job="etcd", cls="lost", ins="2"}', values: "0x30" }
+      - { series: 'up{job="etcd", cls="lost", ins="learner"}', values: "1x30" }
+      - { series: 'etcd_server_has_leader{job="etcd", cls="lost", ins="1"}', values: "0x30" }
+      - { series: 'etcd_server_has_leader{job="etcd", cls="lost", ins="learner"}', values: "1x30" }
+      - { series: 'etcd_server_is_learner{job="etcd", cls="lost", ins="learner"}', values: "1x30" }
+      - { series: 'up{job="etcd", cls="down", ins="1"}', values: "0x30" }
+    promql_expr_test:
+      - expr: 'count by (cls) (ALERTS{alertname="EtcdNoQuorum", alertstate="firing"})'
+        eval_time: 20m
+        exp_samples: [{ labels: '{cls="lost"}', value: 1 }, { labels: '{cls="down"}', value: 1 }]
   - name: every other alert, with what it is for
     interval: 1m
     input_series:

@@ -3,8 +3,12 @@
 groups:
   - name: etcd
     rules:
+      # No voter has a leader. Members are not counted, because a learner that is down cannot be told from a voter. A learner
+      # starts no election, so it keeps a leader that is gone.
       - alert: EtcdNoQuorum
-        expr: sum by (cls) (up{job="etcd"}) <= count by (cls) (up{job="etcd"}) / 2 or max by (cls) (etcd_server_has_leader{job="etcd"}) == 0
+        expr: |
+          count by (cls) (up{job="etcd"})
+          unless on (cls) (etcd_server_has_leader{job="etcd"} == 1 unless etcd_server_is_learner{job="etcd"} == 1)
         for: 1m
         labels: { severity: critical }
         annotations:
