@@ -2,9 +2,7 @@
 # and deletes.
 set -eu; umask 077
 [ -d "$2" ] || { echo "$2 is not a folder on the controller: create or mount it" >&2; exit 1; }
-names="^$(printf %s "$3" | sed 's/[.]/[.]/g')-[0-9]{8}T[0-9]{6}Z[.]db([.]vault)?$"
-newest() { ls "$1" | grep -E "$names" | sort -r | head -n "$4" || true; }
-for name in $(newest "$1" "$2" "$3" "$4"); do
+for name in $newest; do
   [ -e "$2/$name" ] && continue
   # a file without the suffix .part is complete
   for file in "$name.json" "$name"; do

@@ -3,9 +3,8 @@
 set -eu
 command -v rsync >/dev/null || { echo "rsync is not installed on the controller" >&2; exit 1; }
 export RSYNC_RSH="${RSYNC_RSH:-ssh -o BatchMode=yes}"
-names="^$(printf %s "$3" | sed 's/[.]/[.]/g')-[0-9]{8}T[0-9]{6}Z[.]db([.]vault)?$"
 cd "$1"
-ls | grep -E "$names" | sort -r | head -n "$4" | while read -r name; do echo "$name.json"; echo "$name"; done |
+for name in $newest; do echo "$name.json"; echo "$name"; done |
   rsync -t --chmod=F600 --ignore-missing-args --files-from=- --out-format='copied %n' . "$2/"
 # rsync deletes each listed file at the destination, since the source is empty
 empty=$(mktemp -d); trap 'rmdir "$empty"' EXIT

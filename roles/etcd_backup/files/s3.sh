@@ -4,7 +4,6 @@ set -eu
 command -v rclone >/dev/null || { echo "rclone, which copies snapshots to S3, is not installed on the controller" >&2; exit 1; }
 # ignores the user's configuration of rclone, and does not create a missing bucket
 export RCLONE_CONFIG= RCLONE_CONFIG_QUORATE_TYPE=s3 RCLONE_CONFIG_QUORATE_NO_CHECK_BUCKET=true
-names="^$(printf %s "$3" | sed 's/[.]/[.]/g')-[0-9]{8}T[0-9]{6}Z[.]db([.]vault)?$"
 folder=$(printf %s "${2#s3://}" | sed 's|/*$||'); to=quorate:$folder
 said=$(mktemp); trap 'rm -f "$said"' EXIT
 s3() {
@@ -21,7 +20,6 @@ s3() {
   exit 1
 }
 there=$(s3 lsf "$to" --files-only)
-newest=$(ls "$1" | grep -E "$names" | sort -r | head -n "$4") || true
 for name in $newest; do
   ! printf '%s\n' "$there" | grep -qxF "$name" || continue
   # an object appears only once it is complete

@@ -7,6 +7,15 @@
   delegate_to: localhost
   become: false
 
+- name: Read the time of an earlier test
+  ansible.builtin.command:
+    argv: [sed, -n, 's/^etcd_backup_last_test_timestamp_seconds{.*} //p', "{{ etcd_backup_metrics }}"]
+  register: etcd_backup_earlier
+  changed_when: false
+  failed_when: false    # the first run has no file
+  delegate_to: localhost
+  become: false
+
 - name: Write the metrics of the newest snapshot
   ansible.builtin.copy:
     content: |
@@ -16,12 +25,14 @@
       # HELP etcd_backup_size_bytes Size of the newest snapshot.
       # TYPE etcd_backup_size_bytes gauge
       etcd_backup_size_bytes{cluster={{ etcd_cluster | to_json }}} {{ etcd_backup_file.stat.size }}
-      {% if etcd_backup_tested is defined %}
+      {% if tested %}
       # HELP etcd_backup_last_test_timestamp_seconds Time when a snapshot of the cluster was last restored as a test, in seconds since 1970.
       # TYPE etcd_backup_last_test_timestamp_seconds gauge
-      etcd_backup_last_test_timestamp_seconds{cluster={{ etcd_cluster | to_json }}} {{ now(utc=true).timestamp() | int }}
+      etcd_backup_last_test_timestamp_seconds{cluster={{ etcd_cluster | to_json }}} {{ tested }}
       {% endif %}
-    dest: "{{ etcd_backup_textfile_dir }}/etcd_backup_{{ etcd_cluster }}.prom"
+    dest: "{{ etcd_backup_metrics }}"
     mode: "0644"
+  vars:
+    tested: "{{ etcd_backup_tested | default(etcd_backup_earlier.stdout) }}"
   delegate_to: localhost
   become: false

@@ -1,13 +1,5 @@
 # Restores the snapshot into a temporary member, which listens on the loopback address with the certificates of the host's member. Its
 # data is deleted afterwards.
-- name: Get the size of the snapshot
-  ansible.builtin.stat:
-    path: "{{ etcd_backup.dest }}"
-    get_checksum: false
-  register: etcd_backup_file
-  delegate_to: localhost
-  become: false
-
 - name: Restore the snapshot as a test
   vars:
     scratch: "/var/tmp/etcd-scratch-{{ etcd_cluster }}"
@@ -26,7 +18,7 @@
             [ "$free" -gt $(($2 * 3 / 1024 + 131072)) ] || { echo "only $((free / 1024)) MiB are free in /var/tmp"; exit 1; }
           - sh
           - "{{ scratch }}"
-          - "{{ etcd_backup_file.stat.size }}"
+          - "{{ noted.bytes }}"
       register: etcd_backup_room
       changed_when: false
       failed_when: false
@@ -69,9 +61,10 @@
       changed_when: false
       delegate_to: "{{ etcd_backup_test_host }}"
 
+    # the revision is noted before the snapshot begins, and clients may write in between
     - name: Check that the restored data has the revision of the snapshot
       ansible.builtin.assert:
-        that: answer.header.revision == noted.revision
+        that: answer.header.revision >= noted.revision
         fail_msg: "{{ etcd_backup.dest }} was saved at revision {{ noted.revision }}, but has revision {{ answer.header.revision }} after the test restore"
         success_msg: "{{ etcd_backup.dest }} was restored as a test: revision {{ answer.header.revision }}, {{ answer.count | default(0) }} keys"
       vars:
@@ -79,7 +72,7 @@
 
     - name: Record that the snapshot was tested
       ansible.builtin.set_fact:
-        etcd_backup_tested: true
+        etcd_backup_tested: "{{ now(utc=true).timestamp() | int }}"
   always:
     - name: Delete the data of the temporary member
       ansible.builtin.command:
