@@ -1,4 +1,4 @@
-//! The etcd clusters of an inventory, for the commands `status` and `backups`.
+//! The etcd clusters of an inventory, for commands that run no playbook.
 
 use super::common::{self, Project};
 use super::error::CommandError;
@@ -49,6 +49,20 @@ pub(super) fn selected(
     }
     found.retain(|one| names.is_empty() || names.iter().any(|name| name == one.cluster.name()));
     Ok(found)
+}
+
+/// The one cluster that the inventory has, or that `-l` selects.
+pub(super) fn only(project: &Project, guard: &GuardContext) -> Result<ConfiguredCluster, CommandError> {
+    let mut found = selected(project, guard, &[])?;
+    if found.len() == 1 {
+        return Ok(found.remove(0));
+    }
+    let choice = |one: &ConfiguredCluster| {
+        let hosts: Vec<&str> = one.cluster.spec.members.iter().map(|member| member.host.as_str()).collect();
+        format!("\n  -l {}   # {}", hosts.join(","), one.cluster.name())
+    };
+    let choices: String = found.iter().map(choice).collect();
+    Err(CommandError::usage(format!("the inventory has {} clusters; choose one:{choices}", found.len())))
 }
 
 fn all(project: &Project, guard: &GuardContext) -> Vec<ConfiguredCluster> {

@@ -173,7 +173,13 @@ impl CommandLine {
             Some(name) => find(name),
             None if rest.is_empty() => None,
             None => {
-                let first = rest.remove(0);
+                let mut first = rest.remove(0);
+                // `plan replace HOST` takes the arguments of `replace`
+                if first == "plan"
+                    && rest.first().is_some_and(|word| super::operations::names().any(|name| name == word))
+                {
+                    first = rest.remove(0);
+                }
                 let found = find(&first);
                 if found.is_none() {
                     // `help` takes a command or a code

@@ -35,8 +35,8 @@ pub(super) const HELP: &str =
 
 Cluster operations, run in the folder of a project (`quorate help replace` explains one, `quorate plan replace HOST` shows
 what it would change):
-  quorate sync | restart [HOST] | add HOST | remove HOST | replace HOST | upgrade RELEASE
-          backup | restore FILE | recover | renew | defrag
+  quorate sync | restart [HOST] | add HOST | remove HOST | replace HOST | move [OLD NEW]
+          upgrade RELEASE | backup | restore FILE | recover | renew | auth | defrag
 
 Called through a symlink with a name from the right column, Quorate behaves like that Ansible command: same flags, output and
 exit codes.";
@@ -87,11 +87,8 @@ pub(super) fn main(args: &[String]) -> u8 {
     }
     let mut words = args.to_vec();
     words.push("--help".into());
-    if let Some(text) = super::operations::help(word) {
-        display::out(&text);
-        return status::DONE;
-    }
-    if COMMANDS.contains(&word.as_str()) && !matches!(word.as_str(), "help" | "version") {
+    let is_command = COMMANDS.iter().copied().chain(super::operations::names()).any(|name| name == word);
+    if is_command && !matches!(word.as_str(), "help" | "version") {
         return super::command(&words);
     }
     super::report_unknown(Some(word))

@@ -257,9 +257,15 @@ pub fn main(args: Vec<String>) -> ExitCode {
 
 /// Runs one of Quorate's own commands. `words` are its name and its arguments.
 fn command(words: &[String]) -> u8 {
+    if words.len() > 1
+        && words[0].starts_with('-')
+        && let Some(words) = short::name_first(&commands(), &play::command(), words)
+    {
+        return command(&words);
+    }
     let typed = words;
     let rest = words.get(1..).unwrap_or_default();
-    if let Some(expanded) = operations::expanded(words) {
+    if let Some(expanded) = operations::expanded(play::command, words) {
         return expanded.map_or_else(|status| status, |words| play::operation(&words, typed));
     }
     match words.first().map(String::as_str) {
@@ -271,13 +277,7 @@ fn command(words: &[String]) -> u8 {
         Some("config") => config::main(rest, false),
         Some("galaxy") => galaxy::main(rest, false),
         Some("explain") => explain::main(rest),
-        Some("plan") => match operations::expanded(rest) {
-            Some(expanded) => expanded.map_or_else(|status| status, |words| plan::main(&words)),
-            None => match rest.first().filter(|word| !std::path::Path::new(word).exists()) {
-                Some(word) if suggestions::commands_for(word).is_some() => report_unknown(Some(word)),
-                _ => plan::main(rest),
-            },
-        },
+        Some("plan") => plan_command(rest),
         Some("graph") => graph::main(rest),
         Some("history") => history::main(rest),
         Some("status") => overview::main(rest),
@@ -299,6 +299,18 @@ fn command(words: &[String]) -> u8 {
             status::DONE
         }
         other => report_unknown(other),
+    }
+}
+
+/// Runs `quorate plan`, for playbooks or for an operation.
+fn plan_command(words: &[String]) -> u8 {
+    let operation = short::name_first(&operations::commands().collect::<Vec<_>>(), &plan::command(), words);
+    if let Some(expanded) = operation.and_then(|words| operations::expanded(plan::command, &words)) {
+        return expanded.map_or_else(|status| status, |words| plan::main(&words));
+    }
+    match words.first().filter(|word| !std::path::Path::new(word).exists()) {
+        Some(word) if suggestions::commands_for(word).is_some() => report_unknown(Some(word)),
+        _ => plan::main(words),
     }
 }
 
@@ -347,6 +359,7 @@ fn commands() -> Vec<(&'static str, clap::Command)> {
         ("graph", graph::command()),
         ("status", overview::command()),
         ("backups", backups::command()),
+        ("etcdctl", etcdctl::command()),
         ("history", history::command()),
         ("check", check::command()),
         ("init", init::command()),
@@ -359,5 +372,8 @@ fn commands() -> Vec<(&'static str, clap::Command)> {
         ("lab", lab::command()),
         ("fleet", fleet::command()),
     ];
-    all.into_iter().map(|(name, command)| (name, command.term_width(100))).collect()
+    all.into_iter()
+        .chain(operations::commands())
+        .map(|(name, command)| (name, command.term_width(100)))
+        .collect()
 }

@@ -1,52 +1,32 @@
 //! Short names for the operations of a cluster: `quorate replace HOST` runs `playbooks/etcd-replace.yml -l HOST`.
 //!
-//! The other arguments are those of `quorate play` (or `quorate plan`), so the guard, plans and flags work as there.
+//! In: a command line with the flags of an operation ([`table`]) and those of `quorate play` (or `quorate plan`), in
+//! any order. Out: the command line of `quorate play`, in which the flags of the operation are variables.
 
-use super::{init, play, short, status};
-use crate::report::display;
+mod table;
+
+use super::common::{self, CommonArgs};
+use super::error::CommandError;
+use super::{clusters, play, short};
 use crate::run::actions::etcd::snapshot;
+use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches as _};
 use std::path::{Path, PathBuf};
+use table::{Argument, Effect, Flag, OPERATIONS, Operation};
 
-/// The positional argument of an operation.
-enum Argument {
-    Nothing,
-    /// The host to work on. If it is not `required`, the default is all hosts.
-    Host {
-        required: bool,
-    },
-    /// The value of a variable of the playbook. `what` is its name in the help.
-    Value {
-        variable: &'static str,
-        what: &'static str,
-    },
-    /// No argument. The operation sets a variable of the playbook, unless the command line sets it.
-    Sets(&'static str),
-}
+/// The ID of the positional argument of `quorate play` and `quorate plan`, which an operation replaces with its own.
+const POSITIONAL: &str = "playbooks";
 
-struct Operation {
-    name: &'static str,
-    playbook: &'static str,
-    argument: Argument,
-}
-
-const fn operation(name: &'static str, playbook: &'static str, argument: Argument) -> Operation {
-    Operation { name, playbook, argument }
-}
-
-const HOST: Argument = Argument::Host { required: true };
-
-const OPERATIONS: &[Operation] = &[
-    operation("sync", "etcd-sync.yml", Argument::Nothing),
-    operation("restart", "etcd-restart.yml", Argument::Host { required: false }),
-    operation("add", "etcd-add.yml", HOST),
-    operation("remove", "etcd-rm.yml", HOST),
-    operation("replace", "etcd-replace.yml", HOST),
-    operation("upgrade", "etcd-upgrade.yml", Argument::Value { variable: "etcd_version", what: "RELEASE" }),
-    operation("backup", "etcd-backup.yml", Argument::Nothing),
-    operation("restore", "etcd-restore.yml", Argument::Value { variable: "etcd_snapshot", what: "FILE" }),
-    operation("recover", "etcd-recover.yml", Argument::Nothing),
-    operation("renew", "etcd-cert.yml", Argument::Sets("etcd_cert=renew")),
-    operation("defrag", "etcd-defrag.yml", Argument::Nothing),
+/// The options of `quorate play` that the help of an operation shows. The others work, too.
+const SHOWN: [&str; 9] = [
+    "inventory",
+    "limit",
+    "extra_vars",
+    "vault_password_file",
+    "check",
+    "verbose",
+    "report",
+    "user",
+    "ask_become_pass",
 ];
 
 /// The names of all operations.
@@ -54,104 +34,257 @@ pub(super) fn names() -> impl Iterator<Item = &'static str> {
     OPERATIONS.iter().map(|operation| operation.name)
 }
 
-fn find_operation(word: &str) -> Option<&'static Operation> {
-    OPERATIONS.iter().find(|operation| operation.name == word)
+/// The definitions of all operations, for help, manual pages and completions.
+pub(super) fn commands() -> impl Iterator<Item = (&'static str, Command)> {
+    OPERATIONS.iter().map(|operation| (operation.name, operation.command(play::command())))
 }
 
-/// The command line of `quorate play` for an operation; `None` if the first word is not an operation. If the operation
-/// cannot run, prints the reason, and returns the exit status.
-pub(super) fn expanded(words: &[String]) -> Option<Result<Vec<String>, u8>> {
-    let operation = find_operation(words.first()?)?;
-    let fail = |text: String, status: u8| {
-        display::err(&format!("error: {text}"));
-        Some(Err(status))
-    };
-    if words.iter().any(|word| word == "--help" || word == "-h") {
-        display::out(&usage(operation));
-        return Some(Err(status::DONE));
-    }
-    if operation.name == "backup" && words.get(1).is_some_and(|word| word == "list" || word == "ls") {
-        return fail(
-            "`quorate backup` saves a new backup; to list the saved ones, run `quorate backups`".into(),
-            status::USAGE,
-        );
-    }
-    if operation.name == "backup" && words.iter().any(|word| word.starts_with("--encrypt")) {
-        return fail(
-            "there is no option `--encrypt`; pass a file with the passphrase: `quorate backup -e \
-             etcd_backup_passphrase=FILE`"
-                .into(),
-            status::USAGE,
-        );
-    }
-    let Some(playbook) = find_playbook(Path::new("."), operation.playbook) else {
-        return fail(
-            format!(
-                "cannot find playbooks/{0}: run `quorate {1}` in the folder of a project, which `quorate init` \
-                 creates",
-                operation.playbook, operation.name
+/// The command line of `base` (`quorate play` or `quorate plan`) for an operation; `None` if the first word is not an
+/// operation. If the operation cannot run, prints the reason, and returns the exit status.
+pub(super) fn expanded(base: fn() -> Command, words: &[String]) -> Option<Result<Vec<String>, u8>> {
+    let (name, rest) = words.split_first()?;
+    let operation = OPERATIONS.iter().find(|operation| operation.name == name)?;
+    Some(operation.expand(base(), rest))
+}
+
+/// The arguments that repeat the operation `typed` with the confirmation that it has asked for. `confirm` has the form
+/// `NAME=VALUE …`. `--yes` names no cluster, so it is used only if the run has `one_cluster`.
+pub(super) fn confirmed(typed: &[String], confirm: &str, one_cluster: bool) -> Vec<String> {
+    let operation =
+        OPERATIONS.iter().find(|operation| typed.first().is_some_and(|name| name == operation.name));
+    let as_flag = |setting: &str| {
+        let (name, value) = setting.split_once('=')?;
+        operation?.flags.iter().find_map(|flag| match flag.effect {
+            Effect::Confirms(variable) if variable == name && one_cluster => Some(
+                Some(format!("--{}", flag.name)).into_iter().filter(|flag| !typed.contains(flag)).collect(),
             ),
-            status::CANNOT_START,
-        );
+            Effect::Hosts(variable) if variable == name => {
+                Some(vec![format!("--{}", flag.name), value.into()])
+            }
+            _ => None,
+        })
     };
-    match operation.words(&words[1..]) {
-        Ok(rest) => Some(Ok(std::iter::once(playbook.display().to_string()).chain(rest).collect())),
-        Err(error) => fail(error.to_string(), status::USAGE),
-    }
-}
-
-/// Why a command line is not that of the operation with this name.
-#[derive(Debug, thiserror::Error)]
-enum UsageError {
-    #[error("unexpected argument `{word}`: `quorate {name}` takes only one value")]
-    SecondValue { name: &'static str, word: String },
-    #[error("unexpected argument `{word}`; for the arguments of `quorate {name}`, run `quorate help {name}`")]
-    Unexpected { name: &'static str, word: String },
-    /// `hint` is empty, or lists possible values.
-    #[error("no {} given: `quorate {name} {what}`{hint}", what.to_lowercase())]
-    Missing { name: &'static str, what: &'static str, hint: String },
+    let added = confirm
+        .split_whitespace()
+        .flat_map(|setting| as_flag(setting).unwrap_or_else(|| vec!["-e".into(), setting.into()]));
+    let (options, rest) = typed.split_at(typed.iter().position(|word| word == "--").unwrap_or(typed.len()));
+    options.iter().cloned().chain(added).chain(rest.iter().cloned()).collect()
 }
 
 impl Operation {
-    /// Converts the arguments of the operation to those of `quorate play`.
-    fn words(&self, rest: &[String]) -> Result<Vec<String>, UsageError> {
-        let (names, others) = short::positional(&play::command(), rest);
-        let (first, name) = (names.first(), self.name);
-        let given =
-            |starts: &[&str]| others.iter().any(|word| starts.iter().any(|start| word.contains(start)));
-        if let (Argument::Value { .. }, Some(second)) = (&self.argument, names.get(1)) {
-            return Err(UsageError::SecondValue { name, word: second.clone() });
-        }
-        let mut words = match (&self.argument, first) {
-            (Argument::Nothing | Argument::Sets(_), Some(word)) => {
-                return Err(UsageError::Unexpected { name, word: word.clone() });
+    /// `base` with the arguments and the help of this operation.
+    fn command(&self, base: Command) -> Command {
+        let positional = match self.argument {
+            Argument::Nothing => Arg::new(POSITIONAL).hide(true),
+            Argument::Hosts { help, .. } => Arg::new(POSITIONAL).value_name("HOST").help(help),
+            Argument::Value { what, help, .. } => Arg::new(POSITIONAL).value_name(what).help(help),
+            Argument::FromTo => {
+                Arg::new(POSITIONAL).value_name("HOST").help("The old host, then the new one")
             }
-            (Argument::Host { .. }, Some(_)) => vec!["-l".to_owned(), names.join(",")],
-            (Argument::Value { variable: "etcd_version", .. }, Some(value)) => {
-                vec!["-e".to_owned(), format!("etcd_version={}", value.trim_start_matches('v'))]
-            }
-            (Argument::Value { variable, .. }, Some(value)) => {
-                vec!["-e".to_owned(), format!("{variable}={value}")]
-            }
-            (Argument::Host { required: true }, None) if !given(&["-l", "--limit"]) => {
-                return Err(UsageError::Missing { name, what: "HOST", hint: String::new() });
-            }
-            (Argument::Value { variable, what }, None) if !given(&[variable]) => {
-                let there = if *what == "FILE" { snapshots(Path::new(".")) } else { Vec::new() };
-                let there = there.iter().map(|path| format!("\n  quorate {name} {}", path.display()));
-                let heading = if there.len() > 0 { "; saved backups, newest first:" } else { "" };
-                return Err(UsageError::Missing {
-                    name,
-                    what,
-                    hint: heading.to_owned() + &there.collect::<String>(),
-                });
-            }
-            (Argument::Sets(variable), None) => vec!["-e".to_owned(), (*variable).to_owned()],
-            (_, None) => Vec::new(),
         };
-        words.extend(others.iter().cloned());
-        Ok(words)
+        let (name, playbook) = (self.name, self.playbook);
+        let usage = format!("quorate {name}{}", self.argument.usage());
+        let pending = self.flags.iter().any(|flag| matches!(flag.effect, Effect::Confirms(_)));
+        let pending = if pending {
+            "Exit status 10: nothing was changed yet, and the last line shows the command that continues.\n\n"
+        } else {
+            ""
+        };
+        let command = base
+            .name(self.title)
+            .about(self.about)
+            .override_usage(format!("{usage} [OPTIONS]"))
+            .after_help(format!(
+                "{}\n\n{pending}The command runs playbooks/{playbook} of the project, and takes all options of `quorate \
+                 play`. `quorate plan {name}` shows what it would change.",
+                self.details
+            ))
+            .mut_args(|arg| match arg.get_id().as_str() {
+                POSITIONAL => positional.clone().action(ArgAction::Append),
+                id if SHOWN.contains(&id) => arg.help_heading("Common options"),
+                _ => arg.hide(true),
+            });
+        command.next_help_heading(None).args(self.flags.iter().map(Flag::arg))
     }
+
+    fn expand(&self, base: Command, rest: &[String]) -> Result<Vec<String>, u8> {
+        // a shortened option of `base` keeps its meaning, whichever flags the operation has
+        let rest = short::expand_options(&base, rest);
+        if self.name == "backup" && rest.iter().any(|word| word.starts_with("--encrypt")) {
+            let cure = "there is no option `--encrypt`: `quorate backup --passphrase-file FILE` encrypts the snapshot";
+            return Err(CommandError::usage(cure).report(false));
+        }
+        let command = self.command(base);
+        let rest = short::expand_options(&command, &rest);
+        let matches = super::parse_words(command.clone(), self.title, &rest, false)?;
+        let is_own = |arg: &Arg| self.flags.iter().any(|flag| arg.get_id() == flag.name);
+        let options = short::options(&command, &rest, |arg| !is_own(arg));
+        self.words(&matches, options).map_err(|error| error.report(false))
+    }
+
+    /// The playbook, the variables, and `options`, which come last so that `-e` overrides a flag.
+    fn words(&self, matches: &ArgMatches, options: Vec<String>) -> Result<Vec<String>, CommandError> {
+        let given: Vec<&String> = matches.get_many(POSITIONAL).into_iter().flatten().collect();
+        let shape = CommonArgs::from_arg_matches(matches).map_err(CommandError::usage)?;
+        let mut words = self.argument_words(&given, &shape)?;
+        let mut playbook =
+            if given.is_empty() { self.playbook } else { self.argument.playbook(self.playbook) };
+        if matches.try_contains_id("every").unwrap_or(false) {
+            playbook = "etcd-timer.yml";
+        }
+        let path = find_playbook(Path::new("."), playbook).ok_or_else(|| {
+            CommandError::start(format!(
+                "cannot find playbooks/{playbook}: run `quorate {}` in the folder of a project, which `quorate init` \
+                 creates",
+                self.name
+            ))
+        })?;
+        words.extend(self.sets.iter().flat_map(|setting| ["-e".to_owned(), (*setting).to_owned()]));
+        let mut for_timer = Vec::new();
+        for flag in self.flags {
+            let set = flag.words(matches, || only_cluster(&shape, &path))?;
+            let is_for_timer = playbook == "etcd-timer.yml" && flag.name != "every";
+            if is_for_timer { &mut for_timer } else { &mut words }.extend(set);
+        }
+        if playbook == "etcd-timer.yml" {
+            words.extend(timer_arguments(for_timer, &shape));
+        }
+        Ok([vec![path.display().to_string()], words, options].concat())
+    }
+
+    /// Converts the positional arguments to options.
+    fn argument_words(&self, given: &[&String], shape: &CommonArgs) -> Result<Vec<String>, CommandError> {
+        let name = self.name;
+        let usage = format!("`quorate {name}{}`", self.argument.usage());
+        let wrong = |text: String| Err(CommandError::usage(text));
+        match (&self.argument, given) {
+            (Argument::Nothing, [word]) if name == "backup" && matches!(word.as_str(), "list" | "ls") => {
+                wrong(
+                    "`quorate backup` saves a new backup; to list the saved ones, run `quorate backups`"
+                        .into(),
+                )
+            }
+            (Argument::Nothing, [word, ..]) => wrong(format!(
+                "unexpected argument `{word}`; for the arguments of `quorate {name}`, run `quorate help {name}`"
+            )),
+            (Argument::Hosts { required: true, .. }, []) if shape.limit.is_empty() => {
+                wrong(format!("no host given: {usage}"))
+            }
+            (Argument::Value { variable, what, .. }, [])
+                if !shape.extra_vars.iter().any(|set| set.contains(variable) || set.starts_with('@')) =>
+            {
+                let there = if *what == "FILE" { snapshots(Path::new(".")) } else { Vec::new() };
+                let heading = if there.is_empty() { "" } else { "; saved backups, newest first:" };
+                let there: String =
+                    there.iter().map(|path| format!("\n  quorate {name} {}", path.display())).collect();
+                wrong(format!("no {} given: {usage}{heading}{there}", what.to_lowercase()))
+            }
+            (_, []) => Ok(Vec::new()),
+            (Argument::Hosts { .. }, _) => {
+                Ok(vec!["-l".into(), given.iter().map(|host| host.as_str()).collect::<Vec<_>>().join(",")])
+            }
+            (Argument::Value { variable: name @ "etcd_version", .. }, [value]) => {
+                Ok(variable(name, value.trim_start_matches('v')))
+            }
+            (Argument::Value { variable: name, .. }, [value]) => Ok(variable(name, value)),
+            (Argument::Value { .. }, [_, word, ..]) => {
+                wrong(format!("unexpected argument `{word}`: `quorate {name}` takes only one value"))
+            }
+            (Argument::FromTo, [from, to]) => {
+                Ok([variable("etcd_from", from), variable("etcd_to", to)].concat())
+            }
+            (Argument::FromTo, _) => wrong(format!("expected two hosts or none: {usage}")),
+        }
+    }
+}
+
+impl Argument {
+    fn usage(&self) -> String {
+        match self {
+            Argument::Nothing => String::new(),
+            Argument::Hosts { required: true, .. } => " HOST".into(),
+            Argument::Hosts { required: false, .. } => " [HOST]".into(),
+            Argument::Value { what, .. } => format!(" {what}"),
+            Argument::FromTo => " [OLD NEW]".into(),
+        }
+    }
+
+    /// The playbook to run if the argument is given.
+    fn playbook(&self, usual: &'static str) -> &'static str {
+        if matches!(self, Argument::FromTo) { "etcd-migrate.yml" } else { usual }
+    }
+}
+
+impl Flag {
+    fn arg(&self) -> Arg {
+        let arg = Arg::new(self.name).long(self.name).help(self.help);
+        match self.effect {
+            Effect::Sets(_) | Effect::Confirms(_) => arg.action(ArgAction::SetTrue),
+            Effect::Hosts(_) => arg.value_name("HOST").action(ArgAction::Append),
+            Effect::Value { what, convert, .. } => arg.value_name(what).value_parser(convert),
+        }
+    }
+
+    /// The options `-e` for this flag; none if it is not on the command line.
+    fn words(
+        &self,
+        matches: &ArgMatches,
+        cluster: impl FnOnce() -> Result<String, CommandError>,
+    ) -> Result<Vec<String>, CommandError> {
+        if matches.value_source(self.name) != Some(clap::parser::ValueSource::CommandLine) {
+            return Ok(Vec::new());
+        }
+        let values = || {
+            let values = matches.get_many::<String>(self.name).into_iter().flatten();
+            values.map(String::as_str).collect::<Vec<_>>().join(",")
+        };
+        Ok(match self.effect {
+            Effect::Sets(settings) => vec!["-e".into(), settings.into()],
+            Effect::Confirms(name) => variable(name, &cluster()?),
+            Effect::Hosts(name) | Effect::Value { variable: name, .. } => variable(name, &values()),
+        })
+    }
+}
+
+/// The option `-e` that sets a variable to exactly this text, which is never taken for a template.
+fn variable(name: &str, value: &str) -> Vec<String> {
+    let is_plain = value.chars().all(|c| c.is_ascii_alphanumeric() || "_-./:,@+".contains(c));
+    let set = if is_plain { format!("{name}={value}") } else { format!("{{{name}: {}}}", literal(value)) };
+    vec!["-e".into(), set]
+}
+
+/// Text as a YAML scalar that is not a template.
+fn literal(text: &str) -> String {
+    let escape = |c: char| match c {
+        ' '..='~' if !matches!(c, '"' | '\\') => c.to_string(),
+        _ => format!("\\U{:08x}", u32::from(c)),
+    };
+    format!("!unsafe \"{}\"", text.chars().map(escape).collect::<String>())
+}
+
+/// The option `-e` with the arguments for the runs of the timer: `words`, and what this run needs to connect. The
+/// user's own `-e` are left out: they may have secrets, and every user can read a unit.
+fn timer_arguments(mut words: Vec<String>, shape: &CommonArgs) -> Vec<String> {
+    let mut add = |option: &str, value: &dyn std::fmt::Display| words.push(format!("--{option}={value}"));
+    shape.limit.iter().for_each(|hosts| add("limit", hosts));
+    shape.vault_id.iter().for_each(|id| add("vault-id", id));
+    shape.vault_password_file.iter().for_each(|file| add("vault-password-file", file));
+    shape.user.iter().for_each(|user| add("user", user));
+    shape.private_key.iter().for_each(|file| add("private-key", &file.display()));
+    shape.become_password_file.iter().for_each(|file| add("become-password-file", &file.display()));
+    if words.is_empty() {
+        return words;
+    }
+    let words: Vec<String> = words.iter().map(|word| literal(word)).collect();
+    vec!["-e".into(), format!("{{etcd_backup_arguments: [{}]}}", words.join(", "))]
+}
+
+/// The name of the cluster that a run works on. With several, `--yes` could confirm more than the user means.
+fn only_cluster(shape: &CommonArgs, playbook: &Path) -> Result<String, CommandError> {
+    let shape = CommonArgs { ask_pass: false, ask_become_pass: false, ..shape.clone() };
+    let project = common::project(&shape, Some(playbook), false, (&[], &[]))?;
+    let context = clusters::context(&common::start_silent(&project));
+    Ok(clusters::only(&project, &context)?.cluster.name().to_owned())
 }
 
 /// The five newest snapshots that `quorate backup` has saved in a project, newest first.
@@ -164,7 +297,7 @@ fn snapshots(dir: &Path) -> Vec<PathBuf> {
     let mut found: Vec<PathBuf> = clusters.iter().flat_map(|cluster| entries(cluster)).collect();
     found.retain(|path| {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        name.ends_with(".db") || name.ends_with(".db.vault")
+        name.trim_end_matches(".vault").trim_end_matches(".gz").ends_with(".db")
     });
     found.sort_by_cached_key(|path| std::cmp::Reverse(snapshot::saved_at(path)));
     found.truncate(5);
@@ -180,82 +313,42 @@ pub(super) fn find_playbook(dir: &Path, playbook: &str) -> Option<PathBuf> {
         .map(|path| path.strip_prefix(".").map_or(path.clone(), Into::into))
 }
 
-/// The help of an operation: its usage, and the comment at the top of its playbook.
-pub(super) fn help(word: &str) -> Option<String> {
-    find_operation(word).map(usage)
-}
-
-fn usage(operation: &Operation) -> String {
-    let file = format!("playbooks/{}", operation.playbook);
-    let text = init::PROJECT.iter().find(|(path, _)| *path == file).map_or("", |(_, text)| *text);
-    let about: Vec<&str> = text
-        .lines()
-        .skip(1)
-        .map_while(|line| line.strip_prefix('#'))
-        .map(|line| line.strip_prefix(' ').unwrap_or(line))
-        .collect();
-    let argument = match operation.argument {
-        Argument::Nothing | Argument::Sets(_) => "",
-        Argument::Host { required: true } => " HOST",
-        Argument::Host { required: false } => " [HOST]",
-        Argument::Value { what, .. } => &format!(" {what}"),
-    };
-    let name = operation.name;
-    let status = if matches!(name, "restore" | "recover") {
-        "Exit status 10: nothing was changed yet, and the last line shows the command that continues\n"
-    } else {
-        ""
-    };
-    format!(
-        "quorate {name}{argument} [OPTIONS]: runs {file}, with the options of `quorate play`\n`quorate plan \
-         {name}{argument}` shows what it would change\n{status}\nDescription in the playbook:\n\n{}",
-        about.join("\n").trim_matches('\n')
-    )
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn words(name: &str, rest: &[&str]) -> Result<Vec<String>, String> {
-        let rest: Vec<String> = rest.iter().map(|word| (*word).to_owned()).collect();
-        find_operation(name).expect("an operation").words(&rest).map_err(|error| error.to_string())
+    fn split(line: &str) -> Vec<String> {
+        line.split(' ').map(str::to_owned).collect()
+    }
+
+    /// Tests run in the top folder, which has the playbooks.
+    #[test]
+    fn arguments_and_flags_become_options_of_play() {
+        for (typed, meant) in [
+            ("replace h2 -C --discard-data", "replace.yml -l h2 -e etcd_replace_intact=true -C"),
+            ("replace h2 --di", "replace.yml -l h2 --diff"),
+            ("upgrade v3.5.9", "upgrade.yml -e etcd_version=3.5.9"),
+            ("restart h1 -i prod.yml h2", "restart.yml -l h1,h2 -i prod.yml"),
+            ("remove -l h2", "rm.yml -l h2"),
+            ("restore -i prod.yml -- -x.db", "restore.yml -e etcd_snapshot=-x.db -i prod.yml"),
+            ("recover --fenced h1 -v --fenced=h2", "recover.yml -e etcd_fenced=h1,h2 -v"),
+            ("renew -e etcd_cert=ca", "cert.yml -e etcd_cert=renew -e etcd_cert=ca"),
+            ("move a b", "migrate.yml -e etcd_from=a -e etcd_to=b"),
+            ("move", "move.yml"),
+            ("backup --every 1h", "timer.yml -e etcd_backup_schedule=hourly"),
+        ] {
+            let words = expanded(play::command, &split(typed)).unwrap().unwrap();
+            assert_eq!(words.join(" "), format!("playbooks/etcd-{meant}"));
+        }
     }
 
     #[test]
-    fn first_word_becomes_limit_or_variable() {
-        assert_eq!(words("replace", &["h2", "-C"]).unwrap(), ["-l", "h2", "-C"]);
-        assert_eq!(words("upgrade", &["3.5"]).unwrap(), ["-e", "etcd_version=3.5"]);
-        assert_eq!(words("upgrade", &["v3.5.9"]).unwrap(), ["-e", "etcd_version=3.5.9"]);
-        assert_eq!(words("restart", &["h1", "h2", "-C"]).unwrap(), ["-l", "h1,h2", "-C"]);
-        assert_eq!(words("restart", &["-i", "prod.yml"]).unwrap(), ["-i", "prod.yml"]);
-        assert_eq!(words("remove", &["-l", "h2"]).unwrap(), ["-l", "h2"]);
+    fn confirmations_are_flags_unless_they_must_name_a_cluster() {
+        let again = |typed, confirm, one| confirmed(&split(typed), confirm, one).join(" ");
         assert_eq!(
-            words("restore", &["-i", "prod.yml", "x.db"]).unwrap(),
-            ["-e", "etcd_snapshot=x.db", "-i", "prod.yml"]
+            again("recover", "etcd_recover=a etcd_fenced=h1,h2", true),
+            "recover --yes --fenced h1,h2"
         );
-        let renewed = words("renew", &["-e", "etcd_cert=ca"]).unwrap();
-        assert_eq!(renewed, ["-e", "etcd_cert=renew", "-e", "etcd_cert=ca"], "the last one counts");
-    }
-
-    #[test]
-    fn missing_arguments_are_errors() {
-        assert_eq!(words("replace", &[]).unwrap_err(), "no host given: `quorate replace HOST`");
-        assert_eq!(words("restore", &["-C"]).unwrap_err(), "no file given: `quorate restore FILE`");
-        assert!(words("sync", &["h2"]).is_err());
-        let dir = tempfile::tempdir().unwrap();
-        let cluster = dir.path().join("files/backup/etcd");
-        std::fs::create_dir_all(&cluster).unwrap();
-        for name in ["a.db", "a.db.json", "b.db.vault"] {
-            std::fs::write(cluster.join(name), "").unwrap();
-        }
-        assert_eq!(snapshots(dir.path()).len(), 2);
-    }
-
-    #[test]
-    fn every_operation_has_a_playbook_that_explains_it() {
-        for name in names() {
-            assert!(help(name).unwrap().lines().count() > 5, "{name}");
-        }
+        assert_eq!(again("restore -- -f", "etcd_restore=a", false), "restore -e etcd_restore=a -- -f");
     }
 }

@@ -68,26 +68,55 @@ fn full_name<'a>(commands: &[&'a Command], typed: &str) -> Option<&'a str> {
     unique(false).or_else(|| unique(true))
 }
 
-/// Splits a command line into its positional arguments, and its options with their values.
-pub(super) fn positional(command: &Command, words: &[String]) -> (Vec<String>, Vec<String>) {
-    let (mut found, mut others) = (Vec::new(), Vec::new());
-    let mut is_value = false;
-    for word in words {
-        let is_option = is_value || (word.starts_with('-') && word != "-");
-        is_value = !is_value && takes_value(&[command], word);
-        if is_option { others.push(word.clone()) } else { found.push(word.clone()) }
+/// The options of a command line that `keep` accepts, with their values. Positional arguments are left out.
+pub(super) fn options(command: &Command, words: &[String], keep: impl Fn(&Arg) -> bool) -> Vec<String> {
+    let mut found = Vec::new();
+    let mut rest = words.iter().take_while(|word| *word != "--");
+    while let Some(word) = rest.next() {
+        let value = takes_value(&[command], word).then(|| rest.next()).flatten();
+        let long = word.strip_prefix("--").and_then(|long| long.split('=').next());
+        let is_dropped =
+            command.get_arguments().any(|arg| long.is_some() && arg.get_long() == long && !keep(arg));
+        if word.starts_with('-') && word != "-" && !is_dropped {
+            found.extend(std::iter::once(word).chain(value).cloned());
+        }
     }
-    (found, others)
+    found
+}
+
+/// Moves the first positional argument to the front, if it is the name of one of these commands, so that options may
+/// come before that name. `base` has further options.
+pub(super) fn name_first(
+    commands: &[(&str, Command)],
+    base: &Command,
+    words: &[String],
+) -> Option<Vec<String>> {
+    commands
+        .iter()
+        .find_map(|(name, command)| {
+            let mut at = 0;
+            let words = expand_options(base, words);
+            while words.get(at)?.starts_with('-') {
+                at += if takes_value(&[command, base], &words[at]) { 2 } else { 1 };
+            }
+            (words[at] == *name).then_some(at)
+        })
+        .map(|at| [&words[at..=at], &words[..at], &words[at + 1..]].concat())
 }
 
 /// Whether `word` is an option that takes the next word as its value, even if that begins with `-`.
 fn takes_value(commands: &[&Command], word: &str) -> bool {
-    let mut all = commands.iter().flat_map(|command| command.get_arguments());
-    let is = |arg: &Arg| match word.strip_prefix("--") {
-        Some(long) => names(arg).any(|name| name == long),
-        None => word.len() > 1 && word.starts_with('-') && word.chars().last() == arg.get_short(),
+    let is = |arg: &Arg| names(arg).any(|name| word.strip_prefix("--") == Some(name));
+    let with_value = || {
+        commands
+            .iter()
+            .flat_map(|command| command.get_arguments())
+            .filter(|arg| arg.get_action().takes_values())
     };
-    all.any(|arg| arg.get_action().takes_values() && is(arg))
+    // in `-vi`, the last letter takes the next word; in `-ihosts.yml`, the first one takes the rest
+    let letters = word.strip_prefix('-').filter(|letters| !letters.starts_with('-')).unwrap_or_default();
+    let first = letters.find(|letter| with_value().any(|arg| arg.get_short() == Some(letter)));
+    first.is_some_and(|at| at + 1 == letters.len()) || with_value().any(is)
 }
 
 #[cfg(test)]

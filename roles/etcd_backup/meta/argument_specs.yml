@@ -54,3 +54,8 @@ argument_specs:
         type: str
         default: ""
         description: Additional options for `quorate play`, which the timer runs.
+      etcd_backup_arguments:
+        type: list
+        elements: str
+        default: []
+        description: The same as a list of words. `quorate backup --every` sets it to its other flags.
