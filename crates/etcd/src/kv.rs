@@ -85,6 +85,14 @@ impl MemberClient {
         self.range(prefix, read, Some(options)).await
     }
 
+    /// Returns the number of keys that begin with `prefix`, which must not be empty. No key is transferred.
+    pub async fn count_prefix(&self, prefix: &[u8]) -> Result<u64, EtcdError> {
+        let mut client = self.raw();
+        let options = etcd_client::GetOptions::new().with_prefix().with_count_only();
+        let answer = self.call("Range", self.deadlines().write, client.get(prefix, Some(options))).await?;
+        Ok(u64::try_from(answer.count()).unwrap_or(0))
+    }
+
     async fn range(
         &self,
         key: &[u8],

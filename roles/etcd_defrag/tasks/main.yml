@@ -42,3 +42,11 @@
     min_free_bytes: "{{ etcd_defrag_bytes }}"
   loop: "{{ etcd_here | map('extract', hostvars) | sort(attribute='etcd_leads') | map(attribute='inventory_hostname') | list }}"
   when: inventory_hostname == etcd_speaker
+  register: etcd_defragmented
+
+- name: Report what was freed
+  ansible.builtin.debug:
+    msg: "{{ etcd_defragmented.results | map(attribute='msg') | list }}"
+  vars:
+    quorate_summary: true
+  when: inventory_hostname == etcd_speaker

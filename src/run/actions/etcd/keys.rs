@@ -17,7 +17,7 @@ pub(super) async fn key(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     }
     if args.text("state") == "absent" {
         let there = if args.bool("prefix") {
-            client.get_prefix(name, ReadConsistency::Linearizable).await.map_err(to_failure)?.len() as u64
+            client.count_prefix(name).await.map_err(to_failure)?
         } else {
             u64::from(client.get(name, ReadConsistency::Linearizable).await.map_err(to_failure)?.is_some())
         };

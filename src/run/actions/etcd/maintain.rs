@@ -32,8 +32,23 @@ pub(super) async fn defrag(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
         return Err(TaskFailure::action(format!("{named} does not answer: {}", member.condition)));
     }
     let (before, used) = sizes(&seen);
+    let (label, is_voter) = (member.label(), member.role == MemberRole::Voter);
     let sizes_result = |changed: bool, after: u64| {
-        dict! {"changed" => changed, "db_size_before" => before as i64, "db_size" => after as i64, "db_in_use" => used as i64}
+        let size = |bytes: u64| format!("{:.1} MiB", bytes as f64 / f64::from(1 << 20));
+        let (all, free) = (size(before), size(before.saturating_sub(used)));
+        let text = match changed {
+            true if call.check => format!("would free about {free} of {all}"),
+            true => format!("freed {} of {all}", size(before.saturating_sub(after))),
+            false if !is_voter => "not defragmented, because it is a learner".into(),
+            false => format!(
+                "not defragmented: {free} of {all} are free, less than {percent} % or {}",
+                size(bytes)
+            ),
+        };
+        dict! {
+            "changed" => changed, "db_size_before" => before as i64, "db_size" => after as i64,
+            "db_in_use" => used as i64, "msg" => format!("{label}: {text}"),
+        }
     };
     if !worth(member) {
         return Ok(sizes_result(false, before));
