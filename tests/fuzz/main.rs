@@ -31,6 +31,7 @@ targets! {
     pattern "../../fuzz/fuzz_targets/pattern.rs",
     secrets "../../fuzz/fuzz_targets/secrets.rs",
     ssh_config "../../fuzz/fuzz_targets/ssh_config.rs",
+    store "../../fuzz/fuzz_targets/store.rs",
     template "../../fuzz/fuzz_targets/template.rs",
     vault "../../fuzz/fuzz_targets/vault.rs",
     words "../../fuzz/fuzz_targets/words.rs",

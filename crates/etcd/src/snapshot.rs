@@ -1,5 +1,7 @@
 //! Snapshots: streams a member's database, and checks that it is complete.
 //!
+//! [`agreement`] finds a member whose data is not damaged.
+//!
 //! In: a client of one member. Out: the file's bytes to any writer, and a [`SnapshotInfo`] to store beside the file.
 //!
 //! A snapshot file has the database, followed by the database's SHA-256 hash of 32 bytes. `etcdctl snapshot status`
@@ -8,6 +10,7 @@
 //!
 //! A snapshot has all keys, users and roles of the cluster. Not here: file modes, `.part` names, rotation, encryption.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -15,7 +18,7 @@ use sha2::{Digest, Sha256};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use crate::client::MemberClient;
-use crate::error::EtcdError;
+use crate::error::{Answer, EtcdError};
 use crate::id::{ClusterId, MemberId};
 
 /// Length of the hash at the end of the file, in bytes.
@@ -101,6 +104,72 @@ pub async fn save(
         bytes,
         sha256,
     })
+}
+
+/// Whose data can be trusted. Members are given by their places in a list.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Agreement {
+    /// Two members have the same data.
+    Agrees {
+        /// One of them.
+        member: usize,
+        /// The members that were found to differ from it.
+        differing: Vec<usize>,
+    },
+    /// The data of these members differs, and no two members agree.
+    Disputed(Vec<usize>),
+    /// No two members could be compared.
+    Unknown,
+}
+
+/// Finds the first member whose data is the same as that of another one. A member reads its whole database for each
+/// comparison, so the search ends at the first pair that agrees.
+pub async fn agreement(members: &[&MemberClient]) -> Agreement {
+    let mut differing: Vec<[usize; 2]> = Vec::new();
+    for first in 0..members.len() {
+        for second in first + 1..members.len() {
+            match same_data(members[first], members[second]).await {
+                Some(true) => {
+                    let agrees = |at: &usize| *at == first || *at == second;
+                    let pairs = differing.into_iter().filter(|pair| pair.iter().any(agrees));
+                    let others: BTreeSet<usize> = pairs.flatten().filter(|at| !agrees(at)).collect();
+                    return Agreement::Agrees { member: first, differing: others.into_iter().collect() };
+                }
+                Some(false) => differing.push([first, second]),
+                None => {}
+            }
+        }
+    }
+    let disputed: BTreeSet<usize> = differing.into_iter().flatten().collect();
+    if disputed.is_empty() { Agreement::Unknown } else { Agreement::Disputed(disputed.into_iter().collect()) }
+}
+
+/// Whether two members have the same data up to a revision that both have; `None` if they cannot be compared.
+async fn same_data(a: &MemberClient, b: &MemberClient) -> Option<bool> {
+    let statuses = async || futures::future::try_join(a.status(), b.status()).await.ok();
+    let hashes = async |revision| futures::future::try_join(a.hash_kv(revision), b.hash_kv(revision)).await;
+    // a compaction between the two answers changes the history, and so the hashes
+    for _ in 0..3 {
+        let (of_a, of_b) = statuses().await?;
+        let revision = of_a.revision.min(of_b.revision);
+        let (hash_a, hash_b) = match hashes(revision).await {
+            // etcd does not hash up to the compacted revision itself, except as the current one
+            Err(error) if error.is_answer(&Answer::Compacted) => {
+                let current = hashes(0).await.ok()?;
+                if statuses().await.is_some_and(|(a, b)| a.revision.max(b.revision) > revision) {
+                    continue;
+                }
+                current
+            }
+            other => other.ok()?,
+        };
+        if hash_a.compact_revision == hash_b.compact_revision {
+            // releases differ in which revisions a compaction leaves
+            let is_same = hash_a.hash == hash_b.hash;
+            return (is_same || of_a.version == of_b.version).then_some(is_same);
+        }
+    }
+    None
 }
 
 /// Checks a snapshot file by the hash at its end. Returns the hash in hex.

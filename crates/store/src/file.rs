@@ -1,0 +1,363 @@
+//! Snapshot files on the controller: `CLUSTER-TIME.db`, then `.gz` if compressed, then `.vault` if encrypted.
+//!
+//! In: a member's snapshot, or a file. Out: a file with its facts beside it as JSON, or the plain snapshot.
+//!
+//! **Invariants:** a file whose name does not end with `.part` is complete, and its hash was verified. An encrypted
+//! snapshot is never in a file with a name in plain text. The format of a file is recognised by its content.
+
+use crate::Progress;
+use crate::scratch::Scratch;
+use flate2::{Compression, read::MultiGzDecoder, write::GzEncoder};
+use jiff::Timestamp;
+use quorate_agent::protocol::hex;
+use quorate_etcd::snapshot::{self, SnapshotInfo};
+use quorate_etcd::{EtcdError, MemberClient};
+use quorate_vault::{VaultPassword, VaultReader, VaultSecrets, VaultWriter};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use std::fs::File;
+use std::io::{self, BufWriter, Read, Seek as _, Write};
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+/// The most bytes that are read or written at once.
+pub(crate) const PIECE: usize = 256 << 10;
+const TIME: &str = "%Y%m%dT%H%M%SZ";
+const VAULT: &[u8] = b"$ANSIBLE_VAULT";
+const GZIP: &[u8] = b"\x1f\x8b";
+
+/// How a snapshot is written.
+#[derive(Clone, Default)]
+pub struct Format {
+    /// Whether it is compressed with gzip.
+    pub compress: bool,
+    /// Encrypts it as an Ansible vault.
+    pub passphrase: Option<VaultPassword>,
+}
+
+impl Format {
+    /// The name of a snapshot of this cluster and time.
+    pub fn name(&self, cluster: &str, time: Timestamp) -> String {
+        let gzip = if self.compress { ".gz" } else { "" };
+        let vault = if self.passphrase.is_some() { ".vault" } else { "" };
+        format!("{cluster}-{}.db{gzip}{vault}", time.strftime(TIME))
+    }
+}
+
+/// The time in a file's name; `None` if it is not the name of a snapshot of this cluster.
+pub fn time_in(name: &str, cluster: &str) -> Option<Timestamp> {
+    let (time, format) = name.strip_prefix(cluster)?.strip_prefix('-')?.split_once(".db")?;
+    let time = jiff::civil::DateTime::strptime(TIME, time).ok().filter(|_| time.len() == 16)?;
+    jiff::tz::Offset::UTC
+        .to_timestamp(time)
+        .ok()
+        .filter(|_| matches!(format, "" | ".gz" | ".vault" | ".gz.vault"))
+}
+
+/// The snapshots of a cluster in a folder, with their times, in no order.
+pub fn list(folder: &Path, cluster: &str) -> Vec<(Timestamp, PathBuf)> {
+    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    entries.filter_map(|entry| Some((time_in(entry.file_name().to_str()?, cluster)?, entry.path()))).collect()
+}
+
+/// The facts beside a snapshot.
+pub fn facts(path: &Path) -> Option<Facts> {
+    serde_json::from_slice(&std::fs::read(with_suffix(path, ".json")).ok()?).ok()
+}
+
+/// Deletes a snapshot and its facts.
+pub fn remove(path: &Path) -> io::Result<()> {
+    std::fs::remove_file(path)?;
+    std::fs::remove_file(with_suffix(path, ".json")).ok();
+    Ok(())
+}
+
+/// Reads a passphrase. White space at the end of the file is not a part of it.
+pub fn read_passphrase(path: &Path) -> io::Result<VaultPassword> {
+    let wrong = |why: &dyn std::fmt::Display| {
+        io::Error::other(format!("cannot use the passphrase in {}: {why}", path.display()))
+    };
+    let bytes = zeroize::Zeroizing::new(std::fs::read(path).map_err(|error| wrong(&error))?);
+    let text = std::str::from_utf8(&bytes).map_or(bytes.as_slice(), |text| text.trim_end().as_bytes());
+    VaultPassword::new(text).map_err(|error| wrong(&error))
+}
+
+/// Whether a file is encrypted. One that was decrypted in place keeps its name.
+pub fn is_encrypted(path: &Path) -> io::Result<bool> {
+    // opening a pipe would wait for its writer
+    Ok(std::fs::metadata(path)?.is_file() && head(&mut File::open(path)?)? == VAULT)
+}
+
+fn head(from: &mut impl Read) -> io::Result<Vec<u8>> {
+    let mut head = Vec::new();
+    from.take(VAULT.len() as u64).read_to_end(&mut head).map(|_| head)
+}
+
+/// Why a snapshot cannot be read. The text follows the file's name.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    /// There is no such file.
+    #[error("does not exist; `quorate backups` lists the saved snapshots")]
+    Missing,
+    /// It is a folder, a pipe or a device.
+    #[error("is not a file")]
+    NotAFile,
+    /// It is encrypted, and there is no password.
+    #[error(
+        "is encrypted: pass a file with its passphrase, --passphrase-file FILE or -e etcd_backup_passphrase=FILE"
+    )]
+    NoPassphrase,
+    /// No password fits.
+    #[error("cannot be decrypted: {0}")]
+    Decrypt(io::Error),
+    /// Its compressed data ends early, or has a wrong checksum.
+    #[error("is truncated or damaged: {0}")]
+    Damaged(io::Error),
+    /// An error of the file system.
+    #[error("cannot be read: {0}")]
+    Read(#[from] io::Error),
+}
+
+/// A snapshot as etcd wrote it.
+#[derive(Debug)]
+pub struct Plain {
+    /// The file itself, or a temporary one without a name.
+    pub file: File,
+    /// Whether the original is encrypted.
+    pub encrypted: bool,
+    /// Whether `file` is a temporary one.
+    pub is_copy: bool,
+}
+
+/// Opens a snapshot file, and decrypts and decompresses it if necessary. Its hash is not verified.
+pub fn open(path: &Path, secrets: &VaultSecrets, progress: Progress<'_>) -> Result<Plain, OpenError> {
+    match std::fs::metadata(path) {
+        Ok(meta) if meta.is_file() => {}
+        Ok(_) => return Err(OpenError::NotAFile),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(OpenError::Missing),
+        Err(error) => return Err(error.into()),
+    }
+    let mut file = File::open(path)?;
+    let begins = head(&mut file)?;
+    file.rewind()?;
+    let encrypted = begins == VAULT;
+    let mut from: Box<dyn Read> = match encrypted {
+        true if secrets.is_empty() => return Err(OpenError::NoPassphrase),
+        true => Box::new(VaultReader::open(file, secrets).map_err(OpenError::Decrypt)?),
+        false if begins.starts_with(GZIP) => Box::new(file),
+        false => return Ok(Plain { file, encrypted, is_copy: false }),
+    };
+    let begins = head(&mut from)?;
+    let compressed = begins.starts_with(GZIP);
+    from = Box::new(io::Cursor::new(begins).chain(from));
+    if compressed {
+        from = Box::new(MultiGzDecoder::new(from));
+    }
+    let (mut to, mut buffer, mut done) = (Scratch::new()?, vec![0; PIECE], 0);
+    while let count @ 1.. = from.read(&mut buffer).map_err(OpenError::Damaged)? {
+        to.write_all(&buffer[..count])?;
+        done += count as u64;
+        progress(done);
+    }
+    let mut file = to.into_file();
+    file.rewind()?;
+    Ok(Plain { file, encrypted, is_copy: true })
+}
+
+/// Streams a member's snapshot to `out`, and verifies its hash.
+pub async fn download(
+    client: &MemberClient,
+    out: &mut (impl Write + Send),
+    progress: Progress<'_>,
+) -> Result<SnapshotInfo, EtcdError> {
+    // the database may grow until the snapshot begins, but a member must not fill the controller's disk
+    let left = client.status().await?.db_size.saturating_mul(2).saturating_add(8 << 20);
+    snapshot::save(client, &mut Limited { out, left }, progress).await
+}
+
+/// The same, to a temporary file without a name.
+pub async fn download_temporary(
+    client: &MemberClient,
+    progress: Progress<'_>,
+) -> Result<(File, SnapshotInfo), EtcdError> {
+    let mut out = Scratch::new().map_err(|error| EtcdError::Local(error.to_string()))?;
+    let info = download(client, &mut out, progress).await?;
+    Ok((out.into_file(), info))
+}
+
+/// Accepts a limited number of bytes. Each write blocks, but only for one piece of the stream.
+struct Limited<'a, W> {
+    out: &'a mut W,
+    left: u64,
+}
+
+impl<W: Write> tokio::io::AsyncWrite for Limited<'_, W> {
+    fn poll_write(mut self: Pin<&mut Self>, _: &mut Context<'_>, data: &[u8]) -> Poll<io::Result<usize>> {
+        let Some(left) = self.left.checked_sub(data.len() as u64) else {
+            return Poll::Ready(Err(io::Error::other(
+                "the member sends more than twice the size of its database",
+            )));
+        };
+        self.left = left;
+        Poll::Ready(self.out.write_all(data).map(|()| data.len()))
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+}
+
+/// What the JSON file beside a snapshot contains.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Facts {
+    /// The ID of the cluster.
+    pub cluster: String,
+    /// The ID of the member that sent the snapshot.
+    pub member: String,
+    /// Its release of etcd.
+    pub version: String,
+    /// The snapshot has this revision or a later one.
+    pub revision: i64,
+    /// The size of the plain snapshot.
+    pub bytes: u64,
+    /// The hash of the file.
+    pub sha256: String,
+    /// The hash of the database.
+    pub db_sha256: String,
+}
+
+/// Writes a snapshot file. Without [`Writer::finish`], it leaves no file.
+pub struct Writer {
+    path: PathBuf,
+    part: tempfile::TempPath,
+    out: Layers,
+}
+
+enum Layers {
+    Plain(Sink),
+    Compressed(Box<GzEncoder<Sink>>),
+}
+
+enum Sink {
+    Plain(BufWriter<File>),
+    Encrypted(Box<VaultWriter<BufWriter<File>>>),
+}
+
+impl Writer {
+    /// Creates `PATH.part`, and its folder if necessary. Only the user can read them. `bytes` is the size of the
+    /// database, for which the disk must have room.
+    pub fn create(path: &Path, format: &Format, bytes: u64) -> io::Result<Self> {
+        std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder_of(path))?;
+        // a vault has four digits for each byte; how much compression saves is unknown, so a quarter has to fit
+        let needed = bytes.saturating_mul(if format.passphrase.is_some() { 4 } else { 1 })
+            / if format.compress { 4 } else { 1 };
+        let disk = rustix::fs::statvfs(folder_of(path)).ok().filter(|disk| disk.f_blocks > 0);
+        if let Some(free) =
+            disk.map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize)).filter(|free| *free < needed)
+        {
+            return Err(io::Error::other(format!(
+                "it needs {needed} bytes, but only {free} bytes are free there"
+            )));
+        }
+        let part = with_suffix(path, ".part");
+        let file = BufWriter::with_capacity(PIECE, create_private(&part)?);
+        let part = tempfile::TempPath::try_from_path(part)?;
+        let sink = match &format.passphrase {
+            Some(secret) => Sink::Encrypted(Box::new(VaultWriter::new(file, secret)?)),
+            None => Sink::Plain(file),
+        };
+        // the member keeps a transaction open until the end of the stream, so speed counts more than size
+        let out = if format.compress {
+            Layers::Compressed(Box::new(GzEncoder::new(sink, Compression::fast())))
+        } else {
+            Layers::Plain(sink)
+        };
+        Ok(Self { path: path.to_owned(), part, out })
+    }
+
+    /// Writes the facts beside the file, and gives the file its name.
+    pub fn finish(self, info: &SnapshotInfo) -> io::Result<Facts> {
+        let sink = match self.out {
+            Layers::Plain(sink) => sink,
+            Layers::Compressed(encoder) => encoder.finish()?,
+        };
+        let file = match sink {
+            Sink::Plain(file) => file,
+            Sink::Encrypted(vault) => vault.finish()?,
+        };
+        file.into_inner()?.sync_all()?;
+        let facts = Facts {
+            cluster: info.cluster.to_string(),
+            member: info.member.to_string(),
+            version: info.version.clone(),
+            revision: info.revision,
+            bytes: info.bytes,
+            sha256: hex(&sha256(File::open(&self.part)?, &|_| {})?),
+            db_sha256: info.sha256.clone(),
+        };
+        let mut beside = create_private(&with_suffix(&self.path, ".json"))?;
+        writeln!(beside, "{}", serde_json::to_string_pretty(&facts)?)?;
+        beside.sync_all()?;
+        self.part.persist(&self.path)?;
+        File::open(folder_of(&self.path))?.sync_all()?;
+        Ok(facts)
+    }
+}
+
+impl Write for Writer {
+    fn write(&mut self, data: &[u8]) -> io::Result<usize> {
+        match &mut self.out {
+            Layers::Plain(sink) => sink.write(data),
+            Layers::Compressed(encoder) => encoder.write(data),
+        }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl Write for Sink {
+    fn write(&mut self, data: &[u8]) -> io::Result<usize> {
+        match self {
+            Sink::Plain(file) => file.write(data),
+            Sink::Encrypted(vault) => vault.write(data),
+        }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+pub(crate) fn sha256(mut from: impl Read, progress: Progress<'_>) -> io::Result<[u8; 32]> {
+    let (mut hash, mut buffer, mut done) = (Sha256::new(), vec![0; PIECE], 0);
+    while let count @ 1.. = from.read(&mut buffer)? {
+        hash.update(&buffer[..count]);
+        done += count as u64;
+        progress(done);
+    }
+    Ok(hash.finalize().into())
+}
+
+fn folder_of(path: &Path) -> &Path {
+    path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+pub(crate) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(suffix);
+    name.into()
+}
+
+/// Creates a file that only the user can read. An existing file or link is replaced, not followed.
+pub(crate) fn create_private(path: &Path) -> io::Result<File> {
+    std::fs::remove_file(path).ok();
+    File::options().write(true).create_new(true).mode(0o600).open(path)
+}
