@@ -25,6 +25,9 @@
       etcd_snapshot:
         dest: "{{ etcd_backup_dir }}/"
         keep: "{{ etcd_backup_keep }}"
+        retention: "{{ etcd_backup_retention }}"
+        compress: "{{ etcd_backup_compress }}"
+        host: "{{ etcd_backup_from or omit }}"
         max_age: "{{ etcd_backup_max_age }}"
         passphrase_file: "{{ etcd_backup_passphrase or omit }}"
       register: etcd_backup

@@ -4,7 +4,7 @@
 #   ./etcd-timer.yml -e etcd_backup_schedule=daily    set its schedule, in the format of systemd's OnCalendar (default: hourly)
 #   ./etcd-timer.yml -e etcd_backup_schedule=''       remove the timer
 #
-# Variables in the inventory set what each run does: etcd_backup_keep, etcd_backup_copy, etcd_backup_test,
+# Variables in the inventory set what each run does: etcd_backup_retention, etcd_backup_copy, etcd_backup_test,
 # etcd_backup_textfile_dir.
 ---
 - name: etcd-timer

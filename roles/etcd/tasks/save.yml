@@ -2,7 +2,8 @@
 # purged. Without a quorum, one member is enough. If no member answers, the data stays on the hosts.
 - name: Save a snapshot
   etcd_snapshot:
-    dest: "{{ etcd_backup_dir }}/{{ etcd_cluster }}-purged-{{ now(utc=true, fmt='%Y%m%dT%H%M%SZ') }}.db{{ '.vault' if etcd_backup_passphrase else '' }}"
+    dest: "{{ etcd_backup_dir }}/{{ etcd_cluster }}-purged-{{ now(utc=true, fmt='%Y%m%dT%H%M%SZ') }}.db{{ '.gz' if etcd_backup_compress | bool else '' }}{{ '.vault' if etcd_backup_passphrase else '' }}"
+    compress: "{{ etcd_backup_compress }}"
     passphrase_file: "{{ etcd_backup_passphrase or omit }}"
   register: etcd_saved
   failed_when: etcd_saved.dest is not defined and etcd_known.quorum

@@ -2,6 +2,7 @@
 # keep, see etcd_backup_dir and etcd_backup_keep (roles/etcd).
 etcd_backup_copy: ""        # second location for snapshots: a folder on the controller, HOST:FOLDER (with rsync), or s3://BUCKET/FOLDER (with rclone)
 etcd_backup_copy_keep: "{{ etcd_backup_keep }}"   # number of snapshots to keep there
+etcd_backup_copy_retention: "{{ etcd_backup_retention }}"   # hours, days and weeks whose last snapshot is kept there, too
 etcd_backup_test: false     # true: restore the newest snapshot into a temporary member, and read its keys
 etcd_backup_test_host: "{{ etcd_here | last }}"   # host of the cluster that runs the temporary member
 etcd_backup_test_port: 23790                      # its port, on the loopback address; it also uses the next port

@@ -10,6 +10,10 @@ argument_specs:
         type: int
         default: "{{ etcd_backup_keep }}"
         description: Number of snapshots to keep in the second location.
+      etcd_backup_copy_retention:
+        type: dict
+        default: "{{ etcd_backup_retention }}"
+        description: Hours, days and weeks whose last snapshot is kept in the second location, too.
       etcd_backup_test:
         type: bool
         default: false

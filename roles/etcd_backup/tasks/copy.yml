@@ -1,28 +1,21 @@
-# Copies missing snapshots to the second location, then deletes the oldest there. A snapshot that is missing on the controller is not
-# deleted there.
-- name: Copy missing snapshots to the second location
-  ansible.builtin.command:
-    argv: [sh, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/files/choose.sh') }}\n{{ lookup('ansible.builtin.file', role_path ~ '/files/' ~ ('folder.sh' if etcd_backup_copy is match('/') else 's3.sh' if etcd_backup_copy is match('s3:') else 'rsync.sh')) }}", sh, "{{ etcd_backup_dir }}", "{{ etcd_backup_copy }}", "{{ etcd_cluster }}", "{{ etcd_backup_copy_keep }}", "{{ etcd_backup_passphrase }}"]
+- name: Copy missing snapshots to the second location, and delete old ones there
+  etcd_snapshot_sync:
+    src: "{{ etcd_backup_dir }}"
+    dest: "{{ etcd_backup_copy }}"
+    cluster: "{{ etcd_cluster }}"
+    keep: "{{ etcd_backup_copy_keep }}"
+    retention: "{{ etcd_backup_copy_retention }}"
+    encrypted_only: "{{ etcd_backup_passphrase is truthy }}"
+    s3_endpoint: "{{ etcd_backup_s3_endpoint }}"
+    s3_region: "{{ etcd_backup_s3_region }}"
+    s3_access_key: "{{ etcd_backup_s3_access_key }}"
+    s3_secret_key: "{{ etcd_backup_s3_secret_key }}"
+    s3_ca_file: "{{ etcd_backup_s3_ca_file }}"
   register: etcd_backup_copied
-  changed_when: etcd_backup_copied.stdout_lines | default([]) | reject('match', 'plain ') | list | length > 0
-  failed_when: false
-  environment: "{{ etcd_backup_s3 if etcd_backup_copy is match('s3:') else {} }}"
-  delegate_to: localhost
-  become: false
-
-- name: Check that the snapshots were copied
-  ansible.builtin.assert:
-    that: etcd_backup_copied.rc == 0
-    fail_msg: >-
-      the snapshot is saved on the controller, but cannot be copied to {{ etcd_backup_copy }}:
-      {{ etcd_backup_copied.stderr_lines | default([]) | join('; ') or etcd_backup_copied.msg | default('') }}
-    quiet: true
 
 - name: Report the snapshots that are not encrypted
   ansible.builtin.debug:
-    msg: >-
-      WARNING: not encrypted, and so not copied to {{ etcd_backup_copy }}: {{ plain | join(', ') }} in {{ etcd_backup_dir }}
+    msg: "{{ etcd_backup_copied.notes }}"
   vars:
-    plain: "{{ etcd_backup_copied.stdout_lines | select('match', 'plain ') | map('replace', 'plain ', '') | list }}"
     quorate_summary: true
-  when: plain | length > 0
+  when: etcd_backup_copied.notes | length > 0
