@@ -1,22 +1,21 @@
-//! `quorate backups`: lists the snapshots of each cluster on the controller.
+//! `quorate backups`: lists the snapshots of each cluster, on the controller and in the second location.
 //!
-//! In: an inventory, for the names of the clusters and their `etcd_backup_dir`. Out: a table for each cluster, or JSON.
-//! It connects to no host.
+//! In: an inventory, for the names of the clusters, their `etcd_backup_dir` and their `etcd_backup_copy`. Out: a table
+//! for each cluster, or JSON. It connects to no member.
 
 use super::check::count;
 use super::clusters::{self, ConfiguredCluster};
-use super::common::{self, CommonArgs};
+use super::common::CommonArgs;
 use super::error::CommandError;
+use super::store::{self, Session};
 use super::units::{age, size};
-use super::{operations, status};
 use crate::report::display;
 use crate::run::actions::etcd::snapshot::{self, StoredSnapshot};
 use clap::Parser;
+use quorate_agent::system::shlex::quote;
 use serde::Serialize;
-use std::path::Path;
-use std::time::Duration;
 
-/// List the backups of etcd clusters on this controller, newest first.
+/// List the backups of etcd clusters on this controller and in the second location, newest first.
 #[derive(Debug, Parser)]
 #[command(
     name = "quorate backups",
@@ -27,6 +26,9 @@ struct Args {
     /// Show only these clusters
     #[arg(value_name = "CLUSTER")]
     clusters: Vec<String>,
+    /// Do not connect to the second location
+    #[arg(long)]
+    local: bool,
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -35,13 +37,14 @@ struct Args {
 }
 
 pub(super) fn command() -> clap::Command {
-    let command = super::hide_options(<Args as clap::CommandFactory>::command(), &super::RUN_OPTIONS);
-    super::hide_options(command, &["become_", "become_user", "become_method", "module_path", "lenient"])
+    store::without_run_options(<Args as clap::CommandFactory>::command())
 }
 
 /// Runs the command and returns its exit status.
 pub(super) fn main(args: &[String]) -> u8 {
-    super::run(super::parsed_read_only(command(), args), |args: Args| list(&args))
+    super::run(super::parsed_read_only(command(), args), |args: Args| {
+        store::with_session(&args.shape, async |session| list(&args, session))
+    })
 }
 
 #[derive(Debug, Serialize)]
@@ -55,6 +58,9 @@ struct Cluster {
     cluster: String,
     folder: String,
     backups: Vec<Backup>,
+    /// The snapshots that only the second location has.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    copies: Vec<Backup>,
 }
 
 #[derive(Debug, Serialize)]
@@ -69,28 +75,41 @@ struct Backup {
     encrypted: bool,
 }
 
-fn list(args: &Args) -> Result<u8, CommandError> {
-    let playbook = operations::find_playbook(Path::new("."), "etcd-backup.yml");
-    let project = common::project(&args.shape, playbook.as_deref(), false, (&[], &[]))?;
-    let runtime = common::runtime()?;
-    let found = runtime.block_on(async {
-        let run = common::start_silent(&project);
-        let found = clusters::selected(&project, &clusters::context(&run), &args.clusters);
-        run.pool.close().await;
-        found
-    });
-    runtime.shutdown_timeout(Duration::from_millis(200));
-    let clusters: Vec<Cluster> = found?.iter().map(cluster).collect();
-    display::out(&if args.json {
-        serde_json::to_string_pretty(&Document { format: 1, clusters })
-            .map_err(|error| CommandError::start(error.to_string()))?
-    } else {
-        clusters.iter().map(text).collect::<Vec<_>>().join("\n\n")
-    });
-    Ok(status::DONE)
+fn list(args: &Args, session: &Session) -> Result<String, CommandError> {
+    let found = clusters::selected(&session.project, &session.context, &args.clusters)?;
+    let one = |one| cluster(one, if args.local { Vec::new() } else { copies(session, one) });
+    let clusters: Vec<Cluster> = found.iter().map(one).collect();
+    if args.json {
+        return serde_json::to_string_pretty(&Document { format: 1, clusters }).map_err(CommandError::start);
+    }
+    Ok(clusters.iter().map(text).collect::<Vec<_>>().join("\n\n"))
 }
 
-fn cluster(configured: &ConfiguredCluster) -> Cluster {
+/// The snapshots that only the second location has, the newest first.
+fn copies(session: &Session, configured: &ConfiguredCluster) -> Vec<Backup> {
+    let Some(location) = session.variable(configured, "etcd_backup_copy") else { return Vec::new() };
+    let files = session.location(configured, &location).list().unwrap_or_else(|error| {
+        display::warning(&format!("cannot list the snapshots in {location}: {error}"));
+        [].into()
+    });
+    // `HOST:` is the home folder
+    let folder =
+        if location.ends_with(':') { format!("{location}.") } else { location.trim_end_matches('/').into() };
+    let copy = |(name, bytes): (String, u64)| {
+        let time = quorate_store::file::time_in(&name, configured.cluster.name())?;
+        (!configured.backups.join(&name).exists()).then(|| Backup {
+            file: format!("{folder}/{name}"),
+            age: jiff::Timestamp::now().duration_since(time).as_secs().max(0) as u64,
+            bytes,
+            version: None,
+            revision: None,
+            encrypted: name.ends_with(".vault"),
+        })
+    };
+    files.into_iter().rev().filter_map(copy).collect()
+}
+
+fn cluster(configured: &ConfiguredCluster, copies: Vec<Backup>) -> Cluster {
     let name = configured.cluster.name();
     let backup = |stored: StoredSnapshot| Backup {
         file: clusters::relative(&stored.path),
@@ -104,33 +123,38 @@ fn cluster(configured: &ConfiguredCluster) -> Cluster {
         cluster: name.to_owned(),
         folder: clusters::relative(&configured.backups),
         backups: snapshot::stored(&configured.backups, name).into_iter().map(backup).collect(),
+        copies,
     }
 }
 
 fn text(cluster: &Cluster) -> String {
-    let Cluster { cluster: name, folder, backups } = cluster;
-    if backups.is_empty() {
+    let Cluster { cluster: name, folder, backups, copies } = cluster;
+    let Some(newest) = backups.iter().chain(copies).min_by_key(|backup| backup.age) else {
         return format!("{name}: no backup in {folder}\n  to save one: quorate backup");
-    }
-    let mut lines = vec![format!("{name}: {} in {folder}", count(backups.len(), "backup"))];
+    };
+    let more = if copies.is_empty() {
+        String::new()
+    } else {
+        format!(", {} more in the second location", copies.len())
+    };
+    let mut lines = vec![format!("{name}: {} in {folder}{more}", count(backups.len(), "backup"))];
     let row = |cells: [&str; 5]| {
         let [age, size, release, revision, file] = cells;
         format!("  {age:<8}  {size:>9}  {release:<8}  {revision:>10}  {file}")
     };
     lines.push(row(["age", "size", "release", "revision", "file"]));
-    for backup in backups {
+    for backup in backups.iter().chain(copies) {
         let revision = backup.revision.map_or_else(|| "-".to_owned(), |revision| revision.to_string());
         let version = backup.version.as_deref().unwrap_or("-");
         lines.push(row([&age(backup.age), &size(backup.bytes), version, &revision, &backup.file]));
     }
-    let newest = &backups[0];
     lines.push(format!(
         "  to restore the newest one, which loses all later writes: quorate restore {}",
-        newest.file
+        quote(&newest.file)
     ));
     if newest.encrypted {
         lines.push(
-            "  it is encrypted: add -e etcd_backup_passphrase=FILE, unless the inventory sets this variable"
+            "  it is encrypted: add --passphrase-file FILE, unless the inventory sets etcd_backup_passphrase"
                 .into(),
         );
     }

@@ -17,7 +17,9 @@ pub(super) const HELP: &str =
   quorate galaxy                install and build roles, collections ansible-galaxy
   quorate plan PLAYBOOK…        show what `play` would change, without changing anything
   quorate status [CLUSTER…]     show the state of each cluster, and what to do next
-  quorate backups [CLUSTER…]    list the snapshots on this controller
+  quorate backups [CLUSTER…]    list the snapshots on this controller and in the second location
+  quorate du [PREFIX]           show what fills the store: current values, history and free pages
+  quorate undo PREFIX           bring back deleted or changed keys, and keep all other writes
   quorate etcdctl WORDS…        run etcdctl on a member's host, with its certificates
   quorate history               list, show and compare recorded runs; `play --resume RUN` resumes one
   quorate graph PLAYBOOK        show the order of tasks, and why hosts wait
@@ -54,6 +56,8 @@ pub(super) const COMMANDS: &[&str] = &[
     "graph",
     "status",
     "backups",
+    "du",
+    "undo",
     "etcdctl",
     "history",
     "explain",

@@ -8,6 +8,7 @@ pub mod common;
 mod completions;
 mod config;
 mod doc;
+mod du;
 mod error;
 mod etcdctl;
 mod explain;
@@ -29,7 +30,9 @@ mod plan;
 pub mod play;
 mod schema;
 mod short;
+mod store;
 mod suggestions;
+mod undo;
 mod units;
 mod unknown_names;
 mod vault;
@@ -282,6 +285,8 @@ fn command(words: &[String]) -> u8 {
         Some("history") => history::main(rest),
         Some("status") => overview::main(rest),
         Some("backups") => backups::main(rest),
+        Some("du") => du::main(rest),
+        Some("undo") => undo::main(rest),
         Some("etcdctl") => etcdctl::main(rest),
         Some("check") => check::main(rest),
         Some("init") => init::main(rest),
@@ -359,6 +364,8 @@ fn commands() -> Vec<(&'static str, clap::Command)> {
         ("graph", graph::command()),
         ("status", overview::command()),
         ("backups", backups::command()),
+        ("du", du::command()),
+        ("undo", undo::command()),
         ("etcdctl", etcdctl::command()),
         ("history", history::command()),
         ("check", check::command()),

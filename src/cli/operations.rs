@@ -5,12 +5,13 @@
 
 mod table;
 
-use super::common::{self, CommonArgs};
+use super::common::CommonArgs;
 use super::error::CommandError;
-use super::{clusters, play, short};
+use super::{play, short, store};
 use crate::run::actions::etcd::snapshot;
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches as _};
 use std::path::{Path, PathBuf};
+pub(super) use table::duration;
 use table::{Argument, Effect, Flag, OPERATIONS, Operation};
 
 /// The ID of the positional argument of `quorate play` and `quorate plan`, which an operation replaces with its own.
@@ -142,7 +143,7 @@ impl Operation {
         words.extend(self.sets.iter().flat_map(|setting| ["-e".to_owned(), (*setting).to_owned()]));
         let mut for_timer = Vec::new();
         for flag in self.flags {
-            let set = flag.words(matches, || only_cluster(&shape, &path))?;
+            let set = flag.words(matches, || only_cluster(&shape))?;
             let is_for_timer = playbook == "etcd-timer.yml" && flag.name != "every";
             if is_for_timer { &mut for_timer } else { &mut words }.extend(set);
         }
@@ -185,6 +186,10 @@ impl Operation {
             }
             (Argument::Value { variable: name @ "etcd_version", .. }, [value]) => {
                 Ok(variable(name, value.trim_start_matches('v')))
+            }
+            (Argument::Value { variable: name, .. }, [value]) if store::remote(value).is_some() => {
+                let file = with_inventory(shape, |session| session.local_file(value))?;
+                Ok(variable(name, &file.to_string_lossy()))
             }
             (Argument::Value { variable: name, .. }, [value]) => Ok(variable(name, value)),
             (Argument::Value { .. }, [_, word, ..]) => {
@@ -280,11 +285,17 @@ fn timer_arguments(mut words: Vec<String>, shape: &CommonArgs) -> Vec<String> {
 }
 
 /// The name of the cluster that a run works on. With several, `--yes` could confirm more than the user means.
-fn only_cluster(shape: &CommonArgs, playbook: &Path) -> Result<String, CommandError> {
+fn only_cluster(shape: &CommonArgs) -> Result<String, CommandError> {
+    with_inventory(shape, |session| Ok(session.cluster()?.cluster.name().to_owned()))
+}
+
+/// Reads the inventory before the run does. No host is connected to, so the passwords for hosts are not asked for.
+fn with_inventory<T>(
+    shape: &CommonArgs,
+    work: impl FnOnce(&store::Session) -> Result<T, CommandError>,
+) -> Result<T, CommandError> {
     let shape = CommonArgs { ask_pass: false, ask_become_pass: false, ..shape.clone() };
-    let project = common::project(&shape, Some(playbook), false, (&[], &[]))?;
-    let context = clusters::context(&common::start_silent(&project));
-    Ok(clusters::only(&project, &context)?.cluster.name().to_owned())
+    store::with_session(&shape, async |session| work(session))
 }
 
 /// The five newest snapshots that `quorate backup` has saved in a project, newest first.

@@ -80,7 +80,7 @@ groups:
         annotations: &space
           summary: "the store of etcd member {{ $labels.ins }} uses {{ $value | humanizePercentage }} of its quota"
           description: At 100 % the whole cluster refuses writes (alarm NOSPACE).
-          action: "quorate play playbooks/etcd-defrag.yml releases free pages. If there are none, increase etcd_quota, then run: quorate play playbooks/etcd.yml -e etcd_init=existing. To clear the alarm: quorate play playbooks/etcd-alarm.yml"
+          action: "quorate du shows what fills the store, and quorate defrag releases free pages. If that is not enough, increase etcd_quota, then run: quorate play playbooks/etcd.yml -e etcd_init=existing. To clear the alarm: quorate play playbooks/etcd-alarm.yml"
       - alert: EtcdQuotaUsed
         expr: etcd_mvcc_db_total_size_in_bytes{job="etcd"} / etcd_server_quota_backend_bytes{job="etcd"} > 0.95
         for: 1m

@@ -132,7 +132,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     ),
     operation!("restore", "etcd-restore.yml",
         about: "Restore a whole cluster from a snapshot; every later write is lost",
-        argument: Argument::Value { variable: "etcd_snapshot", what: "FILE", help: "The snapshot; `quorate backups` lists them" },
+        argument: Argument::Value { variable: "etcd_snapshot", what: "FILE", help: "The snapshot: a file, HOST:FOLDER/NAME or s3://BUCKET/FOLDER/NAME. `quorate backups` lists them" },
         flags: &[
             flag("yes", Effect::Confirms("etcd_restore"), "Restore it. Without this flag, the command shows what it would do"),
             flag("passphrase-file", PASSPHRASE, "Decrypt the snapshot with the passphrase in this file"),

@@ -1,0 +1,181 @@
+//! What `quorate du`, `undo`, `backups` and `restore` share: the snapshots of a cluster, from its members, from files,
+//! and from the second location.
+
+use super::clusters::{self, ConfiguredCluster};
+use super::common::{self, CommonArgs, Project};
+use super::error::CommandError;
+use super::units::size;
+use super::{operations, status};
+use crate::report::display;
+use crate::run::actions::etcd::backup::{Sender, s3_settings};
+use crate::run::guard::cluster::{self, GuardContext};
+use crate::run::guard::reach::ClusterConnections;
+use quorate_etcd::snapshot::SnapshotInfo;
+use quorate_store::database::Database;
+use quorate_store::file;
+use quorate_store::location::Location;
+use quorate_vault::VaultPassword;
+use std::io::IsTerminal as _;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+/// A project, and connections to its hosts.
+pub(super) struct Session {
+    pub(super) project: Project,
+    pub(super) context: GuardContext,
+}
+
+/// Hides the options that only runs of tasks have.
+pub(super) fn without_run_options(command: clap::Command) -> clap::Command {
+    let command = super::hide_options(command, &super::RUN_OPTIONS);
+    super::hide_options(command, &["become_", "become_user", "become_method", "module_path", "lenient"])
+}
+
+/// Loads the project, does `work`, and closes the connections.
+pub(super) fn with_session<T>(
+    shape: &CommonArgs,
+    work: impl AsyncFnOnce(&Session) -> Result<T, CommandError>,
+) -> Result<T, CommandError> {
+    let playbook = operations::find_playbook(Path::new("."), "etcd-backup.yml");
+    let project = common::project(shape, playbook.as_deref(), false, (&[], &[]))?;
+    let runtime = common::runtime()?;
+    let done = runtime.block_on(async {
+        let run = common::start_silent(&project);
+        let done = work(&Session { context: clusters::context(&run), project }).await;
+        run.pool.close().await;
+        done
+    });
+    runtime.shutdown_timeout(Duration::from_millis(200));
+    done
+}
+
+impl Session {
+    /// The one cluster that the command works on.
+    pub(super) fn cluster(&self) -> Result<ConfiguredCluster, CommandError> {
+        clusters::only(&self.project, &self.context)
+    }
+
+    /// The variables of a cluster's first host.
+    pub(super) fn scope(&self, of: &ConfiguredCluster) -> crate::vars::TaskScope {
+        self.context.scope(of.cluster.spec.members.first().map_or("localhost", |member| &member.host))
+    }
+
+    /// A variable of a cluster in the inventory, unless it is empty.
+    pub(super) fn variable(&self, of: &ConfiguredCluster, name: &str) -> Option<String> {
+        cluster::text(&self.scope(of), name).filter(|text| !text.is_empty())
+    }
+
+    /// A location with the cluster's settings for S3.
+    pub(super) fn location(&self, of: &ConfiguredCluster, text: &str) -> Location {
+        let s3 = s3_settings(|name| self.variable(of, &format!("etcd_backup_s3_{name}")).unwrap_or_default());
+        Location::new(text, &s3, Vec::new())
+    }
+
+    /// The passphrase in the file `given`, or in that of `etcd_backup_passphrase`.
+    pub(super) fn passphrase(&self, given: Option<&Path>) -> Result<Option<VaultPassword>, CommandError> {
+        let configured = || self.variable(&self.cluster().ok()?, "etcd_backup_passphrase");
+        let configured = || {
+            let file = configured()?;
+            Some(
+                file.strip_prefix("~/").map_or_else(|| PathBuf::from(&file), |rest| crate::home().join(rest)),
+            )
+        };
+        let file = given.map(Path::to_owned).or_else(configured);
+        file.map(|file| file::read_passphrase(&file)).transpose().map_err(CommandError::start)
+    }
+
+    /// The path of a snapshot on the controller. One in S3 or on another host is downloaded first.
+    pub(super) fn local_file(&self, name: &str) -> Result<PathBuf, CommandError> {
+        let Some((folder, file)) = remote(name) else { return Ok(name.into()) };
+        let cluster = self.cluster()?;
+        let to = cluster.backups.join("fetched");
+        display::err(&format!("downloading {name} to {}", clusters::relative(&to)));
+        let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&to);
+        let fetched = created.and_then(|()| self.location(&cluster, folder).fetch(file, &to));
+        fetched.map_err(|error| CommandError::start(format!("cannot download {name}: {error}")))?;
+        Ok(to.join(file))
+    }
+
+    /// Opens a snapshot file, and verifies it.
+    pub(super) fn open(&self, path: &Path, passphrase: Option<&Path>) -> Result<Database, CommandError> {
+        let mut secrets = self.project.shared.vault.clone();
+        if file::is_encrypted(path).unwrap_or(false)
+            && let Some(secret) = self.passphrase(passphrase)?
+        {
+            secrets.push("default", secret);
+        }
+        let progress = Progress::new("opening the snapshot");
+        let plain = file::open(path, &secrets, &|bytes| progress.bytes(bytes));
+        let plain = plain.map_err(|error| CommandError::start(format!("{} {error}", path.display())))?;
+        Database::verified(plain.file, &|bytes| progress.bytes(bytes))
+            .map_err(|error| unreadable(path.display(), &error))
+    }
+
+    /// The members of a cluster that answer, the best one for a snapshot first.
+    pub(super) async fn members(&self, of: &ConfiguredCluster) -> Result<Vec<Sender>, CommandError> {
+        let mut reach = ClusterConnections::new(&self.context, &of.cluster, None);
+        let seen = reach.observe().await;
+        Sender::all(&reach, &seen, None).await.map_err(|why| {
+            CommandError::new(status::UNREACHABLE, format!("{why}\n`quorate status` shows what to do next"))
+        })
+    }
+}
+
+/// The folder and the name of a snapshot in S3 or on another host; `None` for a file on the controller.
+pub(super) fn remote(name: &str) -> Option<(&str, &str)> {
+    let has_host = name.split('/').next().is_some_and(|first| first.contains(':'));
+    name.rsplit_once('/').filter(|_| has_host && !Path::new(name).exists())
+}
+
+/// Gets a snapshot from a member, into a temporary file.
+pub(super) async fn download(from: &Sender) -> Result<(Database, SnapshotInfo), CommandError> {
+    let (progress, label) = (Progress::new("getting a snapshot"), from.member.label());
+    let got = file::download_temporary(&from.client, &|bytes| progress.bytes(bytes)).await;
+    let (file, info) = got.map_err(|error| {
+        CommandError::new(status::FAILED, format!("cannot get a snapshot from {label}: {error}"))
+    })?;
+    let database =
+        Database::new(file).map_err(|error| unreadable(format!("the snapshot of {label}"), &error))?;
+    Ok((database, info))
+}
+
+/// The error for a snapshot that cannot be read.
+pub(super) fn unreadable(what: impl std::fmt::Display, error: &std::io::Error) -> CommandError {
+    CommandError::start(format!("cannot read {what}: {error}"))
+}
+
+/// Shows on standard error how far a long step is: on a terminal in one line, elsewhere in a line every ten seconds.
+pub(super) struct Progress {
+    what: &'static str,
+    began: Instant,
+    on_terminal: bool,
+    /// The number of intervals that had passed at the last report.
+    turn: AtomicU64,
+}
+
+impl Progress {
+    pub(super) fn new(what: &'static str) -> Self {
+        let on_terminal = std::io::stdout().is_terminal() && std::io::stderr().is_terminal();
+        Self { what, began: Instant::now(), on_terminal, turn: AtomicU64::new(0) }
+    }
+
+    pub(super) fn bytes(&self, bytes: u64) {
+        self.show(|| size(bytes));
+    }
+
+    pub(super) fn show(&self, done: impl FnOnce() -> String) {
+        let turn = self.began.elapsed().as_millis() as u64 / if self.on_terminal { 500 } else { 10_000 };
+        if self.turn.swap(turn, Ordering::Relaxed) < turn {
+            let line = format!("{}: {}", self.what, done());
+            if self.on_terminal { display::region(vec![line]) } else { display::err(&line) }
+        }
+    }
+}
+
+impl Drop for Progress {
+    fn drop(&mut self) {
+        display::region(Vec::new());
+    }
+}
