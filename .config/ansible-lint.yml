@@ -48,4 +48,5 @@ mock_modules:
   - etcd_settings
   - etcd_snapshot
   - etcd_snapshot_copy
+  - etcd_snapshot_sync
   - etcd_user

@@ -240,6 +240,11 @@ all:
         etcd_version: \"{release}\"
         etcd_source_fallback: package
 
+        # `quorate backup` saves a snapshot, and `quorate backup --every 1h` does so regularly. The last snapshot of each
+        # of so many hours, days and weeks is kept.
+        etcd_backup_retention: {{ hourly: 24, daily: 14, weekly: 8 }}
+        etcd_backup_compress: true
+
         # etcd_data: /data/etcd            # best on a separate disk
         # etcd_quota: 2147483648           # bytes, or a size such as 8G; above it, the cluster rejects writes
         # etcd_heartbeat_interval: 100     # ms; at least the slowest round-trip time between members

@@ -132,7 +132,8 @@ pub(super) fn operation(words: &[String], typed: &[String]) -> u8 {
         return status::CHANGES_PENDING;
     }
     for confirm in &args.unconfirmed {
-        let command = [&["quorate".to_owned()], typed, &variables(confirm)].concat();
+        let confirmed = super::operations::confirmed(typed, confirm, args.unconfirmed.len() == 1);
+        let command = [vec!["quorate".to_owned()], confirmed].concat();
         display::err(&format!("  {}", quorate_agent::system::shlex::join(&command)));
     }
     status::CHANGES_PENDING

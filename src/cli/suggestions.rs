@@ -34,13 +34,16 @@ const GUESSES: &[Guess] = &[
         ("quorate etcdctl get --prefix /", "read all keys"),
         ("quorate etcdctl put KEY VALUE", "write a key")]),
     (&["cert", "certs", "certificate", "certificates", "tls", "ca", "rotate"], &[
-        ("quorate renew", "issue new certificates for all members; add -e etcd_cert=ca for a new CA")]),
-    (&["space", "compact", "quota", "defragment", "vacuum"], &[("quorate defrag", "release free space in the database, one member at a time")]),
+        ("quorate renew", "issue new certificates for all members; add --ca for a new CA")]),
+    (&["space", "compact", "quota", "defragment", "vacuum"], &[
+        ("quorate du", "show what fills the database"),
+        ("quorate defrag", "release free space in the database, one member at a time")]),
     (&["alarm", "alarms", "disarm"], &[("quorate play playbooks/etcd-alarm.yml", "free space after a NOSPACE alarm, and clear the alarm")]),
     (&["destroy", "purge", "clean", "wipe", "teardown", "uninstall", "reset"], &[
         ("quorate plan playbooks/etcd.yml -t etcd_purge", "show what a purge of the whole cluster would remove"),
         ("quorate remove HOST", "remove one member")]),
-    (&["undo", "rollback", "revert", "downgrade", "back"], &[
+    (&["rollback", "revert", "downgrade", "back"], &[
+        ("quorate undo PREFIX", "bring back deleted or changed keys, and keep all other writes"),
         ("quorate history last", "show what the last run changed, including the lines of files"),
         ("quorate sync", "undo a setting, after you restore its old value in the inventory"),
         ("quorate restore FILE", "return the data to a snapshot; later writes are lost")]),
@@ -55,8 +58,7 @@ const GUESSES: &[Guess] = &[
     (&["update", "version-up"], &[
         ("quorate upgrade RELEASE", "upgrade etcd, one member at a time"),
         ("quorate sync", "apply changed settings and members")]),
-    (&["migrate", "move"], &[
-        ("quorate play playbooks/etcd-migrate.yml -e etcd_from=HOST -e etcd_to=HOST", "move a member to another host")]),
+    (&["migrate"], &[("quorate move OLD NEW", "move a member to another host")]),
     (&["delete", "del", "rm", "evict", "leave"], &[("quorate remove HOST", "remove a member from the cluster")]),
     (&["join", "scale", "grow", "expand", "new"], &[("quorate add HOST", "add a host of the inventory as a member")]),
     (&["learner"], &[("quorate play playbooks/etcd-learner.yml -l HOST", "add a member without a vote")]),
@@ -66,7 +68,7 @@ const GUESSES: &[Guess] = &[
         ("quorate history last", "show what the last run changed, including the lines of files")]),
     (&["hosts", "groups"], &[("quorate inventory --graph", "show hosts and groups")]),
     (&["facts", "setup", "gather"], &[("quorate run HOST -m setup", "show the facts of a host")]),
-    (&["auth", "user", "users", "login", "password"], &[("quorate play playbooks/etcd-auth.yml", "set up etcd users, roles and authentication from the inventory")]),
+    (&["user", "users", "login", "password"], &[("quorate auth", "set up etcd users, roles and authentication from the inventory")]),
     (&["clients", "client", "endpoints"], &[("quorate play playbooks/etcd-clients.yml", "update the lists of members that clients use")]),
     (&["heal", "fix", "repair"], &[
         ("quorate status", "show problems, each with the command that fixes it"),

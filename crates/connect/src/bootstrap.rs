@@ -122,15 +122,31 @@ fn escape_for_login_shell(script: &str) -> String {
 /// Runs a command of [`become_command`] to its end and enters the password if it is asked for. The command first prints
 /// [`super::BECAME`], then gets `input`.
 pub(crate) async fn run_escalated(
-    mut channel: Channel,
+    channel: Channel,
     input: &str,
     escalation: &Become,
     target: &Target,
 ) -> Result<super::RawOutput, ConnectError> {
+    let (channel, out, err) = until_started(channel, Some(escalation), target).await?;
+    let rest = channel.collect(input).await?;
+    Ok(super::RawOutput {
+        stdout: String::from_utf8_lossy(&out).into_owned() + &rest.stdout,
+        stderr: err.trim_start_matches('\n').to_owned() + &rest.stderr,
+        ..rest
+    })
+}
+
+/// Waits until a command has printed [`super::BECAME`], and enters the password if it is asked for. Also returns what
+/// was printed before, on standard output and on standard error.
+pub(crate) async fn until_started(
+    mut channel: Channel,
+    escalation: Option<&Become>,
+    target: &Target,
+) -> Result<(Channel, Vec<u8>, String), ConnectError> {
     let mark = format!("{}\n", super::BECAME);
     let (mut out, mut err) = (Vec::new(), String::new());
     let mut password_sent = false;
-    let patience = escalation.patience;
+    let patience = escalation.and_then(|become_| become_.patience);
     let limit = tokio::time::sleep(patience.unwrap_or(Duration::from_hours(1)));
     tokio::pin!(limit);
     let (mut byte, mut bytes) = ([0u8; 1], [0u8; 512]);
@@ -142,13 +158,13 @@ pub(crate) async fn run_escalated(
                 _ => {
                     let rest = channel.collect("").await?;
                     err.push_str(&rest.stderr);
-                    return Err(explain(&err, Some(escalation), password_sent, target));
+                    return Err(explain(&err, escalation, password_sent, target));
                 }
             },
             read = channel.stderr.read(&mut bytes), if err_open => match read {
                 Ok(n) if n > 0 => {
                     err.push_str(&String::from_utf8_lossy(&bytes[..n]));
-                    if (err.contains(PROMPT) || escalation.is_password_prompt(&err)) && let Some(password) = &escalation.password {
+                    if let Some(escalation) = escalation && (err.contains(PROMPT) || escalation.is_password_prompt(&err)) && let Some(password) = &escalation.password {
                         if password_sent {
                             return Err(explain("incorrect password", Some(escalation), true, target));
                         }
@@ -161,23 +177,23 @@ pub(crate) async fn run_escalated(
                 }
                 _ => err_open = false,
             },
-            () = &mut limit => return Err(escalation.timeout_error(target, patience.unwrap_or_default())),
+            () = &mut limit => return Err(escalation.map_or_else(|| lost(target), |become_| become_.timeout_error(target, patience.unwrap_or_default()))),
         }
     }
     out.truncate(out.len() - mark.len());
-    let rest = channel.collect(input).await?;
-    Ok(super::RawOutput {
-        stdout: String::from_utf8_lossy(&out).into_owned() + &rest.stdout,
-        stderr: err.trim_start_matches('\n').to_owned() + &rest.stderr,
-        ..rest
-    })
+    Ok((channel, out, err))
 }
 
 /// The command line that copies and starts the helper; the login shell of the host reads it.
 pub(crate) fn command(escalation: Option<&Become>) -> String {
+    command_for(&script(), escalation)
+}
+
+/// The same for any script.
+pub(crate) fn command_for(script: &str, escalation: Option<&Become>) -> String {
     match escalation {
-        None => format!("exec sh -c {}", quote(&script())),
-        Some(become_) => format!("exec sh -c {}", quote(&become_command(become_, &script()))),
+        None => format!("exec sh -c {}", quote(script)),
+        Some(become_) => format!("exec sh -c {}", quote(&become_command(become_, script))),
     }
 }
 
@@ -185,6 +201,11 @@ pub(crate) fn command(escalation: Option<&Become>) -> String {
 /// environment, but take as long as everything else. Ansible also skips it if it knows the login user
 /// (`become_allow_same_user`).
 pub(super) fn ssh_command(escalation: Option<&Become>) -> String {
+    ssh_command_for(&script(), escalation)
+}
+
+/// The same for any script.
+pub(super) fn ssh_command_for(script: &str, escalation: Option<&Become>) -> String {
     match escalation {
         Some(become_) if become_.is_plain_root() => {
             let sudo = become_command(become_, "");
@@ -198,9 +219,9 @@ unset SSH_CLIENT SSH_CONNECTION SSH_TTY
 export HOME PATH SUDO_USER=root SUDO_UID=0 SUDO_GID=0
 eval "$1""#
             );
-            format!("exec sh -c {} sh {}", quote(&outer), quote(&script()))
+            format!("exec sh -c {} sh {}", quote(&outer), quote(script))
         }
-        _ => command(escalation),
+        _ => command_for(script, escalation),
     }
 }
 

@@ -14,12 +14,14 @@ pub mod kubectl;
 mod link;
 mod local;
 mod native;
+mod pipe;
 mod process;
 mod ssh;
 pub mod ssh_config;
 
 pub use bootstrap::quote;
 pub use link::{Blob, BlobSource, IN_MEMORY, JobError, Link, OnDisk, Tunnel, TunnelStream};
+pub use process::Channel;
 
 use quorate_playbook::{environment, home, os, secrets};
 use quorate_value::Str;
@@ -639,7 +641,16 @@ impl Pool {
             }
             None => command.to_owned(),
         };
-        let channel = match &target.kind {
+        let channel = self.open(target, line).await?;
+        match escalation {
+            Some(become_) => bootstrap::run_escalated(channel, &input, become_, target).await,
+            None => channel.collect(&input).await,
+        }
+    }
+
+    /// Starts a command line on a host.
+    async fn open(&self, target: &Target, line: String) -> Result<Channel, ConnectError> {
+        Ok(match &target.kind {
             ConnectionKind::Ssh => match self.fleet() {
                 None => self.session(target).await?.channel(&line).await?,
                 Some(fleet) => match fleet.command(target, &line).await? {
@@ -651,11 +662,7 @@ impl Pool {
             ConnectionKind::Container(_) | ConnectionKind::Pod(_) => {
                 process::spawn(&target.exec_words(line).unwrap_or_default(), target.kind.environment())?
             }
-        };
-        match escalation {
-            Some(become_) => bootstrap::run_escalated(channel, &input, become_, target).await,
-            None => channel.collect(&input).await,
-        }
+        })
     }
 
     /// Ends the helpers that run as this user on a host, since a user with running processes cannot be removed.

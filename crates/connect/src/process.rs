@@ -12,7 +12,7 @@ pub(crate) type ExitFuture = Pin<Box<dyn Future<Output = Option<i32>> + Send>>;
 const MAX_OUTPUT: u64 = 256 << 20;
 
 /// The streams of a running command.
-pub(crate) struct Channel {
+pub struct Channel {
     pub stdin: Pin<Box<dyn AsyncWrite + Send>>,
     pub stdout: Pin<Box<dyn AsyncRead + Send>>,
     pub stderr: Pin<Box<dyn AsyncRead + Send>>,

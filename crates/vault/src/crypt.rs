@@ -14,12 +14,14 @@ use zeroize::Zeroizing;
 
 pub(crate) const SALT_BYTES: usize = 32;
 const ROUNDS: u32 = 10_000;
-const BLOCK: usize = 16;
+pub(crate) const BLOCK: usize = 16;
 
-struct Keys(Zeroizing<[u8; 80]>);
+pub(crate) type Cipher = ctr::Ctr128BE<Aes256>;
+
+pub(crate) struct Keys(Zeroizing<[u8; 80]>);
 
 impl Keys {
-    fn derive(secret: &VaultPassword, salt: &[u8]) -> Self {
+    pub(crate) fn derive(secret: &VaultPassword, salt: &[u8]) -> Self {
         let mut bytes = Zeroizing::new([0; 80]);
         pbkdf2::pbkdf2_hmac::<Sha256>(secret.expose(), salt, ROUNDS, &mut *bytes);
         Keys(bytes)
@@ -27,11 +29,15 @@ impl Keys {
 
     /// Encrypts or decrypts in place: in CTR mode, both are the same operation.
     fn apply(&self, bytes: &mut [u8]) {
-        let cipher = ctr::Ctr128BE::<Aes256>::new_from_slices(&self.0[..32], &self.0[64..]);
-        cipher.expect("the key has 32 bytes and the counter 16").apply_keystream(bytes);
+        self.cipher().apply_keystream(bytes);
     }
 
-    fn mac(&self, ciphertext: &[u8]) -> Hmac<Sha256> {
+    pub(crate) fn cipher(&self) -> Cipher {
+        Cipher::new_from_slices(&self.0[..32], &self.0[64..])
+            .expect("the key has 32 bytes and the counter 16")
+    }
+
+    pub(crate) fn mac(&self, ciphertext: &[u8]) -> Hmac<Sha256> {
         let mut mac = Hmac::<Sha256>::new_from_slice(&self.0[32..64]).expect("HMAC takes keys of any length");
         mac.update(ciphertext);
         mac

@@ -6,7 +6,7 @@
 use crate::VaultError;
 
 const MAGIC: &str = "$ANSIBLE_VAULT";
-const COLUMNS: usize = 80;
+pub(crate) const COLUMNS: usize = 80;
 
 /// The id of vaults whose header has none.
 pub(crate) const DEFAULT_ID: &str = "default";

@@ -13,10 +13,12 @@ mod crypt;
 mod envelope;
 mod error;
 mod secret;
+mod stream;
 
 pub use envelope::{VaultId, is_vault, vault_id};
 pub use error::VaultError;
 pub use secret::{SecretSource, VaultPassword, VaultSecrets, read_password_file};
+pub use stream::{VaultReader, VaultWriter};
 
 use zeroize::Zeroizing;
 

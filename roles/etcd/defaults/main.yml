@@ -26,6 +26,9 @@ etcd_keep: false            # true: the member was not set up by Quorate; its un
 etcd_backup_dir: "{{ inventory_dir }}/files/backup/{{ etcd_cluster }}"  # folder for snapshots, on the controller
 etcd_backup_passphrase: ""  # file on the controller with a passphrase, which encrypts all snapshots; empty: they are not encrypted
 etcd_backup_keep: 14        # number of snapshots of a cluster that etcd-backup.yml keeps
+etcd_backup_retention: {}   # also keep the last snapshot of so many hours, days and weeks, such as {hourly: 24, daily: 14, weekly: 8}
+etcd_backup_compress: false # true: compress snapshots with gzip
+etcd_backup_from: ""        # host whose member sends the snapshot of etcd-backup.yml; empty: one whose data agrees with another's
 etcd_backup_max_age: 0      # s; etcd-backup.yml saves no new snapshot if the newest is younger
 etcd_backup_before: 3600    # s; before members are added or removed, a snapshot is saved, unless the newest is younger. 0: none, not even before a purge
 etcd_purge_keep: 3          # number of purged data directories to keep on a host; 0: delete them at once. The last copy of the data is always kept

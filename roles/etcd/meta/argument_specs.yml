@@ -79,6 +79,18 @@ argument_specs:
         type: int
         default: 14
         description: Number of snapshots of a cluster that etcd-backup.yml keeps.
+      etcd_backup_retention:
+        type: dict
+        default: {}
+        description: "Also keep the last snapshot of so many hours, days and weeks, such as {hourly: 24, daily: 14, weekly: 8}."
+      etcd_backup_compress:
+        type: bool
+        default: false
+        description: Compress snapshots with gzip.
+      etcd_backup_from:
+        type: str
+        default: ""
+        description: "Host whose member sends the snapshot of etcd-backup.yml. Empty: one whose data agrees with another's."
       etcd_backup_max_age:
         type: int
         default: 0

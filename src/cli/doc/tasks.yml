@@ -357,6 +357,8 @@
   etcd_snapshot: {dest: backup/, keep: 7}
 - name: Copy a snapshot to a host, decrypted
   etcd_snapshot_copy: {src: backup/etcd-20261121T134501Z.db.vault, passphrase_file: backup.key, dest: /var/tmp/etcd.db}
+- name: Copy the encrypted snapshots to S3
+  etcd_snapshot_sync: {src: backup, dest: "s3://backups/etcd", cluster: etcd, keep: 14, retention: {daily: 30}, encrypted_only: true}
 - name: Create a user with a role
   etcd_user: {name: patroni, roles: [patroni]}
 - name: Stop a member in a container

@@ -7,6 +7,7 @@
 //! Not here: the guard, which checks every task automatically (`run::guard`).
 
 pub(crate) mod cluster;
+pub(crate) mod backup;
 mod copy;
 pub(crate) mod host;
 mod keys;
@@ -42,8 +43,9 @@ pub(super) const FUNCTIONS: &[(&str, Function)] = &[
     ("etcd_guard", |call| boxed(cluster::guard(call))),
     ("etcd_member", |call| boxed(member::member(call))),
     ("etcd_leader", |call| boxed(member::leader(call))),
-    ("etcd_snapshot", |call| boxed(snapshot::snapshot(call))),
+    ("etcd_snapshot", |call| boxed(backup::snapshot(call))),
     ("etcd_snapshot_copy", |call| boxed(copy::copy(call))),
+    ("etcd_snapshot_sync", |call| boxed(backup::sync(call))),
     ("etcd_restore", |call| boxed(snapshot::restore(call))),
     ("etcd_defrag", |call| boxed(maintain::defrag(call))),
     ("etcd_compact", |call| boxed(maintain::compact(call))),

@@ -98,6 +98,7 @@ pub const ACTIONS: &[ActionSpec] = &[
     action("etcd_settings", Controller).own_host(),
     action("etcd_snapshot", Controller),
     action("etcd_snapshot_copy", Controller),
+    action("etcd_snapshot_sync", Controller),
     action("etcd_user", Controller),
     action("fail", Controller).own_host(),
     action("fetch", Controller),

@@ -1,18 +1,16 @@
 //! `etcd_snapshot_copy`: verifies a snapshot on the controller, and copies it to a host.
 //!
-//! **Invariant:** the hash is verified before the snapshot is copied, and an encrypted snapshot is decrypted only in
-//! memory.
+//! **Invariant:** the hash is verified before the snapshot is copied, and an encrypted snapshot is decrypted only into a
+//! file without a name.
 
 use super::snapshot::{passphrase, saved_at, stamp, stored_facts};
-use crate::connect::{Blob, BlobSource};
 use crate::run::actions::{ActionCall, files};
 use crate::run::task::TaskFailure;
 use quorate_agent::protocol::hex;
 use quorate_value::{Dict, Value, dict, str_of};
 use sha2::Digest as _;
-use std::io::Read as _;
-use std::path::Path;
-use std::sync::Arc;
+use std::os::fd::AsRawFd as _;
+use std::path::{Path, PathBuf};
 
 /// Length of the hash at the end of a snapshot, in bytes. It covers everything before it.
 const HASH: usize = 32;
@@ -24,37 +22,18 @@ pub(super) async fn copy(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let path = Path::new(args.text("src"));
     let wrong = |text: &str| TaskFailure::action(format!("{} {text}", path.display()));
     let io = |error: std::io::Error| wrong(&format!("cannot be read: {error}"));
-    let meta = match std::fs::metadata(path) {
-        Ok(meta) if meta.is_file() => meta,
-        Ok(_) => return Err(wrong("is not a file")),
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            return Err(wrong("does not exist; `quorate backups` lists the saved snapshots"));
-        }
-        Err(error) => return Err(io(error)),
-    };
-    let plain = if is_vault(path).map_err(io)? {
-        let mut secrets = call.run.shared.vault.clone();
-        if let Some(secret) = passphrase(&args)? {
-            secrets.push("default", secret);
-        }
-        if secrets.is_empty() {
-            return Err(wrong(
-                "is encrypted: pass a file with its passphrase, -e etcd_backup_passphrase=FILE",
-            ));
-        }
-        let text = std::fs::read_to_string(path).map_err(io)?;
-        let plain = tokio::task::block_in_place(|| quorate_vault::decrypt(&text, &secrets));
-        Some(plain.map_err(|error| wrong(&format!("cannot be decrypted: {error}")))?)
-    } else {
-        None
-    };
-    let size = plain.as_ref().map_or(meta.len(), |plain| plain.len() as u64);
+    let mut secrets = call.run.shared.vault.clone();
+    if quorate_store::file::is_encrypted(path).unwrap_or(false)
+        && let Some(secret) = passphrase(&args)?
+    {
+        secrets.push("default", secret);
+    }
+    let plain = super::backup::unpacked(path, &secrets).await.map_err(|error| wrong(&error.to_string()))?;
+    let unnamed = PathBuf::from(format!("/proc/self/fd/{}", plain.file.as_raw_fd()));
+    let from = if plain.is_copy { &unnamed } else { path };
+    let (meta, size) = (std::fs::metadata(path).map_err(io)?, plain.file.metadata().map_err(io)?.len());
     let bare = args.bool("bare");
-    let digests = tokio::task::block_in_place(|| match &plain {
-        Some(plain) => digests(&plain[..], size),
-        None => digests(std::fs::File::open(path)?, size),
-    });
-    let digests = digests.map_err(io)?;
+    let digests = tokio::task::block_in_place(|| digests(std::fs::File::open(from)?, size)).map_err(io)?;
     if !bare && size % SECTOR != HASH as u64 {
         return Err(wrong(
             "has no hash at its end: it is truncated, or a copy of member/snap/db (to restore such a copy: -e \
@@ -68,17 +47,11 @@ pub(super) async fn copy(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let saved = saved_at(path).map(std::time::SystemTime::from).or_else(|| meta.modified().ok()).map(stamp);
     let mut result = dict! {
         "changed" => false, "src" => path.display().to_string(), "size" => size as i64, "sha256" => digests.whole,
-        "encrypted" => plain.is_some(), "saved" => saved.unwrap_or_default(), "release" => release.unwrap_or_default(),
+        "encrypted" => plain.encrypted, "saved" => saved.unwrap_or_default(), "release" => release.unwrap_or_default(),
     };
     let Some(dest) = args.nonempty("dest") else { return Ok(result) };
     let to = dict! {"dest" => dest, "mode" => "0600"};
-    let blob = match plain {
-        Some(plain) => {
-            let bytes: Arc<[u8]> = plain.as_slice().into();
-            Blob { hash: quorate_agent::protocol::hash_of(&bytes), source: BlobSource::Bytes(bytes) }
-        }
-        None => files::blob(call, path).await?,
-    };
+    let blob = files::blob(call, from).await?;
     let copied = files::put(call, to, blob, size).await?;
     if copied.get("failed").is_some_and(Value::is_truthy) {
         return Ok(copied);
@@ -86,12 +59,6 @@ pub(super) async fn copy(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     result.insert("changed", copied.get("changed").cloned());
     result.insert("dest", dest);
     Ok(result)
-}
-
-fn is_vault(path: &Path) -> std::io::Result<bool> {
-    let mut head = Vec::new();
-    std::fs::File::open(path)?.take(32).read_to_end(&mut head)?;
-    Ok(std::str::from_utf8(&head).is_ok_and(quorate_vault::is_vault))
 }
 
 struct Digests {
@@ -125,6 +92,7 @@ fn digests(mut from: impl std::io::Read, size: u64) -> std::io::Result<Digests> 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::io::Read as _;
 
     #[test]
     fn hash_is_verified_for_any_size_of_reads() {

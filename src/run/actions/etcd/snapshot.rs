@@ -1,200 +1,28 @@
-//! `etcd_snapshot` and `etcd_restore`: save and restore the data of a cluster.
+//! `etcd_restore`, and the snapshots that are saved on the controller.
 //!
-//! **Invariant:** a snapshot file whose name does not end with `.part` is complete, and its hash was verified. A data
-//! directory with its final name is a complete restore of exactly the snapshot and the token in its marker file.
+//! **Invariant:** a data directory with its final name is a complete restore of exactly the snapshot and the token in
+//! its marker file.
 
-use super::session::{EtcdSession, to_failure};
-use crate::run::actions::incoming::IncomingFile;
 use crate::run::actions::{ActionCall, remote};
 use crate::run::task::TaskFailure;
 use quorate_agent::args::Args;
-use quorate_etcd::snapshot::{SnapshotInfo, save};
-use quorate_etcd::{EtcdError, MemberCondition, MemberRole, Observation, SeenMember};
 use quorate_value::{Dict, Value, dict, str_of};
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-pub(super) async fn snapshot(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
-    let mut session = EtcdSession::open(call).await?;
-    let dest = session.args.text("dest").to_owned();
-    let directory = dest.ends_with('/') || Path::new(&dest).is_dir();
-    let passphrase = passphrase(&session.args)?;
-    let suffix = if passphrase.is_some() { "db.vault" } else { "db" };
-    let name = session.cluster.name().to_owned();
-    let path = if directory {
-        Path::new(&dest).join(format!("{name}-{}.{suffix}", stamp(SystemTime::now())))
-    } else {
-        PathBuf::from(&dest)
-    };
-    let seen = session.look().await;
-    if directory {
-        let max_age = Duration::from_secs(session.args.int("max_age").unwrap_or(0).max(0) as u64);
-        let ids: Vec<String> = seen.cluster_ids.iter().map(ToString::to_string).collect();
-        let newest = newest(Path::new(&dest), &name, &ids);
-        if let Some((newest, age)) = newest.filter(|(_, age)| *age <= max_age) {
-            return Ok(
-                dict! {"changed" => false, "dest" => newest.display().to_string(), "age" => age.as_secs() as i64},
-            );
-        }
-    }
-    let member = source(&session, &seen)?;
-    if call.check {
-        return Ok(dict! {"changed" => true, "dest" => path.display().to_string(), "from" => member.label()});
-    }
-    let io = |error: std::io::Error| TaskFailure::action(format!("{}: {error}", path.display()));
-    if let Some(parent) = path.parent().filter(|parent| !parent.as_os_str().is_empty() && !parent.exists()) {
-        std::fs::create_dir_all(parent).map_err(io)?;
-        std::fs::set_permissions(parent, std::fs::Permissions::from_mode(0o700)).map_err(io)?;
-    }
-    let part = PathBuf::from(format!("{}.part", path.display()));
-    let info = match write(&session, &member, &part).await {
-        Ok(info) => info,
-        Err(failure) => {
-            let _gone = std::fs::remove_file(&part);
-            return Err(failure);
-        }
-    };
-    let sha256 = match passphrase {
-        None => file_hash(&part).map_err(io)?,
-        Some(secret) => {
-            let plain = zeroize::Zeroizing::new(std::fs::read(&part).map_err(io)?);
-            let text = quorate_vault::encrypt(&plain, &secret, None)
-                .map_err(|error| TaskFailure::action(format!("{}: {error}", path.display())))?;
-            write_private(&part, text.as_bytes()).map_err(io)?;
-            file_hash(&part).map_err(io)?
-        }
-    };
-    std::fs::rename(&part, &path).map_err(io)?;
-    let mut result = dict! {
-        "cluster" => info.cluster.to_string(), "member" => info.member.to_string(), "version" => &info.version,
-        "revision" => info.revision, "bytes" => info.bytes as i64, "sha256" => &sha256, "db_sha256" => &info.sha256,
-    };
-    let beside = PathBuf::from(format!("{}.json", path.display()));
-    let style = quorate_value::JsonStyle { indent: Some(2), sort_keys: false, ascii: false, compact: false };
-    write_private(&beside, format!("{}\n", style.write(&Value::dict(result.clone()))).as_bytes())
-        .map_err(io)?;
-    if let Some(parent) = path.parent() {
-        let parent = if parent.as_os_str().is_empty() { Path::new(".") } else { parent };
-        std::fs::File::open(parent).and_then(|dir| dir.sync_all()).map_err(io)?;
-    }
-    let mut removed = Vec::new();
-    if let Some(keep) = session.args.int("keep").filter(|_| directory) {
-        for old in list_snapshots(Path::new(&dest), &name).into_iter().skip(keep.max(1) as usize) {
-            std::fs::remove_file(&old).map_err(io)?;
-            let _may_lack_one = std::fs::remove_file(format!("{}.json", old.display()));
-            removed.push(Value::from(old.display().to_string()));
-        }
-    }
-    result.insert("changed", true);
-    result.insert("dest", path.display().to_string());
-    result.insert("from", member.label());
-    result.insert("removed", Value::list(removed));
-    Ok(result)
-}
-
 pub(super) fn passphrase(args: &Args) -> Result<Option<quorate_vault::VaultPassword>, TaskFailure> {
-    let Some(file) = args.nonempty("passphrase_file") else { return Ok(None) };
-    let bytes = std::fs::read(file)
-        .map(zeroize::Zeroizing::new)
-        .map_err(|error| TaskFailure::action(format!("passphrase_file: cannot use {file}: {error}")))?;
-    let text = std::str::from_utf8(&bytes).map_or(bytes.as_slice(), |text| text.trim_end().as_bytes());
-    if text.is_empty() {
-        return Err(TaskFailure::action(format!("passphrase_file: {file} is empty")));
-    }
-    quorate_vault::VaultPassword::new(text)
-        .map(Some)
-        .map_err(|error| TaskFailure::action(format!("passphrase_file: cannot use {file}: {error}")))
-}
-
-/// The member that sends the snapshot: the follower that is furthest ahead, else the leader, else a voter without
-/// quorum, else a learner.
-fn source(session: &EtcdSession<'_>, seen: &Observation) -> Result<SeenMember, TaskFailure> {
-    if let Some(host) = session.args.nonempty("host") {
-        let member =
-            seen.members.iter().find(|member| member.host.as_deref() == Some(host) && member.id.is_some());
-        return member
-            .cloned()
-            .ok_or_else(|| TaskFailure::action(format!("{host} is not a member of the cluster")));
-    }
-    let rank = |member: &&SeenMember| {
-        let status = member.status.as_ref();
-        let class = match (member.role, &member.condition) {
-            (MemberRole::Voter, MemberCondition::Healthy) => 0,
-            (MemberRole::Voter, _) => 1,
-            _ => 2,
-        };
-        let leads = member.id.is_some() && member.id == seen.leader;
-        (class, leads, std::cmp::Reverse(status.map_or(0, |status| status.raft_applied)))
-    };
-    let answering = seen.members.iter().filter(|member| member.status.is_some() && member.id.is_some());
-    answering.min_by_key(rank).cloned().ok_or_else(|| {
-        TaskFailure::action(format!("no member answers: {}", seen.members_line(std::time::Instant::now())))
-    })
-}
-
-async fn write(
-    session: &EtcdSession<'_>,
-    member: &SeenMember,
-    part: &Path,
-) -> Result<SnapshotInfo, TaskFailure> {
-    let client = session.client(member).await?;
-    let io = |error: std::io::Error| TaskFailure::action(format!("{}: {error}", part.display()));
-    let size = client.status().await.map_err(to_failure)?.db_size;
-    let folder = part.parent().unwrap_or(Path::new("."));
-    let mut file = IncomingFile::new(open(part).map_err(io)?, size, folder)
-        .map_err(|error| io(std::io::Error::other(error)))?;
-    let info = save(&client, &mut file, |_| {}).await.map_err(|error| match error {
-        EtcdError::Local(why) => TaskFailure::action(format!("{}: {why}", part.display())),
-        other => to_failure(other),
-    })?;
-    file.sync().await.map_err(io)?;
-    Ok(info)
-}
-
-fn open(path: &Path) -> std::io::Result<std::fs::File> {
-    let _stale = std::fs::remove_file(path);
-    std::fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)
-}
-
-fn write_private(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
-    use std::io::Write as _;
-    let mut file = open(path)?;
-    file.write_all(bytes)?;
-    file.sync_all()
-}
-
-fn file_hash(path: &Path) -> std::io::Result<String> {
-    use sha2::Digest as _;
-    let mut hash = sha2::Sha256::new();
-    let mut file = std::fs::File::open(path)?;
-    let mut buffer = vec![0; 1 << 16];
-    loop {
-        match std::io::Read::read(&mut file, &mut buffer)? {
-            0 => break,
-            count => hash.update(&buffer[..count]),
-        }
-    }
-    Ok(quorate_agent::protocol::hex(&hash.finalize()))
+    let read = |file| quorate_store::file::read_passphrase(Path::new(file));
+    args.nonempty("passphrase_file")
+        .map(read)
+        .transpose()
+        .map_err(|error| TaskFailure::action(error.to_string()))
 }
 
 /// Snapshots of this cluster in a directory, the newest first. Their names begin with the cluster's name and a time.
 fn list_snapshots(dir: &Path, cluster: &str) -> Vec<PathBuf> {
-    let is_one = |name: &str| {
-        let rest = name.strip_prefix(cluster).and_then(|rest| rest.strip_prefix('-')).unwrap_or_default();
-        let rest = rest.strip_suffix(".db").or_else(|| rest.strip_suffix(".db.vault")).unwrap_or_default();
-        rest.len() == 16 && rest.bytes().all(|byte| byte.is_ascii_digit() || byte == b'T' || byte == b'Z')
-    };
-    let mut found: Vec<PathBuf> = std::fs::read_dir(dir)
-        .into_iter()
-        .flatten()
-        .flatten()
-        .filter(|entry| entry.file_name().to_str().is_some_and(is_one))
-        .map(|entry| entry.path())
-        .collect();
+    let mut found = quorate_store::file::list(dir, cluster);
     found.sort();
-    found.reverse();
-    found
+    found.into_iter().rev().map(|(_, path)| path).collect()
 }
 
 /// A snapshot on the controller, with the facts from the JSON file beside it.
@@ -206,7 +34,7 @@ pub(crate) struct StoredSnapshot {
     pub(crate) revision: Option<i64>,
 }
 
-/// The facts that [`snapshot`] stored beside a file. For a decrypted file, those of the encrypted one.
+/// The facts that `etcd_snapshot` stored beside a file. For a decrypted file, those of the encrypted one.
 pub(super) fn stored_facts(path: &Path) -> Option<Value> {
     let beside = |end: &str| std::fs::read_to_string(format!("{}{end}", path.display())).ok();
     let text = beside(".json").or_else(|| beside(".vault.json"))?;

@@ -31,6 +31,16 @@ const HOST: Param =
 const ID: Param = Param::str("id").doc("ID of the member, in hexadecimal.");
 const STATE: &[&str] = &["present", "absent"];
 
+const RETENTION: Param = Param::new("retention", ParamType::Dict)
+    .options(&[
+        Param::int("hourly").doc("Keep the last snapshot of so many hours."),
+        Param::int("daily").doc("Keep the last snapshot of so many days, in UTC."),
+        Param::int("weekly").doc("Keep the last snapshot of so many weeks."),
+    ])
+    .doc(
+        "Snapshots to keep besides the newest `keep`. Hours, days and weeks without a snapshot do not count.",
+    );
+
 const PERMISSION: &[Param] = &[
     Param::str("key").aliases(&["prefix"]).required().no_log_false().doc("The key, or the first key of a range."),
     Param::str("range_end").doc("End of the range: the first key that is no longer part of it. Mutually exclusive with `recursive`."),
@@ -84,17 +94,32 @@ pub static SPECS: &[Spec] = &[
     .rules(ParamRules { mutually_exclusive: &[&["to", "away_from"]], ..ParamRules::NONE }),
     module("etcd_snapshot", "Save a snapshot of an etcd cluster on the controller, and verify its hash").params(cluster![
         Param::path("dest").required().doc("File on the controller, or a directory (an existing one, or a path that ends with `/`). In a directory, the file name has the cluster's name and the time."),
-        HOST.doc("Host of the member that sends the snapshot. Default: the follower with the newest data."),
+        HOST.doc("Host of the member that sends the snapshot. Default: the follower with the newest data, among the members whose data is the same as that of another one."),
         Param::int("max_age").default_int(0).doc("Age in seconds. If the directory has a snapshot that is not older, no new one is saved."),
-        Param::int("keep").doc("Number of snapshots of the cluster to keep in the directory. Older ones are deleted."),
-        Param::path("passphrase_file").doc("File with a passphrase, with which the snapshot is encrypted as an Ansible vault. Encryption needs memory for three times the snapshot's size."),
+        Param::int("keep").doc("Number of snapshots of the cluster to keep in the directory. Older ones are deleted, unless `retention` keeps them."),
+        RETENTION,
+        Param::bool("compress").default_bool(false).doc("Whether to compress the snapshot with gzip."),
+        Param::path("passphrase_file").doc("File with a passphrase, with which the snapshot is encrypted as an Ansible vault."),
     ])
     .check(CheckSupport::Partial),
     module("etcd_snapshot_copy", "Verify a snapshot on the controller, and copy it to the host").params(&[
-        Param::path("src").required().doc("Snapshot file on the controller, encrypted or not."),
+        Param::path("src").required().doc("Snapshot file on the controller, compressed and encrypted or not."),
         Param::path("dest").doc("Path on the host for the decrypted snapshot. Without it, the snapshot is only verified."),
-        Param::path("passphrase_file").doc("File with the passphrase of an encrypted snapshot. The vault passwords of the run are tried, too. Decryption needs memory for three times the snapshot's size."),
+        Param::path("passphrase_file").doc("File with the passphrase of an encrypted snapshot. The vault passwords of the run are tried, too."),
         Param::bool("bare").default_bool(false).doc("Whether the file is a copy of `member/snap/db` of a stopped member, which has no hash at its end."),
+    ]),
+    module("etcd_snapshot_sync", "Copy snapshots from the controller to a second location, and delete old ones there").params(&[
+        Param::path("src").required().doc("Folder on the controller with the snapshots."),
+        Param::str("dest").required().doc("A folder on the controller, `HOST:FOLDER` (needs rsync), or `s3://BUCKET/FOLDER` (needs rclone)."),
+        Param::str("cluster").required().doc("Name of the cluster, with which the names of its snapshots begin."),
+        Param::int("keep").required().doc("Number of the newest snapshots to keep there."),
+        RETENTION,
+        Param::bool("encrypted_only").default_bool(false).doc("Whether to copy only encrypted snapshots. The result `withheld` lists the others."),
+        Param::str("s3_endpoint").doc("URL of S3-compatible storage. Default: AWS."),
+        Param::str("s3_region").doc("Region of the bucket."),
+        Param::str("s3_access_key").no_log_false().doc("Access key. Default: the controller's AWS credentials."),
+        Param::str("s3_secret_key").no_log().doc("Secret key."),
+        Param::str("s3_ca_file").doc("File on the controller with the endpoint's CA."),
     ]),
     module("etcd_restore", "Create the data directory of a member of a new cluster from a snapshot").params(&[
         Param::path("snapshot").required().doc("Snapshot file on the host."),
