@@ -59,6 +59,7 @@ pub fn main() -> ExitCode {
     }
     // a panic is reported in a reply; printed on standard error, its message could reveal secrets
     std::panic::set_hook(Box::new(|_| {}));
+    enter_readable_directory();
     tidy::record_use();
     scratch::remove_abandoned();
     // `Stdout` would search all output for line ends, a plain file does not
@@ -70,6 +71,14 @@ pub fn main() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(_) => ExitCode::FAILURE,
     }
+}
+
+/// Leaves the working directory if this user cannot read it, as after `sudo` from the home of root. Programs such as
+/// `find`, `git` and `psql` fail there, or warn.
+fn enter_readable_directory() {
+    let usual = [std::env::current_dir().ok(), std::env::var_os("HOME").map(Into::into)];
+    let mut candidates = usual.into_iter().flatten().chain([std::env::temp_dir(), "/".into()]);
+    candidates.any(|dir| dir.read_dir().is_ok() && std::env::set_current_dir(&dir).is_ok());
 }
 
 /// Exits the process when another helper of the run has taken over. The input may never end: a controller that has lost

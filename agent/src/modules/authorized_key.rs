@@ -20,6 +20,8 @@ pub struct AuthorizedKey;
 static SPEC: Spec = Spec::new("authorized_key", "Adds or removes SSH keys with which a user can log in.")
     .collection("ansible.posix")
     .diff()
+    // `key` may be a URL that another host serves
+    .visible_to_others()
     .params(&[
         Param::str("user").required().doc("The user whose `authorized_keys` file is changed."),
         Param { no_log: Some(false), ..Param::str("key") }

@@ -90,6 +90,8 @@ impl Module for Cron {
                 table.remove_variable(name);
             }
         } else if present {
+            // a block scalar of YAML ends with a line break
+            let job = job.trim_matches(['\n', '\r']);
             if job.contains(['\n', '\r']) {
                 return Err(Failure::new("Job should not contain line breaks"));
             }

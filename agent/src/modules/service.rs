@@ -19,7 +19,7 @@ static SPEC: Spec =
     Spec::new("service", "Starts, stops and enables services with the host's service manager.")
         .visible_to_others()
         .params(&[
-            Param::str("name").required().doc("Name of the service."),
+            Param::str("name").aliases(&["service", "unit"]).doc("Name of the service."),
             Param::str("state").choices(&["started", "stopped", "reloaded", "restarted"]).doc(
                 "`started` and `stopped` act only when needed; `restarted` always acts; `reloaded` \
                  starts a stopped service.",
@@ -37,7 +37,24 @@ static SPEC: Spec =
             Param::str("use")
                 .default_str("auto")
                 .doc("Service manager: `systemd`, `sysvinit` or `openrc`. `auto` and `service` detect it."),
-        ]);
+            Param::bool("masked").doc("systemd only: as in `systemd_service`."),
+            Param::bool("force").doc("systemd only: as in `systemd_service`."),
+            Param::bool("no_block").doc("systemd only: as in `systemd_service`."),
+            Param::bool("daemon_reload")
+                .aliases(&["daemon-reload"])
+                .doc("systemd only: as in `systemd_service`."),
+            Param::bool("daemon_reexec")
+                .aliases(&["daemon-reexec"])
+                .doc("systemd only: as in `systemd_service`."),
+            Param::str("scope")
+                .choices(&["system", "user", "global"])
+                .doc("systemd only: as in `systemd_service`."),
+        ])
+        .required_one_of(&[&["name", "daemon_reload", "daemon_reexec"]])
+        .required_by(&[("state", &["name"]), ("enabled", &["name"]), ("masked", &["name"])]);
+
+/// The parameters that only `systemd_service` has.
+const OF_SYSTEMD: [&str; 6] = ["daemon_reexec", "daemon_reload", "force", "masked", "no_block", "scope"];
 
 impl Module for Service {
     fn spec(&self) -> &'static Spec {
@@ -60,8 +77,13 @@ impl Module for Service {
                     .with("hint", "use `auto`, `systemd`, `sysvinit` or `openrc`"));
             }
         };
+        let unsupported: Vec<&str> = OF_SYSTEMD.into_iter().filter(|name| args.has(name)).collect();
         match manager {
-            "systemd" => systemd_service::run_as_service(ctx, name, state, enabled),
+            "systemd" => systemd_service::SystemdService.run(args, ctx),
+            _ if !unsupported.is_empty() => Err(Failure::new(format!(
+                "Unsupported parameters for (service) module: {}. They need systemd, and the service manager is {manager}.",
+                unsupported.join(", ")
+            ))),
             _ if state.is_none() && enabled.is_none() => {
                 Err(Failure::new("one of the following is required: state, enabled"))
             }

@@ -84,7 +84,9 @@ impl Module for SystemdService {
     }
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
-        let manager = Systemctl::of(ctx, args.text("scope"), args.bool("no_block"), args.bool("force"))?;
+        // `service` passes its arguments on, and has no default for this one
+        let scope = args.str("scope").unwrap_or("system");
+        let manager = Systemctl::of(ctx, scope, args.bool("no_block"), args.bool("force"))?;
         reload(&manager, args, ctx)?;
         let Some(unit) = args.str("name") else {
             return Ok(Outcome::ok().with("name", Value::Null).with("status", Dict::new()));
@@ -93,17 +95,6 @@ impl Module for SystemdService {
             Request { state: args.str("state"), enabled: args.flag("enabled"), masked: args.flag("masked") };
         manage(&manager, ctx, unit, request)
     }
-}
-
-/// Manages a unit for the module `service`, on a host with systemd.
-pub(super) fn run_as_service(
-    ctx: &Ctx,
-    unit: &str,
-    state: Option<&str>,
-    enabled: Option<bool>,
-) -> Result<Outcome, Failure> {
-    let manager = Systemctl::of(ctx, "system", false, false)?;
-    manage(&manager, ctx, unit, Request { state, enabled, masked: None })
 }
 
 /// Manages a unit for a module that writes its unit file. The unit starts with the current file, even if it failed too
@@ -168,7 +159,16 @@ fn manage(manager: &Systemctl<'_>, ctx: &Ctx, unit: &str, request: Request<'_>) 
     }
     let seen = observe(manager, unit, request)?;
     let outcome = Outcome::ok().with("name", unit).with("status", seen.status.clone());
-    let (planned, state) = changes(unit, request, &seen)?;
+    let (planned, state) = match changes(unit, request, &seen) {
+        Ok(found) => found,
+        Err(missing) => {
+            // a unit that is not installed yet can be masked, so that its package does not start it
+            if let Some(mask) = mask_change(request, &seen).filter(|_| !ctx.check) {
+                apply(manager, unit, mask)?;
+            }
+            return Err(missing);
+        }
+    };
     let mut outcome = outcome;
     if let Some(enabled) = request.enabled {
         outcome.set("enabled", enabled);
@@ -251,18 +251,17 @@ fn observe(manager: &Systemctl<'_>, unit: &str, request: Request<'_>) -> Result<
     Ok(seen)
 }
 
+fn mask_change(request: Request<'_>, seen: &UnitState) -> Option<Change> {
+    request.masked.filter(|want| seen.masked == Some(!want)).map(Change::Mask)
+}
+
 /// The calls that lead to the requested state, and the `state` to report.
 fn changes<'a>(
     unit: &str,
     request: Request<'a>,
     seen: &UnitState,
 ) -> Result<(Vec<Change>, Option<&'a str>), Failure> {
-    let mut planned = Vec::new();
-    if let (Some(want), Some(masked)) = (request.masked, seen.masked)
-        && want != masked
-    {
-        planned.push(Change::Mask(want));
-    }
+    let mut planned = Vec::from_iter(mask_change(request, seen));
     if request.enabled.is_none() && request.state.is_none() {
         return Ok((planned, None));
     }
