@@ -140,9 +140,34 @@ impl Net {
             "fc00::/7",
             "fe80::/10",
         ];
-        let blocks: &[&str] = if self.v6 { &V6 } else { &V4 };
+        self.is_in(if self.v6 { &V6 } else { &V4 })
+    }
+
+    fn is_in(self, blocks: &[&str]) -> bool {
         let host = Net::host(self.ip, self.v6);
-        blocks.iter().any(|block| Net::parse(block).is_some_and(|(block, _)| block.contains(host)))
+        let mut blocks = blocks.iter().filter_map(|block| Net::parse(block));
+        blocks.any(|(block, _)| block.v6 == self.v6 && block.contains(host))
+    }
+
+    /// Whether IANA's registries of special addresses call it globally reachable, which `ipaddr` follows.
+    pub(crate) fn is_global(self) -> bool {
+        const ALSO_LOCAL: [&str; 3] = ["100.64.0.0/10", "192.0.0.0/24", "64:ff9b:1::/48"];
+        const EXCEPTIONS: [&str; 8] = [
+            "192.0.0.9/32",
+            "192.0.0.10/32",
+            "2001:1::1/128",
+            "2001:1::2/128",
+            "2001:3::/32",
+            "2001:4:112::/48",
+            "2001:20::/28",
+            "2001:30::/28",
+        ];
+        self.is_in(&EXCEPTIONS) || !(self.is_private() || self.is_in(&ALSO_LOCAL))
+    }
+
+    /// Whether the address has the form of a network mask or a host mask.
+    pub(crate) fn is_mask(self) -> bool {
+        [self.ip, !self.ip & full(self.bits())].iter().any(|bits| bits & bits.wrapping_add(1) == 0)
     }
 
     pub(crate) fn is_reserved(self) -> bool {
@@ -151,8 +176,7 @@ impl Net {
                 "::/8", "100::/8", "200::/7", "400::/6", "800::/5", "1000::/4", "4000::/3", "6000::/3",
                 "8000::/3", "a000::/3", "c000::/3", "e000::/4", "f000::/5", "f800::/6",
             ];
-            let host = Net::host(self.ip, true);
-            V6.iter().any(|block| Net::parse(block).is_some_and(|(block, _)| block.contains(host)))
+            self.is_in(&V6)
         } else {
             self.ip >> 28 == 0xf
         }

@@ -10,7 +10,7 @@ mod expr;
 mod stmt;
 
 pub(crate) use call::ArgValues;
-pub(crate) use convert::{MAX_ITEMS, MAX_TEXT, RenderOutput, check_size};
+pub(crate) use convert::{MAX_ITEMS, MAX_TEXT, RenderOutput, check_size, count_up_to};
 pub(crate) use expr::{EMBEDDED, missing};
 
 use crate::ast::{BlockDef, Loc};

@@ -87,7 +87,9 @@ static SHORT: LazyLock<HashMap<&'static str, &'static Filter>> = LazyLock::new(|
 /// Finds a filter by its name: `x`, `ansible.builtin.x`, `community.general.x`. Filters of collections also have short
 /// names.
 pub(crate) fn find(name: &str) -> Option<&'static Filter> {
-    ours(name).or_else(|| crate::foreign::filter(name))
+    ours(name)
+        .filter(|_| !crate::foreign::is_preferred("filter", name))
+        .or_else(|| crate::foreign::filter(name))
 }
 
 fn ours(name: &str) -> Option<&'static Filter> {

@@ -19,6 +19,21 @@ type Finder = Arc<dyn Fn(&str, &str) -> bool + Send + Sync>;
 
 static FINDER: RwLock<Option<Finder>> = RwLock::new(None);
 
+/// Kinds and names of the project's own plug-ins.
+static REPLACED: RwLock<Vec<(&'static str, String)>> = RwLock::new(Vec::new());
+
+/// Makes a name without a collection refer to a plug-in of the main program, even if this crate has a filter, a test
+/// or a lookup with that name.
+pub fn prefer_plugin(kind: &'static str, name: &str) {
+    REPLACED.write().unwrap_or_else(PoisonError::into_inner).push((kind, name.to_owned()));
+}
+
+/// Whether [`prefer_plugin`] was called for this name.
+pub(crate) fn is_preferred(kind: &str, name: &str) -> bool {
+    let name = name.strip_prefix("ansible.legacy.").unwrap_or(name);
+    REPLACED.read().unwrap_or_else(PoisonError::into_inner).iter().any(|own| own.0 == kind && own.1 == name)
+}
+
 /// Sets the function that finds further plug-ins by kind (`filter` or `test`) and name.
 pub fn more_plugins(finder: impl Fn(&str, &str) -> bool + Send + Sync + 'static) {
     *FINDER.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(finder));

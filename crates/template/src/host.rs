@@ -173,6 +173,12 @@ pub trait Surroundings {
         Err(Error::new(TemplateErrorKind::Undecryptable, "Attempting to decrypt but no vault secrets found."))
     }
 
+    /// The vaulted string for which [`Self::decrypt`] has returned this text.
+    fn ciphertext(&self, plain: &Str) -> Option<Str> {
+        let _ = plain;
+        None
+    }
+
     /// Encrypts text with a password, for the `vault` filter.
     fn encrypt(&self, request: &EncryptRequest<'_>) -> Result<String> {
         let _ = request;

@@ -43,7 +43,7 @@ static TABLE: LazyLock<HashMap<&'static str, &'static Test>> =
 /// Finds a test by its name, also as `ansible.builtin.x`.
 pub(crate) fn find(name: &str) -> Option<&'static Test> {
     let ours = TABLE.get(name).or_else(|| TABLE.get(name.strip_prefix("ansible.builtin.")?)).copied();
-    ours.or_else(|| crate::foreign::test(name))
+    ours.filter(|_| !crate::foreign::is_preferred("test", name)).or_else(|| crate::foreign::test(name))
 }
 
 pub(crate) fn names() -> Vec<&'static str> {

@@ -54,7 +54,7 @@ pub use analysis::TemplateReads;
 pub use engine::{Engine, EngineOptions, Template};
 pub use error::{Error, ErrorOrigin, PluginKind, Result, TemplateErrorKind, TemplatePosition};
 pub use filters::{csv, password_hashed, salt_length};
-pub use foreign::more_plugins;
+pub use foreign::{more_plugins, prefer_plugin};
 pub use host::{
     Caller, EncryptRequest, FileAccess, Layered, LookupCall, NoSurroundings, Notice, Object, RenderContext,
     Scope, Surroundings, TemplateSource, Var,

@@ -102,7 +102,9 @@ fn run(vm: &Vm, mut args: ArgValues, frame: &Rc<Frame>, want_list: bool) -> Resu
     }
     let short = name.strip_prefix("ansible.builtin.").or_else(|| name.strip_prefix("ansible.legacy."));
     let short = short.unwrap_or(&name);
-    let result = match pure::run(vm, short, &terms, &options, frame) {
+    let is_own = crate::foreign::is_preferred("lookup", &name);
+    let built_in = if is_own { None } else { pure::run(vm, short, &terms, &options, frame) };
+    let result = match built_in {
         Some(result) => result,
         None => lookup_in_world(vm, &name, &terms, &options, frame),
     };

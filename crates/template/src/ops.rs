@@ -505,6 +505,11 @@ pub(crate) fn contains(vm: &Vm, whole: &V, part: &V) -> Result<bool> {
             _ => false,
         },
         V::List(list) => {
+            if let (V::Str(text), Some((shared, _))) = (part, list.untouched())
+                && let Some(found) = crate::rt::membership::has_text(&shared, text)
+            {
+                return Ok(found);
+            }
             for index in 0..list.len() {
                 let Some(item) = list.get(vm, index)? else { break };
                 if equal(vm, &item, part)? {

@@ -6,6 +6,7 @@
 //! **Invariant:** the accessors of [`List`] and [`Map`] never return a template that has not been rendered.
 
 mod containers;
+pub(crate) mod membership;
 mod native;
 
 pub(crate) use containers::{List, Map, RenderScope, Tuple, drop_iteratively};

@@ -93,6 +93,12 @@ pub(crate) fn check_size(size: usize, most: usize) -> Result<()> {
     Ok(())
 }
 
+/// A width or a number of repetitions. A negative one counts as 0, as in Python.
+pub(crate) fn count_up_to(number: i64, most: usize) -> Result<usize> {
+    let count = usize::try_from(number).unwrap_or(0);
+    check_size(count, most).map(|()| count)
+}
+
 impl Vm<'_> {
     /// Python's truth value.
     pub(crate) fn truth(&self, value: &V) -> Result<bool> {

@@ -159,8 +159,10 @@ fn run_query(given: &Input, query: &str) -> Result<V> {
             3 => return Err(Error::runtime("Broadcast address of /30 has no peer")),
             _ => return Err(Error::runtime("Not a point-to-point network")),
         },
-        "public" => return when(net.is_public(), text(given.text.clone())),
-        "private" => return when(net.is_private(), text(given.text.clone())),
+        "public" => {
+            return when(net.is_global() && !net.is_multicast() && !net.is_mask(), text(given.text.clone()));
+        }
+        "private" => return when(!net.is_global(), text(given.text.clone())),
         "multicast" => return when(net.is_multicast(), text(given.show())),
         "unicast" => return when(!net.is_multicast(), text(given.show())),
         "loopback" | "lo" => return when(net.is_loopback(), text(given.show())),

@@ -3,7 +3,7 @@
 use super::sequence::{ValueSet, flag};
 use super::{Filter, filter};
 use crate::error::{Error, Result};
-use crate::eval::{ArgValues, Vm};
+use crate::eval::{ArgValues, Vm, count_up_to};
 use crate::methods::integer_argument;
 use crate::ops;
 use crate::rt::{Map, V};
@@ -318,7 +318,7 @@ pub(crate) fn cartesian(columns: &[Vec<V>]) -> Result<Vec<Vec<V>>> {
 
 fn product(vm: &Vm, mut args: ArgValues) -> Result<V> {
     let repeat = args.take("repeat");
-    let repeat = repeat.as_ref().map_or(Ok(1), integer_argument)?.clamp(0, 1000) as usize;
+    let repeat = count_up_to(repeat.as_ref().map_or(Ok(1), integer_argument)?, 1000)?;
     if let Some((name, _)) = args.named.first() {
         return Err(Error::runtime(format!("product() got an unexpected keyword argument '{name}'")));
     }

@@ -3,7 +3,7 @@
 use super::sequence::flag;
 use super::{Filter, filter};
 use crate::error::{Error, Result};
-use crate::eval::{ArgValues, MAX_TEXT, Vm, check_size};
+use crate::eval::{ArgValues, MAX_TEXT, Vm, check_size, count_up_to};
 use crate::methods::{integer_argument, text as strings};
 use crate::rt::V;
 use quorate_value::Str;
@@ -174,7 +174,7 @@ fn indent(vm: &Vm, args: ArgValues) -> Result<V> {
     let indention = match width {
         None => "    ".to_owned(),
         Some(V::Str(text)) => text.to_string(),
-        Some(width) => " ".repeat(integer_argument(&width)?.clamp(0, 1 << 20) as usize),
+        Some(width) => " ".repeat(count_up_to(integer_argument(&width)?, MAX_TEXT)?),
     };
     // a newline at the end counts as the beginning of another line
     let text = text.as_str().to_owned() + "\n";
@@ -198,7 +198,7 @@ fn indent(vm: &Vm, args: ArgValues) -> Result<V> {
 fn center(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, width] = args.bind("do_center", ["value", "width"], 1)?;
     let text = vm.to_text(&value.unwrap_or(V::Null))?;
-    let width = width.as_ref().map_or(Ok(80), integer_argument)?.clamp(0, 1 << 20) as usize;
+    let width = count_up_to(width.as_ref().map_or(Ok(80), integer_argument)?, MAX_TEXT)?;
     Ok(V::text(strings::center(&text, width, ' ')))
 }
 

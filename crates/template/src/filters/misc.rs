@@ -4,7 +4,7 @@ use super::sequence::flag;
 use super::{Filter, filter};
 use crate::dates::DateTime;
 use crate::error::{Error, Result};
-use crate::eval::{ArgValues, Vm};
+use crate::eval::{ArgValues, Vm, count_up_to};
 use crate::host::EncryptRequest;
 use crate::methods::integer_argument;
 use crate::ops::Num;
@@ -137,7 +137,7 @@ fn comment(vm: &Vm, mut args: ArgValues) -> Result<V> {
     let line = |text: &str| if text.is_empty() { String::new() } else { format!("{text}{newline}") };
     let mut out = line(beginning);
     if !prefix.is_empty() {
-        for _ in 0..prefix_count.clamp(0, 1000) {
+        for _ in 0..count_up_to(prefix_count, 1000)? {
             out.push_str(&prefix);
             if prefix != newline {
                 out.push_str(&newline);
@@ -154,7 +154,7 @@ fn comment(vm: &Vm, mut args: ArgValues) -> Result<V> {
             out.push_str(&newline);
         }
     }
-    for _ in 0..postfix_count.clamp(0, 1000) {
+    for _ in 0..count_up_to(postfix_count, 1000)? {
         out.push_str(&newline);
         out.push_str(&postfix);
     }

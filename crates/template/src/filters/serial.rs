@@ -3,7 +3,7 @@
 use super::sequence::flag;
 use super::{Filter, filter};
 use crate::error::{Error, Result};
-use crate::eval::{ArgValues, Vm};
+use crate::eval::{ArgValues, Vm, count_up_to};
 use crate::methods::integer_argument;
 use crate::rt::V;
 use quorate_value::{FileId, JsonStyle, Str, Value, raw, str_repr};
@@ -92,7 +92,7 @@ fn json_args(vm: &Vm, args: &mut ArgValues, mut json: Json) -> Result<Json> {
     if let Some(indent) = args.take("indent") {
         json.indent = match indent {
             V::Null => None,
-            indent => Some(integer_argument(&indent)?.clamp(0, 1000) as usize),
+            indent => Some(count_up_to(integer_argument(&indent)?, 1000)?),
         };
     }
     let sort_keys = args.take("sort_keys");
@@ -152,7 +152,7 @@ fn tojson(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, indent] = args.bind("do_tojson", ["value", "indent"], 1)?;
     let indent = match indent {
         None | Some(V::Null) => None,
-        Some(indent) => Some(integer_argument(&indent)?.clamp(0, 1000) as usize),
+        Some(indent) => Some(count_up_to(integer_argument(&indent)?, 1000)?),
     };
     let value = vm.finalize(&value.unwrap_or(V::Null))?;
     let json = Json { indent, sort_keys: true, ascii: true, separators: None };
@@ -296,7 +296,22 @@ fn dump(vm: &Vm, mut args: ArgValues, style: EmitStyle, function: &'static str) 
         Some(indent) => EmitStyle { indent: Some(integer_argument(&indent)?.clamp(0, 100) as i32), ..style },
     };
     let value = vm.finalize(&value.unwrap_or(V::Null))?;
+    let value = if value.holds_secret() { encrypted_again(vm, &value) } else { value };
     quorate_yaml::to_yaml(&value, &style).map(V::text).map_err(|error| Error::runtime(error.to_string()))
+}
+
+/// Replaces the unchanged text of `!vault` values by their ciphertext, so that a file of variables stays encrypted.
+fn encrypted_again(vm: &Vm, value: &Value) -> Value {
+    match value {
+        Value::Str(text) if text.is_vaulted() => {
+            vm.ctx.world.ciphertext(text).map_or_else(|| value.clone(), Value::Vault)
+        }
+        Value::List(items) => items.iter().map(|item| encrypted_again(vm, item)).collect(),
+        Value::Dict(entries) => {
+            Value::dict(entries.iter().map(|(key, item)| (key.clone(), encrypted_again(vm, item))).collect())
+        }
+        other => other.clone(),
+    }
 }
 
 fn to_yaml(vm: &Vm, args: ArgValues) -> Result<V> {

@@ -1,7 +1,7 @@
 //! Methods of strings: all those of Python's `str`.
 
 use crate::error::{Error, Result};
-use crate::eval::{ArgValues, Vm};
+use crate::eval::{ArgValues, Vm, count_up_to};
 use crate::rt::{NativeObject, V};
 use quorate_value::Str;
 
@@ -424,7 +424,7 @@ pub(super) fn call(vm: &Vm, text: &Str, name: &str, args: ArgValues) -> Result<V
         }
         "expandtabs" => {
             let [size] = args.bind("expandtabs", ["tabsize"], 0)?;
-            let size = size.as_ref().map_or(Ok(8), integer_argument)?.clamp(0, 1 << 16) as usize;
+            let size = count_up_to(size.as_ref().map_or(Ok(8), integer_argument)?, 1 << 16)?;
             let mut out = String::new();
             let mut column = 0;
             for c in text.chars() {
