@@ -115,6 +115,7 @@ fn adhoc(args: &Args, ansible: bool) -> Result<u8, CommandError> {
         }
         return Ok(status::DONE);
     }
+    project.require_whole_inventory()?;
     if selected.is_empty()
         && strict
         && let Some(text) = common::without_inventory(&project)

@@ -10,19 +10,21 @@ mod members;
 mod names;
 mod selection;
 pub(crate) mod tasks;
+mod values;
 
 use super::common::{self, CommonArgs, Project};
 use super::error::CommandError;
 use super::status;
 use super::unknown_names;
+use crate::compile::PlayCompiler;
 use crate::diag::{Diag, Severity};
-use crate::playbook::{Keywords, LoadContext, RoleFrom};
+use crate::playbook::{Keywords, LoadContext, RoleArguments, RoleFrom};
 use crate::program::TagFilter;
 use crate::report::display::{self, OutputStyle};
 use crate::run::Playbook;
 use clap::Parser;
 use files::ProjectFileKind;
-use quorate_value::{Dict, JsonStyle, Span, Value, dict, source_of};
+use quorate_value::{JsonStyle, Span, Value, dict, source_of};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
@@ -188,7 +190,11 @@ pub(crate) fn all(paths: &[PathBuf], shape: &CommonArgs) -> Result<Findings, Com
             read.push(Playbook { path: path.display().to_string(), plays });
         }
         found.diags.extend(project.shared.loader().take_warnings());
+        check_plugins(&project, &read, &mut found.diags);
         if has_inventory(&project) {
+            for play in read.iter().flat_map(|book| &book.plays) {
+                values::check(&project, play, &mut found.diags);
+            }
             let selection = unknown_names::RunSelection { tags: &[], start_at: None, limit: &[] };
             let mistakes = unknown_names::check(&project, &read, &selection);
             // if a file could not be read, it is unknown which names it uses
@@ -262,6 +268,20 @@ pub(crate) fn all(paths: &[PathBuf], shape: &CommonArgs) -> Result<Findings, Com
     Ok(found)
 }
 
+/// Reports the plug-ins that cannot run. Modules of collections get warnings, since the controller that runs the
+/// playbooks may have them.
+fn check_plugins(project: &Project, books: &[Playbook], out: &mut Vec<Diag>) {
+    let plays: Vec<_> = books.iter().flat_map(|book| &book.plays).collect();
+    let found =
+        PlayCompiler::silent(&project.shared, TagFilter::default(), None).unusable_plugins(&plays, true);
+    out.extend(found.own.into_iter().chain(found.callbacks));
+    out.extend(found.installed.into_iter().map(|diag| Diag { severity: Severity::Warning, ..diag }));
+    // roles may have vars plug-ins, and the implicit localhost has variables, too
+    let inventory = project.shared.inventory();
+    let localhost = inventory.host_id("localhost").and_then(|host| inventory.host_vars(host).err());
+    out.extend(localhost.map(|error| crate::vars::unreadable(&error)));
+}
+
 /// Whether the inventory has hosts besides the implicit localhost.
 fn has_inventory(project: &Project) -> bool {
     let inventory = project.shared.inventory();
@@ -278,7 +298,7 @@ fn check_role(project: &Project, role: &Path, out: &mut Vec<Diag>) {
             &name,
             Span::default(),
             Keywords::default(),
-            Dict::new(),
+            RoleArguments::default(),
             RoleFrom::default(),
             &around,
             true,

@@ -8,7 +8,7 @@ use crate::playbook::{Loader, LoaderEnv, SearchPaths, elsewhere, short_name};
 use crate::report::{DefaultCallback, Event, EventSink as _, OutputOptions, display, file};
 use crate::run::{Guard, Run};
 use crate::settings::Settings;
-use crate::vars::{CommandLine, RunOptions, SharedVars, unreadable, whole_file};
+use crate::vars::{CommandLine, OwnPlugins, PythonSources, RunOptions, SharedVars, unreadable, whole_file};
 use quorate_inventory::{Inventory, Limit};
 use quorate_value::{Dict, FileId, Key, Str, Value};
 use std::collections::BTreeMap;
@@ -136,9 +136,22 @@ pub struct Project {
     pub look: display::OutputStyle,
     /// Which results the output has, and how detailed it is.
     pub output: OutputOptions,
+    /// Inventory sources that could not be read. Only under Ansible's names, and with `--lenient`, is a project with
+    /// such sources loaded.
+    unread: Vec<quorate_inventory::SourceFailure>,
 }
 
 impl Project {
+    /// Fails if hosts or variables are missing because a source could not be read. Called before tasks run.
+    pub(super) fn require_whole_inventory(&self) -> Result<(), CommandError> {
+        let counts = |failure: &&_| !self.shared.options.lenient && !self.shared.is_only_missing(failure);
+        let Some(failure) = self.unread.iter().find(counts) else { return Ok(()) };
+        Err(CommandError::start(format!(
+            "cannot read the inventory source {}, so nothing was run; correct it, or pass --lenient to run without it",
+            failure.source
+        )))
+    }
+
     /// Skips the destructors of `self` and `more` when the process ends: freeing the data of a large project takes
     /// longer than listing it. If there are vault passwords, the destructors run, because they wipe them.
     pub(super) fn forget<T>(self, more: T) {
@@ -161,13 +174,20 @@ impl quorate_inventory::Decrypt for VaultDecrypt {
 }
 
 /// The inventory plugins that `INVENTORY_ENABLED` lists, or the default ones if it lists none.
-fn enabled_plugins(settings: &Settings) -> Vec<quorate_inventory::InventoryPlugin> {
-    let named: Vec<_> = settings
-        .list("INVENTORY_ENABLED")
-        .iter()
-        .filter_map(|name| quorate_inventory::InventoryPlugin::named(name.trim()))
-        .collect();
-    if named.is_empty() { quorate_inventory::InventoryOptions::default().enabled } else { named }
+fn enabled_plugins(settings: &Settings, own: &OwnPlugins) -> Vec<quorate_inventory::InventoryPlugin> {
+    use quorate_inventory::InventoryPlugin;
+    let mut named = Vec::new();
+    for name in settings.list("INVENTORY_ENABLED") {
+        let built_in = InventoryPlugin::named(name.trim()).filter(|_| own.file("inventory", &name).is_none());
+        let plugin = built_in.unwrap_or(InventoryPlugin::External);
+        if !named.contains(&plugin) {
+            named.push(plugin);
+        }
+    }
+    if matches!(named[..], [] | [InventoryPlugin::External]) {
+        named.extend(quorate_inventory::InventoryOptions::default().enabled);
+    }
+    named
 }
 
 /// Evaluates the expressions and templates of `constructed` and `generator` inventory sources.
@@ -279,6 +299,15 @@ pub fn load_project(
             }
         }
     }
+    let own = Arc::new(OwnPlugins::new(&settings, &playbook_dir, &own_modules(shape, ansible)?));
+    let runs = mistakes.is_none();
+    let in_python = Arc::new(PythonSources::new(
+        own.clone(),
+        settings.clone(),
+        vault.clone(),
+        playbook_dir.clone(),
+        runs,
+    ));
     let options = quorate_inventory::InventoryOptions {
         playbook_dir: Some(playbook_dir.clone()),
         extra_vars: extra.clone(),
@@ -294,13 +323,21 @@ pub fn load_project(
             "silently" => quorate_inventory::GroupNames::Silently,
             _ => quorate_inventory::GroupNames::Never,
         },
-        enabled: enabled_plugins(&settings),
+        enabled: enabled_plugins(&settings, &own),
+        ignored_extensions: settings.list("INVENTORY_IGNORE_EXTS"),
+        ignored_patterns: settings.list("INVENTORY_IGNORE_PATTERNS"),
+        plugins: Some(in_python.clone()),
         templates: Some(Arc::new(InventoryTemplates(crate::vars::render::engine(&settings)))),
         ..quorate_inventory::InventoryOptions::default()
     };
-    let loaded = Inventory::load(&sources, options);
+    let mut loaded = Inventory::load(&sources, options.clone());
     if let Some(mistakes) = &mut mistakes {
         inventory_diags(&loaded, mistakes);
+    }
+    if in_python.is_incomplete() {
+        // as with scripts: nothing is checked against a part of the hosts
+        sources.clear();
+        loaded = Inventory::load(&sources, options);
     }
     let collecting = mistakes.is_some();
     if !collecting && !ansible && !shape.lenient {
@@ -431,6 +468,7 @@ pub fn load_project(
         force_handlers: shape.force_handlers,
         override_guard,
         ansible_mode: ansible || shape.lenient,
+        lenient: shape.lenient,
         connection,
     };
     let vault = Arc::try_unwrap(vault).unwrap_or_else(|shared| (*shared).clone());
@@ -458,11 +496,7 @@ pub fn load_project(
     };
     let hosts = loaded.inventory.hosts().map(|id| loaded.inventory.host_name(id).as_ref());
     crate::secrets::show_hosts(hosts);
-    let shared = Arc::new(SharedVars::new(settings.clone(), options, loaded.inventory, extra, vault));
-    let configured = settings.paths("DEFAULT_MODULE_PATH");
-    shared.libraries.lock().unwrap_or_else(std::sync::PoisonError::into_inner).extend(
-        own_modules(shape, ansible)?.into_iter().chain(configured.into_iter().filter(|dir| dir.is_dir())),
-    );
+    let shared = Arc::new(SharedVars::new(settings.clone(), options, loaded.inventory, extra, vault, own));
     let paths = SearchPaths {
         playbook_dir,
         roles: settings.paths("DEFAULT_ROLES_PATH"),
@@ -473,7 +507,7 @@ pub fn load_project(
     let loader = Loader::new(Arc::new(ProjectEnv { shared: Arc::downgrade(&shared), rejected }), paths);
     let loader = if collecting { loader.keep_going() } else { loader };
     shared.loader.set(Arc::new(loader)).unwrap_or_else(|_| unreachable!("set once"));
-    Ok(Project { shared, limit, look, output })
+    Ok(Project { shared, limit, look, output, unread: loaded.failures })
 }
 
 /// Adds the place to a diagnostic of the inventory, and as help the nearest name or the hint.
@@ -878,18 +912,14 @@ impl LoaderEnv for ProjectEnv {
         }
         resolve(name, collections).or_else(|| {
             let shared = self.shared.upgrade()?;
-            let libraries = shared.libraries.lock().expect("no panic while loading");
-            let found = libraries.iter().any(|dir| {
-                ["", ".py", ".sh", ".pl", ".rb", ".json"]
-                    .iter()
-                    .any(|ext| dir.join(format!("{name}{ext}")).is_file())
-            });
-            drop(libraries);
-            found.then(|| name.to_owned()).or_else(|| elsewhere::find(name, collections)).or_else(|| {
-                let mut roots = vec![shared.options.playbook_dir.join("collections")];
-                roots.extend(shared.settings.paths("COLLECTIONS_PATHS"));
-                in_collection(&roots, name, collections)
-            })
+            self.is_own_action(name)
+                .then(|| name.to_owned())
+                .or_else(|| elsewhere::find(name, collections))
+                .or_else(|| {
+                    let mut roots = vec![shared.options.playbook_dir.join("collections")];
+                    roots.extend(shared.settings.paths("COLLECTIONS_PATHS"));
+                    in_collection(&roots, name, collections)
+                })
         })
     }
 
@@ -917,15 +947,17 @@ impl LoaderEnv for ProjectEnv {
     }
 
     fn add_library(&self, dir: &Path) {
-        if let Some(shared) = self.shared.upgrade() {
-            if !dir.ends_with("library") && !dir.ends_with("action_plugins") {
-                return shared.plugins.add(dir);
-            }
-            let mut libraries = shared.libraries.lock().expect("no panic while loading");
-            if !libraries.iter().any(|known| known == dir) {
-                libraries.push(dir.to_path_buf());
-            }
+        if let Some(shared) = self.shared.upgrade()
+            && shared.plugins.own.add(dir) == Some("vars")
+        {
+            // the variables of hosts are merged again
+            let dir = shared.playbook_dir();
+            shared.inventory_mut().set_playbook_dir(dir);
         }
+    }
+
+    fn is_own_action(&self, name: &str) -> bool {
+        self.shared.upgrade().is_some_and(|shared| shared.plugins.own.action(name).is_some())
     }
 }
 
@@ -987,6 +1019,13 @@ fn own_modules(shape: &CommonArgs, ansible: bool) -> Result<Vec<PathBuf>, Comman
 
 /// Creates a run, whose output is in the format of the stdout callback.
 pub fn start(project: &Project) -> Arc<Run> {
+    let name = project.shared.settings.text("DEFAULT_STDOUT_CALLBACK");
+    if let Some(file) = project.shared.plugins.own.file("callback", name) {
+        let file = file.display();
+        display::warning(&format!(
+            "the callback `{name}` ({file}) is not loaded: Quorate runs no callbacks in Python"
+        ));
+    }
     match stdout_callback(project) {
         "minimal" => start_with_minimal_output(project, false, None),
         "oneline" => start_with_minimal_output(project, true, None),
@@ -1077,7 +1116,8 @@ fn run_with_readers(
         if name.is_empty() {
             continue;
         }
-        match crate::report::callbacks::additional(name, project.look.columns) {
+        let is_own = project.shared.plugins.own.file("callback", name).is_some();
+        match crate::report::callbacks::additional(name, project.look.columns).filter(|_| !is_own) {
             Some(reader) => beside.push(reader),
             // `callbacks_enabled` may contain stdout callbacks, which have no effect there
             None if matches!(name.rsplit('.').next(), Some("default" | "minimal" | "oneline" | "json")) => {}

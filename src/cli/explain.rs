@@ -5,17 +5,19 @@
 //! precedence), the weakest first, and the one that wins. Values that exist only during a run (facts, registered
 //! results, `set_fact`) are marked as such.
 
+mod definitions;
+
 use super::common::{self, CommonArgs, Project};
 use super::error::CommandError;
 use crate::compile::PlayCompiler;
 use crate::playbook::Play;
 use crate::program::{EdgeReason, GraphNode, PlayGraph, SlotContent, TagFilter};
 use crate::report::record::Origin;
-use crate::vars::{PlayVars, TaskScope, collect_roles, render};
+use crate::vars::{Level, PlayVars, TaskScope, render, roles_of};
 use clap::Parser;
-use quorate_value::{Dict, JsonStyle, Span, Value, str_of};
+use definitions::{HostScopes, PlayView};
+use quorate_value::{JsonStyle, Span, Value, str_of};
 use std::collections::BTreeSet;
-use std::path::Path;
 use std::sync::Arc;
 
 /// A report shows the origins of variables for at most so many hosts, and of at most so many variables.
@@ -141,10 +143,12 @@ fn names(project: &Project, plays: &[Play]) -> BTreeSet<String> {
     for (key, _) in inventory.all_definitions().unwrap_or_default() {
         known.extend(key.as_str().map(str::to_owned));
     }
-    for play in plays {
-        for (_, _, vars, _) in play_layers(play) {
-            known.extend(vars.keys().filter_map(|key| key.as_str()).map(str::to_owned));
-        }
+    drop(inventory);
+    let localhost = [Arc::from("localhost")];
+    let views: Vec<PlayView> = plays.iter().map(|play| PlayView::new(project, play, &localhost)).collect();
+    for view in &views {
+        let scopes = HostScopes::new(project, std::slice::from_ref(view), &localhost[0]);
+        scopes.for_each_name(|_, name| known.extend([name.to_owned()]));
     }
     known
 }
@@ -159,74 +163,6 @@ fn shown(name: &str, value: &Value) -> String {
     let text = JsonStyle::default().write(beside_name.get(name).unwrap_or(value));
     let text = crate::secrets::scrub(&text).into_owned();
     if text.chars().count() > 100 { text.chars().take(97).chain("...".chars()).collect() } else { text }
-}
-
-struct Line {
-    level: u8,
-    what: String,
-    place: String,
-    value: Value,
-}
-
-/// Variables of one level: its number and name, the variables, and the file that defines them, if it is known.
-type Layer = (u8, String, Arc<Dict>, Option<std::path::PathBuf>);
-
-/// The variables that a play and its roles define.
-fn play_layers(play: &Play) -> Vec<Layer> {
-    let mut roles = Vec::new();
-    for entries in [&play.pre_tasks, &play.roles, &play.tasks, &play.post_tasks] {
-        collect_roles(entries, &mut roles);
-    }
-    let mut seen = BTreeSet::new();
-    roles.retain(|role| seen.insert((role.role.path.clone(), role.identity)));
-    let mut layers = Vec::new();
-    let file = |role: &crate::playbook::RoleUse, part: &str| {
-        ["yml", "yaml"]
-            .iter()
-            .map(|ext| role.role.path.join(part).join(format!("main.{ext}")))
-            .find(|p| p.is_file())
-    };
-    for role in &roles {
-        layers.push((
-            2,
-            format!("defaults of role {}", role.role.name),
-            role.defaults.clone(),
-            file(role, "defaults"),
-        ));
-    }
-    layers.push((12, "vars of the play".into(), play.vars.clone(), Some(play.file.clone())));
-    for role in &roles {
-        layers.push((15, format!("vars of role {}", role.role.name), role.vars.clone(), file(role, "vars")));
-    }
-    for role in &roles {
-        layers.push((
-            20,
-            format!("parameters of role {}", role.role.name),
-            role.params.clone(),
-            Some(play.file.clone()),
-        ));
-    }
-    layers
-}
-
-/// The place of a name in a file: the value's own place, or the line that begins with the name.
-fn place(name: &str, value: &Value, file: Option<&Path>) -> String {
-    if let Value::Str(text) = value
-        && text.span().is_known()
-    {
-        return relative(&text.span().to_string());
-    }
-    let Some(file) = file else { return String::new() };
-    let line = std::fs::read_to_string(file).ok().and_then(|text| {
-        text.lines().position(|line| {
-            line.trim_start()
-                .trim_start_matches("- ")
-                .strip_prefix(name)
-                .is_some_and(|rest| rest.trim_start().starts_with(':'))
-        })
-    });
-    let path = relative(&file.display().to_string());
-    line.map_or(path.clone(), |line| format!("{path}:{}", line + 1))
 }
 
 fn relative(place: &str) -> String {
@@ -259,46 +195,6 @@ fn selected_hosts(
     Ok(hosts)
 }
 
-/// Every definition of a variable for a host, weakest first.
-fn definitions(
-    project: &Project,
-    layers: &[Layer],
-    host: &str,
-    name: &str,
-) -> Result<Vec<Line>, CommandError> {
-    let mut lines: Vec<Line> = Vec::new();
-    {
-        let inventory = project.shared.inventory();
-        let id = inventory.host_id(host);
-        let found = id.map(|id| inventory.explain(id, name)).transpose();
-        for definition in found.map_err(|e| CommandError::start(e.to_string()))?.unwrap_or_default() {
-            let place = match &definition.path {
-                _ if definition.span.is_known() => relative(&definition.span.to_string()),
-                Some(path) => relative(&path.display().to_string()),
-                None => String::new(),
-            };
-            let what = format!("{} of {}", definition.level, definition.owner);
-            lines.push(Line { level: definition.level.number(), what, place, value: definition.value });
-        }
-    }
-    for (level, what, vars, file) in layers {
-        if let Some(value) = vars.get(name) {
-            let place = place(name, value, file.as_deref());
-            lines.push(Line { level: *level, what: what.clone(), place, value: value.clone() });
-        }
-    }
-    if let Some(value) = project.shared.extra.get(name) {
-        lines.push(Line {
-            level: 22,
-            what: "command line (-e)".into(),
-            place: String::new(),
-            value: value.clone(),
-        });
-    }
-    lines.sort_by_key(|line| line.level);
-    Ok(lines)
-}
-
 /// The origins of the variables of a run, for its report. Variables that only a role defines are omitted, unless both
 /// its defaults and its `vars` define them.
 pub(super) fn origins(
@@ -306,31 +202,36 @@ pub(super) fn origins(
     books: &[crate::run::Playbook],
     recap: &crate::report::Recap,
 ) -> Vec<Origin> {
-    let layers: Vec<Layer> = books.iter().flat_map(|book| &book.plays).flat_map(play_layers).collect();
-    let mut names: BTreeSet<String> = BTreeSet::new();
-    let mut add = |key: &quorate_value::Key| names.extend(key.as_str().map(str::to_owned));
-    for (key, _) in project.shared.inventory().all_definitions().unwrap_or_default() {
-        add(&key);
-    }
-    layers
-        .iter()
-        .filter(|(level, ..)| !matches!(level, 2 | 15))
-        .flat_map(|(_, _, vars, _)| vars.keys())
-        .for_each(&mut add);
-    project.shared.extra.keys().for_each(&mut add);
-    // variables in both the defaults and the `vars` of roles are included, too
-    let of_roles =
-        |level| layers.iter().filter(move |(at, ..)| *at == level).flat_map(|(_, _, vars, _)| vars.keys());
-    let defaults: BTreeSet<&str> = of_roles(2).filter_map(quorate_value::Key::as_str).collect();
-    of_roles(15).filter(|key| key.as_str().is_some_and(|key| defaults.contains(key))).for_each(&mut add);
     let hosts: Vec<Arc<str>> = recap.hosts.keys().cloned().collect();
     let included_hosts = &hosts[..hosts.len().min(MAX_HOSTS)];
+    let plays = books.iter().flat_map(|book| &book.plays);
+    let views: Vec<PlayView> = plays.map(|play| PlayView::new(project, play, included_hosts)).collect();
+    let scopes: Vec<HostScopes> =
+        included_hosts.iter().map(|host| HostScopes::new(project, &views, host)).collect();
+    let [mut names, mut defaults, mut of_roles] = [(); 3].map(|()| BTreeSet::new());
+    for (key, _) in project.shared.inventory().all_definitions().unwrap_or_default() {
+        names.extend(key.as_str().map(str::to_owned));
+    }
+    for scopes in &scopes {
+        scopes.for_each_name(|level, name| {
+            let set = match level {
+                Level::RoleDefaults => &mut defaults,
+                Level::RoleVars => &mut of_roles,
+                _ => &mut names,
+            };
+            if !set.contains(name) {
+                set.insert(name.to_owned());
+            }
+        });
+    }
+    names.extend(defaults.intersection(&of_roles).cloned());
     let mut found: indexmap::IndexMap<(String, String, String, String, usize), Vec<Arc<str>>> =
         indexmap::IndexMap::new();
     for name in names {
-        for host in included_hosts {
-            let Some(mut lines) = definitions(project, &layers, host, &name).ok() else { continue };
-            let Some(winner) = lines.pop() else { continue };
+        for (host, scopes) in included_hosts.iter().zip(&scopes) {
+            let Ok(mut lines) = scopes.definitions(&name) else { continue };
+            let Some(at) = lines.iter().rposition(|line| !line.wins_in.is_empty()) else { continue };
+            let winner = lines.remove(at);
             let value = match winner.level {
                 22 => "(given on the command line)".to_owned(),
                 _ if crate::secrets::may_be_named(&name) => "(not shown)".to_owned(),
@@ -365,30 +266,37 @@ pub(super) fn variable(
     let compiler = PlayCompiler::silent(&project.shared, TagFilter::new(&[], &[]), project.limit.clone());
     // hosts with the same definitions share a paragraph
     let mut paragraphs: indexmap::IndexMap<String, Vec<Arc<str>>> = indexmap::IndexMap::new();
-    let layers: Vec<Layer> = plays.iter().flat_map(play_layers).collect();
-    for host in selected_hosts(project, &compiler, plays)? {
-        let lines = definitions(project, &layers, &host, name)?;
-        if lines.is_empty() {
-            continue;
-        }
-        let play = plays.first().map(|play| Arc::new(PlayVars::new(play))).unwrap_or_default();
-        let scope = TaskScope::new(&project.shared, &play, &host, None);
-        let last = lines.len() - 1;
+    let hosts = selected_hosts(project, &compiler, plays)?;
+    let views: Vec<PlayView> = plays.iter().map(|play| PlayView::new(project, play, &hosts)).collect();
+    for host in hosts {
+        let scopes = HostScopes::new(project, &views, &host);
+        let lines = scopes.definitions(name)?;
+        let winners: Vec<_> = lines.iter().filter(|line| !line.wins_in.is_empty()).collect();
+        let Some(strongest) = winners.last() else { continue };
         let mut text = String::new();
         let width = lines.iter().map(|line| line.what.chars().count()).max().unwrap_or(0);
         let places = lines.iter().map(|line| line.place.chars().count()).max().unwrap_or(0);
-        for (at, line) in lines.iter().enumerate() {
-            let mark = if at == last { '→' } else { ' ' };
+        for line in &lines {
+            let mark = if line.wins_in.is_empty() { ' ' } else { '→' };
+            // different tasks may see different values
+            let mut wins_in: Vec<String> = line.wins_in.iter().map(|scope| scopes.describe(*scope)).collect();
+            wins_in.dedup();
+            let only = match &wins_in[..] {
+                [_, ..] if winners.len() == 1 => String::new(),
+                [] => String::new(),
+                [first, _, _, _, ..] => format!("  (in {first}, and {} more places)", wins_in.len() - 1),
+                few => format!("  (in {})", few.join(", ")),
+            };
             text.push_str(&format!(
-                " {mark} {:>2}  {:width$}  {:places$}  {}\n",
+                " {mark} {:>2}  {:width$}  {:places$}  {}{only}\n",
                 line.level,
                 line.what,
                 line.place,
                 shown_in(plays, name, &line.value)
             ));
         }
-        let winner = &lines[last].value;
-        match render::value(&scope, winner) {
+        let winner = &strongest.value;
+        match render::value(scopes.scope(strongest.wins_in[0]), winner) {
             Ok(value) if value != *winner => {
                 text.push_str(&format!("   rendered: {}\n", shown_in(plays, name, &value)))
             }
@@ -430,12 +338,7 @@ fn shown_in(plays: &[Play], name: &str, value: &Value) -> String {
 
 /// Whether a variable is an option with `no_log` of a role in these plays.
 fn is_hidden_option(plays: &[Play], name: &str) -> bool {
-    let mut roles = Vec::new();
-    for play in plays {
-        for entries in [&play.pre_tasks, &play.roles, &play.tasks, &play.post_tasks] {
-            collect_roles(entries, &mut roles);
-        }
-    }
+    let roles: Vec<_> = plays.iter().flat_map(roles_of).collect();
     let hides = |spec: &Value| {
         let no_log = spec.get("options")?.get(name)?.get("no_log")?;
         no_log.to_bool_loose()

@@ -277,6 +277,7 @@ fn play(
         project.forget(books);
         return listed.map(|code| (code, Vec::new()));
     }
+    project.require_whole_inventory()?;
     if !ansible && !args.shape.lenient {
         let diags = super::check::errors_before_run(&project, &books, &filter);
         if !diags.is_empty() {
@@ -784,13 +785,11 @@ fn list(
             let scope = TaskScope::new(&project.shared, &vars, &Arc::from("localhost"), None);
             let hosts =
                 compiler.hosts(play, &scope).map_err(|d| CommandError::from_diag(&d, project.look.colour))?;
-            let pattern: Vec<String> = match &play.hosts {
-                Value::List(items) => items
-                    .iter()
-                    .map(|item| str_of(&render::value(&scope, item).unwrap_or_else(|_| item.clone())))
-                    .collect(),
-                other => vec![render::value(&scope, other).map(|v| str_of(&v)).unwrap_or_default()],
-            };
+            let pattern: Vec<String> =
+                match render::value(&scope, &play.hosts).unwrap_or_else(|_| play.hosts.clone()) {
+                    Value::List(items) => items.iter().map(str_of).collect(),
+                    other => vec![str_of(&other)],
+                };
             let name = crate::compile::name_of(play, &scope);
             let tags: Vec<&str> = play.keywords.tags.iter().map(Str::as_str).collect();
             let mut text = format!(

@@ -4,7 +4,7 @@
 
 use super::PlayCompiler;
 use crate::diag::Diag;
-use crate::playbook::{InheritedKeyword, Keywords, LoadContext, NO_TASKS, RoleFrom};
+use crate::playbook::{InheritedKeyword, Keywords, LoadContext, NO_TASKS, RoleArguments, RoleFrom};
 use crate::program::{Program, Step, StepContext, flatten};
 use crate::vars::{PlayVars, TaskScope, render, roles_in_context};
 use quorate_value::{Dict, Str, Value, str_of};
@@ -126,6 +126,7 @@ pub(crate) fn load(
                 diag
             }
         })?;
+        vars.publish(&entries);
         let program = flatten(&entries, &context, &compiler.tags, &render_tags);
         let handlers = handlers_of(compiler, &context, &entries, &render_tags);
         let what = std::path::absolute(&path).unwrap_or(path).display().to_string();
@@ -149,7 +150,8 @@ pub(crate) fn load(
         Some(Value::Str(name)) if name.span().is_known() => name.span(),
         _ => step.task.span,
     };
-    let used = loader.role(&wanted, named, keywords, Dict::new(), from, &around, public, true)?;
+    let given = RoleArguments { vars: (*step.task.vars).clone(), ..RoleArguments::default() };
+    let used = loader.role(&wanted, named, keywords, given, from, &around, public, true)?;
     // by default, `include_role` runs a role again even if the role itself forbids duplicates
     let allow_duplicates = flag("allow_duplicates").unwrap_or(true);
     let used = if allow_duplicates != used.role.allow_duplicates {
@@ -162,12 +164,10 @@ pub(crate) fn load(
         Some(false) => Arc::new(crate::playbook::RoleUse { validates: false, ..(*used).clone() }),
         _ => used,
     };
-    if public {
-        vars.publish(&used);
-    }
     let names = &vars.role_names;
     names.write().unwrap_or_else(std::sync::PoisonError::into_inner).push(used.role.name.clone());
     let wrapped = [crate::playbook::TaskEntry::Role(used.clone())];
+    vars.publish(&wrapped);
     let program = flatten(&wrapped, &context, &compiler.tags, &render_tags);
     let handlers = handlers_of(compiler, &context, &wrapped, &render_tags);
     let what = wanted;

@@ -7,6 +7,7 @@
 
 mod hosts;
 pub(crate) mod include;
+pub(crate) mod plugins;
 
 pub(crate) use hosts::{batch_sizes, in_order, name_of};
 
@@ -93,19 +94,12 @@ impl PlayCompiler {
             None => self.shared.settings.text("DEFAULT_STRATEGY").to_owned(),
         };
         let short = strategy.rsplit('.').next().unwrap_or(&strategy);
-        let free = match short {
-            "linear" | "debug" => false,
-            "free" | "host_pinned" => true,
-            // strategies of the Mitogen plug-in: the same order as the built-in ones, but faster
-            "mitogen_linear" => false,
-            "mitogen_free" | "mitogen_host_pinned" => true,
-            other => {
-                return Err(Diag::error("E0203", format!("Invalid play strategy specified: {other}"))
-                    .at(play.strategy.as_ref().map_or(play.span, |v| span_of(v, play.span)))
-                    .ansible_at(play.span)
-                    .did_you_mean(other, ["linear", "free", "host_pinned", "debug"]));
-            }
-        };
+        let free = is_free(short).ok_or_else(|| {
+            Diag::error("E0203", format!("Invalid play strategy specified: {short}"))
+                .at(play.strategy.as_ref().map_or(play.span, |v| span_of(v, play.span)))
+                .ansible_at(play.span)
+                .did_you_mean(short, ["linear", "free", "host_pinned", "debug"])
+        })?;
         Ok((strategy, free))
     }
 
@@ -195,20 +189,10 @@ impl PlayCompiler {
     }
 
     /// Names of variables whose templates read other hosts' state, directly or through other variables.
-    fn tainted(&self, vars: &PlayVars, hosts: &[Arc<str>]) -> HashSet<String> {
+    fn tainted(scope: &TaskScope) -> HashSet<String> {
         let mut tainted = HashSet::new();
-        let read = |lock: &std::sync::RwLock<Arc<Dict>>| {
-            lock.read().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
-        };
-        let mut layers = vec![
-            read(&vars.role_defaults),
-            read(&vars.role_vars),
-            vars.vars.clone(),
-            self.shared.extra.clone(),
-        ];
-        if let Some(host) = hosts.first() {
-            layers.push(self.shared.host_inventory(host));
-        }
+        let mut layers = Vec::new();
+        scope.for_each_level(|_, _, vars| layers.push(vars.clone()));
         loop {
             let before = tainted.len();
             for layer in &layers {
@@ -301,7 +285,7 @@ impl PlayCompiler {
             all: (crate::environment("QUORATE_GATES").as_deref() == Some("all")).then_some(Barrier::Asked),
             none: self.strategy(play, &scope)?.1,
             counts_failures: play.max_fail_percentage.is_some(),
-            shown_reads: Some(self.tainted(vars, hosts)),
+            shown_reads: Some(Self::tainted(&scope)),
             ..BarrierRules::default()
         };
         let barriers = barriers(&program, &rules);
@@ -334,6 +318,17 @@ impl PlayCompiler {
         include::tasks_before_run(self, vars, host, step)
     }
 }
+
+/// Whether the hosts of a strategy continue without waiting for each other. `None` if Quorate does not have it.
+fn is_free(strategy: &str) -> Option<bool> {
+    // the strategies of the Mitogen plug-in have the same order as the built-in ones
+    match strategy {
+        "linear" | "debug" | "mitogen_linear" => Some(false),
+        "free" | "host_pinned" | "mitogen_free" | "mitogen_host_pinned" => Some(true),
+        _ => None,
+    }
+}
+
 /// The first task whose name matches `--start-at-task`. Tasks of a `rescue` section are not considered: without a failure, no
 /// host comes there.
 fn first_match(program: &[Slot], name: &str) -> Option<usize> {

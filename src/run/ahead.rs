@@ -31,7 +31,8 @@ pub(super) const DEPTH: usize = 32;
 /// The last job in a host's queue.
 #[derive(Clone)]
 pub struct LastJob {
-    link: Arc<Link>,
+    /// Weak, since a helper that nothing refers to counts as idle.
+    link: std::sync::Weak<Link>,
     id: u64,
 }
 
@@ -148,20 +149,19 @@ impl PipelinedTask {
         self
     }
 
-    /// An item of the task's loop. `previous` is set if the item is sent ahead: the job before it, and the signal that
-    /// its turn has come.
+    /// An item of the task's loop. `previous` is set if the item is sent ahead: the job before it, the signal that
+    /// its turn has come, and the variables that the items before it will set.
     #[must_use]
     pub fn item(
         &self,
-        previous: Option<(LastJob, oneshot::Receiver<()>)>,
+        previous: Option<(LastJob, oneshot::Receiver<()>, Vec<String>)>,
         commit: impl FnOnce(JobSentSignal) + Send + 'static,
     ) -> Self {
         let position = self.view.position();
-        let view = match previous {
-            Some(_) => TaskView::ahead(Vec::new(), position),
-            None => TaskView::current(position),
+        let (view, previous_job, turn) = match previous {
+            Some((job, turn, unknown)) => (TaskView::ahead(unknown, position), Some(job), Some(turn)),
+            None => (TaskView::current(position), None, None),
         };
-        let (previous_job, turn) = previous.unzip();
         PipelinedTask {
             item: previous_job.is_some(),
             view: Arc::new(view.within(&self.view)),
@@ -232,7 +232,8 @@ impl PipelinedTask {
         }
         let early = !self.is_own_turn();
         if early {
-            let last_job = self.previous_job.as_ref().filter(|last_job| Arc::ptr_eq(&last_job.link, link));
+            let last_job =
+                self.previous_job.as_ref().filter(|last_job| last_job.link.as_ptr() == Arc::as_ptr(link));
             match last_job {
                 Some(last_job) if !self.view.was_too_early() && !self.is_deferred() => {
                     job.after = Some(last_job.id);
@@ -247,7 +248,7 @@ impl PipelinedTask {
         let allows_next = !self.view.reads_world();
         let sent = |id: u64| {
             self.send_commit(JobSentSignal {
-                last_job: Some(LastJob { link: link.clone(), id }),
+                last_job: Some(LastJob { link: Arc::downgrade(link), id }),
                 allows_next,
             })
         };

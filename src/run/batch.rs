@@ -8,6 +8,7 @@ use super::Run;
 use super::ahead::{self, JobSentSignal, LastJob, PipelinedTask};
 use super::debugger::{self, DebuggerChoice};
 use super::includes::{self, IncludeRequest};
+use super::notify::HandlerIndex;
 use super::outbox::Outbox;
 use super::runner::Runner;
 use super::schedule::{Action, HostStatus, Included, Input, MetaAction, Schedule, StepFacts, StepResult};
@@ -88,6 +89,9 @@ pub(super) struct Batch {
     pub(super) names: Arc<Vec<Arc<str>>>,
     pub(super) schedule: Schedule,
     pub(super) handlers: Vec<Arc<Step>>,
+    pub(super) handler_index: HandlerIndex,
+    /// For each host: the names and topics that it has notified, with their handlers.
+    pub(super) notifications: Vec<HashMap<String, Vec<usize>>>,
     hosts: Vec<Host>,
     outbox: Outbox,
     pub(super) includes: Vec<IncludeRequest>,
@@ -115,9 +119,12 @@ impl Batch {
         free: bool,
         debugs: bool,
     ) -> Self {
+        let handlers = schedule.handlers();
         Batch {
             vars,
-            handlers: schedule.handlers(),
+            handler_index: HandlerIndex::new(&handlers),
+            notifications: vec![HashMap::new(); names.len()],
+            handlers,
             schedule,
             hosts: names.iter().map(|_| Host::default()).collect(),
             names,
@@ -226,7 +233,14 @@ impl Runner {
         }
         let mut next = Some(input);
         while let Some(input) = next.take() {
-            let adds_handlers = matches!(input, Input::Included(_));
+            let adds_handlers = matches!(&input, Input::Included(included) if !included.handlers.is_empty());
+            let is_in_handler = |(step, _): &(StepId, _)| {
+                batch.schedule.find(*step).is_some_and(|(_, step)| step.context.handlers)
+            };
+            // handlers that are running have their place in the program already
+            let replaces_handlers = adds_handlers
+                && !batch.free
+                && matches!(&input, Input::Included(included) if !included.slots.iter().any(is_in_handler));
             let changes_hosts = matches!(
                 input,
                 Input::Meta { action: MetaAction::EndPlay | MetaAction::ClearHostErrors, applies: true, .. }
@@ -243,6 +257,10 @@ impl Runner {
             })?;
             if adds_handlers {
                 batch.handlers = batch.schedule.handlers();
+                batch.handler_index = HandlerIndex::new(&batch.handlers);
+            }
+            if replaces_handlers {
+                self.notify_again(batch);
             }
             if changes_hosts {
                 self.refresh_alive(batch);
@@ -411,6 +429,11 @@ impl Runner {
             self.step(batch, Input::Redirected, sender)?;
         }
         let result = self.step_result(batch, host, &step, &done, replayed);
+        // these variables outlast the `rescue`
+        if let Some((task, failure)) = result.failure.clone() {
+            self.run.shared.set(&name, "ansible_failed_task", task);
+            self.run.shared.set(&name, "ansible_failed_result", failure);
+        }
         self.record(batch, host, &step, &name, done);
         self.step(batch, Input::Finished { host, step, result }, sender)
     }
@@ -854,10 +877,7 @@ impl Runner {
                 let hosts = if batch.free { vec![name.clone()] } else { all.to_vec() };
                 hosts.iter().for_each(|host| self.run.shared.clear_facts(host));
             }
-            MetaAction::ResetConnection => {
-                let run = self.run.clone();
-                tokio::spawn(async move { run.pool.reset(&name).await });
-            }
+            MetaAction::ResetConnection => self.run.pool.request_reset(&name),
             MetaAction::RefreshInventory => {
                 self.run.shared.refresh_inventory().map_err(|diag| diag.at(step.task.span))?
             }
@@ -943,7 +963,8 @@ impl Runner {
         let Event::TaskStarted { step, title, check } = event else { return event };
         let templated = step.task.name.as_ref().is_some_and(Str::is_template);
         let first = batch.announced.get(&step.id).filter(|_| templated);
-        let Some((first, (at, _))) = first.zip(batch.schedule.find(step.id)) else {
+        let Some((first, (at, _))) = first.and_then(|first| Some((first, batch.schedule.find(step.id)?)))
+        else {
             return Event::TaskStarted { step, title, check };
         };
         let mut scope = TaskScope::new(&self.run.shared, &batch.vars, &batch.names[*first], Some(&step));
@@ -997,7 +1018,6 @@ impl Runner {
             replayed,
             includes: done.effects.iter().any(|effect| matches!(effect, PlayEffect::Expand(_))),
             include_failed: step.could_not_include(&done.result),
-            has_effects: !done.effects.is_empty(),
             failure,
         }
     }

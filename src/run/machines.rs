@@ -162,7 +162,7 @@ fn machine(scope: &TaskScope, keywords: &Keywords, controller: &Controller) -> M
     if kind == "local" {
         return Machine::Controller;
     }
-    let named = text(&["ansible_host", "ansible_ssh_host"]).unwrap_or_else(|| scope.host.as_ref().to_owned());
+    let named = text(crate::vars::aliases::HOST).unwrap_or_else(|| scope.host.as_ref().to_owned());
     if !matches!(kind, "ssh" | "smart" | "paramiko" | "paramiko_ssh" | "openssh") {
         // containers and pods are distinguished by their names
         let inner = text(&["ansible_kubectl_pod"]).unwrap_or(named);
@@ -172,7 +172,7 @@ fn machine(scope: &TaskScope, keywords: &Keywords, controller: &Controller) -> M
             text(&["ansible_kubectl_container"]).unwrap_or_default(),
         );
     }
-    let port = text(&["ansible_port", "ansible_ssh_port"])
+    let port = text(crate::vars::aliases::PORT)
         .or_else(|| keyword(InheritedKeyword::Port))
         .or_else(|| shared.settings.number("DEFAULT_REMOTE_PORT").map(|port| port.to_string()))
         .unwrap_or_else(|| "22".to_owned());

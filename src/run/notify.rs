@@ -9,11 +9,74 @@ use crate::program::Step;
 use crate::report::Event;
 use crate::vars::{TaskScope, render};
 use quorate_value::{Span, Str, Value, str_of};
-use std::collections::HashSet;
+use std::cmp::Reverse;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 /// A handler's number, its name without and with its role, its topics.
 type HandlerTitles = (usize, String, String, Vec<String>);
+
+/// The handlers of a batch by what notifies them, so that a notification does not read all of them.
+#[derive(Default)]
+pub(super) struct HandlerIndex {
+    /// For each handler: the number of the role or play that has it.
+    sources: Vec<usize>,
+    by_title: HashMap<String, Vec<usize>>,
+    /// The handlers whose names are templates.
+    templated: Vec<usize>,
+}
+
+impl HandlerIndex {
+    pub(super) fn new(handlers: &[Arc<Step>]) -> Self {
+        let mut index = HandlerIndex::default();
+        let role = |handler: &Arc<Step>| handler.context.role.as_ref().map(Arc::as_ptr);
+        for (source, group) in handlers.chunk_by(|a, b| role(a) == role(b)).enumerate() {
+            index.sources.extend(group.iter().map(|_| source));
+        }
+        for (number, handler) in handlers.iter().enumerate() {
+            if handler.task.name.as_ref().is_some_and(Str::is_template) {
+                index.templated.push(number);
+                continue;
+            }
+            let (_, plain, full, listens) =
+                titles(number, handler, handler.given_name().unwrap_or_default().to_owned());
+            for title in listens.into_iter().chain([plain, full]) {
+                index.by_title.entry(title).or_default().push(number);
+            }
+        }
+        index
+    }
+
+    /// The handlers that may have a name or topic. If several have a name, the last role or play with handlers wins, and
+    /// in it the first handler: that is their order.
+    fn candidates(&self, wanted: &str) -> Vec<usize> {
+        let mut found: Vec<usize> =
+            self.by_title.get(wanted).into_iter().flatten().chain(&self.templated).copied().collect();
+        found.sort_unstable_by_key(|number| (Reverse(self.sources[*number]), *number));
+        found.dedup();
+        found
+    }
+}
+
+/// The names and topics by which a handler with this rendered name can be notified.
+fn titles(number: usize, handler: &Step, plain: String) -> HandlerTitles {
+    // ansible-core does not render templates in topics
+    let topics = handler.task.listen.iter().flat_map(|it| it.as_list().unwrap_or(std::slice::from_ref(it)));
+    let mut listens: Vec<String> = topics.map(str_of).collect();
+    let Some(role) = handler.context.role.as_ref().map(|role| &role.role) else {
+        return (number, plain.clone(), plain, listens);
+    };
+    // topics can also be written with the role in front; of a collection's role, with its full or short name
+    let with_role =
+        |topic: &String| [role.name.as_str(), role.short_name()].map(|role| format!("{role} : {topic}"));
+    let named: Vec<String> = listens.iter().flat_map(with_role).collect();
+    listens.extend(named);
+    if role.collection && !plain.is_empty() {
+        listens.push(format!("{} : {plain}", role.short_name()));
+    }
+    let full = format!("{} : {plain}", role.name);
+    (number, plain, full, listens)
+}
 
 impl Runner {
     /// Records the handlers that a task notifies. Returns false if one of them does not exist, and the run has to end.
@@ -24,83 +87,31 @@ impl Runner {
         step: &Arc<Step>,
         done: &TaskResult,
     ) -> bool {
-        if done.notify.is_empty() {
-            return true;
-        }
-        let titles = self.handler_titles(batch, &batch.names[index]);
         let mut all_exist = true;
         for handler in &done.notify {
-            all_exist &= self.notify(batch, index, step, &titles, handler);
+            all_exist &= self.notify(batch, index, step, handler);
         }
         all_exist
     }
 
-    /// The names and topics by which each handler can be notified, with templates rendered for a host.
-    fn handler_titles(&self, batch: &Batch, name: &Arc<str>) -> Vec<HandlerTitles> {
-        batch
-            .handlers
-            .iter()
-            .enumerate()
-            .map(|(number, handler)| {
-                let scope = TaskScope::new(&self.run.shared, &batch.vars, name, Some(handler));
-                let text = |value: &Str| {
-                    render::value(&scope, &Value::Str(value.clone())).map(|v| str_of(&v)).unwrap_or_default()
-                };
-                let plain = handler.task.name.as_ref().map(text).unwrap_or_default();
-                let full = match &handler.context.role {
-                    Some(role) => format!("{} : {plain}", role.role.name),
-                    None => plain.clone(),
-                };
-                // ansible-core does not render templates in topics
-                let mut listens: Vec<String> = handler
-                    .task
-                    .listen
-                    .iter()
-                    .flat_map(|v| match v {
-                        Value::List(items) => items.iter().map(str_of).collect::<Vec<_>>(),
-                        other => vec![str_of(other)],
-                    })
-                    .collect();
-                if let Some(role) = &handler.context.role {
-                    // topics can also be written with the role in front; of a collection's role, with its full or short
-                    // name
-                    let named: Vec<String> = listens
-                        .iter()
-                        .flat_map(|topic| {
-                            [role.role.name.as_ref(), role.role.short_name()]
-                                .map(|r| format!("{r} : {topic}"))
-                        })
-                        .collect();
-                    listens.extend(named);
-                    if role.role.collection && !plain.is_empty() {
-                        listens.push(format!("{} : {plain}", role.role.short_name()));
-                    }
-                }
-                (number, plain, full, listens)
-            })
-            .collect()
+    /// The titles of a handler, with its name rendered for a host.
+    fn handler_titles(&self, batch: &Batch, host: &Arc<str>, number: usize) -> HandlerTitles {
+        let handler = &batch.handlers[number];
+        let scope = TaskScope::new(&self.run.shared, &batch.vars, host, Some(handler));
+        let name =
+            handler.task.name.as_ref().and_then(|name| render::value(&scope, &Value::Str(name.clone())).ok());
+        titles(number, handler, name.as_ref().map(str_of).unwrap_or_default())
     }
 
-    /// Records a handler for a host. Returns false if it does not exist, and the run has to end.
-    fn notify(
-        &mut self,
-        batch: &mut Batch,
-        index: usize,
-        step: &Arc<Step>,
-        titles: &[HandlerTitles],
-        wanted: &str,
-    ) -> bool {
-        let name = batch.names[index].clone();
-        let mut found = Vec::new();
-        // If several handlers have this name, the last role or play with handlers wins, and in it the first handler.
-        let mut searched: Vec<&HandlerTitles> = Vec::with_capacity(titles.len());
-        let source = |number: usize| batch.handlers[number].context.role.as_ref().map(Arc::as_ptr);
-        for group in titles.chunk_by(|a, b| source(a.0) == source(b.0)).rev() {
-            searched.extend(group);
-        }
+    /// The handlers that a name or topic notifies, and those that nothing can notify.
+    fn find_handlers(&self, batch: &Batch, host: &Arc<str>, wanted: &str) -> (Vec<usize>, Vec<usize>) {
+        let candidates = batch.handler_index.candidates(wanted).into_iter();
+        let searched: Vec<HandlerTitles> =
+            candidates.map(|number| self.handler_titles(batch, host, number)).collect();
+        let (mut found, mut unusable) = (Vec::new(), Vec::new());
         for (number, plain, full, listens) in &searched {
             if plain.is_empty() && listens.is_empty() {
-                self.warn_if_unusable(batch, step, &name, *number);
+                unusable.push(*number);
             }
             if !plain.is_empty() && (plain == wanted || full == wanted) {
                 found.push(*number);
@@ -113,14 +124,41 @@ impl Runner {
                 found.push(*number);
             }
         }
+        (found, unusable)
+    }
+
+    /// Called when an include has added handlers: they take over the pending notifications of their names. So the
+    /// handler of a role that is included twice runs once.
+    pub(super) fn notify_again(&self, batch: &mut Batch) {
+        for index in 0..batch.names.len() {
+            let mut pending = std::mem::take(&mut batch.notifications[index]);
+            pending.retain(|_, handlers| handlers.iter().all(|it| batch.schedule.is_notified(index, *it)));
+            pending
+                .values()
+                .flatten()
+                .for_each(|handler| batch.schedule.withdraw_notification(index, *handler));
+            for (wanted, handlers) in &mut pending {
+                *handlers = self.find_handlers(batch, &batch.names[index], wanted).0;
+                for handler in &*handlers {
+                    batch.schedule.notify(index, *handler);
+                }
+            }
+            batch.notifications[index] = pending;
+        }
+    }
+
+    /// Records a handler for a host. Returns false if it does not exist, and the run has to end.
+    fn notify(&mut self, batch: &mut Batch, index: usize, step: &Arc<Step>, wanted: &str) -> bool {
+        let name = batch.names[index].clone();
+        let (found, unusable) = self.find_handlers(batch, &name, wanted);
+        for number in unusable {
+            self.warn_if_unusable(batch, step, &name, number);
+        }
+        batch.notifications[index].insert(wanted.to_owned(), found.clone());
         if found.is_empty() {
-            let known: Vec<String> = titles
-                .iter()
-                .flat_map(|(_, plain, full, listens)| {
-                    let mut all = vec![plain.clone(), full.clone()];
-                    all.extend(listens.iter().cloned());
-                    all
-                })
+            let known: Vec<String> = (0..batch.handlers.len())
+                .map(|number| self.handler_titles(batch, &name, number))
+                .flat_map(|(_, plain, full, listens)| [plain, full].into_iter().chain(listens))
                 .filter(|n| !n.is_empty())
                 .collect();
             let near = quorate_yaml::nearest(wanted, known.iter().map(String::as_str))

@@ -34,6 +34,8 @@ impl Runner {
         let affected = |host| if host == name { all_hosts.as_slice() } else { std::slice::from_ref(host) };
         for effect in &done.effects {
             match effect {
+                // a task that has failed, even in one item or with `ignore_errors`, changes no variable, host or group
+                _ if done.status == Status::Failed && !matches!(effect, PlayEffect::Expand(_)) => {}
                 PlayEffect::Set { host, vars, cacheable } => {
                     crate::secrets::of_host(|| crate::secrets::register_named(vars));
                     for host in affected(host) {
@@ -82,18 +84,17 @@ impl Runner {
                         .map_err(|e| Diag::error("E0210", e.to_string()).at(step.task.span))?;
                 }
                 PlayEffect::Expand(expand) => {
-                    let hosts = if once { batch.schedule.taking_part() } else { vec![index] };
-                    let request =
-                        |host| IncludeRequest { host, step: step.clone(), expand: (**expand).clone() };
-                    batch.includes.extend(hosts.into_iter().map(request));
+                    // with `run_once`, the included tasks run only on this host
+                    batch.includes.push(IncludeRequest {
+                        host: index,
+                        step: step.clone(),
+                        expand: (**expand).clone(),
+                    });
                 }
                 PlayEffect::Stats { data, per_host, aggregate } => {
                     self.stats(name, data, *per_host, *aggregate)
                 }
-                PlayEffect::ResetConnection => {
-                    let (run, name) = (self.run.clone(), name.clone());
-                    tokio::spawn(async move { run.pool.reset(&name).await });
-                }
+                PlayEffect::ResetConnection => self.run.pool.request_reset(name),
             }
         }
         if let Some(variable) = &done.register

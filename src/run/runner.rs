@@ -14,7 +14,7 @@ use crate::playbook::{InheritedKeyword, Play};
 use crate::program::barriers::BarrierRules;
 use crate::program::{Barrier, Program, StepContext, StepId, TagFilter};
 use crate::report::{Event, Recap};
-use crate::vars::{PlayVars, TaskScope, find_vars_file, render};
+use crate::vars::{PlayVars, TaskScope, render};
 use quorate_value::{Dict, Value, str_of};
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, PoisonError};
@@ -135,13 +135,25 @@ impl Runner {
         if playbooks.len() < 2 {
             return Ok(());
         }
-        let plays = playbooks.iter().flat_map(|playbook| &playbook.plays);
-        self.run.shared.check_sources(plays, self.compiler.limit.as_ref())
+        self.check_plays(&playbooks.iter().flat_map(|playbook| &playbook.plays).collect::<Vec<_>>())
+    }
+
+    /// Checks that the variables of these plays can be read, and that their plug-ins can run.
+    fn check_plays(&self, plays: &[&Play]) -> Result<(), Diag> {
+        let found = self.compiler.unusable_plugins(plays, false);
+        let mut errors = found.own.into_iter().chain(found.installed);
+        if !self.run.shared.options.lenient {
+            errors.next().map_or(Ok(()), Err)?;
+        }
+        for warning in errors.chain(found.callbacks) {
+            crate::report::display::warning(&warning.one_line());
+        }
+        self.run.shared.check_sources(plays.iter().copied(), self.compiler.limit.as_ref())
     }
 
     /// Runs every play of a playbook.
     pub async fn playbook(&mut self, playbook: &Playbook) -> Result<(), Diag> {
-        self.run.shared.check_sources(&playbook.plays, self.compiler.limit.as_ref())?;
+        self.check_plays(&playbook.plays.iter().collect::<Vec<_>>())?;
         self.run.emit(Event::PlaybookStarted { path: playbook.path.clone(), plays: playbook.plays.len() });
         for (index, play) in playbook.plays.iter().enumerate() {
             let answers = self.prompted.remove(&index).unwrap_or_default();
@@ -206,9 +218,13 @@ impl Runner {
         }
         self.met_hosts = true;
         // variables such as `ansible_play_hosts` have the order of the inventory, not that of the play
-        let alive = named.iter().filter(|name| !self.is_lost(name)).cloned().collect();
-        *vars.all_hosts.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(named);
-        *vars.alive.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(alive);
+        let named = Arc::new(named);
+        *vars.all_hosts.write().unwrap_or_else(PoisonError::into_inner) = named.clone();
+        let reset_alive = |runner: &Self| {
+            let alive = named.iter().filter(|name| !runner.is_lost(name)).cloned().collect();
+            *vars.alive.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(alive);
+        };
+        reset_alive(self);
         let sizes = batch_sizes(play, &scope, matched.len())?;
         let mut rest = matched.as_slice();
         for size in sizes {
@@ -225,6 +241,10 @@ impl Runner {
                 continue;
             }
             let ended_run = self.batch(play, &vars, &batch).await?;
+            // a host that `end_host` has stopped is in `ansible_play_hosts` again for later batches
+            if !vars.presence_changes.read().unwrap_or_else(PoisonError::into_inner).is_empty() {
+                reset_alive(self);
+            }
             if std::mem::take(&mut self.ended_play) {
                 return Ok(ended_run);
             }
@@ -248,7 +268,7 @@ impl Runner {
         *vars.batch.write().unwrap_or_else(PoisonError::into_inner) = names.clone();
         vars.presence_changes.write().unwrap_or_else(PoisonError::into_inner).clear();
         self.run.pool.expect(names.len());
-        self.read_vars_files(play, vars, &names)?;
+        self.run.shared.read_vars_files(play, vars, &names, |text| self.run.emit(Event::Warning(text)))?;
         let mut batch = self.prepare(play, vars, &names)?;
         let ended = self.run_batch(&mut batch).await;
         for (host, counts) in batch.counts() {
@@ -270,69 +290,6 @@ impl Runner {
         for notice in notices {
             self.run.emit(notice);
         }
-    }
-
-    /// Reads the `vars_files` for each host, since their names may depend on it. An entry can be a list of
-    /// alternatives.
-    fn read_vars_files(&self, play: &Play, vars: &Arc<PlayVars>, hosts: &[Arc<str>]) -> Result<(), Diag> {
-        if play.vars_files.is_empty() {
-            return Ok(());
-        }
-        let loader = self.run.shared.loader();
-        let mut warned = std::collections::HashSet::new();
-        for host in hosts {
-            let mut all = Dict::new();
-            for entry in &play.vars_files {
-                let alternatives = match entry {
-                    Value::List(items) => items.to_vec(),
-                    one => vec![one.clone()],
-                };
-                let scope = TaskScope::new(&self.run.shared, vars, host, None);
-                let mut here = scope;
-                here.locals = all.clone();
-                let mut found = false;
-                let mut undefined = None;
-                let mut missing = String::new();
-                for alternative in &alternatives {
-                    let name = match render::value(&here, alternative) {
-                        Ok(name) => str_of(&name),
-                        Err(error) => {
-                            undefined = Some(error.to_string());
-                            continue;
-                        }
-                    };
-                    if let Some(path) = find_vars_file(&vars.dir, &name) {
-                        all.update(&loader.play_vars_file(&path)?);
-                        found = true;
-                        break;
-                    }
-                    missing = name;
-                }
-                if !found && undefined.is_some() && warned.insert(str_of(entry)) {
-                    let warning = "skipping vars_files item due to an undefined variable";
-                    self.run.emit(crate::report::Event::Warning(warning.into()));
-                }
-                if !found && undefined.is_none() && self.run.shared.options.ansible_mode {
-                    // ansible-core 2.19 continues without a message
-                    if warned.insert(missing.clone()) {
-                        self.run.emit(crate::report::Event::Warning(format!(
-                            "vars file {missing} was not found, and is skipped"
-                        )));
-                    }
-                } else if !found && undefined.is_none() {
-                    let span = crate::playbook::span_of(entry, play.span);
-                    return Err(Diag::error("E0202", format!("vars file {missing} was not found"))
-                        .at(span)
-                        .label("listed in `vars_files`")
-                        .did_you_mean(&missing, crate::playbook::similar_files(&vars.dir, &missing)));
-                }
-            }
-            vars.host_files
-                .write()
-                .unwrap_or_else(PoisonError::into_inner)
-                .insert(host.clone(), Arc::new(all));
-        }
-        Ok(())
     }
 
     /// Compiles the play for a batch, and collects the settings that affect its run.

@@ -9,7 +9,7 @@ use crate::connect::{Become, ConnectionKind, Target, kubectl};
 use crate::playbook::InheritedKeyword;
 use crate::program::Step;
 use crate::settings::SettingSource;
-use crate::vars::{TaskScope, render};
+use crate::vars::{TaskScope, aliases, render};
 use quorate_value::{Span, Str, Value, str_of};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -127,10 +127,11 @@ pub fn resolve(
     let address = match &kind {
         ConnectionKind::Local => "localhost".to_owned(),
         ConnectionKind::Pod(options) if options.pod.is_some() => options.pod.clone().unwrap_or_default(),
+        ConnectionKind::Ssh => text(aliases::HOST)?.unwrap_or_else(|| host.clone()),
         _ => text(&["ansible_host", "ansible_ssh_host"])?.unwrap_or_else(|| host.clone()),
     };
     // `kubectl exec` has no option for the user: commands run as the container's user
-    let remote_user = match text(&["ansible_user", "ansible_ssh_user"])?.filter(|_| !in_a_pod) {
+    let remote_user = match text(aliases::USER)?.filter(|_| !in_a_pod) {
         None if in_a_pod => None,
         Some(user) => Some(user),
         None => match keyword(InheritedKeyword::RemoteUser)? {
@@ -141,7 +142,7 @@ pub fn resolve(
     let target = if kind == ConnectionKind::Local {
         Target { address, ..Target::local(host) }
     } else {
-        let port = match var(&["ansible_port", "ansible_ssh_port"])? {
+        let port = match var(aliases::PORT)? {
             Some(port) => Some(port),
             None => keyword(InheritedKeyword::Port)?,
         };
@@ -154,7 +155,7 @@ pub fn resolve(
             ),
             None => settings.number("DEFAULT_REMOTE_PORT").map(|n| n as u16),
         };
-        let key = match text(&["ansible_ssh_private_key_file", "ansible_private_key_file"])? {
+        let key = match text(aliases::KEY)? {
             Some(key) => Some(PathBuf::from(expand_home(&key))),
             None => cli
                 .private_key
@@ -188,9 +189,7 @@ pub fn resolve(
             Some(value) => value.to_bool_loose(),
             None => settings.some("HOST_KEY_CHECKING").and_then(|t| Value::from(t).to_bool_loose()),
         };
-        let timeout = match var(&["ansible_ssh_timeout", "ansible_timeout"])?
-            .and_then(|v| crate::playbook::number(&v))
-        {
+        let timeout = match var(aliases::TIMEOUT)?.and_then(|v| crate::playbook::number(&v)) {
             Some(seconds) => seconds as u64,
             None => cli
                 .timeout
@@ -209,7 +208,7 @@ pub fn resolve(
             port,
             user: remote_user,
             private_key: key.filter(|_| replaced < ReplacedByLab::Login),
-            password: secret(&["ansible_password", "ansible_ssh_pass", "ansible_ssh_password"])?
+            password: secret(aliases::PASSWORD)?
                 .or_else(|| cli.password.clone())
                 .filter(|_| replaced < ReplacedByLab::Login),
             ssh_args: match replaced {
@@ -285,7 +284,7 @@ pub fn resolve(
     // how long to wait for the password prompt: as in Ansible, but only if a timeout is set
     let patience = match target.kind {
         ConnectionKind::Local => var(&["ansible_local_become_success_timeout"])?,
-        _ => match var(&["ansible_ssh_timeout", "ansible_timeout"])? {
+        _ => match var(aliases::TIMEOUT)? {
             Some(seconds) => crate::playbook::number(&seconds).map(|seconds| Value::Float(seconds + 2.0)),
             None => None,
         },

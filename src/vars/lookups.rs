@@ -17,6 +17,9 @@ use std::path::{Path, PathBuf};
 
 /// Runs a lookup. `None` if there is no lookup with this name.
 pub(super) fn run(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller) -> Option<Result<Vec<Value>>> {
+    if scope.shared.plugins.own.file("lookup", &call.name).is_some() {
+        return in_python(scope, call, caller);
+    }
     let name = crate::playbook::short_name(&call.name);
     // lookups that run a program, send a request or write a file do not run before the task's turn, so that they run
     // once

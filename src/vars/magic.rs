@@ -7,7 +7,6 @@ use super::store::SharedVars;
 use crate::playbook::InheritedKeyword;
 use quorate_template::{Object, Scope as _, Var};
 use quorate_value::{Dict, Key, Value, dict};
-use std::collections::HashSet;
 use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -113,10 +112,6 @@ fn version() -> Value {
     })
 }
 
-fn names(list: &[Arc<str>]) -> Value {
-    list.iter().map(|name| Value::from(name.as_ref())).collect()
-}
-
 fn strings(list: &[String]) -> Value {
     list.iter().map(Value::from).collect()
 }
@@ -125,15 +120,41 @@ fn path(path: &Path) -> Value {
     Value::from(std::path::absolute(path).unwrap_or_else(|_| path.to_path_buf()).display().to_string())
 }
 
-/// The values of connection variables that are not defined: from keywords, the command line, and the configuration.
+/// Variables that are names of one setting of a connection. If a host has several of them, the first one wins.
+pub mod aliases {
+    /// The address.
+    pub const HOST: &[&str] = &["ansible_ssh_host", "ansible_host"];
+    /// The port.
+    pub const PORT: &[&str] = &["ansible_ssh_port", "ansible_port"];
+    /// The remote user.
+    pub const USER: &[&str] = &["ansible_ssh_user", "ansible_user"];
+    /// The password of the remote user.
+    pub const PASSWORD: &[&str] = &["ansible_ssh_password", "ansible_ssh_pass", "ansible_password"];
+    /// The private key.
+    pub const KEY: &[&str] = &["ansible_ssh_private_key_file", "ansible_private_key_file"];
+    /// The timeout for connecting.
+    pub const TIMEOUT: &[&str] = &["ansible_ssh_timeout", "ansible_timeout"];
+}
+
+/// The values of connection variables that are not defined: from their other names, keywords, the command line, and the
+/// configuration. In a delegated task, they are those of the other host.
 pub(super) fn connection(scope: &TaskScope, name: &str) -> Option<Var> {
-    let alternative = |name: &str| scope.lookup(name).map(Var::Lazy);
+    use aliases::{HOST, KEY, PASSWORD, PORT, TIMEOUT, USER};
     // the only fact that is also a variable if `inject_facts_as_vars` is false
     if name == "ansible_local" && !scope.shared.settings.inject_facts {
         return Some(Var::Final(Value::dict(Dict::new())));
     }
-    if name == "ansible_host" {
-        return Some(Var::Final(address(&scope.shared, &scope.host)));
+    let families = [HOST, PORT, USER, &PASSWORD[1..], KEY, TIMEOUT, &["ansible_connection"]];
+    if let Some(names) = families.into_iter().find(|names| names.contains(&name)) {
+        let delegate = scope.delegated.as_ref().map(|host| Rc::new(scope.of_delegate(host)));
+        let connected = delegate.as_deref().unwrap_or(scope);
+        match (names.iter().find_map(|name| connected.lookup(name)), &delegate) {
+            (Some(value), Some(delegate)) => return Some(Var::LazyIn(value, delegate.clone())),
+            (Some(value), None) => return Some(Var::Lazy(value)),
+            (None, Some(delegate)) if names == HOST => return Some(Var::Final(Value::from(&*delegate.host))),
+            (None, None) if names == HOST => return Some(Var::Final(address(&scope.shared, &scope.host))),
+            (None, _) => {}
+        }
     }
     let keywords = &scope.step.as_ref()?.keywords;
     let keyword =
@@ -143,13 +164,10 @@ pub(super) fn connection(scope: &TaskScope, name: &str) -> Option<Var> {
         given.or_else(|| settings.some(setting)).map(|text| Var::Final(Value::from(text)))
     };
     match name {
-        "ansible_ssh_host" => alternative("ansible_host").or_else(|| connection(scope, "ansible_host")),
         "ansible_connection" => keyword(InheritedKeyword::Connection)
             .or_else(|| text(cli.connection.as_deref(), "DEFAULT_TRANSPORT")),
         "ansible_user" | "ansible_ssh_user" => {
-            alternative(if name == "ansible_user" { "ansible_ssh_user" } else { "ansible_user" })
-                .or_else(|| keyword(InheritedKeyword::RemoteUser))
-                .or_else(|| text(cli.user.as_deref(), "DEFAULT_REMOTE_USER"))
+            keyword(InheritedKeyword::RemoteUser).or_else(|| text(cli.user.as_deref(), "DEFAULT_REMOTE_USER"))
         }
         "ansible_timeout" | "ansible_ssh_timeout" => {
             let configured = || settings.number("DEFAULT_TIMEOUT");
@@ -228,9 +246,6 @@ pub(super) fn host(scope: &HostScope, name: &str) -> Option<Var> {
 
 /// A magic variable as a task sees it.
 pub(super) fn task(scope: &TaskScope, name: &str) -> Option<Var> {
-    let read = |lock: &std::sync::RwLock<Arc<Vec<Arc<str>>>>| {
-        names(&lock.read().unwrap_or_else(std::sync::PoisonError::into_inner))
-    };
     let role = scope.context.role.as_ref();
     let value = match name {
         "hostvars" => return Some(all_hosts(&scope.shared, scope.position())),
@@ -246,21 +261,10 @@ pub(super) fn task(scope: &TaskScope, name: &str) -> Option<Var> {
         "environment" => {
             return Some(Var::Lazy(Value::list(scope.step.as_ref()?.keywords.environment.clone())));
         }
-        "ansible_play_hosts" => names(&scope.play.alive_at(scope.position())),
-        "ansible_play_hosts_all" => read(&scope.play.all_hosts),
+        "ansible_play_hosts" => scope.play.host_lists(scope.position()).alive,
+        "ansible_play_hosts_all" => scope.play.host_lists(scope.position()).all,
         // the hosts of the batch that have not left the play
-        "ansible_play_batch" | "play_hosts" => {
-            let get = |lock: &std::sync::RwLock<Arc<Vec<Arc<str>>>>| {
-                lock.read().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
-            };
-            let alive = scope.play.alive_at(scope.position());
-            let alive: HashSet<&Arc<str>> = alive.iter().collect();
-            get(&scope.play.batch)
-                .iter()
-                .filter(|name| alive.contains(name))
-                .map(|name| Value::from(name.as_ref()))
-                .collect()
-        }
+        "ansible_play_batch" | "play_hosts" => scope.play.host_lists(scope.position()).batch,
         "ansible_play_name" => Value::from(&scope.play.name),
         "playbook_dir" => path(&scope.shared.playbook_dir()),
         "role_name" | "ansible_role_name" => {

@@ -1,21 +1,30 @@
 //! Variables: their definitions, and which definition a task on a host sees.
 
+mod bridge;
 mod facts;
+mod levels;
 mod lookups;
 mod magic;
+mod own_plugins;
 mod password;
 mod plugins;
 pub mod render;
-pub use magic::{ANSIBLE_VERSION, GUARD_VARIABLES, magic_names};
+pub use magic::{ANSIBLE_VERSION, GUARD_VARIABLES, aliases, magic_names};
 mod scope;
+mod source_plugins;
 mod sources;
+mod stacked;
 mod store;
 mod view;
 
-pub use plugins::Plugins;
-pub(crate) use plugins::python;
-pub use scope::{PlayVars, TaskScope, collect_roles, roles_in_context};
+pub(crate) use bridge::{collection_paths, python};
+pub use levels::Level;
+pub use own_plugins::{OwnAction, OwnPlugins};
+pub use plugins::{InstalledModule, Plugins};
+pub use scope::{PlayVars, TaskScope, collect_roles, roles_in_context, roles_of};
+pub use source_plugins::PythonSources;
 pub use sources::{find_vars_file, unreadable, whole_file};
+pub use stacked::StackedVars;
 pub use store::{CommandLine, HostVars, InventoryAddition, RunOptions, SharedVars, VarsSnapshot};
 pub use view::{BatchProgress, Position, TaskView};
 

@@ -1,16 +1,21 @@
 # Runs filters, tests and lookups written in Python, with the controller's ansible-core.
 # In: one line of JSON for each request, on standard input. Out: one line for each answer. While a plug-in runs, it can
-# request variables with {"ask": [name, ...]} and {"names": [...]}; the next line on standard input is the answer.
+# request variables with {"ask": [name, ...]} and {"names": [...]}, and a template with {"render": text, "with": {...}};
+# the next line on standard input is the answer.
 # Exit status 3: this ansible-core does not support it.
+import contextlib
 import datetime
 import json
 import os
 import sys
+from collections.abc import Iterator
+from typing import Any
 
 answers = os.fdopen(os.dup(1), "w", encoding="utf-8")
 os.dup2(2, 1)  # the output of plug-ins must not get between the answers
 asked = json.loads(sys.stdin.readline())
 try:
+    from ansible import template
     from ansible.parsing.dataloader import DataLoader
     from ansible.plugins import loader
 except ImportError as problem:
@@ -19,6 +24,9 @@ except ImportError as problem:
 if hasattr(loader, "init_plugin_loader"):
     loader.init_plugin_loader(asked["collections"])
 LOADERS = {"filter": loader.filter_loader, "test": loader.test_loader, "lookup": loader.lookup_loader}
+# before ansible-core 2.19, text has no mark of trust, and nothing is rendered
+trust = getattr(template, "trust_as_template", lambda text: text)
+is_trusted = getattr(template, "is_trusted_as_template", lambda _: False)
 files = DataLoader()
 files.set_basedir(asked["basedir"])
 
@@ -53,6 +61,15 @@ class Variables(dict):
     def __init__(self, path=()):
         super().__init__()
         self.path = list(path)
+        self.changed: dict[str, Any] = {}
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        self.changed[key] = value
+        dict.__setitem__(self, key, value)
+
+    def update(self, *others: Any, **more: Any) -> None:
+        for key, value in dict(*others, **more).items():
+            self[key] = value
 
     def find(self, key):
         if not dict.__contains__(self, key):
@@ -91,8 +108,12 @@ class Variables(dict):
     def values(self):
         return [self[key] for key in self.keys()]
 
-    def copy(self):
-        return self
+    def copy(self) -> "Variables":
+        copied = Variables(self.path)
+        copied.update(self.changed)
+        return copied
+
+    __copy__ = copy
 
     # from here on: the interface of Jinja's context, for filters that need it
     resolve = get
@@ -136,29 +157,68 @@ class Functions(dict):
 
 
 class Templar:
-    """The part of Ansible's templar that lookups use. It renders nothing: variables and terms are already rendered."""
+    """The part of Ansible's templar that lookups use. The controller renders; variables and terms are already rendered."""
 
-    available_variables = Variables()
-    environment = property(lambda self: self.available_variables.environment)
+    environment = property(lambda _: Variables().environment)
+    basedir = asked["basedir"]
 
-    def template(self, variable, *_, **__):
-        return variable
+    def __init__(self, variables: Any = None) -> None:
+        self.available_variables = Variables() if variables is None else variables
+
+    def copy_with_new_env(self, available_variables: Any = None, **_: Any) -> "Templar":
+        return Templar(self.available_variables if available_variables is None else available_variables)
+
+    @contextlib.contextmanager
+    def set_temporary_context(self, available_variables: Any = None, **_: Any) -> Iterator[None]:
+        before = self.available_variables
+        self.available_variables = before if available_variables is None else available_variables
+        try:
+            yield
+        finally:
+            self.available_variables = before
+
+    def render(self, text: str, more: Any = None) -> Any:
+        variables = self.available_variables
+        changed = variables.changed if isinstance(variables, Variables) else variables
+        return ask({"render": text, "with": {**changed, **(more or {})}})["value"]
+
+    def template(self, variable: Any, *_: Any, **__: Any) -> Any:
+        if isinstance(variable, list):
+            return [self.template(item) for item in variable]
+        if type(variable) is dict:
+            return {key: self.template(value) for key, value in variable.items()}
+        return self.render(variable) if self.is_template(variable) and is_trusted(variable) else variable
 
     do_template = template
 
-    def is_template(self, data):
+    def evaluate_expression(self, expression: str, local_variables: Any = None, **_: Any) -> Any:
+        if not is_trusted(expression):
+            raise ValueError("Encountered untrusted template or expression.")
+        return self.render("{{ " + expression + " }}", local_variables)
+
+    def evaluate_conditional(self, conditional: Any) -> bool:
+        return conditional if isinstance(conditional, bool) else bool(self.evaluate_expression(conditional))
+
+    def is_template(self, data: Any, *_: Any) -> bool:
         return isinstance(data, str) and any(mark in data for mark in ("{{", "{%", "{#"))
+
+    is_possibly_template = is_template
+
+
+def with_trust(entries: dict[str, Any]) -> Any:
+    return trust(entries["__quorate_trusted"]) if "__quorate_trusted" in entries else entries
 
 
 def load_plugin(question):
-    for folder in question["folders"]:
-        for kind, plugins in LOADERS.items():
-            if os.path.basename(folder) == kind + "_plugins":
-                plugins.add_directory(folder)
-    plugins = LOADERS[question["kind"]]
-    if question["kind"] == "lookup":
-        return plugins.get(question["name"], loader=files, templar=Templar())
-    return plugins.get(question["name"])
+    for kind, folder in question["folders"]:
+        if kind in LOADERS:
+            LOADERS[kind].add_directory(folder)
+    kind, name = question["kind"], question["name"]
+    if kind not in LOADERS:
+        return getattr(loader, kind + "_loader").find_plugin(name)
+    if kind == "lookup":
+        return LOADERS[kind].get(name, loader=files, templar=Templar())
+    return LOADERS[kind].get(name)
 
 
 def run(question):
@@ -175,11 +235,11 @@ def run(question):
 
 
 for line in sys.stdin:
-    question = json.loads(line)
+    question = json.loads(line, object_hook=with_trust)
     try:
         if question["do"] == "find":
             say({"value": load_plugin(question) is not None})
         else:
             say({"value": run(question)})
-    except Exception as problem:  # plug-ins can raise any exception
+    except Exception as problem:  # noqa: BLE001 (plug-ins can raise any exception)
         say({"failed": str(problem) or type(problem).__name__})

@@ -2,17 +2,18 @@
 //!
 //! In: plug-in folders of the playbook and its roles, collections, and calls with rendered values. Out: the result of
 //! the plug-in. The script `plugins.py` runs the plug-ins. It is started when a template uses a name that Quorate does
-//! not have.
+//! not have, or that the project defines itself.
 //!
 //! **Invariant:** a plug-in can request variables while it runs, and their templates may use plug-ins again. So each
 //! call has a process that no other call uses, and a nested call never waits for a free process.
 
-use quorate_template::{Caller, Error, LookupCall, Result};
-use quorate_value::{Dict, Str, Value, dict, from_json_str, str_repr, to_json};
+use super::OwnPlugins;
+use super::bridge::{Bridge, collection_paths, python};
+use crate::settings::Settings;
+use quorate_template::{Caller, Error, LookupCall, Result, TemplateSource, TemplateSyntax};
+use quorate_value::{Dict, Str, Value, dict, str_repr};
 use std::cell::Cell;
-use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 
 const SCRIPT: &str = include_str!("plugins.py");
@@ -28,9 +29,10 @@ thread_local! {
 /// The plug-ins of a run.
 #[derive(Debug)]
 pub struct Plugins {
-    basedir: PathBuf,
-    collections: Vec<PathBuf>,
-    folders: Mutex<Vec<PathBuf>>,
+    /// The project's own modules and plug-ins.
+    pub own: Arc<OwnPlugins>,
+    /// The first line for a new process.
+    setup: Dict,
     python: OnceLock<Option<PathBuf>>,
     pool: Mutex<Pool>,
     released: Condvar,
@@ -38,37 +40,30 @@ pub struct Plugins {
 
 #[derive(Debug, Default)]
 struct Pool {
-    idle: Vec<Process>,
+    idle: Vec<Bridge>,
     busy: usize,
 }
 
-#[derive(Debug)]
-struct Process {
-    child: Child,
-    stdin: ChildStdin,
-    stdout: BufReader<ChildStdout>,
-    /// The number of plug-in folders that the process already has.
-    folders: usize,
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        // it can be killed at any time, since it has no state to save
-        self.child.kill().ok();
-        self.child.wait().ok();
-    }
+/// What ansible-core has for a module of a collection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum InstalledModule {
+    /// A module that can be packed for hosts.
+    Runs,
+    /// An action plug-in does its work, or a part of it.
+    NeedsAction,
+    /// Nothing, or the controller has no ansible-core.
+    Missing,
 }
 
 impl Plugins {
     /// Creates the list of plug-ins, and registers it with the template engine.
-    pub fn new(playbook_dir: &Path, configured: Vec<PathBuf>) -> Arc<Self> {
-        // collections beside the playbook have precedence, as with Ansible
-        let mut collections = vec![playbook_dir.join("collections")];
-        collections.extend(configured);
+    pub fn new(playbook_dir: &Path, settings: &Settings, own: Arc<OwnPlugins>) -> Arc<Self> {
         let plugins = Arc::new(Plugins {
-            basedir: playbook_dir.to_path_buf(),
-            collections,
-            folders: Mutex::default(),
+            own,
+            setup: dict! {
+                "collections" => collection_paths(playbook_dir, settings),
+                "basedir" => playbook_dir.display().to_string(),
+            },
             python: OnceLock::new(),
             pool: Mutex::default(),
             released: Condvar::new(),
@@ -80,32 +75,44 @@ impl Plugins {
         plugins
     }
 
-    /// Adds a folder with the name `filter_plugins`, `test_plugins` or `lookup_plugins`.
-    pub fn add(&self, dir: &Path) {
-        let mut folders = lock(&self.folders);
-        if !folders.iter().any(|known| known == dir) {
-            folders.push(dir.to_path_buf());
-        }
+    /// Whether the controller has ansible-core.
+    pub fn can_run(&self) -> bool {
+        self.python.get_or_init(python).is_some()
+    }
+
+    /// Loads a plug-in, and returns whether it exists. `None` if the controller has no ansible-core.
+    pub fn load(&self, kind: &str, name: &str) -> Option<Result<bool>> {
+        let found = self.send_request(dict! { "do" => "find", "kind" => kind, "name" => name }, None)?;
+        Some(found.map(|found| found == Value::Bool(true)))
     }
 
     /// Whether a plug-in exists and can be run.
     pub fn has(&self, kind: &str, name: &str) -> bool {
-        let request = dict! { "do" => "find", "kind" => kind, "name" => name };
-        self.send_request(request, None)
-            .is_some_and(|found| found.is_ok_and(|found| found == Value::Bool(true)))
+        matches!(self.load(kind, name), Some(Ok(true)))
     }
 
     /// Whether a plug-in exists, even if it cannot be run because the controller has no ansible-core.
     pub fn is_there(&self, kind: &str, name: &str) -> bool {
-        let file = format!("{name}.py");
-        lock(&self.folders).iter().any(|dir| dir.join(&file).is_file()) || self.has(kind, name)
+        self.own.file(kind, name).is_some() || self.has(kind, name)
+    }
+
+    /// Searches the installed collections for a module.
+    pub fn installed_module(&self, name: &str) -> InstalledModule {
+        if self.has("action", name) {
+            InstalledModule::NeedsAction
+        } else if self.has("module", name) {
+            InstalledModule::Runs
+        } else {
+            InstalledModule::Missing
+        }
     }
 
     /// Runs a plug-in. `None` if the controller has no ansible-core.
     pub fn run(&self, kind: &str, call: &LookupCall, caller: &dyn Caller) -> Option<Result<Value>> {
+        let term = |term: &Value| if kind == "lookup" { with_trust(term) } else { term.clone() };
         let request = dict! {
             "do" => "run", "kind" => kind, "name" => &*call.name,
-            "terms" => call.terms.iter().cloned().collect::<Value>(), "options" => Value::dict(call.options.clone()),
+            "terms" => call.terms.iter().map(term).collect::<Value>(), "options" => Value::dict(call.options.clone()),
         };
         let secret = call.terms.iter().chain(call.options.values()).any(Value::holds_secret);
         let found = self.send_request(request, Some(caller))?;
@@ -117,12 +124,10 @@ impl Plugins {
         let python = self.python.get_or_init(python).as_deref()?;
         let process = self.take_idle();
         DEPTH.set(DEPTH.get() + 1);
-        let outcome = process.map_or_else(|| self.start(python), Ok).and_then(|mut process| {
-            let folders = lock(&self.folders).clone();
-            let new = folders.iter().skip(process.folders).map(|dir| Value::from(dir.display().to_string()));
-            request.insert("folders", new.collect::<Value>());
-            process.folders = folders.len();
-            let answer = process.call(&request, caller)?;
+        let start = || Bridge::start(python, SCRIPT, self.setup.clone());
+        let outcome = process.map_or_else(start, Ok).and_then(|mut process| {
+            request.insert("folders", self.own.folders_to_add());
+            let answer = call(&mut process, request, caller)?;
             Ok((process, answer))
         });
         DEPTH.set(DEPTH.get() - 1);
@@ -145,7 +150,7 @@ impl Plugins {
     }
 
     /// Takes an idle process. `None` if a new one has to be started.
-    fn take_idle(&self) -> Option<Process> {
+    fn take_idle(&self) -> Option<Bridge> {
         let mut pool = lock(&self.pool);
         while DEPTH.get() == 0 && pool.idle.is_empty() && pool.busy >= MAX_PROCESSES {
             pool = self.released.wait(pool).unwrap_or_else(PoisonError::into_inner);
@@ -153,65 +158,48 @@ impl Plugins {
         pool.busy += 1;
         pool.idle.pop()
     }
-
-    fn start(&self, python: &Path) -> std::io::Result<Process> {
-        let mut child = Command::new(python)
-            .args(["-c", SCRIPT])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()?;
-        let gone = || std::io::Error::other("the process has no pipes");
-        let stdin = child.stdin.take().ok_or_else(gone)?;
-        let stdout = BufReader::new(child.stdout.take().ok_or_else(gone)?);
-        let mut process = Process { child, stdin, stdout, folders: 0 };
-        let collections = self.collections.iter().map(|dir| Value::from(dir.display().to_string()));
-        process.send(dict! {
-            "collections" => collections.collect::<Value>(), "basedir" => self.basedir.display().to_string(),
-        })?;
-        Ok(process)
-    }
 }
 
-impl Process {
-    fn send(&mut self, line: Dict) -> std::io::Result<()> {
-        writeln!(self.stdin, "{}", to_json(&Value::dict(line)))
-    }
-
-    /// Sends a request, answers the plug-in's requests for variables, and returns its result.
-    fn call(&mut self, request: &Dict, caller: Option<&dyn Caller>) -> std::io::Result<Result<Value>> {
-        self.send(request.clone())?;
-        loop {
-            let mut line = String::new();
-            if self.stdout.read_line(&mut line)? == 0 {
-                return Err(std::io::Error::other("the process ended"));
-            }
-            let Ok(Value::Dict(answer)) = from_json_str(&line) else {
-                return Err(std::io::Error::other("the answer is not valid JSON"));
-            };
-            if let Some(value) = answer.get("value") {
-                return Ok(Ok(value.clone()));
-            }
-            if let Some(why) = answer.get("failed") {
-                return Ok(Err(Error::runtime(quorate_value::str_of(why))));
-            }
-            let Some(caller) = caller else {
-                return Err(std::io::Error::other(
-                    "the plug-in needs variables, which are not available here",
-                ));
-            };
-            let reply = answer_for(&answer, caller)
-                .unwrap_or_else(|error| dict! { "failed" => error.detail().to_owned() });
-            self.send(reply)?;
+/// Sends a request, answers the plug-in's requests for variables, and returns its result.
+fn call(process: &mut Bridge, mut line: Dict, caller: Option<&dyn Caller>) -> std::io::Result<Result<Value>> {
+    loop {
+        let answer = process.exchange(line)?;
+        if let Some(value) = answer.get("value") {
+            return Ok(Ok(value.clone()));
         }
+        if let Some(why) = answer.get("failed") {
+            return Ok(Err(Error::runtime(quorate_value::str_of(why))));
+        }
+        let Some(caller) = caller else {
+            return Err(std::io::Error::other("the plug-in needs variables, which are not available here"));
+        };
+        line = answer_for(&answer, caller)
+            .unwrap_or_else(|error| dict! { "failed" => error.detail().to_owned() });
     }
 }
 
-/// The answer to a plug-in's request for variables. For `hostvars`, only the values that it reads are sent.
+/// Marks the text in a term that a playbook has, and that a lookup may therefore evaluate. Text from hosts is not marked.
+fn with_trust(value: &Value) -> Value {
+    match value {
+        Value::Str(text) if text.is_trusted() => Value::dict(dict! { "__quorate_trusted" => value.clone() }),
+        Value::List(items) => items.iter().map(with_trust).collect(),
+        Value::Dict(entries) => {
+            Value::dict(entries.iter().map(|(key, item)| (key.clone(), with_trust(item))).collect())
+        }
+        other => other.clone(),
+    }
+}
+
+/// The answer to a plug-in's request for variables, or for a template. For `hostvars`, only the values that it reads are sent.
 fn answer_for(question: &Dict, caller: &dyn Caller) -> Result<Dict> {
     let path = |name: &str| -> Vec<Value> {
         question.get(name).and_then(Value::as_list).map(<[Value]>::to_vec).unwrap_or_default()
     };
+    if let Some(text) = question.get("render").and_then(Value::as_text) {
+        let source = TemplateSource { name: "<plug-in>".into(), text: text.clone().trusted() };
+        let over = question.get("with").and_then(Value::as_dict).cloned().unwrap_or_default();
+        return Ok(dict! { "value" => caller.render_file(&source, &TemplateSyntax::default(), &over)? });
+    }
     if question.get("names").is_some() {
         let names = match path("names").as_slice() {
             [] => caller.names().iter().map(|name| Value::from(&**name)).collect(),
@@ -252,26 +240,6 @@ fn expression(caller: &dyn Caller, text: &str) -> Result<Value> {
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// The Python of the controller's ansible-core, found in the first line of the script `ansible-playbook` in `PATH`.
-/// `None` if there is none, or if `QUORATE_BRIDGE` is `no`.
-pub(crate) fn python() -> Option<PathBuf> {
-    if crate::environment("QUORATE_BRIDGE")
-        .is_some_and(|setting| matches!(setting.as_str(), "no" | "0" | "false"))
-    {
-        return None;
-    }
-    let path = std::env::var_os("PATH")?;
-    std::env::split_paths(&path).find_map(|dir| {
-        let mut head = [0u8; 256];
-        let mut file = std::fs::File::open(dir.join("ansible-playbook")).ok()?;
-        let length = std::io::Read::read(&mut file, &mut head).ok()?;
-        let first = std::str::from_utf8(head[..length].split(|byte| *byte == b'\n').next()?).ok()?;
-        let program = first.strip_prefix("#!")?.split_whitespace().next()?;
-        let python = Path::new(program).file_name()?.to_str()?.starts_with("python");
-        python.then(|| PathBuf::from(program))
-    })
 }
 
 #[cfg(test)]

@@ -86,6 +86,14 @@ impl Surroundings for Controller<'_> {
         Ok(plain)
     }
 
+    fn ciphertext(&self, plain: &Str) -> Option<Str> {
+        let opened = self.scope.shared.opened.read().unwrap_or_else(PoisonError::into_inner);
+        // compared by address, since several vaults may have the same text
+        let address = |text: &Str| text.shared().map(|shared| shared.as_ptr());
+        let (vaulted, _) = opened.iter().find(|(_, text)| address(text) == address(plain))?;
+        Some(Str::from(vaulted.clone()))
+    }
+
     fn encrypt(&self, request: &quorate_template::EncryptRequest<'_>) -> Result<String> {
         let secret = quorate_vault::VaultPassword::new(request.password.as_bytes())
             .map_err(|e| Error::new(TemplateErrorKind::Vault, e.to_string()))?;

@@ -1,10 +1,11 @@
-//! Finds the definition of a variable that a task on a host sees: searches Ansible's 22 levels of precedence from the
-//! highest to the lowest.
+//! The variables that a task on a host sees, and those of `hostvars`.
 //!
-//! In: the levels. Out: a [`quorate_template::Scope`]. A variable is found without merging or copying the levels.
+//! In: the variables of the run, a play, a host and a step. Out: a [`quorate_template::Scope`]. A variable is found
+//! without merging or copying the levels.
 //!
-//! Source of the order: "Variable precedence: where should I put a variable?" in Ansible's documentation.
+//! Not here: the order of the levels (`levels`).
 
+use super::levels::{Layers, Level};
 use super::magic;
 use super::store::{SharedVars, VarsSnapshot};
 use super::view::TaskView;
@@ -15,7 +16,8 @@ use quorate_value::{Dict, Value};
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 use std::rc::Rc;
-use std::sync::{Arc, RwLock};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, RwLock};
 
 /// The variables of a play, which all its tasks share.
 #[derive(Debug, Default)]
@@ -26,9 +28,7 @@ pub struct PlayVars {
     pub vars: Arc<Dict>,
     /// `vars_prompt`.
     pub prompted: Arc<Dict>,
-    /// `vars_files` that do not depend on the host.
-    pub files: Arc<Dict>,
-    /// `vars_files` that depend on the host, by host.
+    /// `vars_files`, by host: their names may depend on it.
     pub host_files: RwLock<HashMap<Arc<str>, Arc<Dict>>>,
     /// Variables that roles export to the play.
     pub role_vars: RwLock<Arc<Dict>>,
@@ -49,6 +49,22 @@ pub struct PlayVars {
     pub presence_changes: RwLock<HashMap<Arc<str>, Vec<(usize, bool)>>>,
     /// The folder of the playbook file.
     pub dir: PathBuf,
+    /// How often `presence_changes` has grown.
+    presence_version: AtomicUsize,
+    /// The lists of hosts that a task has read last.
+    host_lists: Mutex<Option<HostLists>>,
+}
+
+/// `ansible_play_hosts_all`, `ansible_play_hosts` and `ansible_play_batch`. All hosts read them, so they are kept.
+#[derive(Debug, Clone)]
+pub(super) struct HostLists {
+    /// What they were made from.
+    sources: [Arc<Vec<Arc<str>>>; 3],
+    /// The position, and the number of changes of presence at that time, if there were any.
+    changes: Option<(Option<usize>, usize)>,
+    pub(super) all: Value,
+    pub(super) alive: Value,
+    pub(super) batch: Value,
 }
 
 impl PlayVars {
@@ -58,19 +74,9 @@ impl PlayVars {
         collect_roles(&play.roles, &mut roles);
         let mut vars = Dict::new();
         let mut defaults = Dict::new();
-        for role in roles.iter().filter(|role| role.public) {
+        for role in roles_of(play).iter().filter(|role| role.public) {
             vars.update(&role.vars);
             defaults.update(&role.defaults);
-        }
-        let mut imported = Vec::new();
-        for entries in [&play.pre_tasks, &play.tasks, &play.post_tasks, &play.handlers] {
-            collect_roles(entries, &mut imported);
-        }
-        for role in imported.iter().filter(|role| role.public) {
-            vars.update(&role.vars);
-            for (key, value) in role.defaults.iter() {
-                defaults.insert(key.clone(), value.clone());
-            }
         }
         PlayVars {
             // a play without a name has the pattern of its hosts as name
@@ -136,21 +142,50 @@ impl PlayVars {
         Arc::new(read(&self.all_hosts).iter().filter(was_there).cloned().collect())
     }
 
+    /// The lists of hosts as of a position. `None`: the current ones.
+    pub(super) fn host_lists(&self, position: Option<usize>) -> HostLists {
+        let sources = [&self.all_hosts, &self.alive, &self.batch].map(read);
+        let version = self.presence_version.load(Ordering::Acquire);
+        let changes = (version > 0).then_some((position, version));
+        let mut kept = self.host_lists.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        kept.take_if(|kept| {
+            kept.changes != changes || !kept.sources.iter().zip(&sources).all(|(a, b)| Arc::ptr_eq(a, b))
+        });
+        let make = || {
+            let alive = self.alive_at(position);
+            let is_alive: HashSet<&Arc<str>> = alive.iter().collect();
+            let value = |name: &Arc<str>| Value::from(name.as_ref());
+            HostLists {
+                all: sources[0].iter().map(value).collect(),
+                alive: alive.iter().map(value).collect(),
+                batch: sources[2].iter().filter(|name| is_alive.contains(name)).map(value).collect(),
+                sources,
+                changes,
+            }
+        };
+        kept.get_or_insert_with(make).clone()
+    }
+
     /// Records whether a host is in `ansible_play_hosts` for tasks after this position.
     pub fn set_present(&self, host: &Arc<str>, position: usize, present: bool) {
         let mut presence_changes =
             self.presence_changes.write().unwrap_or_else(std::sync::PoisonError::into_inner);
         if !present || presence_changes.contains_key(host) {
             presence_changes.entry(host.clone()).or_default().push((position, present));
+            self.presence_version.fetch_add(1, Ordering::AcqRel);
         }
     }
 
-    /// Makes the variables of a dynamically included role visible to the rest of the play.
-    pub fn publish(&self, role: &RoleUse) {
-        let mut vars = self.role_vars.write().unwrap_or_else(std::sync::PoisonError::into_inner);
-        Arc::make_mut(&mut vars).update(&role.vars);
-        let mut defaults = self.role_defaults.write().unwrap_or_else(std::sync::PoisonError::into_inner);
-        Arc::make_mut(&mut defaults).update(&role.defaults);
+    /// Makes the variables of the public roles in a dynamic include visible to the rest of the play.
+    pub fn publish(&self, entries: &[TaskEntry]) {
+        let mut roles = Vec::new();
+        collect_imported(entries, &mut roles);
+        for role in roles.iter().filter(|role| role.public) {
+            for (exported, own) in [(&self.role_vars, &role.vars), (&self.role_defaults, &role.defaults)] {
+                Arc::make_mut(&mut exported.write().unwrap_or_else(std::sync::PoisonError::into_inner))
+                    .update(own);
+            }
+        }
     }
 }
 
@@ -197,6 +232,46 @@ pub fn roles_in_context(
                 }
                 for entries in [&block.body, &block.rescue, &block.always] {
                     roles_in_context(entries, &inner, out);
+                }
+            }
+            TaskEntry::Task(_) => {}
+        }
+    }
+}
+
+/// The roles of a play in the order in which they export their variables: those in `roles`, then the imported ones.
+pub fn roles_of(play: &Play) -> Vec<Arc<RoleUse>> {
+    let mut roles = Vec::new();
+    with_dependencies(&play.roles, &mut roles);
+    for entries in [&play.roles, &play.pre_tasks, &play.tasks, &play.post_tasks, &play.handlers] {
+        collect_imported(entries, &mut roles);
+    }
+    roles
+}
+
+/// Collects the roles among these entries, each after its dependencies.
+fn with_dependencies(entries: &[TaskEntry], out: &mut Vec<Arc<RoleUse>>) {
+    for entry in entries {
+        if let TaskEntry::Role(role) = entry {
+            with_dependencies(&role.tasks[..role.dependencies], out);
+            out.push(role.clone());
+        }
+    }
+}
+
+/// Collects the roles that tasks import or include, each after those that it imports, and after its dependencies.
+fn collect_imported(entries: &[TaskEntry], out: &mut Vec<Arc<RoleUse>>) {
+    for entry in entries {
+        match entry {
+            TaskEntry::Role(role) => {
+                collect_imported(&role.tasks, out);
+                if role.from_task {
+                    with_dependencies(std::slice::from_ref(entry), out);
+                }
+            }
+            TaskEntry::Block(block) => {
+                for entries in [&block.body, &block.rescue, &block.always] {
+                    collect_imported(entries, out);
                 }
             }
             TaskEntry::Task(_) => {}
@@ -279,6 +354,15 @@ impl TaskScope {
         self
     }
 
+    /// The variables that decide how the task connects to the host to which it is delegated: those of that host, with
+    /// those of the task.
+    #[must_use]
+    pub fn of_delegate(&self, host: &str) -> Self {
+        let mut other = TaskScope::new(&self.shared, &self.play, &Arc::from(host), self.step.as_ref());
+        other.locals = self.locals.clone();
+        other
+    }
+
     /// A copy, for an evaluation with other `locals`.
     #[must_use]
     pub fn fork(&self) -> Self {
@@ -302,84 +386,29 @@ impl TaskScope {
         if self.hides(name) {
             return None;
         }
-        if !self.shared.settings.merges {
-            return self.search_levels(name, &|value| Some(value.clone()));
-        }
-        merge_levels(|accept| self.search_levels(name, accept))
+        self.with_layers(|layers| layers.lookup(name, self.shared.settings.merges))
     }
 
     fn hides(&self, name: &str) -> bool {
         self.view.as_ref().is_some_and(|view| view.hides(name))
     }
 
-    /// Searches the levels from the highest to the lowest, until `accept` returns a value.
-    fn search_levels(&self, name: &str, accept: &dyn Fn(&Value) -> Option<Value>) -> Option<Value> {
-        let take = |dict: &Dict| dict.get(name).and_then(accept);
-        if let Some(value) = take(&self.shared.extra) {
-            return Some(value);
-        }
-        for params in &self.context.include_params {
-            if let Some(value) = take(params) {
-                return Some(value);
-            }
-        }
-        let role = self.context.role.as_ref();
-        if let Some(role) = role {
-            let chain = std::iter::once(role).chain(role.parents.iter().rev());
-            if let Some(value) = chain.map(|role| &role.params).find_map(|params| take(params)) {
-                return Some(value);
-            }
-        }
-        {
-            let host = self.host_vars.read().unwrap_or_else(std::sync::PoisonError::into_inner);
-            let host = host.at(self.position());
-            if let Some(value) = take(&host.set).or_else(|| take(&host.included)) {
-                return Some(value);
-            }
-        }
-        if let Some(value) = self.step.as_ref().and_then(|step| take(&step.task.vars)) {
-            return Some(value);
-        }
-        if let Some(value) = self.context.block_vars.iter().find_map(|vars| take(vars)) {
-            return Some(value);
-        }
-        if let Some(role) = role {
-            let own = take(&role.vars)
-                .or_else(|| dependency(role, &|dep| &dep.vars, name).and_then(|v| accept(&v)));
-            let parents = || role.parents.iter().rev().find_map(|role| take(&role.vars));
-            if let Some(value) = own.or_else(parents) {
-                return Some(value);
-            }
-        }
-        if let Some(value) = take(&*read::<Arc<Dict>>(&self.play.role_vars)) {
-            return Some(value);
-        }
-        let host_files = self.play.host_files.read().unwrap_or_else(std::sync::PoisonError::into_inner);
-        if let Some(value) = host_files.get(&self.host).and_then(|files| take(files)) {
-            return Some(value);
-        }
-        drop(host_files);
-        if let Some(value) =
-            take(&self.play.files).or_else(|| take(&self.play.prompted)).or_else(|| take(&self.play.vars))
-        {
-            return Some(value);
-        }
-        let injected = self.own(|host| host.injected.clone());
-        if let Some(value) = take(&injected) {
-            return Some(value);
-        }
-        if let Some(value) = take(&self.inventory) {
-            return Some(value);
-        }
-        if let Some(role) = role {
-            let own = take(&role.defaults)
-                .or_else(|| dependency(role, &|dep| &dep.defaults, name).and_then(|v| accept(&v)));
-            let parents = || role.parents.iter().rev().find_map(|role| take(&role.defaults));
-            if let Some(value) = own.or_else(parents) {
-                return Some(value);
-            }
-        }
-        take(&*read::<Arc<Dict>>(&self.play.role_defaults))
+    fn with_layers<T>(&self, read: impl FnOnce(&Layers<'_>) -> T) -> T {
+        self.own(|host| {
+            read(&Layers {
+                extra: &self.shared.extra,
+                host,
+                inventory: &self.inventory,
+                play: Some((&self.play, &self.host)),
+                context: Some(&self.context),
+                task: self.step.as_ref().map(|step| &*step.task.vars),
+            })
+        })
+    }
+
+    /// Calls `visit` for each set of variables, the strongest first: with its level, and its role if it has one.
+    pub fn for_each_level(&self, mut visit: impl FnMut(Level, Option<&RoleUse>, &Dict)) {
+        self.with_layers(|layers| layers.for_each(&mut visit));
     }
 
     /// The names of all variables.
@@ -387,47 +416,11 @@ impl TaskScope {
         if let Some(view) = &self.view {
             view.before_turn();
         }
-        let mut names: HashSet<Arc<str>> = HashSet::new();
-        let mut add = |dict: &Dict| names.extend(dict.keys().filter_map(|key| key.as_str()).map(Arc::from));
-        add(&self.locals);
-        add(&self.shared.extra);
-        self.context.include_params.iter().for_each(|d| add(d));
-        if let Some(role) = &self.context.role {
-            for role in std::iter::once(role).chain(role.parents.iter()) {
-                add(&role.params);
-                add(&role.vars);
-                add(&role.defaults);
-            }
-        }
-        {
-            let host = self.host_vars.read().unwrap_or_else(std::sync::PoisonError::into_inner);
-            let host = host.at(self.position());
-            add(&host.set);
-            add(&host.included);
-            add(&host.injected);
-        }
-        if let Some(step) = &self.step {
-            add(&step.task.vars);
-        }
-        self.context.block_vars.iter().for_each(|d| add(d));
-        let exported: Arc<Dict> = read(&self.play.role_vars);
-        add(&exported);
-        {
-            let files = self.play.host_files.read().unwrap_or_else(std::sync::PoisonError::into_inner);
-            if let Some(files) = files.get(&self.host) {
-                add(files);
-            }
-        }
-        add(&self.play.files);
-        add(&self.play.prompted);
-        add(&self.play.vars);
-        add(&self.inventory);
-        let defaults: Arc<Dict> = read(&self.play.role_defaults);
-        add(&defaults);
+        let mut names = self.with_layers(|layers| layers.names());
+        names.extend(self.locals.keys().filter_map(|key| key.as_str()).map(Arc::from));
         names.extend(magic::NAMES.iter().map(|name| Arc::from(*name)));
-        let mut names: Vec<Arc<str>> = names.into_iter().collect();
         names.sort();
-        names
+        names.into_iter().collect()
     }
 
     /// Facts of the host.
@@ -443,39 +436,6 @@ impl TaskScope {
     fn own<T>(&self, read: impl FnOnce(&VarsSnapshot) -> T) -> T {
         read(self.host_vars.read().unwrap_or_else(std::sync::PoisonError::into_inner).at(self.position()))
     }
-}
-
-/// Merges the values of all levels, from the highest down to the first one that is not a mapping. `search` searches the
-/// levels as [`TaskScope::search_levels`] does.
-fn merge_levels(search: impl FnOnce(&dyn Fn(&Value) -> Option<Value>) -> Option<Value>) -> Option<Value> {
-    let found = std::cell::RefCell::new(Vec::new());
-    search(&|value| {
-        found.borrow_mut().push(value.clone());
-        (!matches!(value, Value::Dict(_))).then(|| value.clone())
-    });
-    let mut found = found.into_inner();
-    // a mapping replaces a value of another type on a lower level
-    if found.len() > 1 && !matches!(found.last(), Some(Value::Dict(_))) {
-        found.pop();
-    }
-    let mut layers = found.into_iter().rev();
-    let lowest = layers.next()?;
-    let Value::Dict(lowest) = lowest else { return Some(lowest) };
-    let mut all = Arc::unwrap_or_clone(lowest);
-    for layer in layers {
-        if let Value::Dict(layer) = layer {
-            quorate_inventory::combine_into(&mut all, &layer, quorate_inventory::HashBehaviour::Merge);
-        }
-    }
-    Some(Value::dict(all))
-}
-
-/// A variable of a role's dependencies.
-fn dependency(role: &RoleUse, part: &dyn Fn(&RoleUse) -> &Arc<Dict>, name: &str) -> Option<Value> {
-    role.tasks.iter().rev().find_map(|entry| match entry {
-        TaskEntry::Role(dep) => part(dep).get(name).cloned().or_else(|| dependency(dep, part, name)),
-        _ => None,
-    })
 }
 
 impl Scope for TaskScope {
@@ -537,29 +497,18 @@ impl HostScope {
         self.vars.facts.clone()
     }
 
-    fn lookup(&self, name: &str) -> Option<Value> {
-        if !self.shared.settings.merges {
-            return self.search_levels(name, &|value| Some(value.clone()));
-        }
-        merge_levels(|accept| self.search_levels(name, accept))
+    fn layers(&self) -> Layers<'_> {
+        let (extra, inventory) = (&*self.shared.extra, &*self.inventory);
+        Layers { extra, host: &self.vars, inventory, play: None, context: None, task: None }
     }
 
-    fn search_levels(&self, name: &str, accept: &dyn Fn(&Value) -> Option<Value>) -> Option<Value> {
-        let take = |dict: &Dict| dict.get(name).and_then(accept);
-        take(&self.shared.extra)
-            .or_else(|| take(&self.vars.set))
-            .or_else(|| take(&self.vars.included))
-            .or_else(|| take(&self.vars.injected))
-            .or_else(|| take(&self.inventory))
+    fn lookup(&self, name: &str) -> Option<Value> {
+        self.layers().lookup(name, self.shared.settings.merges)
     }
 
     /// The names of all variables.
     pub(super) fn all_names(&self) -> Vec<Arc<str>> {
-        let mut names: indexmap::IndexSet<Arc<str>> = indexmap::IndexSet::new();
-        let vars = &self.vars;
-        for dict in [&self.inventory, &vars.injected, &vars.included, &vars.set, &self.shared.extra] {
-            names.extend(dict.keys().filter_map(|key| key.as_str()).map(Arc::from));
-        }
+        let mut names = self.layers().names();
         names.extend(magic::HOST_NAMES.iter().map(|name| Arc::from(*name)));
         names.into_iter().collect()
     }

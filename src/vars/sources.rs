@@ -9,7 +9,7 @@ use super::{PlayVars, SharedVars, TaskScope, render};
 use crate::diag::Diag;
 use crate::playbook::Play;
 use quorate_inventory::{HostId, Inventory, InventoryError, Limit};
-use quorate_value::{Dict, FileId, Key, Span, Value};
+use quorate_value::{Dict, FileId, Key, Span, Value, str_of};
 use quorate_yaml::nearest;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -93,6 +93,76 @@ impl SharedVars {
             if let Some(path) = name.and_then(|name| find_vars_file(dir, name.as_str())) {
                 self.loader().check_yaml(&path)?;
             }
+        }
+        Ok(())
+    }
+
+    /// Reads the `vars_files` for each host, since their names may depend on it. An entry can be a list of
+    /// alternatives.
+    ///
+    /// # Errors
+    /// A file cannot be read.
+    pub fn read_vars_files(
+        self: &Arc<Self>,
+        play: &Play,
+        vars: &Arc<PlayVars>,
+        hosts: &[Arc<str>],
+        warn: impl Fn(String),
+    ) -> Result<(), Diag> {
+        if play.vars_files.is_empty() {
+            return Ok(());
+        }
+        let loader = self.loader();
+        let mut warned = std::collections::HashSet::new();
+        for host in hosts {
+            let mut all = Dict::new();
+            for entry in &play.vars_files {
+                let alternatives = match entry {
+                    Value::List(items) => items.to_vec(),
+                    one => vec![one.clone()],
+                };
+                let scope = TaskScope::new(self, vars, host, None);
+                let mut here = scope;
+                here.locals = all.clone();
+                let mut found = false;
+                let mut undefined = None;
+                let mut missing = String::new();
+                for alternative in &alternatives {
+                    let name = match render::value(&here, alternative) {
+                        Ok(name) => str_of(&name),
+                        Err(error) => {
+                            undefined = Some(error.to_string());
+                            continue;
+                        }
+                    };
+                    if let Some(path) = find_vars_file(&vars.dir, &name) {
+                        all.update(&loader.play_vars_file(&path)?);
+                        found = true;
+                        break;
+                    }
+                    missing = name;
+                }
+                if !found && undefined.is_some() && warned.insert(str_of(entry)) {
+                    let warning = "skipping vars_files item due to an undefined variable";
+                    warn(warning.into());
+                }
+                if !found && undefined.is_none() && self.options.ansible_mode {
+                    // ansible-core 2.19 continues without a message
+                    if warned.insert(missing.clone()) {
+                        warn(format!("vars file {missing} was not found, and is skipped"));
+                    }
+                } else if !found && undefined.is_none() {
+                    let span = crate::playbook::span_of(entry, play.span);
+                    return Err(Diag::error("E0202", format!("vars file {missing} was not found"))
+                        .at(span)
+                        .label("listed in `vars_files`")
+                        .did_you_mean(&missing, crate::playbook::similar_files(&vars.dir, &missing)));
+                }
+            }
+            vars.host_files
+                .write()
+                .unwrap_or_else(std::sync::PoisonError::into_inner)
+                .insert(host.clone(), Arc::new(all));
         }
         Ok(())
     }

@@ -6,15 +6,20 @@ use crate::diag::Diag;
 use crate::playbook::Loader;
 use crate::report::{Event, display};
 use crate::settings::Settings;
-use quorate_inventory::{Inventory, InventoryError};
+use quorate_inventory::{Inventory, InventoryError, SourceFailure};
 use quorate_template::Engine;
 use quorate_value::{Dict, Str, Value};
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, RwLock};
 
 /// The fact with which ansible-core records, also in its caches, that a play has gathered the facts of a host.
 const GATHERED: &str = "_ansible_facts_gathered";
+
+/// The key of a fact in `ansible_facts`: its name without the prefix, which only `ansible_local` keeps.
+fn fact_key(name: &str) -> &str {
+    name.strip_prefix("ansible_").filter(|short| *short != "local").unwrap_or(name)
+}
 
 /// The options of the command line that affect variables and tasks.
 #[derive(Debug, Clone, Default)]
@@ -43,6 +48,8 @@ pub struct RunOptions {
     pub override_guard: bool,
     /// Whether the program was called by the name of an Ansible command.
     pub ansible_mode: bool,
+    /// `--lenient`
+    pub lenient: bool,
     /// The connection settings of the command line.
     pub connection: CommandLine,
 }
@@ -82,7 +89,7 @@ pub struct VarsSnapshot {
     /// Facts as top-level variables (`ansible_*`, and cacheable ones of `set_fact`).
     pub injected: Arc<Dict>,
     /// `set_fact` and `register`.
-    pub set: Arc<Dict>,
+    pub set: super::StackedVars,
     /// `include_vars`.
     pub included: Arc<Dict>,
     /// Facts to be cached, by their full names.
@@ -94,27 +101,32 @@ pub struct VarsSnapshot {
 pub struct HostVars {
     now: VarsSnapshot,
     /// The state before each position at which it changed, in order.
-    before: Vec<(usize, VarsSnapshot)>,
+    before: VecDeque<(usize, VarsSnapshot)>,
 }
 
 impl HostVars {
     /// Called before a task at this position changes the variables. Saves the current values for tasks up to this
     /// position.
     pub fn save_version(&mut self, position: usize) {
-        if self.before.last().is_none_or(|(changed, _)| *changed < position) {
-            self.before.push((position, self.now.clone()));
+        if self.before.back().is_none_or(|(changed, _)| *changed < position) {
+            self.before.push_back((position, self.now.clone()));
         }
     }
 
     /// Drops the values for tasks before this position.
     pub fn forget_before(&mut self, position: usize) {
-        self.before.retain(|(changed, _)| *changed >= position);
+        self.before.drain(..self.first_from(position));
     }
 
     /// The values that a task at this position sees with the linear strategy. `None`: the current values.
     pub fn at(&self, position: Option<usize>) -> &VarsSnapshot {
-        let seen = |position| self.before.iter().find(|(changed, _)| *changed >= position);
+        let seen = |position| self.before.get(self.first_from(position));
         position.and_then(seen).map_or(&self.now, |(_, state)| state)
+    }
+
+    /// The index of the first change at this position or after it.
+    fn first_from(&self, position: usize) -> usize {
+        self.before.partition_point(|(changed, _)| *changed < position)
     }
 }
 
@@ -191,9 +203,7 @@ pub struct SharedVars {
     pub vault: quorate_vault::VaultSecrets,
     /// Decrypted values of `!vault` in YAML. Decryption takes milliseconds, and templates read variables often.
     pub(super) opened: RwLock<HashMap<Arc<str>, Str>>,
-    /// Folders with additional modules (`library`).
-    pub libraries: Mutex<Vec<PathBuf>>,
-    /// Filters, tests and lookups in Python.
+    /// The project's own modules, and plug-ins in Python.
     pub plugins: Arc<super::Plugins>,
     /// Warnings from code that cannot emit events. The run emits them later.
     pub notices: Mutex<Vec<Event>>,
@@ -213,10 +223,11 @@ impl SharedVars {
         inventory: Inventory,
         extra: Arc<Dict>,
         vault: quorate_vault::VaultSecrets,
+        own: Arc<super::OwnPlugins>,
     ) -> Self {
         let engine = crate::vars::render::engine(&settings);
         let cache = super::facts::FactCache::of(&settings);
-        let plugins = super::Plugins::new(&options.playbook_dir, settings.paths("COLLECTIONS_PATHS"));
+        let plugins = super::Plugins::new(&options.playbook_dir, &settings, own);
         SharedVars {
             cache,
             settings,
@@ -227,7 +238,6 @@ impl SharedVars {
             extra,
             vault,
             opened: RwLock::default(),
-            libraries: Mutex::default(),
             plugins,
             notices: Mutex::default(),
             added: Mutex::default(),
@@ -301,8 +311,7 @@ impl SharedVars {
         let (known, injected) = (Arc::make_mut(&mut vars.facts), Arc::make_mut(&mut vars.injected));
         for (key, value) in facts {
             let name = key.json_text();
-            let short = name.strip_prefix("ansible_").unwrap_or(&name);
-            known.insert(short, value.clone());
+            known.insert(fact_key(&name), value.clone());
             if (inject && super::facts::may_be_variable(&name)) || name == "ansible_local" {
                 injected.insert(name.as_ref(), value.clone());
             } else if inject && self.options.ansible_mode {
@@ -356,15 +365,13 @@ impl SharedVars {
 
     /// Sets a variable, for `register` and `set_fact`.
     pub fn set(&self, host: &str, name: &str, value: Value) {
-        self.change(host, |vars| {
-            Arc::make_mut(&mut vars.set).insert(name, value);
-        });
+        self.change(host, |vars| vars.set.insert(name, value));
     }
 
     /// Sets a variable that is also a fact, for `set_fact` with `cacheable`.
     pub fn set_cacheable(&self, host: &str, name: &str, value: Value) {
         self.change(host, |vars| {
-            Arc::make_mut(&mut vars.facts).insert(name, value.clone());
+            Arc::make_mut(&mut vars.facts).insert(fact_key(name), value.clone());
             if super::facts::may_be_variable(name) {
                 Arc::make_mut(&mut vars.injected).insert(name, value.clone());
             }
@@ -445,6 +452,13 @@ impl SharedVars {
         inventory.host_vars(id).unwrap_or_default()
     }
 
+    /// Whether this is the only source, and does not exist. Under Ansible's names, plays on localhost run then.
+    pub fn is_only_missing(&self, failure: &SourceFailure) -> bool {
+        self.options.ansible_mode
+            && self.options.sources.len() == 1
+            && matches!(failure.errors(), [InventoryError::Missing { .. }])
+    }
+
     /// Reads the sources of the inventory again (`meta: refresh_inventory`).
     pub fn refresh_inventory(&self) -> Result<(), Diag> {
         let options = self.inventory().options().clone();
@@ -454,7 +468,8 @@ impl SharedVars {
         }
         // Ansible would continue without the hosts of an unreadable source. Quorate fails, so that no host is missing
         // unnoticed
-        if let Some(failure) = loaded.failures.first().filter(|_| !self.options.ansible_mode) {
+        let counts = |failure: &&SourceFailure| !self.options.lenient && !self.is_only_missing(failure);
+        if let Some(failure) = loaded.failures.iter().find(counts) {
             let why = failure.attempts.iter().flat_map(|attempt| &attempt.errors).next();
             let why = why.map(|error| format!(": {error}")).unwrap_or_default();
             let message = format!("cannot read the inventory {} again{why}", failure.source);

@@ -1,4 +1,5 @@
 //! Connections to hosts: one connection per host and one helper per host and become user, kept for the whole run.
+//! A helper of a become user other than root ends when a task runs as another user on its host.
 //!
 //! In: a [`Target`] (address, user, keys). Out: [`Link`]s, which run modules, read files and open tunnels.
 //!
@@ -25,7 +26,7 @@ pub use process::Channel;
 
 use quorate_playbook::{environment, home, os, secrets};
 use quorate_value::Str;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -336,6 +337,10 @@ pub struct Pool {
     /// The number of hosts in the largest batch so far.
     expected: AtomicUsize,
     links: Mutex<HashMap<(Target, Option<Become>), Slot<Arc<Link>>>>,
+    /// The keys of the helpers of become users other than root, by the address of their host.
+    unprivileged: Mutex<HashMap<String, HashSet<(Target, Option<Become>)>>>,
+    /// Hosts whose connections are closed before their next use; the cell is set when that is done.
+    resets: Mutex<HashMap<String, Arc<OnceCell<()>>>>,
     /// When each helper was last requested.
     used: Mutex<HashMap<(Target, Option<Become>), Instant>>,
     /// Limits the handshakes through each jump host or proxy.
@@ -363,6 +368,8 @@ impl Pool {
             native: native::NativeSsh::default(),
             expected: AtomicUsize::new(0),
             links: Mutex::default(),
+            unprivileged: Mutex::default(),
+            resets: Mutex::default(),
             used: Mutex::default(),
             jump_hosts: Mutex::default(),
             handshakes: Semaphore::new(cores * 8),
@@ -501,7 +508,12 @@ impl Pool {
         target: &Target,
         escalation: Option<&Become>,
     ) -> Result<Arc<Link>, ConnectError> {
+        self.complete_reset(target).await;
         let key = (target.clone(), escalation.cloned());
+        if escalation.is_some_and(|become_| become_.user != "root") {
+            let mut unprivileged = self.unprivileged.lock().expect("no panic while connecting");
+            unprivileged.entry(target.address.clone()).or_default().insert(key.clone());
+        }
         self.used.lock().expect("no panic while connecting").insert(key.clone(), Instant::now());
         let slot = Self::slot(&self.links, key.clone());
         let link = match slot.get_or_init(|| Box::pin(self.start(target, escalation))).await.clone() {
@@ -625,6 +637,8 @@ impl Pool {
         executable: Option<&str>,
     ) -> Result<RawOutput, ConnectError> {
         check_names(target)?;
+        self.complete_reset(target).await;
+        self.end_other_users(target, None).await;
         let shell = executable.unwrap_or("/bin/sh");
         let is_ssh = target.kind == ConnectionKind::Ssh;
         // a host with SSH may be a device without a shell, but then the task can have no `environment`
@@ -665,21 +679,28 @@ impl Pool {
         })
     }
 
-    /// Ends the helpers that run as this user on a host, since a user with running processes cannot be removed.
-    pub async fn leave(&self, target: &Target, user: &str) {
-        let gone: Vec<Arc<Link>> = {
+    /// Ends the idle helpers of become users on a host, except those of root and of `escalation`. Called before a task,
+    /// which may change these users: `usermod` refuses a user with processes, and only a new session has the new groups
+    /// and limits.
+    pub async fn end_other_users(&self, target: &Target, escalation: Option<&Become>) {
+        let mut idle: Vec<Arc<Link>> = Vec::new();
+        if let Some(keys) =
+            self.unprivileged.lock().expect("no panic while connecting").get_mut(&target.address)
+        {
             let mut links = self.links.lock().expect("no panic while connecting");
-            let keys: Vec<_> = links
-                .keys()
-                .filter(|(at, as_whom)| at == target && as_whom.as_ref().is_some_and(|b| b.user == user))
-                .cloned()
-                .collect();
-            let slots = keys.iter().filter_map(|key| links.remove(key));
-            slots.filter_map(|slot| slot.get()?.as_ref().ok().cloned()).collect()
-        };
-        for link in gone {
-            link.shut_down().await;
+            keys.retain(|key| {
+                let Some(slot) = links.get(key) else { return false };
+                let Some(Ok(link)) = slot.get() else { return true };
+                let is_used = Arc::strong_count(slot) > 1 || Arc::strong_count(link) > 1 || link.is_busy();
+                if is_used || key.0.port != target.port || key.1.as_ref() == escalation {
+                    return true;
+                }
+                idle.push(link.clone());
+                links.remove(key);
+                false
+            });
         }
+        futures::future::join_all(idle.iter().map(|link| link.end())).await;
     }
 
     /// Ends all helpers on a host; its connection stays open.
@@ -699,7 +720,24 @@ impl Pool {
         }
     }
 
-    /// Closes the connections of a host, so that the next use connects again (`meta: reset_connection`, reboots).
+    /// Makes the next use of a host close its connections and connect again (`meta: reset_connection`).
+    pub fn request_reset(&self, host: &str) {
+        self.resets.lock().expect("no panic while connecting").insert(host.to_owned(), Arc::default());
+    }
+
+    /// Carries out a requested reset, or waits until another task has done so.
+    async fn complete_reset(&self, target: &Target) {
+        let requested = self.resets.lock().expect("no panic while connecting").get(&target.host).cloned();
+        let Some(requested) = requested else { return };
+        let reset = async || {
+            self.reset(&target.host).await;
+            // an earlier run may have left a master connection
+            ssh::exit_master(target, &self.control_dir).await;
+        };
+        requested.get_or_init(|| Box::pin(reset())).await;
+    }
+
+    /// Closes the connections of a host, so that the next use connects again.
     pub async fn reset(&self, host: &str) {
         self.end_helpers(host).await;
         if let Some(fleet) = self.fleet() {
@@ -735,6 +773,10 @@ impl Pool {
 
     /// Ends all helpers; the master connections stay open for the time of `ControlPersist`.
     pub async fn close(&self) {
+        let resets: Vec<_> = self.resets.lock().expect("no panic while connecting").drain().collect();
+        for (host, _) in resets.iter().filter(|(_, done)| !done.initialized()) {
+            self.reset(host).await;
+        }
         let links: Vec<_> = self.links.lock().expect("no panic while connecting").drain().collect();
         for (_, slot) in links {
             if let Some(Ok(link)) = slot.get() {

@@ -161,6 +161,8 @@ struct Remote {
     pending: Mutex<HashMap<u64, Pending>>,
     next_id: AtomicU64,
     dead: AtomicBool,
+    /// Whether the helper's output has ended.
+    exited: tokio::sync::watch::Sender<bool>,
     stderr_text: Mutex<String>,
     greeting: Greeting,
 }
@@ -207,6 +209,7 @@ impl Link {
             pending: Mutex::default(),
             next_id: AtomicU64::new(1),
             dead: AtomicBool::new(false),
+            exited: tokio::sync::watch::Sender::new(false),
             stderr_text: Mutex::default(),
             greeting,
         });
@@ -224,7 +227,11 @@ impl Link {
                 }
             }
         });
-        tokio::spawn(receive(remote.clone(), stdout, ending));
+        let replies = remote.clone();
+        tokio::spawn(async move {
+            receive(replies.clone(), stdout, ending).await;
+            replies.exited.send_replace(true);
+        });
         Ok(Link { remote: Some(remote) })
     }
 
@@ -394,6 +401,21 @@ impl Link {
             remote.dead.store(true, Ordering::Release);
             *remote.writer.lock().await = None;
         }
+    }
+
+    /// As [`Self::shut_down`], and waits until the helper has exited.
+    pub(super) async fn end(&self) {
+        self.shut_down().await;
+        if let Some(remote) = &self.remote {
+            let mut exited = remote.exited.subscribe();
+            tokio::time::timeout(Duration::from_secs(5), exited.wait_for(|exited| *exited)).await.ok();
+        }
+    }
+
+    /// Whether the helper has a job, reads a file, or holds a tunnel.
+    pub(super) fn is_busy(&self) -> bool {
+        let remote = self.remote.as_ref();
+        remote.is_some_and(|remote| !remote.pending.lock().expect("no panic while waiting").is_empty())
     }
 }
 

@@ -457,8 +457,17 @@ pub(super) async fn exit_master(target: &Target, dir: &Path) {
     if !socket.exists() {
         return;
     }
-    let session = openssh::Session::resume_mux(socket.into_boxed_path(), None);
-    session.close().await.ok();
+    let session = openssh::Session::resume_mux(socket.clone().into_boxed_path(), None);
+    if session.close().await.is_err() {
+        return;
+    }
+    // the master accepts sessions until it has removed its socket, and then drops them
+    for _ in 0..500 {
+        if !socket.exists() {
+            break;
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(4)).await;
+    }
 }
 
 #[cfg(test)]

@@ -107,7 +107,7 @@ pub enum InventoryError {
         problem: String,
     },
     /// An unknown plugin in `plugin:`.
-    #[error("the inventory plugin `{name}` is not supported")]
+    #[error("the inventory plugin `{name}` was not found")]
     UnknownPlugin {
         /// The position.
         span: Span,
@@ -146,6 +146,20 @@ pub enum InventoryError {
         /// What went wrong.
         problem: String,
     },
+    /// A plug-in in Python that cannot run, or has failed.
+    #[error("{problem}")]
+    External {
+        /// The position of its name, if a file has it.
+        span: Span,
+        /// What went wrong.
+        problem: String,
+    },
+    /// A file of variables that is encrypted with SOPS, and that no vars plug-in has decrypted.
+    #[error("`{}` is encrypted with SOPS, and no vars plug-in decrypts it", path.display())]
+    Sops {
+        /// The file.
+        path: PathBuf,
+    },
     /// An invalid name of a group or a host.
     #[error("{problem}")]
     Name {
@@ -182,8 +196,11 @@ impl InventoryError {
             | E::UnknownPlugin { span, .. }
             | E::Plugin { span, .. }
             | E::Template { span, .. }
+            | E::External { span, .. }
             | E::Name { span, .. } => *span,
-            E::Read { .. } | E::Script { .. } | E::Vault { .. } | E::Missing { .. } => return None,
+            E::Read { .. } | E::Script { .. } | E::Vault { .. } | E::Sops { .. } | E::Missing { .. } => {
+                return None;
+            }
         };
         span.is_known().then_some(span)
     }
@@ -193,6 +210,7 @@ impl InventoryError {
         match self {
             InventoryError::Read { path, .. }
             | InventoryError::Script { path, .. }
+            | InventoryError::Sops { path }
             | InventoryError::Vault { path, .. } => Some(path),
             _ => None,
         }
@@ -224,6 +242,12 @@ impl InventoryError {
             E::Vault { .. } => {
                 Some("Pass the password with `--vault-password-file` or `--ask-vault-pass`.".into())
             }
+            E::Sops { .. } => Some(
+                "Name it `….sops.yml`, and set `vars_plugins_enabled = host_group_vars,community.sops.sops` in ansible.cfg.".into(),
+            ),
+            E::UnknownPlugin { .. } => {
+                Some("Install ansible-core and the plug-in's collection on this controller.".into())
+            }
             E::Missing { .. } => {
                 Some("Check the path; a list of hosts needs a comma, as in `-i host1,`.".into())
             }
@@ -251,6 +275,9 @@ impl InventoryError {
             }
             E::Priority { value, .. } => format!("invalid literal for int() with base 10: '{value}'"),
             E::Script { problem, .. } => problem.clone(),
+            E::Sops { .. } | E::UnknownPlugin { .. } => {
+                format!("{self}. {}", self.hint().unwrap_or_default())
+            }
             other => other.to_string(),
         }
     }

@@ -6,8 +6,8 @@
 //! **Invariant:** loading never fails as a whole: errors are collected with their positions, and everything readable is
 //! loaded.
 //!
-//! Not here: vault and templates (the caller provides them as [`Decrypt`] and [`Templates`]), the levels of precedence
-//! above the inventory (play, facts, `-e`), terminals.
+//! Not here: vault, templates and plug-ins in Python (the caller provides them as [`Decrypt`], [`Templates`] and
+//! [`SourcePlugins`]), the levels of precedence above the inventory (play, facts, `-e`), terminals.
 
 mod build;
 mod encoding;
@@ -24,12 +24,15 @@ mod show;
 mod source;
 mod split;
 mod var_files;
+mod var_sources;
 mod vars;
 
 pub use error::{FailedAttempt, InventoryError, InventoryWarning, SourceFailure};
 pub use merge::{Definition, PrecedenceLevel};
 pub use model::{Group, GroupId, Host, HostId, Inventory, InventorySource, LOCALHOST};
-pub use options::{CallerError, Decrypt, GroupNames, InventoryOptions, InventoryPlugin, Templates};
+pub use options::{
+    CallerError, Decrypt, GroupNames, InventoryOptions, InventoryPlugin, SourcePlugins, Templates, VarsSource,
+};
 pub use pattern::{HostSelection, InvalidRegex, Limit, LimitError, PatternError, regex, split_pattern};
 pub use range::{MOST_NAMES, RangeError, expand_host, expand_range};
 pub use show::{SecretDisplay, ShowError, ShowFormat, ShowOptions};

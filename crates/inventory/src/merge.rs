@@ -13,6 +13,7 @@
 use crate::error::{InventoryError, InventoryWarning};
 use crate::model::{GroupId, HostId, Inventory};
 use crate::var_files::{FileVars, VarsDirectory};
+use crate::var_sources::Owners;
 use crate::vars::{HashBehaviour, Vars, combine_into};
 use quorate_value::{Dict, Key, Span, Value};
 use std::collections::{BTreeSet, HashSet};
@@ -183,7 +184,7 @@ impl Inventory {
         let mut errors: Vec<Arc<InventoryError>> = Vec::new();
         let mut record = |result: Result<(), Arc<InventoryError>>| {
             if let Err(error) = result
-                && !errors.iter().any(|known| Arc::ptr_eq(known, &error))
+                && !errors.iter().any(|known| known.located() == error.located())
             {
                 errors.push(error);
             }
@@ -196,6 +197,7 @@ impl Inventory {
                 record(self.files.of(base, VarsDirectory::Host, host).map(drop));
             }
         }
+        self.hosts().for_each(|host| record(self.host_vars(host).map(drop)));
         errors
     }
 
@@ -259,7 +261,7 @@ impl Inventory {
         let entry = self.group(group);
         let mut merged = entry.vars.values().clone();
         for base in self.vars_directories() {
-            for file in self.files.of(base, VarsDirectory::Group, &entry.name)?.iter() {
+            for (_, file) in self.vars_below(base, Owners::Groups(&[group]))? {
                 combine_into(&mut merged, file.vars.values(), self.options.hash_behaviour);
             }
         }
@@ -317,11 +319,8 @@ impl Inventory {
             (PrecedenceLevel::PlaybookGroupVars, &playbook, &others[..]),
         ] {
             for base in bases {
-                for group in groups {
-                    let name = &self.group(*group).name;
-                    let files = self.files.of(base, VarsDirectory::Group, name)?;
-                    layers.extend(files.iter().map(|file| Layer::File(level, name, file.clone())));
-                }
+                let files = self.vars_below(base, Owners::Groups(groups))?;
+                layers.extend(files.into_iter().map(|(name, file)| Layer::File(level, name, file)));
             }
         }
         Ok(layers)
@@ -339,8 +338,8 @@ impl Inventory {
             .map(|base| (PrecedenceLevel::InventoryHostVars, base))
             .chain(playbook.map(|base| (PrecedenceLevel::PlaybookHostVars, base)));
         for (level, base) in bases {
-            let files = self.files.of(base, VarsDirectory::Host, &host.name)?;
-            layers.extend(files.iter().map(|file| Layer::File(level, &host.name, file.clone())));
+            let files = self.vars_below(base, Owners::Host(id))?;
+            layers.extend(files.into_iter().map(|(name, file)| Layer::File(level, name, file)));
         }
         Ok(layers)
     }

@@ -23,6 +23,38 @@ pub trait Templates: Send + Sync {
     fn template(&self, template: &Str, variables: &Arc<Dict>) -> Result<Value, CallerError>;
 }
 
+/// Runs vars and inventory plug-ins that this crate does not have. Their values have the form of the output of inventory
+/// scripts.
+pub trait SourcePlugins: Send + Sync {
+    /// Whether variables may come from more than `group_vars/` and `host_vars/`.
+    fn has_vars_plugins(&self) -> bool;
+
+    /// The sources of variables for some groups or for one host, the weakest first. `owners` has a mapping for each,
+    /// with `name`, `vars` and, for a host, `groups`.
+    fn vars(&self, base: &Path, owners: Value) -> Result<Vec<VarsSource>, CallerError>;
+
+    /// Whether the project has an inventory plug-in with this name.
+    fn has_own_inventory_plugin(&self, name: &str) -> bool;
+
+    /// Reads a source with the plug-in of this name, or else with the first enabled one that accepts it. `None` if there
+    /// is no such plug-in.
+    fn inventory(&self, name: Option<&str>, source: &str) -> Result<Option<Dict>, CallerError>;
+}
+
+/// A source of variables for groups and hosts.
+#[derive(Debug, Clone)]
+pub enum VarsSource {
+    /// `group_vars/` and `host_vars/`.
+    Files,
+    /// A vars plug-in.
+    Plugin {
+        /// Its file.
+        path: PathBuf,
+        /// Its variables; `None` if it was not run.
+        vars: Option<Dict>,
+    },
+}
+
 /// What to do with group names that are not variable names (`TRANSFORM_INVALID_GROUP_CHARS`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum GroupNames {
@@ -58,6 +90,8 @@ pub enum InventoryPlugin {
     Constructed,
     /// `plugin: generator`
     Generator,
+    /// The enabled plug-ins of [`SourcePlugins`].
+    External,
 }
 
 impl InventoryPlugin {
@@ -83,7 +117,7 @@ impl InventoryPlugin {
 
     /// The name in Ansible.
     pub fn name(self) -> &'static str {
-        Self::NAMES.iter().find(|(_, plugin)| *plugin == self).map_or("", |(name, _)| name)
+        Self::NAMES.iter().find(|(_, plugin)| *plugin == self).map_or("python", |(name, _)| name)
     }
 }
 
@@ -114,6 +148,8 @@ pub struct InventoryOptions {
     pub decrypt: Option<Arc<dyn Decrypt>>,
     /// Evaluates templates. Without it, `constructed` and `generator` sources cause errors.
     pub templates: Option<Arc<dyn Templates>>,
+    /// Runs plug-ins in Python. Without it, sources that name one cause errors.
+    pub plugins: Option<Arc<dyn SourcePlugins>>,
 }
 
 impl Default for InventoryOptions {
@@ -141,6 +177,7 @@ impl Default for InventoryOptions {
             extra_vars: Arc::default(),
             decrypt: None,
             templates: None,
+            plugins: None,
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::error::{InventoryError, InventoryWarning};
 use crate::options::{Decrypt, InventoryOptions};
 use crate::plain::{self, PlainEntry, PlainValue};
 use crate::vars::{HashBehaviour, Vars};
-use quorate_value::{FileId, Str};
+use quorate_value::{FileId, Str, Value};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::hash::{DefaultHasher, Hasher as _};
 use std::path::{Path, PathBuf};
@@ -40,6 +40,23 @@ impl VarsDirectory {
 pub(crate) struct FileVars {
     pub(crate) path: PathBuf,
     pub(crate) vars: Vars,
+}
+
+impl FileVars {
+    /// Whether SOPS has encrypted the values of the file.
+    pub(crate) fn is_sops(&self) -> bool {
+        fn is_encrypted(value: &Value) -> bool {
+            match value {
+                Value::Str(text) => text.starts_with("ENC["),
+                Value::List(items) => items.iter().any(is_encrypted),
+                Value::Dict(entries) => entries.values().any(is_encrypted),
+                _ => false,
+            }
+        }
+        let vars = self.vars.values();
+        vars.get("sops").is_some_and(|about| about.get("version").is_some())
+            && vars.values().any(is_encrypted)
+    }
 }
 
 type Read = Result<Arc<FileVars>, Arc<InventoryError>>;
@@ -119,7 +136,14 @@ impl VarFiles {
             }
             break;
         }
-        files.into_iter().map(|path| self.file(&path)).collect()
+        // Only a plug-in reads `NAME.sops.yml`. It is listed, so that the caller notices if none does.
+        let prefix = format!("{name}.sops.");
+        let for_plugin = listing.range(prefix.clone()..).take_while(|(file, _)| file.starts_with(&prefix));
+        let for_plugin =
+            for_plugin.filter(|(file, _)| matches!(&file[prefix.len()..], "yml" | "yaml" | "json"));
+        let for_plugin = for_plugin.filter_map(|(file, _)| self.file(&directory.join(file)).ok());
+        let for_plugin = for_plugin.filter(|file| file.is_sops()).map(Ok);
+        files.into_iter().map(|path| self.file(&path)).chain(for_plugin).collect()
     }
 
     /// Keeps the present variables of these groups or hosts. Returns whether there are some that were not kept before.

@@ -1,6 +1,7 @@
 //! Checks the members of etcd clusters in an inventory.
 //!
-//! In: an inventory. Out: diagnostics for members that share an `etcd_seq` or have none, and for hosts in two clusters.
+//! In: an inventory. Out: diagnostics for members that share an `etcd_seq` or an address, or have no `etcd_seq`, and
+//! for hosts in two clusters.
 //!
 //! **Invariant:** only literal values are checked, because a template may have any value.
 
@@ -19,6 +20,7 @@ const NUMBER: &str = "etcd_seq";
 pub(super) fn check(project: &Project, out: &mut Vec<Diag>) {
     let inventory = project.shared.inventory();
     let mut numbers: HashMap<(String, String), (String, Span)> = HashMap::new();
+    let mut addresses: HashMap<(String, String), String> = HashMap::new();
     let members = inventory.group_id(GROUP).map(|group| inventory.hosts_of(group)).unwrap_or_default();
     for host in inventory.hosts().filter(|id| !inventory.host(*id).is_implicit()) {
         // a value that cannot be read is reported when the inventory is loaded
@@ -35,6 +37,15 @@ pub(super) fn check(project: &Project, out: &mut Vec<Diag>) {
                     .at(named_at)
                     .label("its cluster is set here")
                     .help(format!("set a number that no member has had before: {name}: {{ etcd_seq: N }}")),
+            );
+        }
+        if let Some((address, span)) = address(&inventory, host).filter(|_| members.contains(&host))
+            && let Some(other) = addresses.insert((cluster.clone(), address.clone()), name.clone())
+        {
+            let text =
+                format!("members {other} and {name} of cluster \"{cluster}\" share an address: {address}");
+            out.push(
+                Diag::error("E0307", text).at(span).help("list each machine once, or correct its address"),
             );
         }
         let Some((number, span)) = winner(&found) else { continue };
@@ -54,6 +65,21 @@ pub(super) fn check(project: &Project, out: &mut Vec<Diag>) {
             ),
         }
     }
+}
+
+/// The address and the port at which clients reach a member, and the place of the address. `None` if they are not
+/// literal, or if the member has endpoints of its own, as pods do.
+fn address(inventory: &Inventory, host: HostId) -> Option<(String, Span)> {
+    let vars = inventory.host_vars(host).ok()?;
+    if ["etcd_at", "etcd_pods"].iter().any(|name| vars.contains_key(name)) {
+        return None;
+    }
+    let port = vars.get("etcd_port").map_or_else(|| Some("2379".to_owned()), literal)?;
+    let (address, span) = match ["etcd_address", "ansible_host"].iter().find(|name| vars.contains_key(name)) {
+        Some(name) => winner(&inventory.explain(host, name).ok()?)?,
+        None => (inventory.host_name(host).to_string(), inventory.host(host).span()),
+    };
+    Some((format!("{address}:{port}"), span))
 }
 
 /// The value and the place of the definition that wins; `None` if its value is not literal.

@@ -125,7 +125,7 @@ impl<'a> Lint<'a> {
             }
         }
         let Some(spec) = full.as_deref().and_then(spec_of) else { return };
-        if spec.any_params || !all_known {
+        if spec.any_params || !all_known || self.loader.is_own_action(name) {
             return;
         }
         let mut given: Vec<(String, Span, Value)> = Vec::new();
@@ -382,7 +382,7 @@ fn python_plugin(place: Span, kind: &str, name: &str) -> Option<PathBuf> {
 }
 
 /// Whether a value contains no template and no encrypted string.
-fn is_literal(value: &Value) -> bool {
+pub(super) fn is_literal(value: &Value) -> bool {
     match value {
         Value::Str(text) => !text.is_template(),
         Value::Vault(_) => false,

@@ -19,7 +19,7 @@ use crate::connect::{Become, Target};
 use crate::forecast::CallRequest;
 use crate::program::Step;
 use crate::report::Event;
-use crate::vars::{PlayVars, TaskScope};
+use crate::vars::{OwnAction, PlayVars, TaskScope};
 use futures::future::BoxFuture;
 use quorate_value::{Dict, Value, str_of};
 use std::sync::Arc;
@@ -198,7 +198,12 @@ const FUNCTIONS: &[(&str, Function)] = &[
 /// Calls the function of an action, or runs a module on the host.
 async fn dispatch(call: &ActionCall<'_>) -> ActionResult {
     let module = call.module.as_str();
-    if let Some((_, function)) = FUNCTIONS.iter().chain(etcd::FUNCTIONS).find(|(name, _)| *name == module) {
+    let function = match call.run.shared.plugins.own.action(&call.step.task.action.written) {
+        Some(OwnAction::Unsupported(why)) => return Err(TaskFailure::action(why)),
+        Some(OwnAction::Module(_)) => None,
+        None => FUNCTIONS.iter().chain(etcd::FUNCTIONS).find(|(name, _)| *name == module),
+    };
+    if let Some((_, function)) = function {
         return function(call).await;
     }
     if module == "shell" && call.args.contains_key("expand_argument_vars") {

@@ -75,13 +75,10 @@ async fn pack(
     let mut beside: Vec<PathBuf> = vec![call.run.shared.options.playbook_dir.join("module_utils")];
     beside.extend(absolute.parent().and_then(Path::parent).map(|dir| dir.join("module_utils")));
     let beside = beside.iter().filter(|dir| dir.is_dir()).map(|dir| Value::from(dir.display().to_string()));
-    // collections beside the playbook have precedence, as with Ansible
-    let mut collections = vec![call.run.shared.options.playbook_dir.join("collections")];
-    collections.extend(call.run.shared.settings.paths("COLLECTIONS_PATHS"));
     let request = dict! {
         "name" => name, "path" => file.map(|_| absolute.display().to_string()).unwrap_or_default(), "mark" => "the arguments of the task",
         "place" => quorate_agent::modules::foreign::PLACE, "module_utils" => beside.collect::<Value>(),
-        "collections" => collections.iter().map(|dir| Value::from(dir.display().to_string())).collect::<Value>(),
+        "collections" => crate::vars::collection_paths(&call.run.shared.options.playbook_dir, &call.run.shared.settings),
     };
     let request = to_json(&Value::dict(request));
     let run_script = async {

@@ -1,11 +1,12 @@
 //! Runs modules on hosts; also actions that consist mainly of a module or a command: `raw`, `reboot`, `gather_facts`.
 
 use super::{ActionCall, ActionResult};
+use crate::compile::plugins::uses_ansible_libraries;
 use crate::connect::{Blob, JobError, Link};
 use crate::playbook::number;
 use crate::run::ahead::PipelinedTask;
 use crate::run::task::{TaskFailure, connection_failure};
-use crate::vars::render;
+use crate::vars::{OwnAction, render};
 use quorate_agent::protocol::{AsyncSpec, Job, hex};
 use quorate_agent::result_store::StoreRequest;
 use quorate_agent::system::clock;
@@ -16,6 +17,7 @@ use std::time::{Duration, Instant};
 
 /// The connection to the helper for this call.
 pub(super) async fn link(call: &ActionCall<'_>) -> Result<Arc<Link>, TaskFailure> {
+    call.run.pool.end_other_users(call.target, call.become_).await;
     call.run.pool.link(call.target, call.become_).await.map_err(|error| connection_failure(call.step, &error))
 }
 
@@ -70,8 +72,10 @@ pub(super) async fn module(
     args: Dict,
     blobs: Vec<Blob>,
 ) -> Result<Dict, TaskFailure> {
-    let mut result = run_module(call, name, args, blobs).await?;
-    remove_internals(&mut result, quorate_agent::modules::find(name).is_none());
+    let own = own_module(call, name);
+    let is_foreign = own.is_some() || quorate_agent::modules::find(name).is_none();
+    let mut result = run_module(call, name, own, args, blobs).await?;
+    remove_internals(&mut result, is_foreign);
     quorate_agent::module::add_lines(&mut result);
     Ok(result)
 }
@@ -115,6 +119,7 @@ fn remove_internals(result: &mut Dict, foreign: bool) {
 async fn run_module(
     call: &ActionCall<'_>,
     name: &str,
+    own: Option<std::path::PathBuf>,
     args: Dict,
     blobs: Vec<Blob>,
 ) -> Result<Dict, TaskFailure> {
@@ -124,8 +129,8 @@ async fn run_module(
     }
     let short = crate::playbook::short_name(name);
     let (mut job, mut blobs) = (job(call, name, args), blobs);
-    if quorate_agent::modules::find(name).is_none() {
-        let found = match library_file(call, short) {
+    if own.is_some() || quorate_agent::modules::find(name).is_none() {
+        let found = match own {
             Some(path) => Some(foreign(call, short, &path).await?),
             None => match super::python_modules::pack_installed(call, name).await? {
                 Some(payload) => Some(program(call, short, packed_text(&payload), true)?),
@@ -144,13 +149,6 @@ async fn run_module(
         job.args.insert("_arguments", given);
         job.module = "quorate_foreign".into();
         blobs.push(blob);
-    }
-    if short == "user"
-        && !call.check
-        && job.args.get("state").is_some_and(|state| str_of(state) == "absent")
-        && let Some(name) = job.args.get("name").or_else(|| job.args.get("user"))
-    {
-        call.run.pool.leave(call.target, &str_of(name)).await;
     }
     call.run.emit(crate::report::Event::Verbose(
         3,
@@ -418,25 +416,17 @@ pub(super) async fn shutdown(call: &ActionCall<'_>) -> ActionResult {
     Ok((dict! {"changed" => true, "shutdown" => true, "shutdown_command" => command}, Vec::new()))
 }
 
-/// The file of a module in a `library/` folder of the playbook or the role.
-fn library_file(call: &ActionCall<'_>, name: &str) -> Option<std::path::PathBuf> {
-    let mut dirs: Vec<std::path::PathBuf> = Vec::new();
-    if let Some(role) = &call.step.context.role {
-        dirs.push(role.role.path.join("library"));
+/// The project's own file for the module of a task, or for the module that its action has chosen.
+fn own_module(call: &ActionCall<'_>, name: &str) -> Option<std::path::PathBuf> {
+    let own = &call.run.shared.plugins.own;
+    if matches!(call.module.as_str(), "gather_facts" | "package" | "service") {
+        return own.file("module", name.rsplit('.').next()?);
     }
-    let known = call.run.shared.libraries.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-    dirs.extend(known.iter().cloned());
-    drop(known);
-    dirs.iter()
-        .flat_map(|dir| ["", ".py", ".sh", ".pl", ".rb"].map(|ext| dir.join(format!("{name}{ext}"))))
-        .find(|path| path.is_file())
-}
-
-/// Whether a module uses Ansible's libraries.
-fn uses_ansible_libraries(text: &str) -> bool {
-    ["ansible.module_utils", "ansible.plugins.action", "#<<INCLUDE_ANSIBLE_MODULE_COMMON>>", "AnsibleModule("]
-        .iter()
-        .any(|sign| text.contains(sign))
+    let OwnAction::Module(file) = own.action(&call.step.task.action.written)? else { return None };
+    // several roles may have a module with this name
+    let of_role = call.step.context.role.as_ref().zip(file.file_name());
+    let of_role = of_role.map(|(role, name)| role.role.path.join("library").join(name));
+    of_role.filter(|path| path.is_file()).or(Some(file))
 }
 
 /// Prepares a module file for the helper: arguments and content. Modules that use Ansible's libraries are packed by

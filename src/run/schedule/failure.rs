@@ -36,11 +36,12 @@ impl Schedule {
             || once
             || failed
             || result.includes
-            || self.hosts[index].fails_after_step
-            || result.has_effects;
+            || self.hosts[index].fails_after_step;
         self.positions.moved.insert(index);
         if result.includes {
-            self.await_include(index, step, once);
+            // an include is read after every host has reached it; until then, the hosts that execute it wait
+            self.includes.insert(step.id);
+            self.hosts[index].awaits_include = true;
         }
         let counts = &mut self.counts[index];
         let counts_change = result.changed && !result.replayed;
@@ -86,15 +87,6 @@ impl Schedule {
         }
         if once {
             self.follow(index, step, at, result.status == Status::Failed && !result.ignored);
-        }
-    }
-
-    /// An include is read after every host has reached it. Until then, the hosts that execute it wait.
-    fn await_include(&mut self, index: usize, step: &Arc<Step>, once: bool) {
-        self.includes.insert(step.id);
-        let hosts = if once { self.taking_part() } else { vec![index] };
-        for host in hosts {
-            self.hosts[host].awaits_include = true;
         }
     }
 

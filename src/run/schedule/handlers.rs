@@ -21,6 +21,16 @@ impl Schedule {
         self.hosts[host].notified.insert(handler)
     }
 
+    /// Whether a host has notified a handler that has not run yet.
+    pub(in crate::run) fn is_notified(&self, host: usize, handler: usize) -> bool {
+        self.hosts[host].notified.contains(&handler)
+    }
+
+    /// Forgets that a host has notified a handler.
+    pub(in crate::run) fn withdraw_notification(&mut self, host: usize, handler: usize) {
+        self.hosts[host].notified.remove(&handler);
+    }
+
     /// If all hosts have reached a flush, inserts the notified handlers after it, and returns true. With strategy
     /// `free`, hosts do not wait for each other.
     pub(super) fn flush_handlers(&mut self) -> bool {

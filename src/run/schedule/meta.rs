@@ -91,12 +91,18 @@ impl Schedule {
             | MetaAction::RefreshInventory
             | MetaAction::ClearFacts
             | MetaAction::ResetConnection => {}
-            MetaAction::FlushHandlers => {
-                // all hosts at this task share one flush
-                if !matches!(self.program.get(at + 1).map(|slot| &slot.node), Some(SlotContent::Flush)) {
-                    self.insert(at + 1, vec![Slot { node: SlotContent::Flush, only: None }]);
+            // the hosts whose condition is true share one flush
+            MetaAction::FlushHandlers => match self.program.get_mut(at + 1) {
+                Some(Slot { node: SlotContent::Flush, only }) => {
+                    if let Some(hosts) = only {
+                        Arc::make_mut(hosts).insert(index);
+                    }
                 }
-            }
+                _ => self.insert(
+                    at + 1,
+                    vec![Slot { node: SlotContent::Flush, only: Some(Arc::new([index].into())) }],
+                ),
+            },
             MetaAction::EndHost => self.leave(index, at, HostStatus::Ended),
             MetaAction::EndPlay | MetaAction::EndBatch => self.end_active_hosts(),
             MetaAction::EndRole => {

@@ -81,8 +81,6 @@ pub(super) struct StepResult {
     pub(super) includes: bool,
     /// Whether it is an include whose file or role cannot be read.
     pub(super) include_failed: bool,
-    /// Whether it changed variables, hosts or groups.
-    pub(super) has_effects: bool,
     /// `ansible_failed_task` and `ansible_failed_result` for a rescue.
     pub(super) failure: Option<(Value, Value)>,
 }
@@ -341,11 +339,6 @@ impl Schedule {
         self.graph.barriers_up_to(position)
     }
 
-    /// The hosts that still take part in the play.
-    pub(super) fn taking_part(&self) -> Vec<usize> {
-        (0..self.hosts.len()).filter(|host| self.takes_part(*host)).collect()
-    }
-
     /// Whether a host was stopped by a `meta` task or an interruption.
     pub(super) fn has_ended(&self, host: usize) -> bool {
         self.hosts[host].status == HostStatus::Ended
@@ -568,13 +561,12 @@ impl Schedule {
         }
         self.resume_parked();
         self.positions.barrier = self.next_barrier();
-        // no limit, since any number of these hosts may have to wait for `throttle` or `run_once`
-        let max_hosts = if self.in_flight >= self.rules.forks { 0 } else { usize::MAX };
         let mut begun = false;
-        for (at, index) in self.positions.startable(max_hosts) {
-            if self.in_flight >= self.rules.forks {
-                break;
-            }
+        let mut last = None;
+        while self.in_flight < self.rules.forks
+            && let Some((at, index)) = self.positions.next_startable(last)
+        {
+            last = Some((at, index));
             let Some(SlotContent::Step(step)) = self.program.get(at).map(|slot| slot.node.clone()) else {
                 continue;
             };

@@ -74,9 +74,10 @@ impl Positions {
         }
     }
 
-    /// Position and host of each step before the next barrier that could begin, lowest first; at most `limit`.
-    pub(super) fn startable(&self, limit: usize) -> Vec<(usize, usize)> {
-        self.ready.range(..(self.barrier, 0)).take(limit).copied().collect()
+    /// Position and host of the next step that is not behind a barrier, after `last`, the lowest position first.
+    pub(super) fn next_startable(&self, last: Option<(usize, usize)>) -> Option<(usize, usize)> {
+        let from = last.map_or((0, 0), |(at, host)| (at, host + 1));
+        self.ready.range(from..).next().copied().filter(|(at, _)| *at < self.barrier)
     }
 
     /// Whether no other host of the batch is the same machine.

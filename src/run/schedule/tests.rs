@@ -680,7 +680,7 @@ impl Driver<'_> {
             self.state.variables = now;
             change(self.case, &spec, host, computed.expect("evaluated before"), &mut self.state);
             for (vars, value) in self.variables.iter_mut().zip(&self.state.variables) {
-                Arc::make_mut(&mut vars.set).insert("value", *value);
+                vars.set.insert("value", Value::from(*value));
             }
         }
         if status == Status::Changed
@@ -702,7 +702,6 @@ impl Driver<'_> {
             replayed: false,
             includes,
             include_failed: false,
-            has_effects: false,
             failure: None,
         };
         self.step(Input::Finished { host, step, result });

@@ -4,6 +4,21 @@
 
 use super::*;
 
+/// The variable that a loop registers: for each item, it has the result of the item before.
+struct PreviousResult {
+    name: Option<String>,
+    value: Mutex<Option<Value>>,
+}
+
+impl PreviousResult {
+    fn add_to(&self, scope: &mut TaskScope) {
+        let value = self.value.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        if let (Some(name), Some(value)) = (&self.name, value) {
+            scope.locals.insert(name, value);
+        }
+    }
+}
+
 impl TaskExecution<'_> {
     /// The items of the loop.
     pub(super) fn items(&self, scope: &TaskScope) -> Result<Vec<Value>, TaskFailure> {
@@ -117,6 +132,8 @@ impl TaskExecution<'_> {
         let streams = count > 1
             && self.pipelined.is_some_and(PipelinedTask::allows_pipelining)
             && ahead::may_stream(self.step);
+        let register = self.evaluate(|| self.register_name(&scope)).await;
+        let previous_result = PreviousResult { name: register.clone(), value: Mutex::default() };
         // the items that run or were sent ahead
         let mut stream = FuturesOrdered::new();
         // for each item that was sent ahead: signals that its turn has come
@@ -137,7 +154,7 @@ impl TaskExecution<'_> {
                 } else {
                     turn.send(()).ok();
                 }
-                stream.push_back(self.stream_item(next, here, previous, turn_begins, sent));
+                stream.push_back(self.stream_item(next, here, &previous_result, previous, turn_begins, sent));
                 next += 1;
             }
             if let Some(pause) = control.pause.as_ref().filter(|_| index > 0) {
@@ -203,7 +220,7 @@ impl TaskExecution<'_> {
                     scope.locals.update(vars);
                 }
             }
-            if attempt.status == Status::Changed {
+            if attempt.status != Status::Skipped && !self.step.keywords.notify.is_empty() {
                 notify.extend(self.evaluate(|| self.notified(&scope)).await);
             }
             any_changed |= attempt.status == Status::Changed
@@ -254,7 +271,13 @@ impl TaskExecution<'_> {
                     kept.insert(key, value);
                 }
             }
-            results.push(Value::dict(kept));
+            let kept = Value::dict(kept);
+            if register.is_some() {
+                *previous_result.value.lock().unwrap_or_else(PoisonError::into_inner) =
+                    Some(kept.untrusted());
+                previous_result.add_to(&mut scope);
+            }
+            results.push(kept);
             if let Some(turn) = turns.pop_front() {
                 turn.send(()).ok();
             }
@@ -304,6 +327,10 @@ impl TaskExecution<'_> {
         if any_hidden {
             result.insert("_ansible_no_log", true);
         }
+        // a loop notifies as a whole, with the handlers of all items that have run
+        if status != Status::Changed {
+            notify.clear();
+        }
         notify.dedup();
         let (ignores_unreachable, register) = self
             .evaluate(|| {
@@ -332,10 +359,11 @@ impl TaskExecution<'_> {
     /// Runs an item that may be sent before the earlier ones have ended. `previous` receives the job of the item before
     /// when that one has been sent, `turn` signals that all earlier items have been processed, and `sent` passes the
     /// job of this item to the next one.
-    pub(super) async fn stream_item(
+    async fn stream_item(
         &self,
         nth: usize,
-        scope: TaskScope,
+        mut scope: TaskScope,
+        previous_result: &PreviousResult,
         previous: Option<oneshot::Receiver<LastJob>>,
         turn: oneshot::Receiver<()>,
         sent: oneshot::Sender<LastJob>,
@@ -356,9 +384,15 @@ impl TaskExecution<'_> {
             Some(previous) => previous.await.ok(),
         };
         let pipelined = match last_job {
-            Some(last_job) => task.item(Some((last_job, turn)), commit()),
+            Some(last_job) => {
+                // if the item reads this variable, it is deferred
+                let unknown = Vec::from_iter(previous_result.name.clone());
+                unknown.iter().for_each(|name| drop(scope.locals.remove(name)));
+                task.item(Some((last_job, turn, unknown)), commit())
+            }
             None => {
                 turn.await.ok();
+                previous_result.add_to(&mut scope);
                 task.item(None, commit())
             }
         };
@@ -371,6 +405,7 @@ impl TaskExecution<'_> {
         }
         let pipelined = task.item(None, commit());
         let mut here = scope;
+        previous_result.add_to(&mut here);
         here.view = Some(pipelined.view());
         TaskExecution { pipelined: Some(&pipelined), nth, ..*self }.item(here).await
     }

@@ -126,6 +126,7 @@ fn resolve_module(run: &Run, scope: &TaskScope, step: &Arc<Step>) -> Result<Arc<
     let mut task = (*step.task).clone();
     task.name.get_or_insert_with(|| written.clone());
     task.action.name = Str::new(&full).at(span);
+    task.action.written = Str::new(&name).at(span);
     Ok(Arc::new(Step { task: Arc::new(task), ..Step::clone(step) }))
 }
 
@@ -335,6 +336,7 @@ impl TaskExecution<'_> {
             })
             .await;
         // `retries` counts the attempts after the first one; as in ansible-core, a failure reports it as `attempts`
+        let looping = looping && retries > 0;
         let attempts = if looping { retries.saturating_add(1) } else { 1 };
         let mut number = 1;
         loop {
@@ -488,11 +490,7 @@ impl TaskExecution<'_> {
             .map(|v| str_of(&v))
             .filter(|name| !name.is_empty());
         let mut scope_for_args = scope.fork();
-        let delegate_scope = delegated.as_ref().map(|name| {
-            let mut other = TaskScope::new(&self.run.shared, self.play, &Arc::from(name.as_str()), None);
-            other.locals = Dict::new();
-            other
-        });
+        let delegate_scope = delegated.as_ref().map(|name| scope.of_delegate(name));
         scope_for_args.delegated = delegated.as_deref().map(Arc::from);
         let args = self.arguments(&scope_for_args)?;
         let flag = |kw: InheritedKeyword, otherwise: bool| -> Result<bool, TaskFailure> {
@@ -540,10 +538,10 @@ impl TaskExecution<'_> {
                 .map_err(|problem| problem.failure(self.step))?;
         let delegate_label =
             delegated.as_ref().filter(|name| name.as_str() != self.host.as_ref()).map(|name| {
-                if target.address == *name || target.kind == crate::connect::ConnectionKind::Local {
-                    name.clone()
-                } else {
-                    format!("{name}({})", target.address)
+                let address = connection_scope.lookup("ansible_host");
+                match address.and_then(|address| render::value(connection_scope, &address).ok()) {
+                    Some(address) if str_of(&address) != *name => format!("{name}({})", str_of(&address)),
+                    _ => name.clone(),
                 }
             });
         let call = ActionCall {

@@ -10,7 +10,7 @@ use crate::build::safe_group_name;
 use crate::error::InventoryError;
 use crate::model::{HostId, Inventory};
 use crate::options::{CallerError, Templates};
-use crate::var_files::VarsDirectory;
+use crate::var_sources::Owners;
 use crate::vars::combine_into;
 use quorate_value::{Dict, Key, Span, Str, Value, str_of};
 use quorate_yaml::Node;
@@ -274,22 +274,19 @@ impl Builder {
         for group in &groups {
             combine_into(&mut vars, inventory.group(*group).vars().values(), behaviour);
         }
-        let name = inventory.host_name(host).clone();
-        let names = groups.iter().map(|group| (VarsDirectory::Group, inventory.group(*group).name().clone()));
-        let files = |kind: VarsDirectory, name: &str, vars: &mut Dict| -> Result<(), InventoryError> {
+        let files = |owners: Owners<'_>, vars: &mut Dict| -> Result<(), InventoryError> {
             for base in &bases {
-                let found = inventory.files.of(base, kind, name).map_err(|error| (*error).clone())?;
-                for file in found.iter() {
+                for (_, file) in inventory.vars_below(base, owners).map_err(|error| (*error).clone())? {
                     combine_into(vars, file.vars.values(), behaviour);
                 }
             }
             Ok(())
         };
-        for (kind, name) in names.collect::<Vec<_>>() {
-            files(kind, &name, &mut vars)?;
+        for group in &groups {
+            files(Owners::Groups(&[*group]), &mut vars)?;
         }
         combine_into(&mut vars, inventory.host(host).vars().values(), behaviour);
-        files(VarsDirectory::Host, &name, &mut vars)?;
+        files(Owners::Host(host), &mut vars)?;
         vars.update(&inventory.magic_vars(host));
         if self.settings.use_extra_vars {
             combine_into(&mut vars, &inventory.options.extra_vars, behaviour);

@@ -15,6 +15,8 @@ mod script;
 mod toml;
 mod yaml;
 
+pub(crate) use script::decode as decode_script_value;
+
 use crate::error::{FailedAttempt, InventoryError, InventoryWarning, SourceFailure, nearest};
 use crate::model::{Inventory, InventorySource};
 use crate::options::{InventoryOptions, InventoryPlugin};
@@ -108,6 +110,10 @@ impl Loader {
             let errors = match plugin {
                 InventoryPlugin::HostList => host_list::apply(&mut self.inventory, text, false),
                 InventoryPlugin::AdvancedHostList => host_list::apply(&mut self.inventory, text, true),
+                InventoryPlugin::External => match external(&mut self.inventory, None, text) {
+                    Some(errors) => errors,
+                    None => continue,
+                },
                 _ => continue,
             };
             if errors.is_empty() {
@@ -150,7 +156,12 @@ impl Loader {
                 Outcome::Parsed => return true,
                 Outcome::Failed(errors) => {
                     self.partial |= plugin == InventoryPlugin::Ini && self.inventory.hosts.len() > hosts;
+                    // Another plugin would misread a file that is meant for this one.
+                    let is_final = matches!(errors[0], InventoryError::External { .. });
                     attempts.push(FailedAttempt { plugin: plugin.name(), errors });
+                    if is_final {
+                        break;
+                    }
                 }
             }
         }
@@ -159,7 +170,7 @@ impl Loader {
         let extension = path.extension().and_then(|extension| extension.to_str()).unwrap_or_default();
         let yaml_like = file.looks_like_yaml();
         attempts.sort_by_key(|attempt| match (attempt.plugin, extension) {
-            ("script", _) => 0,
+            ("python" | "script", _) => 0,
             ("toml", "toml") => 1,
             // `auto` comes first for files with a `plugin:` key; it ignores all others.
             ("auto", _) => 1,
@@ -232,6 +243,8 @@ impl Loader {
                 script::apply(inventory, file.path).into()
             }
             InventoryPlugin::Script => Outcome::NotApplicable,
+            InventoryPlugin::External => external(inventory, None, &file.path.to_string_lossy())
+                .map_or(Outcome::NotApplicable, Outcome::from),
             InventoryPlugin::Toml | InventoryPlugin::Ini
                 if (extension == Some("toml")) != (plugin == InventoryPlugin::Toml) =>
             {
@@ -278,6 +291,15 @@ impl Loader {
                 let Ok(document) = file.document(inventory) else { return Outcome::NotApplicable };
                 let Some(node) = document.root.get("plugin") else { return Outcome::NotApplicable };
                 let name = node.as_str().unwrap_or_default();
+                let is_own =
+                    inventory.options.plugins.as_ref().is_some_and(|it| it.has_own_inventory_plugin(name));
+                if plugin == InventoryPlugin::Auto
+                    && (is_own || InventoryPlugin::named(name).is_none())
+                    && let Some(errors) =
+                        external(inventory, Some((name, node.span)), &file.path.to_string_lossy())
+                {
+                    return errors.into();
+                }
                 match InventoryPlugin::named(name) {
                     Some(named) if plugin != InventoryPlugin::Auto && named != plugin => {
                         Outcome::NotApplicable
@@ -406,6 +428,23 @@ impl File<'_> {
                 })
             }
         }
+    }
+}
+
+/// Reads a source with a plug-in in Python, and returns the errors. `None` if there is no such plug-in, or if none of
+/// the enabled ones accepts the source.
+fn external(
+    inventory: &mut Inventory,
+    named: Option<(&str, Span)>,
+    source: &str,
+) -> Option<Vec<InventoryError>> {
+    let (name, span) = named.unzip();
+    match inventory.options.plugins.as_ref()?.inventory(name, source) {
+        Ok(groups) => Some(script::apply_listed(inventory, Path::new(source), groups?)),
+        Err(error) => Some(vec![InventoryError::External {
+            span: span.unwrap_or_default(),
+            problem: error.to_string(),
+        }]),
     }
 }
 

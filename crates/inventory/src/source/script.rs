@@ -67,6 +67,14 @@ pub(super) fn apply(inventory: &mut Inventory, path: &Path) -> Vec<InventoryErro
     }
 }
 
+/// Adds the hosts and groups that a plug-in has found; they have the form of a script's output.
+pub(super) fn apply_listed(inventory: &mut Inventory, path: &Path, groups: Dict) -> Vec<InventoryError> {
+    let groups = groups.into_iter().map(|(key, value)| (key, decode(value))).collect();
+    add_listed(inventory, path, groups).unwrap_or_else(|problem| {
+        vec![InventoryError::External { span: Span::default(), problem: problem.to_string() }]
+    })
+}
+
 /// Runs the script, and returns its standard output.
 fn run(inventory: &mut Inventory, path: &Path, arguments: &[&str]) -> Result<String, ScriptError> {
     let output = Command::new(path).args(arguments).stdin(Stdio::null()).output().map_err(|error| {
@@ -94,7 +102,7 @@ fn mismatch(name: &str, value: &Value, wanted: &'static str) -> WrongType {
 
 /// Decodes the output of a script. Users control scripts as they control files, so strings in the output may be
 /// templates, unless the script marks them as unsafe.
-fn decode(value: Value) -> Value {
+pub(crate) fn decode(value: Value) -> Value {
     match value {
         Value::Str(text) => Value::Str(text.trusted()),
         Value::List(items) => Arc::unwrap_or_clone(items).into_iter().map(decode).collect(),
@@ -164,7 +172,14 @@ fn hostvars(meta: Option<Value>) -> Result<Option<Arc<Dict>>, ScriptError> {
 
 fn add(inventory: &mut Inventory, path: &Path) -> Result<Vec<InventoryError>, ScriptError> {
     let text = run(inventory, path, &["--list"])?;
-    let mut groups = json(&text, DECODER)?;
+    add_listed(inventory, path, json(&text, DECODER)?)
+}
+
+fn add_listed(
+    inventory: &mut Inventory,
+    path: &Path,
+    mut groups: Dict,
+) -> Result<Vec<InventoryError>, ScriptError> {
     let span = Span::new(FileId::register(path, Arc::from("")), 0, 0);
     let hostvars = hostvars(groups.remove("_meta"))?;
     let mut errors = Vec::new();

@@ -43,6 +43,8 @@ pub trait LoaderEnv: Send + Sync {
     fn lookup_names(&self) -> Vec<&'static str>;
     /// Registers a folder of modules or plug-ins. Called for each such folder of a role or playbook.
     fn add_library(&self, dir: &Path);
+    /// Whether a name refers to a module or an action plug-in of the project.
+    fn is_own_action(&self, name: &str) -> bool;
 }
 
 /// The folders where roles and collections are searched.
@@ -103,6 +105,15 @@ pub struct RoleFrom {
     pub defaults: Option<String>,
     /// `handlers_from`
     pub handlers: Option<String>,
+}
+
+/// The variables that an entry of `roles:` or of `dependencies:` passes to its role.
+#[derive(Debug, Clone, Default)]
+pub struct RoleArguments {
+    /// Keys beside the role's name.
+    pub params: Dict,
+    /// `vars`
+    pub vars: Dict,
 }
 
 /// The keys that a task can have, except for those that all share.
@@ -174,6 +185,12 @@ impl Loader {
             warnings: Mutex::default(),
             mistakes: None,
         }
+    }
+
+    /// A loader that has read no file yet. With it, a file can be read early, although a task may still change it.
+    #[must_use]
+    pub fn detached(&self) -> Self {
+        Loader::new(self.env.clone(), self.paths.clone())
     }
 
     /// Makes the loader continue after errors, so that an error in one play, role or task does not hide errors in
@@ -508,20 +525,11 @@ impl Loader {
 
     /// Registers the folders of plug-ins in a folder. Reading the folder once is faster than a check for each of them.
     fn register_plugins(&self, dir: &Path) {
-        const KNOWN: [&str; 5] =
-            ["library", "action_plugins", "filter_plugins", "test_plugins", "lookup_plugins"];
         let here = if dir.as_os_str().is_empty() { Path::new(".") } else { dir };
-        let Ok(found) = here.read_dir() else { return };
-        let mut named = [false; KNOWN.len()];
-        for entry in found.flatten() {
-            if let Some(at) = KNOWN.iter().position(|name| entry.file_name() == *name) {
-                named[at] = true;
-            }
-        }
-        for (name, _) in KNOWN.iter().zip(named).filter(|(_, named)| *named) {
-            let library = dir.join(name);
-            if library.is_dir() {
-                self.env.add_library(&library);
+        for entry in here.read_dir().into_iter().flatten().flatten() {
+            let name = entry.file_name();
+            if name.to_str().is_some_and(|name| name == "library" || name.ends_with("_plugins")) {
+                self.env.add_library(&dir.join(name));
             }
         }
     }
@@ -673,7 +681,7 @@ impl Loader {
     /// Loads an item of `roles:` or of a role's dependencies.
     fn role_entry(&self, node: &Node, around: &LoadContext) -> Loaded<Arc<RoleUse>> {
         let mut keywords = Keywords::default();
-        let mut params = Dict::new();
+        let mut given = RoleArguments::default();
         let mut name = None;
         if let Some(mapping) = node.as_mapping() {
             for (key, entry) in mapping.iter() {
@@ -692,11 +700,11 @@ impl Loader {
                             name = Some(entry.value.to_value());
                         }
                     }
-                    "vars" => params.update(&vars_of(&entry.value)?),
+                    "vars" => given.vars = vars_of(&entry.value)?,
                     "delegate_facts" => keywords.set(InheritedKeyword::DelegateFacts, entry.value.to_value()),
                     other => {
                         if !read_keyword(&mut keywords, other, &entry.value)? {
-                            params.insert(other, entry.value.to_value());
+                            given.params.insert(other, entry.value.to_value());
                         }
                     }
                 }
@@ -711,7 +719,7 @@ impl Loader {
             Value::Int(number) => Value::from(number.to_string()),
             other => other.clone(),
         };
-        let mut vars = vec![Arc::new(params.clone())];
+        let mut vars = vec![Arc::new(given.params.clone()), Arc::new(given.vars.clone())];
         vars.extend(around.vars.iter().cloned());
         let name = self.env.render_static(&name, &vars)?;
         let Some(name) = name.as_str() else {
@@ -728,10 +736,11 @@ impl Loader {
             name,
             node.span,
             keywords,
-            params,
+            given,
             RoleFrom::default(),
             around,
-            !self.paths.private_roles,
+            // a dependency exports its variables only if its role does
+            around.parents.last().map_or(!self.paths.private_roles, |parent| parent.public),
             false,
         )
     }
@@ -809,7 +818,7 @@ impl Loader {
         name: &str,
         span: Span,
         keywords: Keywords,
-        params: Dict,
+        given: RoleArguments,
         from: RoleFrom,
         around: &LoadContext,
         public: bool,
@@ -849,12 +858,13 @@ impl Loader {
         });
         let defaults = Arc::new(self.role_vars(&path, "defaults", from.defaults.as_deref(), span)?);
         let vars = Arc::new(self.role_vars(&path, "vars", from.vars.as_deref(), span)?);
-        let params = Arc::new(params);
+        let (params, given_vars) = (Arc::new(given.params), Arc::new(given.vars));
         let identity = {
             let key = format!(
-                "{}|{:?}|{:?}|{from:?}|{}",
+                "{}|{:?}|{:?}|{:?}|{from:?}|{from_task}|{}",
                 path.display(),
                 quorate_value::to_json(&Value::Dict(params.clone())),
+                quorate_value::to_json(&Value::Dict(given_vars.clone())),
                 keywords.when.iter().map(quorate_value::repr).collect::<Vec<_>>(),
                 keywords.tags.iter().map(Str::as_str).collect::<Vec<_>>().join(","),
             );
@@ -868,6 +878,7 @@ impl Loader {
             identity,
             keywords,
             params: params.clone(),
+            given_vars: given_vars.clone(),
             defaults: defaults.clone(),
             vars: vars.clone(),
             parents: around.parents.clone(),
@@ -890,7 +901,7 @@ impl Loader {
             ..clone_without_tasks(&role_use)
         }));
         let about = quorate_value::dict! {"role_path" => path.display().to_string(), "role_name" => name};
-        let mut inner_vars = vec![params, vars, defaults, Arc::new(about)];
+        let mut inner_vars = vec![params, given_vars, vars, defaults, Arc::new(about)];
         inner_vars.extend(around.vars.iter().cloned());
         let mut collections_in_force = role_use.keywords.collections.as_deref().cloned().unwrap_or_default();
         if full.is_some() {
@@ -1171,8 +1182,9 @@ impl Loader {
         let public = args.get("public").and_then(Value::to_bool_loose).unwrap_or(!self.paths.private_roles);
         let around = LoadContext { vars, ..around.clone() };
         let named = args.get("name").and_then(Value::as_text).map(Str::span).filter(|span| span.is_known());
+        let given = RoleArguments { vars: (*task.vars).clone(), ..RoleArguments::default() };
         let used = self
-            .role(name, task.span, Keywords::default(), Dict::new(), roles, &around, public, true)
+            .role(name, task.span, Keywords::default(), given, roles, &around, public, true)
             .map_err(|diag| match (diag.code, named) {
                 ("E0121", Some(named)) if diag.span == task.span => diag.ansible_at(named),
                 _ => diag,
@@ -1292,6 +1304,11 @@ impl Loader {
     /// The full name of a module; `None` if it does not exist.
     pub fn resolve_action(&self, name: &str, collections: &[String]) -> Option<String> {
         self.env.resolve_action(name, collections)
+    }
+
+    /// Whether a name refers to a module or an action plug-in of the project, even if there is a built-in one.
+    pub fn is_own_action(&self, name: &str) -> bool {
+        self.env.is_own_action(name)
     }
 
     /// Reads `vars:` of a play, block or task, and warns of reserved names.
@@ -1703,6 +1720,7 @@ fn clone_without_tasks(role: &RoleUse) -> RoleUse {
         identity: role.identity,
         keywords: role.keywords.clone(),
         params: role.params.clone(),
+        given_vars: role.given_vars.clone(),
         defaults: role.defaults.clone(),
         vars: role.vars.clone(),
         parents: role.parents.clone(),

@@ -8,8 +8,8 @@ pub mod model;
 mod values;
 
 pub use load::{
-    LoadContext, Loader, LoaderEnv, NO_TASKS, RoleFrom, SearchPaths, is_identifier, is_one_template,
-    is_reserved, play_keys, short_name, similar_files, task_keys, yaml_diag,
+    LoadContext, Loader, LoaderEnv, NO_TASKS, RoleArguments, RoleFrom, SearchPaths, is_identifier,
+    is_one_template, is_reserved, play_keys, short_name, similar_files, task_keys, yaml_diag,
 };
 pub use model::*;
 pub use values::{number, span_of};

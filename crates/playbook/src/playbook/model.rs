@@ -117,7 +117,8 @@ impl Keywords {
         }
     }
 
-    /// These keywords combined with those of a parent: single values override the parent's, lists are added after them.
+    /// These keywords combined with those of a parent: single values and `notify` override the parent's, other lists are
+    /// added after them.
     #[must_use]
     pub fn inside(&self, outer: &Keywords) -> Keywords {
         let join = |a: &[Value], b: &[Value]| a.iter().chain(b).cloned().collect::<Vec<_>>();
@@ -130,7 +131,7 @@ impl Keywords {
             when: join(&outer.when, &self.when),
             environment: join(&outer.environment, &self.environment),
             module_defaults: join(&outer.module_defaults, &self.module_defaults),
-            notify: join(&outer.notify, &self.notify),
+            notify: if self.notify.is_empty() { &outer.notify } else { &self.notify }.clone(),
             collections: self.collections.clone().or_else(|| outer.collections.clone()),
         }
     }
@@ -333,8 +334,10 @@ pub struct RoleUse {
     pub identity: u32,
     /// Keywords next to the role's name.
     pub keywords: Keywords,
-    /// `vars:` and other parameters.
+    /// Parameters: keys beside the role's name that are not keywords.
     pub params: Arc<Dict>,
+    /// `vars:` beside the role's name. Unlike parameters, they rank below `set_fact` and `include_vars`.
+    pub given_vars: Arc<Dict>,
     /// `defaults/` (or `defaults_from`).
     pub defaults: Arc<Dict>,
     /// `vars/` (or `vars_from`).

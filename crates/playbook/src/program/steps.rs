@@ -154,8 +154,9 @@ impl Step {
         let decides =
             |vars: &Dict| !vars.is_empty() && vars.keys().filter_map(|key| key.as_str()).any(decides_where);
         let role = self.context.role.as_ref();
-        let of_role =
-            |role: &Arc<RoleUse>| decides(&role.params) || decides(&role.vars) || decides(&role.defaults);
+        let of_role = |role: &Arc<RoleUse>| {
+            [&role.params, &role.given_vars, &role.vars, &role.defaults].iter().any(|vars| decides(vars))
+        };
         decides(&self.task.vars)
             || self.context.block_vars.iter().chain(&self.context.include_params).any(|vars| decides(vars))
             || role.is_some_and(|role| of_role(role) || role.parents.iter().any(of_role))

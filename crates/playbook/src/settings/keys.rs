@@ -58,6 +58,18 @@ pub const KEYS: &[SettingKey] = keys! {
     "DEFAULT_ROLES_PATH"         [("defaults", "roles_path")] ["ANSIBLE_ROLES_PATH"] PathSpec "~/.ansible/roles:/usr/share/ansible/roles:/etc/ansible/roles";
     "COLLECTIONS_PATHS"          [("defaults", "collections_path"), ("defaults", "collections_paths")] ["ANSIBLE_COLLECTIONS_PATH", "ANSIBLE_COLLECTIONS_PATHS"] PathSpec "~/.ansible/collections:/usr/share/ansible/collections";
     "DEFAULT_MODULE_PATH"        [("defaults", "library")] ["ANSIBLE_LIBRARY"] PathSpec "~/.ansible/plugins/modules:/usr/share/ansible/plugins/modules";
+    "DEFAULT_ACTION_PLUGIN_PATH" [("defaults", "action_plugins")] ["ANSIBLE_ACTION_PLUGINS"] PathSpec "~/.ansible/plugins/action:/usr/share/ansible/plugins/action";
+    "DEFAULT_CALLBACK_PLUGIN_PATH" [("defaults", "callback_plugins")] ["ANSIBLE_CALLBACK_PLUGINS"] PathSpec "~/.ansible/plugins/callback:/usr/share/ansible/plugins/callback";
+    "DEFAULT_CONNECTION_PLUGIN_PATH" [("defaults", "connection_plugins")] ["ANSIBLE_CONNECTION_PLUGINS"] PathSpec "~/.ansible/plugins/connection:/usr/share/ansible/plugins/connection";
+    "DEFAULT_FILTER_PLUGIN_PATH" [("defaults", "filter_plugins")] ["ANSIBLE_FILTER_PLUGINS"] PathSpec "~/.ansible/plugins/filter:/usr/share/ansible/plugins/filter";
+    "DEFAULT_INVENTORY_PLUGIN_PATH" [("defaults", "inventory_plugins")] ["ANSIBLE_INVENTORY_PLUGINS"] PathSpec "~/.ansible/plugins/inventory:/usr/share/ansible/plugins/inventory";
+    "DEFAULT_LOOKUP_PLUGIN_PATH" [("defaults", "lookup_plugins")] ["ANSIBLE_LOOKUP_PLUGINS"] PathSpec "~/.ansible/plugins/lookup:/usr/share/ansible/plugins/lookup";
+    "DEFAULT_STRATEGY_PLUGIN_PATH" [("defaults", "strategy_plugins")] ["ANSIBLE_STRATEGY_PLUGINS"] PathSpec "~/.ansible/plugins/strategy:/usr/share/ansible/plugins/strategy";
+    "DEFAULT_TEST_PLUGIN_PATH"   [("defaults", "test_plugins")] ["ANSIBLE_TEST_PLUGINS"] PathSpec "~/.ansible/plugins/test:/usr/share/ansible/plugins/test";
+    "DEFAULT_VARS_PLUGIN_PATH"   [("defaults", "vars_plugins")] ["ANSIBLE_VARS_PLUGINS"] PathSpec "~/.ansible/plugins/vars:/usr/share/ansible/plugins/vars";
+    "VARIABLE_PLUGINS_ENABLED"   [("defaults", "vars_plugins_enabled")] ["ANSIBLE_VARS_ENABLED"] List "host_group_vars";
+    "INVENTORY_IGNORE_EXTS"      [("defaults", "inventory_ignore_extensions"), ("inventory", "ignore_extensions")] ["ANSIBLE_INVENTORY_IGNORE"] List ".pyc,.pyo,.swp,.bak,~,.rpm,.md,.txt,.rst,.orig,.cfg,.retry";
+    "INVENTORY_IGNORE_PATTERNS"  [("defaults", "inventory_ignore_patterns"), ("inventory", "ignore_patterns")] ["ANSIBLE_INVENTORY_IGNORE_REGEX"] List "";
     "DEFAULT_FORKS"              [("defaults", "forks")] ["ANSIBLE_FORKS"] Number "5";
     "DEFAULT_TIMEOUT"            [("defaults", "timeout")] ["ANSIBLE_TIMEOUT"] Number "10";
     "HOST_KEY_CHECKING"          [("defaults", "host_key_checking"), ("ssh_connection", "host_key_checking")] ["ANSIBLE_HOST_KEY_CHECKING", "ANSIBLE_SSH_HOST_KEY_CHECKING"] Flag "";

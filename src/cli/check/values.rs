@@ -1,0 +1,105 @@
+//! Checks the values that the inventory passes to roles, as the roles do when a run begins.
+//!
+//! In: plays, their hosts, the argument specifications of their roles. Out: a diagnostic at each wrong definition.
+//!
+//! **Invariant:** only literal values are checked, and only if no stronger level replaces them.
+
+use super::tasks::is_literal;
+use crate::cli::common::Project;
+use crate::diag::Diag;
+use crate::playbook::{Play, RoleUse};
+use crate::program::StepContext;
+use crate::run::argspec;
+use crate::vars::{PlayVars, TaskScope, render, roles_in_context};
+use quorate_value::{Dict, Value, dict, str_of};
+use std::collections::HashSet;
+use std::sync::Arc;
+
+/// What the role `etcd` demands beyond the types of its specification: the variable, a pattern, and its meaning.
+const ETCD_FORMS: [(&str, &str, &str); 7] = [
+    ("etcd_seq", "^[0-9]+$", "a whole number from 0 on, without quotes"),
+    (
+        "etcd_cluster",
+        "^[A-Za-z0-9][A-Za-z0-9_.-]*$",
+        "letters, digits, `_`, `.` and `-`, beginning with a letter or a digit",
+    ),
+    ("etcd_data", "^/[^/]+(/[^/]+)+$", "an absolute path with at least two levels, such as /data/etcd"),
+    (
+        "etcd_quota",
+        "^[0-9]+([.][0-9]+)?([KMGT]B?)?$",
+        "a number of bytes, or a number with a unit, such as 8G",
+    ),
+    (
+        "etcd_memory_max",
+        "^$|^[0-9]+([KMGT]|%)?$|^infinity$",
+        "a size such as 4G, or a percentage such as 50%",
+    ),
+    ("etcd_nice", "^(-20|-?1?[0-9])$", "a number from -20 to 19"),
+    ("etcd_oom_score_adjust", "^-?(1000|[0-9]{1,3})$", "a number from -1000 to 1000"),
+];
+
+/// Checks the roles of a play for each of its hosts.
+pub(super) fn check(project: &Project, play: &Play, out: &mut Vec<Diag>) {
+    let mut roles = Vec::new();
+    for entries in [&play.pre_tasks, &play.roles, &play.tasks, &play.post_tasks] {
+        roles_in_context(entries, &StepContext::default(), &mut roles);
+    }
+    roles.retain(|(role, context)| context.keywords.when.is_empty() && options(role).is_some());
+    let vars = Arc::new(PlayVars::new(play));
+    let scope = TaskScope::new(&project.shared, &vars, &Arc::from("localhost"), None);
+    let Some(pattern) = render::value(&scope, &play.hosts).ok().filter(|_| !roles.is_empty()) else { return };
+    let hosts: Vec<_> = {
+        let inventory = project.shared.inventory();
+        let hosts = inventory.select_value(&pattern, None).hosts;
+        hosts.into_iter().map(|host| (host, inventory.host_name(host).clone())).collect()
+    };
+    let names: Vec<Arc<str>> = hosts.iter().map(|(_, name)| name.clone()).collect();
+    if project.shared.read_vars_files(play, &vars, &names, drop).is_err() {
+        return;
+    }
+    for (role, context) in roles {
+        let (context, options) = (Arc::new(context), options(&role).cloned().unwrap_or_default());
+        let mut checked = HashSet::new();
+        for (id, host) in &hosts {
+            let mut scope = TaskScope::new(&project.shared, &vars, host, None);
+            scope.context = context.clone();
+            for (key, value) in project.shared.host_inventory(host).iter() {
+                let Some((name, option)) = key.as_str().zip(options.get_key(key)) else { continue };
+                let is_used = is_literal(value) && scope.lookup(name).as_ref() == Some(value);
+                if !is_used || !checked.insert((key.clone(), quorate_value::repr(value))) {
+                    continue;
+                }
+                let Some(why) = mistake(&role, name, option, value) else { continue };
+                let found = project.shared.inventory().explain(*id, name).unwrap_or_default();
+                let span = found.last().map(|definition| definition.span).unwrap_or_default();
+                out.push(
+                    Diag::error(
+                        "E0308",
+                        format!("the role {} refuses this value of `{name}`", role.role.name),
+                    )
+                    .at(span)
+                    .note(crate::secrets::value_at(span, why))
+                    .help(format!("`quorate doc -t role {}` describes its variables", role.role.name)),
+                );
+            }
+        }
+    }
+}
+
+/// The options that are checked for this use of a role.
+fn options(role: &RoleUse) -> Option<&Dict> {
+    role.role.argument_specs.get(&role.entry).filter(|_| role.validates)?.get("options")?.as_dict()
+}
+
+/// Why a role refuses a value.
+fn mistake(role: &RoleUse, name: &str, option: &Value, value: &Value) -> Option<String> {
+    if let Err(errors) = argspec::validate(&dict! {name => option.clone()}, &dict! {name => value.clone()}) {
+        let is_secret = crate::secrets::may_be_named(name) || value.holds_secret();
+        return Some(if is_secret { "it does not fit the specification".into() } else { errors.join("; ") });
+    }
+    // other projects have a role with this name, too
+    let is_shipped = role.role.short_name() == "etcd" && options(role)?.contains_key("etcd_keep");
+    let (_, pattern, expected) = ETCD_FORMS.iter().find(|(known, ..)| is_shipped && *known == name)?;
+    let fits = fancy_regex::Regex::new(pattern).ok()?.is_match(&str_of(value)).ok()?;
+    (!fits || (name == "etcd_seq" && value.as_int().is_none())).then(|| format!("expected {expected}"))
+}
