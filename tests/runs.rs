@@ -127,10 +127,7 @@ fn python_modules_are_packed_by_the_controller() {
         [("PATH", format!("{}:/usr/bin:/bin", programs.path().display())), ("QUORATE_BRIDGE", "no".into())]
     {
         let printed = perform(&case, programs.path(), &hosts, &[("PATH", &path), (more.0, &more.1)]);
-        assert!(
-            printed.contains("library/ours.py) is written in Python with Ansible's libraries"),
-            "{printed}"
-        );
+        assert!(printed.contains("library/ours.py) needs Ansible's libraries"), "{printed}");
     }
 }
 
@@ -153,7 +150,7 @@ mod soak {
         let programs = common::programs();
         let collection = "collections/ansible_collections/my/own/plugins";
         let module = "from ansible.module_utils.basic import AnsibleModule\nfrom ansible.module_utils.ours_too import word\n\n\ndef main():\n    module = AnsibleModule(argument_spec=dict(name=dict(type='str', required=True), n=dict(type='int', default=1)), supports_check_mode=True)\n    module.exit_json(changed=not module.check_mode, greeting=word + ' ' + module.params['name'], n=module.params['n'])\n\n\nif __name__ == '__main__':\n    main()\n";
-        let play = "- hosts: h1\n  gather_facts: false\n  tasks:\n  - ours: {name: \"\u{fc} 'you' \\\\\", n: '3'}\n    register: r\n  - debug: {msg: '{{ r.greeting }} {{ r.n + 1 }} {{ r.changed }}'}\n  - ours:\n    ignore_errors: true\n  - my.own.theirs: {name: you}\n    register: r\n  - debug: {msg: 'from a collection {{ r.n }}'}\n  - my.own.acts: {}\n";
+        let play = "- hosts: h1\n  gather_facts: false\n  tasks:\n  - ours: {name: \"\u{fc} 'you' \\\\\", n: '3'}\n    register: r\n  - debug: {msg: '{{ r.greeting }} {{ r.n + 1 }} {{ r.changed }}'}\n  - ours:\n    ignore_errors: true\n  - my.own.theirs: {name: you}\n    register: r\n  - debug: {msg: 'from a collection {{ r.n }}'}\n  - my.own.acts: {}\n    when: true\n";
         let case = Case {
             title: String::new(),
             files: vec![
