@@ -3,37 +3,120 @@
 //! In: a task with rendered arguments. Out: its [`DetectedAction`]s, or the one that concerns a member whose unit is
 //! known.
 //!
-//! **Invariant:** no variable is looked up unless the module and its arguments show that they may concern a member. So
-//! for all other tasks, this costs only string comparisons.
+//! **Invariant:** on a host without a member, this costs one lookup of a variable, and string comparisons.
 
+use super::cluster::{GuardContext, MANIFEST, data_directories, text};
+use super::files::{MemberFiles, PATH_PARAMETERS};
+use super::paths::Pattern;
 pub(super) use super::shell::DetectedEffect;
 use super::shell::{self, DetectedAction};
 pub(super) use super::shell::{PodSelection, Subject};
+use super::{runtime, words};
 use crate::run::actions::ActionCall;
-use quorate_value::{Dict, Value, str_of};
+use quorate_value::{Dict, Value, dict, str_of};
 
 /// Scripts up to this size in bytes are parsed.
 const SCRIPT_LIMIT: u64 = 1 << 20;
 
-/// The actions of a step that may concern etcd, in their order.
-pub(super) fn detected(call: &ActionCall<'_>) -> Vec<DetectedAction> {
-    match call.module.as_str() {
-        "script" => script(call).map(|text| shell::scan(&text)).unwrap_or_default(),
-        module => of_module(module, &call.args),
+/// How the member on a host runs, according to the inventory.
+struct Member {
+    files: MemberFiles,
+    runtime: String,
+    container: String,
+    unit: String,
+}
+
+impl Member {
+    /// The member on the host that runs the step, if it has one.
+    fn of(call: &ActionCall<'_>) -> Option<Member> {
+        let context =
+            || GuardContext { run: call.run.clone(), play: call.play.clone(), step: call.step.clone() };
+        let delegated = call.delegated.map(|host| context().scope(host));
+        let scope = delegated.as_ref().unwrap_or(call.scope);
+        scope.lookup("etcd_cluster")?;
+        let or = |name: &str, otherwise: &str| text(scope, name).unwrap_or_else(|| otherwise.to_owned());
+        let runtime = or("etcd_runtime", "systemd");
+        let manifest = text(scope, "etcd_manifest").filter(|path| path.starts_with('/'));
+        let files = MemberFiles {
+            data: data_directories(scope).iter().map(|path| Pattern::new(path)).collect(),
+            manifest: Pattern::new(manifest.as_deref().unwrap_or(MANIFEST)),
+            is_static_pod: runtime == "staticpod",
+        };
+        Some(Member {
+            files,
+            runtime,
+            container: or("etcd_container", "etcd"),
+            unit: or("etcd_unit", "etcd"),
+        })
+    }
+
+    /// Adds what a step does to the member's files, or to a container that may be the member's.
+    fn add_effects(&self, module: &str, args: &Dict, detected: &mut Vec<DetectedAction>) {
+        let found = if runs_commands(module) {
+            let commands = match args.get("argv") {
+                Some(Value::List(argv)) => words::of_words(&argv.iter().map(str_of).collect::<Vec<_>>()),
+                _ => words::of_text(&command_line(args).unwrap_or_default()),
+            };
+            let chdir = args.get("chdir").map(str_of);
+            let mut found = self.files.of_commands(&commands, chdir.as_deref());
+            found.extend(runtime::of_commands(&commands, &self.files, &self.runtime, &self.container));
+            found
+        } else {
+            self.files.of_module(module, args)
+        };
+        let units = [self.unit.clone(), self.container.clone()];
+        let is_certain = |action: &DetectedAction| {
+            action.kind != DetectedEffect::Start
+                && !matches!(action.subject, Subject::Packages(_))
+                && is_about(action, &units, &[])
+        };
+        let manifest = Subject::Path(self.files.manifest.to_string());
+        let has_certain = detected.iter().any(is_certain);
+        let mut effects: Vec<DetectedAction> = Vec::new();
+        for action in found {
+            match effects.last_mut() {
+                // a manifest that is moved away and back restarts the pod
+                Some(last) if last.subject == manifest && action.subject == manifest => {
+                    *last = DetectedAction { returns_early: true, ..action };
+                }
+                _ if action.kind == DetectedEffect::Stop => effects.push(action),
+                // a possible stop adds nothing to a certain one
+                None if !has_certain => effects.push(action),
+                Some(last) if last.kind != DetectedEffect::Stop && action.returns_early => *last = action,
+                _ => {}
+            }
+        }
+        // after the stops, and before a start that makes it a restart
+        let at =
+            detected.iter().rposition(|action| action.kind == DetectedEffect::Stop).map_or(0, |at| at + 1);
+        detected.splice(at..at, effects);
     }
 }
 
-/// The same for modules whose arguments are sufficient.
+/// The actions of a step that may concern etcd, in their order.
+pub(super) fn detected(call: &ActionCall<'_>) -> Vec<DetectedAction> {
+    let as_shell = (call.module == "script").then(
+        || dict! {"cmd" => script(call).unwrap_or_default(), "chdir" => call.args.get("chdir").cloned()},
+    );
+    let (module, args) = as_shell.as_ref().map_or((call.module.as_str(), &call.args), |args| ("shell", args));
+    let mut detected = of_module(module, args);
+    let is_path =
+        |name: &&str| args.get(*name).is_some_and(|it| it.as_str().is_none_or(|it| it.starts_with('/')));
+    if (runs_commands(module) || PATH_PARAMETERS.iter().any(is_path))
+        && let Some(member) = Member::of(call)
+    {
+        member.add_effects(module, args, &mut detected);
+    }
+    detected
+}
+
+/// The actions that the arguments of a module show, whatever the host.
 pub(super) fn of_module(module: &str, args: &Dict) -> Vec<DetectedAction> {
     match module {
         "service" | "systemd" | "systemd_service" | "sysvinit" => service(args),
         "quorate.etcd.etcd_service" | "etcd_service" => member_process(args),
         "command" | "shell" | "raw" => command(args),
         "package" | "apt" | "yum" | "dnf" | "dnf5" | "apk" => package(args),
-        "file" if args.get("state").map(str_of).as_deref() == Some("absent") => {
-            let path = ["path", "dest", "name"].iter().find_map(|name| args.get(*name)).map(str_of);
-            path.map(|path| vec![DetectedAction::path(&path)]).unwrap_or_default()
-        }
         // the module waits until the host is up again
         "reboot" => {
             vec![DetectedAction { returns_early: false, ..DetectedAction::host(DetectedEffect::Restart) }]
@@ -120,12 +203,19 @@ fn command(args: &Dict) -> Vec<DetectedAction> {
     if let Some(Value::List(argv)) = args.get("argv") {
         return shell::scan_words(&argv.iter().map(str_of).collect::<Vec<_>>());
     }
-    let text = args.get("_raw_params").or_else(|| args.get("cmd")).map(str_of);
-    text.map(|text| shell::scan(&text)).unwrap_or_default()
+    command_line(args).map(|text| shell::scan(&text)).unwrap_or_default()
+}
+
+fn runs_commands(module: &str) -> bool {
+    matches!(module, "command" | "shell" | "raw" | "expect")
+}
+
+fn command_line(args: &Dict) -> Option<String> {
+    ["_raw_params", "cmd", "command"].iter().find_map(|name| args.get(*name)).map(str_of)
 }
 
 fn script(call: &ActionCall<'_>) -> Option<String> {
-    let line = call.args.get("_raw_params").or_else(|| call.args.get("cmd")).map(str_of)?;
+    let line = command_line(&call.args)?;
     let words = quorate_agent::system::shlex::split(&line).ok()?;
     let path = crate::vars::render::find_file(call.scope, "files", words.first()?).ok()?;
     let size = std::fs::metadata(&path).ok().filter(std::fs::Metadata::is_file)?.len();
@@ -173,7 +263,7 @@ fn is_about(action: &DetectedAction, units: &[String], data: &[String]) -> bool 
             is_member_unit(named, "etcd") || units.iter().any(|unit| is_member_unit(named, unit))
         }
         Subject::Container(named) => is_member_container(named) || units.contains(named),
-        Subject::Path(path) => data.iter().any(|dir| contains_data(path, dir)),
+        Subject::Path(path) => data.iter().any(|own| Pattern::new(own) == Pattern::new(path)),
         // the host shows whether its member uses these packages
         Subject::Packages(_) => true,
         // the inventory shows whose pods these are, independently of the host that runs the command
@@ -183,19 +273,10 @@ fn is_about(action: &DetectedAction, units: &[String], data: &[String]) -> bool 
 
 /// Whether these actions delete the member's data.
 pub(super) fn deletes_data(detected: &[DetectedAction], data: &[String]) -> bool {
-    detected.iter().any(|action| matches!(action.subject, Subject::Path(_)) && is_about(action, &[], data))
-}
-
-/// Whether deleting a path deletes a member's data: the data directory, a directory above it, or etcd's subdirectory.
-fn contains_data(path: &str, data: &str) -> bool {
-    let parts = |path: &str| -> Vec<String> {
-        path.split('/').filter(|part| !matches!(*part, "" | "." | "*")).map(str::to_owned).collect()
+    let deletes = |action: &&DetectedAction| {
+        matches!(action.subject, Subject::Path(_)) && action.kind == DetectedEffect::Stop
     };
-    let (path, data) = (parts(path), parts(data));
-    let inside = path.len() > data.len()
-        && path.starts_with(&data)
-        && matches!(path[data.len()].as_str(), "member" | "{*,.*}" | "mem*");
-    data.starts_with(&path) || inside
+    detected.iter().filter(deletes).any(|action| is_about(action, &[], data))
 }
 
 /// `etcd`, `etcd-1`, `etcd_main`, `k8s_etcd_…`, and the value of `etcd_container`. Not: RKE's container for snapshots,
@@ -220,12 +301,31 @@ fn is_member_unit(named: &str, unit: &str) -> bool {
 }
 
 #[cfg(test)]
+#[path = "member_tests.rs"]
+mod member_tests;
+
+#[cfg(test)]
 mod tests {
     use super::*;
     use quorate_value::dict;
 
+    fn member(runtime: &str) -> Member {
+        let files = MemberFiles {
+            data: ["/data/etcd", "/var/lib/etcd"].map(Pattern::new).to_vec(),
+            manifest: Pattern::new(MANIFEST),
+            is_static_pod: runtime == "staticpod",
+        };
+        Member { files, runtime: runtime.into(), container: "etcd".into(), unit: "etcd".into() }
+    }
+
+    pub(super) fn effects(runtime: &str, module: &str, args: &Dict) -> Vec<DetectedAction> {
+        let mut detected = of_module(module, args);
+        member(runtime).add_effects(module, args, &mut detected);
+        detected
+    }
+
     fn kind(module: &str, args: Dict, unit: &str) -> Option<(DetectedEffect, bool)> {
-        combined_action(&of_module(module, &args), &[unit.into()], &["/data/etcd".into()])
+        combined_action(&effects("systemd", module, &args), &[unit.into()], &["/data/etcd".into()])
             .map(|action| (action.kind, action.returns_early))
     }
 
@@ -308,12 +408,8 @@ mod tests {
     fn unit_or_container_of_a_member_is_recognized() {
         let units = ["store".to_owned(), "docker".to_owned()];
         let kind = |text: &str| {
-            combined_action(
-                &of_module("shell", &dict! {"_raw_params" => text}),
-                &units,
-                &["/k/etcd.yaml".into()],
-            )
-            .map(|action| action.kind)
+            combined_action(&of_module("shell", &dict! {"_raw_params" => text}), &units, &[])
+                .map(|action| action.kind)
         };
         assert_eq!(kind("docker stop store"), Some(DetectedEffect::Stop), "a container of another name");
         assert_eq!(
@@ -322,9 +418,6 @@ mod tests {
             "it takes its containers along"
         );
         assert_eq!(kind("systemctl restart docker.socket"), None);
-        assert_eq!(kind("mv /k/etcd.yaml /root/"), Some(DetectedEffect::Stop), "a static pod's manifest");
-        assert_eq!(kind("rm -f /k/etcd.yaml"), Some(DetectedEffect::Stop));
-        assert_eq!(kind("cp /k/etcd.yaml /root/"), None);
     }
 
     #[test]

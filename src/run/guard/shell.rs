@@ -7,6 +7,8 @@
 //!
 //! Not here: whether the unit is a member of a cluster ([`recognise`](super::recognise)).
 
+use super::words::{self, SimpleCommand, after_options, base};
+
 /// The effect on the subject.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DetectedEffect {
@@ -29,7 +31,7 @@ pub(crate) enum Subject {
     Host,
     /// A container, as written in the command.
     Container(String),
-    /// A path that is deleted or moved, with everything below it.
+    /// A path that is deleted or moved with everything below it (a stop), or that may be changed (a restart).
     Path(String),
     /// Pods, independently of the host where the command runs.
     Pods(Pods),
@@ -132,6 +134,12 @@ impl DetectedAction {
             is_scheduled: false,
         }
     }
+
+    /// A step that may end the process of the member with this data or manifest. The member has to be healthy
+    /// afterwards.
+    pub(crate) fn possible_stop(path: &str, returns_early: bool) -> Self {
+        DetectedAction { kind: DetectedEffect::Restart, returns_early, ..DetectedAction::path(path) }
+    }
 }
 
 /// Packages whose upgrade restarts the container daemon, and so its containers.
@@ -152,14 +160,12 @@ pub(crate) fn is_server_package(name: &str) -> bool {
         || stem.strip_prefix("etcd-").is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
 }
 
-/// Maximum nesting of commands in quotes or wrappers.
-const MAX_DEPTH: usize = 5;
-
 /// Returns the effects of shell code.
 pub(crate) fn scan(text: &str) -> Vec<DetectedAction> {
     let mut detected = Vec::new();
     if may_have_effect(text) {
-        scan_into(text, mentions_etcd(text), MAX_DEPTH, &mut detected);
+        let mentions = mentions_etcd(text);
+        words::of_text(text).iter().for_each(|simple| command(simple, mentions, &mut detected));
     }
     // with `apt-get update` before the upgrade, there may be newer packages than the host knows now
     if text.split_whitespace().any(|word| word == "update") {
@@ -177,14 +183,14 @@ pub(crate) fn scan_words(words: &[String]) -> Vec<DetectedAction> {
     let mut detected = Vec::new();
     if words.iter().any(|word| may_have_effect(word) || word == "oc") {
         let mentions = words.iter().any(|word| mentions_etcd(word));
-        command(words, mentions, MAX_DEPTH, &mut detected);
+        words::of_words(words).iter().for_each(|simple| command(simple, mentions, &mut detected));
     }
     detected
 }
 
 /// Whether the text may have any effect. Most commands are excluded by this search for substrings.
 fn may_have_effect(text: &str) -> bool {
-    const SIGNS: [&str; 22] = [
+    const SIGNS: [&str; 20] = [
         "etcd",
         "upgrade",
         "update",
@@ -199,8 +205,6 @@ fn may_have_effect(text: &str) -> bool {
         "halt",
         "init",
         "kexec",
-        "rm",
-        "mv",
         "docker",
         "podman",
         "nerdctl",
@@ -221,179 +225,10 @@ fn mentions_etcd(text: &str) -> bool {
     })
 }
 
-fn scan_into(text: &str, mentions: bool, depth: usize, detected: &mut Vec<DetectedAction>) {
-    let mut nested = Vec::new();
-    for words in split(text, &mut nested) {
-        command(&words, mentions, depth, detected);
-    }
-    if depth > 0 {
-        for inner in nested {
-            scan_into(&inner, mentions, depth - 1, detected);
-        }
-    }
-}
-
-/// Splits shell code into simple commands without quotes. The code inside `$(…)` and backticks is added to `nested`.
-fn split(text: &str, nested: &mut Vec<String>) -> Vec<Vec<String>> {
-    let mut out = Splitter::default();
-    let mut chars = text.chars().peekable();
-    let mut add_nested = |inner: String| {
-        let shown = format!("$({inner})");
-        nested.push(inner);
-        shown
-    };
-    while let Some(c) = chars.next() {
-        match c {
-            '\\' => match chars.next() {
-                Some('\n') | None => {}
-                Some(other) => out.word().push(other),
-            },
-            '\'' => out.word().extend(chars.by_ref().take_while(|c| *c != '\'')),
-            '"' => {
-                out.word();
-                while let Some(c) = chars.next() {
-                    match c {
-                        '"' => break,
-                        '\\' => out.word().extend(chars.next()),
-                        '$' if chars.next_if_eq(&'(').is_some() => {
-                            out.word().push_str(&add_nested(parenthesised(&mut chars)))
-                        }
-                        '`' => out
-                            .word()
-                            .push_str(&add_nested(chars.by_ref().take_while(|c| *c != '`').collect())),
-                        other => out.word().push(other),
-                    }
-                }
-            }
-            '$' if chars.next_if_eq(&'(').is_some() => {
-                out.word().push_str(&add_nested(parenthesised(&mut chars)))
-            }
-            '`' => out.word().push_str(&add_nested(chars.by_ref().take_while(|c| *c != '`').collect())),
-            '#' if out.word.is_none() => {
-                chars.by_ref().take_while(|c| *c != '\n').for_each(drop);
-                out.end_command();
-            }
-            '>' | '<' => {
-                out.redirection();
-                while chars.next_if(|c| matches!(c, '>' | '<' | '&' | '|')).is_some() {}
-            }
-            ';' | '&' | '|' | '\n' | '(' | ')' => out.end_command(),
-            c if c.is_whitespace() => out.end_word(),
-            c => out.word().push(c),
-        }
-    }
-    out.end_command();
-    out.commands
-}
-
-#[derive(Default)]
-struct Splitter {
-    commands: Vec<Vec<String>>,
-    words: Vec<String>,
-    word: Option<String>,
-    /// The next word is the target of a redirection.
-    into_file: bool,
-}
-
-impl Splitter {
-    fn word(&mut self) -> &mut String {
-        self.word.get_or_insert_default()
-    }
-
-    fn end_word(&mut self) {
-        if let Some(done) = self.word.take()
-            && !std::mem::take(&mut self.into_file)
-        {
-            self.words.push(done);
-        }
-    }
-
-    fn end_command(&mut self) {
-        self.end_word();
-        self.into_file = false;
-        if !self.words.is_empty() {
-            self.commands.push(std::mem::take(&mut self.words));
-        }
-    }
-
-    fn redirection(&mut self) {
-        // the 2 of `2>` is not a word
-        if self.word.as_ref().is_some_and(|word| word.chars().all(|c| c.is_ascii_digit())) {
-            self.word = None;
-        }
-        self.end_word();
-        self.into_file = true;
-    }
-}
-
-fn parenthesised(chars: &mut impl Iterator<Item = char>) -> String {
-    let mut open = 1;
-    chars
-        .take_while(|c| {
-            match c {
-                '(' => open += 1,
-                ')' => open -= 1,
-                _ => {}
-            }
-            open > 0
-        })
-        .collect()
-}
-
-fn base(word: &str) -> &str {
-    word.rsplit('/').next().unwrap_or(word)
-}
-
-/// Determines the effect of one simple command. Wrappers such as `sudo` are removed first.
-fn command(words: &[String], mentions: bool, depth: usize, detected: &mut Vec<DetectedAction>) {
-    let keyword = |word: &str| {
-        matches!(word, "if" | "then" | "else" | "elif" | "do" | "while" | "until" | "!" | "{" | "time")
-    };
-    let assigns = |word: &str| {
-        word.split_once('=').is_some_and(|(name, _)| {
-            !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
-        })
-    };
-    let skipped = words.iter().take_while(|word| keyword(word) || assigns(word)).count();
-    let words = &words[skipped..];
-    let Some((first, rest)) = words.split_first() else { return };
-    let continue_with = |rest: &[String], detected: &mut Vec<DetectedAction>| {
-        if depth > 0 {
-            command(rest, mentions, depth - 1, detected);
-        }
-    };
+/// Determines the effect of one simple command.
+fn command(simple: &SimpleCommand, mentions: bool, detected: &mut Vec<DetectedAction>) {
+    let Some((first, rest)) = simple.words.split_first() else { return };
     match base(first) {
-        "sudo" | "doas" => continue_with(
-            after_options(rest, &["-u", "-g", "-U", "-C", "-h", "-p", "-r", "-t", "-T", "-D", "-R"]),
-            detected,
-        ),
-        "env" => continue_with(after_options(rest, &["-u", "-C"]), detected),
-        "nohup" | "setsid" | "exec" | "command" | "builtin" | "busybox" | "systemd-inhibit" | "unshare" => {
-            continue_with(after_options(rest, &[]), detected);
-        }
-        "nice" | "ionice" | "watch" => {
-            continue_with(after_options(rest, &["-n", "-c", "-p", "--interval"]), detected)
-        }
-        "stdbuf" => continue_with(after_options(rest, &["-i", "-o", "-e"]), detected),
-        "timeout" => continue_with(after_options(rest, &["-k", "-s"]).get(1..).unwrap_or_default(), detected),
-        "flock" => continue_with(after_options(rest, &["-w", "-E"]).get(1..).unwrap_or_default(), detected),
-        "xargs" => continue_with(after_options(rest, &["-n", "-P", "-I", "-a", "-L", "-d"]), detected),
-        "strace" => continue_with(after_options(rest, &["-o", "-e", "-s"]), detected),
-        "nsenter" => continue_with(after_options(rest, &["-t", "-S", "-G"]), detected),
-        "systemd-run" => {
-            continue_with(after_options(rest, &["-p", "-u", "-E", "--unit", "--property"]), detected)
-        }
-        "sh" | "bash" | "dash" | "ash" | "ksh" | "zsh" | "su" | "runuser" | "script" => {
-            let at = rest
-                .iter()
-                .position(|word| word.starts_with('-') && !word.starts_with("--") && word.ends_with('c'));
-            if let Some(text) = at.and_then(|at| rest[at + 1..].iter().find(|word| !word.starts_with('-')))
-                && depth > 0
-            {
-                scan_into(text, mentions, depth - 1, detected);
-            }
-        }
-        "eval" if depth > 0 => scan_into(&rest.join(" "), mentions, depth - 1, detected),
         "systemctl" => systemctl(rest, mentions, detected),
         "service" | "rc-service" | "invoke-rc.d" => {
             let rest = after_options(rest, &[]);
@@ -431,8 +266,6 @@ fn command(words: &[String], mentions: bool, depth: usize, detected: &mut Vec<De
                 }));
             }
         }
-        "rm" => remove(rest, detected),
-        "mv" => move_paths(rest, detected),
         "apt" | "apt-get" | "aptitude" | "dpkg" | "yum" | "dnf" | "dnf5" | "microdnf" | "rpm" | "apk"
         | "zypper" => {
             packages(base(first), rest, detected);
@@ -457,21 +290,6 @@ fn command(words: &[String], mentions: bool, depth: usize, detected: &mut Vec<De
         },
         _ => {}
     }
-}
-
-/// The words after the options of a wrapper. `with_value` has the options whose value is the next word.
-fn after_options<'a>(words: &'a [String], with_value: &[&str]) -> &'a [String] {
-    let mut at = 0;
-    while let Some(word) = words.get(at) {
-        if word == "--" {
-            return &words[at + 1..];
-        }
-        if !word.starts_with('-') {
-            break;
-        }
-        at += if with_value.contains(&word.as_str()) { 2 } else { 1 };
-    }
-    words.get(at..).unwrap_or_default()
 }
 
 fn systemctl(words: &[String], mentions: bool, detected: &mut Vec<DetectedAction>) {
@@ -553,30 +371,6 @@ fn systemctl(words: &[String], mentions: bool, detected: &mut Vec<DetectedAction
         let unit = if unit.contains('$') && mentions { "etcd" } else { unit };
         detected.push(DetectedAction { returns_early, ..DetectedAction::unit(kind, unit) });
     }
-}
-
-/// `rm -r PATH…`: deletes the paths with everything below them.
-fn remove(words: &[String], detected: &mut Vec<DetectedAction>) {
-    let recursive = words.iter().any(|word| {
-        word == "--recursive"
-            || (word.starts_with('-') && !word.starts_with("--") && word.contains(['r', 'R']))
-    });
-    // a single file is important only if it is the manifest of a static pod
-    let matters = |path: &&String| {
-        path.starts_with('/') && (recursive || path.ends_with(".yaml") || path.ends_with(".yml"))
-    };
-    detected.extend(words.iter().filter(matters).map(|path| DetectedAction::path(path)));
-}
-
-/// `mv PATH… TARGET`: the files no longer exist at their old paths.
-fn move_paths(words: &[String], detected: &mut Vec<DetectedAction>) {
-    let mut paths: Vec<&String> = words.iter().filter(|word| !word.starts_with('-')).collect();
-    if !words.iter().any(|word| word == "-t" || word.starts_with("--target-directory")) {
-        paths.pop();
-    }
-    detected.extend(
-        paths.into_iter().filter(|path| path.starts_with('/')).map(|path| DetectedAction::path(path)),
-    );
 }
 
 fn packages(tool: &str, words: &[String], detected: &mut Vec<DetectedAction>) {
