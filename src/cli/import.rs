@@ -8,6 +8,7 @@
 //!
 //! **Invariant:** nothing is written on the hosts, and no existing file on the controller is changed.
 
+mod config;
 mod found;
 
 use super::common::{self, CommonArgs};
@@ -16,7 +17,7 @@ use super::host_script::{self, ScriptOutputs};
 use crate::connect::quote;
 use crate::report::display;
 use clap::Parser;
-use found::{ClientKeys, EtcdProcess, FoundCluster};
+use found::{ClientKeys, EtcdProcess, FoundCluster, ProcessError};
 use quorate_etcd::{Access, ClientIdentity, Endpoint, MemberClient};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -76,14 +77,17 @@ pub(crate) fn main(args: &[String]) -> u8 {
 /// keys, it prints the paths, but never the content.
 const FIND_ETCD: &str = r#"for p in /proc/[0-9]*; do
   exe=$(readlink "$p/exe" 2>/dev/null) || continue
-  case "$exe" in */etcd|*"/etcd (deleted)") ;; *) continue ;; esac
+  case ${exe% (deleted)} in */etcd) ;; */k3s|*/k3s-server) echo 'distribution k3s'; continue ;; */rke2) echo 'distribution RKE2'; continue ;; *) continue ;; esac
   echo "process ${p#/proc/}"
   tr '\0' '\n' <"$p/cmdline" | sed 's/^/arg /'
   tr '\0' '\n' <"$p/environ" | grep -E '^ETCD(CTL)?_[A-Z_]*=' | grep -vE '^[A-Z_]*(PASSWORD|USER|TOKEN_SECRET)[A-Z_]*=' | sed 's/^/env /'
   sed 's/^/cgroup /' "$p/cgroup"
-  f=$(tr '\0' '\n' <"$p/cmdline" | sed -n -e 's/^--*config-file=//p' -e '/^--*config-file$/{n;p;}' | head -1)
+  echo "cwd $(readlink "$p/cwd")"
+  f=$(tr '\0' '\n' <"$p/cmdline" | sed -n -e 's/^--*config-file=//p' -e '/^--*config-file$/{n;p;}' | tail -1)
   [ -n "$f" ] || f=$(tr '\0' '\n' <"$p/environ" | sed -n 's/^ETCD_CONFIG_FILE=//p' | head -1)
-  if [ -n "$f" ] && [ -f "$p/root$f" ]; then sed 's/^/conf /' "$p/root$f"; fi
+  case $f in /*) at=$p/root$f ;; *) at=$p/cwd/$f ;; esac
+  [ -z "$f" ] || printf 'file %s\n' "$f"
+  if [ -n "$f" ] && [ -f "$at" ] && content=$(base64 <"$at"); then printf '%s\n' "$content" | sed 's/^/conf /'; fi
   up=$(awk '$1 == "PPid:" { print $2 }' "$p/status")
   for tool in podman docker; do
     command -v $tool >/dev/null 2>&1 || continue
@@ -93,6 +97,9 @@ const FIND_ETCD: &str = r#"for p in /proc/[0-9]*; do
   done
   if grep -q kubepods "$p/cgroup" && [ -e /etc/kubernetes/manifests/etcd.yaml ]; then echo 'container staticpod etcd'; fi
 done
+if [ -d /var/lib/rancher/k3s/server ]; then echo 'distribution k3s'; fi
+if [ -d /var/lib/rancher/rke2/server ]; then echo 'distribution RKE2'; fi
+if grep -qs -e --etcd-servers= /etc/kubernetes/manifests/kube-apiserver.yaml; then echo apiserver; fi
 if grep -qsi 'written by etcd.yml' /etc/systemd/system/etcd.service && grep -qsi 'written by etcd.yml' /etc/etcd/etcd.conf; then echo ours; fi
 if grep -qsi 'written by etcd.yml' /etc/etcd/etcd.conf; then echo configured; fi
 cat /etc/profile.d/etcdctl.sh /etc/profile.d/etcd.sh /etc/etcd/etcdctl.env /etc/etcd.env 2>/dev/null | sed -nE "s/^(export )?(ETCDCTL_(CACERT|CERT|KEY|CA_FILE|CERT_FILE|KEY_FILE))=[\"']?([^\"']*)[\"']?\$/ctl \2=\4/p"
@@ -110,7 +117,7 @@ fn import(args: &Args) -> Result<(), CommandError> {
     let runtime = common::runtime()?;
     let mut processes: BTreeMap<String, EtcdProcess> = BTreeMap::new();
     let mut failures: BTreeMap<String, String> = BTreeMap::new();
-    record_answers(run_on_hosts(args, &runtime, &args.hosts, FIND_ETCD)?, &mut processes, &mut failures);
+    record_answers(run_on_hosts(args, &runtime, &args.hosts, FIND_ETCD)?, &mut processes, &mut failures)?;
     let Some((first, process)) = processes.iter().next().map(|(host, found)| (host.clone(), found.clone()))
     else {
         let why: Vec<String> = failures.iter().map(|(host, why)| format!("  {host}: {why}")).collect();
@@ -143,7 +150,7 @@ fn import(args: &Args) -> Result<(), CommandError> {
         .filter(|address| found::is_address(address) && !failures.contains_key(address))
         .collect();
     if !missing.is_empty() {
-        record_answers(run_on_hosts(args, &runtime, &missing, FIND_ETCD)?, &mut processes, &mut failures);
+        record_answers(run_on_hosts(args, &runtime, &missing, FIND_ETCD)?, &mut processes, &mut failures)?;
     }
     runtime.shutdown_timeout(std::time::Duration::from_millis(200));
 
@@ -186,16 +193,19 @@ fn record_answers(
     answers: ScriptOutputs,
     processes: &mut BTreeMap<String, EtcdProcess>,
     failures: &mut BTreeMap<String, String>,
-) {
-    for (host, answers) in answers {
-        match answers
-            .map_err(|error| error.to_string())
-            .and_then(|text| EtcdProcess::read(&text).map_err(|error| error.to_string()))
-        {
-            Ok(found) => drop(processes.insert(host, found)),
-            Err(why) => drop(failures.insert(host, why)),
+) -> Result<(), CommandError> {
+    for (host, answer) in answers {
+        match answer.map(|text| EtcdProcess::read(&text)) {
+            Ok(Ok(found)) => drop(processes.insert(host, found)),
+            // the member runs, so an inventory without its settings would be wrong
+            Ok(Err(why)) if !matches!(why, ProcessError::Nothing | ProcessError::Several(_)) => {
+                return Err(CommandError::start(format!("{host}: {why}; nothing was written")));
+            }
+            Ok(Err(why)) => drop(failures.insert(host, why.to_string())),
+            Err(why) => drop(failures.insert(host, why.to_string())),
         }
     }
+    Ok(())
 }
 
 /// The CA certificate, and the operator's certificate and key, if they are in a folder on the controller.

@@ -3,9 +3,10 @@
 //! In: the output of the script `FIND_ETCD`. Out: the settings of each member, and the text of an inventory.
 
 use crate::cli::error::CommandError;
-use quorate_value::{Value, str_of};
+use base64::Engine as _;
+use quorate_value::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
 
 /// A CA certificate, and the certificate and key of a client.
@@ -29,6 +30,8 @@ pub(super) struct EtcdProcess {
     container: Option<Container>,
     /// Whether the roles of Quorate set it up.
     set_up_by_quorate: bool,
+    /// Whether its host has the static pod of a Kubernetes API server.
+    has_api_server: bool,
 }
 
 /// A container, or the pod of a manifest.
@@ -82,13 +85,18 @@ pub(super) enum ProcessError {
     Yaml(String),
     #[error("the configuration file of etcd is not a mapping")]
     Shape,
+    #[error("etcd was started with the configuration file {0}, which cannot be read now: put it back")]
+    Unreadable(String),
+    #[error("{0} manages its etcd itself, and Quorate does not support that: use `{tool} etcd-snapshot`", tool = .0.to_lowercase())]
+    Embedded(String),
 }
 
 impl EtcdProcess {
     /// Parses the output of the script.
     pub(super) fn read(text: &str) -> Result<EtcdProcess, ProcessError> {
         let mut process = EtcdProcess::default();
-        let (mut flags, mut env, mut conf) = (Vec::new(), BTreeMap::new(), String::new());
+        let (mut flags, mut env, mut conf) = (Vec::new(), BTreeMap::new(), None::<String>);
+        let (mut file, mut cwd, mut distribution) = (None, "/", None);
         let (mut processes, mut configured) = (0, false);
         for line in text.lines().map(|line| line.trim_end_matches('\r')) {
             let (word, rest) = line.split_once(' ').unwrap_or((line, ""));
@@ -103,10 +111,11 @@ impl EtcdProcess {
                         env.insert(name.to_owned(), value.to_owned());
                     }
                 }
-                "conf" => {
-                    conf.push_str(rest);
-                    conf.push('\n');
-                }
+                "file" => file = Some(rest),
+                "conf" => conf.get_or_insert_default().push_str(rest),
+                "cwd" => cwd = rest,
+                "distribution" => distribution = Some(rest),
+                "apiserver" => process.has_api_server = true,
                 "cgroup" => {
                     let unit = rest.rsplit('/').next().and_then(|last| last.strip_suffix(".service"));
                     if let Some(unit) = unit.filter(|_| !rest.contains("kubepods")) {
@@ -123,6 +132,11 @@ impl EtcdProcess {
                 "configured" => configured = true,
                 _ => {}
             }
+        }
+        // k3s has etcd in its own process. Both may also use a separate etcd on the same host.
+        let is_embedded = processes == 0 || file.is_some_and(|file| file.ends_with("/server/db/etcd/config"));
+        if let Some(name) = distribution.filter(|_| is_embedded) {
+            return Err(ProcessError::Embedded(name.to_owned()));
         }
         match processes {
             0 => return Err(ProcessError::Nothing),
@@ -141,13 +155,28 @@ impl EtcdProcess {
             }
         }
         // with a configuration file, etcd ignores flags and environment variables
-        if conf.is_empty() {
-            process.flags(&flags);
-        } else {
-            process.settings.clear();
-            process.file(&conf)?;
+        match (file, conf) {
+            (_, Some(conf)) => {
+                process.settings = super::config::settings(&decode(&conf).unwrap_or_default())?
+            }
+            (Some(file), None) => return Err(ProcessError::Unreadable(file.to_owned())),
+            (None, None) => process.flags(&flags),
         }
+        process.resolve_paths(cwd);
         Ok(process)
+    }
+
+    /// Makes the paths in the settings absolute, and adds the default of the data directory.
+    fn resolve_paths(&mut self, cwd: &str) {
+        if self.get("data-dir").is_none() {
+            self.settings
+                .insert("data-dir".into(), format!("{}.etcd", self.get("name").unwrap_or("default")));
+        }
+        for name in ["data-dir", "trusted-ca-file", "cert-file", "key-file"] {
+            if let Some(path) = self.settings.get_mut(name).filter(|path| !path.is_empty()) {
+                *path = Path::new(cwd).join(&*path).components().collect::<PathBuf>().display().to_string();
+            }
+        }
     }
 
     fn flags(&mut self, flags: &[String]) {
@@ -164,28 +193,6 @@ impl EtcdProcess {
             };
             self.settings.insert(name.to_owned(), value);
         }
-    }
-
-    fn file(&mut self, text: &str) -> Result<(), ProcessError> {
-        let file = quorate_value::FileId::register(Path::new("<etcd.conf>"), text.into());
-        let document = quorate_yaml::parse(text, file).map_err(|e| ProcessError::Yaml(e.to_string()))?;
-        let Value::Dict(entries) = document.root.to_value() else {
-            return Err(ProcessError::Shape);
-        };
-        for (key, value) in entries.iter() {
-            let key = key.json_text().into_owned();
-            match value {
-                Value::Dict(inner) => {
-                    let prefix = if key.starts_with("peer") { "peer-" } else { "" };
-                    for (name, value) in inner.iter() {
-                        self.settings.insert(format!("{prefix}{}", name.json_text()), str_of(value));
-                    }
-                }
-                Value::Null => {}
-                value => drop(self.settings.insert(key, str_of(value))),
-            }
-        }
-        Ok(())
     }
 
     fn get(&self, name: &str) -> Option<&str> {
@@ -273,26 +280,7 @@ fn host_and_port(url: &str) -> (String, String) {
 
 /// Decodes a line of base64.
 pub(super) fn decode(line: &str) -> Option<Vec<u8>> {
-    let mut out = Vec::with_capacity(line.len() / 4 * 3);
-    let (mut bits, mut held) = (0u32, 0u32);
-    for c in line.trim().bytes().filter(|c| *c != b'=') {
-        let value = match c {
-            b'A'..=b'Z' => c - b'A',
-            b'a'..=b'z' => c - b'a' + 26,
-            b'0'..=b'9' => c - b'0' + 52,
-            b'+' => 62,
-            b'/' => 63,
-            _ => return None,
-        };
-        held = held << 6 | u32::from(value);
-        bits += 6;
-        if bits >= 8 {
-            bits -= 8;
-            out.push((held >> bits) as u8);
-            held &= (1 << bits) - 1;
-        }
-    }
-    (!out.is_empty()).then_some(out)
+    base64::engine::general_purpose::STANDARD.decode(line.trim()).ok().filter(|bytes| !bytes.is_empty())
 }
 
 /// A host in the inventory.
@@ -306,6 +294,7 @@ struct Row {
     /// Why the host was not checked.
     not_checked: Option<String>,
     location: String,
+    has_api_server: bool,
 }
 
 /// The cluster as the inventory will describe it.
@@ -321,13 +310,14 @@ pub(super) struct FoundCluster {
 }
 
 /// Settings: the variable, etcd's flag, the default of the variable, and the default of etcd.
-const SETTINGS: [(&str, &str, &str, &str); 8] = [
+const SETTINGS: [(&str, &str, &str, &str); 9] = [
     ("etcd_data", "data-dir", "/data/etcd", ""),
     ("etcd_metrics", "listen-metrics-urls", "http://127.0.0.1:2381", ""),
     ("etcd_heartbeat_interval", "heartbeat-interval", "100", "100"),
     ("etcd_election_timeout", "election-timeout", "1000", "1000"),
     ("etcd_quota", "quota-backend-bytes", "2147483648", "2147483648"),
-    ("etcd_compaction", "auto-compaction-retention", "24h", ""),
+    ("etcd_compaction", "auto-compaction-retention", "24h", "0"),
+    ("etcd_compaction_mode", "auto-compaction-mode", "periodic", "periodic"),
     ("etcd_log_level", "log-level", "info", "info"),
     ("etcd_token", "initial-cluster-token", "", ""),
 ];
@@ -445,6 +435,7 @@ impl FoundCluster {
                 name: member.name.clone(),
                 vars,
                 location,
+                has_api_server: seen.is_some_and(|(_, process)| process.has_api_server),
             });
         }
         rows.sort_by_key(|row| row.seq);
@@ -528,6 +519,14 @@ impl FoundCluster {
         if let Some(pki) = pki {
             out.push_str(&format!("        pki_dir: {}\n", scalar(&pki.display().to_string())));
         }
+        for (nth, row) in self.rows.iter().filter(|row| row.has_api_server).enumerate() {
+            if nth == 0 {
+                out.push_str(
+                    "\n    # Hosts with an API server of Kubernetes\n    etcd_clients:\n      hosts:\n",
+                );
+            }
+            out.push_str(&format!("        {}:\n", scalar(&row.host)));
+        }
         out
     }
 
@@ -591,8 +590,45 @@ mod tests {
     const RKE: &str = "process 812\narg /usr/local/bin/etcd\narg --name=etcd-node1\narg --data-dir=/var/lib/rancher/etcd/\narg --advertise-client-urls=https://10.0.0.1:2379\narg --initial-advertise-peer-urls=https://10.0.0.1:2380\narg --initial-cluster-token=etcd-cluster-1\narg --trusted-ca-file=/etc/kubernetes/ssl/kube-ca.pem\narg --cert-file=/etc/kubernetes/ssl/kube-etcd-10-0-0-1.pem\narg --key-file=/etc/kubernetes/ssl/kube-etcd-10-0-0-1-key.pem\narg --heartbeat-interval=500\narg --election-timeout\narg 5000\nenv ETCDCTL_CACERT=/etc/kubernetes/ssl/kube-ca.pem\nenv ETCDCTL_CERT=/etc/kubernetes/ssl/kube-etcd-10-0-0-1.pem\nenv ETCDCTL_KEY=/etc/kubernetes/ssl/kube-etcd-10-0-0-1-key.pem\ncgroup 0::/system.slice/docker-4f.scope\ndone\n";
     const HAND: &str = "process 90\narg /usr/bin/etcd\narg --config-file\narg /etc/etcd/etcd.conf\nenv ETCD_NAME=ignored\ncgroup 0::/system.slice/etcd.service\nconf name: etcd-1\nconf data-dir: /data/etcd\nconf advertise-client-urls: https://10.0.0.1:2379\nconf initial-advertise-peer-urls: https://10.0.0.1:2380\nconf initial-cluster-token: etcd\nconf listen-metrics-urls: http://127.0.0.1:2381\nconf auto-compaction-retention: \"24h\"\nconf client-transport-security:\nconf   trusted-ca-file: /etc/etcd/ca.crt\nconf   cert-file: /etc/etcd/server.crt\nconf   key-file: /etc/etcd/server.key\nours\ndone\n";
 
+    /// The output of the script, from a text that has the lines of the configuration file unencoded.
+    fn encoded(text: &str) -> String {
+        let conf: String = text.split_inclusive('\n').filter_map(|line| line.strip_prefix("conf ")).collect();
+        let others = text.split_inclusive('\n').filter(|line| !line.starts_with("conf "));
+        let line = format!("conf {}\n", base64::engine::general_purpose::STANDARD.encode(&conf));
+        others.chain((!conf.is_empty()).then_some(line.as_str())).collect()
+    }
+
+    #[test]
+    fn settings_are_those_that_etcd_uses() {
+        let text = HAND
+            .replace(
+                "conf data-dir: /data/etcd\n",
+                "cwd /srv\napiserver\nconf auto-compaction-mode: revision\n",
+            )
+            .replace("\"24h\"", "1000");
+        let text = site(&text, "etcd-1").inventory(None);
+        for line in [
+            "etcd_data: /srv/etcd-1.etcd\n",
+            "etcd_compaction: 1000\n        etcd_compaction_mode: revision\n",
+            "    etcd_clients:\n      hosts:\n        node1:\n",
+        ] {
+            assert!(text.contains(line), "{line}\n{text}");
+        }
+        let lost = EtcdProcess::read("process 1\narg etcd\narg --name=ignored\nfile /etc/gone.yml\n");
+        assert_eq!(lost, Err(ProcessError::Unreadable("/etc/gone.yml".into())));
+    }
+
+    #[test]
+    fn etcd_of_k3s_and_rke2_is_refused() {
+        let embedded = |name: &str| Err(ProcessError::Embedded(name.into()));
+        assert_eq!(EtcdProcess::read("distribution k3s\n"), embedded("k3s"));
+        let rke2 = "distribution RKE2\nprocess 7\nfile /var/lib/rancher/rke2/server/db/etcd/config\nconf \n";
+        assert_eq!(EtcdProcess::read(rke2), embedded("RKE2"));
+        assert!(EtcdProcess::read(&format!("distribution k3s\n{RKE}")).is_ok(), "a separate etcd");
+    }
+
     fn site(text: &str, name: &str) -> FoundCluster {
-        let process = EtcdProcess::read(text).unwrap();
+        let process = EtcdProcess::read(&encoded(text)).unwrap();
         let urls = |port: u16| [format!("https://10.0.0.1:{port}")];
         let member = FoundMember::new(name, &urls(2380), &urls(2379), false);
         let processes = BTreeMap::from([("node1".to_owned(), process)]);
@@ -609,7 +645,7 @@ mod tests {
             "node1: { etcd_seq: 1, etcd_address: 10.0.0.1 }   # the name of its member is etcd-node1; in a container with an unknown name",
             "etcd_cluster: etcd-cluster-1",
             "etcd_keep: true",
-            "etcd_data: /var/lib/rancher/etcd/",
+            "etcd_data: /var/lib/rancher/etcd\n",
             "etcd_heartbeat_interval: 500",
             "etcd_election_timeout: 5000",
         ] {
