@@ -118,7 +118,7 @@
         name: etcd_cert
         tasks_from: metric
       vars:
-        etcd_cert_files: [/etc/etcd/server.crt, /etc/etcd/client.crt, /etc/etcd/ca.crt]
+        etcd_cert_files: "{{ (etcd_cert_read.results | default([]) | selectattr('content', 'defined') | map(attribute='item') | list or ['/etc/etcd/server.crt', '/etc/etcd/client.crt']) + ['/etc/etcd/ca.crt'] }}"
       when: etcd_textfile_dir != ''
 
 - name: etcd-cert export expiry dates of clients for monitoring

@@ -23,6 +23,8 @@
     - ansible.builtin.import_role:
         name: etcd
         tasks_from: cert_issue
+      vars:
+        etcd_keep: false    # requests change no host
 
 - name: etcd-csr write requests for Patroni
   hosts: pgsql

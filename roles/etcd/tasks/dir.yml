@@ -1,3 +1,5 @@
+- ansible.builtin.import_tasks: owner.yml
+
 # In a separate task, since `file` would create the parent with the owner and mode of the data directory.
 - name: Create the parent of the data directory
   ansible.builtin.file:
@@ -9,8 +11,9 @@
     path: "{{ etcd_data }}"
     state: directory
     owner: "{{ etcd_owner }}"
-    group: "{{ etcd_owner }}"
+    group: "{{ etcd_group }}"
     mode: "0700"
+  when: "'used' not in etcd_runs_as.stdout_lines | default([])"    # the data of an adopted member stays as it is
 
 # Before a member is announced or started: it would end at once, with the reason only in its log.
 - name: Check that etcd's user can reach the data directory
@@ -26,12 +29,13 @@
       - "{{ etcd_data }}"
       - "{{ etcd_owner }}"
   changed_when: false
-  when: etcd_owner != 'root' and not ansible_check_mode
+  when: etcd_owner == 'etcd' and not ansible_check_mode
 
 - name: Create the configuration directory
   ansible.builtin.file:
     path: /etc/etcd
     state: directory
     owner: root
-    group: "{{ etcd_owner }}"
+    group: "{{ etcd_group }}"
     mode: "0755"
+  when: not etcd_keep | bool

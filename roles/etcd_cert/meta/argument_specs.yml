@@ -7,6 +7,11 @@ argument_specs:
       etcd_cert:
         type: str
         description: "What to renew. Empty: certificates that expire soon. `renew`: all certificates. `ca`: the CA and all certificates. `ca_trust`, `ca_issue`, `ca_drop`: the same in three stages."
+      etcd_cert_paths:
+        type: list
+        elements: path
+        default: []
+        description: With `etcd_keep`, certificates on the host to renew, besides those in the flags of a container or pod.
   metric:
     short_description: Export the expiry dates of certificates for monitoring
     options:

@@ -1,4 +1,10 @@
 # Stage 3: members trust only the new CA, once it has signed all certificates in use.
+# for the paths of the certificates; the skipped tasks of earlier stages have reset the facts
+- ansible.builtin.import_role:
+    name: etcd
+    tasks_from: look
+  when: etcd_runtime != 'systemd'
+
 - name: Check whether there is an old CA to remove
   ansible.builtin.stat:
     path: "{{ pki_dir }}/ca.old.crt"

@@ -42,6 +42,15 @@
   run_once: true
   when: etcd_cert | default('') in ['ca', 'ca_issue']
 
+# for the paths of the certificates; the skipped tasks of earlier stages have reset the facts
+- ansible.builtin.import_role:
+    name: etcd
+    tasks_from: look
+  when: etcd_runtime != 'systemd' or etcd_keep | bool
+
+- ansible.builtin.import_tasks: in_place.yml
+  when: not etcd_cert_replaces
+
 - ansible.builtin.import_role:
     name: etcd
     tasks_from: cert_issue
@@ -51,7 +60,7 @@
 # One after another, so that a certificate that does not work affects only one member. Without a quorum, all members get theirs at once, below.
 - name: Copy the new certificates to the members, one after another
   ansible.builtin.include_tasks: turn.yml
-  loop: "{{ etcd_here }}"
+  loop: "{{ etcd_here | map('extract', hostvars) | selectattr('etcd_cert_replaces') | map(attribute='inventory_hostname') | list }}"
   loop_control:
     loop_var: etcd_turn
   when: hostvars[etcd_speaker].etcd_before.quorum | default(false)

@@ -23,12 +23,55 @@
     path: /etc/etcd
     get_checksum: false
   register: etcd_configured
-  when: etcd_runtime == 'systemd'
+  when: etcd_runtime == 'systemd' and not etcd_keep | bool
 
 - name: Check that the host has etcd
   ansible.builtin.assert:
     that: etcd_configured is skipped or etcd_configured.stat.exists
     fail_msg: "{{ inventory_hostname }} has no etcd. Nothing was changed. Create the cluster with etcd.yml, which also issues its certificates"
+    quiet: true
+
+- ansible.builtin.import_role:
+    name: etcd
+    tasks_from: look
+  when: etcd_runtime != 'systemd' or etcd_keep | bool
+
+- name: Record whether another tool has issued the certificates
+  ansible.builtin.set_fact:
+    etcd_cert_replaces: "{{ not etcd_keep | bool and etcd_runtime != 'staticpod' }}"
+
+# RKE has one CA for etcd and Kubernetes.
+- name: Find other programs that use the member's CA
+  ansible.builtin.command:
+    argv:
+      - sh
+      - -c
+      - for file in $(grep -lsF -e "=$1" /proc/[0-9]*/cmdline); do grep -sxE 'kube.*' "${file%/*}/comm"; done | sort -u
+      - sh
+      - "{{ etcd_paths.ca | first }}"
+  register: etcd_ca_users
+  changed_when: false
+  check_mode: false
+  when: etcd_foreign and etcd_paths.ca | default([]) | length > 0
+
+- name: Check that Quorate may replace the CA
+  ansible.builtin.assert:
+    that: etcd_cert | default('') in ['', 'renew'] or etcd_cert_replaces and not users
+    fail_msg: >-
+      {{ inventory_hostname }}: Quorate does not replace the CA of this cluster, since
+      {{ users | join(', ') ~ ' would not trust the new one' if users else 'another tool has issued its certificates' }}. Nothing was changed. Replace it
+      with the tool that set the cluster up (RKE: `rke cert rotate --rotate-ca`; kubeadm: "Manual Rotation of CA Certificates" in the manual of
+      Kubernetes). To renew only the certificates: -e etcd_cert=renew
+    quiet: true
+  vars:
+    users: "{{ etcd_ca_users.stdout_lines | default([]) }}"
+
+- name: Check that the certificates of the member are known
+  ansible.builtin.assert:
+    that: etcd_cert_replaces or etcd_cert_needed | length > 0
+    fail_msg: >-
+      {{ inventory_hostname }}: cannot determine which certificates {{ etcd_process.name }} uses, since Quorate did not set it up. Nothing was changed.
+      List the files of its cert-file and peer-cert-file in the inventory: etcd_cert_paths: [PATH, …]
     quiet: true
 
 - name: Check whether the CA exists
@@ -98,8 +141,9 @@
   ansible.builtin.assert:
     that: etcd_cert | default('') != 'renew' or pki_ca_file | default('') != '' or query('ansible.builtin.fileglob', pki_dir ~ '/ca.key') | length > 0
     fail_msg: >-
-      {{ pki_dir }}/ca.key does not exist, and is needed to sign certificates. Nothing was changed. Put the key there for this run, and run the same command again.
-      If the key is lost, replace the CA with -e etcd_cert=ca, which restarts the members one by one
+      {{ pki_dir }}/ca.key does not exist, and is needed to sign certificates. Nothing was changed.
+      {{ 'Put the key there for this run, and run the same command again. If the key is lost, replace the CA with -e etcd_cert=ca, which restarts the members one by one'
+         if etcd_cert_replaces else etcd_cert_key_advice }}
     quiet: true
 
 - name: Check that Quorate created the CA

@@ -40,7 +40,7 @@
     that: not refused
     fail_msg: >-
       {{ etcd_turn }} is not healthy with its new certificate, so its old one was restored: {{ etcd_serves.msg | default('') }}. The next members were not
-      changed. Check the log of etcd there: journalctl -u etcd
+      changed. Check the log of etcd there: {{ etcd_runtime ~ ' logs ' ~ etcd_container if etcd_contained else 'journalctl -u etcd' }}
     quiet: true
   vars: *refused
   when: inventory_hostname == etcd_turn and not ansible_check_mode

@@ -49,6 +49,7 @@
             type: ECC
             curve: secp256r1
             format: pkcs8
+            regenerate: never
             mode: "0600"
 
         - name: Create the CA's signing request

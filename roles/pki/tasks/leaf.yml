@@ -1,4 +1,5 @@
-# Issues one certificate with its key. A renewal keeps the key, so that key and certificate always match while they are replaced on a host.
+# Issues one certificate with its key. A key that exists is never replaced, whatever its type: it may be the only copy, and key and
+# certificate have to match while they are replaced on a host.
 #
 #   pki_leaf    path of certificate and key below pki_dir, without suffix: <pki_for>/<name>
 #   pki_cn      common name; if authentication is on in etcd, this is the user. Empty: none
@@ -15,27 +16,6 @@
 
 - when: pki_ca_file == ''
   block:
-    - name: Create the key
-      community.crypto.openssl_privatekey:
-        path: "{{ pki_dir }}/{{ pki_leaf }}.key"
-        type: ECC
-        curve: secp256r1
-        format: pkcs8
-        mode: "0600"
-
-    - name: Create the signing request
-      community.crypto.openssl_csr_pipe:
-        privatekey_path: "{{ pki_dir }}/{{ pki_leaf }}.key"
-        common_name: "{{ pki_cn or omit }}"
-        use_common_name_for_san: false
-        subject_alt_name: "{{ pki_sans | default([]) | unique or omit }}"
-        key_usage: [digitalSignature]
-        key_usage_critical: true
-        extended_key_usage: "{{ pki_usage }}"
-      register: pki_request
-      changed_when: false
-      check_mode: false
-
     - name: Read the present certificate
       community.crypto.x509_certificate_info:
         path: "{{ pki_dir }}/{{ pki_leaf }}.crt"
@@ -58,8 +38,31 @@
           {{ pki_sans | default([]) | reject('search', '^IP:.*:') | difference(pki_present.subject_alt_name | default([], true)) | list }}
         pki_lacks: >-
           {{ 'is missing' if pki_present.valid_at is not defined else
+             'has lost its key' if (pki_dir ~ '/' ~ pki_leaf ~ '.key') is not exists else
              'has to be renewed' if not pki_present.valid_at.renewal else
              'lacks the names ' ~ pki_unnamed | join(', ') if pki_unnamed else '' }}
+
+    - name: Create the key
+      community.crypto.openssl_privatekey:
+        path: "{{ pki_dir }}/{{ pki_leaf }}.key"
+        type: ECC
+        curve: secp256r1
+        format: pkcs8
+        regenerate: never
+        mode: "0600"
+
+    - name: Create the signing request
+      community.crypto.openssl_csr_pipe:
+        privatekey_path: "{{ pki_dir }}/{{ pki_leaf }}.key"
+        common_name: "{{ pki_cn or omit }}"
+        use_common_name_for_san: false
+        subject_alt_name: "{{ pki_sans | default([]) | unique or omit }}"
+        key_usage: [digitalSignature]
+        key_usage_critical: true
+        extended_key_usage: "{{ pki_usage }}"
+      register: pki_request
+      changed_when: false
+      check_mode: false
 
     - name: Sign the certificate
       community.crypto.x509_certificate:

@@ -14,6 +14,7 @@
     type: ECC
     curve: secp256r1
     format: pkcs8
+    regenerate: never
     mode: "0600"
   when: pki_key_file == ''
 
