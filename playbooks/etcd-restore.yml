@@ -7,9 +7,9 @@
 #   … -e etcd_restore_token=NAME                                         restore the same file once more
 #
 # Every write since the snapshot is lost. The new data directories are created beside the old ones before any member stops; the
-# old ones are renamed, not deleted. The cluster gets a new ID, so that members of the old cluster cannot join it. etcdutl
-# 3.5.10 and later also raise the revisions, so that watchers notice the restore. If the run is interrupted, the same command
-# finishes it.
+# old ones are renamed, not deleted. The cluster gets a new ID, so that members of the old cluster cannot join it. Its revision
+# is higher than any before, so that watchers notice the restore. Then etcd-clients.yml runs. If the run is interrupted, the same
+# command finishes it.
 ---
 - name: etcd-restore
   hosts: etcd
@@ -18,3 +18,6 @@
   any_errors_fatal: true
   roles:
     - etcd_restore
+
+- ansible.builtin.import_playbook: etcd-clients.yml
+  when: groups['etcd'] | map('extract', hostvars) | selectattr('etcd_restore_goes_on', 'defined') | list | length > 0

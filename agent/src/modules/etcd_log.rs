@@ -1,11 +1,12 @@
 //! `etcd_log`: changes the data of a stopped member: for a recovery with `force-new-cluster`, or after a restore.
+//! Also reads the revision of a member's data.
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::modules::etcd_facts;
 use crate::modules::etcd_service::{self, PROCESS};
 use crate::spec::{Param, ParamType, Spec};
-use crate::system::{patroni, wal};
+use crate::system::{patroni, revision, wal};
 use quorate_value::{Dict, Value};
 use std::path::Path;
 
@@ -19,14 +20,17 @@ static SPEC: Spec = Spec::new(
 .collection("quorate.etcd")
 .params(&[
     Param::path("data").required().doc("The member's data directory."),
-    Param::str("state").choices(&["committed", "alone", "restored"]).default_str("committed").doc(
+    Param::str("state").choices(&["committed", "alone", "restored", "raised", "read"]).default_str("committed").doc(
         "`committed`: marks all log entries as committed and makes a learner a voting member. Use it only for the one member \
          that starts with `force-new-cluster`: etcd would drop the uncommitted entries, and cannot form a new cluster from a \
          learner. `alone`: the same, and removes all other members, so that the member starts as a cluster of one without \
          that setting. `restored`: for data restored from a snapshot. Hides the keys in which Patroni recorded its primary, because a \
-         replica that finds its own name there becomes a second primary.",
+         replica that finds its own name there becomes a second primary. `raised`: raises the data's revision to `revision`, and \
+         marks all older ones as compacted, so that watchers read their keys again. All members need the same number. `read`: only \
+         returns `revision`, that of the data, or 0 if there is none; the member may be running.",
     ),
     Param::str("peer").doc("For `alone`: the member's peer URL from now on."),
+    Param::new("revision", ParamType::Int).doc("`raised`: the new revision. Data that has reached it is not changed."),
     Param::str("unit").default_str("etcd").doc("The systemd unit that runs the member."),
     Param::new("process", ParamType::Dict)
         .options(PROCESS)
@@ -42,8 +46,18 @@ impl Module for EtcdLog {
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let data = Path::new(args.text("data"));
         let member = std::fs::canonicalize(data).unwrap_or_else(|_| data.to_path_buf()).join("member");
-        if args.text("state") == "restored" {
-            return hide_patroni_keys(ctx, data, &member.join("snap/db"));
+        let database = member.join("snap/db");
+        match args.text("state") {
+            "restored" => return hide_patroni_keys(ctx, data, &database),
+            "raised" => return raise_revision(ctx, data, &database, args.int("revision")),
+            "read" if !database.exists() => return Ok(Outcome::ok().with("revision", 0_i64)),
+            "read" => {
+                let found = revision::read(&database).map_err(|error| {
+                    Failure::new(format!("cannot read the revision of {}: {error}", database.display()))
+                })?;
+                return Ok(Outcome::ok().with("revision", found));
+            }
+            _ => {}
         }
         let process = args.sub("process").unwrap_or_else(|| Args::new(Dict::new(), &SPEC));
         let (_, process) = etcd_service::inspect(ctx, &process, args.text("unit"))?;
@@ -72,6 +86,25 @@ impl Module for EtcdLog {
             .with("before", etcd_facts::log_end(&before))
             .with("log", etcd_facts::log_end(&after)))
     }
+}
+
+fn raise_revision(ctx: &Ctx, data: &Path, database: &Path, to: Option<i64>) -> Result<Outcome, Failure> {
+    let to =
+        to.ok_or_else(|| Failure::new("state is raised but all of the following are missing: revision"))?;
+    // in check mode, an earlier task has only reported that it would create the data
+    if ctx.check && !database.exists() {
+        return Ok(Outcome::changed_if(true));
+    }
+    if etcd_facts::is_held(data) {
+        return Err(Failure::new(format!("a process still uses {}: stop etcd first", data.display())));
+    }
+    let failed =
+        |error| Failure::new(format!("cannot raise the revision of {}: {error}", database.display()));
+    let before = revision::read(database).map_err(failed)?;
+    if before < to && !ctx.check {
+        revision::raise(database, to).map_err(failed)?;
+    }
+    Ok(Outcome::changed_if(before < to).with("revision", before.max(to)))
 }
 
 /// Hides the keys in which Patroni has recorded its former primary from restored data.

@@ -1,12 +1,14 @@
 //! etcd's database file, `member/snap/db`, in bbolt's format: each bucket is a tree of pages.
 //!
-//! In: the file of a stopped member. Out: the entries of a bucket, with their positions in the file.
+//! In: the file of a stopped member. Out: the entries of a bucket, with their positions in the file; or
+//! the file with other values in a small bucket.
 //!
 //! **Invariant:** a damaged file gives an error, never a panic or an endless loop.
 //!
 //! Not here: the content of etcd's buckets.
 
 use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{Error, ErrorKind, Result};
 use std::os::unix::fs::FileExt as _;
@@ -41,47 +43,110 @@ pub fn for_each_entry(
     bucket: &str,
     mut visit: impl FnMut(&BucketEntry<'_>) -> Result<()>,
 ) -> Result<()> {
-    let size = file.metadata()?.len();
-    let (page_size, root) = newest_meta(file)?;
-    let tree = Tree { file, size, page_size, pages_left: Cell::new(size / page_size) };
-    let mut found = None;
-    tree.page(root, 0, &mut |entry| {
-        if entry.is_bucket && entry.key == bucket.as_bytes() {
-            found = Some((entry.value.to_vec(), entry.offset));
-        }
-        Ok(())
-    })?;
-    let (value, offset) = found.ok_or_else(|| damaged("a required bucket is missing"))?;
-    match u64_at(&value, 0)? {
-        // A small bucket is stored inline, in the value itself.
-        0 => tree.elements(
-            value.get(BUCKET_HEADER..).unwrap_or_default(),
-            offset + BUCKET_HEADER as u64,
-            0,
-            &mut visit,
-        ),
-        root => tree.page(root, 0, &mut visit),
-    }
+    let tree = Tree::open(file)?;
+    let (header, offset) = tree.bucket(bucket)?;
+    tree.entries(&header, offset, &mut visit)
 }
 
-/// Returns the page size and the root page of the newest valid state. The file has a meta page for each of the last two
-/// states.
-fn newest_meta(file: &File) -> Result<(u64, u64)> {
-    let read = |offset: u64| -> Option<(u64, u64, u64)> {
-        let mut bytes = [0; 80];
+/// The last key of a top-level bucket; `None` if it is empty. Reads only the pages on the way to it.
+pub fn last_key(file: &File, bucket: &str) -> Result<Option<Vec<u8>>> {
+    let tree = Tree::open(file)?;
+    let (header, offset) = tree.bucket(bucket)?;
+    let mut last = None;
+    Tree { last_only: true, ..tree }.entries(&header, offset, &mut |entry| {
+        last = Some(entry.key.to_vec());
+        Ok(())
+    })?;
+    Ok(last)
+}
+
+/// Sets keys of a top-level bucket that fits into one page. No process may have the file open.
+///
+/// An inline bucket cannot grow in its place, so it moves to a new page at the end. The file is valid after each write.
+pub fn put(file: &File, bucket: &str, changes: &[(&[u8], &[u8])]) -> Result<()> {
+    let tree = Tree::open(file)?;
+    let (header, offset) = tree.bucket(bucket)?;
+    let too_large = || Error::other(format!("the bucket `{bucket}` does not fit into one page"));
+    let mut entries = BTreeMap::new();
+    let pages_before = tree.pages_left.get();
+    tree.entries(&header, offset, &mut |entry| {
+        entries.insert(entry.key.to_vec(), entry.value.to_vec());
+        if entry.is_bucket { Err(too_large()) } else { Ok(()) }
+    })?;
+    entries.extend(changes.iter().map(|(key, value)| (key.to_vec(), value.to_vec())));
+    let (root, meta) = (u64_at(&header, 0)?, &tree.meta);
+    let id = if root == 0 { meta.pages } else { root };
+    let mut page = leaf(id, &entries.into_iter().collect::<Vec<_>>(), 0);
+    if page.len() as u64 > meta.page_size || pages_before - tree.pages_left.get() > 1 {
+        return Err(too_large());
+    }
+    if id > tree.size / meta.page_size {
+        return Err(damaged("it is shorter than its header says"));
+    }
+    page.resize(meta.page_size as usize, 0);
+    let write = |bytes: &[u8], at: u64| file.write_all_at(bytes, at).and_then(|()| file.sync_all());
+    write(&page, id * meta.page_size)?;
+    if root == 0 {
+        let mut fields = meta.fields;
+        fields[40..48].copy_from_slice(&(id + 1).to_le_bytes());
+        write(&[&fields[..], &fnv(&fields).to_le_bytes()].concat(), meta.offset)?;
+        write(&id.to_le_bytes(), offset)?;
+    }
+    Ok(())
+}
+
+fn page(id: u64, flags: u16, count: usize, body: &[u8]) -> Vec<u8> {
+    [&id.to_le_bytes()[..], &flags.to_le_bytes(), &(count as u16).to_le_bytes(), &[0; 4], body].concat()
+}
+
+/// A leaf page, without padding. The entries have to be sorted.
+fn leaf(id: u64, entries: &[(Vec<u8>, Vec<u8>)], flags: u32) -> Vec<u8> {
+    let (mut elements, mut data) = (Vec::new(), Vec::new());
+    for (index, (key, value)) in entries.iter().enumerate() {
+        let position = (entries.len() - index) * ELEMENT + data.len();
+        for word in [flags, position as u32, key.len() as u32, value.len() as u32] {
+            elements.extend(word.to_le_bytes());
+        }
+        data.extend_from_slice(key);
+        data.extend_from_slice(value);
+    }
+    elements.extend(data);
+    page(id, LEAF, entries.len(), &elements)
+}
+
+/// A meta page, which describes one state of the file.
+struct Meta {
+    /// The bytes that its checksum covers, and their offset in the file.
+    fields: [u8; 56],
+    offset: u64,
+    page_size: u64,
+    root: u64,
+    /// The number of pages in use, free ones included.
+    pages: u64,
+    transaction: u64,
+}
+
+/// The newest valid state. The file has a meta page for each of the last two states.
+fn newest_meta(file: &File) -> Result<Meta> {
+    let read = |page: u64| -> Option<Meta> {
+        let (mut bytes, offset) = ([0; 64], page + PAGE_HEADER as u64);
         file.read_exact_at(&mut bytes, offset).ok()?;
-        let meta = &bytes[PAGE_HEADER..];
-        let right = u32_at(meta, 0).ok()? == MAGIC && u64_at(meta, 56).ok()? == fnv(&meta[..56]);
-        right.then(|| {
-            Some((u64_at(meta, 48).ok()?, u64::from(u32_at(meta, 8).ok()?), u64_at(meta, 16).ok()?))
-        })?
+        let number = |at| u64_at(&bytes, at).ok();
+        (u32_at(&bytes, 0).ok()? == MAGIC && number(56)? == fnv(&bytes[..56])).then_some(Meta {
+            fields: bytes_at(&bytes, 0).ok()?,
+            offset,
+            page_size: u64::from(u32_at(&bytes, 8).ok()?),
+            root: number(16)?,
+            pages: number(40)?,
+            transaction: number(48)?,
+        })
     };
     let first = read(0);
-    let second = read(first.map_or(4096, |(_, page_size, _)| page_size));
-    let (_, page_size, root) =
-        first.max(second).ok_or_else(|| damaged("it has no valid header, or is not an etcd database"))?;
-    if page_size.is_power_of_two() && (512..=1 << 20).contains(&page_size) {
-        Ok((page_size, root))
+    let second = read(first.as_ref().map_or(4096, |meta| meta.page_size));
+    let newest = first.into_iter().chain(second).max_by_key(|meta| meta.transaction);
+    let meta = newest.ok_or_else(|| damaged("it has no valid header, or is not an etcd database"))?;
+    if meta.page_size.is_power_of_two() && (512..=1 << 20).contains(&meta.page_size) {
+        Ok(meta)
     } else {
         Err(damaged("invalid page size"))
     }
@@ -90,20 +155,52 @@ fn newest_meta(file: &File) -> Result<(u64, u64)> {
 struct Tree<'a> {
     file: &'a File,
     size: u64,
-    page_size: u64,
+    meta: Meta,
     /// How many pages may still be read. A tree contains each page once, so it has a loop if this number is used up.
     pages_left: Cell<u64>,
+    /// Only the last element of each page is visited.
+    last_only: bool,
 }
 
-impl Tree<'_> {
+impl<'a> Tree<'a> {
+    fn open(file: &'a File) -> Result<Self> {
+        let (size, meta) = (file.metadata()?.len(), newest_meta(file)?);
+        Ok(Tree { file, size, pages_left: Cell::new(size / meta.page_size), meta, last_only: false })
+    }
+
+    /// The header of a top-level bucket, and its offset in the file.
+    fn bucket(&self, name: &str) -> Result<(Vec<u8>, u64)> {
+        let mut found = None;
+        self.page(self.meta.root, 0, &mut |entry| {
+            if entry.is_bucket && entry.key == name.as_bytes() {
+                found = Some((entry.value.to_vec(), entry.offset));
+            }
+            Ok(())
+        })?;
+        found.ok_or_else(|| damaged("a required bucket is missing"))
+    }
+
+    fn entries(&self, header: &[u8], offset: u64, visit: Visit<'_>) -> Result<()> {
+        match u64_at(header, 0)? {
+            // A small bucket is stored inline, after its header.
+            0 => self.elements(
+                header.get(BUCKET_HEADER..).unwrap_or_default(),
+                offset + BUCKET_HEADER as u64,
+                0,
+                visit,
+            ),
+            root => self.page(root, 0, visit),
+        }
+    }
+
     fn page(&self, id: u64, depth: usize, visit: Visit<'_>) -> Result<()> {
         self.pages_left
             .set(self.pages_left.get().checked_sub(1).ok_or_else(|| damaged("the page tree has a loop"))?);
-        let offset = id.checked_mul(self.page_size).filter(|offset| *offset < self.size);
+        let offset = id.checked_mul(self.meta.page_size).filter(|offset| *offset < self.size);
         let offset = offset.ok_or_else(|| damaged("a page is beyond the end of the file"))?;
         let mut header = [0; PAGE_HEADER];
         self.file.read_exact_at(&mut header, offset)?;
-        let length = (u64::from(u32_at(&header, 12)?) + 1) * self.page_size;
+        let length = (u64::from(u32_at(&header, 12)?) + 1) * self.meta.page_size;
         if length > self.size - offset {
             return Err(damaged("a page extends beyond the end of the file"));
         }
@@ -118,7 +215,8 @@ impl Tree<'_> {
             return Err(damaged("the page tree is too deep"));
         }
         let (flags, count) = (u16_at(page, 8)?, u16_at(page, 10)?);
-        for index in 0..usize::from(count) {
+        let first = if self.last_only { count.saturating_sub(1) } else { 0 };
+        for index in usize::from(first)..usize::from(count) {
             let at = PAGE_HEADER + index * ELEMENT;
             if flags & BRANCH != 0 {
                 self.page(u64_at(page, at + 8)?, depth + 1, visit)?;
@@ -176,46 +274,24 @@ pub mod fixture {
 
     const PAGE: usize = 4096;
 
-    fn page(id: u64, flags: u16, count: usize, body: &[u8]) -> Vec<u8> {
-        let mut page = id.to_le_bytes().to_vec();
-        page.extend(flags.to_le_bytes());
-        page.extend((count as u16).to_le_bytes());
-        page.extend([0; 4]);
-        page.extend(body);
-        page
-    }
-
-    fn leaf(id: u64, entries: &[(Vec<u8>, Vec<u8>)], flags: u32) -> Vec<u8> {
-        let (mut elements, mut data) = (Vec::new(), Vec::new());
-        for (index, (key, value)) in entries.iter().enumerate() {
-            let position = (entries.len() - index) * ELEMENT + data.len();
-            for word in [flags, position as u32, key.len() as u32, value.len() as u32] {
-                elements.extend(word.to_le_bytes());
-            }
-            data.extend_from_slice(key);
-            data.extend_from_slice(value);
-        }
-        elements.extend(data);
-        page(id, LEAF, entries.len(), &elements)
-    }
-
-    fn meta(id: u64, transaction: u64, root: u64) -> Vec<u8> {
+    fn meta(id: u64, transaction: u64, root: u64, pages: usize) -> Vec<u8> {
         let mut meta = Vec::new();
         for word in [MAGIC, 2, PAGE as u32, 0] {
             meta.extend(word.to_le_bytes());
         }
-        for word in [root, 0, 2, 9, transaction] {
+        for word in [root, 0, 2, pages as u64, transaction] {
             meta.extend(word.to_le_bytes());
         }
         meta.extend(fnv(&meta).to_le_bytes());
         page(id, 4, 0, &meta)
     }
 
-    /// A database with one bucket. If `pages` is 0, the bucket is stored inline; otherwise its entries are in that many
+    /// A database with this bucket and an empty bucket `meta`. If `pages` is 0, the bucket is stored inline; otherwise its entries are in that many
     /// leaf pages below a branch page.
     pub fn database(bucket: &str, values: &[Vec<u8>], pages: usize) -> Vec<u8> {
+        let revision = |main: u64| [&main.to_be_bytes()[..], b"_", &[0; 8]].concat();
         let entries: Vec<_> =
-            (1u64..).zip(values).map(|(key, value)| (key.to_be_bytes().to_vec(), value.clone())).collect();
+            (1u64..).zip(values).map(|(key, value)| (revision(key), value.clone())).collect();
         let (mut header, mut rest) = ([0; BUCKET_HEADER].to_vec(), Vec::new());
         if pages == 0 {
             header.extend(leaf(0, &entries, 0));
@@ -230,8 +306,9 @@ pub mod fixture {
             rest.insert(0, page(4, BRANCH, rest.len(), &elements));
         }
         // The older meta page refers to an empty root page.
-        let mut all = vec![meta(0, 7, 3), meta(1, 6, 2), page(2, LEAF, 0, &[])];
-        all.push(leaf(3, &[(bucket.as_bytes().to_vec(), header)], IS_BUCKET));
+        let mut all = vec![meta(0, 7, 3, 4 + rest.len()), meta(1, 6, 2, 3), page(2, LEAF, 0, &[])];
+        let empty = [&[0; BUCKET_HEADER][..], &leaf(0, &[], 0)].concat();
+        all.push(leaf(3, &[(bucket.as_bytes().to_vec(), header), (b"meta".to_vec(), empty)], IS_BUCKET));
         all.extend(rest);
         all.iter_mut().for_each(|page| page.resize(PAGE, 0));
         all.concat()

@@ -18,4 +18,4 @@ argument_specs:
       etcd_restore_bump:
         type: str
         default: auto
-        description: Number to add to the revisions, so that watchers notice the restore, or `auto`.
+        description: With `auto`, the revision becomes higher than any before, so that watchers notice the restore. A number is added to the snapshot's revision instead.

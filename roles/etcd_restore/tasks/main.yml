@@ -106,7 +106,7 @@
       vars:
         released: "{{ etcd_here | map('extract', hostvars) | selectattr('etcd_place.programs', 'defined') | selectattr('etcd_place.programs', 'contains', etcd_released_program) | map(attribute='inventory_hostname') | list }}"
         made_by: "{{ etcd_file.release }}"
-      when: etcd_runtime == 'systemd'
+      when: etcd_runtime == 'systemd' and not etcd_keep | bool
 
     - name: Check that the release can read the snapshot
       ansible.builtin.assert:
@@ -117,7 +117,28 @@
         quiet: true
 
     - ansible.builtin.import_role:
+        name: etcd
+        tasks_from: look
+    - ansible.builtin.import_tasks: adopted.yml
+      when: etcd_adopted
+    - ansible.builtin.import_role:
         name: etcd_preflight
+        tasks_from: host
+
+    # A restore needs new certificates only for hosts that have none.
+    - ansible.builtin.import_role:
+        name: etcd
+        tasks_from: cert_issue
+      vars:
+        pki_renew_days: 0
+      when: not etcd_adopted
+
+    - name: Delete what an interrupted restore has left
+      ansible.builtin.file:
+        path: "{{ etcd_beside }}.{{ item }}"
+        state: absent
+      loop: [snapshot, restored, restored.restoring]
+      when: not etcd_restored
 
     # the copy of the snapshot and the new data directory need space while the old members still run
     - ansible.builtin.include_role:
@@ -137,92 +158,54 @@
         - hostvars[etcd_speaker].etcd_before.quorum
         - not etcd_restored
 
-    - name: Find etcdutl or etcdctl on the host
-      ansible.builtin.command:
-        argv: [sh, -c, 'command -v etcdutl || command -v etcdctl']
-      register: etcd_tools_seen
-      changed_when: false
-      failed_when: false
-      check_mode: false
-      when: etcd_runtime == 'staticpod'
-
-    - name: Check that the host has etcdutl or etcdctl
-      ansible.builtin.assert:
-        that: etcd_runtime != 'staticpod' or etcd_tools_seen.rc == 0
-        fail_msg: >-
-          {{ inventory_hostname }} has neither etcdutl nor etcdctl outside of its pod, and one of them is needed to create the new data before the pod
-          stops. Nothing was changed. Install one of them, of the same release as the pod's etcd
-        quiet: true
-
     - ansible.builtin.import_role:
         name: etcd
         tasks_from: install
       vars:
         etcd_is_purged: "{{ not etcd_restored }}"    # the restored data is created and read with the release in etcd_version
+      when: not etcd_adopted
     - ansible.builtin.import_role:
         name: etcd
         tasks_from: dir
 
-    - name: Create the directory for temporary data inside the mount point
-      ansible.builtin.file:
-        path: "{{ etcd_beside | dirname }}"
-        state: directory
-        mode: "0700"
-      when: etcd_beside != etcd_data and not etcd_restored
+    - block:
+        - ansible.builtin.import_tasks: stage.yml
 
-    - name: Copy the snapshot
-      etcd_snapshot_copy:
-        src: "{{ etcd_restore_file }}"
-        passphrase_file: "{{ etcd_backup_passphrase or omit }}"
-        bare: "{{ etcd_restore_bare }}"
-        dest: "{{ etcd_beside }}.snapshot"
-      when: not etcd_restored
+        # all members or none: an old member beside the new ones would be a second cluster
+        - name: Check with the guard that the whole cluster may stop
+          etcd_guard:
+            step: purge
+            hosts: "{{ etcd_here }}"
+          when:
+            - inventory_hostname == etcd_speaker
+            - etcd_here | map('extract', hostvars) | rejectattr('etcd_restored') | list | length > 0
 
-    - name: Create the new data directory beside the old one
-      etcd_restore:
-        snapshot: "{{ etcd_beside }}.snapshot"
-        sha256: "{{ etcd_file.sha256 }}"
-        data: "{{ etcd_beside }}.restored"
-        name: "{{ etcd_me.name }}"
-        peer: "{{ etcd_me.peer }}"
-        initial_cluster: "{{ voters | map('extract', etcd_members, 'name') | zip(voters | map('extract', etcd_members, 'peer')) | map('join', '=') | join(',') }}"
-        token: "{{ etcd_new_token }}"
-        bump: "{{ etcd_restore_bump }}"
-        skip_hash_check: "{{ etcd_restore_bare | bool }}"
-        unit: ""
-        owner: "{{ etcd_owner }}"
-        image: "{{ (etcd_seen.process.shape.image | default(etcd_image, true) if etcd_foreign else etcd_image) if etcd_contained else '' }}"
-        runtime: "{{ etcd_runtime }}"
-      vars:
-        voters: "{{ etcd_hosts | reject('in', etcd_learners) | list }}"
-      register: etcd_made
-      when: not etcd_restored and inventory_hostname not in etcd_learners
+        - name: Record that the members may stop
+          ansible.builtin.set_fact:
+            etcd_restore_goes_on: true
+      always:
+        - name: Delete the copy of the snapshot, and the new data if the restore cannot continue
+          ansible.builtin.command:
+            argv: "{{ ['rm', '-rf', '--'] + [etcd_beside] | product(ends) | map('join', '.') | list }}"
+          vars:
+            ends: "{{ ['snapshot', 'restored.restoring'] + ([] if etcd_restore_goes_on is defined else ['restored']) }}"
+          when: not etcd_restored
 
-    - ansible.builtin.import_role:
-        name: etcd
-        tasks_from: conf
-      vars:
-        etcd_init: new
-        etcd_is_purged: true     # the new data, which this file depends on, is not in place yet
-      when: not etcd_restored
-    - ansible.builtin.import_role:
-        name: etcd
-        tasks_from: cert_issue
-    - ansible.builtin.import_role:
-        name: etcd
-        tasks_from: cert_copy
-    - ansible.builtin.import_role:
-        name: etcd
-        tasks_from: env
-
-    # all members or none: an old member beside the new ones would be a second cluster
-    - name: Check with the guard that the whole cluster may stop
-      etcd_guard:
-        step: purge
-        hosts: "{{ etcd_here }}"
-      when:
-        - inventory_hostname == etcd_speaker
-        - etcd_here | map('extract', hostvars) | rejectattr('etcd_restored') | list | length > 0
+    - when: not etcd_adopted
+      block:
+        - ansible.builtin.import_role:
+            name: etcd
+            tasks_from: conf
+          vars:
+            etcd_init: new
+            etcd_is_purged: true     # the new data, which this file depends on, is not in place yet
+          when: not etcd_restored
+        - ansible.builtin.import_role:
+            name: etcd
+            tasks_from: cert_copy
+        - ansible.builtin.import_role:
+            name: etcd
+            tasks_from: env
 
     - name: Stop etcd
       etcd_service:
@@ -246,9 +229,11 @@
           - |
             set -e
             [ -d "$2.restored/member" ]
+            if [ -d "$1/member" ] && [ "$(stat -Lc %u "$1/member")" = "$(stat -c %u "$2.restored")" ]; then
+              chown --reference="$1" "$2.restored"; chmod --reference="$1" "$2.restored"
+            fi
             if [ -e "$1/member" ] || { [ "$1" = "$2" ] && [ -e "$1" ]; }; then sh -c "$4" sh "$1" "$3"; fi
             sh -c "$5" sh "$1" "$2"
-            rm -f "$2.snapshot"
           - sh
           - "{{ etcd_data }}"
           - "{{ etcd_beside }}"
@@ -261,7 +246,7 @@
     - name: Start etcd
       etcd_service:
         state: started
-        enabled: true
+        enabled: "{{ omit if etcd_adopted else true }}"
         no_block: true
         process: "{{ etcd_process }}"
         data: "{{ etcd_data }}"
@@ -269,7 +254,8 @@
 
     - name: Wait until all members are healthy
       etcd_health:
-        timeout: "{{ etcd_launch_timeout }}"
+        # while its API server waits for etcd, a kubelet may need minutes to start a pod
+        timeout: "{{ etcd_launch_timeout | int * (3 if etcd_runtime == 'staticpod' else 1) }}"
         members: "{{ dict(voters | zip(voters | map('extract', etcd_members))) }}"
         count: "{{ voters | length }}"
       vars:
@@ -298,13 +284,15 @@
         path: /etc/etcd/etcd.conf
         regexp: '^initial-cluster-state:'
         line: 'initial-cluster-state: existing'
-      when: not etcd_foreign
+      when: not etcd_adopted
 
     - name: Report what to do next
       ansible.builtin.debug:
         msg: >-
-          cluster {{ etcd_cluster }} is restored, with a new ID. Restart clients that watch keys, such as Kubernetes' controllers
-          and kubelets. Patroni reconnects by itself, and the PostgreSQL primary stays; Patroni's settings (`patronictl show-config`) are those of the snapshot.
+          cluster {{ etcd_cluster }} is restored, with a new ID.
+          {{ 'Its revision is higher than before, so clients that watch keys read them again.' if etcd_restore_bump == 'auto' else
+             'If its revision is lower than before, restart the clients that watch keys, first the API servers of Kubernetes.' }}
+          {{ "The PostgreSQL primary stays; Patroni's settings (`patronictl show-config`) are those of the snapshot." if etcd_postgres else '' }}
           {{ 'Add the learners again, with etcd-learner.yml: ' ~ etcd_learners | join(', ') if etcd_learners else '' }}
       vars:
         quorate_summary: true

@@ -108,54 +108,7 @@ pub(super) fn stamp(at: SystemTime) -> String {
     at.strftime("%Y%m%dT%H%M%SZ").to_string()
 }
 
-/// Shell script that restores a snapshot on the host. It is one script, so that incomplete data never has the final
-/// name.
-const RESTORE: &str = r#"set -eu
-data=$1 snapshot=$2 sum=$3 name=$4 peer=$5 cluster=$6 token=$7 bump=$8 skip=$9 owner=${10} unit=${11} check=${12}
-image=${13} runtime=${14}
-# official releases have their programs there, and sudo of Red Hat's family leaves it out
-PATH=$PATH:/usr/local/bin
-say() { echo "$*" >&2; exit 3; }
-[ -f "$snapshot" ] || say "$snapshot does not exist"
-found=$(sha256sum <"$snapshot"); found=${found%% *}
-[ -z "$sum" ] || [ "$sum" = "$found" ] || say "$snapshot has the SHA-256 $found, not $sum"
-mark="$found $token"
-if [ -e "$data/.restored" ] && [ "$(cat "$data/.restored")" = "$mark" ]; then echo same; exit; fi
-if [ -n "$unit" ] && [ -d /run/systemd/system ] && systemctl is-active -q "$unit"; then say "$unit is running: stop it first"; fi
-if [ -e "$data" ] && [ -n "$(ls -A "$data")" ]; then say "$data is not empty: move it aside first"; fi
-if [ -n "$image" ]; then
-  above=$(dirname "$data") beside=$(dirname "$snapshot")
-  # both directories under the paths they have here; etcdutl is not in images of 3.4
-  inside() { entry=$1; shift; "$runtime" run --rm --network=host -v "$above:$above" $([ "$beside" = "$above" ] || echo "-v $beside:$beside") --env=ETCDCTL_API=3 --entrypoint="$entry" "$image" "$@"; }
-  if inside etcdutl version >/dev/null 2>&1; then tool="inside etcdutl"
-  elif inside etcdctl version >/dev/null 2>&1; then tool="inside etcdctl"
-  else say "the image $image has neither etcdutl nor etcdctl, or cannot be run"; fi
-elif command -v etcdutl >/dev/null; then tool=etcdutl
-elif command -v etcdctl >/dev/null; then tool=etcdctl; export ETCDCTL_API=3
-else say "neither etcdutl nor etcdctl is installed"; fi
-more=
-if [ "$skip" = yes ]; then more=--skip-hash-check=true; fi
-if [ "$bump" = auto ]; then
-  if $tool snapshot restore --help 2>&1 | grep -q -- --bump-revision; then bump=1000000000; else bump=0; fi
-fi
-if [ "$bump" != 0 ]; then
-  $tool snapshot restore --help 2>&1 | grep -q -- --bump-revision || say "$tool cannot raise revisions: this needs etcdutl 3.5.10 or later"
-  more="$more --bump-revision $bump --mark-compacted"
-fi
-[ "$check" = no ] || { echo would; exit; }
-new=$data.restoring
-rm -rf "$new"
-mkdir -p "$(dirname "$data")"
-$tool snapshot restore "$snapshot" --data-dir "$new" --name "$name" --initial-advertise-peer-urls "$peer" \
-  --initial-cluster "$cluster" --initial-cluster-token "$token" $more
-echo "$mark" >"$new/.restored"
-chown -R "$owner:$owner" "$new"
-chmod 0700 "$new"
-sync -f "$new"
-[ ! -e "$data" ] || rmdir "$data"
-mv -T "$new" "$data"
-echo done
-"#;
+const RESTORE: &str = include_str!("restore.sh");
 
 pub(super) async fn restore(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let args = super::checked(call)?;

@@ -1,0 +1,48 @@
+# A member that Quorate did not set up gets new data and nothing else. So it has to start with this data as it is configured.
+- name: Read the unit, and check where the log is
+  ansible.builtin.command:
+    argv:
+      - sh
+      - -c
+      - |
+        [ -z "$2" ] || systemctl cat -- "$2" >/dev/null 2>&1 || echo missing
+        [ ! -e "$1/member/snap/db" ] || [ -d "$1/member/wal" ] || [ -z "$2" ] || {
+          { systemctl cat -- "$2"; systemctl show -p ExecStart -p EnvironmentFiles -- "$2" | grep -oE '/[^ ;]+' | xargs -r -d '\n' grep -Ihs ''; } |
+            grep -qiE '^[^#]*wal.dir"?[=: ]+["'"'"']?/' && echo apart
+        }
+        true
+      - sh
+      - "{{ etcd_data }}"
+      - "{{ etcd_process.name if etcd_runtime == 'systemd' else '' }}"
+  register: etcd_unit_is
+  changed_when: false
+  check_mode: false
+
+- name: Check that the member can start with restored data
+  ansible.builtin.assert:
+    that: not item.applies
+    fail_msg: "{{ inventory_hostname }}: {{ item.why }}. Nothing was changed. {{ item.cure }}"
+    quiet: true
+  loop:
+    - what: it exists
+      applies: "{{ 'missing' in etcd_unit_is.stdout_lines or not etcd_seen.process.exists | default(true) }}"
+      why: "{{ etcd_process.name }} does not exist, and Quorate does not create it for a member that it did not set up"
+      cure: Put it back, or create it as on the other members, with its certificates
+    - what: its log is in the data directory
+      applies: "{{ 'apart' in etcd_unit_is.stdout_lines or etcd_seen.process.wal | default('') != '' }}"
+      why: the member has its log in a separate directory, where the old log would stay
+      cure: Remove wal-dir from its configuration for the restore
+    - what: its pod uses etcd_data
+      applies: "{{ mounted | reject('equalto', etcd_data) | list != [] }}"
+      why: "the pod has its data in {{ mounted | join }} of the host, not in {{ etcd_data }}"
+      cure: "In {{ etcd_manifest }}, set --data-dir and the volume's mountPath to that directory. Set etcd_data to it, too"
+    - what: its peer URL is that of the inventory
+      applies: "{{ other in hostvars[etcd_speaker].etcd_before.members | map(attribute='peer_urls') | flatten }}"
+      why: "the other members connect to it at {{ other }}, but the restored member list would have {{ etcd_me.peer }}"
+      cure: Restore a cluster with TLS on only one of its ports with `etcdutl snapshot restore` on each host
+  loop_control:
+    label: "{{ item.what }}"
+  vars:
+    other: "{{ etcd_me.peer | replace('https:', 'http:') if etcd_tls | bool else etcd_me.peer | replace('http:', 'https:') }}"
+    volumes: "{{ etcd_restore_pod.containers[0].volumeMounts | default([]) | selectattr('mountPath', 'in', [etcd_data, etcd_data ~ '/']) | map(attribute='name') | list }}"
+    mounted: "{{ etcd_restore_pod.volumes | default([]) | selectattr('name', 'in', volumes) | map(attribute='hostPath.path', default='a volume') | map('regex_replace', '/+$', '') | list }}"
