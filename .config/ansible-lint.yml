@@ -28,6 +28,7 @@ mock_modules:
   - community.crypto.x509_certificate_info
   - etcd_alarm
   - etcd_auth
+  - etcd_certificate
   - etcd_compact
   - etcd_defrag
   - etcd_facts

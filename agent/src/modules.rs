@@ -25,6 +25,7 @@ pub mod detached;
 pub mod dnf;
 pub mod dpkg_selections;
 mod edit;
+pub mod etcd_certificate;
 pub mod etcd_facts;
 pub mod etcd_log;
 pub mod etcd_service;
@@ -156,6 +157,7 @@ pub const MODULES: &[&dyn Module] = &[
     &debconf::Debconf,
     &dnf::Dnf,
     &dpkg_selections::DpkgSelections,
+    &etcd_certificate::EtcdCertificate,
     &etcd_facts::EtcdFacts,
     &etcd_log::EtcdLog,
     &etcd_service::EtcdService,

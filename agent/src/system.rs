@@ -23,6 +23,7 @@ pub mod psql;
 pub mod pty;
 pub mod regex;
 pub mod resolve;
+pub mod revision;
 pub mod scratch;
 pub mod shadow;
 pub mod shlex;

@@ -14,16 +14,20 @@
 
 mod change;
 pub(crate) mod cluster;
+mod files;
 mod group;
 mod identity;
 pub(crate) mod lease;
+mod paths;
 mod pods;
 mod question;
 pub(crate) mod reach;
 mod recognise;
+mod runtime;
 mod settle;
 pub(crate) mod shell;
 mod start;
+mod words;
 
 use super::actions::ActionCall;
 use super::task::TaskFailure;

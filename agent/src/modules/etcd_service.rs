@@ -550,6 +550,9 @@ impl Pod {
             if exists && !ctx.check {
                 std::fs::rename(&self.manifest, &parked)
                     .map_err(|error| trouble("could not move", &error))?;
+            }
+            // also if an interrupted run has moved the manifest
+            if !ctx.check {
                 self.wait_until_stopped(ctx)?;
             }
             return Ok(outcome(exists));
@@ -584,6 +587,10 @@ impl Pod {
         write_started_settings(ctx, process)?;
         // write to a file that kubelet ignores, then rename it, so that kubelet never reads an incomplete manifest
         let part = parked.with_extension("part");
+        if parked.exists() {
+            // for its mode
+            std::fs::copy(&parked, &part).map_err(|error| trouble("could not copy", &error))?;
+        }
         std::fs::write(&part, text).map_err(|error| trouble("could not write", &error))?;
         std::fs::rename(&part, &self.manifest).map_err(|error| trouble("could not move", &error))?;
         if parked.exists() {

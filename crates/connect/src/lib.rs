@@ -519,9 +519,10 @@ impl Pool {
         let link = match slot.get_or_init(|| Box::pin(self.start(target, escalation))).await.clone() {
             Ok(link) => link,
             Err(error) => {
-                // the next request may succeed: after a login that took too long, or through another controller of the
-                // fleet
+                // the next request may succeed: after a login that took too long, once a new pod runs, or through
+                // another controller of the fleet
                 if error.stage == ConnectStage::Slow
+                    || matches!(target.kind, ConnectionKind::Pod(_))
                     || (error.stage == ConnectStage::Lost && self.fleet().is_some())
                 {
                     self.links.lock().expect("no panic while connecting").remove(&key);

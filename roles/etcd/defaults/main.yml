@@ -63,6 +63,7 @@ etcd_heartbeat_interval: 100    # ms
 etcd_election_timeout: 1000     # ms without a heartbeat until a new leader is elected; clients have to wait that long if the leader fails
 etcd_quota: 2147483648          # maximum size of the database, in bytes or with a unit, such as 8G; if one member exceeds it, the whole cluster refuses writes
 etcd_compaction: 24h            # age at which old revisions of keys are deleted; watchers that keep up do not need them
+etcd_compaction_mode: periodic  # revision: etcd_compaction is the number of revisions to keep
 etcd_log_level: info            # debug, info, warn, error, panic or fatal
 etcd_log_outputs: []            # such as [stderr, /var/log/etcd.log]; empty: the journal
 etcd_cipher_suites: []          # for TLS 1.2, such as [TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256]; empty: Go's defaults

@@ -189,6 +189,11 @@ argument_specs:
         type: str
         default: "24h"
         description: Age at which old revisions of keys are deleted, such as 24h.
+      etcd_compaction_mode:
+        type: str
+        default: periodic
+        choices: [periodic, revision]
+        description: With `revision`, `etcd_compaction` is the number of revisions to keep.
       etcd_log_level:
         type: str
         choices: [debug, info, warn, error, panic, fatal]

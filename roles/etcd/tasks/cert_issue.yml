@@ -1,5 +1,6 @@
 # Runs on the controller only: it creates the keys and certificates of the hosts, and cert_copy.yml copies them.
-- when: etcd_tls | bool
+# With etcd_keep, the member has its own, and the CA's key is not needed.
+- when: etcd_tls | bool and not etcd_keep | bool
   block:
     - ansible.builtin.import_tasks: trust.yml
 

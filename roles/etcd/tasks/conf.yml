@@ -17,7 +17,7 @@
     owner: root
     group: "{{ etcd_owner }}"
     mode: "0644"
-  when: etcd_setup.founds and etcd_runtime == 'systemd'
+  when: etcd_setup.founds and etcd_runtime == 'systemd' and not etcd_adopted
 
 - name: Write etcd.conf
   ansible.builtin.template:
@@ -29,7 +29,7 @@
     validate: "{{ 'sh -c ' ~ lookup('ansible.builtin.file', role_path ~ '/files/try.sh') | quote ~ ' sh %s ' ~ etcd_program ~ ' ' ~ etcd_owner if etcd_runtime == 'systemd' else omit }}"
   register: etcd_conf_file
   failed_when: etcd_conf_file.failed | default(false) and etcd_conf_file.exit_status is not defined
-  when: not etcd_foreign
+  when: not etcd_adopted
 
 # `validate` above has started etcd with this configuration: with an invalid value, the member would not come back after a restart.
 - name: Check that etcd starts with this configuration

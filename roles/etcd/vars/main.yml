@@ -179,7 +179,12 @@ etcd_put_in_place: |
 
 # ── Process manager ─────────────────────────────────────────────────────────────────────────────────────────
 etcd_contained: "{{ etcd_runtime in ['podman', 'docker'] }}"
-etcd_owner: "{{ 'etcd' if etcd_runtime == 'systemd' else 'root' }}"   # in a container, etcd runs as root, as with RKE and kubeadm
+# Quorate did not set the member up: its files keep their owners, and a restore changes only its data.
+etcd_adopted: "{{ etcd_keep | bool or etcd_foreign }}"
+# User and group of the member's files. In the role's own containers, etcd runs as root; for adopted members, see tasks/owner.yml.
+etcd_ids: "{{ etcd_runs_as.stdout_lines[0] | default('etcd:etcd' if etcd_runtime == 'systemd' else 'root:root') | split(':') }}"
+etcd_owner: "{{ etcd_ids[0] }}"
+etcd_group: "{{ etcd_ids[1] }}"
 
 # The processes of members on other hosts (tasks/look.yml). A new member gets what most of them have in common, as far as a member needs
 # it: no host decides what runs on another one (agent/src/modules/etcd_service/like.rs). Empty if most of them are from this role.

@@ -365,6 +365,9 @@
   etcd_service:
     state: stopped
     process: {runtime: podman, name: etcd}
+- name: Renew the operator's certificate, with its key and its names
+  etcd_certificate: {content: "{{ lookup('file', 'root.crt') }}", ca: ca.crt, ca_key: ca.key}
+  register: renewed
 - name: Find the member and the data on this host
   etcd_facts: {data: /data/etcd}
   register: here

@@ -92,12 +92,10 @@ impl Cluster {
         Some(Cluster {
             fenced: Vec::new(),
             units: units(&scope),
-            data: text(&scope, "etcd_data")
-                .filter(|path| path.starts_with('/'))
+            data: data_directories(&scope)
                 .into_iter()
-                .chain(["/data/etcd".into(), "/var/lib/etcd".into()])
                 .chain(text(&scope, "etcd_manifest").filter(|path| path.starts_with('/')))
-                .chain(Some("/etc/kubernetes/manifests/etcd.yaml".to_owned()))
+                .chain(Some(MANIFEST.to_owned()))
                 .collect(),
             policy: policy(context, &scope),
             pki: pki(&scope),
@@ -121,6 +119,15 @@ impl Cluster {
 pub(crate) fn election(scope: &TaskScope) -> Duration {
     let ms = text(scope, "etcd_election_timeout").and_then(|ms| ms.trim().parse().ok());
     ms.map_or(ELECTION, Duration::from_millis)
+}
+
+/// The default of `etcd_manifest`.
+pub(super) const MANIFEST: &str = "/etc/kubernetes/manifests/etcd.yaml";
+
+/// The possible data directories: that of the inventory, of the role, and of a package.
+pub(super) fn data_directories(scope: &TaskScope) -> Vec<String> {
+    let given = text(scope, "etcd_data").filter(|path| path.starts_with('/'));
+    given.into_iter().chain(["/data/etcd".into(), "/var/lib/etcd".into()]).collect()
 }
 
 /// The member's unit and container. With Docker, stopping its daemon stops the container, too; podman has no daemon.

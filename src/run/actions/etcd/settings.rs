@@ -178,7 +178,7 @@ fn nanoseconds(text: &str) -> Option<i64> {
 /// Keys that the role writes or that must not be set, each with what to use instead.
 const ROLE_KEYS: &[(&str, &str)] = &[
     ("advertise-client-urls", "use etcd_address and etcd_port"),
-    ("auto-compaction-mode", "it is always periodic; use etcd_compaction for the retention"),
+    ("auto-compaction-mode", "use etcd_compaction_mode"),
     ("auto-compaction-retention", "use etcd_compaction"),
     ("cipher-suites", "use etcd_cipher_suites"),
     ("data-dir", "use etcd_data"),
