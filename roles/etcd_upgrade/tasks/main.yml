@@ -15,6 +15,9 @@
     fail_msg: "set the new release: -e etcd_version=3.5 (or 3.5.16). Nothing was changed"
     quiet: true
 
+- ansible.builtin.import_tasks: clients.yml
+  when: inventory_hostname == etcd_speaker
+
 - name: Check that etcd supports this upgrade
   ansible.builtin.assert:
     that: wrong == []

@@ -69,7 +69,7 @@
 # etcd exits if it does not support a flag. It checks the flags before it prints its version, so the next task can test them.
 - name: Read the flags of a unit that Quorate did not write
   ansible.builtin.command:
-    argv: [sh, -c, "systemctl show -p ExecStart --value etcd | sed -n 's/.*argv[[]]=\\([^;]*\\);.*/\\1/p'"]
+    argv: [sh, -c, "systemctl show -p ExecStart --value \"$1\" | sed -n 's/.*argv[[]]=\\([^;]*\\);.*/\\1/p'", sh, "{{ etcd_unit }}"]
   register: etcd_unit_flags
   changed_when: false
   failed_when: false

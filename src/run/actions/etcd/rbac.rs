@@ -13,15 +13,19 @@ use zeroize::Zeroizing;
 
 pub(super) async fn user(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let mut session = EtcdSession::open(call).await?;
-    let (client, _) = session.any_voter().await?;
+    let (client, seen) = session.any_voter().await?;
     let args = &session.args;
     let name = args.text("name");
     let has = client.user(name).await.map_err(to_failure)?;
+    let (exists, enabled) =
+        (has.is_some(), client.auth_status().await.map_err(to_failure)? == AuthState::Enabled);
+    let result =
+        |changed: bool| Ok(dict! {"changed" => changed, "exists" => exists, "auth_enabled" => enabled});
     if args.text("state") == "absent" {
         if has.is_none() {
-            return Ok(dict! {"changed" => false});
+            return result(false);
         }
-        if name == "root" && client.auth_status().await.map_err(to_failure)? == AuthState::Enabled {
+        if name == "root" && enabled {
             return Err(TaskFailure::action(
                 "cannot delete the user root while authentication is on: it could not be turned off again",
             ));
@@ -29,13 +33,18 @@ pub(super) async fn user(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
         if !call.check {
             client.user_delete(name).await.map_err(to_failure)?;
         }
-        return Ok(dict! {"changed" => true});
+        return result(true);
     }
+    let releases: Vec<&str> =
+        seen.members.iter().filter_map(|it| Some(it.status.as_ref()?.version.as_str())).collect();
     let password = args.nonempty("password").map(|text| Zeroizing::new(text.to_owned()));
     let mut changed = false;
     match (&has, &password) {
         (None, _) => {
             changed = true;
+            if password.is_some() {
+                check_one_password_format(name, &releases)?;
+            }
             if !call.check {
                 client.user_add(name, password.as_ref()).await.map_err(to_failure)?;
             }
@@ -50,6 +59,7 @@ pub(super) async fn user(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
             };
             if !same {
                 changed = true;
+                check_one_password_format(name, &releases)?;
                 if !call.check {
                     client.user_password(name, password).await.map_err(to_failure)?;
                 }
@@ -78,7 +88,19 @@ pub(super) async fn user(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
             }
         }
     }
-    Ok(dict! {"changed" => changed})
+    result(changed)
+}
+
+/// 3.5 writes passwords to the log in a form that 3.4 misreads: its members would accept neither the old nor the new one.
+fn check_one_password_format(user: &str, releases: &[&str]) -> Result<(), TaskFailure> {
+    let old = releases.iter().filter(|release| release.starts_with("3.4.")).count();
+    if old == 0 || old == releases.len() {
+        return Ok(());
+    }
+    Err(TaskFailure::action(format!(
+        "cannot set the password of {user} while members of 3.4 and 3.5 run together: those of 3.4 would reject it. \
+         Finish the upgrade with etcd-upgrade.yml first"
+    )))
 }
 
 /// A permission as etcd stores it: key, end of the range, and type.
@@ -249,6 +271,13 @@ fn has_root_cn(path: &std::path::Path) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_password_is_set_during_an_upgrade_from_3_4() {
+        assert!(check_one_password_format("app", &["3.4.23", "3.5.16", "3.4.23"]).is_err());
+        assert!(check_one_password_format("app", &["3.4.23", "3.4.37"]).is_ok());
+        assert!(check_one_password_format("app", &["3.5.33", "3.6.14"]).is_ok());
+    }
 
     #[test]
     fn ends_of_prefixes() {
