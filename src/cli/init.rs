@@ -2,7 +2,8 @@
 //!
 //! In: flags, or answers at a terminal. Out: files with comments that explain them.
 //!
-//! **Invariant:** no existing file is changed. If one of the files to write exists, nothing is written.
+//! **Invariant:** no existing file is changed. If one of the files to write exists, nothing is written; only an existing
+//! `README.md` is simply kept.
 
 use super::error::CommandError;
 use crate::report::display;
@@ -88,6 +89,10 @@ fn init(args: Args) -> Result<(), CommandError> {
     }
     for (path, text) in &files {
         write(&args.folder.join(path), text)?;
+    }
+    let readme = args.folder.join("README.md");
+    if readme.symlink_metadata().is_err() {
+        write(&readme, include_str!("init/README.md"))?;
     }
     let cd = if args.folder == Path::new(".") {
         String::new()
