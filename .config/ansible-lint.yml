@@ -41,6 +41,7 @@ mock_modules:
   - etcd_lock
   - etcd_log
   - etcd_member
+  - etcd_patroni
   - etcd_plan
   - etcd_release
   - etcd_restore

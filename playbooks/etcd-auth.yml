@@ -3,8 +3,8 @@
 #   ./etcd-auth.yml      turn authentication of clients on or off: set `etcd_auth: true` or `false` in the inventory
 #
 # Users and roles (etcd_users, etcd_roles) are created first, then the logins of Patroni and vip-manager. Authentication is
-# turned on last, so that an interrupted run locks no client out; the same command finishes it. It also resets passwords that
-# were changed or lost, since the operator authenticates with a certificate.
+# turned on last, and Patroni restarts while PostgreSQL keeps running. If the run is interrupted, the same command finishes it. It
+# also resets passwords that were changed or lost, since the operator authenticates with a certificate.
 ---
 - name: etcd-auth create users and roles
   hosts: etcd
@@ -16,6 +16,7 @@
   tasks:
     - ansible.builtin.import_role:
         name: etcd_auth
+      when: etcd_auth is defined or not etcd_auth_optional | default(false)    # etcd-sync.yml skips clusters without it
 
 - name: etcd-auth configure the logins of Patroni and vip-manager
   hosts: pgsql
@@ -41,3 +42,4 @@
     - ansible.builtin.import_role:
         name: etcd_auth
         tasks_from: enable
+      when: etcd_auth is defined

@@ -1,10 +1,10 @@
 #!/usr/bin/env -S quorate play
 #
 #   ./pgsql.yml                      set up PostgreSQL with Patroni, and its virtual IP; needs an etcd cluster (etcd.yml)
-#   ./pgsql.yml -t pg_conf           update the etcd members in Patroni's configuration; then reload it:
-#                                      ansible pgsql -f 1 -b -a 'systemctl reload patroni'
-#   ./pgsql.yml -t pg_vip_config     the same for vip-manager; then restart it, one host after another:
-#                                      ansible pgsql -f 1 -b -a 'systemctl restart vip-manager'
+#   ./pgsql.yml -t pg_conf           only write Patroni's configuration
+#   ./pgsql.yml -t pg_vip_config     only write vip-manager's configuration
+#
+# The running programs use other members of etcd only after a restart: etcd-clients.yml does both, without a restart of PostgreSQL.
 ---
 - name: pgsql
   hosts: pgsql
@@ -15,3 +15,8 @@
   roles:
     - patroni
     - vip_manager
+  tasks:
+    - ansible.builtin.import_role:
+        name: patroni
+        tasks_from: follow
+      tags: pg_launch

@@ -49,14 +49,27 @@
       delegate_to: localhost
       become: false
 
-    # For etcdctl on the host; if authentication is on, it is a separate user of etcd.
+    - name: Read the present certificate of etcdctl
+      community.crypto.x509_certificate_info:
+        path: "{{ pki_cert_file if pki_ca_file else pki_dir ~ '/' ~ pki_leaf ~ '.crt' }}"
+      vars:
+        pki_leaf: "etcd/{{ inventory_hostname }}-client"
+      register: etcd_ctl_certificate
+      delegate_to: localhost
+      become: false
+      failed_when: false
+
+    # For etcdctl on the host; if authentication is on, it is a separate user of etcd. A certificate of an earlier release has the member's name,
+    # and keeps it until the new user exists (roles/etcd_auth/tasks/etcdctl.yml).
     - ansible.builtin.import_role:
         name: pki
         tasks_from: leaf
       vars:
         pki_leaf: "etcd/{{ inventory_hostname }}-client"
-        pki_cn: "{{ etcd_me.name }}"
+        pki_shares_name: "{{ etcd_ctl_certificate.subject.commonName | default('') == etcd_me.name }}"
+        pki_cn: "{{ etcd_me.name }}{{ '' if pki_shares_name and pki_ca_file == '' else '-etcdctl' }}"
         pki_usage: [clientAuth]
+        etcd_auth: "{{ not pki_shares_name and hostvars[inventory_hostname].etcd_auth | default(false) }}"    # whether the name is checked
       delegate_to: localhost
       become: false
 

@@ -4,7 +4,7 @@
 #   etcd_auth   true: turn authentication on. false: turn it off
 
 etcd_secrets: "{{ inventory_dir }}/files/secrets"    # folder on the controller for generated passwords
-etcd_root_password: "{{ lookup('ansible.builtin.password', etcd_secrets ~ '/' ~ etcd_cluster ~ '-etcd-root', length=32, chars=['ascii_letters', 'digits']) }}"
+etcd_root_password: "{{ lookup('ansible.builtin.password', etcd_secrets ~ '/' ~ etcd_cluster ~ '-etcd-root') if (etcd_secrets ~ '/' ~ etcd_cluster ~ '-etcd-root') is file else etcd_no_password }}"
 
 # Roles and users for your clients. Those that are not listed are not changed; `state: absent` deletes one.
 #

@@ -10,7 +10,7 @@ argument_specs:
       etcd_root_password:
         type: str
         no_log: true
-        default: "{{ lookup('ansible.builtin.password', etcd_secrets ~ '/' ~ etcd_cluster ~ '-etcd-root', length=32, chars=['ascii_letters', 'digits']) }}"
+        default: "{{ lookup('ansible.builtin.password', etcd_secrets ~ '/' ~ etcd_cluster ~ '-etcd-root') if (etcd_secrets ~ '/' ~ etcd_cluster ~ '-etcd-root') is file else etcd_no_password }}"
         description: Password of etcd's user root. Playbooks do not need it, since they authenticate with a certificate.
       etcd_secrets:
         type: path

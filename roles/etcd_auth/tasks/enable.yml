@@ -1,4 +1,4 @@
-# Turns authentication on, and off again if a Patroni of the inventory can no longer read its keys.
+# Turns authentication on, and off again if a Patroni of the inventory does not work with it.
 - ansible.builtin.import_role:
     name: etcd
     tasks_from: assert
@@ -20,32 +20,36 @@
 
 - when: etcd_auth | bool and inventory_hostname == etcd_speaker
   block:
+    # With etcd 3.6 and later, a Patroni before 4.1.1 does not notice that it has to log in, and its primary would step down.
+    - name: Pause PostgreSQL clusters
+      etcd_patroni:
+        hosts: "{{ etcd_postgres }}"
+        state: paused
+        required: "{{ etcd_client_ready | default(true) }}"
+      changed_when: false
+      when: etcd_auth_due is changed
+
     - name: Turn authentication on
       etcd_auth:
       register: etcd_auth_turned
 
-    - name: Check that Patroni can read its keys with its login
-      ansible.builtin.command:
-        argv: [timeout, '20', patronictl, -c, /etc/patroni/config.yml, list, -f, json]
-      loop: "{{ etcd_auth_clients }}"
-      delegate_to: "{{ item }}"
-      register: etcd_auth_read
-      until: etcd_auth_read.rc == 0
-      retries: 2
-      delay: 2
-      changed_when: false
-      when: not ansible_check_mode
+    - name: Restart Patroni and vip-manager with their login, and resume PostgreSQL clusters
+      etcd_patroni:
+        hosts: "{{ etcd_postgres }}"
+        restart: "{{ etcd_auth_due is changed }}"
+        required: "{{ etcd_client_ready | default(true) }}"
   rescue:
     - name: Turn authentication off again
       etcd_auth:
         state: disabled
-      when: etcd_auth_turned is changed
+      when: etcd_auth_turned | default({}) is changed
 
-    - name: Report why authentication is not on
+    - ansible.builtin.include_role:
+        name: etcd_bound
+        tasks_from: resume
+
+    - name: Report why the run has failed
       ansible.builtin.fail:
         msg: >-
-          {{ 'cannot turn authentication on for cluster ' ~ etcd_cluster ~ ': ' ~ etcd_auth_turned.msg | default('') if refused == [] else
-             'Patroni on ' ~ refused | map(attribute='item') | join(', ') ~ ' cannot read its keys in etcd. Check pg_etcd_user, pg_etcd_password, and the log there: journalctl -u patroni. '
-             ~ ('Authentication is off again' if etcd_auth_turned is changed else 'Authentication was on before this run, and stays on') }}
-      vars:
-        refused: "{{ etcd_auth_read.results | default([]) | selectattr('rc', 'defined') | rejectattr('rc', 'equalto', 0) | list }}"
+          {{ 'authentication was on before this run, and stays on' if etcd_auth_due is not changed else 'authentication of cluster ' ~ etcd_cluster ~ ' is still off' }}:
+          {{ ansible_failed_result.msg | default('') }}

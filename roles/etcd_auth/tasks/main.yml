@@ -25,7 +25,7 @@
       {{ 'an entry of etcd_users or etcd_roles has no valid `name`' if unnamed else
          'two entries of etcd_users have the same name' if twice else
          'unknown fields in etcd_users or etcd_roles: `' ~ unknown | join('`, `') ~ '`. A user has name, password, roles and state; a role has name, permissions and state' if unknown else
-         'etcd_users must not contain ' ~ taken | join(', ') ~ ': this playbook manages root and the users of the members' }}. Nothing was changed
+         'etcd_users must not contain ' ~ taken | join(', ') ~ ': this playbook manages root and the users of etcdctl, and any client of the JSON gateway could act as a user with the name of a member' }}. Nothing was changed
     quiet: true
   vars:
     unnamed: "{{ (etcd_users + etcd_roles) | map(attribute='name', default=none) | reject('string') | reject('number') | list }}"
@@ -55,6 +55,28 @@
 
 - when: etcd_auth | bool and inventory_hostname == etcd_speaker
   block:
+    - name: Check whether root exists
+      etcd_user:
+        name: root
+      register: etcd_auth_root
+      check_mode: true    # nothing is created
+      changed_when: false
+
+    # A file that was deleted from the folder asks for a new password. Without the folder, this is another copy of the project.
+    - name: Check that the controller has the password of root
+      ansible.builtin.assert:
+        that: etcd_root_password != '' or not etcd_auth_root.auth_enabled or etcd_secrets is directory
+        fail_msg: >-
+          root has a password, but the folder {{ etcd_secrets }} does not exist. Nothing was changed. Copy it from the controller that set the cluster up;
+          etcd-secrets.yml lists all files that this project lacks. If the password is lost, write a new one into {{ etcd_secrets }}/{{ etcd_cluster }}-etcd-root
+        quiet: true
+
+    - name: Generate the password of root
+      ansible.builtin.set_fact:
+        etcd_generated: "{{ lookup('ansible.builtin.password', '/dev/null' if ansible_check_mode else etcd_secrets ~ '/' ~ etcd_cluster ~ '-etcd-root', length=32, chars=['ascii_letters', 'digits']) }}"
+      no_log: true
+      when: etcd_root_password == ''
+
     # The operator's certificate authenticates as this user, even if the password is lost.
     - name: Set the password of root
       etcd_user:
@@ -62,12 +84,6 @@
         password: "{{ etcd_root_password }}"
         roles: [root]
         append: true
-
-    - name: Create the users of etcdctl
-      ansible.builtin.include_tasks: member.yml
-      loop: "{{ etcd_auth_members }}"
-      loop_control:
-        loop_var: etcd_auth_member
 
     - name: Create, change and delete roles
       etcd_role:
@@ -88,3 +104,6 @@
       loop: "{{ etcd_users }}"
       loop_control:
         label: "{{ item.name }}"
+
+- ansible.builtin.import_tasks: etcdctl.yml
+  when: etcd_auth | bool

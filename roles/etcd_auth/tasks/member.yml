@@ -1,7 +1,9 @@
-# etcdctl's user on a member's host: `etcd_auth_member`, the common name of its certificate. It is deleted with the member.
-- name: Create or delete the user {{ etcd_auth_member }}
+# etcdctl's user on the host of the member `etcd_auth_member`: the common name of its certificate. It is deleted with the member, and so is a user
+# with the member's own name (etcdctl.yml).
+- name: Create or delete the user of etcdctl for {{ etcd_auth_member }}
   etcd_user:
-    name: "{{ etcd_auth_member }}"
+    name: "{{ item }}"
     state: "{{ 'absent' if etcd_leaving | default(false) else 'present' }}"
     roles: [root]
     append: true
+  loop: "{{ [etcd_auth_member ~ '-etcdctl'] + ([etcd_auth_member] if etcd_leaving | default(false) else []) }}"

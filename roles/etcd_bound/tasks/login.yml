@@ -1,5 +1,4 @@
-# After a restore, Patroni still uses its login at the old cluster, and hangs. A new Patroni process logs in again, while PostgreSQL keeps
-# running. The PostgreSQL cluster is paused meanwhile: otherwise a replica that finds no primary in etcd could promote itself.
+# After a restore, Patroni still uses its login at the old cluster, and hangs. A new Patroni process logs in again, while PostgreSQL keeps running.
 - name: Check whether etcd authenticates its clients
   etcd_auth:
     state: disabled
@@ -51,39 +50,8 @@
         others: "{{ logins | rejectattr('valid') | map(attribute='host') | list }}"
       when: others | length > 0
 
-    - ansible.builtin.import_tasks: pause.yml
-      vars:
-        etcd_pause_directly: true
-
-    - name: Restart Patroni, first on the primary
-      ansible.builtin.command:
-        argv:
-          - sh
-          - -c
-          - |
-            systemctl is-active -q patroni && [ "$(systemctl show -p KillMode --value patroni)" = process ] || exit 0
-            [ "$(runuser -u postgres -- psql -p "$2" -Atc 'select pg_is_in_recovery()')" = "$1" ] || exit 0
-            process=$(systemctl show -p MainPID --value patroni)
-            kill -9 "$process"; while kill -0 "$process" 2>/dev/null; do sleep 0.1; done
-            systemctl reset-failed patroni; systemctl start patroni; systemctl try-restart vip-manager
-            for _ in $(seq 60); do
-              patronictl -c /etc/patroni/config.yml list -f json | tr '}' '\n' | grep "\"Member\": \"$3\"" | grep -E '"State": "(running|streaming)"' | grep -qE "$4" && exit
-              sleep 1
-            done
-            echo "Patroni on this host does not report its instance; see journalctl -u patroni" >&2; exit 1
-          - sh
-          - "{{ item.0.recovers }}"
-          - "{{ it.pg_port | default(5432) }}"
-          - "{{ it.pg_cluster }}-{{ it.pg_seq }}"
-          - "{{ item.0.role }}"
-      vars:
-        it: "{{ hostvars[item.1] }}"
-      loop: "{{ [{'recovers': 'f', 'role': 'Leader'}, {'recovers': 't', 'role': '.'}] | product(etcd_postgres) | list }}"
-      loop_control:
-        label: "{{ item.1 }}"
-      delegate_to: "{{ item.1 }}"
-      changed_when: false
-      ignore_unreachable: true
-
-  always:
-    - ansible.builtin.import_tasks: resume.yml
+    - name: Restart Patroni and vip-manager
+      etcd_patroni:
+        hosts: "{{ etcd_postgres }}"
+        restart: true
+        required: "{{ etcd_client_ready | default(true) }}"

@@ -1,6 +1,6 @@
 # An earlier run that was killed may have left PostgreSQL clusters paused.
 - ansible.builtin.import_tasks: resume.yml
-  when: inventory_hostname == etcd_speaker and etcd_auth | default(false) | bool
+  when: inventory_hostname == etcd_speaker
 
 # Compares how long the PostgreSQL primaries can work without etcd with how long a restart of a member may interrupt it. Runs before the
 # first restart.

@@ -1,4 +1,4 @@
-# Updates Patroni and vip-manager, on hosts that pgsql.yml has set up. PostgreSQL keeps its primary and its connections.
+# Updates Patroni and vip-manager, on hosts that pgsql.yml has set up, and makes the running programs follow. PostgreSQL keeps its primary and its connections.
 - ansible.builtin.import_role:
     name: patroni
     tasks_from: look
@@ -10,28 +10,15 @@
     quorate_summary: true
   when: pg_config_from.stdout | default('') == 'others'
 
-- when: pg_config_from.stdout | default('') == 'pgsql.yml'
-  block:
-    - ansible.builtin.import_role:
-        name: patroni
-        tasks_from: conf
+- ansible.builtin.import_role:
+    name: patroni
+    tasks_from: update
+  when: pg_config_from.stdout | default('') == 'pgsql.yml'
 
-    - ansible.builtin.import_role:
-        name: patroni
-        tasks_from: reload
-
-    - name: Check whether vip-manager is set up
-      ansible.builtin.stat:
-        path: /etc/default/vip-manager.yml
-        get_checksum: false
-      register: etcd_vip
-
-    - when: etcd_vip.stat.exists and pg_vip_address is defined
-      block:
-        - ansible.builtin.import_role:
-            name: vip_manager
-            tasks_from: conf
-
-        - ansible.builtin.import_role:
-            name: vip_manager
-            tasks_from: restart
+- ansible.builtin.import_role:
+    name: patroni
+    tasks_from: follow
+  vars:
+    # a recovery keeps the cluster's ID, but may take revisions back, and ends all logins
+    pg_follow_restart: "{{ etcd_recover | default('') != '' }}"
+  when: pg_cluster is defined

@@ -72,8 +72,6 @@
     - ansible.builtin.include_role:
         name: etcd_bound
         tasks_from: hold
-      vars:
-        etcd_held_always: true    # during the move, the release of some members may be unknown
       when: logins
 
     - name: Restart etcd on {{ etcd_turn }}

@@ -15,10 +15,10 @@ pg_data: /data/postgres     # data directory
 pg_parameters: {}           # parameters of PostgreSQL; only for a new cluster
 pg_client_networks: [samenet]  # networks from which clients may log in with a password, as in pg_hba.conf
 
-# Passwords are generated in the first run, and saved on the controller in pg_secrets.
+# Passwords are generated in the first run, and saved on the controller in pg_secrets. A password that is in use is never generated again.
 pg_secrets: "{{ inventory_dir }}/files/secrets"
-pg_superuser_password: "{{ lookup('ansible.builtin.password', pg_secrets ~ '/' ~ pg_cluster ~ '-superuser', length=32, chars=['ascii_letters', 'digits']) }}"
-pg_replication_password: "{{ lookup('ansible.builtin.password', pg_secrets ~ '/' ~ pg_cluster ~ '-replication', length=32, chars=['ascii_letters', 'digits']) }}"
+pg_superuser_password: "{{ lookup('ansible.builtin.password', pg_secrets ~ '/' ~ pg_cluster ~ '-superuser') if (pg_secrets ~ '/' ~ pg_cluster ~ '-superuser') is file else pg_no_password }}"
+pg_replication_password: "{{ lookup('ansible.builtin.password', pg_secrets ~ '/' ~ pg_cluster ~ '-replication') if (pg_secrets ~ '/' ~ pg_cluster ~ '-replication') is file else pg_no_password }}"
 
 # Patroni's timeouts, in s: the primary refreshes its lock every loop_wait seconds, retries for retry_timeout seconds, and the lock
 # expires after ttl seconds. Rule: loop_wait + 2 × retry_timeout ≤ ttl. An outage of etcd must be shorter than retry_timeout.
@@ -33,5 +33,5 @@ pg_etcd_cluster: "{{ groups['etcd'] | map('extract', hostvars, 'etcd_cluster') |
 pg_namespace: /pg           # prefix of Patroni's keys in etcd
 # Patroni's user in etcd. Patroni uses the JSON gateway, where etcd does not authenticate by certificate. With `etcd_auth: true`, playbooks create it.
 pg_etcd_user: "{{ 'patroni' if pg_etcd_auth else '' }}"
-pg_etcd_password: "{{ lookup('ansible.builtin.password', pg_secrets ~ '/' ~ pg_etcd_cluster ~ '-patroni', length=32, chars=['ascii_letters', 'digits']) if pg_etcd_auth else '' }}"
+pg_etcd_password: "{{ lookup('ansible.builtin.password', pg_secrets ~ '/' ~ pg_etcd_cluster ~ '-patroni') if pg_etcd_auth and (pg_secrets ~ '/' ~ pg_etcd_cluster ~ '-patroni') is file else pg_no_password }}"
 pki_dir: "{{ inventory_dir }}/files/pki"    # folder on the controller for the CA, keys and certificates (role pki)

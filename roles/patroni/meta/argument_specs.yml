@@ -74,7 +74,7 @@ argument_specs:
       pg_etcd_password:
         type: str
         no_log: true
-        default: "{{ lookup('ansible.builtin.password', pg_secrets ~ '/' ~ pg_etcd_cluster ~ '-patroni', length=32, chars=['ascii_letters', 'digits']) if pg_etcd_auth else '' }}"
+        default: "{{ lookup('ansible.builtin.password', pg_secrets ~ '/' ~ pg_etcd_cluster ~ '-patroni') if pg_etcd_auth and (pg_secrets ~ '/' ~ pg_etcd_cluster ~ '-patroni') is file else pg_no_password }}"
         description: Password of Patroni's user in etcd. By default, a random one in `pg_secrets`.
       pki_dir:
         type: path

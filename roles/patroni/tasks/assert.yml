@@ -26,17 +26,12 @@
     quiet: true
 
 # If Patroni has a login, but authentication is off, Patroni does not start.
-- name: Check whether authentication is on in etcd
-  etcd_auth:
-    cluster: "{{ pg_etcd_cluster }}"
-    state: disabled
-  register: pg_auth_on
-  check_mode: true    # nothing is turned off
-  changed_when: false
-  when: pg_etcd_auth and inventory_hostname == (pg_hosts | select('in', ansible_play_hosts_all) | first)
+- ansible.builtin.import_tasks: members.yml
 
 - name: Check that authentication is on in etcd if etcd_auth is true
   ansible.builtin.assert:
-    that: pg_auth_on.was_enabled | default(true)
-    fail_msg: "etcd_auth is true, but etcd cluster {{ pg_etcd_cluster }} does not authenticate its clients yet. Nothing was changed. Run etcd-auth.yml first"
+    that: not pg_etcd_auth_wanted or pg_auth_on.was_enabled | default(false)
+    fail_msg: >-
+      {{ pg_auth_on.msg if pg_auth_on.was_enabled is not defined else
+         'etcd_auth is true, but etcd cluster ' ~ pg_etcd_cluster ~ ' does not authenticate its clients yet. Nothing was changed. Run etcd-auth.yml first' }}
     quiet: true

@@ -23,7 +23,7 @@
     tasks_from: leaf
   vars:
     pki_leaf: "patroni/{{ inventory_hostname }}"
-    pki_cn: "{{ '' if pg_etcd_user else 'patroni' }}"
+    pki_cn: "{{ '' if pg_etcd_user or pg_etcd_auth_wanted else 'patroni' }}"
     pki_usage: [serverAuth, clientAuth]
     pki_needs: ["{{ 'IP:' if pg_dialled is regex('^[0-9.]+$|:') else 'DNS:' }}{{ pg_dialled }}"]
     pki_sans:

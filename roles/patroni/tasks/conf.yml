@@ -10,7 +10,9 @@
 
 - ansible.builtin.import_tasks: members.yml
 
-# Patroni finds new members of etcd by itself. It needs the file for its next start, and if all members have new addresses.
+- ansible.builtin.import_tasks: secrets.yml
+
+# Patroni reads the endpoints of etcd only when it starts (follow.yml).
 - name: Write Patroni's configuration
   ansible.builtin.template:
     src: patroni.yml.j2

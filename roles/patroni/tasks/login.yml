@@ -1,6 +1,6 @@
 # Creates Patroni's user in etcd before Patroni needs it. At the JSON gateway, etcd authenticates clients by password only. The password of an
 # existing user is changed later, once Patroni has the new one (password.yml).
-- when: pg_etcd_auth and inventory_hostname == (pg_hosts | select('in', ansible_play_hosts_all) | first)
+- when: pg_etcd_managed and inventory_hostname == pg_speaker
   block:
     - name: Create the role for Patroni's keys
       etcd_role:

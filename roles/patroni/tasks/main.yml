@@ -12,8 +12,11 @@
           tags: pg_cert_issue
         - ansible.builtin.import_tasks: cert_copy.yml
           tags: pg_cert_copy
-    - ansible.builtin.import_tasks: login.yml
-      tags: [pg_login, pg_conf]
+    - tags: [pg_login, pg_conf]
+      block:
+        - ansible.builtin.import_tasks: members.yml
+        - ansible.builtin.import_tasks: secrets.yml
+        - ansible.builtin.import_tasks: login.yml
     - ansible.builtin.import_tasks: conf.yml
       tags: pg_conf
     - ansible.builtin.import_tasks: password.yml

@@ -1,6 +1,7 @@
-# A removed member may still be in the inventory, so clients get the members in the cluster's member list.
+# Clients are configured for the etcd cluster as it is. A removed member may still be in the inventory, and authentication is turned on and off
+# later than etcd_auth changes.
 - name: Get the members of the etcd cluster
-  etcd_info:
+  etcd_info: &cluster
     members: "{{ pg_etcd_asked }}"
     ca: "{{ pki_dir }}/ca.crt"
     cert: "{{ pki_dir }}/etcd/root.crt"
@@ -8,6 +9,14 @@
   register: pg_etcd_now
   delegate_to: localhost
   become: false
-  run_once: true
   failed_when: false
   check_mode: false
+
+- name: Check whether authentication is on in etcd
+  etcd_auth:
+    <<: *cluster
+    state: disabled
+  register: pg_auth_on
+  check_mode: true    # nothing is turned off
+  changed_when: false
+  failed_when: false

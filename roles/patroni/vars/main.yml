@@ -3,6 +3,7 @@ pg_hosts: >-
   {{ groups['pgsql'] | map('extract', hostvars)
      | selectattr('pg_cluster', 'defined') | selectattr('pg_cluster', 'equalto', pg_cluster)
      | sort(attribute='pg_seq') | map(attribute='inventory_hostname') | list }}
+pg_speaker: "{{ pg_hosts | select('in', ansible_play_hosts) | first }}"    # runs the tasks that run once for each cluster
 pg_name: "{{ pg_cluster }}-{{ pg_seq }}"
 # Uses hostvars, since in a delegated task, ansible_host is that of the other host.
 pg_dialled: >-
@@ -42,7 +43,12 @@ pg_etcd_asked_text: |
     peer: {{ (dialled ~ ':' ~ it.etcd_peer_port | default(2380)) | to_json }}
   {% endfor %}
 pg_etcd_tls: "{{ hostvars[pg_etcd_hosts | first].etcd_tls | default(true) | bool }}"
-pg_etcd_auth: "{{ hostvars[pg_etcd_hosts | first].etcd_auth | default(false) | bool }}"   # whether etcd's clients have to authenticate
+pg_etcd_auth_wanted: "{{ hostvars[pg_etcd_hosts | first].etcd_auth | default(false) | bool }}"
+# Whether etcd's clients have to authenticate: as the cluster has it (tasks/members.yml), unless etcd-auth.yml is about to change that. With a
+# login that etcd does not expect, Patroni may not start.
+pg_etcd_auth: "{{ pg_etcd_auth_wanted if pg_etcd_enabling | default(false) else pg_auth_on.was_enabled | default(pg_etcd_auth_wanted) }}"
+pg_etcd_managed: "{{ pg_etcd_auth and pg_etcd_auth_wanted }}"    # whether playbooks create Patroni's user
+pg_etcd_logs_in: "{{ pg_etcd_user != '' and (pg_etcd_auth or not pg_etcd_auth_wanted) }}"
 pg_etcd_endpoints: "{{ pg_etcd_text | from_yaml }}"
 pg_etcd_text: |
   {% for host in pg_etcd_hosts %}
@@ -50,3 +56,10 @@ pg_etcd_text: |
   {% set address = it.etcd_address | default(it.ansible_host | default(host)) %}
   - {{ (('[' ~ address ~ ']' if ':' in address else address) ~ ':' ~ it.etcd_port | default(2379)) | to_json }}
   {% endfor %}
+
+# Files in pg_secrets that are needed and do not exist (tasks/secrets.yml).
+pg_unsaved: >-
+  {{ [[pg_cluster ~ '-superuser', pg_superuser_password], [pg_cluster ~ '-replication', pg_replication_password],
+      [pg_etcd_cluster ~ '-patroni', pg_etcd_password if pg_etcd_auth else 'none']] | selectattr(1, 'equalto', '') | map('first') | list }}
+# The value of a password without a file: in a plan one that is not saved, otherwise none.
+pg_no_password: "{{ pg_generated | default('') if ansible_check_mode else '' }}"

@@ -2,6 +2,10 @@
     name: patroni
     tasks_from: members
 
+- ansible.builtin.import_role:
+    name: patroni
+    tasks_from: secrets
+
 - name: Write vip-manager's configuration
   ansible.builtin.template:
     src: vip-manager.yml.j2

@@ -361,6 +361,9 @@
   etcd_snapshot_sync: {src: backup, dest: "s3://backups/etcd", cluster: etcd, keep: 14, retention: {daily: 30}, encrypted_only: true}
 - name: Create a user with a role
   etcd_user: {name: patroni, roles: [patroni]}
+- name: Restart the Patronis and vip-managers that do not work with the cluster as it is now
+  etcd_patroni: {hosts: [10.10.10.20, 10.10.10.21]}
+  become: true
 - name: Stop a member in a container
   etcd_service:
     state: stopped

@@ -15,6 +15,7 @@ mod live;
 mod logins;
 mod maintain;
 pub(crate) mod member;
+mod patroni;
 mod rbac;
 pub(crate) mod release;
 pub(crate) mod session;
@@ -53,6 +54,7 @@ pub(super) const FUNCTIONS: &[(&str, Function)] = &[
     ("etcd_user", |call| boxed(rbac::user(call))),
     ("etcd_role", |call| boxed(rbac::role(call))),
     ("etcd_auth", |call| boxed(rbac::auth(call))),
+    ("etcd_patroni", |call| boxed(patroni::patroni(call))),
     ("etcd_key", |call| boxed(keys::key(call))),
     ("etcd_lock", |call| boxed(keys::lock(call))),
     ("etcd_release", |call| boxed(release::release(call))),

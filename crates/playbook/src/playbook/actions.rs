@@ -91,6 +91,7 @@ pub const ACTIONS: &[ActionSpec] = &[
     action("etcd_live", Controller).again(),
     action("etcd_lock", Controller).again(),
     action("etcd_member", Controller),
+    action("etcd_patroni", Controller).again(),
     action("etcd_plan", Controller).again(),
     action("etcd_release", Controller),
     action("etcd_restore", Controller),

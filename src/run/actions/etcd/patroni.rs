@@ -1,0 +1,417 @@
+//! `etcd_patroni`: makes running Patronis and vip-managers use an etcd cluster as it is now, and pauses PostgreSQL
+//! clusters.
+//!
+//! In: hosts with Patroni. Out: what was restarted, and why.
+//!
+//! **Invariants:** PostgreSQL is never stopped. A Patroni restarts only while its cluster is paused, or has no settings in
+//! etcd yet. A pause by an operator is kept. Any other pause ends: here, in the next run, or by a timer on the hosts. Every
+//! wait has a deadline.
+//!
+//! Not here: the processes on hosts ([`host`]), Patroni's keys ([`keys`]), and which Patroni restarts next ([`judge`]).
+//! Roles write the configuration files.
+
+mod host;
+mod judge;
+mod keys;
+
+use super::session::{EtcdSession, PAUSE, message};
+use crate::run::actions::ActionCall;
+use crate::run::task::TaskFailure;
+use futures::future::join_all;
+use host::{Instance, UnitState};
+use judge::{Progress, Verdict};
+use keys::{ClusterKeys, PauseOwner, Store};
+use quorate_value::{Dict, Value, dict};
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+/// The time that vip-manager gets to move the address, after its start or a switchover.
+const VIP_DELAY: Duration = Duration::from_secs(2);
+
+pub(super) async fn patroni(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
+    let session = EtcdSession::open(call).await?;
+    let args = &session.args;
+    let seconds = |name| Duration::from_secs(args.int(name).unwrap_or(0).clamp(1, 86_400) as u64);
+    let (state, hosts) = (args.text("state").to_owned(), args.strings("hosts"));
+    let (required, if_logins_expire) = (args.bool("required"), args.bool("if_logins_expire"));
+    let mut work = Work {
+        call,
+        timeout: seconds("timeout"),
+        resume_after: seconds("resume_after"),
+        restart: args.bool("restart"),
+        endpoints: args.strings("uses"),
+        store: Store::new(session),
+        armed: None,
+        changes: Vec::new(),
+        warnings: Vec::new(),
+    };
+    let mut clusters: BTreeMap<String, Vec<Instance>> = BTreeMap::new();
+    for instance in join_all(hosts.iter().map(|host| Instance::inspect(call, host))).await {
+        if let Some(instance) = instance? {
+            clusters.entry(instance.prefix.clone()).or_default().push(instance);
+        }
+    }
+    if !clusters.is_empty()
+        && let Err(failure) = work.store.connect().await
+    {
+        let why = format!("cannot read Patroni's keys: {}", message(&failure));
+        if call.check {
+            return Ok(dict! {"changed" => false, "skipped" => true, "msg" => why});
+        }
+        if required && state != "resumed" && clusters.values().flatten().any(Instance::runs) {
+            return Err(TaskFailure::action(format!("{why}. `quorate status` shows what to do")));
+        }
+        work.warnings.push(why);
+        clusters.clear();
+    }
+    let mut problems = Vec::new();
+    for instances in clusters.values() {
+        work.armed = None;
+        let done = match state.as_str() {
+            "paused" => work.pause_and_wait(instances, if_logins_expire).await,
+            "resumed" => work.end_pause(instances).await,
+            _ => work.follow(instances).await,
+        };
+        problems.extend(done.err().as_ref().map(message));
+    }
+    if !required {
+        work.warnings.append(&mut problems);
+    }
+    let list = |texts: &[String]| texts.iter().map(Value::from).collect::<Value>();
+    let mut result = dict! {"changed" => !work.changes.is_empty(), "changes" => list(&work.changes)};
+    if !work.warnings.is_empty() {
+        result.insert("warnings", list(&work.warnings));
+    }
+    if problems.is_empty() {
+        return Ok(result);
+    }
+    let mut failure = TaskFailure::action(format!(
+        "{}. Then run the same command again. To continue although these clients do not work: -e etcd_client_ready=false",
+        problems.join(". ")
+    ));
+    failure.result.update(&result);
+    Err(failure)
+}
+
+/// The state of one call. Its methods get the instances of one PostgreSQL cluster, at least one.
+struct Work<'a> {
+    call: &'a ActionCall<'a>,
+    store: Store<'a>,
+    timeout: Duration,
+    resume_after: Duration,
+    /// Whether all running clients restart.
+    restart: bool,
+    /// The members that clients have to use, as `host:port`; empty if any will do.
+    endpoints: Vec<String>,
+    /// When the timers that end the pause were set.
+    armed: Option<Instant>,
+    changes: Vec<String>,
+    warnings: Vec<String>,
+}
+
+impl Work<'_> {
+    /// `state: working`.
+    async fn follow(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
+        let history = self.store.history().await?;
+        let mut outdated = Vec::new();
+        for instance in instances {
+            outdated.push(self.outdated(instance, &history)?);
+        }
+        let restarted = self.restart_patronis(instances, outdated, true).await;
+        let resumed = self.resume(instances).await;
+        restarted.and(resumed)?;
+        self.place_address(instances, &history).await?;
+        if !self.call.check {
+            join_all(instances.iter().map(|instance| instance.record(self.call, &history))).await;
+        }
+        Ok(())
+    }
+
+    /// Why a Patroni has to restart even if it works now. Fails if a restart would not help.
+    fn outdated(&mut self, instance: &Instance, history: &str) -> Result<Option<&'static str>, TaskFailure> {
+        let host = &instance.host;
+        if instance.patroni == UnitState::Failed {
+            self.warnings.push(format!(
+                "Patroni on {host} has failed, and was not started: see journalctl -u patroni"
+            ));
+        }
+        if !instance.runs() {
+            return Ok(None);
+        }
+        // in check mode, the roles have not written the file
+        let is_wanted = |endpoint: &String| self.endpoints.is_empty() || self.endpoints.contains(endpoint);
+        if !self.call.check && instance.endpoints.iter().all(|it| !is_wanted(it) && self.store.is_member(it))
+        {
+            return Err(TaskFailure::action(format!(
+                "Patroni on {host} knows only members that leave the cluster ({}). Set etcd3.hosts in {} to {}, and \
+                 restart Patroni while its cluster is paused",
+                instance.endpoints.join(", "),
+                host::CONFIG,
+                self.endpoints.join(", ")
+            )));
+        }
+        Ok(match () {
+            () if !instance.managed => None,
+            () if self.restart => Some("its login or its view of etcd may be outdated"),
+            () if !instance.knows_config => Some("it has started with other endpoints or another login"),
+            () if instance.history.as_ref().is_some_and(|known| known != history) => {
+                Some("etcd was restored or rebuilt")
+            }
+            () => None,
+        })
+    }
+
+    /// Restarts the Patronis that are outdated or do not work, and waits until all work. With `all`, a Patroni must not run
+    /// on an unreachable host.
+    async fn restart_patronis(
+        &mut self,
+        instances: &[Instance],
+        outdated: Vec<Option<&'static str>>,
+        all: bool,
+    ) -> Result<(), TaskFailure> {
+        let is_watched = |it: &Instance| it.runs() || all && it.patroni == UnitState::Unreachable;
+        let (watched, mut progress): (Vec<&Instance>, Vec<Progress>) = instances
+            .iter()
+            .zip(outdated)
+            .filter(|(it, _)| is_watched(it))
+            .map(|(it, why)| (it, Progress::new(&it.name, it.primary, it.managed && it.runs(), why)))
+            .unzip();
+        let mut since = Instant::now();
+        loop {
+            let keys = self.store.read(&instances[0].prefix).await?;
+            progress.iter_mut().for_each(|it| it.observe(&keys));
+            if self.call.check {
+                let due = watched.iter().zip(&progress).filter_map(|(it, now)| Some((&it.host, now.due()?)));
+                self.changes.extend(due.map(|(host, why)| format!("restart Patroni on {host}: {why}")));
+                return Ok(());
+            }
+            if let Some((at, why)) = judge::next_restart(&progress, &keys) {
+                let instance = watched[at];
+                instance.check_restart(self.call).await?;
+                self.pause(instances).await?;
+                let keys = self.store.read(&instance.prefix).await?;
+                progress[at].observe(&keys);
+                if !progress[at].is_urgent(&keys) && instance.primary {
+                    // Patroni disarms its watchdog when it sees the pause
+                    self.wait_for_pause(instances).await?;
+                }
+                instance.restart_patroni(self.call).await?;
+                progress[at].restarted(&keys);
+                self.changes.push(format!("restarted Patroni on {}: {why}", instance.host));
+                since = Instant::now();
+                continue;
+            }
+            let is_late = self.is_over(since, self.timeout + 2 * keys.loop_wait);
+            if is_late || progress.iter().all(Progress::is_settled) {
+                return self.report(&watched, &progress);
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+
+    /// Fails for Patronis that do not work, or that run and cannot be updated.
+    fn report(&mut self, instances: &[&Instance], progress: &[Progress]) -> Result<(), TaskFailure> {
+        let mut problems = Vec::new();
+        for (instance, progress) in instances.iter().zip(progress) {
+            let host = &instance.host;
+            match (progress.verdict, instance.runs()) {
+                (Verdict::Works, true) if progress.due().is_some() => {
+                    problems.push(format!("Patroni on {host} was not restarted yet: see `patronictl list`"));
+                }
+                (Verdict::Works, true) => {}
+                (Verdict::Works, false) => problems.push(format!(
+                    "Patroni on {host} runs, but cannot be updated, since the host is unreachable. Make it reachable"
+                )),
+                (_, false) => self.warnings.push(format!(
+                    "{host} is unreachable, so its Patroni was not updated. When the host is back, run etcd-clients.yml"
+                )),
+                (Verdict::Undecided(why) | Verdict::Broken(why), true) => problems.push(format!(
+                    "Patroni on {host} does not work: {why}. Fix the cause that `journalctl -u patroni` shows there"
+                )),
+            }
+        }
+        if problems.is_empty() { Ok(()) } else { Err(TaskFailure::action(problems.join(". "))) }
+    }
+
+    /// Waits until the cluster has a primary, and exactly its host has the virtual IP. vip-manager reads the leader key
+    /// once and then watches it from that revision, so it restarts if etcd has another history now.
+    async fn place_address(&mut self, instances: &[Instance], history: &str) -> Result<(), TaskFailure> {
+        let (began, prefix) = (Instant::now(), &instances[0].prefix);
+        let mut restarted: Vec<String> = Vec::new();
+        let mut since = began;
+        let mut instances = instances.to_vec();
+        loop {
+            let keys = self.store.read(prefix).await?;
+            let leader = keys.leader.as_ref().map(|leader| leader.name.as_str());
+            // without a running Patroni, or in an operator's pause, no primary is elected
+            let elects = instances.iter().any(Instance::runs) && keys.pause.is_none();
+            let mut problem = None;
+            if leader.is_none() && elects && !self.call.check {
+                problem = Some(format!(
+                    "PostgreSQL cluster {prefix} has no primary. Fix the cause that `patronictl list` and `journalctl -u \
+                     patroni` show on {}",
+                    instances[0].host
+                ));
+                (since, instances) = (Instant::now(), self.inspect_again(instances).await?);
+            } else {
+                // the primary's last, so that two hosts never have the address
+                instances.sort_by_key(|it| leader == Some(it.name.as_str()));
+                for instance in &instances {
+                    let Some(vip) = &instance.vip else { continue };
+                    let host = &instance.host;
+                    let wrong = vip.fault(leader == Some(instance.name.as_str()));
+                    let why = match wrong {
+                        _ if vip.state == UnitState::Stopped || restarted.contains(host) => None,
+                        _ if self.restart || instance.history.as_deref() != Some(history) => {
+                            Some("it may watch revisions that etcd no longer has")
+                        }
+                        Some(fault) if self.call.check || since.elapsed() > VIP_DELAY => Some(fault),
+                        _ => None,
+                    };
+                    if let Some(why) = why {
+                        let done = if self.call.check { "restart" } else { "restarted" };
+                        if !self.call.check {
+                            instance.restart_vip_manager(self.call).await?;
+                        }
+                        self.changes.push(format!("{done} vip-manager on {host}: {why}"));
+                        restarted.push(host.clone());
+                        since = Instant::now();
+                    }
+                    problem = problem.or(wrong.map(|fault| {
+                        format!(
+                            "vip-manager on {host} does not work: {fault}. Start it, or fix the cause that `journalctl -u \
+                             vip-manager` shows there"
+                        )
+                    }));
+                }
+                // right after a restart, the address is still where the old process has left it
+                if self.call.check
+                    || problem.is_none() && (restarted.is_empty() || since.elapsed() > VIP_DELAY)
+                {
+                    return Ok(());
+                }
+                tokio::time::sleep(PAUSE).await;
+                instances = self.inspect_again(instances).await?;
+            }
+            if let Some(problem) = problem.filter(|_| self.is_over(began, self.timeout + 2 * keys.loop_wait))
+            {
+                return Err(TaskFailure::action(problem));
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+
+    async fn inspect_again(&self, instances: Vec<Instance>) -> Result<Vec<Instance>, TaskFailure> {
+        let again = instances.into_iter().map(|it| async move {
+            match it.patroni {
+                UnitState::Unreachable => Ok(it),
+                _ => Ok(Instance::inspect(self.call, &it.host).await?.unwrap_or(it)),
+            }
+        });
+        join_all(again).await.into_iter().collect()
+    }
+
+    /// `state: paused`.
+    async fn pause_and_wait(
+        &mut self,
+        instances: &[Instance],
+        if_logins_expire: bool,
+    ) -> Result<(), TaskFailure> {
+        let keys = self.store.read(&instances[0].prefix).await?;
+        if !instances.iter().any(Instance::runs)
+            || if_logins_expire && !(keys.has_old_patroni() && self.store.has_new_errors().await?)
+        {
+            return Ok(());
+        }
+        if keys.pause.is_none() {
+            self.changes.push(format!("pause {}", instances[0].prefix));
+        }
+        if self.call.check {
+            return Ok(());
+        }
+        self.pause(instances).await?;
+        let paused = self.wait_for_pause(instances).await;
+        if paused.is_err() {
+            self.resume(instances).await?;
+        }
+        paused
+    }
+
+    /// `state: resumed`.
+    async fn end_pause(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
+        let keys = self.store.read(&instances[0].prefix).await?;
+        // a Patroni that has lost its login meanwhile would let its primary step down
+        let restarted = if is_ours(&keys, instances) {
+            self.restart_patronis(instances, vec![None; instances.len()], false).await
+        } else {
+            Ok(())
+        };
+        let resumed = self.resume(instances).await;
+        restarted.and(resumed)
+    }
+
+    /// Pauses the cluster, unless an operator has. The timers are set first, so that no pause is without them.
+    async fn pause(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
+        let prefix = &instances[0].prefix;
+        if self.store.read(prefix).await?.pause == Some(PauseOwner::Operator) {
+            return Ok(());
+        }
+        if self.armed.is_none_or(|at| at.elapsed() > self.resume_after / 4) {
+            join_all(instances.iter().map(|it| it.set_timer(self.call, self.resume_after))).await;
+            self.armed = Some(Instant::now());
+        }
+        self.store.set_pause(prefix, true).await
+    }
+
+    /// Waits until each running Patroni that has a key reports the pause in it.
+    async fn wait_for_pause(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
+        let began = Instant::now();
+        loop {
+            let keys = self.store.read(&instances[0].prefix).await?;
+            let is_unaware = |it: &&Instance| {
+                it.runs()
+                    && keys.members.get(&it.name).is_some_and(|key| !key.paused && !keys.is_overdue(&it.name))
+            };
+            let Some(unaware) = instances.iter().find(is_unaware).filter(|_| keys.pause.is_some()) else {
+                return Ok(());
+            };
+            if self.is_over(began, self.timeout) {
+                return Err(TaskFailure::action(format!(
+                    "Patroni on {} does not pause. Fix the cause that `journalctl -u patroni` shows there",
+                    unaware.host
+                )));
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+
+    /// Ends the pause, unless it is an operator's.
+    async fn resume(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
+        let prefix = &instances[0].prefix;
+        let keys = self.store.read(prefix).await?;
+        let resumes = is_ours(&keys, instances);
+        if resumes && self.armed.is_none() {
+            self.changes.push(format!("resume {prefix}"));
+        }
+        if self.call.check {
+            return Ok(());
+        }
+        if resumes || keys.is_marked {
+            self.store.set_pause(prefix, false).await?;
+        }
+        if self.armed.is_some() || keys.is_marked || instances.iter().any(|it| it.has_pause_file) {
+            join_all(instances.iter().map(|it| it.forget_pause(self.call))).await;
+        }
+        Ok(())
+    }
+
+    fn is_over(&self, began: Instant, limit: Duration) -> bool {
+        began.elapsed() >= limit || self.call.run.is_interrupted()
+    }
+}
+
+/// Whether the cluster is paused, and a playbook has done so.
+fn is_ours(keys: &ClusterKeys, instances: &[Instance]) -> bool {
+    keys.pause
+        .is_some_and(|owner| owner == PauseOwner::Quorate || instances.iter().any(|it| it.has_pause_file))
+}

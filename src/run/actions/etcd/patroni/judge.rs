@@ -1,0 +1,193 @@
+//! Decides whether a Patroni works, and which one restarts next.
+//!
+//! In: Patroni's keys, read again and again. Out: a [`Verdict`] for each Patroni. A key alone proves nothing, since it stays
+//! until its lease expires, and a restore brings old keys back: a Patroni works once it was seen to write or renew its key.
+//!
+//! Not here: I/O and the clock.
+
+use super::keys::{ClusterKeys, MemberKey};
+
+/// Whether a Patroni works; if not, the reason.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Verdict {
+    Works,
+    Undecided(&'static str),
+    Broken(&'static str),
+}
+
+/// What is known about one Patroni.
+#[derive(Debug)]
+pub(super) struct Progress {
+    name: String,
+    /// Whether its PostgreSQL runs as a primary.
+    primary: bool,
+    /// Whether it may restart, which it does once at most.
+    may_restart: bool,
+    /// Why it has to restart even if it works.
+    outdated: Option<&'static str>,
+    /// Its key when it was first seen, or before its restart.
+    first: Option<MemberKey>,
+    is_restarted: bool,
+    is_renewed: bool,
+    pub(super) verdict: Verdict,
+}
+
+const NO_KEY: &str = "it has no key in etcd";
+const NOT_RENEWED: &str = "it does not renew its key in etcd";
+
+impl Progress {
+    pub(super) fn new(name: &str, primary: bool, may_restart: bool, outdated: Option<&'static str>) -> Self {
+        Progress {
+            name: name.to_owned(),
+            primary,
+            may_restart,
+            outdated,
+            first: None,
+            is_restarted: false,
+            is_renewed: false,
+            verdict: Verdict::Undecided(NO_KEY),
+        }
+    }
+
+    /// Updates the verdict.
+    pub(super) fn observe(&mut self, keys: &ClusterKeys) {
+        let Some(key) = keys.members.get(&self.name) else {
+            self.verdict =
+                if self.is_restarted { Verdict::Undecided(NO_KEY) } else { Verdict::Broken(NO_KEY) };
+            return;
+        };
+        if self.is_restarted {
+            // the old process may have renewed its lease until the end
+            self.is_renewed = self.first.as_ref().is_none_or(|old| old.lease != key.lease);
+        } else {
+            let first = self.first.get_or_insert_with(|| key.clone());
+            self.is_renewed |= first.revision != key.revision || key.expires.0 > first.expires.1;
+        }
+        let lacks_lock = keys.leader.as_ref().is_none_or(|it| it.name == self.name && it.lease != key.lease);
+        self.verdict = match () {
+            () if !self.is_restarted && keys.is_overdue(&self.name) => Verdict::Broken(NOT_RENEWED),
+            () if !self.is_renewed => Verdict::Undecided(NOT_RENEWED),
+            () if key.primary && lacks_lock => Verdict::Undecided("its primary does not take the leader key"),
+            () => Verdict::Works,
+        };
+    }
+
+    /// Records its restart. `keys` are from before.
+    pub(super) fn restarted(&mut self, keys: &ClusterKeys) {
+        self.first = keys.members.get(&self.name).cloned();
+        (self.is_restarted, self.may_restart, self.verdict) = (true, false, Verdict::Undecided(NOT_RENEWED));
+    }
+
+    /// Why it still has to restart.
+    pub(super) fn due(&self) -> Option<&'static str> {
+        match self.verdict {
+            _ if !self.may_restart => None,
+            Verdict::Broken(why) => Some(why),
+            _ => self.outdated,
+        }
+    }
+
+    /// Whether it is a primary that has lost the leader key, or soon will.
+    pub(super) fn is_urgent(&self, keys: &ClusterKeys) -> bool {
+        self.primary && (keys.leader.is_none() || matches!(self.verdict, Verdict::Broken(_)))
+    }
+
+    /// Whether there is nothing to do or to wait for.
+    pub(super) fn is_settled(&self) -> bool {
+        self.due().is_none() && !matches!(self.verdict, Verdict::Undecided(_))
+    }
+}
+
+/// The Patroni to restart now, and why. They restart one by one, replicas first: if a replica's does not come back, the
+/// primary's keeps running. A primary that is losing the leader key does not wait.
+pub(super) fn next_restart(all: &[Progress], keys: &ClusterKeys) -> Option<(usize, &'static str)> {
+    let due = || all.iter().enumerate().filter_map(|(at, it)| Some((at, it.due()?)));
+    if let Some(urgent) = due().find(|(at, _)| all[*at].is_urgent(keys)) {
+        return Some(urgent);
+    }
+    if all.iter().any(|it| it.is_restarted && it.verdict != Verdict::Works) {
+        return None;
+    }
+    let is_busy = |at: usize| keys.members.get(&all[at].name).is_some_and(|key| key.busy);
+    due().min_by_key(|(at, _)| (all[*at].primary, is_busy(*at))).filter(|(at, _)| !is_busy(*at))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::keys::LeaderKey;
+    use super::*;
+    use std::time::{Duration, Instant};
+
+    /// The keys of the primary `p` and the replica `r`, `now` seconds after `start`. Each has the ID of its lease, and the
+    /// second of its last renewal.
+    fn keys(start: Instant, now: u64, p: (i64, u64), r: (i64, u64)) -> ClusterKeys {
+        let key = |(lease, renewed): (i64, u64), primary| MemberKey {
+            lease,
+            revision: lease,
+            age: Duration::from_secs(now - renewed),
+            expires: (start + Duration::from_secs(renewed + 30), start + Duration::from_secs(renewed + 31)),
+            primary,
+            busy: false,
+            paused: false,
+            release: vec![3, 0, 2],
+        };
+        ClusterKeys {
+            members: [("p".to_owned(), key(p, true)), ("r".to_owned(), key(r, false))].into(),
+            leader: Some(LeaderKey { name: "p".into(), lease: p.0 }),
+            loop_wait: Duration::from_secs(10),
+            ..ClusterKeys::default()
+        }
+    }
+
+    fn both(outdated: Option<&'static str>) -> [Progress; 2] {
+        [Progress::new("p", true, true, outdated), Progress::new("r", false, true, outdated)]
+    }
+
+    fn next(all: &mut [Progress], keys: &ClusterKeys) -> Option<usize> {
+        all.iter_mut().for_each(|it| it.observe(keys));
+        next_restart(all, keys).map(|(at, _)| at)
+    }
+
+    #[test]
+    fn a_key_that_is_not_renewed_does_not_count() {
+        let (start, mut all) = (Instant::now(), both(None));
+        assert_eq!(next(&mut all, &keys(start, 0, (1, 0), (2, 0))), None);
+        assert!(!all.iter().any(Progress::is_settled));
+        assert_eq!(next(&mut all, &keys(start, 11, (1, 0), (2, 10))), None);
+        assert_eq!([all[0].verdict, all[1].verdict], [Verdict::Undecided(NOT_RENEWED), Verdict::Works]);
+        assert_eq!(
+            next(&mut all, &keys(start, 16, (1, 0), (2, 10))),
+            Some(0),
+            "before the leader key expires"
+        );
+    }
+
+    #[test]
+    fn the_primary_restarts_only_after_the_replica_is_back() {
+        let (start, mut all) = (Instant::now(), both(Some("outdated")));
+        let before = keys(start, 0, (1, 0), (2, 0));
+        assert_eq!(next(&mut all, &before), Some(1));
+        all[1].restarted(&before);
+        assert_eq!(next(&mut all, &keys(start, 3, (1, 0), (2, 2))), None, "the old process renewed its key");
+        assert_eq!(next(&mut all, &keys(start, 4, (1, 0), (3, 4))), Some(0));
+    }
+
+    #[test]
+    fn without_a_leader_key_the_primary_is_first_and_has_to_take_it() {
+        let (start, mut all) = (Instant::now(), both(Some("outdated")));
+        let before = ClusterKeys { leader: None, ..keys(start, 0, (1, 0), (2, 0)) };
+        assert_eq!(next(&mut all, &before), Some(0));
+        all[0].restarted(&before);
+        let after = keys(start, 2, (3, 2), (2, 0));
+        assert_eq!(next(&mut all, &ClusterKeys { leader: None, ..after.clone() }), None);
+        assert_eq!(next(&mut all, &after), Some(1));
+    }
+
+    #[test]
+    fn a_patroni_that_copies_data_is_not_restarted() {
+        let (start, mut all) = (Instant::now(), both(Some("outdated")));
+        let mut now = keys(start, 0, (1, 0), (2, 0));
+        now.members.get_mut("r").unwrap().busy = true;
+        assert_eq!(next(&mut all, &now), None);
+    }
+}
