@@ -51,7 +51,8 @@
 
     - name: Read the present certificate of etcdctl
       community.crypto.x509_certificate_info:
-        path: "{{ pki_cert_file if pki_ca_file else pki_dir ~ '/' ~ pki_leaf ~ '.crt' }}"
+        # below an include, the defaults of the role pki are not visible here
+        path: "{{ pki_cert_file | default(pki_dir ~ '/signed/' ~ pki_leaf | replace('/', '-') ~ '.crt') if pki_ca_file | default('') else pki_dir ~ '/' ~ pki_leaf ~ '.crt' }}"
       vars:
         pki_leaf: "etcd/{{ inventory_hostname }}-client"
       register: etcd_ctl_certificate

@@ -17,14 +17,14 @@
 
 - name: Read the certificate that the external CA has signed for etcdctl
   community.crypto.x509_certificate_info:
-    path: "{{ pki_cert_file }}"
+    path: "{{ pki_cert_file | default(pki_dir ~ '/signed/' ~ pki_leaf | replace('/', '-') ~ '.crt') }}"
   vars:
     pki_leaf: "etcd/{{ inventory_hostname }}-client"
   register: etcd_auth_signed
   delegate_to: localhost
   become: false
   failed_when: false
-  when: etcd_auth_shares_name and pki_ca_file != ''
+  when: etcd_auth_shares_name and pki_ca_file | default('') != ''
 
 - name: Check whether authentication is on, and whether a user has the member's name
   etcd_user:

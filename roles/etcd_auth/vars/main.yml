@@ -9,10 +9,10 @@ etcd_auth_clients: "{{ etcd_postgres | map('extract', hostvars) | selectattr('et
 # Whether etcdctl's certificate on this host has the member's name, and whether it cannot get another one now (tasks/etcdctl.yml).
 etcd_auth_shares_name: "{{ etcd_auth_ctl.subject.commonName | default('') == etcd_me.name }}"
 etcd_auth_stuck: >-
-  {{ etcd_auth_shares_name and (etcd_auth_signed.subject.commonName | default('') != etcd_me.name ~ '-etcdctl' if pki_ca_file else (pki_dir ~ '/ca.key') is not file) }}
+  {{ etcd_auth_shares_name and (etcd_auth_signed.subject.commonName | default('') != etcd_me.name ~ '-etcdctl' if pki_ca_file | default('') else (pki_dir ~ '/ca.key') is not file) }}
 etcd_auth_cure: >-
   {{ 'Have a certificate with the common name ' ~ etcd_me.name ~ '-etcdctl signed for etcd/' ~ inventory_hostname ~ '-client (etcd-csr.yml writes the request)'
-     if pki_ca_file else "Put the CA's key back into " ~ pki_dir ~ '/ca.key' }}, then run etcd-auth.yml
+     if pki_ca_file | default('') else "Put the CA's key back into " ~ pki_dir ~ '/ca.key' }}, then run etcd-auth.yml
 
 # The value of root's password if it has no file: in a plan one that is not saved, otherwise none.
 etcd_no_password: "{{ etcd_generated | default('') if ansible_check_mode else '' }}"
