@@ -138,10 +138,10 @@ impl Work<'_> {
         if !instance.runs() {
             return Ok(None);
         }
+        let stays = |endpoint: &String| self.endpoints.is_empty() || self.endpoints.contains(endpoint);
+        let known = &instance.endpoints;
         // in check mode, the roles have not written the file
-        let is_wanted = |endpoint: &String| self.endpoints.is_empty() || self.endpoints.contains(endpoint);
-        if !self.call.check && instance.endpoints.iter().all(|it| !is_wanted(it) && self.store.is_member(it))
-        {
+        if !self.call.check && !known.iter().any(stays) && known.iter().any(|it| self.store.is_member(it)) {
             return Err(TaskFailure::action(format!(
                 "Patroni on {host} knows only members that leave the cluster ({}). Set etcd3.hosts in {} to {}, and \
                  restart Patroni while its cluster is paused",

@@ -176,7 +176,7 @@ impl Instance {
         }
         let script = r#"command -v patronictl >/dev/null || exit 0
             user=$(systemctl show --value -p User patroni); cd /
-            timeout 20 runuser -u "${user:-root}" -- patronictl -c "$1" list -f json >/dev/null"#;
+            runuser -u "${user:-root}" -- timeout 45 patronictl -c "$1" list -f json >/dev/null"#;
         run(call, host, script, &[CONFIG]).await.map(drop).map_err(|error| {
             TaskFailure::action(format!(
                 "Patroni on {host} was not restarted, since it could not use etcd afterwards: {error}. Check that the host \
