@@ -8,6 +8,8 @@
 # monitoring) are updated. To remove more than one member, confirm the number: -e etcd_sync_destroy=2. If the run is
 # interrupted, the same command finishes it.
 ---
+- ansible.builtin.import_playbook: etcd-secrets.yml
+
 - name: etcd-sync
   hosts: etcd
   gather_facts: false
@@ -68,6 +70,10 @@
     - ansible.builtin.import_role:
         name: etcd_sync
         tasks_from: steps
+
+- ansible.builtin.import_playbook: etcd-auth.yml
+  vars:
+    etcd_auth_optional: true
 
 - ansible.builtin.import_playbook: etcd-stale.yml
 

@@ -169,7 +169,7 @@ fn script(fault: &str) -> &'static str {
 impl Drop for Cluster {
     fn drop(&mut self) {
         if let Err(error) = self.lab.down() {
-            eprintln!("{error}");
+            assert!(std::thread::panicking(), "{error}");
         }
     }
 }

@@ -185,6 +185,18 @@ impl MemberClient {
         if renewed { Ok(()) } else { Err(EtcdError::Says { answer: Answer::LeaseNotFound }) }
     }
 
+    /// The time until a lease expires, in whole seconds, and the time for which it was granted. `None` if it has expired.
+    pub async fn lease_time_left(
+        &self,
+        lease: LeaseId,
+    ) -> Result<Option<(std::time::Duration, std::time::Duration)>, EtcdError> {
+        let mut client = self.raw();
+        let request = client.lease_time_to_live(lease.0, None);
+        let answer = self.call("LeaseTimeToLive", self.deadlines().read, request).await?;
+        let seconds = |number| u64::try_from(number).ok().map(std::time::Duration::from_secs);
+        Ok(seconds(answer.ttl()).zip(seconds(answer.granted_ttl())))
+    }
+
     /// Revokes a lease, which deletes its keys. Returns [`OperationResult::Already`] if the lease does not exist.
     pub async fn lease_revoke(&self, lease: LeaseId) -> Result<OperationResult, EtcdError> {
         let mut client = self.raw();

@@ -125,7 +125,8 @@ pub(crate) fn cure(
             if !state.contested =>
         {
             let condition = Some("if that data is not needed");
-            vec![request(condition, replace(host, true)), request(condition, remove(host))]
+            let removal = state.entry(host).map(|_| request(condition, remove(host)));
+            [request(condition, replace(host, true))].into_iter().chain(removal).collect()
         }
         Reason::Unreachable(host) if state.entry(host).is_some_and(|it| !it.is_healthy()) => {
             vec![request(Some("if it is lost for good"), remove(host))]

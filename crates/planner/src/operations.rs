@@ -130,10 +130,8 @@ impl State<'_> {
             return reason;
         }
         if with_data.len() >= self.need() {
-            return match stopped.is_empty() || self.has_lost_addresses() {
-                true => Reason::Disconnected(names(&with_data)),
-                false => Reason::OnlyStopped(names(&stopped)),
-            };
+            let is_cut = stopped.is_empty() || self.has_lost_addresses();
+            return if is_cut { Reason::Disconnected(names(&with_data)) } else { Reason::OnlyStopped(names(&stopped)) };
         }
         if let Some(reason) = self.hosts.iter().find_map(|host| self.check_directory(host).err()) {
             return reason;

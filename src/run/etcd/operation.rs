@@ -237,9 +237,10 @@ fn refusal(
         session.call.run.emit(Event::Refused { text: refused.text.clone() });
         return refused.into_failure();
     }
-    TaskFailure::action(match is_untouched {
-        true => format!("cannot {what}: {reason}. Nothing was changed{next}"),
-        false => format!("cannot continue to {what}: {reason}{next}"),
+    TaskFailure::action(if is_untouched {
+        format!("cannot {what}: {reason}. Nothing was changed{next}")
+    } else {
+        format!("cannot continue to {what}: {reason}{next}")
     })
     .because(crate::run::FailureCause::Refused)
 }

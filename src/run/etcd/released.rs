@@ -180,9 +180,10 @@ fn operation_steps(
         }
         _ => Request::Sync { destroy: all.len() },
     };
-    let (mut plan, problem) = match purges_all || !given_up.is_empty() {
-        true => (Plan { steps: given_up, ..Plan::default() }, None),
-        false => split(quorate_planner::plan(&facts, inventory, &request)),
+    let (mut plan, problem) = if purges_all || !given_up.is_empty() {
+        (Plan { steps: given_up, ..Plan::default() }, None)
+    } else {
+        split(quorate_planner::plan(&facts, inventory, &request))
     };
     let mut advice: Vec<String> =
         problem.iter().filter_map(|it| Some(it.advice.as_ref()?.cure.to_string())).collect();

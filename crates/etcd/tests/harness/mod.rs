@@ -106,11 +106,6 @@ impl Node {
     pub(crate) fn has_exited(&mut self) -> bool {
         self.child.as_mut().is_none_or(|child| child.try_wait().unwrap().is_some())
     }
-
-    pub(crate) fn initialised(&self) -> bool {
-        let wal = self.dir.join("data/member/wal");
-        wal.read_dir().is_ok_and(|mut files| files.next().is_some())
-    }
 }
 
 impl Drop for Node {

@@ -157,6 +157,16 @@ pub static SPECS: &[Spec] = &[
         Param::list("roles", ParamType::Str).doc("Roles of the user. Other roles are revoked, unless `append` is on."),
         Param::bool("append").default_bool(false).doc("Whether the user keeps its other roles."),
     ]),
+    module("etcd_patroni", "Make running Patronis and vip-managers work with an etcd cluster, or pause their PostgreSQL clusters").params(cluster![
+        Param::list("hosts", ParamType::Str).required().doc("Hosts with Patroni, which has the unit `patroni` and the configuration `/etc/patroni/config.yml`. The task needs root there."),
+        Param::str("state").default_str("working").choices(&["working", "paused", "resumed"]).doc("`working`: each running Patroni has the endpoints and the login of its configuration and renews its key, and exactly the primary has the virtual IP. Programs that `pgsql.yml` has set up are restarted if necessary, while PostgreSQL keeps running. `paused`: Patroni changes no primary. `resumed`: a pause by this module has ended; one by an operator is kept."),
+        Param::list("uses", ParamType::Str).doc("For `working`: the members that stay in the cluster, as `host:port`. The module fails if a Patroni knows only other members."),
+        Param::bool("restart").default_bool(false).doc("For `working`: whether to restart all running Patronis and vip-managers."),
+        Param::bool("if_logins_expire").default_bool(false).doc("For `paused`: whether to pause only if an expired login would make a primary step down: with authentication on, etcd 3.6 or later, and Patroni before 4.1.1."),
+        Param::int("resume_after").default_int(300).doc("Seconds after which the hosts end a pause themselves, in case the run is killed."),
+        Param::int("timeout").default_int(60).doc("Seconds to wait for a client, in addition to twice Patroni's `loop_wait`."),
+        Param::bool("required").default_bool(true).doc("Whether the module fails if a client does not work. Otherwise it warns."),
+    ]),
     module("etcd_role", "Manage roles of etcd's authentication").params(cluster![
         Param::str("name").required().doc("Name of the role."),
         Param::str("state").default_str("present").choices(STATE).doc("Whether the role exists."),
