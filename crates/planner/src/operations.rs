@@ -131,7 +131,11 @@ impl State<'_> {
         }
         if with_data.len() >= self.need() {
             let is_cut = stopped.is_empty() || self.has_lost_addresses();
-            return if is_cut { Reason::Disconnected(names(&with_data)) } else { Reason::OnlyStopped(names(&stopped)) };
+            return if is_cut {
+                Reason::Disconnected(names(&with_data))
+            } else {
+                Reason::OnlyStopped(names(&stopped))
+            };
         }
         if let Some(reason) = self.hosts.iter().find_map(|host| self.check_directory(host).err()) {
             return reason;

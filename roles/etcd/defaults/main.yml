@@ -65,7 +65,7 @@ etcd_quota: 2147483648          # maximum size of the database, in bytes or with
 etcd_compaction: 24h            # age at which old revisions of keys are deleted; watchers that keep up do not need them
 etcd_compaction_mode: periodic  # revision: etcd_compaction is the number of revisions to keep
 etcd_log_level: info            # debug, info, warn, error, panic or fatal
-etcd_log_outputs: []            # such as [stderr, /var/log/etcd.log]; empty: the journal
+etcd_log_outputs: []            # such as [stderr]; empty: the journal
 etcd_cipher_suites: []          # for TLS 1.2, such as [TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256]; empty: Go's defaults
 etcd_extra_config: {}           # other settings of etcd's configuration file, such as {snapshot-count: 50000}; checked against the member's release
 etcd_launch_timeout: 120        # s to wait until all members answer

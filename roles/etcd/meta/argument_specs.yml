@@ -203,7 +203,7 @@ argument_specs:
         type: list
         elements: str
         default: []
-        description: "etcd's log-outputs, such as `[stderr, /var/log/etcd.log]`. Empty: the journal."
+        description: "etcd's log-outputs, such as `[stderr]`. Empty: the journal."
       etcd_cipher_suites:
         type: list
         elements: str

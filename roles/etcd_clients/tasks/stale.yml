@@ -38,7 +38,7 @@
     all: |
       {% for host in groups['etcd'] | default([]) %}
       {% set it = hostvars[host] %}
-      {% set address = it.etcd_address | default(it.ansible_host | default(host)) %}
+      {% set address = it.etcd_address | default(it.ansible_host | default(it.ansible_ssh_host | default(host))) %}
       - {{ (('[' ~ address ~ ']' if ':' in address else address) ~ ':' ~ it.etcd_port | default(2379)) | to_json }}
       {% endfor %}
     lines: "{{ etcd_named.stdout_lines | default([]) | map('split', '|') | list }}"

@@ -4,7 +4,7 @@ etcd_client_all: "{{ etcd_client_all_text | from_yaml or [] }}"
 etcd_client_all_text: |
   {% for host in groups['etcd'] %}
   {% set it = hostvars[host] %}
-  {% set address = it.etcd_address | default(it.ansible_host | default(host)) %}
+  {% set address = it.etcd_address | default(it.ansible_host | default(it.ansible_ssh_host | default(host))) %}
   {% set pair = ('[' ~ address ~ ']' if ':' in address else address) ~ ':' ~ it.etcd_port | default(2379) %}
   - cluster: {{ it.etcd_cluster | default('') | to_json }}
     pair: {{ pair | to_json }}

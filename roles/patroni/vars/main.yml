@@ -35,7 +35,7 @@ pg_etcd_asked: "{{ pg_etcd_asked_text | from_yaml or {} }}"
 pg_etcd_asked_text: |
   {% for host in groups['etcd'] if hostvars[host].etcd_cluster | default('') == pg_etcd_cluster %}
   {% set it = hostvars[host] %}
-  {% set address = it.etcd_address | default(it.ansible_host | default(host)) %}
+  {% set address = it.etcd_address | default(it.ansible_host | default(it.ansible_ssh_host | default(host))) %}
   {% set dialled = ('https://' if it.etcd_tls | default(true) | bool else 'http://') ~ ('[' ~ address ~ ']' if ':' in address else address) %}
   {{ host | to_json }}:
     name: {{ (pg_etcd_cluster ~ '-' ~ it.etcd_seq) | to_json }}
@@ -53,7 +53,7 @@ pg_etcd_endpoints: "{{ pg_etcd_text | from_yaml }}"
 pg_etcd_text: |
   {% for host in pg_etcd_hosts %}
   {% set it = hostvars[host] %}
-  {% set address = it.etcd_address | default(it.ansible_host | default(host)) %}
+  {% set address = it.etcd_address | default(it.ansible_host | default(it.ansible_ssh_host | default(host))) %}
   - {{ (('[' ~ address ~ ']' if ':' in address else address) ~ ':' ~ it.etcd_port | default(2379)) | to_json }}
   {% endfor %}
 

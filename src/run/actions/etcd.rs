@@ -6,8 +6,8 @@
 //!
 //! Not here: the guard, which checks every task automatically (`run::guard`).
 
-pub(crate) mod cluster;
 pub(crate) mod backup;
+pub(crate) mod cluster;
 mod copy;
 pub(crate) mod host;
 mod keys;
