@@ -352,7 +352,7 @@ fn errno(error: &std::io::Error, path: Option<&std::path::Path>) -> String {
 /// The definition of every command, for the reference, manual pages and completions.
 fn commands() -> Vec<(&'static str, clap::Command)> {
     // the text must not depend on the width of the terminal
-    let all = [
+    let all = vec![
         ("play", play::command()),
         ("run", adhoc::command()),
         ("inventory", inventory::command()),

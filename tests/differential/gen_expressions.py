@@ -21,8 +21,8 @@ from ansible.plugins.loader import init_plugin_loader
 
 init_plugin_loader()
 
-from ansible.parsing.dataloader import DataLoader
-from ansible.template import Templar, trust_as_template
+from ansible.parsing.dataloader import DataLoader  # noqa: E402 (the loader comes first)
+from ansible.template import Templar, trust_as_template  # noqa: E402 (the loader comes first)
 
 HERE = pathlib.Path(__file__).resolve().parent / "expressions"
 

@@ -59,9 +59,8 @@ impl Liveness {
         match (facts.wal_exists, facts.db_exists) {
             (Some(true), _) if facts.log_empty => Self::Remnant,
             (Some(true), _) => Self::Dormant,
-            (None, _) => Self::Unknown,
             (Some(false), Some(true)) => Self::Remnant,
-            (Some(false), None) => Self::Unknown,
+            (None, _) | (Some(false), None) => Self::Unknown,
             (Some(false), Some(false)) => Self::Absent,
         }
     }

@@ -108,10 +108,10 @@ impl ArrivalInput {
         let replace = plan(&facts, &inventory, &Request::Replace { hosts, discard_data: self.intact_too });
         let steps = replace.as_ref().map(|plan| plan.steps.as_slice()).unwrap_or_default();
         let removes = steps.iter().any(|step| matches!(step, Step::RemoveMember { .. }));
-        let removed = self.cluster.members.iter().find(|it| removes && it.host == self.host);
+        let old = self.cluster.members.iter().find(|it| removes && it.host == self.host);
         Arrival {
-            removes: removed.map(|it| it.id.clone()).unwrap_or_default(),
-            is_dead: removed.is_some_and(|it| !it.healthy),
+            removes: old.map(|it| it.id.clone()).unwrap_or_default(),
+            is_dead: old.is_some_and(|it| !it.healthy),
             has_leftovers: !removes && self.intact_too && steps.contains(&Step::MoveAside(self.host.clone())),
             is_away: !steps.is_empty(),
             add_refusal: refusal(&format!("add {}", self.host), &add),

@@ -262,7 +262,7 @@ impl<'a> State<'a> {
         for host in &hosts {
             match &step {
                 Step::Start(_) | Step::Restart(_) | Step::Join(_) => {
-                    self.set(host, Process::Running, Some(Data::Own))
+                    self.set(host, Process::Running, Some(Data::Own));
                 }
                 Step::Stop(_) | Step::StopOtherCluster(_) => self.set(host, Process::Stopped, None),
                 Step::MoveAside(_) | Step::Purge(_) | Step::Abandon(_) => {
@@ -398,7 +398,7 @@ fn list_without_quorum(facts: &Facts, hosts: &[Host<'_>], cluster: Option<Cluste
         };
         // the store may lag behind the log, so a voter counts as one that has voted
         let served = member.served || !member.learner || known.is_some_and(|it| it.served);
-        Member { host, health, served, ..member.clone() }
+        Member { served, host, health, ..member.clone() }
     };
     newest.members.iter().map(complete).collect()
 }

@@ -193,11 +193,11 @@ async fn a_member_that_differs_is_not_chosen() {
     }
     let members: Vec<&MemberClient> = all.iter().map(|(client, _)| client).collect();
     for _ in ["with history", "compacted"] {
-        assert_eq!(agreement(&members).await, Agreement::Agrees { member: 1, differing: vec![0] });
-        assert_eq!(agreement(&members[..2]).await, Agreement::Disputed(vec![0, 1]));
+        assert_eq!(Box::pin(agreement(&members)).await, Agreement::Agrees { member: 1, differing: vec![0] });
+        assert_eq!(Box::pin(agreement(&members[..2])).await, Agreement::Disputed(vec![0, 1]));
         for member in &members {
             member.compact(2).await.unwrap();
         }
     }
-    assert_eq!(agreement(&members[..1]).await, Agreement::Unknown);
+    assert_eq!(Box::pin(agreement(&members[..1])).await, Agreement::Unknown);
 }

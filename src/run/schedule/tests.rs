@@ -433,7 +433,7 @@ fn run_linear(case: &Case) -> State {
             let counts = &mut state.counts[host];
             let includes = spec.is_include && matches!(status, Status::Ok | Status::Changed);
             if includes {
-                included.extend(if spec.once { all.clone() } else { vec![host] });
+                included.insert(host);
             } else {
                 state.events.push(reported(&spec, host, status));
             }
@@ -671,7 +671,6 @@ impl Driver<'_> {
         let Running { host, step, at, computed, .. } = self.running.swap_remove(index);
         let spec = self.specs[&step.title()].clone();
         let status = self.case.status(&spec, host);
-        let once = self.schedule.applies_to_all(&step);
         if status != Status::Skipped {
             if self.schedule.others_up_to(at) {
                 changed_by(self.case, &spec, host).for_each(|host| self.variables[host].save_version(at));
@@ -690,8 +689,7 @@ impl Driver<'_> {
         }
         let includes = spec.is_include && matches!(status, Status::Ok | Status::Changed);
         if includes {
-            let hosts = if once { self.schedule.taking_part() } else { vec![host] };
-            self.includes.extend(hosts.into_iter().map(|host| (host, step.clone())));
+            self.includes.push((host, step.clone()));
         } else {
             self.emit(step.id, reported(&spec, host, status));
         }

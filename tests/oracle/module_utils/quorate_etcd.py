@@ -56,7 +56,7 @@ def look(tls, endpoint):
 def observe(args, members):
     tls = context(args)
     with ThreadPoolExecutor(max_workers=8) as pool:
-        views = dict(zip(members, pool.map(lambda m: look(tls, members[m]['endpoint']), members)))
+        views = dict(zip(members, pool.map(lambda m: look(tls, members[m]['endpoint']), members), strict=True))
     return views
 
 

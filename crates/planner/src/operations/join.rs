@@ -54,12 +54,12 @@ impl State<'_> {
     /// Gives each of these hosts a member with the role that the inventory wants. If it `makes_room`, a standing learner
     /// among them is removed while the others join.
     pub(super) fn join(&mut self, hosts: &[String], replaces: Replaces, makes_room: bool) -> Planned {
-        let (mut arrivals, mut replaced) = (Vec::new(), Vec::new());
+        let (mut arrivals, mut outgoing) = (Vec::new(), Vec::new());
         for host in self.named(hosts) {
             let entry = self.entry(&host.wanted.name);
             let is_complete = entry.is_some_and(|it| it.served && (!it.learner || host.wanted.learner));
             if self.is_replaced(&host, replaces)? {
-                replaced.push(host.name());
+                outgoing.push(host.name());
             } else if is_complete {
                 continue;
             }
@@ -67,10 +67,10 @@ impl State<'_> {
             arrivals.push(host);
         }
         let is_announced =
-            |host: &Host<'_>| replaced.contains(&host.wanted.name) || self.entry(&host.wanted.name).is_none();
+            |host: &Host<'_>| outgoing.contains(&host.wanted.name) || self.entry(&host.wanted.name).is_none();
         let standing = self.named(hosts).into_iter().find(|host| {
             let is_learner = self.entry(&host.wanted.name).is_some_and(|it| it.learner);
-            makes_room && is_learner && host.wanted.learner && !replaced.contains(&host.wanted.name)
+            makes_room && is_learner && host.wanted.learner && !outgoing.contains(&host.wanted.name)
         });
         let standing = standing.filter(|it| it.data != Data::Unknown && arrivals.iter().any(is_announced));
         if let Some(host) =
@@ -89,11 +89,11 @@ impl State<'_> {
             self.push_once(Step::Snapshot);
         }
         let (alive, dead): (Vec<Host<'_>>, Vec<Host<'_>>) =
-            self.named(&replaced).into_iter().partition(|host| self.is_serving(host));
-        if !replaced.is_empty() && !self.done.iter().any(|step| matches!(step, Step::UpdateClients(_))) {
+            self.named(&outgoing).into_iter().partition(|host| self.is_serving(host));
+        if !outgoing.is_empty() && !self.done.iter().any(|step| matches!(step, Step::UpdateClients(_))) {
             // clients need a member that stays
-            let stays = self.voters().any(|it| it.host.as_ref().is_some_and(|host| !replaced.contains(host)));
-            self.push(Step::UpdateClients(if stays { replaced.clone() } else { Vec::new() }));
+            let stays = self.voters().any(|it| it.host.as_ref().is_some_and(|host| !outgoing.contains(host)));
+            self.push(Step::UpdateClients(if stays { outgoing.clone() } else { Vec::new() }));
         }
         for host in &dead {
             self.remove_for_successor(host, Removal::Replaced)?;

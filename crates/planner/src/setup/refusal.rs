@@ -64,6 +64,7 @@ pub enum SetupRefusal {
 
 impl SetupRefusal {
     /// Returns the reason and the advice as one message.
+    #[expect(clippy::too_many_lines, reason = "a table with one message for each variant")]
     pub fn message(&self, input: &SetupInput) -> String {
         let SetupInput { host, cluster_name: name, peer, data, protection, .. } = input;
         let announce = format!("etcdctl member add {} --learner=true --peer-urls={peer}", input.member);

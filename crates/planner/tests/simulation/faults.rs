@@ -21,7 +21,7 @@ impl World {
             // the new host has the etcd_seq of the old one, whose line is deleted
             ("reassign", [old, new]) => {
                 (self.hosts[*old].listed, self.hosts[*new].listed, self.hosts[*new].seq) =
-                    (false, true, Some(*old))
+                    (false, true, Some(*old));
             }
             ("separate", [one, other]) => self.cuts.push((*one.min(other), *one.max(other))),
             ("second-name", [alias, of]) => {
@@ -57,7 +57,6 @@ impl World {
             (host.runs, host.loops, host.frozen) = (false, false, false);
         }
         match what {
-            "stop" => {}
             "off" => host.off = true,
             "gone" => (host.off, host.gone) = (true, true),
             // the unit starts when the host boots
@@ -70,7 +69,7 @@ impl World {
                     self.start(at, false);
                 }
             }
-            "on" => {}
+            "stop" | "on" => {}
             "freeze" => host.frozen = host.runs && !host.loops,
             "cut" => host.cut = true,
             "hide" => host.hidden = true,

@@ -127,7 +127,7 @@ impl Operator {
             }
             Reason::TwoClusters(_) => on(&all, &["lose-data"]),
             Reason::NoSpace { .. } | Reason::QuotaTooSmall { .. } if self.world.low_quota => {
-                self.fault("raise-quota")
+                self.fault("raise-quota");
             }
             _ => {}
         }
@@ -156,7 +156,7 @@ impl Operator {
                 match request {
                     // the user deletes the line of a removed member
                     Request::Remove { hosts } if matches!(end, End::Done) => {
-                        self.fault(&format!("unlist {}", hosts[0]))
+                        self.fault(&format!("unlist {}", hosts[0]));
                     }
                     Request::Sync { .. } if matches!(end, End::Done) => self.configure(),
                     // a member does not become healthy, and its log names the peer that it cannot reach

@@ -94,7 +94,9 @@ impl Operator {
     pub(crate) fn status(&mut self) -> Vec<Problem> {
         self.transcript.push("quorate status".into());
         let problems = findings(&self.world.facts(), &self.world.inventory(&[]));
-        problems.iter().for_each(|problem| self.print_problem("", problem));
+        for problem in &problems {
+            self.print_problem("", problem);
+        }
         problems
     }
 

@@ -235,9 +235,9 @@ impl World {
             .filter(|it| !it.learner)
             .map(|it| it.host)
             .collect();
-        let votes =
+        let granted =
             voters.iter().filter(|host| reached.contains(host) && self.disk(**host).last() <= disk.last());
-        reached.contains(&candidate) && voters.contains(&candidate) && votes.count() > voters.len() / 2
+        reached.contains(&candidate) && voters.contains(&candidate) && granted.count() > voters.len() / 2
     }
 
     /// Elections end, followers catch up, and removed members exit.

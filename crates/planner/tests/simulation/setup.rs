@@ -167,7 +167,9 @@ impl Runs {
             }
             if is_whole || run.purpose == Purpose::Purge {
                 // a disk that was not mounted during the purge must never be mounted again, as the manual says
-                purged.iter().for_each(|host| self.world.hosts[*host].unmounted = None);
+                for host in &purged {
+                    self.world.hosts[*host].unmounted = None;
+                }
             }
         }
         for (moves, host) in
@@ -184,7 +186,9 @@ impl Runs {
         if run.purpose == Purpose::Purge {
             self.world.give_up_writes(|_, _| true); // the user has asked to purge what only these hosts had
         }
-        purged.iter().for_each(|host| self.configured_state[*host] = "");
+        for host in &purged {
+            self.configured_state[*host] = "";
+        }
         End::Done
     }
 
@@ -216,7 +220,10 @@ impl Runs {
             let started = match setup {
                 Setup { founds: true, .. } => self.world.found(host, &self.world.listed()),
                 Setup { joins: true, .. } => self.world.join(host),
-                _ => Ok(self.world.start(host, true)),
+                _ => {
+                    self.world.start(host, true);
+                    Ok(())
+                }
             };
             self.world.settle();
             if started.is_err() {

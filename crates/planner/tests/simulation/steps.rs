@@ -34,7 +34,7 @@ impl World {
             Step::Prepare(_) => (self.hosts[host].expired, self.hosts[host].distrusts) = (false, false),
             Step::Snapshot | Step::UpdateClients(_) => {}
             Step::RemoveMember { id, .. } => {
-                self.change_members(|peers| peers.retain(|peer| peer.id != id.raw()))?
+                self.change_members(|peers| peers.retain(|peer| peer.id != id.raw()))?;
             }
             Step::MoveAside(_) | Step::Purge(_) | Step::Abandon(_) => {
                 self.stop(host);
@@ -48,13 +48,13 @@ impl World {
                 return Err("can only promote a learner member which is in sync with leader".into());
             }
             Step::Promote(_) => self.change_members(|peers| {
-                peers.iter_mut().filter(|it| it.host == host).for_each(|it| it.learner = false)
+                peers.iter_mut().filter(|it| it.host == host).for_each(|it| it.learner = false);
             })?,
             Step::UpdateAddress { id, .. } => {
                 self.stop(host);
                 let address = self.hosts[host].address;
                 self.change_members(|peers| {
-                    peers.iter_mut().filter(|it| it.id == id.raw()).for_each(|it| it.address = address)
+                    peers.iter_mut().filter(|it| it.id == id.raw()).for_each(|it| it.address = address);
                 })?;
                 self.start(host, true);
             }
@@ -175,7 +175,7 @@ impl World {
             Some(disk) if disk.member != peer.id => return Err("the data directory is not empty".into()),
             Some(_) => {}
             None if self.served.contains(&peer.id) => {
-                self.violations.push(format!("h{host} starts without data, but has voted"))
+                self.violations.push(format!("h{host} starts without data, but has voted"));
             }
             None => self.hosts[host].disk = Some(Disk { member: peer.id, cluster, ..Disk::default() }),
         }

@@ -23,7 +23,7 @@ const RECORD: &str = "/var/lib/quorate/patroni";
 /// The unit that ends a pause if the controller does not.
 const TIMER: &str = "quorate-resume-patroni";
 /// The longest time that a script may take.
-const SCRIPT_TIMEOUT: Duration = Duration::from_secs(60);
+const SCRIPT_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The state of a systemd unit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

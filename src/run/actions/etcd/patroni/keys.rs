@@ -201,7 +201,7 @@ async fn member(client: &MemberClient, key: &KeyValue) -> Result<Option<MemberKe
     let Some(lease) = key.lease else { return Ok(None) };
     let asked = Instant::now();
     let Some((left, granted)) = client.lease_time_left(lease).await? else { return Ok(None) };
-    let (data, left) = (object(key), left.min(Duration::from_secs(86_400)));
+    let (data, left) = (object(key), left.min(Duration::from_hours(24)));
     let text = |name| data.get(name).and_then(Value::as_str).unwrap_or_default();
     let tasks = ["creating", "initializing", "bootstrap", "restarting", "stopping"];
     Ok(Some(MemberKey {
