@@ -172,8 +172,13 @@ fn results_have_names_of_their_own() {
                 variables.extend(names.map(|(name, _)| name.json_text().into_owned()));
             }
         }
-        for part in ["tasks", "handlers"] {
-            for file in std::fs::read_dir(role.join(part)).into_iter().flatten().flatten() {
+        for part in ["tasks", "tasks/steps", "handlers"] {
+            for file in std::fs::read_dir(role.join(part))
+                .into_iter()
+                .flatten()
+                .flatten()
+                .filter(|it| it.path().is_file())
+            {
                 registered(&yaml(&file.path()), &mut results);
             }
         }

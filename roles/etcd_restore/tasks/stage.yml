@@ -51,9 +51,9 @@
       ansible.builtin.set_fact:
         etcd_new_revision: "{{ placed | max if placed else by_clock if by_clock | int > highest | int + 10 ** 6 else highest | int + 10 ** 9 }}"
       vars:
-        hosts: "{{ etcd_here | map('extract', hostvars) | list }}"
-        placed: "{{ hosts | selectattr('etcd_restored') | map(attribute='etcd_revisions.results.0.revision') | list }}"
-        highest: "{{ hosts | map(attribute='etcd_revisions.results') | flatten | map(attribute='revision', default=0) | select('lt', 2 ** 62) | max }}"
+        restoring: "{{ etcd_here | map('extract', hostvars) | list }}"
+        placed: "{{ restoring | selectattr('etcd_restored') | map(attribute='etcd_revisions.results.0.revision') | list }}"
+        highest: "{{ restoring | map(attribute='etcd_revisions.results') | flatten | map(attribute='revision', default=0) | select('lt', 2 ** 62) | max }}"
         by_clock: "{{ (now().timestamp() | int - 1577836800) * 100000 }}"
       when: inventory_hostname == etcd_speaker
 
