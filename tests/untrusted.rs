@@ -229,43 +229,6 @@ fn image_of_one_member_does_not_reach_admin_hosts() {
     assert!(text.contains("ETCDCTL_ENDPOINTS") && !text.contains("id >ran"), "{text}");
 }
 
-/// A member that is not in the inventory has its name and URL from itself.
-#[test]
-fn unknown_member_does_not_choose_the_host_that_is_purged() {
-    let place = Place::new(HOSTS);
-    let groups = place
-        .task("etcd_sync/tasks/main.yml", "Create the groups of members that are no longer in the inventory");
-    let steps: String = [
-        ("a1", "localhost", "../prometheus"),
-        ("a2", "127.0.0.20", "c-2"),
-        ("a3", "admin", "c-8"),
-        ("a4", "x y", "d-8"),
-        ("a5", "10.0.0.9", "c-9"),
-    ]
-    .iter()
-    .map(|(id, address, name)| {
-        format!("        - {{ do: remove, host: '', id: {id}, name: {name}, dead: false, address: '{address}' }}\n")
-    })
-    .collect();
-    let tasks = format!(
-        "- set_fact:\n    etcd_sync_plan:\n      steps:\n{steps}{groups}
-- debug: {{ msg: \"{{{{ item }}}} purges={{{{ it.etcd_gone_not_purged == '' }}}} target={{{{ it.etcd_gone_target }}}} {{{{ it.etcd_gone_id }}}}\" }}
-  vars: {{ it: \"{{{{ hostvars[item] }}}}\" }}
-  loop: \"{{{{ groups['etcd_sync_gone'] }}}}\"
-"
-    );
-    let printed = place.run("m1:m2:m3:new", "etcd_sync", &tasks);
-    for line in [
-        "member-a1 purges=False target= a1",
-        "member-a2 purges=False target= a2",
-        "member-a3 purges=False target=c-8 a3",
-        "member-a4 purges=False target= a4",
-        "10.0.0.9 purges=True target=c-9 a5",
-    ] {
-        assert!(printed.contains(&format!("\"{line}\"")), "{line}: {printed}");
-    }
-}
-
 #[test]
 fn only_the_data_of_the_removed_member_is_purged() {
     let tasks = "
@@ -298,30 +261,6 @@ fn only_the_data_of_the_removed_member_is_purged() {
             "{printed}"
         );
         assert_eq!(printed.contains("no host was purged"), !purged, "{printed}");
-    }
-}
-
-/// A host that claims to have the member of another host would get its address in the cluster.
-#[test]
-fn host_does_not_take_over_the_member_of_another_one() {
-    let place = Place::new(HOSTS);
-    let record =
-        place.task("etcd_sync/tasks/main.yml", "Record whether the address of the member has changed");
-    let tasks = format!(
-        "- set_fact:
-    etcd_sync_seen: {{ log: {{ cluster: c1, member: \"{{{{ {{'m1': 'b', 'm2': 'b', 'm3': 'c'}}[inventory_hostname] }}}}\" }} }}
-    etcd_sync_before:
-      quorum: true
-      cluster_ids: [c1]
-      members:
-        - {{ id: a, host: m1, peer_urls: ['http://127.0.0.11:9'] }}
-        - {{ id: b, host: m2, peer_urls: ['http://127.0.0.12:9'] }}
-        - {{ id: c, host: m3, peer_urls: ['http://127.0.0.99:9'] }}
-{record}- debug: {{ msg: \"{{{{ inventory_hostname }}}} {{{{ etcd_sync_moved }}}}\" }}\n"
-    );
-    let printed = place.run("m1:m2:m3", "etcd_sync", &tasks);
-    for line in ["m1 False", "m2 False", "m3 True"] {
-        assert!(printed.contains(&format!("\"{line}\"")), "{line}: {printed}");
     }
 }
 

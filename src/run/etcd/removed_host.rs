@@ -18,6 +18,22 @@ pub(super) fn describe(
     name: &str,
     peer: &str,
 ) -> Dict {
+    let has_number = |number: &str| {
+        let mut scopes = inventory.hosts.iter().map(|host| context.scope(&host.name));
+        scopes.any(|scope| text(&scope, "etcd_seq").as_deref() == Some(number))
+    };
+    decide(&inventory.cluster, id, name, peer, |address| is_in_inventory(context, address), has_number)
+}
+
+/// `is_listed`: whether a host of the inventory has this address. `is_taken`: whether one has this `etcd_seq`.
+fn decide(
+    cluster: &str,
+    id: MemberId,
+    name: &str,
+    peer: &str,
+    is_listed: impl Fn(&str) -> bool,
+    is_taken: impl Fn(&str) -> bool,
+) -> Dict {
     let address = peer.parse::<Endpoint>().map(|url| url.address().host.clone()).unwrap_or_default();
     let is_plain = |c: char| c.is_ascii_alphanumeric() || ".:_-".contains(c);
     let not_purged =
@@ -25,19 +41,13 @@ pub(super) fn describe(
             "its URL has no valid address".to_owned()
         } else if is_controller(&address) {
             format!("{address}, the address in its URL, is the controller")
-        } else if is_in_inventory(context, &address) {
+        } else if is_listed(&address) {
             format!("{address}, the address in its URL, is that of a host in the inventory")
         } else {
             String::new()
         };
     // the file of Prometheus's target has the member's name, unless a host of the inventory has that name now
-    let number = name.strip_prefix(&inventory.cluster).and_then(|rest| rest.strip_prefix('-'));
-    let is_taken = |number: &str| {
-        inventory
-            .hosts
-            .iter()
-            .any(|host| text(&context.scope(&host.name), "etcd_seq").as_deref() == Some(number))
-    };
+    let number = name.strip_prefix(cluster).and_then(|rest| rest.strip_prefix('-'));
     let is_ours = number.is_some_and(|number| {
         !number.is_empty() && number.bytes().all(|it| it.is_ascii_digit()) && !is_taken(number)
     });
@@ -74,6 +84,23 @@ fn is_in_inventory(context: &GuardContext, address: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn member_chooses_neither_the_host_that_is_purged_nor_the_file_that_is_deleted() {
+        for (address, name, expected) in [
+            ("localhost", "../prometheus", ["member-a1", ""]),
+            ("192.0.2.20", "c-2", ["member-a1", ""]),
+            ("x y", "d-8", ["member-a1", ""]),
+            ("-oProxyCommand", "c-8", ["member-a1", "c-8"]),
+            ("192.0.2.9", "c-9", ["192.0.2.9", "c-9"]),
+        ] {
+            let peer = format!("https://{address}:2380");
+            let host = decide("c", MemberId::new(0xa1), name, &peer, |it| it == "192.0.2.20", |it| it == "2");
+            let field = |name| host.get(name).map(quorate_value::str_of).unwrap();
+            assert_eq!([field("host"), field("target")], expected, "{address}");
+            assert_eq!(field("not_purged").is_empty(), address == "192.0.2.9", "{address}");
+        }
+    }
 
     #[test]
     fn every_spelling_of_the_controller_is_recognised() {
