@@ -108,14 +108,15 @@ impl State<'_> {
         let with_data = self.hosts.iter().filter(|host| host.data == Data::Own);
         let distrusting = with_data.clone().filter(|host| host.facts.is_some_and(|it| it.distrusts));
         why.extend(distrusting.map(|host| format!("{} trusts another CA than the controller", host.name())));
-        if why.is_empty() {
-            return Ok(());
-        }
-        let has_expired =
-            |host: &&Host<'_>| host.facts.is_some_and(|it| it.next_start.expired_certificate.is_some());
+        // members that started with expired certificates wait for each other, and answer nobody
+        let has_expired = |host: &&Host<'_>| {
+            let has_expired = host.facts.is_some_and(|it| it.next_start.expired_certificate.is_some());
+            has_expired && (host.has_process() || !why.is_empty())
+        };
         match with_data.filter(has_expired).map(Host::name).collect::<Vec<_>>() {
-            expired if expired.is_empty() => Err(Reason::Certificates(why)),
-            expired => Err(Reason::CertificatesExpired(expired)),
+            expired if !expired.is_empty() => Err(Reason::CertificatesExpired(expired)),
+            _ if why.is_empty() => Ok(()),
+            _ => Err(Reason::Certificates(why)),
         }
     }
 

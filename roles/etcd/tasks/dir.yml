@@ -1,10 +1,18 @@
 - ansible.builtin.import_tasks: owner.yml
 
-# In a separate task, since `file` would create the parent with the owner and mode of the data directory.
+# In a separate task, since `file` would create the parent with the owner and mode of the data directory. A parent that exists
+# keeps its mode; a new one is open to etcd's user, whatever the umask is.
+- name: Look for the parent of the data directory
+  ansible.builtin.stat:
+    path: "{{ etcd_data | dirname }}"
+    get_checksum: false
+  register: etcd_data_parent
+
 - name: Create the parent of the data directory
   ansible.builtin.file:
     path: "{{ etcd_data | dirname }}"
     state: directory
+    mode: "{{ omit if etcd_data_parent.stat.exists else '0755' }}"
 
 - name: Create the data directory
   ansible.builtin.file:
