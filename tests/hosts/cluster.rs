@@ -65,8 +65,8 @@ impl Cluster {
                         etcd_extra_config: { experimental-corrupt-check-time: 5000000000 }\n  hosts:\n"
             .to_owned();
         for (host, machine) in &self.listed {
-            let _ =
-                writeln!(text, "    h{host}: {{ etcd_seq: {host}, ansible_host: {} }}", address(*machine));
+            let target = if host == machine { address(*machine) } else { format!("h{machine}") };
+            let _ = writeln!(text, "    h{host}: {{ etcd_seq: {host}, ansible_host: {target} }}");
         }
         std::fs::write(self.project.path().join("inventory.yml"), text).map_err(|error| error.to_string())
     }
@@ -75,6 +75,14 @@ impl Cluster {
         let words: Vec<&str> =
             [QUORATE].into_iter().chain(command.split(' ')).chain(["-i", "inventory.yml"]).collect();
         output(self.lab.enter_command(&words).map_err(|error| error.to_string())?.current_dir(&self.project))
+    }
+
+    /// A scenario has names for all hosts, but Quorate knows those that the inventory lacks only by their addresses.
+    pub(crate) fn with_addresses(&self, text: &str) -> String {
+        let unlisted = (0..10).filter(|host| self.listed.iter().all(|(it, _)| it != host));
+        unlisted.fold(text.to_owned(), |text, host| {
+            text.replace(&format!(" h{host}"), &format!(" {}", address(host)))
+        })
     }
 
     /// Runs a script on a machine. `etcdctl` asks only the member there.

@@ -61,7 +61,7 @@ fn replay(number: usize, text: &str) -> Result<(), Failed> {
 /// Runs a command, and compares its steps, its status, its reasons and its advice with the recorded lines.
 fn check(cluster: &Cluster, command: &str, recorded: &[&str]) -> Result<(), String> {
     let is_status = command == "status";
-    let (has_succeeded, said) = cluster.quorate(command)?;
+    let (has_succeeded, said) = cluster.quorate(&cluster.with_addresses(command))?;
     let flat = said.split_whitespace().collect::<Vec<_>>().join(" ");
     let (mut steps, mut has_problem) = (Vec::new(), false);
     for line in recorded.iter().filter(|line| !line.starts_with("note: ")) {
@@ -75,7 +75,7 @@ fn check(cluster: &Cluster, command: &str, recorded: &[&str]) -> Result<(), Stri
             }
         };
         has_problem = true;
-        if !flat.contains(words) {
+        if !flat.contains(&cluster.with_addresses(words)) {
             return Err(format!("it does not say \"{words}\"\n{said}"));
         }
     }

@@ -107,11 +107,10 @@ impl State<'_> {
     /// The pairs of members that have no connection.
     pub(crate) fn cuts(&self) -> Vec<(String, String)> {
         let label = |id| self.members.iter().find(|it| it.id == id).map(Member::label);
-        self.facts
-            .cluster
-            .cuts
-            .iter()
-            .filter_map(|(one, other)| Some((label(*one)?, label(*other)?)))
-            .collect()
+        let pairs = self.facts.cluster.cuts.iter().filter_map(|(one, other)| label(*one).zip(label(*other)));
+        let mut pairs: Vec<_> =
+            pairs.map(|(one, other)| if one < other { (one, other) } else { (other, one) }).collect();
+        pairs.sort();
+        pairs
     }
 }
