@@ -236,11 +236,6 @@ impl EtcdError {
         self.answer().is_some_and(|answer| denials.contains(answer))
     }
 
-    /// Whether the server does not support the call, because its release is too old.
-    pub fn is_unimplemented(&self) -> bool {
-        matches!(self, Self::Says { answer: Answer::Other { code, .. } } if code == "Unimplemented")
-    }
-
     /// Classifies an error of the client library. `call` is the request's name in messages.
     pub(crate) fn from_client(call: &'static str, address: &Address, error: &etcd_client::Error) -> Self {
         match error {
@@ -356,7 +351,6 @@ mod tests {
         let error = sorted(Code::Internal, "something new");
         assert_eq!(error.to_string(), "etcd answered: something new (Internal)");
         assert!(!error.outcome_unknown());
-        assert!(sorted(Code::Unimplemented, "unknown method AuthStatus").is_unimplemented());
     }
 
     #[test]

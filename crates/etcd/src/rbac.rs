@@ -4,6 +4,7 @@
 //! result is [`OperationResult::Already`]. Enabling authentication in the wrong order locks out all users. The right order: create
 //! `root`, grant it the role `root`, log in as `root` once, then call [`MemberClient::auth_enable`].
 
+use quorate_planner::Release;
 use tonic::codegen::http::uri::PathAndQuery;
 use zeroize::Zeroizing;
 
@@ -36,17 +37,23 @@ struct AuthStatusResponse {
 impl MemberClient {
     /// Returns whether authentication is on. Works with and without a login, on every release.
     pub async fn auth_status(&self) -> Result<AuthState, EtcdError> {
-        match self.query_auth_status().await {
-            Ok(true) => Ok(AuthState::Enabled),
-            Ok(false) => Ok(AuthState::Disabled),
+        match self.ask_auth_status().await {
             // the request was refused because of missing permissions, so authentication is on
             Err(EtcdError::Says {
                 answer:
                     Answer::UserNameEmpty | Answer::UserNotFound | Answer::PermissionDenied | Answer::InvalidToken,
             }) => Ok(AuthState::Enabled),
-            Err(error) if error.is_unimplemented() => self.auth_status_by_login().await,
-            Err(error) => Err(error),
+            state => state,
         }
+    }
+
+    /// `AuthStatus` goes through the log, and a member of 3.4 crashes at that entry, also at each later start. So it is
+    /// sent only to releases that cannot be in one cluster with 3.4.
+    async fn ask_auth_status(&self) -> Result<AuthState, EtcdError> {
+        if Release::parse(&self.status().await?.version).is_none_or(|release| release.minor < 6) {
+            return self.auth_status_by_login().await;
+        }
+        Ok(if self.query_auth_status().await? { AuthState::Enabled } else { AuthState::Disabled })
     }
 
     async fn query_auth_status(&self) -> Result<bool, EtcdError> {
@@ -68,7 +75,7 @@ impl MemberClient {
         }
     }
 
-    /// For releases without AuthStatus: a login with a user that does not exist has different errors with
+    /// A login with a user that does not exist has different errors with
     /// authentication on and off.
     async fn auth_status_by_login(&self) -> Result<AuthState, EtcdError> {
         let mut auth = self.raw().auth_client();
