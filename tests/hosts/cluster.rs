@@ -92,7 +92,7 @@ impl Cluster {
     }
 
     /// Runs a script on a machine. `etcdctl` asks only the member there.
-    fn on(&self, machine: usize, script: &str) -> Result<String, String> {
+    pub(crate) fn on(&self, machine: usize, script: &str) -> Result<String, String> {
         let script = format!(
             ". /etc/profile.d/etcdctl.sh; ETCDCTL_ENDPOINTS=https://{}:2379; {script}",
             address(machine)

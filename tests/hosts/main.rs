@@ -1,10 +1,11 @@
 //! Runs the planner's scenarios on lab hosts: the commands must carry out the steps that the simulator has recorded, and
 //! give the same advice.
 //!
-//! One test for each scenario of `crates/planner/tests/scenarios/hosts.txt`. They need root, so they are ignored without
+//! One test for each scenario of `crates/planner/tests/scenarios/hosts.txt`, and those of [`unit`]. They need root, so they are ignored without
 //! `./test`.
 
 mod cluster;
+mod unit;
 
 use cluster::Cluster;
 use libtest_mimic::{Arguments, Failed, Trial};
@@ -33,6 +34,17 @@ fn main() -> ExitCode {
         Trial::test(format!("{profile}::hosts::{}", words.join("_")), move || replay(number, text))
             .with_ignored_flag(true)
     });
+    let others = [
+        Trial::test(
+            "soak::hosts::member_removed_by_hand_stays_stopped",
+            unit::member_removed_by_hand_stays_stopped,
+        ),
+        Trial::test(
+            "soak::hosts::log_file_that_etcd_cannot_write_is_refused",
+            unit::log_file_that_etcd_cannot_write_is_refused,
+        ),
+    ];
+    let trials = trials.chain(others.map(|trial| trial.with_ignored_flag(true)));
     libtest_mimic::run(&Arguments::from_args(), trials.collect()).exit_code()
 }
 

@@ -3,6 +3,11 @@
 set -u; umask 077
 id "$3" >/dev/null 2>&1 && [ -x "$2" ] && dir=$(mktemp -d /var/tmp/etcd-try.XXXXXX) || exit 0
 trap 'rm -rf "$dir"' EXIT
+# The trial logs elsewhere, so the files of `log-outputs` are only checked.
+sed -n 's/^log-outputs: *//p' "$1" | grep -o '"/[^"]*' | cut -c 2- | while read -r log; do
+  setpriv --reuid "$3" --regid "$3" --init-groups -- sh -c '[ -w "$1" ] || { [ ! -e "$1" ] && [ -w "${1%/*}/" ]; }' sh "$log" ||
+    { echo "the user $3 cannot write to $log, which is in log-outputs" >&2; exit 1; }
+done || exit 1
 scheme=http tls='^(client|peer)-transport-security:|^ '
 ! grep -q '^client-transport-security:' "$1" || [ ! -e /etc/etcd/server.key ] || scheme=https tls='^$'
 {

@@ -96,6 +96,7 @@
       loop:
         - /etc/systemd/system/multi-user.target.wants/etcd.service
         - /etc/systemd/system/etcd.service
+        - /etc/systemd/system/etcd.service.d/removed.conf
         - /etc/etcd
         - /etc/profile.d/etcdctl.sh
         - /run/etcd

@@ -51,7 +51,7 @@
       ansible.builtin.file:
         path: "{{ item }}"
         state: absent
-      loop: [/etc/systemd/system/etcd.service, /etc/etcd, /etc/profile.d/etcdctl.sh]
+      loop: [/etc/systemd/system/etcd.service, /etc/systemd/system/etcd.service.d/removed.conf, /etc/etcd, /etc/profile.d/etcdctl.sh]
       register: etcd_gone_files
 
     - name: Reload systemd, and reset the failed unit
