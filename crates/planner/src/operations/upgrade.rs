@@ -191,9 +191,7 @@ impl State<'_> {
             Step::FindPatch(those(&|host, runs| {
                 host.wanted.takes_packages && to.patch.is_none() && to.covers(runs)
             })),
-            Step::CheckV2(those(&|host, runs| {
-                host.wanted.runtime == Runtime::Systemd && (runs.minor, to.minor) == (5, 6)
-            })),
+            Step::CheckV2(those(&|_, runs| (runs.minor, to.minor) == (5, 6))),
         ];
         steps.into_iter().filter(|step| !step.hosts().is_empty()).for_each(|step| self.push_once(step));
     }

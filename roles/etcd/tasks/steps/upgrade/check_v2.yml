@@ -6,14 +6,17 @@
       - sh
       - -c
       - |
-        for tool in "/opt/etcd/$2/bin/etcdutl" etcdutl; do
-          command -v "$tool" >/dev/null || continue
-          said=$("$tool" check v2store --data-dir "$1" 2>&1) && exit
-          case $said in *"unknown command"*) ;; *) printf '%s\n' "$said"; exit 1 ;; esac
+        data=$1 engine=$3 image=$4
+        in_image() { "$engine" run --rm --network=host --user=0:0 --security-opt=label=disable -v "$data:$data:ro" --entrypoint=etcdutl "$image" "$@"; }
+        for tool in ${image:+in_image} "/opt/etcd/$2/bin/etcdutl" etcdutl; do
+          said=$("$tool" check v2store --data-dir "$data" 2>&1) && exit
+          case $?:$said in 127:* | *"unknown command"*) ;; *) printf '%s\n' "$said"; exit 1 ;; esac
         done
       - sh
       - "{{ etcd_data }}"
       - "{{ etcd_next.runs[inventory_hostname] }}"
+      - "{{ etcd_runtime }}"
+      - "{{ etcd_seen.process.shape.image | default('') }}"
   register: etcd_v2
   changed_when: false
   failed_when: false
