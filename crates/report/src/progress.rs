@@ -166,20 +166,20 @@ impl Progress {
             self.known.insert(state.clone());
             self.states.insert(state);
         }
-        let (Some(title), Some(open)) = (outcome.result.get("title").map(str_of), &mut self.open) else {
-            return;
-        };
+        let Some(title) = outcome.result.get("title").map(str_of) else { return };
         if !matches!(title.as_str(), "" | "none") {
-            // the first result lists the steps that follow, and each of them gets its line when it begins
-            let planned = texts(outcome.result.get("report")).into_iter().skip_while(|line| *line != title);
-            self.known.extend(planned.filter(|line| !is_warning(line)));
-            if open.steps.insert(title.clone()) {
+            // the first result has notes, and then the steps that follow: each of these gets its line when it begins
+            let report = texts(outcome.result.get("report"));
+            let (notes, planned) = report.split_at(report.iter().take_while(|line| **line != title).count());
+            out.extend(notes.iter().filter_map(|note| self.message(note)));
+            self.known.extend(planned.iter().filter(|line| !is_warning(line)).cloned());
+            if self.open.as_mut().is_some_and(|open| open.steps.insert(title.clone())) {
                 self.steps += 1;
                 out.push(Line::Step(self.steps, title));
             }
             self.states.clear();
         }
-        self.in_step = !open.steps.is_empty();
+        self.in_step = self.open.as_ref().is_some_and(|open| !open.steps.is_empty());
     }
 
     fn change(&mut self, outcome: &ReportedResult) {

@@ -74,8 +74,8 @@ fn steps_stand_for_their_tasks_and_the_state_is_kept_for_the_end() {
     scene.on("h1", "etcd_plan", "Check", Status::Ok, &dict! {"state" => "healthy"});
     scene.on("h1", "debug", "Report", Status::Ok, &dict! {"msg" => "healthy"});
     let expected = [
-        Line::Step(1, "restart h1".into()),
         Line::Message("a note".into()),
+        Line::Step(1, "restart h1".into()),
         Line::Step(2, "restart h2".into()),
         Line::Change("Write (h1, h2)".into()),
     ];
