@@ -222,7 +222,10 @@ pub struct AsyncSpec {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Reply {
     /// Answer to [`Request::Hello`].
-    Hello(Box<Greeting>),
+    Hello {
+        /// The helper's protocol version.
+        version: u32,
+    },
     /// A job has ended.
     Done {
         /// The job.
@@ -289,27 +292,6 @@ pub enum Reply {
         /// Whether this is the last piece.
         last: bool,
     },
-}
-
-/// Information about the helper process and its host.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub struct Greeting {
-    /// The helper's protocol version.
-    pub version: u32,
-    /// The kernel's host name.
-    pub hostname: String,
-    /// The name of the user that the helper runs as.
-    pub user: String,
-    /// The user's ID.
-    pub uid: u32,
-    /// The user's home directory.
-    pub home: String,
-    /// The processor architecture, such as `x86_64` or `aarch64`.
-    pub arch: String,
-    /// The kernel release.
-    pub kernel: String,
-    /// The helper's process ID.
-    pub pid: u32,
 }
 
 /// Why a frame could not be read or written.

@@ -14,8 +14,8 @@ mod tidy;
 mod tunnel;
 
 use crate::modules::detached;
-use crate::protocol::{self, FrameError, Greeting, Reply, Request};
-use crate::system::{scratch, users};
+use crate::protocol::{self, FrameError, Reply, Request};
+use crate::system::scratch;
 use jobs::Jobs;
 use spool::{AfterChunk, Spools};
 use std::io::{Read, Write};
@@ -124,7 +124,7 @@ fn serve_with(
 
 fn handle(request: Request, replies: &Replies, jobs: &Jobs, spools: &Spools, tunnels: &mut Tunnels) {
     match request {
-        Request::Hello { .. } => replies.send(&Reply::Hello(Box::new(greeting()))),
+        Request::Hello { .. } => replies.send(&Reply::Hello { version: protocol::VERSION }),
         Request::Run { id, job } => jobs.run(id, *job),
         Request::Content { hash, offset, data, last, sums } => {
             spools.receive(&hash, offset, &data, if last { AfterChunk::End(sums) } else { AfterChunk::More });
@@ -140,24 +140,6 @@ fn handle(request: Request, replies: &Replies, jobs: &Jobs, spools: &Spools, tun
         Request::Forget => crate::result_store::forget(),
         // the caller ends at `Goodbye`, and `read_message` joins the parts
         Request::Goodbye | Request::Part { .. } => {}
-    }
-}
-
-/// Information about this process and its host.
-pub fn greeting() -> Greeting {
-    let system = rustix::system::uname();
-    let text = |name: &std::ffi::CStr| name.to_string_lossy().into_owned();
-    let uid = rustix::process::geteuid().as_raw();
-    let user = users::by_uid(uid);
-    Greeting {
-        version: protocol::VERSION,
-        hostname: text(system.nodename()),
-        home: std::env::var("HOME").ok().or(user.as_ref().map(|u| u.home.clone())).unwrap_or_default(),
-        user: user.map_or_else(|| uid.to_string(), |user| user.name),
-        uid,
-        arch: text(system.machine()),
-        kernel: text(system.release()),
-        pid: std::process::id(),
     }
 }
 

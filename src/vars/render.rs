@@ -224,7 +224,7 @@ fn with_context<T>(
     work: impl FnOnce(&Engine, &RenderContext<'_>) -> Result<T>,
 ) -> Result<T> {
     let world = Controller { scope };
-    let context = RenderContext { scope, world: &world };
+    let context = RenderContext::new(scope).with_world(&world);
     work(&scope.shared.engine, &context)
 }
 

@@ -51,8 +51,7 @@ impl Helper {
 fn helper_answers_and_ends_with_its_input() {
     let mut helper = Helper::start();
     helper.send(&Request::Hello { version: VERSION });
-    let Reply::Hello(greeting) = helper.next() else { panic!("no greeting") };
-    assert_eq!(greeting.version, VERSION);
+    assert!(matches!(helper.next(), Reply::Hello { version: VERSION }));
     helper.run(1, "ansible.builtin.ping", dict! {}, None);
     let (id, result) = helper.next_result();
     assert_eq!((id, result.get("ping").and_then(Value::as_str)), (1, Some("pong")));

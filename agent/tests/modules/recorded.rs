@@ -171,13 +171,13 @@ fn prepare(root: &str, setup: &str) {
 fn results_and_files_are_the_same_as_with_ansible_core() {
     let directory = tempfile::tempdir().unwrap();
     let root = std::fs::canonicalize(directory.path()).unwrap().join("d").to_string_lossy().into_owned();
-    let greeting = quorate_agent::serve::greeting();
+    let uid = rustix::process::geteuid().as_raw();
     let gid = rustix::process::getegid().as_raw();
     let environment = Environment {
         root: root.clone(),
-        uid: greeting.uid,
+        uid,
         gid,
-        user: greeting.user,
+        user: quorate_agent::system::files::user_name(uid),
         group: quorate_agent::system::files::group_name(gid),
     };
     let (mut cases, mut wrong) = (0, Vec::new());

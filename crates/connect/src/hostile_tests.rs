@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::process::Channel;
-use quorate_agent::protocol::Greeting;
 use quorate_value::{Value, dict};
 use tokio::io::DuplexStream;
 
@@ -25,8 +24,7 @@ async fn send(to: &mut DuplexStream, reply: &Reply) {
 }
 
 async fn greet(to: &mut DuplexStream) {
-    let greeting = Greeting { version: protocol::VERSION, ..Greeting::default() };
-    send(to, &Reply::Hello(Box::new(greeting))).await;
+    send(to, &Reply::Hello { version: protocol::VERSION }).await;
 }
 
 async fn with_deadline<T>(work: impl Future<Output = T>) -> T {
@@ -55,12 +53,11 @@ async fn run_against(bytes: Vec<u8>) -> Result<Dict, JobError> {
 
 #[tokio::test]
 async fn invalid_greeting_is_refused() {
-    let version = Greeting { version: 99, ..Greeting::default() };
     for (bytes, expected) in [
         (b"Welcome to Debian!\n".to_vec(), "invalid message"),
         (vec![0xff; 4096], "invalid message"),
         (vec![5, 0, 0, 0, 200, 1, 1, 1, 1], "invalid message"),
-        (protocol::encode(&Reply::Hello(Box::new(version))).unwrap(), "version 99"),
+        (protocol::encode(&Reply::Hello { version: 99 }).unwrap(), "version 99"),
         (protocol::encode(&Reply::TunnelOpened { id: 1 }).unwrap(), "did not complete the handshake"),
         (Vec::new(), "did not complete the handshake"),
     ] {

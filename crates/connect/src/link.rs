@@ -189,13 +189,9 @@ impl Link {
                 .await
                 .map_err(|_| broken("did not answer within 30 seconds"))?;
         match reply {
-            Ok(Some(Reply::Hello(greeting))) if greeting.version == protocol::VERSION => {}
-            Ok(Some(Reply::Hello(greeting))) => {
-                return Err(broken(&format!(
-                    "uses protocol version {}, not {}",
-                    greeting.version,
-                    protocol::VERSION
-                )));
+            Ok(Some(Reply::Hello { version: protocol::VERSION })) => {}
+            Ok(Some(Reply::Hello { version })) => {
+                return Err(broken(&format!("uses protocol version {}, not {}", version, protocol::VERSION)));
             }
             Ok(_) => return Err(broken("did not complete the handshake")),
             Err(why) => return Err(broken(&format!("sent an invalid message: {why}"))),
@@ -590,7 +586,7 @@ async fn receive(
                     opened.send(Err(HostError(error.unwrap_or_else(|| "closed".into())))).ok();
                 }
             }
-            Reply::Hello(_) | Reply::Part { .. } => {}
+            Reply::Hello { .. } | Reply::Part { .. } => {}
         }
     }
     remote.dead.store(true, Ordering::Release);
