@@ -1,7 +1,7 @@
 #!/usr/bin/env -S quorate play
 #
-#   ./etcd-verify.yml      check that each cluster takes a write, that its voters are healthy, and that Patroni and vip-manager work.
-#                          Changes no key
+#   ./etcd-verify.yml      check that each cluster takes a write, that its voters are healthy, and that Patroni, vip-manager and the
+#                          API servers of Kubernetes work. Changes no key
 #
 # Operations end with this check. If it fails, its message names the cause and the next command. With
 # -e etcd_allow_degraded=true, a quorum of healthy voters is enough; with -e etcd_client_ready=false, clients are only reported.

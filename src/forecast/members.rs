@@ -57,6 +57,11 @@ impl Forecast {
         self.inner().members.push((cluster.to_owned(), change));
     }
 
+    /// Whether the plan changes a member list.
+    pub fn changes_members(&self) -> bool {
+        !self.inner().members.is_empty()
+    }
+
     /// Records that a host's member stops by itself, because it is removed from the member list.
     pub fn record_member_stop(&self, host: &str) {
         self.inner().planned.entry(host.to_owned()).or_default().member_runs = Some(false);

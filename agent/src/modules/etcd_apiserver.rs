@@ -1,18 +1,18 @@
-//! `etcd_apiserver`: stops and starts the API server of Kubernetes on a host, with its controller manager and scheduler.
+//! `etcd_apiserver`: stops, starts and inspects the API server of Kubernetes on a host, with its controller manager and scheduler.
 //!
 //! They keep copies of etcd's data in memory, so they must not run while that data is replaced.
 //!
 //! **Invariant:** what is stopped is recorded on the host first, so that any later run starts it again, and nothing else.
 
 use super::etcd_service::container::{self, Container};
-use super::etcd_service::kubelet::processes;
+use super::etcd_service::kubelet::{has_kubelet, processes};
 use super::etcd_service::pod::ManifestFile;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, ParamType, Spec};
 use crate::system::files::io_failure;
 use crate::system::process::Output;
-use quorate_value::{from_json_str, str_of};
+use quorate_value::{Value, from_json_str, str_of};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -25,9 +25,9 @@ static SPEC: Spec = Spec::new(
 )
 .collection("quorate.etcd")
 .params(&[
-    Param::str("state").required().choices(&["stopped", "started"]).doc("`started` starts only what `stopped` has stopped."),
-    Param::list("endpoints", ParamType::Str).required().doc("Endpoints of the etcd cluster as `host:port`. An API server that has none of them is not changed."),
-    Param::bool("wait").default_bool(true).doc("Whether to wait until the processes have ended, or until the API server is ready."),
+    Param::str("state").required().choices(&["stopped", "started", "read"]).doc("`started` starts only what `stopped` has stopped. `read` changes nothing, and returns the `urls` of etcd, `state` (`ready`, `not_ready`, `stopped`, or `left_stopped` by this module) and `why`."),
+    Param::list("endpoints", ParamType::Str).doc("Endpoints of the etcd cluster as `host:port`. If there are any, an API server that has none of them is not changed."),
+    Param::bool("wait").default_bool(true).doc("Whether to wait until the processes have ended, or until a process of the API server with its present endpoints is ready."),
     Param::int("revision").default_int(0).doc("For `started`: also wait until the cache of the API server has reached this revision of etcd. This needs `kubectl` and the `admin.conf` of kubeadm."),
     Param::int("timeout").default_int(360).doc("Seconds to wait until the API server is ready."),
 ])
@@ -48,10 +48,13 @@ impl Module for EtcdApiserver {
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let endpoints = args.strings("endpoints");
-        let Some(plane) = ControlPlane::find(ctx).filter(|it| uses(&it.argv, &endpoints)) else {
+        let Some(plane) =
+            ControlPlane::find(ctx).filter(|it| endpoints.is_empty() || uses(&it.argv, &endpoints))
+        else {
             return Ok(Outcome::ok().with("found", false));
         };
         let changed = match args.text("state") {
+            "read" => return Ok(plane.describe()),
             "stopped" => plane.stop(args.bool("wait"))?,
             _ => plane.start()?,
         };
@@ -66,10 +69,14 @@ impl Module for EtcdApiserver {
 
 /// Whether an API server with this command line uses one of the endpoints.
 fn uses(argv: &[String], endpoints: &[String]) -> bool {
+    let is_known = |place: &str| endpoints.iter().any(|it| it == place);
+    urls(argv).iter().any(|url| url.trim_end_matches('/').rsplit("//").next().is_some_and(is_known))
+}
+
+/// The URLs of etcd in the command line of an API server.
+fn urls(argv: &[String]) -> Vec<String> {
     let servers = container::flag(argv, "etcd-servers").unwrap_or_default();
-    let mut places =
-        servers.split(',').filter_map(|url| url.trim().trim_end_matches('/').rsplit("//").next());
-    places.any(|place| endpoints.iter().any(|it| it == place))
+    servers.split(',').map(|url| url.trim().to_owned()).collect()
 }
 
 fn manifest(program: &str) -> ManifestFile {
@@ -99,6 +106,35 @@ impl<'a> ControlPlane<'a> {
         } else {
             inspect(self.ctx, program).is_some_and(|it| it.running)
         }
+    }
+
+    /// Whether the API server runs, or something is about to start it.
+    fn is_meant_to_run(&self) -> bool {
+        let may_start =
+            || self.ctx.which("kubelet").is_some() || has_kubelet() || !processes(API_SERVER).is_empty();
+        self.is_on(API_SERVER) && (!self.has_pods || may_start())
+    }
+
+    fn describe(&self) -> Outcome {
+        let (state, why) = if recorded().contains(&API_SERVER) {
+            ("left_stopped", None)
+        } else if self.is_meant_to_run() {
+            self.check_ready()
+                .map_or_else(|why| ("not_ready", Some(self.with_log(&why))), |()| ("ready", None))
+        } else {
+            ("stopped", None)
+        };
+        let urls: Value = urls(&self.argv).iter().map(Value::from).collect();
+        Outcome::ok().with("found", true).with("state", state).with("why", why).with("urls", urls)
+    }
+
+    fn with_log(&self, why: &str) -> String {
+        let log = if self.has_pods {
+            "`journalctl -u kubelet` and /var/log/pods"
+        } else {
+            "`docker logs kube-apiserver`"
+        };
+        format!("{why}; see {log} there")
     }
 
     fn docker(&self, verb: &str, name: &str) -> Result<(), Failure> {
@@ -149,8 +185,9 @@ impl<'a> ControlPlane<'a> {
     fn wait_until_ready(&self, revision: i64, timeout: Duration) -> Result<Option<i64>, Failure> {
         let began = Instant::now();
         // one that somebody else has stopped does not come back
-        while self.is_on(API_SERVER) {
-            let why = match self.cache_revision() {
+        while self.is_meant_to_run() {
+            let cached = if revision > 0 { self.cache_revision() } else { self.check_ready().map(|()| None) };
+            let why = match cached {
                 Ok(Some(cached)) if cached < revision => {
                     format!("its cache has revision {cached}, and etcd has {revision}")
                 }
@@ -158,14 +195,11 @@ impl<'a> ControlPlane<'a> {
                 Err(why) => why,
             };
             if began.elapsed() > timeout {
-                let log = if self.has_pods {
-                    "/var/log/pods/kube-system_kube-apiserver-*"
-                } else {
-                    "`docker logs kube-apiserver`"
-                };
                 return Err(Failure::new(format!(
-                    "the API server is not ready after {} s: {why}. See {log}, then run the same command again",
-                    timeout.as_secs()
+                    "the API server is not ready after {} s: {}. Then run the same command again. If it is stopped on \
+                     purpose: -e etcd_client_ready=false",
+                    timeout.as_secs(),
+                    self.with_log(&why)
                 )));
             }
             self.ctx.sleep(Duration::from_secs(3))?;
@@ -173,47 +207,61 @@ impl<'a> ControlPlane<'a> {
         Ok(None)
     }
 
+    /// Checks that the API server is ready. After a change of its manifest, the old process answers for a while.
+    fn check_ready(&self) -> Result<(), String> {
+        if self.has_pods {
+            let running = processes(API_SERVER);
+            if running.iter().all(|(_, argv)| urls(argv) != urls(&self.argv)) {
+                let why = if running.is_empty() {
+                    "it does not run"
+                } else {
+                    "its process has the former endpoints"
+                };
+                return Err(why.to_owned());
+            }
+        }
+        let url = format!("{}/readyz", own_url(&self.argv));
+        let curl = ["curl", "-gks", "-m", "5", "-o", "/dev/null", "-w", "%{http_code}", &url];
+        let code = self.ctx.which("curl").map(|_| self.output(&curl)).transpose()?;
+        match code.as_deref() {
+            Some("200") => Ok(()),
+            // it rejects anonymous requests, or the host has no curl
+            Some("401" | "403") | None if self.has_credentials() => self.get("/readyz").map(drop),
+            // no more is known than that it runs
+            Some("401" | "403") | None => Ok(()),
+            Some(code) => Err(format!("{url} answers {code}")),
+        }
+    }
+
     /// The revision of the cache of an API server that is ready; `None` without credentials.
     fn cache_revision(&self) -> Result<Option<i64>, String> {
-        let url = own_url(&self.argv);
-        let run = |words: &[&str]| match self.ctx.run(&self.ctx.command(words.iter().copied())) {
-            Ok(output) if output.ok() => Ok(output.stdout_text()),
-            Ok(_) => Err(format!("{url} does not answer, or is not ready")),
-            Err(_) => Err(format!("cannot run {}, which asks it", words[0])),
-        };
-        if !Path::new(ADMIN).exists() || self.ctx.which("kubectl").is_none() {
-            let code = run(&[
-                "curl",
-                "-gks",
-                "-m",
-                "10",
-                "-o",
-                "/dev/null",
-                "-w",
-                "%{http_code}",
-                &format!("{url}/readyz"),
-            ])?;
-            // a server that rejects anonymous requests tells no more than that it runs
-            return if code == "200" || code == "401" {
-                Ok(None)
-            } else {
-                Err(format!("{url}/readyz answers {code}"))
-            };
+        self.check_ready()?;
+        if !self.has_credentials() {
+            return Ok(None);
         }
-        let kubectl = [
-            "kubectl",
-            "--kubeconfig",
-            ADMIN,
-            "--server",
-            &url,
-            "--tls-server-name=kubernetes",
-            "--request-timeout=20s",
-        ];
-        let get = |path: &str| run(&[&kubectl[..], &["get", "--raw", path]].concat());
-        get("/readyz")?;
-        let list = from_json_str(&get(CACHED_LIST)?).unwrap_or_default();
+        let list = from_json_str(&self.get(CACHED_LIST)?).unwrap_or_default();
         let version = list.get("metadata").and_then(|it| str_of(it.get("resourceVersion")?).parse().ok());
-        version.map(Some).ok_or_else(|| format!("{url} returns a list without a revision"))
+        version.map(Some).ok_or_else(|| "it returns a list without a revision".to_owned())
+    }
+
+    fn has_credentials(&self) -> bool {
+        Path::new(ADMIN).exists() && self.ctx.which("kubectl").is_some()
+    }
+
+    fn get(&self, path: &str) -> Result<String, String> {
+        let server = format!("--server={}", own_url(&self.argv));
+        let options =
+            ["--kubeconfig", ADMIN, &server, "--tls-server-name=kubernetes", "--request-timeout=20s"];
+        self.output(&[&["kubectl"], &options[..], &["get", "--raw", path]].concat())
+    }
+
+    /// The output of a program that asks the API server.
+    fn output(&self, words: &[&str]) -> Result<String, String> {
+        match self.ctx.run(&self.ctx.command(words.iter().copied())) {
+            Ok(output) if output.ok() => Ok(output.stdout_text()),
+            Ok(_) => Err(format!("{} does not answer, or is not ready", own_url(&self.argv))),
+            Err(_) => Err(format!("cannot run {}, which asks it", words[0])),
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! The clients of a cluster as facts, and the rules about them: Patroni, vip-manager, and who may log in.
+//! The clients of a cluster as facts, and the rules about them: Patroni, vip-manager, API servers, and who may log in.
 //!
 //! **[`Clients`] × [`WantedClients`] → [`Fault`]s**, for `quorate status` and for the check at the end of an operation.
 //! [`auth`] plans authentication, [`operations`] decides whether the clients survive an operation, and [`progress`]
@@ -15,6 +15,7 @@ mod faults;
 #[cfg(test)]
 mod fixture;
 mod keys;
+pub mod kubernetes;
 pub mod operations;
 pub mod progress;
 pub mod secrets;
@@ -33,6 +34,8 @@ pub struct Clients {
     pub uninspected: Vec<(String, String)>,
     /// The keys of each PostgreSQL cluster, by their prefix. A cluster whose keys could not be read is missing.
     pub keys: BTreeMap<String, ClusterKeys>,
+    /// The API servers of Kubernetes that use the cluster, and whose hosts answer.
+    pub api_servers: Vec<kubernetes::ApiServer>,
     /// `None` if the cluster did not answer.
     pub auth: Option<auth::AuthFacts>,
     /// A member runs etcd 3.6 or later.

@@ -3,7 +3,8 @@
 use crate::reports::Cluster;
 use crate::vars::{Result, Vars};
 use quorate_planner::Runtime;
-use serde::Serialize;
+use quorate_planner::clients::kubernetes::{Change, Neighbour, change};
+use serde::{Deserialize, Serialize};
 
 /// A host that may have an API server, and the endpoints by which that would belong to this cluster.
 #[derive(Debug, Serialize)]
@@ -25,6 +26,46 @@ pub(crate) fn api_servers(vars: &Vars<'_>) -> Result<Vec<ApiServer>> {
     Ok(hosts.into_iter().map(server).collect())
 }
 
+/// A member, as the role `etcd_clients` describes it.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Listed {
+    pair: String,
+    url: String,
+    serves: bool,
+}
+
+/// For `tasks/apiserver.yml` of the role `etcd_clients`.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct ApiChange {
+    /// The endpoints that the API server gets; none if it is not changed.
+    urls: Vec<String>,
+    /// The endpoint to record, if there is one.
+    records: String,
+    /// The record is deleted.
+    forgets: bool,
+    /// The configuration of kubeadm gets the endpoints, too.
+    is_shared: bool,
+}
+
+pub(crate) fn api_change(vars: &Vars<'_>) -> Result<ApiChange> {
+    let manifest = vars.text("etcd_client_text")?;
+    let flag = manifest.split_once("--etcd-servers=").map(|(_, rest)| rest).unwrap_or_default();
+    let flag = flag.split(|it: char| it.is_whitespace() || "\"'".contains(it)).next().unwrap_or_default();
+    let present: Vec<String> = flag.split(',').map(str::to_owned).collect();
+    let (recorded, own) = (vars.text("etcd_client_recorded")?, vars.read::<Listed>("etcd_client_own")?);
+    let voters: Vec<String> =
+        vars.read::<Vec<Listed>>("etcd_client_serving")?.into_iter().map(|it| it.url).collect();
+    let recorded = Some(recorded.trim()).filter(|url| !url.is_empty());
+    let neighbour = (!own.pair.is_empty()).then_some(Neighbour { endpoint: &own.pair, serves: own.serves });
+    Ok(match change(&present, vars.flag("etcd_client_is_ours")?, recorded, neighbour, &voters) {
+        Change::None => ApiChange::default(),
+        Change::Borrow { urls, own } => ApiChange { urls, records: own, ..ApiChange::default() },
+        Change::Return(own) => ApiChange { urls: vec![own], forgets: true, ..ApiChange::default() },
+        Change::Share(urls) => ApiChange { urls, is_shared: true, ..ApiChange::default() },
+    })
+}
+
 /// The revision that the caches of API servers have to reach.
 pub(crate) fn api_revision(vars: &Vars<'_>) -> Result<i64> {
     let members = vars.read::<Cluster>("etcd_for_kubernetes")?.members;
@@ -36,8 +77,8 @@ pub(crate) fn kubelet_note(vars: &Vars<'_>) -> Result<String> {
     let host = vars.host()?;
     let note = (vars.runtime()? == Runtime::StaticPod).then(|| {
         format!(
-            "each start and stop on {host} may take some minutes: while its API server has no etcd, the kubelet waits for \
-             it, and is slow to notice a manifest"
+            "a start on {host} may take some minutes: while its API server has no etcd, the kubelet waits for it, and is \
+             slow to notice a manifest"
         )
     });
     Ok(note.unwrap_or_default())

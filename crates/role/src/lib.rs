@@ -42,7 +42,7 @@ pub fn compute(name: &str, variables: &dyn Variables) -> Result<Value, Error> {
         checks: inventory_refusal inventory_warnings data_refusal urls_refusal;
         cluster: hosts here rest members listen_urls learners clientless endpoints admins own_admins postgres addresses entry;
         configuration: listed corruption_checks configuration_models conf;
-        kubernetes: api_servers api_revision kubelet_note;
+        kubernetes: api_servers api_change api_revision kubelet_note;
         process: runtime process_name models likes join_flags mark paths ids ctl_image image_of_most fingerprint unchanged_test;
         programs: on_host machine rpms program_there program version_of download install given release settings;
         statefulset: pod statefulset;

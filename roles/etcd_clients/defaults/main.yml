@@ -16,7 +16,6 @@ etcd_client_table:
     with: '\g<1>...'
     each: url
     between: ","
-    ready: curl -ksf --max-time 2 https://127.0.0.1:6443/livez
   - what: RKE
     file: "{{ etcd_client_rke }}"
     find: '(?m)^([ \t]*)external_urls:.*(?:\n\1[ \t]*- .*)*'

@@ -1,5 +1,5 @@
-# An API server of Kubernetes in a static pod. kubeadm lets it use only the member on its own host. It gets the other members only while
-# that one is away, and the file etcd_client_before has its endpoint meanwhile.
+# An API server of Kubernetes in a static pod. The planner decides on its endpoints (crates/planner/src/clients/kubernetes.rs). kubeadm lets it
+# use only the member on its own host; while that one is away, the file etcd_client_before has its endpoint.
 - name: Read the endpoint that the API server had before its member left
   ansible.builtin.slurp:
     src: "{{ etcd_client_before }}"
@@ -7,30 +7,31 @@
   failed_when: false
 
 - vars:
-    own: "{{ ['//127.0.0.1:', '//localhost:', '//[::1]:'] + ['//' ~ etcd_client_own.pair] if etcd_client_own else [] }}"
-    present: "{{ (text | regex_findall('--etcd-servers=([^\\s\"'']+)') or ['']) | first | split(',') }}"
-    at_first: "{{ etcd_client_had.content | default('') | b64decode | trim or present | join(',') }}"
-    is_local: "{{ ',' not in at_first and own | select('in', at_first) | list != [] }}"
-    serving: "{{ etcd_client_serving | map(attribute='url') | list }}"
-    # another order is no reason for a restart
-    etcd_client_servers: "{{ at_first if is_local and etcd_client_own.serves else (present if present | sort == serving | sort else serving) | join(',') }}"
-  when: not (is_local and etcd_client_own.serves) or etcd_client_had.content is defined
+    etcd_client_recorded: "{{ etcd_client_had.content | default('') | b64decode }}"
+    etcd_client_change: "{{ lookup('quorate.etcd', 'api_change') }}"
+    etcd_client_servers: "{{ etcd_client_change.urls | join(',') }}"
+  when: etcd_client_change.urls != []
   block:
     - name: Record the endpoint of the API server
       ansible.builtin.copy:
-        content: "{{ at_first }}\n"
+        content: "{{ etcd_client_change.records }}\n"
         dest: "{{ etcd_client_before }}"
         mode: "0600"
-      when: is_local and not etcd_client_own.serves
+      when: etcd_client_change.records != ''
 
     - ansible.builtin.import_tasks: other.yml
-      when: is_local or etcd_client_is_ours
+
+    # even if nothing has changed: an earlier run may have been interrupted, and two API servers must not be down at once
+    - name: Wait until the new process of the API server is ready
+      etcd_apiserver:
+        state: started
+        wait: "{{ etcd_client_ready }}"
 
     - name: Delete the record of the endpoint
       ansible.builtin.file:
         path: "{{ etcd_client_before }}"
         state: absent
-      when: is_local and etcd_client_own.serves
+      when: etcd_client_change.forgets
 
     # `kubeadm upgrade` and `kubeadm join` write the manifest from it
     - name: Read the configuration of kubeadm
@@ -40,12 +41,12 @@
       changed_when: false
       failed_when: false    # another tool may have set the API server up
       check_mode: false
-      when: not is_local and etcd_client_is_ours
+      when: etcd_client_change.is_shared
 
     - name: Update the endpoints in the configuration of kubeadm
       ansible.builtin.command:
         argv: "{{ etcd_client_kubectl + ['patch', 'configmap', 'kubeadm-config', '--type=merge', '-p', {'data': {'ClusterConfiguration': changed | to_nice_yaml(indent=2)}} | to_json] }}"
       vars:
         settings: "{{ etcd_client_kubeadm.stdout | default('') | from_yaml or {} }}"
-        changed: "{{ settings | combine({'etcd': {'external': {'endpoints': serving}}}, recursive=true) }}"
-      when: settings.etcd.external.endpoints | default(serving) | sort != serving | sort
+        changed: "{{ settings | combine({'etcd': {'external': {'endpoints': etcd_client_change.urls}}}, recursive=true) }}"
+      when: settings.etcd.external.endpoints | default(etcd_client_change.urls) | sort != etcd_client_change.urls | sort

@@ -6,7 +6,7 @@
     state: touch
     mode: "0644"
   changed_when: false
-  when: etcd_client.item.reload | default('') != '' and text != text | regex_replace(etcd_client.item.find, etcd_client_list, multiline=true)
+  when: etcd_client.item.reload | default('') != '' and etcd_client_text != etcd_client_text | regex_replace(etcd_client.item.find, etcd_client_list, multiline=true)
 
 - name: Update the endpoints of {{ etcd_client.item.what }}
   ansible.builtin.replace:
@@ -26,26 +26,6 @@
     state: absent
   changed_when: false
   when: etcd_client.item.reload | default('') != '' and (etcd_client_told is changed or etcd_client_mark in etcd_client_unread.stdout_lines)
-
-- when: etcd_client_servers is defined and etcd_client_ready | bool and not ansible_check_mode
-  block:
-    - name: Wait until the new process of the API server is ready
-      ansible.builtin.command:
-        argv: [sh, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/files/apiserver.sh') }}", sh, "{{ etcd_client_servers }}"]
-      register: etcd_client_is_new
-      until: etcd_client_is_new.rc == 0
-      retries: "{{ etcd_client_timeout | int }}"
-      delay: 4    # the old process may take a minute to end
-      changed_when: false
-      failed_when: false
-
-    - name: Check that the new process of the API server is ready
-      ansible.builtin.assert:
-        that: etcd_client_is_new.rc == 0
-        fail_msg: >-
-          {{ inventory_hostname }}: the API server is not ready with the endpoints in {{ etcd_client.item.file }}: {{ etcd_client_is_new.stdout }}. The next hosts
-          were not changed. See `journalctl -u kubelet` and /var/log/pods there, then run the same command again. If it is stopped on purpose: -e etcd_client_ready=false
-        quiet: true
 
 # even if nothing has changed: an earlier run may have been interrupted, and two clients must not be down at once
 - name: Wait until {{ etcd_client.item.what }} is ready again

@@ -7,7 +7,7 @@
     label: "{{ item.what }}: {{ item.file }}"
   register: etcd_client_files
   failed_when: false
-  ignore_unreachable: "{{ etcd_leaving | default(false) }}"    # a member is removed even if its host does not answer
+  ignore_unreachable: "{{ 'etcd' in group_names }}"    # a lost node must not block the repair of the cluster, or the return of another
 
 - name: Find clients that an interrupted run did not reload
   ansible.builtin.command:
@@ -24,12 +24,12 @@
     loop_var: etcd_client
     label: "{{ etcd_client.item.what }}: {{ etcd_client.item.file }}"
   vars:
-    text: "{{ etcd_client.content | b64decode }}"
+    etcd_client_text: "{{ etcd_client.content | b64decode }}"
     etcd_client_list: "{{ etcd_client.item.with.replace('...', etcd_client_servers | default(etcd_client_serving | map(attribute=etcd_client.item.each) | join(etcd_client.item.between))) }}"
     etcd_client_mark: "/run/etcd-client{{ etcd_client.item.file | replace('/', '-') }}"
     # if the file has no present or former endpoint of this cluster, it belongs to another cluster
     etcd_client_is_ours: >-
-      {{ text | regex_findall('(?:\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9_.-]+):[0-9]+') | intersect(etcd_client_pairs) != [] }}
+      {{ etcd_client_text | regex_findall('(?:\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9_.-]+):[0-9]+') | intersect(etcd_client_pairs) != [] }}
     # the member on this host
     etcd_client_own: "{{ dict(groups['etcd'] | zip(etcd_client_all)).get(inventory_hostname, {}) if etcd_cluster | default('') == etcd_client_cluster else {} }}"
     etcd_client_before: "{{ etcd_client.item.file | dirname | dirname }}/etcd-servers.before"

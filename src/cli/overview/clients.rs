@@ -1,7 +1,8 @@
-//! The clients of a cluster as `quorate status` shows them: PostgreSQL clusters, authentication and the backup timer.
+//! The clients of a cluster as `quorate status` shows them: PostgreSQL clusters, API servers, authentication and the backup timer.
 //!
 //! Not here: their faults, which come from the planner.
 
+use quorate_planner::clients::kubernetes::{ApiServer, ApiState};
 use quorate_planner::clients::{Api, Clients, Patroni, UnitState, WantedClients};
 use serde::Serialize;
 use unicode_width::UnicodeWidthStr as _;
@@ -16,6 +17,15 @@ pub(super) struct ClientsStatus {
     /// The schedule of the backup timer on this controller.
     backup_timer: Option<String>,
     postgres: Vec<PostgresStatus>,
+    api_servers: Vec<ApiStatus>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+struct ApiStatus {
+    host: String,
+    /// `ready`, `not ready` or `stopped`.
+    state: &'static str,
+    endpoints: Vec<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -53,6 +63,7 @@ impl ClientsStatus {
             has_auth: wanted.auth.is_some(),
             backup_timer: clients.timer.as_ref().map(|timer| timer.schedule.clone()),
             postgres: clients.clusters().iter().map(cluster).collect(),
+            api_servers: clients.api_servers.iter().map(api_status).collect(),
         }
     }
 
@@ -76,8 +87,22 @@ impl ClientsStatus {
                 ("", format!("{:<width$}  {role:<7}  {version:<5}  {}{address}", it.host, it.state))
             }));
         }
+        for (at, server) in self.api_servers.iter().enumerate() {
+            let line =
+                format!("{}  API server {}, uses {}", server.host, server.state, server.endpoints.join(", "));
+            lines.push((if at == 0 { "kube" } else { "" }, line));
+        }
         lines
     }
+}
+
+fn api_status(server: &ApiServer) -> ApiStatus {
+    let state = match server.state {
+        ApiState::Ready => "ready",
+        ApiState::NotReady(_) => "not ready",
+        ApiState::LeftStopped | ApiState::Stopped => "stopped",
+    };
+    ApiStatus { host: server.host.clone(), state, endpoints: server.endpoints.clone() }
 }
 
 fn instance(clients: &Clients, patroni: &Patroni) -> InstanceStatus {

@@ -6,6 +6,7 @@
 
 mod auth;
 pub(crate) mod certificates;
+mod kubernetes;
 mod plan;
 mod reboot;
 pub(crate) mod script;
@@ -23,6 +24,7 @@ use futures::future::join_all;
 use quorate_etcd::rbac::AuthState;
 use quorate_etcd::{MemberClient, Observation};
 use quorate_planner::clients::auth::AuthFacts;
+use quorate_planner::clients::kubernetes::ApiServer;
 use quorate_planner::clients::{Clients, Timer, WantedClients};
 use quorate_value::{Value, str_of};
 use std::collections::BTreeSet;
@@ -99,6 +101,7 @@ pub(crate) struct Inspected {
     /// Each Patroni, and whether its host is in the group `pgsql`.
     instances: Vec<(Instance, bool)>,
     failures: Vec<(String, String)>,
+    api_servers: Vec<ApiServer>,
 }
 
 /// Inspects the hosts that the inventory has as clients of the cluster, and `more`. Waits for at most `limit`.
@@ -108,12 +111,14 @@ pub(crate) async fn inspect(
     more: &[String],
     limit: Duration,
 ) -> Inspected {
-    let postgres = postgres_hosts(context, cluster);
-    let hosts: BTreeSet<String> =
-        [postgres.clone(), other_hosts(context, cluster), more.to_vec()].concat().into_iter().collect();
+    let (postgres, others) = (postgres_hosts(context, cluster), other_hosts(context, cluster));
+    let hosts: BTreeSet<String> = [&postgres[..], &others, more].concat().into_iter().collect();
     let answers = hosts.iter().map(|host| tokio::time::timeout(limit, Instance::inspect(context, host)));
-    let mut inspected = Inspected::default();
-    for (host, answer) in hosts.iter().zip(join_all(answers).await) {
+    let servers = others.iter().map(|host| tokio::time::timeout(limit, kubernetes::inspect(context, host)));
+    let (answers, servers) = tokio::join!(join_all(answers), join_all(servers));
+    let api_servers = servers.into_iter().flatten().flatten().collect();
+    let mut inspected = Inspected { api_servers, ..Inspected::default() };
+    for (host, answer) in hosts.iter().zip(answers) {
         match answer.unwrap_or_else(|_| Ok(Instance::of_inventory(context, host).into_iter().collect())) {
             Ok(found) => {
                 inspected.instances.extend(found.into_iter().map(|it| (it, postgres.contains(host))))
@@ -145,6 +150,12 @@ impl Inspected {
         let mut clients = Clients {
             patronis: ours.map(|(it, _)| it.facts.clone()).collect(),
             uninspected: self.failures.clone(),
+            api_servers: self
+                .api_servers
+                .iter()
+                .filter(|it| known.is_used(&it.host, &it.endpoints))
+                .cloned()
+                .collect(),
             has_new_errors: keys::has_new_errors(seen),
             ..Clients::default()
         };

@@ -22,7 +22,7 @@ pub(crate) fn processes(name: &str) -> Vec<(PathBuf, Vec<String>)> {
 }
 
 /// Whether a kubelet runs. On a machine that has not joined a cluster, it starts without its configuration again and again.
-pub(super) fn has_kubelet() -> bool {
+pub(crate) fn has_kubelet() -> bool {
     processes("kubelet").iter().any(|(process, words)| {
         let config = flag(words, "config").filter(|path| path.starts_with('/'));
         config.is_none_or(|path| process.join("root").join(&path[1..]).exists())

@@ -14,6 +14,11 @@ pub fn pair(text: &str) -> String {
     if rest.contains(':') && !rest.ends_with(']') { rest.to_owned() } else { format!("{rest}:2379") }
 }
 
+/// Whether an endpoint is on the machine of the client.
+pub(super) fn is_loopback(endpoint: &str) -> bool {
+    LOCAL.contains(&parts(endpoint).0)
+}
+
 fn parts(endpoint: &str) -> (&str, &str) {
     endpoint.rsplit_once(':').unwrap_or((endpoint, ""))
 }

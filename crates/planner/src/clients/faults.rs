@@ -1,6 +1,9 @@
 //! What is wrong with the clients of a cluster, where they differ from the inventory, and the command for each.
 
+use std::time::Duration;
+
 use super::auth::Gateway;
+use super::kubernetes::ApiServer;
 use super::{Api, Clients, ClusterKeys, Patroni, PauseOwner, UnitState, WantedClients};
 
 /// How much a fault counts, from worst to least.
@@ -43,6 +46,13 @@ pub enum Fault {
     LeftPaused(String),
     #[error("only some Patronis of PostgreSQL cluster {0} have moved from etcd's v2 API to etcd3")]
     HalfMoved(String),
+    #[error("the API server on {host} is not ready: {why}")]
+    ApiServer { host: String, why: String },
+    #[error(
+        "a restore or a recovery has stopped the API server on {0}, and is still under way or was killed: the same \
+         command finishes it, or this one only starts the API server"
+    )]
+    ApiServerLeftStopped(String),
     #[error("authentication is off, although etcd_auth is true")]
     AuthOff,
     #[error("authentication is on, although etcd_auth is false")]
@@ -89,7 +99,9 @@ impl Fault {
             | Self::NoPrimary(_)
             | Self::Address { .. }
             | Self::LeftPaused(_)
-            | Self::HalfMoved(_) => Severity::Broken,
+            | Self::HalfMoved(_)
+            | Self::ApiServer { .. }
+            | Self::ApiServerLeftStopped(_) => Severity::Broken,
             Self::AuthOff | Self::AuthOn | Self::MissingUsers(_) | Self::Gateway(_) => Severity::Unapplied,
             Self::Outdated(_) | Self::Postgres { .. } | Self::TimerStopped(_) | Self::TimerFailed(_) => {
                 Severity::Attention
@@ -101,9 +113,18 @@ impl Fault {
         }
     }
 
-    /// Whether it may pass within seconds by itself.
+    /// Whether it may pass by itself.
     pub fn may_pass(&self) -> bool {
-        matches!(self, Self::LostEtcd { .. } | Self::NoPrimary(_) | Self::Address { .. })
+        matches!(
+            self,
+            Self::LostEtcd { .. } | Self::NoPrimary(_) | Self::Address { .. } | Self::ApiServer { .. }
+        )
+    }
+
+    /// How much longer than other faults it may take to pass. A kubelet waits up to five minutes before it starts a pod
+    /// that has failed several times.
+    pub fn delay(&self) -> Duration {
+        if matches!(self, Self::ApiServer { .. }) { Duration::from_mins(5) } else { Duration::ZERO }
     }
 
     /// The command that leads on. One that begins with `quorate` takes the options that select the inventory.
@@ -118,6 +139,9 @@ impl Fault {
             }
             Self::LostEtcd { .. } | Self::Address { .. } | Self::LeftPaused(_) | Self::Outdated(_) => {
                 Some("quorate sync --clients".into())
+            }
+            Self::ApiServerLeftStopped(host) => {
+                Some(format!("quorate run {host} -b -m etcd_apiserver -a state=started"))
             }
             Self::HalfMoved(_) | Self::OldApi(_) => play("pgsql-etcd3"),
             Self::Gateway(gateway) if !gateway.is_fixed_by_sync() => None,
@@ -156,6 +180,7 @@ pub fn faults(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
             faults.extend(of_patroni(clients, patroni).into_iter().chain(of_vip_manager(clients, patroni)));
         }
     }
+    faults.extend(clients.api_servers.iter().filter_map(ApiServer::fault));
     faults.extend(of_auth(clients, wanted));
     faults.extend(not_set_up(clients, wanted).into_iter().chain(of_timer(clients, wanted)).flatten());
     faults.sort_by_key(Fault::severity);
@@ -262,9 +287,9 @@ fn of_timer(clients: &Clients, wanted: &WantedClients) -> [Option<Fault>; 2] {
 #[cfg(test)]
 mod tests {
     use super::super::fixture::{clients, keys};
+    use super::super::kubernetes::ApiState;
     use super::super::{Settings, Timer};
     use super::*;
-    use std::time::Duration;
 
     /// The worst fault after a change: its severity, the start of its message, and the end of its command.
     #[test]
@@ -273,6 +298,10 @@ mod tests {
         type Change = fn(&mut Clients, &mut WantedClients);
         fn pause(clients: &mut Clients, owner: PauseOwner) {
             keys(clients).settings = Some(Settings { pause: Some(owner), ..Settings::default() });
+        }
+        fn api(clients: &mut Clients, state: ApiState) {
+            let server = |state| ApiServer { host: "k".into(), endpoints: Vec::new(), state };
+            clients.api_servers = [ApiState::Ready, ApiState::Stopped, state].map(server).into();
         }
         #[rustfmt::skip] // read in columns
         let cases: &[(Change, Severity, &str, &str)] = &[
@@ -285,6 +314,8 @@ mod tests {
             (|c, _| c.patronis[0].vip.as_mut().unwrap().state = UnitState::Stopped, Broken, "vip-manager is not running on p", "start vip-manager' -i x"),
             (|c, _| pause(c, PauseOwner::Quorate), Broken, "PostgreSQL cluster db has no failover", "sync --clients -i x"),
             (|c, _| c.patronis[1].api = Api::V2, Broken, "only some Patronis", "pgsql-etcd3.yml -i x"),
+            (|c, _| api(c, ApiState::NotReady("500".into())), Broken, "the API server on k is not ready: 500", ""),
+            (|c, _| api(c, ApiState::LeftStopped), Broken, "a restore or a recovery has stopped", "state=started -i x"),
             (|_, w| w.auth = Some(true), Unapplied, "authentication is off", "quorate sync -i x"),
             (|c, _| c.patronis[0].knows_config = false, Attention, "Patroni on p runs with other endpoints", "sync --clients -i x"),
             (|c, _| c.patronis[1].replicates = false, Attention, "PostgreSQL on r does not replicate", ""),

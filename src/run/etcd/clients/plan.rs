@@ -146,7 +146,8 @@ fn stale(context: &GuardContext, args: &Args) -> Vec<String> {
         Some(ClientEndpoint { file: parts.next()?.to_owned(), line, endpoint })
     };
     let found: Vec<ClientEndpoint> = args.strings("found").iter().filter_map(endpoint).collect();
-    if found.is_empty() {
+    // a plan has the members of afterwards, but the files are those of now
+    if found.is_empty() || context.run.forecast.get().is_some_and(|it| it.changes_members()) {
         return Vec::new();
     }
     let items =

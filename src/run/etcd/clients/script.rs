@@ -1,9 +1,9 @@
-//! Runs shell scripts on the hosts of clients: as root, on any host of the inventory, and also in check mode.
+//! Runs shell scripts and modules on the hosts of clients: as root, on any host of the inventory, and also in check mode.
 
 use crate::run::guard::cluster::GuardContext;
 use base64::Engine as _;
 use quorate_agent::protocol::Job;
-use quorate_value::{Value, dict, str_of};
+use quorate_value::{Dict, Value, dict, str_of};
 use std::collections::HashMap;
 use std::time::Duration;
 
@@ -19,14 +19,13 @@ pub(crate) enum ScriptError {
     Failed(String),
 }
 
-/// Runs a script, and returns its output. Secrets belong into `input`, since all users can read the arguments.
-pub(crate) async fn run(
+/// Runs a module, and returns its result.
+pub(super) async fn module(
     context: &GuardContext,
     host: &str,
-    script: &str,
-    args: &[&str],
-    input: &str,
-) -> Result<String, ScriptError> {
+    name: &str,
+    args: Dict,
+) -> Result<Dict, ScriptError> {
     let mut scope = context.scope(host);
     for (name, value) in [("ansible_become", Value::from(true)), ("ansible_become_user", Value::from("root"))]
     {
@@ -39,15 +38,22 @@ pub(crate) async fn run(
             .map_err(|error| ScriptError::Failed(error.text))?;
     let link = context.run.pool.link(&target, become_.as_ref()).await;
     let link = link.map_err(|error| ScriptError::Unreachable(error.message))?;
-    let argv: Value = ["sh", "-c", script, "sh"].iter().chain(args).map(|it| Value::from(*it)).collect();
-    let job = Job {
-        module: "ansible.builtin.command".into(),
-        args: dict! {"argv" => argv, "expand_argument_vars" => false, "stdin" => input, "stdin_add_newline" => false},
-        no_log: true,
-        ..Job::default()
-    };
+    let job = Job { module: name.into(), args, no_log: true, ..Job::default() };
     let result = link.run(job, Vec::new(), Some(TIMEOUT)).await;
-    let result = result.map_err(|_| ScriptError::Unreachable("the host does not answer".into()))?;
+    result.map_err(|_| ScriptError::Unreachable("the host does not answer".into()))
+}
+
+/// Runs a script, and returns its output. Secrets belong into `input`, since all users can read the arguments.
+pub(crate) async fn run(
+    context: &GuardContext,
+    host: &str,
+    script: &str,
+    args: &[&str],
+    input: &str,
+) -> Result<String, ScriptError> {
+    let argv: Value = ["sh", "-c", script, "sh"].iter().chain(args).map(|it| Value::from(*it)).collect();
+    let args = dict! {"argv" => argv, "expand_argument_vars" => false, "stdin" => input, "stdin_add_newline" => false};
+    let result = module(context, host, "ansible.builtin.command", args).await?;
     let part = |name| result.get(name).map(str_of).unwrap_or_default();
     match (part("rc").as_str(), part("stderr").lines().last()) {
         ("0", _) => Ok(part("stdout")),

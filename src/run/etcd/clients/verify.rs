@@ -7,6 +7,7 @@ use crate::run::FailureCause;
 use crate::run::actions::etcd::session::{EtcdSession, PAUSE};
 use crate::run::guard::cluster::{GuardContext, inventories};
 use crate::run::task::TaskFailure;
+use quorate_planner::clients::kubernetes::ApiState;
 use quorate_planner::clients::progress::{Progress, Verdict};
 use quorate_planner::clients::{
     Api, Clients, ClusterKeys, Fault, Patroni, Severity, WantedClients, faults, operations,
@@ -28,13 +29,15 @@ pub(super) async fn verify(
         inspected =
             inspect(&context, session.cluster.name(), &session.args.strings("hosts"), script::TIMEOUT).await;
     }
-    if !inspected.instances.is_empty() || !inspected.failures.is_empty() {
+    if !inspected.instances.is_empty() || !inspected.failures.is_empty() || !inspected.api_servers.is_empty()
+    {
         let clients;
         (clients, found) = settle(session, &context, &mut inspected, is_reboot).await;
         let unread = faults(&clients, &WantedClients::default())
             .into_iter()
             .filter(|it| matches!(it, Fault::Unread(_)));
         report.extend(unread.map(|fault| format!("WARNING: {fault}")));
+        report.extend(api_servers(&clients).filter(|_| found.is_empty()));
         report.extend(
             clients.clusters().iter().filter(|_| found.is_empty()).filter_map(|it| state(&clients, it)),
         );
@@ -91,7 +94,8 @@ async fn settle(
         found.retain(|it| is_reboot || it.severity() == Severity::Broken);
         let silent = not_seen_renewing(&clients, &mut progress);
         let loop_wait = clients.keys.values().map(ClusterKeys::loop_wait).max().unwrap_or_default();
-        let is_over = began.elapsed() >= timeout + 2 * loop_wait || context.run.is_interrupted();
+        let delay = found.iter().map(Fault::delay).fold(2 * loop_wait, Duration::max);
+        let is_over = began.elapsed() >= timeout + delay || context.run.is_interrupted();
         let is_lasting = !is_reboot && found.iter().any(|it| !it.may_pass());
         // without an answer of etcd, there are no keys to find fault with
         let is_done = found.is_empty() && silent.is_empty() && clients.auth.is_some();
@@ -121,6 +125,13 @@ fn not_seen_renewing(clients: &Clients, progress: &mut HashMap<(String, String),
         }
     }
     silent
+}
+
+/// A line about the API servers that are ready.
+fn api_servers(clients: &Clients) -> Option<String> {
+    let ready = clients.api_servers.iter().filter(|it| it.state == ApiState::Ready);
+    let hosts: Vec<&str> = ready.map(|it| it.host.as_str()).collect();
+    (!hosts.is_empty()).then(|| format!("the API server of Kubernetes is ready on {}", hosts.join(", ")))
 }
 
 /// A line about a PostgreSQL cluster that works.
