@@ -16,6 +16,7 @@ use quorate_value::{Value, str_of};
 use std::ffi::OsString;
 use std::net::IpAddr;
 use std::os::unix::process::CommandExt as _;
+use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
@@ -53,6 +54,9 @@ enum Action {
         /// Boot hosts without the packages of etcd and PostgreSQL
         #[arg(long)]
         bare: bool,
+        /// Make the hosts a control plane of kubeadm, with stacked etcd. Needs micromamba
+        #[arg(long)]
+        kubeadm: bool,
         /// Release for new hosts, such as `trixie`, from this computer's apt mirror (default: this computer's release)
         #[arg(long, value_name = "RELEASE")]
         release: Option<String>,
@@ -212,7 +216,7 @@ fn act(args: Args) -> Result<u8, CommandError> {
     let helper = vec![exe.clone().into(), "lab".into(), "helper".into()];
     let lab = Lab::open(&name)?.with_helper(helper);
     match args.action {
-        Action::Up { limit, host, vip, bare, release } => {
+        Action::Up { limit, host, vip, bare, kubeadm, release } => {
             let mut options = UpOptions { reserved: vip, project, release, ..UpOptions::default() };
             if bare {
                 options.flavour = Flavour::Bare;
@@ -231,8 +235,11 @@ fn act(args: Args) -> Result<u8, CommandError> {
                 host.iter().map(|text| parse_host(text)).collect::<Result<Vec<_>, _>>()?
             };
             quorate_lab::check()?;
+            if kubeadm {
+                return control_plane(&lab, &hosts, &options, &exe);
+            }
             let inventory: String = args.inventory.iter().map(|path| format!(" -i {path}")).collect();
-            up(&lab, &name, &hosts, &options, &inventory)
+            up(&lab, &hosts, &options, &inventory)
         }
         Action::Status => show(&lab),
         Action::Env => {
@@ -412,20 +419,34 @@ fn virtual_addresses(
     Ok(addresses)
 }
 
-fn up(
-    lab: &Lab,
-    name: &str,
-    hosts: &[HostSpec],
-    options: &UpOptions,
-    inventory: &str,
-) -> Result<u8, CommandError> {
+/// Boots the hosts, and sets Kubernetes up on them.
+fn control_plane(lab: &Lab, hosts: &[HostSpec], options: &UpOptions, exe: &Path) -> Result<u8, CommandError> {
+    quorate_lab::check_kubeadm()?;
+    lab.up(hosts, options, &mut progress_printer())?;
+    let names: Vec<String> = hosts.iter().map(|host| host.name.clone()).collect();
+    lab.kubeadm(&names, exe)?;
+    let (which, first) = (name_option(lab), names.first().map_or("HOST", String::as_str));
+    display::out(&format!(
+        "Kubernetes runs on {}\n\nnext:\n  quorate lab{which} exec -- quorate import {first}    # in an empty folder\n  \
+         quorate lab{which} ssh {first} kubectl get nodes\n  quorate lab{which} down",
+        names.join(", ")
+    ));
+    Ok(status::DONE)
+}
+
+/// The option that selects the lab, after a space.
+fn name_option(lab: &Lab) -> String {
+    if lab.name() == "lab" { String::new() } else { format!(" -n {}", lab.name()) }
+}
+
+fn up(lab: &Lab, hosts: &[HostSpec], options: &UpOptions, inventory: &str) -> Result<u8, CommandError> {
     let summary = lab.up(hosts, options, &mut progress_printer())?;
     for (host, addresses) in &summary.hosts {
         let addresses: Vec<String> = addresses.iter().map(|a| a.ip.to_string()).collect();
         let addresses = if addresses.join(",") == *host { String::new() } else { addresses.join(", ") };
         display::out(format!("{host:<20} {addresses}").trim_end());
     }
-    let which = if name == "lab" { String::new() } else { format!(" -n {name}") };
+    let which = name_option(lab);
     let first = summary.hosts.first().map_or("HOST", |(host, _)| host.as_str());
     display::out(&format!(
         "\n{} hosts up, {} just booted\n\nnext:\n  quorate lab{which} exec -- quorate sync{inventory}\n  quorate lab{which} ssh {first}\n  quorate lab{which} down",

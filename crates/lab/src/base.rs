@@ -126,7 +126,8 @@ impl BaseImage {
         let Ok(entries) = fs::read_dir(&data_dir) else { return Ok(()) };
         for path in entries.flatten().map(|e| e.path()) {
             let name = path.file_name().map(|n| n.to_string_lossy().into_owned()).unwrap_or_default();
-            let ours = ["base-", "debs"].iter().any(|start| name.starts_with(start)) || name == "build";
+            let ours = ["base-", "debs"].iter().any(|start| name.starts_with(start))
+                || ["build", "kubernetes"].contains(&name.as_str());
             if ours && !used.contains(&path) {
                 fs::remove_dir_all(&path).at("remove", &path)?;
             }

@@ -62,6 +62,10 @@ pub enum LabError {
     Io { action: &'static str, path: PathBuf, source: std::io::Error },
     #[error("the state of the lab `{lab}` cannot be read: {why}")]
     State { lab: String, why: String },
+    #[error("this machine lacks micromamba, which gets Kubernetes from conda-forge")]
+    NoMicromamba,
+    #[error("Kubernetes was not set up")]
+    Kubeadm { log: PathBuf, tail: String },
     #[error("{what} is not available: {why}")]
     Unavailable { what: &'static str, why: String },
 }
@@ -124,6 +128,12 @@ impl LabError {
             Self::Base { log, .. } => {
                 format!("Read {}; run apt-get update and try again.", log.display())
             }
+            Self::NoMicromamba => {
+                "Install it as its manual describes, where sudo finds it, such as /usr/local/bin.".into()
+            }
+            Self::Kubeadm { log, .. } => {
+                format!("Read {}; to begin with empty disks: quorate lab reset", log.display())
+            }
             Self::Boot { log, host, .. } => {
                 format!("Read {}; a fresh disk often helps: quorate lab reset {host}", log.display())
             }
@@ -138,7 +148,7 @@ impl LabError {
     /// The last output of the program that failed, if there is any.
     pub fn details(&self) -> Option<&str> {
         match self {
-            Self::Base { tail, .. } | Self::Boot { tail, .. } => Some(tail),
+            Self::Base { tail, .. } | Self::Boot { tail, .. } | Self::Kubeadm { tail, .. } => Some(tail),
             _ => None,
         }
     }

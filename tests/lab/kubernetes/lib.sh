@@ -2,42 +2,17 @@
 # What the suites on real Kubernetes share. A suite sources this after ../lib.sh.
 a=10.10.10.10 b=10.10.10.11 c=10.10.10.12
 cache=${QUORATE_LAB_DIR:-/var/lib/quorate-lab}
-programs=$cache/kubernetes
 manifests=/etc/kubernetes/manifests
+. "$here/crates/lab/assets/kubeadm/steps.sh"
 
 q() { in_lab "$quorate" "$@" -i inventory.yml </dev/null; }
 play() { local book=$1; shift; q play "playbooks/$book.yml" "$@"; }
-soon() { for _ in $(seq 150); do "$@" >/dev/null 2>&1 && return; sleep 2; done; "$@"; }
-kube() { local host=$1; shift; on "$host" "kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout 20s $*"; }
-ready() { local host; for host; do soon kube "$host" get --raw /readyz || return 1; done; }
 servers() { on "$1" "tr '\0' '\n' </proc/\$(pgrep -x kube-apiserver)/cmdline" | sed -n 's/^--etcd-servers=//p'; }
-
-get() { # get PACKAGE…: Kubernetes and its images into $programs, and these packages into $debs
-  local base; base=$(find "$cache" -maxdepth 1 -name 'base-full-*' -type d -printf '%T@ %p\n' | sort -n | tail -1 | cut -d' ' -f2)
-  debs=$cache/$(IFS=-; echo "$*")-${base##*/}
-  "$here/tests/lab/kubernetes/programs" "$programs" && read -r kubernetes etcd <"$programs/releases" &&
-    "$here/tests/lab/container-packages" "$base" "$debs" "$@"
-}
-nodes() { # nodes HOSTS [IMAGE]: hosts, with commas, that are ready for kubeadm
-  get containerd runc containernetworking-plugins &&
-    in_lab "$quorate" play "$here/tests/lab/kubernetes/node.yml" -i "$1," \
-      -e "programs=$programs debs=$debs images=pause,etcd,kube-apiserver,kube-controller-manager,kube-scheduler${2:+,$2}"
-}
-init() { # init [ETCD]: the first node, with this section `etcd` in the configuration of kubeadm
-  local section="{ local: { imageTag: $etcd } }"
-  sed "s/ADDRESS/$a/; s/KUBERNETES/$kubernetes/; s#ETCD#${1:-$section}#" "$here/tests/lab/kubernetes/kubeadm.yml" |
-    on $a "echo $a api.lab >>/etc/hosts; cat >kubeadm.yml; kubeadm init --config kubeadm.yml --skip-phases preflight,addon"
-}
-join() { # join HOST: another control-plane node. One controller manager and one scheduler are enough
-  local command key
-  command=$(on $a kubeadm token create --print-join-command) && key=$(on $a kubeadm init phase upload-certs --upload-certs --config kubeadm.yml | tail -1) &&
-    on "$1" "grep -v api.lab /etc/hosts >hosts; { cat hosts; echo $a api.lab; } >/etc/hosts
-      $command --certificate-key $key --control-plane --apiserver-advertise-address $1 --skip-phases preflight &&
-        { cat hosts; echo $1 api.lab; } >/etc/hosts && rm $manifests/kube-{scheduler,controller-manager}.yaml"
-}
+# One controller manager and one scheduler are enough, and leave the processors to etcd.
+lighten() { local host; for host; do on "$host" "rm -f $manifests/kube-{scheduler,controller-manager}.yaml"; done; }
 boot() { # boot SHAPE HOST…: the lab, and the function that sets it up
   local shape=$1; shift
-  "$quorate" lab up -n "$lab" "${@/#/--host=}" >/dev/null || exit 1
+  base=$("$quorate" lab up -n "$lab" "${@/#/--host=}" 2>&1 | sed -n 's/^base image: //p') || exit 1
   "$shape" >made.out 2>&1 || { tail -n 40 made.out; echo "FAIL Kubernetes was not set up"; exit 1; }
 }
 

@@ -1,4 +1,4 @@
-# The configuration for `kubeadm init`. The name api.lab is each node's own API server, in place of a load balancer.
+# The configuration for `kubeadm init`.
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: InitConfiguration
 localAPIEndpoint: { advertiseAddress: ADDRESS }
