@@ -69,6 +69,11 @@ said() {
   diff -u "$file" "$work/said.now"
 }
 
+no_finding() { mkdir -p outside && (cd outside && in_lab "$quorate" doctor "$@"); } # no_finding HOST: by doctor, without a project
+
+# shows PAGE NUMBER [STATUS]: that command of a how-to guide prints in this folder what the page has below it
+shows() { QUORATE=$quorate QUORATE_LAB=$lab "$here/tests/lab/page.py" "$@"; }
+
 # case_ NAME FUNCTION ARGUMENTS…: PASS or FAIL. There is a clock in most of this: what fails is run once more, and is
 # then marked.
 case_() {

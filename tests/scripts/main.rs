@@ -32,7 +32,7 @@ const SCRIPTS: &[(&str, &[&str])] = &[
 ];
 
 /// What the suites in `tests/lab` call.
-const TOOLS: [&str; 2] = ["container-packages", "newer-etcd"];
+const TOOLS: [&str; 1] = ["page.py"];
 
 fn main() -> ExitCode {
     let mut scripts: Vec<(String, Vec<String>)> = Vec::new();

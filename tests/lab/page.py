@@ -1,0 +1,108 @@
+#!/usr/bin/env python3
+"""Runs the commands of a page of the manual on lab hosts, and compares what they print with the page.
+
+    page.py PAGE NUMBER [STATUS]    runs that command of a how-to guide (the first is 1) in this folder, for the suites in shell
+
+A page shows a command as `$ COMMAND` in a `console` block, with its output below. Times, sizes, IDs, waits and the order of hosts
+are not compared. An output that ends with `…` is cut at its first empty line. QUORATE_RECORD=self writes the output into the page.
+
+QUORATE is the program, and QUORATE_LAB the name of the lab.
+"""
+import difflib
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+QUORATE = Path(os.environ.get("QUORATE", Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")) / "debug/quorate"))
+PAGES = {path.stem: path for path in [*ROOT.glob("docs/how-to/*.md"), ROOT / "docs/tutorial.md", ROOT / "README.md"]}
+WAIT = re.compile(r"^  waiting |; waiting up to |waits for the lock")
+
+
+class Wrong(Exception):
+    """A command has not done what its page says."""
+
+
+def run(command: str, status: int | None = 0, folder: Path | None = None, in_lab: bool = True) -> str:
+    """Runs a command in the lab's network, and returns both of its streams."""
+    words = [*(["quorate", "lab", "exec", "--"] if in_lab else []), "bash", "-c", command]
+    done = subprocess.run(words, cwd=folder, env={**os.environ, "PATH": f"{QUORATE.parent}:{os.environ['PATH']}"},
+                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    if status not in (None, done.returncode):
+        raise Wrong(f"`{command}` has the status {done.returncode}, not {status}:\n{done.stdout}")
+    return done.stdout
+
+
+def masked(line: str) -> str:
+    """A line without what differs from run to run."""
+    for pattern, text in [(r"(revisions?|entry|index|term|to|until)[ =]\d+\b", r"\1 N"), (r"\b(leader|voter)\b", "member"),
+                          (r"\d{8}T\d{6}Z|\d{4}-\d\d-\d\d[ T][\d:]+Z?|\b[0-9a-f]{12,}\b|\b[0-9a-f]{4}\b", "N"),
+                          (r"\d[\d.]* ?(ms|s|min|[KMG]iB|B|bytes|%|files?|added|deleted)(?!\w)", "N"), (r"\d[\d.]*\d", "N"), (r"\s+", " ")]:
+        line = re.sub(pattern, text, line)
+    return line.strip()
+
+
+class Page:
+    """A page, whose commands are run from top to bottom."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        self.lines = path.read_text().splitlines()
+        self.at = 0
+        self.advised: list[str] = []
+        self.differences: list[str] = []
+
+    def commands(self) -> list[int]:
+        """The lines of the commands that have not run."""
+        return [at for at in range(self.at, len(self.lines)) if self.lines[at].startswith("$ ")]
+
+    def shows(self, begins: str, status: int = 0, most: int | None = None, folder: Path | None = None, in_lab: bool = True) -> str:
+        """Runs the next command, which begins with these words, and prints at most so many lines."""
+        at = next(iter(self.commands()), None)
+        if at is None or not self.lines[at].startswith(f"$ {begins}"):
+            raise Wrong(f"the next command of the page is not `{begins}`")
+        command = self.lines[at][2:]
+        # names of snapshots and revisions are taken from an earlier output, as a reader does
+        command = next((it for it in self.advised[::-1] if masked(it) == masked(command)), command)
+        output = run(command, status, folder, in_lab)
+        for _ in range(3):
+            if "slower than the others" in output:  # this machine is busy
+                output = run(command, status, folder, in_lab)
+        if most is not None and len(output.splitlines()) > most:
+            raise Wrong(f"`{command}` prints more than {most} lines:\n{output}")
+        self.advised += re.findall(r"quorate (?:restore|undo) .*", output)
+        end = next(end for end in range(at + 1, len(self.lines)) if self.lines[end].startswith(("$ ", "```")))
+        shown = self.lines[at + 1:end]
+        text = output.replace(f"{Path.cwd()}/", "").replace(f"{folder}/", "")
+        text = re.sub(r" \(in the lab `.*?`\)", "", text)
+        text = text.split("\n\n")[0].rstrip() + "\n…" if shown[-1:] == ["…"] else text
+        now = [line.rstrip() for line in text.splitlines() if not WAIT.search(line)]
+        if difference := list(difflib.unified_diff([*map(masked, shown)], [*map(masked, now)], "page", command, lineterm="")):
+            self.differences += difference
+        self.lines[at:end] = [f"$ {command}", *now]
+        self.at = at + 1 + len(now)
+        return output
+
+    def close(self) -> None:
+        """Fails if an output differs from the page, unless it is to be recorded."""
+        if self.differences and os.environ.get("QUORATE_RECORD"):
+            self.path.write_text("\n".join(self.lines) + "\n")
+        elif self.differences:
+            raise Wrong("the output differs; QUORATE_RECORD=self records it\n" + "\n".join(self.differences))
+
+
+def main(name: str, number: str, status: str = "0") -> str | None:
+    page = Page(PAGES[name])
+    page.at = page.commands()[int(number) - 1]
+    try:
+        print(page.shows("", int(status)), end="")
+        page.close()
+    except Wrong as wrong:
+        return str(wrong)
+    return None
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
