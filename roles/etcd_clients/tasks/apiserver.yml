@@ -26,6 +26,7 @@
       etcd_apiserver:
         state: started
         wait: "{{ etcd_client_ready }}"
+        timeout: "{{ etcd_client_timeout | int * 6 }}"    # the old process may take a minute to end, and the kubelet may delay the new one
 
     - name: Delete the record of the endpoint
       ansible.builtin.file:
