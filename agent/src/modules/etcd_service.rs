@@ -15,9 +15,10 @@ mod unit;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, ParamType, Spec};
+pub(crate) use engine::old_name;
 pub(crate) use owner::add_owner;
 use quorate_value::{Dict, Value};
-pub(crate) use runtime::{Runtime, runtime};
+pub(crate) use runtime::{Change, Runtime, runtime};
 
 /// The `etcd_service` module.
 pub struct EtcdService;
@@ -54,6 +55,9 @@ static SPEC: Spec = Spec::new("etcd_service", "Starts, stops or removes the proc
         ),
         Param::bool("enabled").doc("Whether etcd starts when the host boots."),
         Param::bool("no_block").default_bool(false).doc("Wait only until the old process has ended, not until systemd reports that the new one is ready."),
+        Param::bool("kill").default_bool(false).doc(
+            "Stop a unit or container with SIGKILL. For members without a quorum: on SIGTERM, etcd answers waiting requests with an error after which Patroni shuts its primary down, even in failsafe mode.",
+        ),
         Param::new("process", ParamType::Dict).options(PROCESS).apply_defaults().doc("How etcd runs."),
         Param::path("data").doc("The member's data directory. A pod counts as stopped once no process uses this directory."),
     ])
@@ -67,9 +71,10 @@ impl Module for EtcdService {
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let process = process(args);
         let runtime = runtime(ctx, &process, process.nonempty("name").unwrap_or("etcd"));
-        let change = runtime::Change {
+        let change = Change {
             enabled: args.flag("enabled"),
             no_block: args.bool("no_block"),
+            kill: args.bool("kill"),
             data: args.nonempty("data").map(std::path::Path::new),
         };
         match args.text("state") {

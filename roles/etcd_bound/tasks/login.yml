@@ -1,4 +1,4 @@
-# After a restore, Patroni still uses its login at the old cluster, and hangs. A new Patroni process logs in again, while PostgreSQL keeps
+# After a restore or a recovery, Patroni still uses its login at the old cluster, and hangs. A new Patroni process logs in again, while PostgreSQL keeps
 # running. The snapshot may be older than the password.
 - name: Set the password that Patroni uses, and restart Patroni and vip-manager
   etcd_patroni:

@@ -362,6 +362,7 @@ fn member_process(given: &Dict, args: &Args<'_>) -> Result<Vec<String>, NotScrip
         "restarted" => "restart",
         _ => "stop",
     };
+    let kills = verb == "stop" && given.get("kill").and_then(Value::to_bool_loose) == Some(true);
     match runtime.as_str() {
         "systemd" => {
             let enabled = given.get("enabled").and_then(Value::to_bool_loose);
@@ -371,9 +372,11 @@ fn member_process(given: &Dict, args: &Args<'_>) -> Result<Vec<String>, NotScrip
                 Some(false) => lines.push(format!("systemctl disable {name}")),
                 None => {}
             }
+            lines.extend(kills.then(|| format!("systemctl kill --signal=KILL {name} || true")));
             lines.push(format!("systemctl {verb} {name}"));
             Ok(lines)
         }
+        "podman" | "docker" if kills && state == "stopped" => Ok(vec![format!("{runtime} stop -t 0 {name}")]),
         "podman" | "docker" if state == "absent" => Ok(vec![format!("{runtime} rm -f {name}")]),
         "podman" | "docker" if state != "started" => Ok(vec![format!("{runtime} {verb} -t 60 {name}")]),
         _ => Err(NotScripted::UnknownProcess),

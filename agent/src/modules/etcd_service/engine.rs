@@ -18,6 +18,11 @@ const START_CHECK: Duration = Duration::from_secs(3);
 /// The unit that starts podman's containers at boot.
 const PODMAN_AT_BOOT: &str = "podman-restart.service";
 
+/// The name of a container while it is replaced.
+pub(crate) fn old_name(name: &str) -> String {
+    format!("{name}-old")
+}
+
 /// The settings for a container that does not exist yet. `None` if the task has neither `like` nor `like_most`.
 fn new_container(process: &Args) -> Result<Option<ContainerSpec>, Failure> {
     match process.dict("like").filter(|like| !like.is_empty()) {
@@ -96,13 +101,15 @@ impl<'a> Engine<'a> {
         }
     }
 
-    fn old_name(&self) -> String {
-        format!("{}-old", self.name)
+    /// Deletes the container that an interrupted run has renamed.
+    fn delete_old(&self) -> Result<(), Failure> {
+        let old = old_name(&self.name);
+        if self.container(&old)?.is_some() { self.run_ok(&["rm", "-f", &old]) } else { Ok(()) }
     }
 
     /// Finds the container by its name, or by the name that an interrupted run has given it.
     fn find(&self) -> Result<Option<(String, Container)>, Failure> {
-        for name in [self.name.clone(), self.old_name()] {
+        for name in [self.name.clone(), old_name(&self.name)] {
             if let Some(found) = self.container(&name)? {
                 return Ok(Some((name, found)));
             }
@@ -161,7 +168,7 @@ impl<'a> Engine<'a> {
         wanted: &ContainerSpec,
         start: bool,
     ) -> Result<(), Failure> {
-        let old = self.old_name();
+        let old = old_name(&self.name);
         let was_running = found.as_ref().map(|(_, found)| found.running);
         if let Some((name, found)) = found {
             // pull the image before the member stops, since this can fail
@@ -172,9 +179,7 @@ impl<'a> Engine<'a> {
                 self.run_ok(&["stop", "-t", &STOP_SECONDS.to_string(), &name])?;
             }
             if name == self.name {
-                if self.container(&old)?.is_some() {
-                    self.run_ok(&["rm", "-f", &old])?;
-                }
+                self.delete_old()?;
                 self.run_ok(&["rename", &name, &old])?;
             }
         }
@@ -247,11 +252,11 @@ impl<'a> Engine<'a> {
         &self,
         found: Option<(String, Container)>,
         removes: bool,
-        enabled: Option<bool>,
+        change: &Change<'_>,
     ) -> Result<bool, Failure> {
         let Some((name, found)) = found else { return Ok(false) };
         let mut off = found.spec.clone();
-        if let Some(enabled) = enabled {
+        if let Some(enabled) = change.enabled {
             off.set_enabled(enabled);
         }
         let changes = removes || found.running || !off.is_equivalent(&found.spec);
@@ -259,13 +264,15 @@ impl<'a> Engine<'a> {
             return Ok(changes);
         }
         if found.running {
+            if change.kill {
+                // fails if the container has just ended
+                self.run(&["kill", &name])?;
+            }
             self.run_ok(&["stop", "-t", &STOP_SECONDS.to_string(), &name])?;
         }
         if removes {
             self.run_ok(&["rm", "-f", &name])?;
-            if self.container(&self.old_name())?.is_some() {
-                self.run_ok(&["rm", "-f", &self.old_name()])?;
-            }
+            self.delete_old()?;
             // the container of RKE that saves snapshots of this member
             if self.container("etcd-rolling-snapshots")?.is_some() {
                 self.run_ok(&["rm", "-f", "etcd-rolling-snapshots"])?;
@@ -327,6 +334,8 @@ impl Runtime for Engine<'_> {
             let verb: &[&str] =
                 if running { &["restart", "-t", wait.as_str(), &self.name] } else { &["start", &self.name] };
             self.run_ok(verb)?;
+            // its restart policy would start it at the next boot
+            self.delete_old()?;
         } else {
             self.replace(found, &wanted, true)?;
         }
@@ -335,7 +344,7 @@ impl Runtime for Engine<'_> {
 
     fn stop(&self, change: &Change<'_>, for_good: bool) -> Result<Outcome, Failure> {
         self.ctx.program(self.process.text("runtime"))?;
-        let changed = self.stop_or_remove(self.find()?, for_good, change.enabled)?;
+        let changed = self.stop_or_remove(self.find()?, for_good, change)?;
         Ok(self.outcome(changed, if for_good { "absent" } else { "stopped" }))
     }
 

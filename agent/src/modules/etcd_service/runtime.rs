@@ -44,6 +44,8 @@ pub(crate) struct Change<'a> {
     pub(crate) enabled: Option<bool>,
     /// Do not wait until the process reports that it is ready.
     pub(crate) no_block: bool,
+    /// Stop without SIGTERM, so that clients see a broken connection and not an answer. Only the kubelet stops a pod.
+    pub(crate) kill: bool,
     /// The member's data directory.
     pub(crate) data: Option<&'a Path>,
 }

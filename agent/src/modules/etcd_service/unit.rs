@@ -20,6 +20,13 @@ impl Unit<'_> {
         let output = self.ctx.run(&self.ctx.command(words).env("LC_ALL", "C")).ok().filter(Output::ok)?;
         Some(output.stdout_text().trim().to_owned()).filter(|value| !value.is_empty())
     }
+
+    /// Kills the unit's processes, and stops it before systemd starts it again. Returns whether it had a process.
+    fn kill(&self) -> bool {
+        let script = r#"systemctl kill --signal=KILL -- "$1" && systemctl stop -- "$1"; systemctl reset-failed -- "$1""#;
+        self.property("MainPID").is_some_and(|process| process != "0")
+            && self.run_once("sh", &["-c", script, "sh", self.name]).is_some()
+    }
 }
 
 impl Runtime for Unit<'_> {
@@ -40,7 +47,9 @@ impl Runtime for Unit<'_> {
 
     fn stop(&self, change: &Change<'_>, for_good: bool) -> Result<Outcome, Failure> {
         let enabled = if for_good { Some(false) } else { change.enabled };
-        run_unit(self.ctx, self.name, Some("stopped"), enabled, change.no_block)
+        let killed = change.kill && !self.ctx.check && self.kill();
+        let stopped = run_unit(self.ctx, self.name, Some("stopped"), enabled, change.no_block)?;
+        Ok(if killed { Outcome::changed().with("name", self.name).with("state", "stopped") } else { stopped })
     }
 
     fn run_once(&self, program: &str, arguments: &[&str]) -> Option<Output> {

@@ -12,6 +12,7 @@
 - name: Stop and disable the old member
   etcd_service:
     state: stopped
+    kill: true
     enabled: false
     process: "{{ etcd_process }}"
     data: "{{ etcd_data }}"

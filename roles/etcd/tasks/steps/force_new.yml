@@ -13,6 +13,7 @@
 - name: Stop the survivor
   etcd_service:
     state: stopped
+    kill: true
     process: "{{ etcd_process }}"
     data: "{{ etcd_data }}"
 
@@ -41,5 +42,13 @@
 - ansible.builtin.import_tasks: start.yml
   vars:
     etcd_checked: true
+
+# Until Patroni has written its key again, no host has the virtual IP.
+- ansible.builtin.include_role:
+    name: etcd_bound
+    tasks_from: login
+  vars:
+    etcd_client_ready: false    # the other members join in any case; the last play fails if a client does not work
+  when: etcd_do.run.ends_logins
 
 - ansible.builtin.import_tasks: ../kubernetes_start.yml

@@ -15,5 +15,6 @@
 - name: Stop etcd
   etcd_service:
     state: stopped
+    kill: true
     process: "{{ etcd_process }}"
     data: "{{ etcd_data }}"
