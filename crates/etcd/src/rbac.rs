@@ -83,7 +83,7 @@ impl MemberClient {
         match self.call("Authenticate", self.deadlines().read, login).await {
             Err(error) if error.is_answer(&Answer::AuthNotEnabled) => Ok(AuthState::Disabled),
             Ok(_) => Ok(AuthState::Enabled),
-            Err(error) if error.answer().is_some() => Ok(AuthState::Enabled),
+            Err(error) if error.is_answer(&Answer::AuthFailed) => Ok(AuthState::Enabled),
             Err(error) => Err(error),
         }
     }
