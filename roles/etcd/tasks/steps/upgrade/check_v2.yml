@@ -6,12 +6,13 @@
       - sh
       - -c
       - |
-        data=$1 engine=$3 image=$4
+        data=$1 engine=$3 image=$4 checked=
         in_image() { "$engine" run --rm --network=host --user=0:0 --security-opt=label=disable -v "$data:$data:ro" --entrypoint=etcdutl "$image" "$@"; }
         for tool in ${image:+in_image} "/opt/etcd/$2/bin/etcdutl" etcdutl; do
           said=$("$tool" check v2store --data-dir "$data" 2>&1) && exit
-          case $?:$said in 127:* | *"unknown command"*) ;; *) printf '%s\n' "$said"; exit 1 ;; esac
+          case $?:$said in 127:*) ;; *"unknown command"*) checked=before ;; *) printf '%s\n' "$said"; exit 1 ;; esac
         done
+        [ "$checked" ] || { echo "etcdutl of 3.5 is needed to look for data of the v2 API, which 3.6 cannot read. Install it, then run the same command again" >&2; exit 127; }
       - sh
       - "{{ etcd_data }}"
       - "{{ etcd_next.runs[inventory_hostname] }}"
@@ -19,7 +20,7 @@
       - "{{ etcd_seen.process.shape.image | default('') }}"
   register: etcd_v2
   changed_when: false
-  failed_when: false
+  failed_when: etcd_v2.rc == 127
   check_mode: false
 
 - name: Check that the log has no v2 data
