@@ -7,12 +7,13 @@
 use super::etcd_service::container::{self, Container};
 use super::etcd_service::kubelet::{has_kubelet, processes};
 use super::etcd_service::pod::ManifestFile;
+use super::etcd_service::{self, Change};
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, ParamType, Spec};
 use crate::system::files::io_failure;
 use crate::system::process::Output;
-use quorate_value::{Value, from_json_str, str_of};
+use quorate_value::{Dict, Value, dict, from_json_str, str_of};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -25,8 +26,9 @@ static SPEC: Spec = Spec::new(
 )
 .collection("quorate.etcd")
 .params(&[
-    Param::str("state").required().choices(&["stopped", "started", "read"]).doc("`started` starts only what `stopped` has stopped. `read` changes nothing, and returns the `urls` of etcd, `state` (`ready`, `not_ready`, `stopped`, or `left_stopped` by this module) and `why`."),
+    Param::str("state").required().choices(&["stopped", "started", "read"]).doc("`started` starts only what `stopped` has stopped. `read` changes nothing, and returns the `urls` of etcd, `is_container`, `state` (`ready`, `not_ready`, `stopped`, or `left_stopped` by this module) and `why`."),
     Param::list("endpoints", ParamType::Str).doc("Endpoints of the etcd cluster as `host:port`. If there are any, an API server that has none of them is not changed."),
+    Param::list("urls", ParamType::Str).doc("For `started`: the URLs of etcd for an API server in a container. If it runs with others, it is created again, with all other settings as they are."),
     Param::bool("wait").default_bool(true).doc("Whether to wait until the processes have ended, or until a process of the API server with its present endpoints is ready."),
     Param::int("revision").default_int(0).doc("For `started`: also wait until the cache of the API server has reached this revision of etcd. This needs `kubectl` and the `admin.conf` of kubeadm."),
     Param::int("timeout").default_int(360).doc("Seconds to wait until the API server is ready."),
@@ -56,7 +58,7 @@ impl Module for EtcdApiserver {
         let changed = match args.text("state") {
             "read" => return Ok(plane.describe()),
             "stopped" => plane.stop(args.bool("wait"))?,
-            _ => plane.start()?,
+            _ => plane.start(&args.strings("urls"))?,
         };
         let outcome = Outcome::changed_if(changed).with("found", true);
         if args.text("state") == "stopped" || !args.bool("wait") || ctx.check {
@@ -96,7 +98,9 @@ impl<'a> ControlPlane<'a> {
     fn find(ctx: &'a Ctx) -> Option<Self> {
         let pod = manifest(API_SERVER).read().map(|it| it.spec);
         let has_pods = pod.is_some();
-        let spec = pod.or_else(|| Some(inspect(ctx, API_SERVER)?.spec))?;
+        // an interrupted run may have renamed the container
+        let names = [API_SERVER.to_owned(), etcd_service::old_name(API_SERVER)];
+        let spec = pod.or_else(|| Some(names.iter().find_map(|name| inspect(ctx, name))?.spec))?;
         Some(Self { ctx, has_pods, argv: spec.argv })
     }
 
@@ -125,7 +129,8 @@ impl<'a> ControlPlane<'a> {
             ("stopped", None)
         };
         let urls: Value = urls(&self.argv).iter().map(Value::from).collect();
-        Outcome::ok().with("found", true).with("state", state).with("why", why).with("urls", urls)
+        let found = Outcome::ok().with("found", true).with("is_container", !self.has_pods);
+        found.with("state", state).with("why", why).with("urls", urls)
     }
 
     fn with_log(&self, why: &str) -> String {
@@ -137,8 +142,15 @@ impl<'a> ControlPlane<'a> {
         format!("{why}; see {log} there")
     }
 
-    fn docker(&self, verb: &str, name: &str) -> Result<(), Failure> {
-        self.ctx.run_ok(&self.ctx.command(["docker", verb, name]), &format!("cannot {verb} {name}")).map(drop)
+    fn stop_container(&self, name: &str) -> Result<(), Failure> {
+        self.ctx.run_ok(&self.ctx.command(["docker", "stop", name]), &format!("cannot stop {name}")).map(drop)
+    }
+
+    /// With `flags`, the container is created again. If the new one exits at once, the old one comes back.
+    fn start_container(&self, name: &str, flags: Dict) -> Result<(), Failure> {
+        let again = !flags.is_empty();
+        let process = Args::new(dict! {"runtime" => "docker", "name" => name, "flags" => flags}, &SPEC);
+        etcd_service::runtime(self.ctx, &process, name).start(&Change::default(), again).map(drop)
     }
 
     /// Returns whether anything had to stop.
@@ -147,16 +159,9 @@ impl<'a> ControlPlane<'a> {
         if self.ctx.check {
             return Ok(!on.is_empty());
         }
-        let before = recorded();
-        let all: Vec<&str> =
-            PROGRAMS.into_iter().filter(|it| on.contains(it) || before.contains(it)).collect();
-        if all != before {
-            let written = std::fs::write(RECORD, all.join("\n") + "\n")
-                .and_then(|()| std::fs::File::open(RECORD)?.sync_all());
-            written.map_err(|error| io_failure("could not write", RECORD, &error))?;
-        }
+        let all = record(&on)?;
         for program in &on {
-            if self.has_pods { manifest(program).park() } else { self.docker("stop", program) }?;
+            if self.has_pods { manifest(program).park() } else { self.stop_container(program) }?;
         }
         for program in all.iter().filter(|_| waits && self.has_pods) {
             let file = manifest(program);
@@ -169,16 +174,27 @@ impl<'a> ControlPlane<'a> {
         Ok(!on.is_empty())
     }
 
-    /// Returns whether anything had to start.
-    fn start(&self) -> Result<bool, Failure> {
-        let stopped = recorded();
-        if !self.ctx.check && !stopped.is_empty() {
-            for program in stopped.iter().rev() {
-                if self.has_pods { manifest(program).unpark() } else { self.docker("start", program) }?;
-            }
-            std::fs::remove_file(RECORD).map_err(|error| io_failure("could not remove", RECORD, &error))?;
+    /// Returns whether anything had to start. A container of the API server gets the URLs `wanted`, if there are any.
+    fn start(&self, wanted: &[String]) -> Result<bool, Failure> {
+        let mut stopped = recorded();
+        let is_due = !self.has_pods && !wanted.is_empty() && urls(&self.argv) != wanted;
+        let changes = is_due && (stopped.contains(&API_SERVER) || self.is_on(API_SERVER));
+        if self.ctx.check || !changes && stopped.is_empty() {
+            return Ok(changes || !stopped.is_empty());
         }
-        Ok(!stopped.is_empty())
+        if changes {
+            stopped = record(&[API_SERVER])?;
+            self.start_container(API_SERVER, dict! {"etcd-servers" => wanted.join(",")})?;
+        }
+        for program in stopped.iter().rev() {
+            if self.has_pods {
+                manifest(program).unpark()
+            } else {
+                self.start_container(program, Dict::new())
+            }?;
+        }
+        std::fs::remove_file(RECORD).map_err(|error| io_failure("could not remove", RECORD, &error))?;
+        Ok(true)
     }
 
     /// Returns the revision of the cache, if this host can read it.
@@ -273,6 +289,19 @@ fn inspect(ctx: &Ctx, name: &str) -> Option<Container> {
 fn recorded() -> Vec<&'static str> {
     let text = std::fs::read_to_string(RECORD).unwrap_or_default();
     PROGRAMS.into_iter().filter(|program| text.lines().any(|line| line == *program)).collect()
+}
+
+/// Adds programs to the record, and returns all that it has.
+fn record(programs: &[&str]) -> Result<Vec<&'static str>, Failure> {
+    let before = recorded();
+    let all: Vec<&str> =
+        PROGRAMS.into_iter().filter(|it| programs.contains(it) || before.contains(it)).collect();
+    if all != before {
+        let written = std::fs::write(RECORD, all.join("\n") + "\n")
+            .and_then(|()| std::fs::File::open(RECORD)?.sync_all());
+        written.map_err(|error| io_failure("could not write", RECORD, &error))?;
+    }
+    Ok(all)
 }
 
 /// The URL of an API server on its own host.

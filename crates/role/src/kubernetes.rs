@@ -35,7 +35,7 @@ struct Listed {
     serves: bool,
 }
 
-/// For `tasks/apiserver.yml` of the role `etcd_clients`.
+/// For `tasks/apiserver.yml` and `tasks/container.yml` of the role `etcd_clients`.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct ApiChange {
     /// The endpoints that the API server gets; none if it is not changed.

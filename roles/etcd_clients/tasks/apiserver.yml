@@ -8,7 +8,6 @@
 
 - vars:
     etcd_client_recorded: "{{ etcd_client_had.content | default('') | b64decode }}"
-    etcd_client_change: "{{ lookup('quorate.etcd', 'api_change') }}"
     etcd_client_servers: "{{ etcd_client_change.urls | join(',') }}"
   when: etcd_client_change.urls != []
   block:

@@ -27,11 +27,8 @@
     etcd_client_text: "{{ etcd_client.content | b64decode }}"
     etcd_client_list: "{{ etcd_client.item.with.replace('...', etcd_client_servers | default(etcd_client_serving | map(attribute=etcd_client.item.each) | join(etcd_client.item.between))) }}"
     etcd_client_mark: "/run/etcd-client{{ etcd_client.item.file | replace('/', '-') }}"
-    # if the file has no present or former endpoint of this cluster, it belongs to another cluster
-    etcd_client_is_ours: >-
-      {{ etcd_client_text | regex_findall('(?:\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9_.-]+):[0-9]+') | intersect(etcd_client_pairs) != [] }}
-    # the member on this host
-    etcd_client_own: "{{ dict(groups['etcd'] | zip(etcd_client_all)).get(inventory_hostname, {}) if etcd_cluster | default('') == etcd_client_cluster else {} }}"
     etcd_client_before: "{{ etcd_client.item.file | dirname | dirname }}/etcd-servers.before"
     etcd_client_kubectl: [kubectl, --kubeconfig=/etc/kubernetes/admin.conf, --namespace=kube-system, --request-timeout=30s]
   when: etcd_client_is_ours or etcd_client.item.what == 'kube-apiserver'
+
+- ansible.builtin.import_tasks: container.yml

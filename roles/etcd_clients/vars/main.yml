@@ -20,3 +20,9 @@ etcd_client_serving: "{{ etcd_client_seen | selectattr('serves') | sort(attribut
 etcd_client_pairs: >-
   {{ etcd_client_seen | map(attribute='pair') | list
      + etcd_client_gone | default([]) | difference(etcd_client_all | rejectattr('cluster', 'equalto', etcd_client_cluster) | map(attribute='pair')) }}
+# If a client's settings (etcd_client_text) have no present or former endpoint of this cluster, it belongs to another cluster.
+etcd_client_is_ours: >-
+  {{ etcd_client_text | regex_findall('(?:\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9_.-]+):[0-9]+') | intersect(etcd_client_pairs) != [] }}
+# The member on this host.
+etcd_client_own: "{{ dict(groups['etcd'] | zip(etcd_client_all)).get(inventory_hostname, {}) if etcd_cluster | default('') == etcd_client_cluster else {} }}"
+etcd_client_change: "{{ lookup('quorate.etcd', 'api_change') }}"

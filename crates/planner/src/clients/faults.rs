@@ -49,7 +49,7 @@ pub enum Fault {
     #[error("the API server on {host} is not ready: {why}")]
     ApiServer { host: String, why: String },
     #[error(
-        "a restore or a recovery has stopped the API server on {0}, and is still under way or was killed: the same \
+        "an operation has stopped the API server on {0}, and is still under way or was killed: the same \
          command finishes it, or this one only starts the API server"
     )]
     ApiServerLeftStopped(String),
@@ -315,7 +315,7 @@ mod tests {
             (|c, _| pause(c, PauseOwner::Quorate), Broken, "PostgreSQL cluster db has no failover", "sync --clients -i x"),
             (|c, _| c.patronis[1].api = Api::V2, Broken, "only some Patronis", "pgsql-etcd3.yml -i x"),
             (|c, _| api(c, ApiState::NotReady("500".into())), Broken, "the API server on k is not ready: 500", ""),
-            (|c, _| api(c, ApiState::LeftStopped), Broken, "a restore or a recovery has stopped", "state=started -i x"),
+            (|c, _| api(c, ApiState::LeftStopped), Broken, "an operation has stopped", "state=started -i x"),
             (|_, w| w.auth = Some(true), Unapplied, "authentication is off", "quorate sync -i x"),
             (|c, _| c.patronis[0].knows_config = false, Attention, "Patroni on p runs with other endpoints", "sync --clients -i x"),
             (|c, _| c.patronis[1].replicates = false, Attention, "PostgreSQL on r does not replicate", ""),

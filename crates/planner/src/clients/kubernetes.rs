@@ -21,7 +21,7 @@ pub enum ApiState {
     Ready,
     /// It is meant to run, but is not ready for this reason.
     NotReady(String),
-    /// A restore or a recovery has stopped it, and has not started it again.
+    /// An operation has stopped it, and has not started it again.
     LeftStopped,
     /// Somebody else has stopped it.
     Stopped,
