@@ -5,6 +5,7 @@ use super::{inventory, next_command};
 use crate::run::guard::cluster::{Cluster, GuardContext, inventories};
 use crate::run::guard::reach::ClusterConnections;
 use quorate_etcd::{Refusal, RefusalReason};
+use quorate_planner::Reason;
 use std::time::Duration;
 
 /// The guard has waited already, and a host that is off must not delay the refusal much.
@@ -36,7 +37,18 @@ pub(crate) async fn add(
     let problems = quorate_planner::findings(&facts, &inventory::of(context, cluster));
     let options = inventories(context);
     let advised = problems.iter().filter(|problem| problem.reason.is_acute() && problem.advice.is_some());
-    refusal
-        .way_out
-        .extend(advised.map(|problem| format!("{}{}", problem.reason, next_command(problem, &options))));
+    for problem in advised {
+        // the guard's own line says the same as the reason
+        let same = match (problem.reason.as_ref(), &problem.advice) {
+            (Reason::Stopped { host, error: None }, Some(advice)) if advice.condition.is_none() => {
+                let line = format!("bring {host} back first");
+                refusal.way_out.iter_mut().find(|it| **it == line).map(|line| (line, &advice.cure))
+            }
+            _ => None,
+        };
+        match same {
+            Some((line, cure)) => line.push_str(&format!(": {cure}{options}")),
+            None => refusal.way_out.push(format!("{}{}", problem.reason, next_command(problem, &options))),
+        }
+    }
 }

@@ -9,7 +9,9 @@ use quorate_value::{dict, str_of};
 /// The host's API server; `None` if it has none, or does not answer.
 pub(super) async fn inspect(context: &GuardContext, host: &str) -> Option<ApiServer> {
     let result =
-        script::module(context, host, "quorate.etcd.etcd_apiserver", dict! {"state" => "read"}).await.ok()?;
+        script::module(context, host, "quorate.etcd.etcd_apiserver", dict! {"state" => "read"}, false)
+            .await
+            .ok()?;
     let state = match result.get("state")?.as_str()? {
         "ready" => ApiState::Ready,
         "left_stopped" => ApiState::LeftStopped,

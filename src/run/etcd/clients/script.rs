@@ -19,12 +19,13 @@ pub(crate) enum ScriptError {
     Failed(String),
 }
 
-/// Runs a module, and returns its result.
+/// Runs a module, and returns its result. With `no_log`, words in it that look like passwords are masked in all output.
 pub(super) async fn module(
     context: &GuardContext,
     host: &str,
     name: &str,
     args: Dict,
+    no_log: bool,
 ) -> Result<Dict, ScriptError> {
     let mut scope = context.scope(host);
     for (name, value) in [("ansible_become", Value::from(true)), ("ansible_become_user", Value::from("root"))]
@@ -38,7 +39,7 @@ pub(super) async fn module(
             .map_err(|error| ScriptError::Failed(error.text))?;
     let link = context.run.pool.link(&target, become_.as_ref()).await;
     let link = link.map_err(|error| ScriptError::Unreachable(error.message))?;
-    let job = Job { module: name.into(), args, no_log: true, ..Job::default() };
+    let job = Job { module: name.into(), args, no_log, ..Job::default() };
     let result = link.run(job, Vec::new(), Some(TIMEOUT)).await;
     result.map_err(|_| ScriptError::Unreachable("the host does not answer".into()))
 }
@@ -53,7 +54,7 @@ pub(crate) async fn run(
 ) -> Result<String, ScriptError> {
     let argv: Value = ["sh", "-c", script, "sh"].iter().chain(args).map(|it| Value::from(*it)).collect();
     let args = dict! {"argv" => argv, "expand_argument_vars" => false, "stdin" => input, "stdin_add_newline" => false};
-    let result = module(context, host, "ansible.builtin.command", args).await?;
+    let result = module(context, host, "ansible.builtin.command", args, true).await?;
     let part = |name| result.get(name).map(str_of).unwrap_or_default();
     match (part("rc").as_str(), part("stderr").lines().last()) {
         ("0", _) => Ok(part("stdout")),
