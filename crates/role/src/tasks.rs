@@ -112,7 +112,7 @@ pub(crate) fn launch(vars: &Vars<'_>) -> Result<Launch> {
         compares: vars.seen()?.is_live() && setup.has_data,
         leads: leads(vars)?,
         elects: is_speaker && setup.founds,
-        resumes_postgres: is_speaker && vars.flag("etcd_auth")? && !vars.texts("etcd_postgres")?.is_empty(),
+        resumes_postgres: is_speaker && !vars.texts("etcd_postgres")?.is_empty(),
         turns,
     })
 }
@@ -131,8 +131,6 @@ pub(crate) struct Run {
     /// The number of members that a new cluster has to have.
     count: Option<usize>,
     expect: &'static str,
-    /// A restart would end the logins of Patroni.
-    ends_logins: bool,
 }
 
 pub(crate) fn run(vars: &Vars<'_>) -> Result<Run> {
@@ -145,7 +143,6 @@ pub(crate) fn run(vars: &Vars<'_>) -> Result<Run> {
         count: (vars.text("etcd_init")? == "new" && !setup.has_data)
             .then_some(vars.texts("etcd_hosts")?.len()),
         expect: if vars.entry()?.is_some_and(|it| it.learner) { "learner" } else { "voters" },
-        ends_logins: vars.flag("etcd_auth")? && !vars.texts("etcd_postgres")?.is_empty(),
     })
 }
 

@@ -16,7 +16,7 @@
         - ansible.builtin.include_role:
             name: etcd_bound
             tasks_from: hold
-          when: etcd_do.run.ends_logins and not ansible_check_mode
+          when: etcd_patronis | length > 0 and not ansible_check_mode
 
         - name: Restart etcd on {{ etcd_turn }}
           etcd_service:
@@ -46,4 +46,4 @@
         - ansible.builtin.include_role:
             name: etcd_bound
             tasks_from: resume
-          when: etcd_do.run.ends_logins and not ansible_check_mode
+          when: etcd_patronis | length > 0 and not ansible_check_mode

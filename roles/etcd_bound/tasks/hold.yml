@@ -1,9 +1,10 @@
-# Patroni's login at a member expires when the member restarts. Patroni before 4.1.1 does not recognize the error that etcd 3.6 and later
-# return then, and its primary would step down. While the PostgreSQL cluster is paused, the primary keeps its role. resume.yml ends the pause.
-- name: Pause PostgreSQL clusters whose primary would step down
+# A paused primary keeps its role, whatever etcd answers. Otherwise it may step down when a member restarts: while a member stops or hands
+# its leadership over, it may answer the renewal of a lease with an error that Patroni takes for a lost lock. The restart also ends Patroni's
+# login, and Patroni before 4.1.1 does not recognize the error that etcd 3.6 and later return then. resume.yml ends the pause.
+- name: Pause PostgreSQL clusters, so that no primary steps down
   etcd_patroni:
-    hosts: "{{ etcd_postgres }}"
+    hosts: "{{ etcd_patronis }}"
     state: paused
-    if_logins_expire: true
+    optional: true    # a full store takes no pause, and needs the restart for a larger quota
     required: "{{ etcd_client_ready | default(true) }}"
   changed_when: false

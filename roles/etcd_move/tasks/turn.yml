@@ -63,12 +63,12 @@
   failed_when: false
 
 - vars:
-    logins: "{{ etcd_auth | default(false) | bool and etcd_postgres | length > 0 and not ansible_check_mode and etcd_move_same.rc != 0 }}"
+    pauses: "{{ etcd_patronis | length > 0 and not ansible_check_mode and etcd_move_same.rc != 0 }}"
   block:
     - ansible.builtin.include_role:
         name: etcd_bound
         tasks_from: hold
-      when: logins
+      when: pauses
 
     - name: Restart etcd on {{ etcd_turn }}
       etcd_service:
@@ -92,7 +92,7 @@
     - ansible.builtin.include_role:
         name: etcd_bound
         tasks_from: resume
-      when: logins
+      when: pauses
 
 - name: Record that {{ etcd_turn }} answers at its new URL
   ansible.builtin.set_fact:

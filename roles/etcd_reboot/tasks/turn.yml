@@ -19,12 +19,12 @@
 
 - block:
     # as for any restart of a member (roles/etcd_bound/tasks/hold.yml)
-    - name: Pause PostgreSQL clusters whose primary would step down
+    - name: Pause PostgreSQL clusters, so that no primary steps down
       etcd_patroni:
         cluster: "{{ item.name }}"
         hosts: "{{ item.held }}"
         state: paused
-        if_logins_expire: true
+        optional: true
         resume_after: "{{ etcd_reboot_timeout | int + 300 }}"
       changed_when: false
       loop: *clusters

@@ -49,6 +49,6 @@
     tasks_from: login
   vars:
     etcd_client_ready: false    # the other members join in any case; the last play fails if a client does not work
-  when: etcd_do.run.ends_logins
+  when: etcd_postgres | length > 0
 
 - ansible.builtin.import_tasks: ../kubernetes_start.yml

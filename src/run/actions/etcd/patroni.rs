@@ -36,7 +36,7 @@ pub(super) async fn patroni(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> 
     let args = &session.args;
     let seconds = |name| Duration::from_secs(args.int(name).unwrap_or(0).clamp(1, 86_400) as u64);
     let (state, hosts) = (args.text("state").to_owned(), args.strings("hosts"));
-    let (required, if_logins_expire) = (args.bool("required"), args.bool("if_logins_expire"));
+    let (required, optional) = (args.bool("required"), args.bool("optional"));
     let mut work = Work {
         call,
         context: GuardContext::of(call),
@@ -69,7 +69,7 @@ pub(super) async fn patroni(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> 
         if call.check {
             return Ok(dict! {"changed" => false, "skipped" => true, "msg" => why});
         }
-        if required && state != "resumed" && clusters.values().flatten().any(|it| it.runs()) {
+        if required && !optional && state != "resumed" && clusters.values().flatten().any(|it| it.runs()) {
             return Err(TaskFailure::action(format!("{why}. `quorate status` shows what to do")));
         }
         work.warnings.push(why);
@@ -79,7 +79,7 @@ pub(super) async fn patroni(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> 
     for instances in clusters.values() {
         work.armed = None;
         let done = match state.as_str() {
-            "paused" => work.pause_and_wait(instances, if_logins_expire).await,
+            "paused" => work.hold(instances, optional).await,
             "resumed" => work.end_pause(instances).await,
             "logged_in" => Box::pin(work.log_in(instances)).await,
             "replica" => work.hand_over(instances).await,
@@ -396,15 +396,24 @@ impl Work<'_> {
     }
 
     /// `state: paused`.
-    async fn pause_and_wait(
-        &mut self,
-        instances: &[Instance],
-        if_logins_expire: bool,
-    ) -> Result<(), TaskFailure> {
-        let keys = self.store.read(&instances[0].prefix).await?;
-        if !instances.iter().any(|it| it.runs())
-            || if_logins_expire && !(keys.has_old_patroni() && self.store.has_new_errors().await?)
+    async fn hold(&mut self, instances: &[Instance], optional: bool) -> Result<(), TaskFailure> {
+        let Err(failure) = self.pause_and_wait(instances).await else { return Ok(()) };
+        let prefix = &instances[0].prefix;
+        if !optional
+            || self.store.read(prefix).await?.has_old_patroni() && self.store.has_new_errors().await?
         {
+            return Err(failure);
+        }
+        self.warnings.push(format!(
+            "PostgreSQL cluster {prefix} is not paused during the restart: {}",
+            message(&failure)
+        ));
+        Ok(())
+    }
+
+    async fn pause_and_wait(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
+        let keys = self.store.read(&instances[0].prefix).await?;
+        if !instances.iter().any(|it| it.runs()) {
             return Ok(());
         }
         if keys.pause().is_none() {

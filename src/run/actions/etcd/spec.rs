@@ -167,7 +167,7 @@ pub static SPECS: &[Spec] = &[
         Param::bool("adopt").default_bool(false).doc("For `working`: whether to also restart Patronis that `pgsql.yml` has not set up, and to set `hosts` in their configuration if it has other members than `uses`."),
         Param::list("uses", ParamType::Str).doc("For `working`: the members that stay in the cluster, as `host:port`. The module fails if a Patroni knows only other members."),
         Param::bool("restart").default_bool(false).doc("For `working`: whether to restart all running Patronis and vip-managers."),
-        Param::bool("if_logins_expire").default_bool(false).doc("For `paused`: whether to pause only if an expired login would make a primary step down: with authentication on, etcd 3.6 or later, and Patroni before 4.1.1."),
+        Param::bool("optional").default_bool(false).doc("For `paused`: whether to only warn if the pause fails, unless an expired login would make a primary step down: with authentication on, etcd 3.6 or later, and Patroni before 4.1.1."),
         Param::int("resume_after").default_int(300).doc("Seconds after which the hosts end a pause themselves, in case the run is killed."),
         Param::int("timeout").default_int(60).doc("Seconds to wait for a client, in addition to twice Patroni's `loop_wait`."),
         Param::bool("required").default_bool(true).doc("Whether the module fails if a client does not work. Otherwise it warns."),
