@@ -23,6 +23,7 @@
     path: "{{ pki_dir }}/requests/{{ pki_leaf | replace('/', '-') }}.csr"
     privatekey_path: "{{ pki_dir }}/{{ pki_leaf }}.key"
     common_name: "{{ pki_cn or omit }}"
+    organizational_unit_name: "{{ omit if pki_cn else pki_leaf | dirname }}"    # Python 3.13 rejects an empty subject
     use_common_name_for_san: false
     subject_alt_name: "{{ pki_sans | default([]) | unique or omit }}"
     key_usage: [digitalSignature]
