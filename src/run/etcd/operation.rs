@@ -206,6 +206,7 @@ fn add_details(result: &mut Dict, step: &Step, context: &GuardContext, inventory
                 "serves" => facts.cluster.commits(),
             }
         }
+        Step::StopForRestore(_) => dict! {"serves" => facts.cluster.commits()},
         Step::CheckV2(_) => {
             let members = facts.cluster.members.iter();
             let release =

@@ -39,6 +39,10 @@
     unit: "{{ etcd_process.name }}"
     process: "{{ etcd_process }}"
 
+- ansible.builtin.include_role:
+    name: etcd_bound
+    tasks_from: stopped
+
 - ansible.builtin.import_tasks: start.yml
   vars:
     etcd_checked: true

@@ -56,6 +56,12 @@ pub(super) async fn patroni(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> 
     {
         found.extend(answer.map_err(|error| host::cannot_inspect(host, &error))?);
     }
+    if state == "idle" {
+        let known = work.store.known();
+        let ours = found.iter().filter(|it| it.uses(&known, true) && !call.check);
+        tokio::time::sleep(ours.map(|it| it.repeats_with_login()).max().unwrap_or_default()).await;
+        return Ok(dict! {"changed" => false});
+    }
     let failure = if found.is_empty() { None } else { work.store.connect().await.err() };
     let (known, mut clusters) = (work.store.known(), BTreeMap::<String, Vec<Instance>>::new());
     let sees_v2 = matches!(state.as_str(), "working" | "etcd3");

@@ -1,3 +1,7 @@
+- ansible.builtin.include_role:
+    name: etcd_bound
+    tasks_from: stopped
+
 # All members at once: the first of three would wait for the second forever.
 - name: Start etcd
   etcd_service:

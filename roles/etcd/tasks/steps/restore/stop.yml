@@ -9,8 +9,17 @@
     - ansible.builtin.import_tasks: ../../cert_copy.yml
     - ansible.builtin.import_tasks: ../../env.yml
 
-- ansible.builtin.import_tasks: ../../kubernetes_stop.yml
-  when: inventory_hostname == etcd_speaker
+- when: inventory_hostname == etcd_speaker
+  block:
+    - ansible.builtin.import_tasks: ../../kubernetes_stop.yml
+
+    # the restored data does not have this pause
+    - ansible.builtin.include_role:
+        name: etcd_bound
+        tasks_from: hold
+      vars:
+        etcd_client_ready: false    # without the pause, the start waits for Patroni
+      when: etcd_patronis | length > 0 and etcd_next.serves and not ansible_check_mode
 
 - name: Stop etcd
   etcd_service:

@@ -181,6 +181,13 @@ impl Instance {
         Self::of(host, &Printed::default(), &Value::dict(config), "")
     }
 
+    /// How long it may repeat a request with its present login, whose failure would make its primary step down.
+    pub(super) fn repeats_with_login(&self) -> Duration {
+        let settings = self.settings.unwrap_or_default();
+        let is_at_risk = self.runs() && self.primary && self.user.is_some() && settings.pause.is_none();
+        if is_at_risk { settings.retry_timeout + Duration::from_secs(1) } else { Duration::ZERO }
+    }
+
     /// Whether it is a client of the cluster. If the inventory `is_listing` the host as one, a Patroni at the usual
     /// place counts even if it has lost all members.
     pub(crate) fn uses(&self, known: &Known, is_listing: bool) -> bool {
