@@ -20,7 +20,7 @@ etcd_clientless: "{{ lookup('quorate.etcd', 'clientless') }}"    # hosts that cl
 etcd_admins: "{{ lookup('quorate.etcd', 'admins') }}"    # they get etcdctl's environment, too
 etcd_own_admins: "{{ lookup('quorate.etcd', 'own_admins') }}"    # the same on etcd_speaker, and none on other hosts
 etcd_postgres: "{{ lookup('quorate.etcd', 'postgres') }}"
-etcd_patronis: "{{ etcd_postgres | union(groups['etcd_clients'] | default([])) }}"    # with hosts that may have a Patroni of others
+etcd_patronis: "{{ etcd_postgres | union(lookup('quorate.etcd', 'api_servers') | map(attribute='host')) }}"    # with hosts that may have a Patroni of others
 # host: [names and addresses]. No member gets a certificate or a purge for those of another host, whatever it reports.
 etcd_addresses: "{{ lookup('quorate.etcd', 'addresses') }}"
 

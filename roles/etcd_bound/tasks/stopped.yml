@@ -4,4 +4,5 @@
   etcd_patroni:
     hosts: "{{ etcd_patronis }}"
     state: idle
+    required: false    # no client keeps the members stopped
   when: etcd_patronis | length > 0

@@ -54,7 +54,11 @@ pub(super) async fn patroni(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> 
     for (host, answer) in
         hosts.iter().zip(join_all(hosts.iter().map(|it| Instance::inspect(&work.context, it))).await)
     {
-        found.extend(answer.map_err(|error| host::cannot_inspect(host, &error))?);
+        match answer.map_err(|error| host::cannot_inspect(host, &error)) {
+            Ok(instances) => found.extend(instances),
+            Err(failure) if required => return Err(failure),
+            Err(failure) => work.warnings.push(message(&failure)),
+        }
     }
     if state == "idle" {
         let known = work.store.known();
