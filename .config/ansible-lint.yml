@@ -29,6 +29,7 @@ mock_modules:
   - etcd_alarm
   - etcd_apiserver
   - etcd_auth
+  - etcd_ca
   - etcd_certificate
   - etcd_check
   - etcd_client_plan
@@ -37,6 +38,7 @@ mock_modules:
   - etcd_facts
   - etcd_guard
   - etcd_health
+  - etcd_host_facts
   - etcd_info
   - etcd_key
   - etcd_leader

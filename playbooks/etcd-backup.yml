@@ -21,34 +21,34 @@
       vars:
         etcd_pods: true
 
-    - name: Save a snapshot
-      etcd_snapshot:
-        dest: "{{ etcd_backup_dir }}/"
-        keep: "{{ etcd_backup_keep }}"
-        retention: "{{ etcd_backup_retention }}"
-        compress: "{{ etcd_backup_compress }}"
-        host: "{{ etcd_backup_from or omit }}"
-        max_age: "{{ etcd_backup_max_age }}"
-        passphrase_file: "{{ etcd_backup_passphrase or omit }}"
-      register: etcd_backup
-      when: inventory_hostname == etcd_speaker
+    - when: inventory_hostname == etcd_speaker
+      block:
+        - name: Save a snapshot
+          etcd_snapshot:
+            dest: "{{ etcd_backup_dir }}/"
+            keep: "{{ etcd_backup_keep }}"
+            retention: "{{ etcd_backup_retention }}"
+            compress: "{{ etcd_backup_compress }}"
+            host: "{{ etcd_backup_from or omit }}"
+            max_age: "{{ etcd_backup_max_age }}"
+            passphrase_file: "{{ etcd_backup_passphrase or omit }}"
+          register: etcd_backup
 
-    - name: Report where the snapshot is
-      ansible.builtin.debug:
-        msg: "newest snapshot of {{ etcd_cluster }}: {{ etcd_backup.dest }}{{ ', revision ' ~ etcd_backup.revision ~ ', from ' ~ etcd_backup.from if etcd_backup.revision is defined else '' }}"
-      vars:
-        quorate_summary: true
-      when: inventory_hostname == etcd_speaker
+        - name: Report where the snapshot is
+          ansible.builtin.debug:
+            msg: "{{ lookup('quorate.etcd', 'backup_note') }}"
+          vars:
+            quorate_summary: true
 
-    - name: Save the keys of Kubernetes
-      ansible.builtin.include_role:
-        name: etcd
-        tasks_from: kubernetes_keys
-      when: inventory_hostname == etcd_speaker and etcd_backup_kubernetes | bool
+        - name: Save the keys of Kubernetes
+          ansible.builtin.include_role:
+            name: etcd
+            tasks_from: kubernetes_keys
+          when: etcd_backup_kubernetes | bool
 
-    - name: Copy, test and report the snapshot
-      ansible.builtin.include_role:
-        name: etcd_backup
-      when:
-        - inventory_hostname == etcd_speaker and not ansible_check_mode
-        - etcd_backup_copy | default('') != '' or etcd_backup_test | default(false) | bool or etcd_backup_textfile_dir | default('') != ''
+        - name: Copy, test and report the snapshot
+          ansible.builtin.include_role:
+            name: etcd_backup
+          when:
+            - not ansible_check_mode
+            - etcd_backup_copy | default('') != '' or etcd_backup_test | default(false) | bool or etcd_backup_textfile_dir | default('') != ''

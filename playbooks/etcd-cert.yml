@@ -66,7 +66,7 @@
         name: etcd_cert
         tasks_from: pgsql
       vars:
-        pki_renew_days: "{{ 36500 if etcd_cert | default('') in ['renew', 'ca', 'ca_issue'] else hostvars[inventory_hostname].pki_renew_days | default(90) }}"
+        pki_renew_days: "{{ lookup('quorate.etcd', 'client_renew_days') }}"
       when: etcd_cert | default('') != 'ca_trust'   # with ca_drop: for clients that an earlier run missed
 
 - name: etcd-cert remove the old CA
@@ -106,7 +106,7 @@
         name: etcd_monitor
         tasks_from: certificate
       vars:
-        pki_renew_days: "{{ 36500 if etcd_cert | default('') in ['renew', 'ca', 'ca_issue'] else hostvars[inventory_hostname].pki_renew_days | default(90) }}"
+        pki_renew_days: "{{ lookup('quorate.etcd', 'client_renew_days') }}"
       when: etcd_monitor_has.stat.exists
 
 - name: etcd-cert export expiry dates for monitoring
@@ -118,8 +118,7 @@
         name: etcd_cert
         tasks_from: metric
       vars:
-        etcd_cert_files: "{{ (etcd_cert_read.results | default([]) | selectattr('content', 'defined') | map(attribute='item') | list or ['/etc/etcd/server.crt', '/etc/etcd/client.crt']) + ['/etc/etcd/ca.crt'] }}"
-      when: etcd_textfile_dir != ''
+        etcd_cert_files: "{{ lookup('quorate.etcd', 'monitored_certificates') }}"
 
 - name: etcd-cert export expiry dates of clients for monitoring
   hosts: pgsql:!etcd
@@ -131,6 +130,5 @@
         tasks_from: metric
       vars:
         etcd_cert_files: [/etc/patroni/tls/patroni.crt]
-      when: etcd_textfile_dir != ''
 
 - ansible.builtin.import_playbook: etcd-verify.yml

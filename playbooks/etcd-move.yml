@@ -43,11 +43,6 @@
     - ansible.builtin.import_role:
         name: etcd_clients
         tasks_from: others
-      vars:
-        # the URLs in the member list before the move
-        etcd_client_gone: >-
-          {{ groups['etcd'] | map('extract', hostvars) | selectattr('etcd_cluster', 'equalto', etcd_client_cluster) | selectattr('etcd_before_move.members', 'defined')
-             | map(attribute='etcd_before_move.members') | flatten | map(attribute='client_urls') | flatten | map('regex_replace', '^https?://', '') | unique | list }}
       when: etcd_move_begun and etcd_move | default('') != 'open' and not ansible_check_mode
 
 - name: etcd-move publish the new URLs
@@ -68,18 +63,18 @@
   any_errors_fatal: true
   vars: *going
   tasks:
-    - ansible.builtin.import_role:
-        name: etcd
-      vars:
-        etcd_init: existing
-      when: etcd_move | default('') != 'open' and not (ansible_check_mode and etcd_move_begun)
+    - when: etcd_move | default('') != 'open' and not (ansible_check_mode and etcd_move_begun)
+      block:
+        - ansible.builtin.import_role:
+            name: etcd
+          vars:
+            etcd_init: existing
 
-    - name: Delete the temporary CA file of the move
-      ansible.builtin.file:
-        path: /etc/etcd/ca-copies.crt
-        state: absent
-      changed_when: false
-      when: etcd_move | default('') != 'open'
+        - name: Delete the temporary CA file of the move
+          ansible.builtin.file:
+            path: /etc/etcd/ca-copies.crt
+            state: absent
+          changed_when: false
 
 - name: etcd-move update Prometheus
   hosts: infra

@@ -45,3 +45,6 @@
     - ansible.builtin.import_role:
         name: etcd_clients
         tasks_from: pgsql
+
+- ansible.builtin.import_playbook: etcd-verify.yml
+  tags: etcd_launch

@@ -272,8 +272,12 @@ fn clients_of_another_cluster_are_not_changed() {
     ));
     let file = "etc/kubernetes/manifests/kube-apiserver.yaml";
     let tasks = "
+- set_fact:
+    etcd_before_move: { members: [{ client_urls: ['e', 'https://0.9.9.1:2379', 'https://10.8.8.1:2379', 'https://10.7.7.1:2379'] }] }
+  delegate_to: m1
+  delegate_facts: true
 - import_tasks: others.yml
-  vars: { etcd_client_gone: ['e', '0.9.9.1:2379', '10.8.8.1:2379', '10.7.7.1:2379'], etcd_client_ready: false }
+  vars: { etcd_client_ready: false }
 ";
     for (before, changes) in
         [("10.9.9.1:2379", false), ("10.8.8.1:2379", false), ("10.7.7.1:2379", true), ("127.0.0.11:7", true)]

@@ -26,8 +26,10 @@ pub mod dnf;
 pub mod dpkg_selections;
 mod edit;
 pub mod etcd_apiserver;
+pub mod etcd_ca;
 pub mod etcd_certificate;
 pub mod etcd_facts;
+pub mod etcd_host_facts;
 pub mod etcd_log;
 pub mod etcd_release_facts;
 pub mod etcd_service;
@@ -161,8 +163,10 @@ pub const MODULES: &[&dyn Module] = &[
     &dnf::Dnf,
     &dpkg_selections::DpkgSelections,
     &etcd_apiserver::EtcdApiserver,
+    &etcd_ca::EtcdCa,
     &etcd_certificate::EtcdCertificate,
     &etcd_facts::EtcdFacts,
+    &etcd_host_facts::EtcdHostFacts,
     &etcd_log::EtcdLog,
     &etcd_release_facts::EtcdReleaseFacts,
     &etcd_service::EtcdService,

@@ -17,6 +17,8 @@ mod network;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, ParamType, Spec};
+pub(crate) use files::access;
+pub(crate) use network::listening_ports;
 use quorate_value::Value;
 use serde_json::{Value as Json, json};
 use std::path::Path;

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use crate::state::{Data, State};
+use crate::state::{Data, Host, State};
 use crate::{Facts, Hazard, Inventory, MigrateRefusal, Reason, Request, Restore, findings, operations};
 
 /// Something that is wrong, and what to run.
@@ -89,8 +89,6 @@ pub(crate) fn cure(
         _ => (Vec::new(), true),
     };
     let sync = request(None, Request::SYNC);
-    let differences = state.hosts.iter().filter(|host| state.entry(&host.wanted.name).is_none()).count()
-        + state.members.iter().filter(|it| it.host.is_none()).count();
     let candidates = match reason {
         Reason::NotCreated
         | Reason::OnlyStopped(_)
@@ -109,7 +107,7 @@ pub(crate) fn cure(
         }
         Reason::Pending { member, .. } => vec![sync, request(Some("to give it up"), remove(member))],
         // one command for all differences
-        Reason::NotMember(_) if differences > 1 && accepted(state, sync.clone()).is_ok() => vec![sync],
+        Reason::NotMember(_) if differences(state) > 1 && accepted(state, sync.clone()).is_ok() => vec![sync],
         Reason::NotMember(host) => {
             vec![request(Some("unless you delete it there"), Request::Add { hosts: one(host) }), sync]
         }
@@ -178,6 +176,14 @@ pub(crate) fn cure(
         }
     }
     Err(obstacle)
+}
+
+/// The number of hosts and members that are not as the inventory wants them.
+fn differences(state: &State<'_>) -> usize {
+    let differs = |host: &&Host<'_>| {
+        state.entry(&host.wanted.name).is_none() || state.check_start(host, false).is_err()
+    };
+    state.hosts.iter().filter(differs).count() + state.members.iter().filter(|it| it.host.is_none()).count()
 }
 
 /// The refused restore, or else a recovery, with the confirmation that these hosts are off.

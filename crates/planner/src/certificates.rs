@@ -36,8 +36,10 @@ pub struct CertificateInput {
     pub files: Vec<String>,
     /// `pki_ca_file` names a CA of others.
     pub is_external: bool,
-    /// The end of the CA's validity, if that has passed.
-    pub expired: String,
+    /// The CA has expired.
+    pub has_expired: bool,
+    /// The end of its validity.
+    pub not_after: String,
     /// The host has a member's configuration.
     pub is_configured: bool,
     /// Another tool has issued its certificates.
@@ -48,6 +50,8 @@ pub struct CertificateInput {
     pub ca_users: Vec<String>,
     /// A member trusts none of the CAs on the controller.
     pub is_distrusted: bool,
+    /// The hosts of the run whose certificates Quorate has issued.
+    pub own: Vec<String>,
     /// The cluster.
     pub cluster: ListedCluster,
 }
@@ -69,6 +73,9 @@ pub struct Stages {
     pub issues: bool,
     /// Those that end within so many days.
     pub renew_days: u32,
+    /// The hosts that get them one after another, so that a certificate that does not work affects only one member.
+    /// Without a quorum, all get theirs at once.
+    pub turns: Vec<String>,
     /// Members trust only the new CA.
     pub drops: bool,
 }
@@ -143,6 +150,17 @@ impl fmt::Display for CertificateRefusal {
     }
 }
 
+/// Whether a member trusts CAs, but none of those on the controller. There are two while the CA is replaced.
+pub fn distrusts(trusted: &str, ours: &str) -> bool {
+    let certificates = |pem: &str| -> Vec<String> {
+        let bodies =
+            pem.split("-----BEGIN CERTIFICATE-----").skip(1).filter_map(|rest| rest.split("-----").next());
+        bodies.map(|body| body.split_whitespace().collect()).collect()
+    };
+    let (trusted, ours) = (certificates(trusted), certificates(ours));
+    !trusted.is_empty() && !trusted.iter().any(|it| ours.contains(it))
+}
+
 impl CertificateInput {
     /// Decides on the stages.
     pub fn decide(&self) -> Result<Stages, CertificateRefusal> {
@@ -151,7 +169,7 @@ impl CertificateInput {
         let has = |name: &str| self.files.iter().any(|it| it == name);
         let changes_ca = ["ca", "ca_trust", "ca_issue", "ca_drop"].contains(&mode);
         // an interrupted run leaves the expired CA beside the new one
-        let is_old = !self.expired.is_empty() || has("ca.expired.crt");
+        let is_old = self.has_expired || has("ca.expired.crt");
         let at_once = is_old || mode == "ca" && (self.is_distrusted || !self.cluster.quorum);
         let rolls = changes_ca && !at_once;
         let refusals = [
@@ -162,7 +180,9 @@ impl CertificateInput {
             (changes_ca && (self.is_foreign || !self.ca_users.is_empty()))
                 .then(|| Refusal::CaOfOthers { host: host.clone(), users: self.ca_users.clone() }),
             (self.is_foreign && self.certificates.is_empty()).then(|| Refusal::UnknownFiles(host.clone())),
-            (is_old && mode != "ca").then(|| Refusal::CaExpired(self.expired.clone())),
+            (is_old && mode != "ca").then(|| {
+                Refusal::CaExpired(if self.has_expired { self.not_after.clone() } else { String::new() })
+            }),
             (mode == "renew" && !self.is_external && !has("ca.key"))
                 .then(|| Refusal::NoKey { directory: self.directory.clone(), is_foreign: self.is_foreign }),
             (rolls && self.is_external).then_some(Refusal::ExternalCa),
@@ -181,6 +201,7 @@ impl CertificateInput {
             switches: includes("ca_issue"),
             issues: includes("ca_issue") || !changes_ca,
             renew_days: if mode.is_empty() { self.renew_days } else { ALWAYS },
+            turns: self.own.iter().filter(|_| self.cluster.quorum).cloned().collect(),
             drops: includes("ca_drop"),
         })
     }
@@ -221,7 +242,7 @@ mod tests {
     #[test]
     fn members_that_cannot_connect_get_a_new_ca_at_once() {
         let changes: [fn(&mut CertificateInput); 4] = [
-            |it| it.expired = "yesterday".into(),
+            |it| it.has_expired = true,
             |it| it.files.push("ca.expired.crt".into()),
             |it| it.is_distrusted = true,
             |it| it.cluster.quorum = false,
@@ -232,6 +253,10 @@ mod tests {
                 Ok(Stages { at_once: true, renew_days: ALWAYS, ..Stages::default() })
             );
         }
+        let turns = |quorum| {
+            decide("renew", |it| (it.own, it.cluster.quorum) = (vec!["a".into()], quorum)).unwrap().turns
+        };
+        assert_eq!((turns(true).len(), turns(false).len()), (1, 0));
         assert!(decide("renew", changes[3]).is_ok_and(|it| it.issues && !it.at_once));
     }
 
@@ -247,7 +272,7 @@ mod tests {
             (refusal("ca", |it| it.is_foreign = true), "CaOfOthers"),
             (refusal("ca_drop", |it| it.ca_users.push("kube-apiserver".into())), "CaOfOthers"),
             (refusal("", |it| it.is_foreign = true), "UnknownFiles"),
-            (refusal("renew", |it| it.expired = "yesterday".into()), "CaExpired"),
+            (refusal("renew", |it| it.has_expired = true), "CaExpired"),
             (refusal("renew", |it| it.files.clear()), "NoKey"),
             (refusal("ca", |it| it.is_external = true), "ExternalCa"),
             (refusal("ca_trust", |it| it.cluster.quorum = false), "NotHealthy"),

@@ -278,10 +278,26 @@ pub struct NextStart {
     pub config_file: Option<String>,
     /// A certificate that has expired, by the host's clock.
     pub expired_certificate: Option<String>,
+    /// A part of the data that the member's user cannot write.
+    #[serde(default)]
+    pub denied: Option<Denied>,
     /// Without data, the member would create a cluster of itself alone.
     pub founds_alone: bool,
     /// The names in `initial-cluster`.
     pub members: Vec<String>,
+}
+
+/// A file or directory in the data that a member cannot write.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+pub struct Denied {
+    /// Its path.
+    pub path: String,
+    /// Its owner and its mode, for messages.
+    pub rights: String,
+    /// The member's user.
+    pub user: String,
+    /// The data directory.
+    pub data: String,
 }
 
 /// The member and cluster that a write-ahead log belongs to, and its last entry.

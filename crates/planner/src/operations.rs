@@ -15,7 +15,7 @@ pub(crate) use recover::survey;
 pub use restore::RestoreRefusal;
 pub use upgrade::UpgradeRefusal;
 
-use crate::facts::{CONFIGURATION, Health, HostFacts, ListState, Process};
+use crate::facts::{CONFIGURATION, Health, HostFacts, ListState, OtherDirectory, Process};
 use crate::state::{Data, Host, State};
 use crate::{Plan, Reason, Request};
 
@@ -48,6 +48,10 @@ pub(crate) fn plan(mut state: State<'_>, request: &Request) -> Result<Plan, Reas
         return Err(Reason::OutsideRun(host.clone()));
     }
     Ok(Plan { steps: state.steps, notes: state.notes, confirm })
+}
+
+fn data_elsewhere(host: &Host<'_>, other: &OtherDirectory) -> Reason {
+    Reason::DataElsewhere { host: host.name(), there: other.path.clone(), wanted: host.wanted.data.clone() }
 }
 
 impl State<'_> {
@@ -94,11 +98,7 @@ impl State<'_> {
         let is_ours = facts.next_start.config_file.as_deref() == Some(CONFIGURATION);
         match &facts.other_directory {
             Some(other) if is_ours || self.members.iter().any(|it| it.id == other.member) => {
-                Err(Reason::DataElsewhere {
-                    host: host.name(),
-                    there: other.path.clone(),
-                    wanted: host.wanted.data.clone(),
-                })
+                Err(data_elsewhere(host, other))
             }
             _ => match &facts.unmounted {
                 Some(point) if host.data != Data::Own => {
@@ -187,7 +187,9 @@ impl State<'_> {
             && !self.hosts.iter().any(is_used)
             && self.inventory.snapshot.is_none()
         {
-            Reason::NotCreated
+            let elsewhere =
+                |host: &Host<'_>| Some(data_elsewhere(host, host.facts?.other_directory.as_ref()?));
+            self.hosts.iter().find_map(elsewhere).unwrap_or(Reason::NotCreated)
         } else {
             Reason::NothingLeft(self.inventory.snapshot.clone())
         }

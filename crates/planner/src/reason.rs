@@ -4,7 +4,7 @@
 
 use std::fmt;
 
-use crate::facts::NextStart;
+use crate::facts::{Denied, NextStart};
 use crate::id::ClusterId;
 use crate::quorum::VoterCount;
 use crate::{MigrateRefusal, RestoreRefusal, Step, UpgradeRefusal};
@@ -169,6 +169,8 @@ pub enum Hazard {
     },
     /// This certificate has expired.
     Expired(String),
+    /// Its user cannot write its data.
+    Denied(Denied),
 }
 
 impl Hazard {
@@ -177,7 +179,8 @@ impl Hazard {
         let forces = next.force_new_cluster.clone().filter(|_| members > 1).map(Self::ForcesNewCluster);
         let quota = next.quota.zip(size).filter(|(quota, size)| (1..*size).contains(quota));
         let quota = quota.map(|(quota, size)| Self::Quota { quota, size });
-        forces.or(quota).or_else(|| next.expired_certificate.clone().map(Self::Expired))
+        let expired = next.expired_certificate.clone().map(Self::Expired);
+        forces.or(quota).or(expired).or_else(|| next.denied.clone().map(Self::Denied))
     }
 }
 
@@ -205,6 +208,11 @@ impl fmt::Display for Hazard {
                 mib(*size)
             ),
             Self::Expired(file) => write!(f, "the other members would reject it: {file} has expired"),
+            Self::Denied(Denied { path, rights, user, data }) => write!(
+                f,
+                "it would end at once: {path} has the {rights}, so the user {user} cannot write it. Run there: \
+                 chown -R {user}: {data}/member && chmod -R u+rwX {data}/member"
+            ),
         }
     }
 }
@@ -323,7 +331,7 @@ impl fmt::Display for Reason {
             Self::ForeignData { host, runs: false } => format!("the data on {host} belongs to another cluster"),
             Self::Clone { host, other } => format!(
                 "{host} has the data of the member on {other}: it is the same machine under another name, or a clone \
-                 of it. If it is the same, delete {host} from the inventory. If it is a clone, stop etcd on it"
+                 of it. Delete {host} from the inventory. If it is a clone, stop etcd on it"
             ),
             Self::DataElsewhere { host, there, wanted } => format!(
                 "{host}: the member has its data in {there}, but etcd_data is {wanted}. Set `etcd_data: {there}` in \

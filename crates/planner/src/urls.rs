@@ -91,8 +91,10 @@ pub struct MoveInput {
     pub addresses: BTreeMap<String, Vec<String>>,
     /// Hosts with clients whose certificates no playbook configures.
     pub other_clients: Vec<String>,
-    /// The addresses of its host, an empty line, and the source addresses of its connections to the other members.
-    pub interfaces: String,
+    /// The addresses of its host; none if they are unknown.
+    pub interfaces: Vec<String>,
+    /// The source addresses of its connections to the other members.
+    pub sources: Vec<String>,
     /// The names in its present certificate.
     pub certified: Vec<String>,
     /// The cluster, once it is known that any member moves.
@@ -311,21 +313,17 @@ impl MoveInput {
 
     /// Checks that the host has the new addresses, and that its certificate will have those that it connects from.
     fn check_interfaces(&self) -> Result<(), MoveRefusal> {
-        let (has, sources) = self.interfaces.split_once("\n\n").unwrap_or((&self.interfaces, ""));
         let wanted = unique(self.wanted.listened().filter(|url| !is_local(url)).map(host).cloned());
         let missing: Vec<String> =
-            wanted.iter().filter(|it| !has.lines().any(|line| line == *it)).cloned().collect();
-        if !has.trim().is_empty() && !missing.is_empty() {
+            wanted.iter().filter(|it| !self.interfaces.contains(it)).cloned().collect();
+        if !self.interfaces.is_empty() && !missing.is_empty() {
             return Err(MoveRefusal::AddressMissing { host: self.host.clone(), addresses: missing });
         }
         let own = host(&self.wanted.peer);
-        let is_certified = |address: &&str| {
-            own == address
-                || wanted.iter().any(|it| it == address)
-                || self.sans.contains(&format!("IP:{address}"))
+        let is_certified = |address: &String| {
+            own == address || wanted.contains(address) || self.sans.contains(&format!("IP:{address}"))
         };
-        let addresses: Vec<String> =
-            sources.lines().filter(|it| !is_certified(it)).map(str::to_owned).collect();
+        let addresses: Vec<String> = self.sources.iter().filter(|it| !is_certified(it)).cloned().collect();
         // for a name in a certificate, members compare what it resolves to
         if self.wanted.peer.scheme() == Scheme::Https
             && own.parse::<IpAddr>().is_ok()
@@ -368,7 +366,7 @@ mod tests {
     fn decide(old: &str, new: &str, more: &Value) -> Result<UrlChange, MoveRefusal> {
         let mut input = json!({
             "host": "a", "mode": "", "here": ["a", "b"], "rest": [], "is_adopted": false, "sans": [], "certified": [],
-            "addresses": {"b": ["10.0.0.2"]}, "other_clients": [], "interfaces": "", "cluster": null,
+            "addresses": {"b": ["10.0.0.2"]}, "other_clients": [], "interfaces": [], "sources": [], "cluster": null,
             "configuration": format!(
                 "listen-client-urls: {old}:2379\nlisten-peer-urls: {old}:2380\nadvertise-client-urls: {old}:2379\n\
                  initial-advertise-peer-urls: {old}:2380 # a comment\n"
@@ -445,18 +443,21 @@ mod tests {
             ),
             (json!({"other_clients": ["app"]}), MoveRefusal::ClientsWithoutTls(list("app"))),
             (
-                json!({"interfaces": "10.0.0.1\n\n"}),
+                json!({"interfaces": ["10.0.0.1"]}),
                 MoveRefusal::AddressMissing { host: a(), addresses: list("10.0.1.1") },
             ),
             (
-                json!({"interfaces": "10.0.1.1\n\n10.0.0.1"}),
+                json!({"interfaces": ["10.0.1.1"], "sources": ["10.0.0.1"]}),
                 MoveRefusal::SourceNotCertified { host: a(), addresses: list("10.0.0.1") },
             ),
         ] {
             assert_eq!(refusal(more), Some(expected));
         }
         assert_eq!(refusal(json!({"other_clients": ["app"], "mode": "open"})), None);
-        assert_eq!(refusal(json!({"interfaces": "10.0.1.1\n\n10.0.0.1", "sans": ["IP:10.0.0.1"]})), None);
+        assert_eq!(
+            refusal(json!({"interfaces": ["10.0.1.1"], "sources": ["10.0.0.1"], "sans": ["IP:10.0.0.1"]})),
+            None
+        );
         assert_eq!(
             decide("https://10.0.0.1", "http://10.0.0.1", &json!({})).err(),
             Some(MoveRefusal::TurnsTlsOff)

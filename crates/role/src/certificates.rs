@@ -1,7 +1,7 @@
 //! The certificates of a member: their names, the files to copy, and whether the host would accept them.
 
 use crate::cluster::{is_any, is_ip};
-use crate::reports::{Loop, Output, Paths, Stat};
+use crate::reports::{HostFacts, Loop, Paths, Stat};
 use crate::vars::{Result, Vars, unique};
 use serde::{Deserialize, Serialize};
 
@@ -30,6 +30,36 @@ pub(crate) fn names(vars: &Vars<'_>) -> Result<Names> {
     Ok(Names { needed: [vec![address], given].concat(), all })
 }
 
+/// The certificate of etcdctl on a member's host.
+#[derive(Debug, Serialize)]
+pub(crate) struct Etcdctl {
+    /// Its file on the controller.
+    present: String,
+    /// It has the member's name, as earlier releases issued it.
+    shares_name: bool,
+    /// The common name that it gets.
+    name: String,
+}
+
+pub(crate) fn etcdctl(vars: &Vars<'_>) -> Result<Etcdctl> {
+    let (folder, host, member) = (vars.text("pki_dir")?, vars.host()?, vars.me()?.name);
+    let is_external = !vars.text("pki_ca_file")?.is_empty();
+    let present = if is_external {
+        Some(vars.text("pki_cert_file")?)
+            .filter(|it| !it.is_empty())
+            .unwrap_or_else(|| format!("{folder}/signed/etcd-{host}-client.crt"))
+    } else {
+        format!("{folder}/etcd/{host}-client.crt")
+    };
+    let shares_name =
+        vars.read::<Certificate>("etcd_ctl_certificate")?.subject.get("commonName") == Some(&member);
+    Ok(Etcdctl {
+        present,
+        shares_name,
+        name: if shares_name && !is_external { member } else { member + "-etcdctl" },
+    })
+}
+
 /// A file to copy from `pki_dir`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Copy {
@@ -51,6 +81,7 @@ struct Rights {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct Certificate {
+    subject: std::collections::BTreeMap<String, String>,
     subject_alt_name: Vec<String>,
     expired: bool,
 }
@@ -100,22 +131,15 @@ fn valid_certificates(vars: &Vars<'_>) -> Result<usize> {
         .count())
 }
 
-/// Whether the member trusts CAs, but none of those on the controller. There are two while the CA is replaced.
+/// Whether the member trusts CAs, but none of those on the controller.
 pub(crate) fn distrusts(vars: &Vars<'_>) -> Result<bool> {
-    let certificates = |pem: &str| -> Vec<String> {
-        let bodies =
-            pem.split("-----BEGIN CERTIFICATE-----").skip(1).filter_map(|rest| rest.split("-----").next());
-        bodies.map(|body| body.split_whitespace().collect()).collect()
-    };
-    let trusted = certificates(&vars.read::<Output>("etcd_trusts")?.stdout);
-    let ours = certificates(&vars.text("etcd_ca_here")?);
-    Ok(!trusted.is_empty() && !trusted.iter().any(|it| ours.contains(it)))
+    let trusted = vars.read::<HostFacts>("etcd_trusts")?.trusts;
+    Ok(quorate_planner::certificates::distrusts(&trusted, &vars.text("etcd_ca_here")?))
 }
 
 /// The controller issues certificates, but hosts verify them, with their own clock and their own CA file.
 pub(crate) fn trust_refusal(vars: &Vars<'_>) -> Result<String> {
-    let (host, printed) = (vars.host()?, vars.read::<Output>("etcd_trusts")?.stdout);
-    let clock: i64 = printed.lines().next().and_then(|line| line.trim().parse().ok()).unwrap_or(0);
+    let (host, clock) = (vars.host()?, vars.read::<HostFacts>("etcd_trusts")?.clock);
     let behind = vars.number("etcd_clock")?.saturating_sub(clock);
     let days_back = if vars.value("pki_back_days")?.is_null() { 1 } else { vars.number("pki_back_days")? };
     if behind >= days_back.saturating_mul(43_200) || behind <= -30 * 86_400 {

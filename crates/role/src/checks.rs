@@ -4,6 +4,7 @@
 
 use crate::cluster::{Listen, is_any};
 use crate::configuration::values;
+use crate::reports::{Cluster, Output};
 use crate::vars::{Result, Vars, is_name, text, unique, without};
 use quorate_planner::Runtime;
 use quorate_value::to_json;
@@ -285,4 +286,39 @@ pub(crate) fn urls_refusal(vars: &Vars<'_>) -> Result<String> {
             "change the URLs of a running cluster without an outage"
         }
     ))
+}
+
+/// A member that Quorate did not set up gets new data and nothing else. So it has to start with this data as it is configured.
+pub(crate) fn restore_refusal(vars: &Vars<'_>) -> Result<String> {
+    let (process, unit, peer) =
+        (vars.seen()?.process, vars.read::<Output>("etcd_unit_is")?.stdout, vars.me()?.peer);
+    let other = if peer.starts_with("https:") {
+        peer.replace("https:", "http:")
+    } else {
+        peer.replace("http:", "https:")
+    };
+    let (why, cure) = if unit.contains("missing") || !vars.is_unit()? && !process.exists {
+        let name = crate::process::process_name(vars)?;
+        (
+            format!(
+                "{name} does not exist, and Quorate does not create it for a member that it did not set up"
+            ),
+            "Put it back, or create it as on the other members, with its certificates",
+        )
+    } else if unit.contains("apart") || !process.wal.is_empty() {
+        (
+            "the member has its log in a separate directory, where the old log would stay".to_owned(),
+            "Remove wal-dir from its configuration for the restore",
+        )
+    } else if vars.read::<Cluster>("etcd_before")?.member_at(&other).is_some() {
+        (
+            format!(
+                "the other members connect to it at {other}, but the restored member list would have {peer}"
+            ),
+            "Restore a cluster with TLS on only one of its ports with `etcdutl snapshot restore` on each host",
+        )
+    } else {
+        return Ok(String::new());
+    };
+    Ok(format!("{}: {why}. Nothing was changed. {cure}", vars.host()?))
 }

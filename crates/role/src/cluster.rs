@@ -43,7 +43,7 @@ pub(crate) fn is_any(address: &str) -> bool {
     address == "0.0.0.0" || address == "::"
 }
 
-fn url(has_tls: bool, address: &str, port: &str) -> String {
+pub(crate) fn url(has_tls: bool, address: &str, port: &str) -> String {
     let scheme = if has_tls { "https" } else { "http" };
     if address.contains(':') {
         format!("{scheme}://[{address}]:{port}")
@@ -78,24 +78,29 @@ fn by_run(vars: &Vars<'_>) -> Result<(Vec<String>, Vec<String>)> {
     Ok(vars.texts("etcd_hosts")?.into_iter().partition(|host| run.contains(host)))
 }
 
+/// The address of each host's member, and whether it has TLS.
+pub(crate) fn addresses_of(vars: &Vars<'_>, hosts: &[String]) -> Result<Vec<(String, bool)>> {
+    let all = |name| vars.0.of_hosts(hosts, name);
+    let (addresses, tls) =
+        ([all("etcd_address")?, all("ansible_host")?, all("ansible_ssh_host")?], all("etcd_tls")?);
+    let address = |(at, host): (usize, &String)| {
+        let given = addresses.iter().map(|values| text(&values[at])).find(|it| !it.is_empty());
+        (given.unwrap_or_else(|| host.clone()), tls[at].is_null() || flag(&tls[at]))
+    };
+    Ok(hosts.iter().enumerate().map(address).collect())
+}
+
 /// The [`Member`] of each host, in the order of the hosts.
 pub(crate) fn members(vars: &Vars<'_>) -> Result<Map<String, Json>> {
     let hosts = vars.texts("etcd_hosts")?;
-    let all = |name| vars.0.of_hosts(&hosts, name);
-    let (seqs, tls) = (all("etcd_seq")?, all("etcd_tls")?);
-    let addresses = [all("etcd_address")?, all("ansible_host")?, all("ansible_ssh_host")?];
+    let (seqs, addresses) = (vars.0.of_hosts(&hosts, "etcd_seq")?, addresses_of(vars, &hosts)?);
     let (cluster, port, peer_port) =
         (vars.text("etcd_cluster")?, vars.text("etcd_port")?, vars.text("etcd_peer_port")?);
-    let member = |(at, host): (usize, &String)| {
-        let given = addresses.iter().map(|values| text(&values[at])).find(|it| !it.is_empty());
-        let (address, has_tls) = (given.unwrap_or_else(|| host.clone()), tls[at].is_null() || flag(&tls[at]));
+    let member = |(seq, (address, has_tls)): (&Value, (String, bool))| {
         let (endpoint, peer) = (url(has_tls, &address, &port), url(has_tls, &address, &peer_port));
-        (
-            host.clone(),
-            json!(Member { name: format!("{cluster}-{}", text(&seqs[at])), address, endpoint, peer }),
-        )
+        json!(Member { name: format!("{cluster}-{}", text(seq)), address, endpoint, peer })
     };
-    Ok(hosts.iter().enumerate().map(member).collect())
+    Ok(hosts.into_iter().zip(seqs.iter().zip(addresses).map(member)).collect())
 }
 
 /// etcd listens on IP addresses only: a member with a name listens on all of them.
@@ -121,6 +126,11 @@ pub(crate) fn learners(vars: &Vars<'_>) -> Result<Vec<String>> {
     vars.hosts_with(&vars.texts("etcd_hosts")?, "etcd_learner", flag)
 }
 
+/// What `etcd_health` expects of this host's member, by the inventory.
+pub(crate) fn expected(vars: &Vars<'_>) -> Result<&'static str> {
+    Ok(if vars.texts("etcd_learners")?.contains(&vars.host()?) { "learner" } else { "voters" })
+}
+
 /// Hosts that clients must not use: members that this run removes, learners, and hosts that are not members.
 pub(crate) fn clientless(vars: &Vars<'_>) -> Result<Vec<String>> {
     let (hosts, known) = (vars.texts("etcd_hosts")?, vars.known()?);
@@ -141,7 +151,7 @@ pub(crate) fn endpoints(vars: &Vars<'_>) -> Result<Vec<String>> {
 }
 
 /// The first cluster by name, which hosts use unless they name another one.
-fn default_cluster(vars: &Vars<'_>) -> Result<String> {
+pub(crate) fn default_cluster(vars: &Vars<'_>) -> Result<String> {
     let names = vars.0.of_hosts(&vars.0.group("etcd"), "etcd_cluster")?;
     Ok(names
         .iter()

@@ -3,6 +3,7 @@
 use crate::programs::{Installed, minor};
 use crate::reports::{Host, Loop};
 use crate::vars::{Result, Vars, is_made_of, unique};
+use quorate_value::quote::shell;
 use serde::Serialize;
 
 /// The comment in `etcd.conf` above the lines of [`CHECKS`].
@@ -98,6 +99,10 @@ pub(crate) struct Conf {
     founds_unit: bool,
     /// The files that get the ID of a member which joins.
     id_files: &'static [&'static str],
+    /// The command that starts etcd with the new file, for a unit.
+    validate: Option<String>,
+    /// `None` leaves it to others whether the member starts when its host boots.
+    enabled: Option<bool>,
 }
 
 pub(crate) fn conf(vars: &Vars<'_>) -> Result<Conf> {
@@ -107,5 +112,21 @@ pub(crate) fn conf(vars: &Vars<'_>) -> Result<Conf> {
         (true, false) => &["joined"],
         (true, true) => &["joined", "joining"],
     };
-    Ok(Conf { founds_unit: setup.founds && is_unit && !vars.flag("etcd_adopted")?, id_files })
+    let (script, is_own) = (vars.text("etcd_trial_script")?, !vars.flag("etcd_adopted")?);
+    let validate = if is_unit && !script.is_empty() {
+        Some(format!(
+            "sh -c {} sh %s {} {}",
+            shell(&script),
+            vars.text("etcd_program")?,
+            vars.text("etcd_owner")?
+        ))
+    } else {
+        None
+    };
+    Ok(Conf {
+        founds_unit: setup.founds && is_unit && is_own,
+        id_files,
+        validate,
+        enabled: is_own.then_some(true),
+    })
 }

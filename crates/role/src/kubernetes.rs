@@ -3,8 +3,7 @@
 use crate::reports::Cluster;
 use crate::vars::{Result, Vars};
 use quorate_planner::Runtime;
-use quorate_planner::clients::kubernetes::{Change, Neighbour, change};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 /// A host that may have an API server, and the endpoints by which that would belong to this cluster.
 #[derive(Debug, Serialize)]
@@ -24,46 +23,6 @@ pub(crate) fn api_servers(vars: &Vars<'_>) -> Result<Vec<ApiServer>> {
         ApiServer { endpoints: all.clone().chain(local.map(|name| format!("{name}:{port}"))).collect(), host }
     };
     Ok(hosts.into_iter().map(server).collect())
-}
-
-/// A member, as the role `etcd_clients` describes it.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct Listed {
-    pair: String,
-    url: String,
-    serves: bool,
-}
-
-/// For `tasks/apiserver.yml` and `tasks/container.yml` of the role `etcd_clients`.
-#[derive(Debug, Default, Serialize)]
-pub(crate) struct ApiChange {
-    /// The endpoints that the API server gets; none if it is not changed.
-    urls: Vec<String>,
-    /// The endpoint to record, if there is one.
-    records: String,
-    /// The record is deleted.
-    forgets: bool,
-    /// The configuration of kubeadm gets the endpoints, too.
-    is_shared: bool,
-}
-
-pub(crate) fn api_change(vars: &Vars<'_>) -> Result<ApiChange> {
-    let manifest = vars.text("etcd_client_text")?;
-    let flag = manifest.split_once("--etcd-servers=").map(|(_, rest)| rest).unwrap_or_default();
-    let flag = flag.split(|it: char| it.is_whitespace() || "\"'".contains(it)).next().unwrap_or_default();
-    let present: Vec<String> = flag.split(',').map(str::to_owned).collect();
-    let (recorded, own) = (vars.text("etcd_client_recorded")?, vars.read::<Listed>("etcd_client_own")?);
-    let voters: Vec<String> =
-        vars.read::<Vec<Listed>>("etcd_client_serving")?.into_iter().map(|it| it.url).collect();
-    let recorded = Some(recorded.trim()).filter(|url| !url.is_empty());
-    let neighbour = (!own.pair.is_empty()).then_some(Neighbour { endpoint: &own.pair, serves: own.serves });
-    Ok(match change(&present, vars.flag("etcd_client_is_ours")?, recorded, neighbour, &voters) {
-        Change::None => ApiChange::default(),
-        Change::Borrow { urls, own } => ApiChange { urls, records: own, ..ApiChange::default() },
-        Change::Return(own) => ApiChange { urls: vec![own], forgets: true, ..ApiChange::default() },
-        Change::Share(urls) => ApiChange { urls, is_shared: true, ..ApiChange::default() },
-    })
 }
 
 /// The revision that the caches of API servers have to reach.

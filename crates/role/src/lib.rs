@@ -1,4 +1,4 @@
-//! The computed variables of the role `etcd`: `lookup('quorate.etcd', NAME)`.
+//! The computed variables of the etcd roles: `lookup('quorate.etcd', NAME)`.
 //!
 //! In: the [`Variables`] of a task: the inventory, and results of earlier tasks. Out: one value, such as the members'
 //! URLs, the files to copy, or the reason for a refusal. So the role's tasks contain neither rules nor computations.
@@ -10,16 +10,21 @@
 
 mod certificates;
 mod checks;
+mod clients;
 mod cluster;
 mod configuration;
+mod host;
 mod kubernetes;
+mod monitor;
 mod process;
 mod programs;
+mod renewal;
 mod reports;
 mod statefulset;
 mod tasks;
 #[cfg(test)]
 mod tests;
+mod upkeep;
 mod vars;
 
 use quorate_value::Value;
@@ -38,13 +43,18 @@ pub fn compute(name: &str, variables: &dyn Variables) -> Result<Value, Error> {
         };
     }
     Ok(Value::from(functions! {
-        certificates: names certificate_files distrusts trust_refusal;
-        checks: inventory_refusal inventory_warnings data_refusal urls_refusal;
-        cluster: hosts here rest members listen_urls learners clientless endpoints admins own_admins postgres addresses entry;
+        certificates: names etcdctl certificate_files distrusts trust_refusal;
+        checks: inventory_refusal inventory_warnings data_refusal urls_refusal restore_refusal;
+        cluster: hosts here rest members listen_urls learners expected clientless endpoints admins own_admins postgres addresses entry;
         configuration: listed corruption_checks configuration_models conf;
-        kubernetes: api_servers api_change api_revision kubelet_note;
-        process: runtime process_name models likes join_flags mark paths ids ctl_image image_of_most fingerprint unchanged_test;
-        programs: on_host machine rpms program_there program version_of download install given release settings;
+        clients: client_updates api_change unnamed_clients;
+        host: host_refusal room_refusal ca_refusal;
+        kubernetes: api_servers api_revision kubelet_note;
+        monitor: prometheus;
+        renewal: renewal present_certificates renewed client_renew_days monitored_certificates expiry_metrics;
+        upkeep: backup_note frees_space etcdctl_users defrag checked_certificates check_failure gone_kept;
+        process: runtime process_name models likes join_flags mark paths ids ctl_image image_of_most tool_image fingerprint unchanged_test;
+        programs: on_host machine rpms program_there program download install upgrade given release settings;
         statefulset: pod statefulset;
         tasks: purpose protection main check dir launch run purge saved;
     }))

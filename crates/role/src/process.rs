@@ -22,6 +22,8 @@ pub(crate) struct Traits {
     has_manifest: bool,
     /// Its host reports on its process, and starts and stops it.
     has_host: bool,
+    /// The role whose `restart_process.yml` restarts it.
+    role: &'static str,
     /// The host that connects to the members. The controller may not be able to resolve the names of pods.
     asked_from: String,
     /// The pods that this host connects to, so that the members can be asked through one of them.
@@ -38,6 +40,7 @@ pub(crate) fn runtime(vars: &Vars<'_>) -> Result<Traits> {
         is_container: runtime.is_container(),
         has_manifest: runtime == Runtime::StaticPod,
         has_host,
+        role: if has_host { "etcd" } else { "etcd_pod" },
         pods: if has_host || !vars.is_speaker()? { Vec::new() } else { vars.texts("etcd_hosts")? },
         log: runtime.log_command(&host, &if has_host { process_name(vars)? } else { host.clone() }),
         asked_from: if has_host { "localhost".to_owned() } else { host },
@@ -133,6 +136,16 @@ pub(crate) fn image_of_most(vars: &Vars<'_>) -> Result<String> {
     let is_of_most =
         |image: &&String| is_image(image) && all.iter().filter(|it| it == image).count() * 2 > all.len();
     Ok(all.iter().find(is_of_most).cloned().unwrap_or_default())
+}
+
+/// The image that has etcdutl of the member's release; empty for a unit.
+pub(crate) fn tool_image(vars: &Vars<'_>) -> Result<String> {
+    let own = vars.seen()?.process.shape.get("image").and_then(Json::as_str).unwrap_or_default().to_owned();
+    if vars.runtime()?.is_container() && !vars.flag("etcd_foreign")? {
+        vars.text("etcd_image")
+    } else {
+        Ok(own)
+    }
 }
 
 fn trusted_cas(vars: &Vars<'_>) -> Result<Vec<String>> {

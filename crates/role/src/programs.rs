@@ -107,7 +107,7 @@ pub(crate) fn release_due(vars: &Vars<'_>) -> Result<bool> {
 }
 
 /// The command that prints the release of the next start: that of the unit, or of `etcd_image`.
-pub(crate) fn version_of(vars: &Vars<'_>) -> Result<Vec<String>> {
+fn version_of(vars: &Vars<'_>) -> Result<Vec<String>> {
     if vars.is_unit()? {
         return Ok(vec![vars.text("etcd_program")?, "--version".to_owned()]);
     }
@@ -143,10 +143,8 @@ pub(crate) fn download(vars: &Vars<'_>) -> Result<Download> {
 pub(crate) struct Install {
     /// The arguments of the module `package`; empty if nothing comes from the repositories.
     package: serde_json::Value,
-    /// The file of tasks that installs the programs otherwise, or switches to them.
-    file: Option<&'static str>,
-    /// The programs of an official release make way for those of the package.
-    leaves_release: bool,
+    /// The files of tasks that install the programs otherwise, or switch to them.
+    files: Vec<&'static str>,
     note: String,
 }
 
@@ -174,15 +172,45 @@ pub(crate) fn install(vars: &Vars<'_>) -> Result<Install> {
     } else {
         String::new()
     };
-    Ok(Install {
-        package,
-        file: if release_due(vars)? {
+    let files = [
+        if release_due(vars)? {
             Some("programs.yml")
         } else {
             (lacks && has_files).then(|| package_tasks(by_dnf))
         },
-        leaves_release: is_packaged && program_there(vars)? == vars.text("etcd_released_program")?,
-        note,
+        has_files.then_some("allow.yml"),
+        (is_packaged && program_there(vars)? == vars.text("etcd_released_program")?)
+            .then_some("packaged.yml"),
+    ];
+    Ok(Install { package, files: files.into_iter().flatten().collect(), note })
+}
+
+/// For `tasks/steps/upgrade`.
+#[derive(Debug, Serialize)]
+pub(crate) struct Upgrade {
+    /// The file of tasks that installs the new release, and the one that installs packages.
+    file: &'static str,
+    package_file: &'static str,
+    /// The program that the unit runs afterwards.
+    program: String,
+    /// The package that shows which release the host can get.
+    candidate: String,
+}
+
+pub(crate) fn upgrade(vars: &Vars<'_>) -> Result<Upgrade> {
+    let (is_packaged, host) = (vars.text("etcd_source")? == "package", on_host(vars)?);
+    let names = if host.by_dnf { rpms(vars)? } else { vars.texts("etcd_packages")? };
+    let copied = |file: &String| format!("{}{}", host.package_cache, file.rsplit('/').next().unwrap_or(file));
+    Ok(Upgrade {
+        file: if is_packaged { "install_packages.yml" } else { "../../programs.yml" },
+        package_file: package_tasks(host.by_dnf),
+        program: if is_packaged { PACKAGED.to_owned() } else { vars.text("etcd_released_program")? },
+        candidate: vars
+            .texts("etcd_debs")?
+            .first()
+            .map(copied)
+            .or(names.into_iter().next())
+            .unwrap_or_default(),
     })
 }
 
@@ -221,8 +249,8 @@ pub(crate) fn given(vars: &Vars<'_>) -> Result<String> {
 pub(crate) struct Release {
     /// The oldest release in the cluster, such as `3.5`.
     of_cluster: String,
-    /// The file of tasks that installs a newer one on this host, if it needs one.
-    file: Option<&'static str>,
+    /// The files of tasks that install a newer one on this host, if it needs one.
+    files: Vec<&'static str>,
     refusal: String,
 }
 
@@ -234,7 +262,11 @@ pub(crate) fn release(vars: &Vars<'_>) -> Result<Release> {
     let (first, (is_unit, is_package)) =
         (version("etcd_has_release")?, (vars.is_unit()?, is_from_package(vars)?));
     let is_old = first.as_deref().and_then(minor).zip(oldest).is_some_and(|(own, oldest)| own < oldest);
-    let file = if is_package { package_tasks(on_host(vars)?.by_dnf) } else { "programs.yml" };
+    let files = match (is_old && is_unit, is_package) {
+        (false, _) => Vec::new(),
+        (true, true) => vec![package_tasks(on_host(vars)?.by_dnf)],
+        (true, false) => vec!["fetch.yml", "programs.yml"],
+    };
     let now = version("etcd_has_newer_release")?.or(first).unwrap_or_default();
     let refusal = match minor(&now).zip(oldest) {
         Some((own, oldest))
@@ -256,7 +288,7 @@ pub(crate) fn release(vars: &Vars<'_>) -> Result<Release> {
         _ => String::new(),
     };
     let of_cluster = oldest.map(|minor| format!("3.{minor}")).unwrap_or_default();
-    Ok(Release { of_cluster, file: (is_old && is_unit).then_some(file), refusal })
+    Ok(Release { of_cluster, files, refusal })
 }
 
 /// For `tasks/settings.yml`.

@@ -1,6 +1,7 @@
 //! The results of earlier tasks, as far as the computations need them. A task that has not run has an empty result.
 
 use crate::vars::{Result, Vars, typed};
+use base64::Engine as _;
 use quorate_planner::live::Liveness;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -10,6 +11,8 @@ use std::collections::BTreeMap;
 #[serde(default)]
 pub(crate) struct Host {
     pub(crate) verdict: Option<Liveness>,
+    /// The unit, container or pod of a member is active, or a process has its data open.
+    pub(crate) has_process: bool,
     pub(crate) process: Process,
     pub(crate) aside: String,
     pub(crate) machine: String,
@@ -35,6 +38,18 @@ impl Host {
     }
 }
 
+/// The result of `etcd_host_facts`.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct HostFacts {
+    pub(crate) clock: i64,
+    pub(crate) free: Option<i64>,
+    pub(crate) strangers: Vec<String>,
+    pub(crate) read_only: Vec<String>,
+    pub(crate) taken: Vec<String>,
+    pub(crate) trusts: String,
+}
+
 /// The unit, container or pod of a member.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
@@ -44,6 +59,8 @@ pub(crate) struct Process {
     pub(crate) own: Option<bool>,
     pub(crate) member: String,
     pub(crate) data: String,
+    /// The directory of its log, if that is a separate one.
+    pub(crate) wal: String,
     pub(crate) started: String,
     pub(crate) files: Paths,
     pub(crate) shape: serde_json::Map<String, serde_json::Value>,
@@ -70,6 +87,7 @@ pub(crate) struct Cluster {
     pub(crate) quorum: bool,
     pub(crate) leader: String,
     pub(crate) members: Vec<Entry>,
+    pub(crate) alarms: Vec<String>,
     pub(crate) why: Vec<String>,
 }
 
@@ -87,6 +105,7 @@ pub(crate) struct Entry {
     pub(crate) name: String,
     pub(crate) host: String,
     pub(crate) peer_urls: Vec<String>,
+    pub(crate) client_urls: Vec<String>,
     pub(crate) started: bool,
     pub(crate) healthy: bool,
     pub(crate) learner: bool,
@@ -98,6 +117,7 @@ pub(crate) struct Entry {
 pub(crate) struct Status {
     pub(crate) version: String,
     pub(crate) revision: i64,
+    pub(crate) db_in_use: i64,
 }
 
 /// `etcd_setup`: see [`quorate_planner::setup::Setup`].
@@ -132,6 +152,22 @@ pub(crate) struct Stat {
 #[serde(default)]
 pub(crate) struct File {
     pub(crate) exists: bool,
+}
+
+/// The result of `slurp`, with the item of its loop.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Slurped<T> {
+    pub(crate) item: T,
+    content: Option<String>,
+}
+
+impl<T> Slurped<T> {
+    /// `None` if the file could not be read.
+    pub(crate) fn text(&self) -> Option<String> {
+        let bytes = base64::engine::general_purpose::STANDARD.decode(self.content.as_ref()?).ok()?;
+        Some(String::from_utf8_lossy(&bytes).into_owned())
+    }
 }
 
 /// The result of `command`.

@@ -131,6 +131,9 @@ pub(crate) struct Run {
     /// The number of members that a new cluster has to have.
     count: Option<usize>,
     expect: &'static str,
+    /// Seconds until a restored member has to be healthy. While its API server waits for etcd, a kubelet may need minutes
+    /// to start a pod.
+    restored_timeout: i64,
 }
 
 pub(crate) fn run(vars: &Vars<'_>) -> Result<Run> {
@@ -142,6 +145,9 @@ pub(crate) fn run(vars: &Vars<'_>) -> Result<Run> {
         peers: others.filter(|_| setup.joins).map(|it| it.host).collect(),
         count: (vars.text("etcd_init")? == "new" && !setup.has_data)
             .then_some(vars.texts("etcd_hosts")?.len()),
+        restored_timeout: vars
+            .number("etcd_launch_timeout")?
+            .saturating_mul(if vars.runtime()? == Runtime::StaticPod { 3 } else { 1 }),
         expect: if vars.entry()?.is_some_and(|it| it.learner) { "learner" } else { "voters" },
     })
 }

@@ -224,10 +224,10 @@ fn member_joins_with_the_release_of_the_cluster_or_the_next() {
     let release = |version: &str| {
         compute("release", &[&running(&[1, 3]), &json!({"etcd_has_release": {"version": version}})])
     };
-    assert_eq!(release("3.4.23")["file"], "packages.yml");
+    assert_eq!(release("3.4.23")["files"], json!(["packages.yml"]));
     has(&release("3.4.23")["refusal"], "packages of 3.5");
     has(&release("3.7.1")["refusal"], "has etcd 3.7.1");
-    assert_eq!(release("3.6.0"), json!({"of_cluster": "3.5", "refusal": ""}));
+    assert_eq!(release("3.6.0"), json!({"of_cluster": "3.5", "files": [], "refusal": ""}));
 }
 
 #[test]
@@ -259,7 +259,7 @@ fn certificates_of_others_stay_if_they_work() {
 fn host_with_another_ca_or_clock_is_refused() {
     let pem = |body: &str| format!("-----BEGIN CERTIFICATE-----\n{body}\n-----END CERTIFICATE-----\n");
     let refusal = |clock: i64, theirs: &str| {
-        let found = json!({"etcd_clock": 100_000, "etcd_ca_here": pem("A") + &pem("B"), "etcd_trusts": {"stdout": format!("{clock}\n{}", pem(theirs))}});
+        let found = json!({"etcd_clock": 100_000, "etcd_ca_here": pem("A") + &pem("B"), "etcd_trusts": {"clock": clock, "trusts": pem(theirs)}});
         compute("trust_refusal", &[&found])
     };
     assert_eq!(refusal(100_000, "B"), "");
@@ -271,6 +271,7 @@ fn host_with_another_ca_or_clock_is_refused() {
 fn leader_stops_and_restarts_last() {
     let state = json!({"etcd_seen": {"verdict": "live"}, "hostvars": {"b": {"etcd_stale": true, "etcd_leads": true}, "d": {"etcd_stale": true}}});
     assert_eq!(compute("purge", &[&running(&[1, 2, 3]), &state])["stops"], "last");
+    assert_eq!(compute("defrag", &[&running(&[1, 2, 3])])["order"], json!(["a", "d", "b"]));
     assert_eq!(compute("launch", &[&running(&[1, 2, 3]), &state])["turns"], json!(["d", "b"]));
     assert_eq!(
         compute("purge", &[&json!({"etcd_seen": {"verdict": "absent", "files": {}}})])["stops"],
@@ -343,4 +344,112 @@ fn volume_is_deleted_only_if_its_log_is_known_to_be_gone() {
     assert_eq!(refusal(1, "ls: /data/etcd/member/wal: No such file or directory"), "");
     has(&refusal(0, ""), "still has its data");
     has(&refusal(1, "open /root/.kube/config: No such file or directory"), "it is unknown");
+}
+
+fn slurped(item: &Json, text: &str) -> Json {
+    json!({"item": item, "content": base64::Engine::encode(&base64::engine::general_purpose::STANDARD, text)})
+}
+
+#[test]
+fn all_problems_of_a_host_are_named_at_once() {
+    let found = json!({"etcd_clock": 1000, "etcd_max_skew": 60, "etcd_min_free": 2, "etcd_host": {
+        "clock": 900, "free": 1 << 20, "strangers": ["photos"], "read_only": ["/etc"], "taken": ["2380"],
+    }});
+    for words in ["100 s behind", "only 1 MiB", "cannot write to /etc", ": photos; and port 2380 is used"] {
+        has(&compute("host_refusal", &[&found]), words);
+    }
+    let running =
+        compute("host_refusal", &[&found, &json!({"etcd_seen": {"verdict": "live", "has_process": true}})]);
+    assert!(running.as_str().is_some_and(|it| !it.contains("MiB") && !it.contains("port")), "{running}");
+    has(
+        &compute(
+            "host_refusal",
+            &[&json!({"group_names": ["c", "o"], "hostvars": {"d": {"etcd_cluster": "o"}}})],
+        ),
+        "group o,",
+    );
+    let room = |free: i64| {
+        compute("room_refusal", &[&json!({"etcd_room": 1 << 20, "etcd_free": {"free": free << 20}})])
+    };
+    assert_eq!(room(65), "");
+    has(&room(64), "needs 65 MiB");
+}
+
+#[test]
+fn ca_has_to_be_readable_and_valid_and_to_match_its_key() {
+    let refusal = |ca: Json, key: Json| {
+        let file = |name, found: &Json| json!({"item": name, "stat": {"exists": !found.is_null()}});
+        let files = [file("ca.crt", &ca), file("ca.key", &key)];
+        compute(
+            "ca_refusal",
+            &[&json!({"etcd_ca": {"results": files}, "etcd_ca_cert": ca, "etcd_ca_key": key})],
+        )
+    };
+    let with = |key: &str| json!({"public_key": key});
+    assert_eq!(
+        [refusal(with("a"), with("a")), refusal(with("a"), Json::Null), refusal(Json::Null, Json::Null)],
+        ["", "", ""]
+    );
+    has(&refusal(with("a"), with("b")), "does not match");
+    has(&refusal(with("a"), json!({"msg": "no PEM"})), "ca.key: no PEM");
+    has(&refusal(json!({"public_key": "a", "expired": true}), with("a")), "expired on");
+}
+
+#[test]
+fn only_clients_of_this_cluster_get_its_voters() {
+    let updates = |text: &str, each: &str| {
+        let row = json!({"what": "x", "with": "[...]", "each": each, "between": ","});
+        let hosts = json!({"hostvars": {"b": {"etcd_leaving": true}, "d": {"etcd_address": "fd00::3", "etcd_tls": false}}});
+        compute(
+            "client_updates",
+            &[&hosts, &json!({"etcd_client_files": {"results": [{"item": row}, slurped(&row, text)]}})],
+        )
+    };
+    for text in ["a: [https://10.0.0.2:2379]", "a = [\"10.0.0.1:2379\"]", "a: [[fd00::3]:2379]"] {
+        assert_eq!(
+            updates(text, "url")[0]["list"],
+            "[https://10.0.0.1:2379,http://[fd00::3]:2379]",
+            "{text}"
+        );
+    }
+    assert_eq!(updates("10.0.0.1:2379", "quoted")[0]["list"], r#"["10.0.0.1:2379","[fd00::3]:2379"]"#);
+    assert_eq!(updates("10.0.0.1:2379", "pair")[0]["index"], 1);
+    assert_eq!(updates("110.0.0.1:2379 10.0.0.1:23790", "url"), json!([]));
+}
+
+#[test]
+fn blocks_for_prometheus_fit_into_its_lists() {
+    let blocks = |text: &str| {
+        compute(
+            "prometheus",
+            &[&json!({"etcd_monitor_dir": "/p", "etcd_monitor_text": slurped(&json!(""), text)})],
+        )
+    };
+    assert_eq!(blocks("rule_files:\n # none\n\n- a.yml\n")["rules"], "- /p/rules.yml\n");
+    assert_eq!(blocks("rule_files:\nscrape_configs:\n    - job_name: a\n")["rules"], "  - /p/rules.yml\n");
+    let own = "# BEGIN job for etcd\nscrape_configs:\n  - job_name: etcd\n# END job for etcd\n";
+    has(&blocks(own)["job"], "scrape_configs:\n  - job_name: etcd\n    file_sd");
+    assert_eq!(blocks("scrape_configs:\n  - job_name: 'etcd'\n")["job"], "");
+}
+
+#[test]
+fn renewal_writes_all_certificates_or_none() {
+    let pod = json!({"etcd_foreign": true, "etcd_paths": {"cert": ["/k/etcd/server.crt"]}});
+    assert_eq!(
+        compute("renewal", &[&pod])["beside"],
+        json!(["/k/etcd/healthcheck-client.crt", "/k/apiserver-etcd-client.crt"])
+    );
+    has(&compute("renewed", &[&pod])["refusal"], "server.crt: it cannot be read");
+    let renewed = |answer: Json| {
+        let read = json!({"etcd_cert_read": {"files": {"/k/etcd/server.crt": "old"}}, "etcd_cert_renewed": {"results": [answer]}});
+        compute("renewed", &[&pod, &read])
+    };
+    has(&renewed(json!({"item": {"path": "/a"}, "msg": "no key"}))["refusal"], "/a: no key");
+    let new = renewed(json!({"item": {"path": "/a"}, "not_after": "1", "certificate": "new"}));
+    assert_eq!(new, json!({"remote": {"/a": "new"}, "local": {}, "refusal": ""}));
+    let dates = json!({"etcd_cert_ends": {"results": [{"item": "/a", "not_after": "19700102000000Z"}, {"item": "/b"}]}});
+    assert_eq!(
+        compute("expiry_metrics", &[&dates]),
+        json!([r#"etcd_certificate_not_after_seconds{file="/a"} 86400"#])
+    );
 }

@@ -40,8 +40,7 @@
 
     - name: Read the present certificate of etcdctl
       community.crypto.x509_certificate_info:
-        # below an include, the defaults of the role pki are not visible here
-        path: "{{ pki_cert_file | default(pki_dir ~ '/signed/' ~ pki_leaf | replace('/', '-') ~ '.crt') if pki_ca_file | default('') else pki_dir ~ '/' ~ pki_leaf ~ '.crt' }}"
+        path: "{{ etcd_do.etcdctl.present }}"
       vars:
         pki_leaf: "etcd/{{ inventory_hostname }}-client"
       register: etcd_ctl_certificate
@@ -56,10 +55,9 @@
         tasks_from: leaf
       vars:
         pki_leaf: "etcd/{{ inventory_hostname }}-client"
-        pki_shares_name: "{{ etcd_ctl_certificate.subject.commonName | default('') == etcd_me.name }}"
-        pki_cn: "{{ etcd_me.name }}{{ '' if pki_shares_name and pki_ca_file == '' else '-etcdctl' }}"
+        pki_cn: "{{ etcd_do.etcdctl.name }}"
         pki_usage: [clientAuth]
-        etcd_auth: "{{ not pki_shares_name and hostvars[inventory_hostname].etcd_auth | default(false) }}"    # whether the name is checked
+        etcd_auth: "{{ not etcd_do.etcdctl.shares_name and hostvars[inventory_hostname].etcd_auth | default(false) }}"    # whether the name is checked
       delegate_to: localhost
       become: false
 

@@ -39,7 +39,9 @@
     owner: root
     group: "{{ etcd_owner }}"
     mode: "0640"
-    validate: "{{ 'sh -c ' ~ lookup('ansible.builtin.file', role_path ~ '/files/try.sh') | quote ~ ' sh %s ' ~ etcd_program ~ ' ' ~ etcd_owner if etcd_runner.is_unit else omit }}"
+    validate: "{{ etcd_do.conf.validate | default(omit, true) }}"
+  vars:
+    etcd_trial_script: "{{ lookup('ansible.builtin.file', role_path ~ '/files/try.sh') }}"
   register: etcd_conf_file
   failed_when: etcd_conf_file.failed | default(false) and etcd_conf_file.exit_status is not defined
   when: not etcd_adopted

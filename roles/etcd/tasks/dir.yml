@@ -23,20 +23,17 @@
   when: etcd_do.dir.creates
 
 # Before a member is announced or started: it would end at once, with the reason only in its log.
+- name: Find directories above the data that are closed to etcd's user
+  etcd_host_facts:
+    data: "{{ etcd_data }}"
+    user: etcd
+  register: etcd_way
+
 - name: Check that etcd's user can reach the data directory
-  ansible.builtin.command:
-    argv:
-      - sh
-      - -c
-      - |
-        runuser -u "$2" -- test -w "$1" && exit
-        echo "user $2 cannot reach $1: a directory above it is closed to this user. Open it with chmod o+x, or choose another etcd_data" >&2
-        exit 1
-      - sh
-      - "{{ etcd_data }}"
-      - "{{ etcd_owner }}"
-  changed_when: false
-  when: etcd_owner == 'etcd' and not ansible_check_mode
+  ansible.builtin.assert:
+    that: etcd_owner != 'etcd' or etcd_way.closed == ''
+    fail_msg: "user etcd cannot reach {{ etcd_data }}: {{ etcd_way.closed }} is closed to this user. Open it with chmod o+x, or choose another etcd_data"
+    quiet: true
 
 - name: Create the configuration directory
   ansible.builtin.file:

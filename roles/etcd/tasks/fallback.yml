@@ -10,17 +10,17 @@
   failed_when: false
   when: inventory_hostname == etcd_speaker
 
-- name: Use the package if the download failed
-  ansible.builtin.set_fact:
-    etcd_source_missed: "{{ tried.msg }}"
-  vars:
+- vars:
     tried: "{{ hostvars[etcd_speaker].etcd_tried | default({}) }}"
   when: tried.programs is not defined and tried.msg is defined
+  block:
+    - name: Use the package if the download failed
+      ansible.builtin.set_fact:
+        etcd_source_missed: "{{ tried.msg }}"
 
-- name: Warn about the package before it is installed
-  ansible.builtin.debug:
-    msg: >-
-      WARNING: the controller cannot download the release in the inventory, so the hosts get their package: {{ etcd_source_missed }}
-  vars:
-    quorate_summary: true
-  when: etcd_source_missed is defined
+    - name: Warn about the package before it is installed
+      ansible.builtin.debug:
+        msg: >-
+          WARNING: the controller cannot download the release in the inventory, so the hosts get their package: {{ etcd_source_missed }}
+      vars:
+        quorate_summary: true

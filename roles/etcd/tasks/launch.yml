@@ -49,7 +49,7 @@
 
 - ansible.builtin.include_role:
     name: etcd_bound
-  when: etcd_postgres | length > 0 and etcd_do.launch.turns | length > 0
+  when: etcd_do.launch.turns | length > 0
 
 # Followers first, the leader last, so that the leadership changes only once.
 - name: Restart members that run with an older configuration, one by one

@@ -89,24 +89,7 @@
 # Only if the member is removed for good: a rebuild writes these files again.
 - when: etcd_is_purged and etcd_removing
   block:
-    - name: Delete the unit, configuration, certificates and environment
-      ansible.builtin.file:
-        path: "{{ item }}"
-        state: absent
-      loop:
-        - /etc/systemd/system/multi-user.target.wants/etcd.service
-        - /etc/systemd/system/etcd.service
-        - /etc/systemd/system/etcd.service.d/removed.conf
-        - /etc/etcd
-        - /etc/profile.d/etcdctl.sh
-        - /run/etcd
-      register: etcd_removed
-
-    # A failed unit stays in systemd's list, even without its file.
-    - name: Reload systemd, and reset the failed unit
-      ansible.builtin.command:
-        argv: [sh, -c, 'systemctl daemon-reload; systemctl reset-failed etcd.service 2>/dev/null || true']
-      when: etcd_removed is changed and etcd_runner.is_unit
+    - ansible.builtin.import_tasks: remove.yml
 
     - name: Remove the member from monitoring
       ansible.builtin.file:

@@ -12,18 +12,16 @@
   ansible.builtin.set_fact:
     etcd_cluster_release: "{{ etcd_do.release.of_cluster }}"
 
-- when: etcd_do.release.file is string
-  block:
-    - name: Download a newer release
-      ansible.builtin.include_tasks: fetch.yml
-      when: etcd_do.release.file == 'programs.yml'
+- name: Install a newer release
+  ansible.builtin.include_tasks: "{{ etcd_release_file }}"
+  loop: "{{ etcd_do.release.files }}"
+  loop_control:
+    loop_var: etcd_release_file
 
-    - name: Install a newer release
-      ansible.builtin.include_tasks: "{{ etcd_do.release.file }}"
-
-    - name: Get the installed release again
-      etcd_release_facts: *installed
-      register: etcd_has_newer_release
+- name: Get the installed release again
+  etcd_release_facts: *installed
+  register: etcd_has_newer_release
+  when: etcd_do.release.files != []
 
 - ansible.builtin.import_tasks: allow.yml
   when: etcd_runner.is_unit

@@ -16,21 +16,10 @@
         - ansible.builtin.include_role:
             name: etcd_bound
             tasks_from: hold
-          when: etcd_patronis | length > 0 and not ansible_check_mode
 
-        - name: Restart etcd on {{ etcd_turn }}
-          etcd_service:
-            state: restarted
-            no_block: true
-            process: "{{ etcd_process }}"
-            data: "{{ etcd_data }}"
-          when: etcd_runner.has_host
-
-        - name: Delete the pod of {{ etcd_turn }}; its StatefulSet creates it again
-          ansible.builtin.include_role:
-            name: etcd_pod
-            tasks_from: restart
-          when: not etcd_runner.has_host
+        - ansible.builtin.include_role:
+            name: "{{ etcd_runner.role }}"
+            tasks_from: restart_process
 
         - name: Wait until {{ etcd_turn }} is back
           etcd_health:
@@ -46,4 +35,3 @@
         - ansible.builtin.include_role:
             name: etcd_bound
             tasks_from: resume
-          when: etcd_patronis | length > 0 and not ansible_check_mode

@@ -1,10 +1,8 @@
 - name: Check whether the user etcd exists
-  ansible.builtin.command:
-    argv: [id, -u, etcd]
-  register: etcd_user
-  changed_when: false
-  failed_when: false
-  check_mode: false
+  ansible.builtin.getent:
+    database: passwd
+    key: etcd
+    fail_key: false
 
 - name: Create the user etcd, as the package does
   ansible.builtin.user:
@@ -13,4 +11,4 @@
     home: /var/lib/etcd
     create_home: false
     shell: /usr/sbin/nologin
-  when: etcd_user.rc != 0
+  when: ansible_facts.getent_passwd.etcd is none

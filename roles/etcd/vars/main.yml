@@ -16,6 +16,7 @@ etcd_client_ca: /etc/etcd/ca.crt
 etcd_listen_urls: "{{ lookup('quorate.etcd', 'listen_urls') }}"    # {client, peer}
 etcd_endpoints: "{{ lookup('quorate.etcd', 'endpoints') }}"
 etcd_learners: "{{ lookup('quorate.etcd', 'learners') }}"
+etcd_expected: "{{ lookup('quorate.etcd', 'expected') }}"    # `expect` of etcd_health for this host's member
 etcd_clientless: "{{ lookup('quorate.etcd', 'clientless') }}"    # hosts that clients must not use
 etcd_admins: "{{ lookup('quorate.etcd', 'admins') }}"    # they get etcdctl's environment, too
 etcd_own_admins: "{{ lookup('quorate.etcd', 'own_admins') }}"    # the same on etcd_speaker, and none on other hosts
@@ -40,11 +41,13 @@ etcd_do:
   purge: "{{ lookup('quorate.etcd', 'purge') }}"
   saved: "{{ lookup('quorate.etcd', 'saved') }}"
   install: "{{ lookup('quorate.etcd', 'install') }}"
+  upgrade: "{{ lookup('quorate.etcd', 'upgrade') }}"
   given: "{{ lookup('quorate.etcd', 'given') }}"
   release: "{{ lookup('quorate.etcd', 'release') }}"
   dir: "{{ lookup('quorate.etcd', 'dir') }}"
   conf: "{{ lookup('quorate.etcd', 'conf') }}"
   names: "{{ lookup('quorate.etcd', 'names') }}"
+  etcdctl: "{{ lookup('quorate.etcd', 'etcdctl') }}"
   certificate_files: "{{ lookup('quorate.etcd', 'certificate_files') }}"
   launch: "{{ lookup('quorate.etcd', 'launch') }}"
   run: "{{ lookup('quorate.etcd', 'run') }}"
@@ -59,6 +62,9 @@ etcd_refusal:
   data: "{{ lookup('quorate.etcd', 'data_refusal') }}"
   urls: "{{ lookup('quorate.etcd', 'urls_refusal') }}"
   trust: "{{ lookup('quorate.etcd', 'trust_refusal') }}"
+  restore: "{{ lookup('quorate.etcd', 'restore_refusal') }}"
+  host: "{{ lookup('quorate.etcd', 'host_refusal') }}"
+  ca: "{{ lookup('quorate.etcd', 'ca_refusal') }}"
 etcd_warnings: "{{ lookup('quorate.etcd', 'inventory_warnings') }}"
 
 # `-t etcd_clean` and `-t etcd_purge` remove a cluster; any other run that purges it also rebuilds it.
@@ -163,6 +169,7 @@ etcd_unit_text: "{{ lookup('ansible.builtin.template', 'etcd.service.j2') }}"
 etcd_fingerprint: "{{ lookup('quorate.etcd', 'fingerprint') }}"
 etcd_unchanged_test: "{{ lookup('quorate.etcd', 'unchanged_test') }}"
 
+etcd_clock: "{{ now(utc=true).timestamp() | int }}"
 etcd_distrusts: "{{ lookup('quorate.etcd', 'distrusts') }}"    # the member trusts none of the CAs on the controller
 etcd_ca_here: "{{ lookup('ansible.builtin.file', pki_dir ~ '/ca.crt', errors='ignore') | default('', true) }}"
 
@@ -171,7 +178,6 @@ etcd_released_program: /opt/etcd/current/bin/etcd
 etcd_program_paths: ["{{ etcd_released_program }}", /usr/bin/etcd]
 etcd_program_there: "{{ lookup('quorate.etcd', 'program_there') }}"
 etcd_program: "{{ lookup('quorate.etcd', 'program') }}"
-etcd_version_of: "{{ lookup('quorate.etcd', 'version_of') }}"    # prints the release of the next start
 
 # Facts from tasks/look.yml or tasks/place.yml.
 etcd_on_host: "{{ lookup('quorate.etcd', 'on_host') }}"

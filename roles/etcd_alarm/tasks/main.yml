@@ -14,19 +14,18 @@
     fail_msg: "cluster {{ etcd_cluster }} has no quorum, so its alarms are unknown: {{ etcd_alarms.why | join('; ') }}. Nothing was changed"
     quiet: true
 
-# CORRUPT is not cleared here: etcd-verify.yml names the member to replace.
 - name: Free space, and clear the alarm NOSPACE
-  when: etcd_alarms.alarms | join is search('NOSPACE') and etcd_alarms.alarms | join is not search('CORRUPT')
+  when: lookup('quorate.etcd', 'frees_space')
   block:
-    - name: Save a snapshot
-      etcd_snapshot:
-        dest: "{{ etcd_backup_dir }}/"
-        passphrase_file: "{{ etcd_backup_passphrase or omit }}"
-      when: inventory_hostname == etcd_speaker
+    - when: inventory_hostname == etcd_speaker
+      block:
+        - name: Save a snapshot
+          etcd_snapshot:
+            dest: "{{ etcd_backup_dir }}/"
+            passphrase_file: "{{ etcd_backup_passphrase or omit }}"
 
-    - name: Compact the history
-      etcd_compact:
-      when: inventory_hostname == etcd_speaker
+        - name: Compact the history
+          etcd_compact:
 
     # on every member: each has its own quota, and one that stays full would raise the alarm again
     - ansible.builtin.import_role:

@@ -1,11 +1,12 @@
-# scratch.sh DATA CLIENT-URL PEER-URL ETCDCTL-OPTIONS…: starts a temporary etcd with this data, reads all keys, and stops it. Prints
+# scratch.sh DATA CLIENT-URL PEER-URL: starts a temporary etcd with this data, reads all keys, and stops it. Prints
 # etcdctl's answer as JSON: the revision and the number of keys, but no values.
 PATH=$PATH:/usr/local/bin    # sudo's PATH may lack this directory
 set -u
-data=$1 client=$2 peer=$3; shift 3
+data=$1 client=$2 peer=$3; set --
 case $client in
   https:*) tls="--client-cert-auth --trusted-ca-file=/etc/etcd/ca.crt --cert-file=/etc/etcd/server.crt --key-file=/etc/etcd/server.key
-    --peer-client-cert-auth --peer-trusted-ca-file=/etc/etcd/ca.crt --peer-cert-file=/etc/etcd/server.crt --peer-key-file=/etc/etcd/server.key" ;;
+    --peer-client-cert-auth --peer-trusted-ca-file=/etc/etcd/ca.crt --peer-cert-file=/etc/etcd/server.crt --peer-key-file=/etc/etcd/server.key"
+    set -- --insecure-skip-tls-verify --cert=/etc/etcd/client.crt --key=/etc/etcd/client.key ;;
   *) tls= ;;
 esac
 # shellcheck disable=SC2086

@@ -7,15 +7,6 @@
   delegate_to: localhost
   become: false
 
-- name: Read the time of an earlier test
-  ansible.builtin.command:
-    argv: [sed, -n, 's/^etcd_backup_last_test_timestamp_seconds{.*} //p', "{{ etcd_backup_metrics }}"]
-  register: etcd_backup_earlier
-  changed_when: false
-  failed_when: false    # the first run has no file
-  delegate_to: localhost
-  become: false
-
 - name: Write the metrics of the newest snapshot
   ansible.builtin.copy:
     content: |
@@ -33,6 +24,7 @@
     dest: "{{ etcd_backup_metrics }}"
     mode: "0644"
   vars:
-    tested: "{{ etcd_backup_tested | default(etcd_backup_earlier.stdout) }}"
+    earlier: "{{ lookup('ansible.builtin.file', etcd_backup_metrics, errors='ignore') | default('', true) }}"
+    tested: "{{ etcd_backup_tested | default(earlier | regex_findall('(?m)^etcd_backup_last_test_timestamp_seconds.* (.*)') | join) }}"
   delegate_to: localhost
   become: false

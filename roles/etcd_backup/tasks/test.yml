@@ -3,7 +3,7 @@
 - name: Restore the snapshot as a test
   vars:
     scratch: "/var/tmp/etcd-scratch-{{ etcd_cluster }}"
-    url: "{{ 'https' if etcd_tls | bool else 'http' }}://127.0.0.1:"
+    url: "{{ etcd_me.endpoint | urlsplit('scheme') }}://127.0.0.1:"
     noted: "{{ lookup('ansible.builtin.file', etcd_backup.dest ~ '.json') | from_json }}"
   block:
     - name: Check the programs and the free space of {{ etcd_backup_test_host }}
@@ -12,23 +12,17 @@
           - sh
           - -c
           - |
-            rm -rf "$1" "$1".*; PATH=$PATH:/usr/local/bin
-            command -v etcd >/dev/null && command -v etcdctl >/dev/null || { echo "etcd or etcdctl is not installed there"; exit 1; }
+            rm -rf "$1" "$1".*; PATH=$PATH:/usr/local/bin; host=$3
+            refuse() { echo "the snapshot is saved, but cannot be tested on $host: $1. Set etcd_backup_test_host to another host" >&2; exit 1; }
+            command -v etcd >/dev/null && command -v etcdctl >/dev/null || refuse "etcd or etcdctl is not installed there"
             free=$(df -Pk /var/tmp | awk 'END { print $4 }')
-            [ "$free" -gt $(($2 * 3 / 1024 + 131072)) ] || { echo "only $((free / 1024)) MiB are free in /var/tmp"; exit 1; }
+            [ "$free" -gt $(($2 * 3 / 1024 + 131072)) ] || refuse "only $((free / 1024)) MiB are free in /var/tmp"
           - sh
           - "{{ scratch }}"
           - "{{ noted.bytes }}"
-      register: etcd_backup_room
+          - "{{ etcd_backup_test_host }}"
       changed_when: false
-      failed_when: false
       delegate_to: "{{ etcd_backup_test_host }}"
-
-    - name: Check that the snapshot can be tested there
-      ansible.builtin.assert:
-        that: etcd_backup_room.rc == 0
-        fail_msg: "the snapshot is saved, but cannot be tested on {{ etcd_backup_test_host }}: {{ etcd_backup_room.stdout | default(etcd_backup_room.msg | default('')) }}. Set etcd_backup_test_host to another host"
-        quiet: true
 
     - name: Copy the snapshot
       etcd_snapshot_copy:
@@ -54,9 +48,14 @@
 
     - name: Start the temporary member, and read its keys
       ansible.builtin.command:
-        argv: >-
-          {{ ['sh', '-c', lookup('ansible.builtin.file', role_path ~ '/files/scratch.sh'), 'sh', scratch, url ~ etcd_backup_test_port, url ~ (etcd_backup_test_port | int + 1)]
-             + (['--insecure-skip-tls-verify', '--cert=/etc/etcd/client.crt', '--key=/etc/etcd/client.key'] if etcd_tls | bool else []) }}
+        argv:
+          - sh
+          - -c
+          - "{{ lookup('ansible.builtin.file', role_path ~ '/files/scratch.sh') }}"
+          - sh
+          - "{{ scratch }}"
+          - "{{ url }}{{ etcd_backup_test_port }}"
+          - "{{ url }}{{ etcd_backup_test_port | int + 1 }}"
       register: etcd_backup_read
       changed_when: false
       delegate_to: "{{ etcd_backup_test_host }}"

@@ -29,41 +29,36 @@
     quiet: true
   run_once: true
 
-- name: Write the units of the timer
-  ansible.builtin.template:
-    src: "{{ item }}.j2"
-    dest: "/etc/systemd/system/{{ etcd_backup_unit }}.{{ item | regex_replace('.*[.]', '') }}"
-    mode: "0644"
-  loop: [etcd-backup.service, etcd-backup.timer]
-  register: etcd_backup_units
-  become: true
-  when: etcd_backup_schedule != ''
+- when: etcd_backup_schedule != ''
   delegate_to: localhost
   run_once: true
+  block:
+    - name: Write the units of the timer
+      ansible.builtin.template:
+        src: "{{ item }}.j2"
+        dest: "/etc/systemd/system/{{ etcd_backup_unit }}.{{ item | regex_replace('.*[.]', '') }}"
+        mode: "0644"
+      loop: [etcd-backup.service, etcd-backup.timer]
+      register: etcd_backup_units
+      become: true
 
-# an earlier run may have been interrupted before systemd was reloaded
-- name: Check whether systemd has loaded the units
-  ansible.builtin.command:
-    argv: [systemctl, show, -p, NeedDaemonReload, --value, "{{ etcd_backup_unit }}.service", "{{ etcd_backup_unit }}.timer"]
-  register: etcd_backup_unread
-  changed_when: false
-  check_mode: false
-  when: etcd_backup_schedule != ''
-  delegate_to: localhost
-  run_once: true
+    # an earlier run may have been interrupted before systemd was reloaded
+    - name: Check whether systemd has loaded the units
+      ansible.builtin.command:
+        argv: [systemctl, show, -p, NeedDaemonReload, --value, "{{ etcd_backup_unit }}.service", "{{ etcd_backup_unit }}.timer"]
+      register: etcd_backup_unread
+      changed_when: false
+      check_mode: false
 
-- name: Start the timer
-  ansible.builtin.systemd_service:
-    name: "{{ etcd_backup_unit }}.timer"
-    state: "{{ 'restarted' if due else 'started' }}"
-    enabled: true
-    daemon_reload: "{{ due }}"
-  vars:
-    due: "{{ etcd_backup_units is changed or 'yes' in etcd_backup_unread.stdout }}"
-  become: true
-  when: etcd_backup_schedule != ''
-  delegate_to: localhost
-  run_once: true
+    - name: Start the timer
+      ansible.builtin.systemd_service:
+        name: "{{ etcd_backup_unit }}.timer"
+        state: "{{ 'restarted' if due else 'started' }}"
+        enabled: true
+        daemon_reload: "{{ due }}"
+      vars:
+        due: "{{ etcd_backup_units is changed or 'yes' in etcd_backup_unread.stdout }}"
+      become: true
 
 - name: Remove the timer
   ansible.builtin.command:

@@ -1,6 +1,6 @@
 # Compares how long the PostgreSQL primaries can work without etcd with how long a restart of a member may interrupt it. Runs before the
 # first restart.
-- when: inventory_hostname == etcd_speaker
+- when: inventory_hostname == etcd_speaker and etcd_postgres | length > 0
   block:
     # An earlier run that was killed may have left PostgreSQL clusters paused.
     - ansible.builtin.import_tasks: resume.yml

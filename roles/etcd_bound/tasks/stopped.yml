@@ -5,4 +5,3 @@
     hosts: "{{ etcd_patronis }}"
     state: idle
     required: false    # no client keeps the members stopped
-  when: etcd_patronis | length > 0

@@ -5,22 +5,9 @@
   when: etcd_cert_stages.catches_up
 
 - name: Sign new certificates with the new CA
-  ansible.builtin.command:
-    argv:
-      - sh
-      - -c
-      - |
-        set -e; umask 077; cd "$1"
-        if [ ! -e ca.next.crt ]; then echo none; exit; fi
-        [ -e ca.old.crt ] || awk '/BEGIN/ { n++ } n == 1' ca.crt >ca.old.part && { [ -e ca.old.crt ] || mv ca.old.part ca.old.crt; }
-        cat ca.next.crt ca.old.crt >ca.both; chmod 0644 ca.both; sync ca.both
-        if [ -e ca.next.key ]; then mv ca.next.key ca.key; fi
-        mv ca.both ca.crt; rm -f ca.old.part
-        echo signs
-      - sh
-      - "{{ pki_dir }}"
-  register: etcd_signs
-  changed_when: etcd_signs.stdout == 'signs'
+  etcd_ca:
+    directory: "{{ pki_dir }}"
+    state: switched
   delegate_to: localhost
   become: false
   run_once: true
@@ -30,7 +17,6 @@
 - ansible.builtin.import_role:
     name: etcd
     tasks_from: look
-  when: not etcd_runner.is_unit or etcd_keep | bool
 
 - ansible.builtin.import_tasks: in_place.yml
   when: not etcd_cert_replaces
@@ -41,13 +27,14 @@
   vars:
     pki_renew_days: "{{ etcd_cert_stages.renew_days }}"
 
-# One after another, so that a certificate that does not work affects only one member. Without a quorum, all members get theirs at once, below.
 - name: Copy the new certificates to the members, one after another
-  ansible.builtin.include_tasks: turn.yml
-  loop: "{{ etcd_here | map('extract', hostvars) | selectattr('etcd_cert_replaces') | map(attribute='inventory_hostname') | list }}"
+  ansible.builtin.include_tasks:
+    file: turn.yml
+    apply:
+      when: inventory_hostname == etcd_turn
+  loop: "{{ etcd_cert_stages.turns }}"
   loop_control:
     loop_var: etcd_turn
-  when: hostvars[etcd_speaker].etcd_before.quorum | default(false)
 
 - ansible.builtin.import_role:
     name: etcd

@@ -12,21 +12,6 @@
 - ansible.builtin.import_role:
     name: etcd
     tasks_from: look
-  when: not etcd_runner.is_unit or etcd_keep | bool
-
-# RKE has one CA for etcd and Kubernetes.
-- name: Find other programs that use the member's CA
-  ansible.builtin.command:
-    argv:
-      - sh
-      - -c
-      - for file in $(grep -lsF -e "=$1" /proc/[0-9]*/cmdline); do grep -sxE 'kube.*' "${file%/*}/comm"; done | sort -u
-      - sh
-      - "{{ etcd_paths.ca | first }}"
-  register: etcd_ca_users
-  changed_when: false
-  check_mode: false
-  when: etcd_foreign and etcd_paths.ca | default([]) | length > 0
 
 - name: Read the expiry date of the CA
   community.crypto.x509_certificate_info:
@@ -68,11 +53,13 @@
       directory: "{{ pki_dir }}"
       files: "{{ query('ansible.builtin.fileglob', pki_dir ~ '/ca.*') | map('basename') | list }}"
       is_external: "{{ pki_ca_file | default('') != '' }}"
-      expired: "{{ etcd_ca_now.not_after if etcd_ca_now.expired | default(false) else '' }}"
+      has_expired: "{{ etcd_ca_now.expired | default(false) }}"
+      not_after: "{{ etcd_ca_now.not_after | default('') }}"
       is_configured: "{{ etcd_configured.stat.exists or not etcd_runner.is_unit or etcd_keep | bool }}"
       is_foreign: "{{ not etcd_cert_replaces }}"
-      certificates: "{{ etcd_cert_needed }}"
-      ca_users: "{{ etcd_ca_users.stdout_lines | default([]) }}"
+      certificates: "{{ etcd_renewal.needed }}"
+      own: "{{ etcd_renewal.own }}"
+      ca_users: "{{ etcd_trusts.ca_users }}"
       is_distrusted: "{{ etcd_here | map('extract', hostvars, 'etcd_ca_is_strange') is any }}"
       cluster: "{{ hostvars[etcd_speaker].etcd_before }}"
   register: etcd_cert_stages
@@ -82,4 +69,4 @@
 
 - ansible.builtin.include_role:
     name: etcd_bound
-  when: etcd_cert_stages.rolls and etcd_postgres | length > 0
+  when: etcd_cert_stages.rolls

@@ -42,10 +42,9 @@
 # at each start, the unit records a hash of its configuration
 - name: Check whether the member runs with its current configuration
   ansible.builtin.command:
-    argv: [sh, -c, "[ ! -e /run/etcd/started ] || {{ etcd_fingerprint }} | cmp -s - /run/etcd/started"]
+    argv: [sh, -c, "[ ! -e /run/etcd/started ] || {{ etcd_fingerprint }} | cmp -s - /run/etcd/started || echo stale"]
   register: etcd_check_same
   changed_when: false
-  failed_when: false
   check_mode: false
   ignore_unreachable: true
   any_errors_fatal: false   # otherwise an unreachable host would end the play for all hosts, without a message
@@ -71,7 +70,7 @@
       survey: "{{ etcd_measured.survey | default(none) }}"
       metrics: "{{ etcd_metric.content | default('') | regex_findall('etcd_disk_wal_fsync_duration_seconds_(?:sum|count) .*') }}"
       lacks_authentication: "{{ etcd_check_auth is not skipped and (etcd_check_auth is changed or not etcd_check_auth.enabled | default(false)) }}"
-      is_outdated: "{{ etcd_check_same.rc | default(0) != 0 }}"
+      is_outdated: "{{ etcd_check_same.stdout | default('') == 'stale' }}"
       stale: "{{ etcd_stale }}"
       limits:
         days: "{{ etcd_check_days | int }}"
@@ -100,9 +99,8 @@
   ansible.builtin.set_fact:
     etcd_findings: "{{ hostvars[etcd_speaker].etcd_check_judged.findings[inventory_hostname] }}"
 
-# without a quorum, no client can write, so the run always fails
 - name: Fail if there is no quorum (with etcd_check_fail, if anything is wrong)
   ansible.builtin.assert:
-    that: etcd_now.quorum and (not etcd_check_fail | bool or etcd_now.alarms | length == 0 and etcd_findings | length == 0)
-    fail_msg: "{{ etcd_findings | join('; ') or etcd_now.why | join('; ') if etcd_now.quorum else 'cluster ' ~ etcd_cluster ~ ' has no quorum: ' ~ etcd_now.why | join('; ') }}"
+    that: lookup('quorate.etcd', 'check_failure') == ''
+    fail_msg: "{{ lookup('quorate.etcd', 'check_failure') }}"
     quiet: true

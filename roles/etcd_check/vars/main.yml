@@ -1,4 +1,4 @@
-etcd_check_certificates: "{{ etcd_paths.ca + etcd_paths.cert + ['/etc/etcd/client.crt'] if etcd_tls | bool else [] }}"
+etcd_check_certificates: "{{ lookup('quorate.etcd', 'checked_certificates') }}"
 etcd_check_measured:
   state: "{{ etcd_now }}"
   hosts: "{{ etcd_here | map('extract', hostvars, 'etcd_check_host') | list }}"

@@ -1,14 +1,15 @@
 # An API server of Kubernetes in a static pod. The planner decides on its endpoints (crates/planner/src/clients/kubernetes.rs). kubeadm lets it
 # use only the member on its own host; while that one is away, the file etcd_client_before has its endpoint.
 - name: Read the endpoint that the API server had before its member left
-  ansible.builtin.slurp:
-    src: "{{ etcd_client_before }}"
+  etcd_facts:
+    data: "{{ etcd_client_before | dirname }}"
+    files: ["{{ etcd_client_before }}"]
   register: etcd_client_had
-  failed_when: false
 
 - vars:
-    etcd_client_recorded: "{{ etcd_client_had.content | default('') | b64decode }}"
-    etcd_client_servers: "{{ etcd_client_change.urls | join(',') }}"
+    etcd_client_urls: "{{ etcd_client.urls }}"
+    etcd_client_recorded: "{{ etcd_client_had.files.values() | join }}"
+    etcd_client_kubectl: [kubectl, --kubeconfig=/etc/kubernetes/admin.conf, --namespace=kube-system, --request-timeout=30s]
   when: etcd_client_change.urls != []
   block:
     - name: Record the endpoint of the API server
@@ -18,7 +19,11 @@
         mode: "0600"
       when: etcd_client_change.records != ''
 
-    - ansible.builtin.import_tasks: other.yml
+    - name: Update the endpoints of {{ etcd_client.what }}
+      ansible.builtin.replace:
+        path: "{{ etcd_client.file }}"
+        regexp: "{{ etcd_client.find }}"
+        replace: "{{ etcd_client.with.replace('...', etcd_client_change.urls | join(',')) }}"
 
     # even if nothing has changed: an earlier run may have been interrupted, and two API servers must not be down at once
     - name: Wait until the new process of the API server is ready

@@ -14,5 +14,5 @@
     wait: "{{ etcd_client_ready }}"
     timeout: "{{ etcd_client_timeout | int * 6 }}"
   vars:
-    etcd_client_text: "--etcd-servers={{ etcd_client_api.urls | join(',') }}"
+    etcd_client_urls: "{{ etcd_client_api.urls }}"
   when: etcd_client_api.is_container | default(false) and etcd_client_change.urls != []

@@ -13,29 +13,27 @@
       {{ not etcd_keep | bool and not etcd_leaving | default(false) and etcd_seen.verdict | default('unknown') in ['live', 'dormant']
          and (not etcd_runner.is_unit or etcd_noted != '' or etcd_seen.files is none) }}
 
-# Otherwise, clients could get URLs at which no member listens yet.
-- ansible.builtin.import_role:
-    name: etcd
-    tasks_from: urls
-  any_errors_fatal: true
-  when: etcd_is_member
+- when: etcd_is_member
+  block:
+    # Otherwise, clients could get URLs at which no member listens yet.
+    - ansible.builtin.import_role:
+        name: etcd
+        tasks_from: urls
+      any_errors_fatal: true
 
-- ansible.builtin.import_role:
-    name: etcd
-    tasks_from: conf
-  vars:
-    etcd_init: existing
-  when: etcd_is_member
+    - ansible.builtin.import_role:
+        name: etcd
+        tasks_from: conf
+      vars:
+        etcd_init: existing
 
-- ansible.builtin.import_role:
-    name: etcd
-    tasks_from: env
-  when: etcd_is_member
+    - ansible.builtin.import_role:
+        name: etcd
+        tasks_from: env
 
-- ansible.builtin.import_role:
-    name: etcd
-    tasks_from: register
-  when: etcd_is_member
+    - ansible.builtin.import_role:
+        name: etcd
+        tasks_from: register
 
 - name: Create or delete etcdctl's user, if authentication is on
   ansible.builtin.include_role:

@@ -9,26 +9,11 @@
   failed_when: false
   ignore_unreachable: "{{ 'etcd' in group_names }}"    # a lost node must not block the repair of the cluster, or the return of another
 
-- name: Find clients that an interrupted run did not reload
-  ansible.builtin.command:
-    argv: [sh, -c, 'ls /run/etcd-client-* 2>/dev/null || true']
-  register: etcd_client_unread
-  changed_when: false
-  check_mode: false
-  when: etcd_client_files.results | selectattr('content', 'defined') | list | length > 0
-
 - name: Update the clients
-  ansible.builtin.include_tasks: "{{ 'apiserver.yml' if etcd_client.item.what == 'kube-apiserver' else 'other.yml' }}"
-  loop: "{{ etcd_client_files.results | selectattr('content', 'defined') | list }}"
+  ansible.builtin.include_tasks: "{{ etcd_client.tasks }}"
+  loop: "{{ lookup('quorate.etcd', 'client_updates') }}"
   loop_control:
     loop_var: etcd_client
-    label: "{{ etcd_client.item.what }}: {{ etcd_client.item.file }}"
-  vars:
-    etcd_client_text: "{{ etcd_client.content | b64decode }}"
-    etcd_client_list: "{{ etcd_client.item.with.replace('...', etcd_client_servers | default(etcd_client_serving | map(attribute=etcd_client.item.each) | join(etcd_client.item.between))) }}"
-    etcd_client_mark: "/run/etcd-client{{ etcd_client.item.file | replace('/', '-') }}"
-    etcd_client_before: "{{ etcd_client.item.file | dirname | dirname }}/etcd-servers.before"
-    etcd_client_kubectl: [kubectl, --kubeconfig=/etc/kubernetes/admin.conf, --namespace=kube-system, --request-timeout=30s]
-  when: etcd_client_is_ours or etcd_client.item.what == 'kube-apiserver'
+    label: "{{ etcd_client.what }}: {{ etcd_client.file }}"
 
 - ansible.builtin.import_tasks: container.yml

@@ -20,33 +20,26 @@
     name: etcd_preflight
     tasks_from: room
   vars:
-    etcd_room: "{{ mine.status.db_in_use }}"
+    etcd_room: "{{ lookup('quorate.etcd', 'defrag').writes }}"
     etcd_room_for: defragmenting the store
-    mine: "{{ etcd_before.members | selectattr('peer_urls', 'contains', etcd_me.peer) | first }}"
-  when: etcd_before.members | selectattr('peer_urls', 'contains', etcd_me.peer) | selectattr('status.db_in_use', 'defined') | list | length > 0
+  when: etcd_room | int > 0
 
-- name: Compact the history
-  etcd_compact:
-  when:
-    - etcd_compact | default(false) | bool
-    - inventory_hostname == etcd_speaker
+- when: inventory_hostname == etcd_speaker
+  block:
+    - name: Compact the history
+      etcd_compact:
+      when: etcd_compact | default(false) | bool
 
-- name: Record whether the member is the leader
-  ansible.builtin.set_fact:
-    etcd_leads: "{{ etcd_before.members | selectattr('leader') | selectattr('peer_urls', 'contains', etcd_me.peer) | list | length > 0 }}"
+    - name: Defragment the members, the leader last
+      etcd_defrag:
+        host: "{{ item }}"
+        min_free_percent: "{{ etcd_defrag_percent }}"
+        min_free_bytes: "{{ etcd_defrag_bytes }}"
+      loop: "{{ lookup('quorate.etcd', 'defrag').order }}"
+      register: etcd_defragmented
 
-- name: Defragment the members, the leader last
-  etcd_defrag:
-    host: "{{ item }}"
-    min_free_percent: "{{ etcd_defrag_percent }}"
-    min_free_bytes: "{{ etcd_defrag_bytes }}"
-  loop: "{{ etcd_here | map('extract', hostvars) | sort(attribute='etcd_leads') | map(attribute='inventory_hostname') | list }}"
-  when: inventory_hostname == etcd_speaker
-  register: etcd_defragmented
-
-- name: Report what was freed
-  ansible.builtin.debug:
-    msg: "{{ etcd_defragmented.results | map(attribute='msg') | list }}"
-  vars:
-    quorate_summary: true
-  when: inventory_hostname == etcd_speaker
+    - name: Report what was freed
+      ansible.builtin.debug:
+        msg: "{{ etcd_defragmented.results | map(attribute='msg') | list }}"
+      vars:
+        quorate_summary: true

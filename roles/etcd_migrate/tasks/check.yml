@@ -22,7 +22,7 @@
 
 - ansible.builtin.include_role:
     name: etcd_bound
-  when: etcd_postgres | length > 0 and etcd_from in etcd_hosts
+  when: etcd_from in etcd_hosts
 
 - ansible.builtin.import_role:
     name: etcd

@@ -39,21 +39,8 @@
     path: "{{ etcd_monitor_config }}"
     marker: "# {mark} rules for etcd, by etcd-monitor.yml"
     insertafter: '^rule_files:'
-    block: |
-      {% if not text is search('(?m)^rule_files:') %}
-      rule_files:
-      {% endif %}
-      {{ indent }}- {{ etcd_monitor_dir }}/rules.yml
-    validate: "{{ validate }}"
-  vars: &config
-    text: "{{ etcd_monitor_text.content | b64decode | regex_replace('(?ms)^# BEGIN (rules|job) for etcd.*?^# END [^\n]*\n', '') }}"
-    # all entries of a list need the same indentation
-    list: rule_files
-    indent: >-
-      {{ text | regex_findall('(?m)^' ~ list ~ ':[^\n]*\n(?:[ \t]*(?:#[^\n]*)?\n)*( *)- ') | first | default('  ') }}
-    # the copy is in the same directory, since the file may contain relative paths
-    validate: >-
-      sh -c 'cp "$1" "$2.check" && promtool check config "$2.check"; end=$?; rm -f "$2.check"; exit $end' sh %s {{ etcd_monitor_config }}
+    block: "{{ etcd_monitor_blocks.rules }}"
+    validate: "{{ etcd_monitor_validate }}"
   register: etcd_monitor_loads
 
 # An existing job with the name `etcd` is not changed.
@@ -62,22 +49,10 @@
     path: "{{ etcd_monitor_config }}"
     marker: "# {mark} job for etcd, by etcd-monitor.yml"
     insertafter: '^scrape_configs:'
-    block: |
-      {% if not text is search('(?m)^scrape_configs:') %}
-      scrape_configs:
-      {% endif %}
-      {{ indent }}- job_name: etcd
-      {{ indent }}  file_sd_configs: [{ files: ["{{ etcd_targets | default('/etc/prometheus/targets/etcd') }}/*.yml"] }]
-      {% if etcd_monitor_tls %}
-      {{ indent }}  tls_config: { ca_file: {{ etcd_monitor_dir }}/ca.crt, cert_file: {{ etcd_monitor_dir }}/client.crt, key_file: {{ etcd_monitor_dir }}/client.key }
-      {% endif %}
-    validate: "{{ validate }}"
-  vars:
-    <<: *config
-    list: scrape_configs
-    own: job_name:[ '"]*etcd['"]? *(\n|$)
+    block: "{{ etcd_monitor_blocks.job }}"
+    validate: "{{ etcd_monitor_validate }}"
   register: etcd_monitor_scrapes
-  when: text is not search(own)
+  when: etcd_monitor_blocks.job != ''
 
 # an earlier run may have been interrupted before the reload
 - name: Find configuration files that Prometheus has not loaded yet

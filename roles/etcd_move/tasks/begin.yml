@@ -24,7 +24,6 @@
 
 - ansible.builtin.include_role:
     name: etcd_bound
-  when: etcd_postgres | length > 0
 
 - ansible.builtin.import_role:
     name: etcd

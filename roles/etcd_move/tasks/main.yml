@@ -9,19 +9,10 @@
   vars:
     etcd_init: existing
 
-# Prints the addresses of the host, an empty line, and the source addresses of its connections to the other members.
 - name: Get the addresses of the host
-  ansible.builtin.command:
-    argv: "{{ ['sh', '-c', look, 'sh'] + others }}"
-  vars:
-    others: "{{ etcd_hosts | reject('equalto', inventory_hostname) | map('extract', etcd_members) | map(attribute='address') | select('regex', '^[0-9.]+$|:') | list }}"
-    look: |
-      ip -o addr show | awk '{ sub("/.*", "", $4); print $4 }'; echo
-      for to; do ip -o route get "$to" 2>/dev/null | sed -n 's/.* src \([^ ]*\).*/\1/p'; done | sort -u
+  etcd_host_facts:
+    peers: "{{ etcd_move_others | map('extract', etcd_members, 'address') | list }}"
   register: etcd_move_addresses
-  changed_when: false
-  failed_when: false
-  check_mode: false
 
 - name: Compare the URLs of the member with the inventory
   etcd_plan:

@@ -3,13 +3,11 @@
   block:
     - name: Check that another member answers at its old URL while {{ etcd_turn }} restarts
       ansible.builtin.assert:
-        that: others == [] or others | map('extract', hostvars) | rejectattr('etcd_move_lost', 'defined') | list != []
+        that: etcd_move_others == [] or etcd_move_others | map('extract', hostvars) | map(attribute='etcd_move_lost', default=false) is not all
         fail_msg: >-
           {{ etcd_turn }} is the last member that answers clients at its old URL: the others no longer do, which can happen with etcd 3.4. {{ etcd_turn }} was
           not changed. Run the same command again
         quiet: true
-      vars:
-        others: "{{ etcd_hosts | difference([etcd_turn]) }}"
 
     - ansible.builtin.import_tasks: turn.yml
 

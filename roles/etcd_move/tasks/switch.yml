@@ -30,7 +30,7 @@
     msg: >-
       {{ item }} cannot connect to {{ inventory_hostname }} at {{ etcd_me.address }}:{{ etcd_peer_port }}. The member still listens at its old URL, too.
       Open the port for all members, then run the same command again
-  loop: "{{ etcd_hosts | reject('equalto', inventory_hostname) | list }}"
+  loop: "{{ etcd_move_others }}"
   delegate_to: "{{ item }}"
   become: false
 

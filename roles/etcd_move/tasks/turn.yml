@@ -26,20 +26,11 @@
 # A race in etcd 3.4: it starts its server without TLS in the background, with a variable that the server with TLS overwrites once it has
 # read the CA. If that is too fast, the member does not answer without TLS. So it gets a CA file that takes at least 20 ms to read.
 - name: Write a CA file with many copies of the CA
-  ansible.builtin.command:
-    argv:
-      - sh
-      - -c
-      - |
-        set -e
-        ca=$(cat "$1"); i=0
-        while [ $i -lt 3000 ]; do printf '%s\n' "$ca"; i=$((i + 1)); done >"$2.new"
-        if cmp -s "$2.new" "$2"; then rm "$2.new"; else chmod 0644 "$2.new"; mv "$2.new" "$2"; echo changed; fi
-      - sh
-      - /etc/etcd/ca.crt
-      - "{{ etcd_move_ca }}"
-  register: etcd_move_copies
-  changed_when: etcd_move_copies.stdout == 'changed'
+  ansible.builtin.copy:
+    content: "{{ (etcd_ca_here ~ '\n') * 3000 }}"
+    dest: "{{ etcd_move_ca }}"
+    mode: "0644"
+  diff: false
   when: etcd_move_steps.is_mixed
 
 - name: Write the configuration of {{ etcd_turn }}
@@ -56,32 +47,26 @@
     etcd_client_ca: "{{ etcd_move_ca if etcd_move_steps.is_mixed else '/etc/etcd/ca.crt' }}"
 
 - name: Check whether etcd on {{ etcd_turn }} has started with this configuration
-  ansible.builtin.command:
-    argv: [sh, -c, 'test /run/etcd/started -nt /etc/etcd/etcd.conf']
-  register: etcd_move_same
-  changed_when: false
-  failed_when: false
+  ansible.builtin.stat:
+    path: "{{ item }}"
+    get_checksum: false
+  loop: [/run/etcd/started, /etc/etcd/etcd.conf]
+  register: etcd_move_times
 
-- vars:
-    pauses: "{{ etcd_patronis | length > 0 and not ansible_check_mode and etcd_move_same.rc != 0 }}"
+- when: etcd_move_times.results[0].stat.mtime | default(0) <= etcd_move_times.results[1].stat.mtime
   block:
     - ansible.builtin.include_role:
         name: etcd_bound
         tasks_from: hold
-      when: pauses
 
-    - name: Restart etcd on {{ etcd_turn }}
-      etcd_service:
-        state: restarted
-        no_block: true
-        process: "{{ etcd_process }}"
-        data: "{{ etcd_data }}"
-      when: etcd_move_same.rc != 0
+    - ansible.builtin.import_role:
+        name: etcd
+        tasks_from: restart_process
 
     - name: Wait until {{ etcd_turn }} is back
       etcd_health:
         members: "{{ {etcd_turn: {'name': etcd_me.name, 'endpoint': etcd_me.endpoint, 'peer': etcd_move_at.peer}} }}"
-        expect: "{{ 'learner' if etcd_turn in etcd_learners else 'voters' }}"
+        expect: "{{ etcd_expected }}"
         timeout: "{{ etcd_launch_timeout }}"
         ca: "{{ etcd_operator.ca }}"
         cert: "{{ etcd_operator.cert }}"
@@ -92,7 +77,6 @@
     - ansible.builtin.include_role:
         name: etcd_bound
         tasks_from: resume
-      when: pauses
 
 - name: Record that {{ etcd_turn }} answers at its new URL
   ansible.builtin.set_fact:

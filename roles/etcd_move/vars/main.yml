@@ -9,11 +9,12 @@ etcd_move_input:
   wanted: { listen: "{{ etcd_listen_urls }}", endpoint: "{{ etcd_me.endpoint }}", peer: "{{ etcd_me.peer }}" }
   sans: "{{ etcd_sans }}"
   addresses: "{{ etcd_addresses }}"
-  other_clients: "{{ etcd_move_others if etcd_cluster == groups['etcd'] | map('extract', hostvars, 'etcd_cluster') | min else [] }}"
-  interfaces: "{{ etcd_move_addresses.stdout | default('') }}"
+  other_clients: "{{ lookup('quorate.etcd', 'unnamed_clients') }}"
+  interfaces: "{{ etcd_move_addresses.addresses }}"
+  sources: "{{ etcd_move_addresses.sources }}"
   certified: "{{ etcd_move_certificate.subject_alt_name | default([], true) }}"
   cluster: "{{ etcd_before_move | default(none) }}"
-etcd_move_others: "{{ groups['etcd_clients'] | default([]) | map('extract', hostvars) | selectattr('etcd_client_of', 'undefined') | map(attribute='inventory_hostname') | list }}"
+etcd_move_others: "{{ etcd_hosts | difference([inventory_hostname]) | sort }}"
 
 etcd_move_old: "{{ etcd_move_plan.old }}"
 etcd_move_any: "{{ etcd_here | map('extract', hostvars) | map(attribute='etcd_move_plan.is_due') is any }}"

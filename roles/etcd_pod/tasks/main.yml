@@ -69,21 +69,19 @@
       etcd_member:
         state: present
 
-    # without waiting, since the claim is deleted only once its pod is, in the next task
-    - name: Delete the volume
-      ansible.builtin.command:
-        argv: "{{ etcd_kubectl + ['delete', 'pvc', item, '--wait=false', '--ignore-not-found'] }}"
-      loop: "{{ etcd_do.statefulset.claims }}"
-      when: etcd_do.pod.is_recreated
+    - when: etcd_do.pod.is_recreated
       delegate_to: localhost
       become: false
+      block:
+        # without waiting, since the claim is deleted only once its pod is, in the next task
+        - name: Delete the volume
+          ansible.builtin.command:
+            argv: "{{ etcd_kubectl + ['delete', 'pvc', item, '--wait=false', '--ignore-not-found'] }}"
+          loop: "{{ etcd_do.statefulset.claims }}"
 
-    - name: Delete the pod; its StatefulSet creates it again
-      ansible.builtin.command:
-        argv: "{{ etcd_kubectl + ['delete', 'pod', etcd_pod, '--wait=true', '--ignore-not-found', '--timeout=' ~ etcd_pod_timeout ~ 's'] }}"
-      when: etcd_do.pod.is_recreated
-      delegate_to: localhost
-      become: false
+        - name: Delete the pod; its StatefulSet creates it again
+          ansible.builtin.command:
+            argv: "{{ etcd_kubectl + ['delete', 'pod', etcd_pod, '--wait=true', '--ignore-not-found', '--timeout=' ~ etcd_pod_timeout ~ 's'] }}"
 
     - name: Wait for the new pod
       ansible.builtin.wait_for_connection:

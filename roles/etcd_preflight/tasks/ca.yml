@@ -10,29 +10,17 @@
   community.crypto.x509_certificate_info:
     path: "{{ pki_dir }}/ca.crt"
   register: etcd_ca_cert
-  when: etcd_ca.results[0].stat.exists
-
-- name: Check that the CA has not expired
-  ansible.builtin.assert:
-    that: not etcd_ca_cert.expired
-    fail_msg: >-
-      the CA in {{ pki_dir }}/ca.crt expired on {{ etcd_ca_cert.not_after }}, so the certificates that it signed are no longer
-      valid. Nothing was changed. To create a new CA: quorate renew --ca
-    quiet: true
-  when: etcd_ca.results[0].stat.exists
+  failed_when: false
 
 - name: Read the CA's key
   community.crypto.openssl_privatekey_info:
     path: "{{ pki_dir }}/ca.key"
   register: etcd_ca_key
   no_log: true
-  when: etcd_ca.results[1].stat.exists
+  failed_when: false
 
-- name: Check that the CA's key matches its certificate
+- name: Check that the CA has not expired, and that its key matches
   ansible.builtin.assert:
-    that: etcd_ca_key.public_key == etcd_ca_cert.public_key
-    fail_msg: >-
-      the key in {{ pki_dir }}/ca.key does not match the certificate in {{ pki_dir }}/ca.crt. Nothing was changed.
-      Put the right key there: no certificate can be signed without it
+    that: etcd_refusal.ca == ''
+    fail_msg: "{{ etcd_refusal.ca }}"
     quiet: true
-  when: etcd_ca.results | map(attribute='stat.exists') is all

@@ -19,11 +19,7 @@
 
 - name: Record why the host is not purged
   ansible.builtin.set_fact:
-    etcd_gone_kept: >-
-      {{ etcd_gone_not_purged or
-         ('its host ' ~ inventory_hostname ~ ' is unreachable' if etcd_gone_seen.unreachable | default(false) else
-          'etcd still runs on its host ' ~ inventory_hostname if etcd_gone_seen is failed else
-          etcd_gone_data ~ ' on its host ' ~ inventory_hostname ~ ' does not have its data' if (etcd_gone_seen.log | default({}, true)).member | default('') != etcd_gone_id else '') }}
+    etcd_gone_kept: "{{ lookup('quorate.etcd', 'gone_kept') }}"
 
 - name: Report that the host was not purged
   ansible.builtin.debug:
@@ -47,17 +43,9 @@
         argv: [sh, -c, "{{ etcd_gone_put_aside }}", sh, "{{ etcd_gone_data }}", "purged-{{ now(utc=true, fmt='%Y%m%dT%H%M%SZ') }}"]
         removes: "{{ etcd_gone_data }}/member"
 
-    - name: Delete the unit, configuration, certificates and environment
-      ansible.builtin.file:
-        path: "{{ item }}"
-        state: absent
-      loop: [/etc/systemd/system/etcd.service, /etc/systemd/system/etcd.service.d/removed.conf, /etc/etcd, /etc/profile.d/etcdctl.sh]
-      register: etcd_gone_files
-
-    - name: Reload systemd, and reset the failed unit
-      ansible.builtin.command:
-        argv: [sh, -c, 'systemctl daemon-reload; systemctl reset-failed etcd.service 2>/dev/null || true']
-      when: etcd_gone_files is changed and etcd_gone_process.runtime == 'systemd'
+    - ansible.builtin.import_role:
+        name: etcd
+        tasks_from: remove
 
 - name: Remove the member from monitoring
   ansible.builtin.file:

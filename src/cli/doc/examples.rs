@@ -106,7 +106,7 @@ mod tests {
             for param in spec.all_params().filter(|param| param.required) {
                 let given = std::iter::once(&param.name).chain(param.aliases);
                 assert!(
-                    given.into_iter().any(|name| args.get(*name).is_some()),
+                    given.into_iter().any(|name| args.get(name).is_some()),
                     "{name} needs {}",
                     param.name
                 );

@@ -37,11 +37,11 @@ fn modules_page() -> String {
     );
     let mut collection = "";
     for spec in &all {
-        if spec.collection != collection {
+        if spec.collection == collection {
+            out.push_str(" · ");
+        } else {
             collection = spec.collection;
             let _ = write!(out, "\n**{collection}**: ");
-        } else {
-            out.push_str(" · ");
         }
         let _ = write!(out, "[{0}](#{1})", spec.name, anchor(spec));
     }

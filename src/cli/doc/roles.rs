@@ -81,7 +81,9 @@ fn page(point: &str, spec: &Value) -> String {
     let about = super::paragraphs(spec.get("description"));
     if !about.is_empty() {
         out.push('\n');
-        about.iter().for_each(|text| out.push_str(&wrapped(text, "        ")));
+        for text in &about {
+            out.push_str(&wrapped(text, "        "));
+        }
     }
     if let Some(options) = spec.get("options").and_then(Value::as_dict).filter(|all| !all.is_empty()) {
         out.push_str("\nOPTIONS (= indicates it is required):\n");

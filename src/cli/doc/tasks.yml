@@ -382,6 +382,12 @@
 - name: Find the member and the data on this host
   etcd_facts: {data: /data/etcd}
   register: here
+- name: Check whether the host has room and free ports for a member
+  etcd_host_facts: {data: /data/etcd, ports: [2379, 2380]}
+  register: host
+- name: Add a second CA to ca.crt
+  etcd_ca: {directory: files/pki, state: second}
+  delegate_to: localhost
 - name: Get the release in the image of a member
   etcd_release_facts: {process: {runtime: docker, name: etcd}}
   register: image

@@ -121,7 +121,7 @@ pub(crate) async fn inspect(
     for (host, answer) in hosts.iter().zip(answers) {
         match answer.unwrap_or_else(|_| Ok(Instance::of_inventory(context, host).into_iter().collect())) {
             Ok(found) => {
-                inspected.instances.extend(found.into_iter().map(|it| (it, postgres.contains(host))))
+                inspected.instances.extend(found.into_iter().map(|it| (it, postgres.contains(host))));
             }
             Err(error) => inspected.failures.push((host.clone(), error.to_string())),
         }

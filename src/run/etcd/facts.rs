@@ -11,6 +11,7 @@ use futures::future::join_all;
 use quorate_agent::protocol::Job;
 use quorate_etcd::observation::Alarm;
 use quorate_etcd::{MemberCondition, MemberRole, Observation, TargetMember};
+use quorate_planner::certificates::distrusts;
 use quorate_planner::facts::{HostFacts, Offer, Process};
 use quorate_planner::{Facts, Release, Runtime};
 use quorate_value::{Value, str_of, to_json};
@@ -131,15 +132,4 @@ pub(crate) fn parse(answer: &Value) -> Option<HostFacts> {
     serde_json::from_str(&to_json(answer))
         .inspect_err(|error| tracing::debug!(%error, "facts of a host"))
         .ok()
-}
-
-/// Whether a member trusts CAs, but none of those on the controller. There are two while the CA is replaced.
-fn distrusts(trusted: &str, ours: &str) -> bool {
-    let certificates = |pem: &str| -> Vec<String> {
-        let bodies =
-            pem.split("-----BEGIN CERTIFICATE-----").skip(1).filter_map(|rest| rest.split("-----").next());
-        bodies.map(|body| body.split_whitespace().collect()).collect()
-    };
-    let (trusted, ours) = (certificates(trusted), certificates(ours));
-    !trusted.is_empty() && !trusted.iter().any(|it| ours.contains(it))
 }

@@ -150,17 +150,11 @@ impl Progress {
         on: &[String],
     ) -> Result<Plan, TaskFailure> {
         let context = GuardContext::of(session.call);
-        let operation = match &mut self.operation {
-            Some(operation) => operation,
-            None => {
-                let first = context.scope(on.first().map_or(session.call.host, String::as_str));
-                self.operation.insert(Operation::new(request::of(
-                    &session.args,
-                    &inventory.cluster,
-                    on,
-                    &first,
-                )?))
-            }
+        let operation = if let Some(operation) = &mut self.operation {
+            operation
+        } else {
+            let first = context.scope(on.first().map_or(session.call.host, String::as_str));
+            self.operation.insert(Operation::new(request::of(&session.args, &inventory.cluster, on, &first)?))
         };
         // clients wait meanwhile, and the state of data that is being replaced does not matter
         let is_outage =
@@ -176,9 +170,22 @@ impl Progress {
         let plan = operation
             .next(&facts, inventory)
             .map_err(|problem| refusal(session, operation.request(), &problem, is_untouched))?;
+        check_extra_init(session, &plan)?;
         self.remaining = plan.steps.iter().rev().cloned().collect();
         self.facts = facts;
         Ok(plan)
+    }
+}
+
+/// Each step sets `etcd_init` for the role. `-e` would override that, and with `new` the role purges a member.
+fn check_extra_init(session: &EtcdSession<'_>, plan: &Plan) -> Result<(), TaskFailure> {
+    let only_creates = plan.steps.iter().all(|step| matches!(step, Step::Create(_)));
+    match session.call.run.shared.extra.get("etcd_init").map(quorate_value::str_of) {
+        Some(value) if value != "existing" && !only_creates => Err(TaskFailure::action(format!(
+            "-e etcd_init={value} would treat the members of this cluster as those of a new one: leave it out. Nothing was changed"
+        ))
+        .because(crate::run::FailureCause::Refused)),
+        _ => Ok(()),
     }
 }
 
@@ -230,7 +237,7 @@ fn add_details(result: &mut Dict, step: &Step, context: &GuardContext, inventory
         Step::Install { lacks, .. } => dict! {"lacks" => *lacks},
         _ => Dict::new(),
     };
-    for (name, value) in details.iter() {
+    for (name, value) in &details {
         result.insert(name.clone(), value.clone());
     }
 }

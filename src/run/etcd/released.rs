@@ -31,12 +31,11 @@ pub(super) async fn plan(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFail
         }
         tokio::time::sleep(PAUSE).await;
     };
-    let mut result = match session.args.nonempty("operation") {
-        Some(operation) => operation_steps(session, operation, facts, &inventory)?,
-        None => {
-            let destroy = usize::try_from(session.args.int("allow_destroy").unwrap_or(1)).unwrap_or(0);
-            differences(&facts, &inventory, &seen, destroy)
-        }
+    let mut result = if let Some(operation) = session.args.nonempty("operation") {
+        operation_steps(session, operation, facts, &inventory)?
+    } else {
+        let destroy = usize::try_from(session.args.int("allow_destroy").unwrap_or(1)).unwrap_or(0);
+        differences(&facts, &inventory, &seen, destroy)
     };
     result.insert("changed", false);
     result.insert("exists", seen.commits());

@@ -80,7 +80,7 @@ impl MemberFiles {
             || is_listed(READING_MODULES, module);
         let text = |name: &str| args.get(name).map(str_of).unwrap_or_default();
         let paths = |names: &[&str]| -> Vec<Pattern> {
-            let values = names.iter().filter_map(|name| args.get(*name));
+            let values = names.iter().filter_map(|name| args.get(name));
             let values = values.flat_map(|value| value.as_list().unwrap_or(std::slice::from_ref(value)));
             values.filter_map(Value::as_str).filter(|path| path.starts_with('/')).map(Pattern::new).collect()
         };

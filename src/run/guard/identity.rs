@@ -42,16 +42,15 @@ pub(super) async fn identify(
     let Some(member) = log.and_then(|log| seen.find(&TargetMember::Id(log.member))) else {
         return Identity::AsSeen;
     };
-    match &member.host {
-        Some(other) => match query(context, cluster, other, "settings", TIMEOUT).await {
+    if let Some(other) = &member.host {
+        match query(context, cluster, other, "settings", TIMEOUT).await {
             Some(theirs) if theirs.machine != facts.machine => Identity::AsSeen,
             _ => Identity::SecondNameOf(other.clone()),
-        },
-        None => {
-            for it in spec.members.iter_mut().filter(|it| it.host == host) {
-                it.name = Some(member.name.clone());
-            }
-            Identity::Moved
         }
+    } else {
+        for it in spec.members.iter_mut().filter(|it| it.host == host) {
+            it.name = Some(member.name.clone());
+        }
+        Identity::Moved
     }
 }

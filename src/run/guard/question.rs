@@ -265,8 +265,10 @@ pub(super) fn decide(
         if intent != Intent::Purge {
             refusal.way_out.retain(|line| !line.contains("etcdctl member remove"));
         }
-        if let Some(rest) = refusal.way_out.first().and_then(|first| first.strip_prefix("or ")) {
-            refusal.way_out[0] = rest.to_owned();
+        if let Some(rest) =
+            refusal.way_out.first().and_then(|first| first.strip_prefix("or ")).map(str::to_owned)
+        {
+            refusal.way_out[0] = rest;
         }
         Box::new(refusal)
     })?;

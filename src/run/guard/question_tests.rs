@@ -95,7 +95,7 @@ pub(in crate::run::guard) fn seen(words: &str) -> Observation {
         leader: (by > 0).then(|| MemberId::new(1)),
         leader_known_by: by,
         raft_term: 2,
-        alarms: Default::default(),
+        alarms: std::collections::BTreeMap::new(),
         cuts: Vec::new(),
     }
 }

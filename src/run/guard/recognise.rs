@@ -101,7 +101,7 @@ pub(super) fn detected(call: &ActionCall<'_>) -> Vec<DetectedAction> {
     let (module, args) = as_shell.as_ref().map_or((call.module.as_str(), &call.args), |args| ("shell", args));
     let mut detected = of_module(module, args);
     let is_path =
-        |name: &&str| args.get(*name).is_some_and(|it| it.as_str().is_none_or(|it| it.starts_with('/')));
+        |name: &&str| args.get(name).is_some_and(|it| it.as_str().is_none_or(|it| it.starts_with('/')));
     if (runs_commands(module) || PATH_PARAMETERS.iter().any(is_path))
         && let Some(member) = Member::of(call)
     {
@@ -163,14 +163,14 @@ fn member_process(args: &Dict) -> Vec<DetectedAction> {
         "staticpod" => Subject::Unit("etcd".into()),
         _ => Subject::Unit(name),
     };
-    vec![DetectedAction { returns_early, subject, ..DetectedAction::unit(kind, "etcd") }]
+    vec![DetectedAction { subject, returns_early, ..DetectedAction::unit(kind, "etcd") }]
 }
 
 /// Removing the package stops the service, and upgrading it restarts the service.
 fn package(args: &Dict) -> Vec<DetectedAction> {
     let text = |name: &str| args.get(name).filter(|value| !value.is_null()).map(str_of);
     let flag = |name: &str| args.get(name).and_then(Value::to_bool_loose).unwrap_or(false);
-    let names = match ["name", "pkg", "package", "deb"].iter().find_map(|name| args.get(*name)) {
+    let names = match ["name", "pkg", "package", "deb"].iter().find_map(|name| args.get(name)) {
         Some(Value::List(items)) => items.iter().map(str_of).collect(),
         Some(Value::Null) | None => Vec::new(),
         Some(one) => vec![str_of(one)],
@@ -211,7 +211,7 @@ fn runs_commands(module: &str) -> bool {
 }
 
 fn command_line(args: &Dict) -> Option<String> {
-    ["_raw_params", "cmd", "command"].iter().find_map(|name| args.get(*name)).map(str_of)
+    ["_raw_params", "cmd", "command"].iter().find_map(|name| args.get(name)).map(str_of)
 }
 
 fn script(call: &ActionCall<'_>) -> Option<String> {

@@ -165,7 +165,9 @@ pub(crate) fn scan(text: &str) -> Vec<DetectedAction> {
     let mut detected = Vec::new();
     if may_have_effect(text) {
         let mentions = mentions_etcd(text);
-        words::of_text(text).iter().for_each(|simple| command(simple, mentions, &mut detected));
+        for simple in &words::of_text(text) {
+            command(simple, mentions, &mut detected);
+        }
     }
     // with `apt-get update` before the upgrade, there may be newer packages than the host knows now
     if text.split_whitespace().any(|word| word == "update") {
@@ -183,7 +185,9 @@ pub(crate) fn scan_words(words: &[String]) -> Vec<DetectedAction> {
     let mut detected = Vec::new();
     if words.iter().any(|word| may_have_effect(word) || word == "oc") {
         let mentions = words.iter().any(|word| mentions_etcd(word));
-        words::of_words(words).iter().for_each(|simple| command(simple, mentions, &mut detected));
+        for simple in &words::of_words(words) {
+            command(simple, mentions, &mut detected);
+        }
     }
     detected
 }
@@ -255,16 +259,16 @@ fn command(simple: &SimpleCommand, mentions: bool, detected: &mut Vec<DetectedAc
                 detected.push(DetectedAction::unit(DetectedEffect::Kill, "etcd"));
             }
         }
-        name @ ("reboot" | "poweroff" | "halt") => {
-            if !rest.iter().any(|word| matches!(word.as_str(), "-w" | "--wtmp-only" | "--help")) {
-                let restarts = name == "reboot"
-                    && !rest.iter().any(|word| matches!(word.as_str(), "-p" | "--poweroff" | "--halt"));
-                detected.push(DetectedAction::host(if restarts {
-                    DetectedEffect::Restart
-                } else {
-                    DetectedEffect::Stop
-                }));
-            }
+        name @ ("reboot" | "poweroff" | "halt")
+            if !rest.iter().any(|word| matches!(word.as_str(), "-w" | "--wtmp-only" | "--help")) =>
+        {
+            let restarts = name == "reboot"
+                && !rest.iter().any(|word| matches!(word.as_str(), "-p" | "--poweroff" | "--halt"));
+            detected.push(DetectedAction::host(if restarts {
+                DetectedEffect::Restart
+            } else {
+                DetectedEffect::Stop
+            }));
         }
         "apt" | "apt-get" | "aptitude" | "dpkg" | "yum" | "dnf" | "dnf5" | "microdnf" | "rpm" | "apk"
         | "zypper" => {
@@ -579,7 +583,7 @@ fn kubernetes(words: &[String], detected: &mut Vec<DetectedAction>) {
                     }
                     None if chosen && pod(&kind) => detect(DetectedEffect::Restart, chosen_ones.clone()),
                     None if chosen && (set(&kind) || kind == "all") => {
-                        detect(DetectedEffect::Stop, chosen_ones.clone())
+                        detect(DetectedEffect::Stop, chosen_ones.clone());
                     }
                     _ => {}
                 }

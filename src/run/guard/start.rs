@@ -47,6 +47,7 @@ pub(super) async fn refusal(
     // a member that is down already costs nothing if it does not come back
     let next = NextStart {
         expired_certificate: host.next_start.expired_certificate.filter(|_| is_running),
+        denied: host.next_start.denied.filter(|_| is_running),
         ..host.next_start
     };
     let size = host

@@ -192,7 +192,7 @@ fn split(text: &str, nested: &mut Vec<String>) -> Vec<SimpleCommand> {
                         '"' => break,
                         '\\' => out.word().extend(chars.next()),
                         '$' if chars.next_if_eq(&'(').is_some() => {
-                            out.word().push_str(&add_nested(parenthesised(&mut chars)))
+                            out.word().push_str(&add_nested(parenthesised(&mut chars)));
                         }
                         '`' => out
                             .word()
@@ -202,7 +202,7 @@ fn split(text: &str, nested: &mut Vec<String>) -> Vec<SimpleCommand> {
                 }
             }
             '$' if chars.next_if_eq(&'(').is_some() => {
-                out.word().push_str(&add_nested(parenthesised(&mut chars)))
+                out.word().push_str(&add_nested(parenthesised(&mut chars)));
             }
             '`' => out.word().push_str(&add_nested(chars.by_ref().take_while(|c| *c != '`').collect())),
             '#' if out.word.is_none() => {

@@ -5,6 +5,7 @@
 use super::settings::StartSettings;
 use super::{former_data_path, log_end, unit_properties};
 use crate::module::Ctx;
+use crate::modules::etcd_survey::access;
 use crate::system::pki::cert::Certificate;
 use crate::system::wal::{self, history};
 use crate::system::{alarms, bolt, revision};
@@ -65,7 +66,7 @@ pub(super) fn describe(ctx: &Ctx, found: &Found<'_>, verifies: bool) -> Dict {
         "configured" => Path::new("/etc/etcd").exists() || found.process.contains_key("started"),
         "definition" => found.process.get("definition").map_or_else(|| "missing".to_owned(), str_of),
         "settings" => settings.describe(),
-        "next_start" => next_start(&settings),
+        "next_start" => next_start(&settings, found.data),
         "joined" => (is_recent && u64::from_str_radix(&joined, 16).is_ok()).then_some(joined),
         "restored" => restore_mark(found.data).map(Value::from),
         "staged" => restore_mark(Path::new(&format!("{beside}.restored"))).map(Value::from),
@@ -258,12 +259,27 @@ fn unmounted(data: &Path, fstab: &str, mounts: &str) -> Option<String> {
     points(fstab).into_iter().find(is_missing).map(|point| point.display().to_string())
 }
 
-fn free_bytes(data: &Path) -> Option<i64> {
+pub(crate) fn free_bytes(data: &Path) -> Option<i64> {
     let disk = data.ancestors().find_map(|path| rustix::fs::statvfs(path).ok())?;
     i64::try_from(disk.f_bavail.saturating_mul(disk.f_frsize)).ok()
 }
 
-fn next_start(settings: &StartSettings) -> Dict {
+/// The first part of the data that the unit's user cannot write, with its owner and its mode, and that user.
+fn denied(settings: &StartSettings, data: &Path) -> Option<Dict> {
+    let (user, groups) = settings.user.as_ref()?;
+    let found = access(Some(user), groups, &[data.to_str()?.to_owned()], &[]);
+    // the roles give the directory itself its owner
+    let is_inside = |it: &&serde_json::Value| {
+        it["problem"] == "denied"
+            && it["at"].as_str().is_some_and(|at| Path::new(at).starts_with(data.join("member")))
+    };
+    let first = found.as_array()?.iter().find(is_inside)?;
+    Some(
+        dict! {"path" => first["at"].as_str()?, "rights" => first["rights"].as_str()?, "user" => user, "data" => data.to_str()?},
+    )
+}
+
+fn next_start(settings: &StartSettings, data: &Path) -> Dict {
     let value = |name: &str| settings.get(name).map(|it| it.value).unwrap_or_default();
     let has_expired = |path: &String| {
         let certificate = std::fs::read(path).ok().and_then(|pem| Certificate::load(&pem).ok());
@@ -279,6 +295,7 @@ fn next_start(settings: &StartSettings) -> Dict {
         "quota" => value("quota-backend-bytes").parse::<i64>().ok().filter(|quota| *quota > 0),
         "config_file" => settings.config_file(),
         "expired_certificate" => expired,
+        "denied" => denied(settings, data).map(Value::from),
         "founds_alone" => names.len() == 1 && value("initial-cluster-state") != "existing",
         "members" => names.iter().map(|name| Value::from(*name)).collect::<Vec<Value>>(),
     }

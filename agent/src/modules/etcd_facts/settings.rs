@@ -25,6 +25,8 @@ pub(crate) struct StartSettings {
     config: Option<(String, String)>,
     /// The container, whose paths differ from those of the host.
     container: Option<ContainerSpec>,
+    /// The user of a unit, unless systemd chooses it, and the groups that the unit names.
+    pub(super) user: Option<(String, Vec<String>)>,
     /// The unit's files have changed, and systemd has not reloaded them: both versions are in these settings.
     pub(super) is_reload_pending: bool,
 }
@@ -48,6 +50,10 @@ impl StartSettings {
                 "NeedDaemonReload",
                 "FragmentPath",
                 "DropInPaths",
+                "User",
+                "DynamicUser",
+                "Group",
+                "SupplementaryGroups",
             ];
             settings.add_unit(&unit_properties(ctx, unit, &names).unwrap_or_default(), unit, read);
         }
@@ -71,6 +77,10 @@ impl StartSettings {
             values("Environment").flat_map(assignments).collect::<Vec<_>>().iter().map(String::as_str),
             &source,
         );
+        let groups = values("Group").chain(values("SupplementaryGroups")).flat_map(str::split_whitespace);
+        let user =
+            values("User").find(|user| !user.is_empty() && values("DynamicUser").all(|it| it != "yes"));
+        self.user = user.map(|user| (user.to_owned(), groups.map(str::to_owned).collect()));
         self.is_reload_pending = values("NeedDaemonReload").any(|value| value == "yes");
         let changed = values("FragmentPath").chain(values("DropInPaths")).flat_map(str::split_whitespace);
         for path in changed.filter(|_| self.is_reload_pending).collect::<Vec<_>>() {
@@ -203,7 +213,7 @@ fn assignments(line: &str) -> Vec<String> {
 }
 
 /// The scalar after `name:` in YAML or JSON.
-fn config_value(text: &str, name: &str) -> Option<String> {
+pub(crate) fn config_value(text: &str, name: &str) -> Option<String> {
     let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
     let mut lines = lines.map(|line| line.split(" #").next().unwrap_or(line)).peekable();
     while let Some(line) = lines.next() {

@@ -432,7 +432,7 @@ pub(crate) fn set_flag(argv: &mut Vec<String>, name: &str, value: &str) {
         }
         if bare == name {
             if argv.get(at + 1).is_some_and(|next| !next.starts_with('-')) {
-                argv[at + 1] = value.to_owned();
+                value.clone_into(&mut argv[at + 1]);
             } else {
                 argv[at] = format!("--{name}={value}");
             }

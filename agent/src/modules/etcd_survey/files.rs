@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 const SEARCH: Duration = Duration::from_secs(3);
 
 /// The files that the user cannot read, and the data that it cannot write. The kernel decides, so ACLs count.
-pub(super) fn access(user: Option<&str>, groups: &[String], data: &[String], reads: &[String]) -> Json {
+pub(crate) fn access(user: Option<&str>, groups: &[String], data: &[String], reads: &[String]) -> Json {
     let name = user.unwrap_or("root");
     let by_number = || users::by_uid(name.parse().ok()?);
     let Some(user) = users::by_name(name).or_else(by_number) else {
@@ -122,7 +122,7 @@ fn largest_file(near: &Path, mount: &Path, data: &[String]) -> Option<(u64, Path
             match path.symlink_metadata() {
                 Ok(file) if file.is_dir() => queue.push_back(path),
                 Ok(file) if path.extension().is_none_or(|end| end != "wal") => {
-                    largest = largest.max(Some((file.blocks() * 512, path)))
+                    largest = largest.max(Some((file.blocks() * 512, path)));
                 }
                 _ => {}
             }

@@ -3,7 +3,7 @@
 use super::{Process, output, text};
 use crate::module::Ctx;
 use serde_json::{Value as Json, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr, TcpStream, ToSocketAddrs as _};
 use std::time::{Duration, Instant};
@@ -48,10 +48,18 @@ fn connect(address: SocketAddr) -> Result<f64, ErrorKind> {
     Ok(began.elapsed().as_secs_f64() * 1000.0)
 }
 
+fn socket_tables() -> String {
+    text("/proc/net/tcp") + &text("/proc/net/tcp6")
+}
+
+/// The TCP ports at which a program listens.
+pub(crate) fn listening_ports() -> BTreeSet<u16> {
+    socket_tables().lines().filter_map(listener).map(|(_, address)| address.port()).collect()
+}
+
 /// The listening TCP sockets, with their processes.
 pub(super) fn listeners() -> Json {
-    let tables = text("/proc/net/tcp") + &text("/proc/net/tcp6");
-    let mut sockets: BTreeMap<String, (SocketAddr, Option<Process>)> = tables
+    let mut sockets: BTreeMap<String, (SocketAddr, Option<Process>)> = socket_tables()
         .lines()
         .filter_map(listener)
         .map(|(inode, address)| (format!("socket:[{inode}]"), (address, None)))

@@ -656,7 +656,7 @@ fn hazard(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
             Obstacle::new("quota", cause)
                 .fixed_by(setup.set("quota-backend-bytes", Some(&enough.to_string())))
         }
-        Hazard::Quota { .. } | Hazard::Expired(_) => return None,
+        Hazard::Quota { .. } | Hazard::Expired(_) | Hazard::Denied(_) => return None,
     };
     Some(obstacle)
 }

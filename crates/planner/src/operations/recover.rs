@@ -200,10 +200,13 @@ pub(crate) fn survey(state: &State<'_>) -> Vec<String> {
         format!("{} at {}: a member, but not in the inventory", it.label(), it.peer_urls.join(", "))
     }));
     if let Some(survivor) = state.survivor() {
-        let loss = if state.keeps_all_writes(&survivor) {
-            "a recovery loses no writes"
-        } else {
-            "a recovery loses all writes that it has not received"
+        let loss = match (state.keeps_all_writes(&survivor), state.has_moved(&survivor)) {
+            (true, false) => "a recovery loses no writes",
+            // a clone looks the same as a machine with a new address
+            (true, true) => {
+                "a recovery loses no writes, unless this is a copy, and the member has run on at its old address"
+            }
+            (false, _) => "a recovery loses all writes that it has not received",
         };
         lines.push(format!("host with the newest data: {}; {loss}", survivor.name()));
         // the ID 0 names no member, so it may mean any

@@ -53,6 +53,5 @@
     tasks_from: login
   vars:
     etcd_client_ready: false    # the other members join in any case; the last play fails if a client does not work
-  when: etcd_postgres | length > 0
 
 - ansible.builtin.import_tasks: ../kubernetes_start.yml

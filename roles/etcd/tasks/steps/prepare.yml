@@ -4,6 +4,10 @@
     etcd_admins: []
     etcd_ca_anew: true    # the CA of the host's old member does not matter
   block:
+    - name: Check the values of the role's variables
+      ansible.builtin.validate_argument_spec:
+        argument_spec: "{{ (lookup('file', role_path ~ '/meta/argument_specs.yml') | from_yaml).argument_specs.main.options }}"
+
     - name: Get the members of the cluster
       etcd_info:
       register: etcd_before

@@ -198,12 +198,11 @@ impl Sender {
                 std::cmp::Reverse(applied),
             )
         });
-        let mut why = match host {
-            Some(host) => format!("{host} is not a member of the cluster"),
-            None => {
-                let trouble = reach.trouble.as_ref().map(|text| format!(" ({text})")).unwrap_or_default();
-                format!("no member answers{trouble}: {}", seen.members_line(Instant::now()))
-            }
+        let mut why = if let Some(host) = host {
+            format!("{host} is not a member of the cluster")
+        } else {
+            let trouble = reach.trouble.as_ref().map(|text| format!(" ({text})")).unwrap_or_default();
+            format!("no member answers{trouble}: {}", seen.members_line(Instant::now()))
         };
         let mut senders = Vec::new();
         for member in members {

@@ -47,7 +47,7 @@ pub(crate) async fn credentials(call: &ActionCall<'_>) -> Vec<Credentials> {
         (Some((user, password)), None) => EtcdLogin::new(user, Zeroizing::new(password.to_owned())),
         (_, password) => EtcdLogin::new(user, Zeroizing::new(password.cloned().unwrap_or_default())),
     });
-    let files = [variable("CACERT"), variable("CERT"), variable("KEY")].map(|path| path.cloned());
+    let files = [variable("CACERT"), variable("CERT"), variable("KEY")].map(Option::<&String>::cloned);
     let own = identity(call, "", files).await;
     if own.is_some() || login.is_some() {
         found.push(Credentials { identity: own, login });

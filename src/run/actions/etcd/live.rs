@@ -76,7 +76,7 @@ pub(super) async fn live(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
         match answer {
             Some(true) => why.push(format!("{url} answers")),
             None if verdict == Liveness::Unknown => {
-                why.push(format!("{} does not answer", shown(url.address())))
+                why.push(format!("{} does not answer", shown(url.address())));
             }
             _ => {}
         }
@@ -115,6 +115,7 @@ pub(super) async fn live(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     Ok(dict! {
         "changed" => false, "live" => verdict == Liveness::Live, "verdict" => verdict.to_string(),
         "wal" => wal, "why" => why,
+        "has_process" => seen.unit_active == Some(true) || seen.process_holds_dir == Some(true),
         "process" => facts.get("process").cloned().unwrap_or(Value::Null),
         // the cluster that the data belongs to, according to the log
         "log" => facts.get("log").filter(|_| verdict != Liveness::Absent).cloned().unwrap_or(Value::Null),

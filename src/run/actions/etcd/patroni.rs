@@ -36,6 +36,9 @@ pub(super) async fn patroni(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> 
     let args = &session.args;
     let seconds = |name| Duration::from_secs(args.int(name).unwrap_or(0).clamp(1, 86_400) as u64);
     let (state, hosts) = (args.text("state").to_owned(), args.strings("hosts"));
+    if hosts.is_empty() {
+        return Ok(dict! {"changed" => false, "changes" => Value::list(Vec::new())});
+    }
     let (required, optional) = (args.bool("required"), args.bool("optional"));
     let mut work = Work {
         call,
@@ -63,7 +66,7 @@ pub(super) async fn patroni(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> 
     if state == "idle" {
         let known = work.store.known();
         let ours = found.iter().filter(|it| it.uses(&known, true) && !call.check);
-        tokio::time::sleep(ours.map(|it| it.repeats_with_login()).max().unwrap_or_default()).await;
+        tokio::time::sleep(ours.map(host::Instance::repeats_with_login).max().unwrap_or_default()).await;
         return Ok(dict! {"changed" => false});
     }
     let failure = if found.is_empty() { None } else { work.store.connect().await.err() };
@@ -278,7 +281,9 @@ impl Work<'_> {
         let mut since = Instant::now();
         loop {
             let keys = self.store.read(&instances[0].prefix).await?;
-            progress.iter_mut().for_each(|it| it.observe(&keys));
+            for it in &mut progress {
+                it.observe(&keys);
+            }
             if self.call.check {
                 let due = watched.iter().zip(&progress).filter_map(|(it, now)| Some((&it.host, now.due()?)));
                 self.changes.extend(due.map(|(host, why)| format!("restart Patroni on {host}: {why}")));

@@ -51,29 +51,28 @@ impl<'a> EtcdSession<'a> {
         let login = args.nonempty("login_user").map(|user| {
             EtcdLogin::new(user, Zeroizing::new(args.str("login_password").unwrap_or_default().to_owned()))
         });
-        let mut cluster = match found {
-            Some(cluster) => cluster,
-            None => {
-                let urls = args.strings("endpoints");
-                if urls.is_empty() {
-                    return Err(TaskFailure::action(format!(
-                        "the etcd cluster of {} is unknown: the variable `etcd_cluster` is not set. Set it, or \
-                         choose a cluster with `cluster`, `members` or `endpoints`",
-                        call.host
-                    )));
-                }
-                let mut access = Access::direct(identity(&pki).0);
-                access.login.clone_from(&login);
-                let name = args.str("cluster").unwrap_or("etcd").to_owned();
-                Cluster {
-                    fenced: Vec::new(),
-                    data: Vec::new(),
-                    spec: discover(name, &urls, &access).await?,
-                    units: Vec::new(),
-                    policy: policy(&context, call.scope),
-                    pki: pki.clone(),
-                    election: election(call.scope),
-                }
+        let mut cluster = if let Some(cluster) = found {
+            cluster
+        } else {
+            let urls = args.strings("endpoints");
+            if urls.is_empty() {
+                return Err(TaskFailure::action(format!(
+                    "the etcd cluster of {} is unknown: the variable `etcd_cluster` is not set. Set it, or \
+                     choose a cluster with `cluster`, `members` or `endpoints`",
+                    call.host
+                )));
+            }
+            let mut access = Access::direct(identity(&pki).0);
+            access.login.clone_from(&login);
+            let name = args.str("cluster").unwrap_or("etcd").to_owned();
+            Cluster {
+                fenced: Vec::new(),
+                data: Vec::new(),
+                spec: discover(name, &urls, &access).await?,
+                units: Vec::new(),
+                policy: policy(&context, call.scope),
+                pki: pki.clone(),
+                election: election(call.scope),
             }
         };
         cluster.pki = pki;
@@ -363,7 +362,7 @@ fn find_cluster(
 
 fn parse_members(given: &quorate_value::Dict) -> Result<Vec<SpecMember>, TaskFailure> {
     let mut members = Vec::with_capacity(given.len());
-    for (host, entry) in given.iter() {
+    for (host, entry) in given {
         let host = host.json_text().into_owned();
         let part = |name: &str| {
             let value = match entry {

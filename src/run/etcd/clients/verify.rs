@@ -53,7 +53,7 @@ pub(super) async fn verify(
             match fault.severity() {
                 Severity::Unapplied => found.push(fault),
                 Severity::Omitted if fault.cure().is_some() => {
-                    report.push(format!("not applied: {}", fault.with_cure(&options)))
+                    report.push(format!("not applied: {}", fault.with_cure(&options)));
                 }
                 _ => {}
             }

@@ -24,12 +24,7 @@
   retries: 20
   delay: 0.5
 
-- name: Create the directory for temporary data inside the mount point
-  ansible.builtin.file:
-    path: "{{ etcd_beside | dirname }}"
-    state: directory
-    mode: "0700"
-  when: etcd_beside != etcd_data
+- ansible.builtin.import_tasks: ../../aside.yml
 
 # compressed, since etcd preallocates 64 MiB for each log file
 - name: Pack the data

@@ -6,12 +6,7 @@
     path: "{{ etcd_data }}/.moving"
     state: absent
 
-- name: Create the directory for temporary data inside the mount point
-  ansible.builtin.file:
-    path: "{{ etcd_beside | dirname }}"
-    state: directory
-    mode: "0700"
-  when: etcd_beside != etcd_data
+- ansible.builtin.import_tasks: ../../aside.yml
 
 - name: Copy the archive to the new host
   ansible.builtin.copy:

@@ -1,7 +1,6 @@
 - ansible.builtin.include_role:
     name: etcd_bound
     tasks_from: login
-  when: etcd_postgres | length > 0
 
 # The restore has renamed the keys of the PostgreSQL primary from the time of the snapshot.
 - name: Delete the outdated keys of Patroni

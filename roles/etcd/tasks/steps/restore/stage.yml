@@ -17,12 +17,7 @@
 
 - ansible.builtin.import_tasks: ../../dir.yml
 
-- name: Create the directory for temporary data inside the mount point
-  ansible.builtin.file:
-    path: "{{ etcd_beside | dirname }}"
-    state: directory
-    mode: "0700"
-  when: etcd_beside != etcd_data
+- ansible.builtin.import_tasks: ../../aside.yml
 
 - block:
     - name: Copy the snapshot
@@ -45,7 +40,7 @@
         skip_hash_check: "{{ etcd_restore_bare | bool }}"
         unit: ""
         owner: "{{ etcd_owner }}:{{ etcd_group }}"
-        image: "{{ etcd_restore_image }}"
+        image: "{{ lookup('quorate.etcd', 'tool_image') }}"
         runtime: "{{ etcd_runtime }}"
       register: etcd_made
 

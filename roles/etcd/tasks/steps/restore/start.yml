@@ -6,7 +6,7 @@
 - name: Start etcd
   etcd_service:
     state: started
-    enabled: "{{ omit if etcd_adopted else true }}"
+    enabled: "{{ etcd_do.conf.enabled }}"
     no_block: true
     process: "{{ etcd_process }}"
     data: "{{ etcd_data }}"
@@ -14,8 +14,7 @@
 - name: Wait until the member is healthy
   etcd_health:
     members: "{{ {inventory_hostname: etcd_me} }}"
-    # while its API server waits for etcd, a kubelet may need minutes to start a pod
-    timeout: "{{ etcd_launch_timeout | int * (3 if etcd_runner.has_manifest else 1) }}"
+    timeout: "{{ etcd_do.run.restored_timeout }}"
 
 - name: Set initial-cluster-state to existing
   ansible.builtin.lineinfile:

@@ -19,7 +19,7 @@
         tasks_from: hold
       vars:
         etcd_client_ready: false    # without the pause, the start waits for Patroni
-      when: etcd_patronis | length > 0 and etcd_next.serves and not ansible_check_mode
+      when: etcd_next.serves and not ansible_check_mode
 
 - name: Stop etcd
   etcd_service:

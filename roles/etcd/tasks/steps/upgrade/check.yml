@@ -22,16 +22,22 @@
 
 - ansible.builtin.include_role:
     name: etcd_bound
-  when: etcd_postgres | length > 0
+
+- ansible.builtin.import_tasks: ../../image.yml
 
 - name: Get the installed release
-  ansible.builtin.command:
-    argv: "{{ etcd_version_of }}"
+  etcd_release_facts:
+    process: "{{ etcd_process }}"
+    program: "{{ etcd_program }}"
   register: etcd_installed
-  changed_when: false
-  check_mode: false
+
+- name: Check that the installed program runs
+  ansible.builtin.assert:
+    that: etcd_installed.version != ''
+    fail_msg: "{{ inventory_hostname }}: `etcd --version` prints no release for {{ etcd_process.name }}. Nothing was changed"
+    quiet: true
 
 - name: Record the releases that the host has and can get
   ansible.builtin.set_fact:
-    etcd_installed_release: "{{ etcd_installed.stdout_lines[0] }}"
+    etcd_installed_release: "{{ etcd_installed.version }}"
     etcd_newest: "{{ etcd_release.version | default('') }}"

@@ -1,19 +1,18 @@
-- ansible.builtin.include_tasks: install_packages.yml
-  when: etcd_source == 'package'
-
-- ansible.builtin.include_tasks: ../../programs.yml
-  when: etcd_source != 'package'
+- ansible.builtin.include_tasks: "{{ etcd_do.upgrade.file }}"
 
 - ansible.builtin.import_tasks: ../../allow.yml
 
 - name: Get the installed release
-  ansible.builtin.command:
-    argv: "{{ ['/usr/bin/etcd', '--version'] if etcd_source == 'package' else etcd_version_of }}"
+  etcd_release_facts:
+    program: "{{ etcd_do.upgrade.program }}"
   register: etcd_installed
-  changed_when: false
-  failed_when: etcd_installed.rc != 0 and not ansible_check_mode    # in check mode, the package may not be there yet
-  check_mode: false
+
+- name: Check that the installed program runs
+  ansible.builtin.assert:
+    that: etcd_installed.version != '' or ansible_check_mode
+    fail_msg: "{{ inventory_hostname }}: {{ etcd_do.upgrade.program }} --version prints no release. The member was not restarted"
+    quiet: true
 
 - name: Record the installed release
   ansible.builtin.set_fact:
-    etcd_installed_release: "{{ etcd_installed.stdout_lines[0] | default('') }}"
+    etcd_installed_release: "{{ etcd_installed.version }}"

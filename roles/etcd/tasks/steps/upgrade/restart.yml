@@ -1,10 +1,9 @@
 # Only now that the planner has checked the installed release: until then, a host that reboots starts its old one.
 - when: etcd_runner.is_unit and not etcd_keep | bool
   block:
-    - name: Use the programs of the package
+    - name: Use the programs of the new release
       ansible.builtin.set_fact:
-        etcd_program: /usr/bin/etcd
-      when: etcd_source == 'package'
+        etcd_program: "{{ etcd_do.upgrade.program }}"
 
     - ansible.builtin.import_tasks: ../../unit.yml
 

@@ -66,9 +66,9 @@ impl<'a> Store<'a> {
     /// Whether authentication is on, and a member may report an expired login as etcd 3.6 and later do.
     pub(super) async fn has_new_errors(&mut self) -> Result<bool, TaskFailure> {
         let has_auth = self.has_auth().await?;
-        let mut members = self.connection.iter().flat_map(|(_, seen)| &seen.members);
-        Ok(has_auth
-            && members.any(|it| it.status.as_ref().is_none_or(|it| release(&it.version) >= vec![3, 6])))
+        let may_be_new =
+            |seen: &Observation| has_new_errors(seen) || seen.members.iter().any(|it| it.status.is_none());
+        Ok(has_auth && self.connection.iter().any(|(_, seen)| may_be_new(seen)))
     }
 
     /// The names of the members in the inventory.
@@ -174,7 +174,8 @@ pub(crate) async fn read(client: &MemberClient, prefix: &str) -> Result<ClusterK
             keys.members.extend(member(client, &key).await?.map(|it| (name.to_owned(), it)));
         } else if path == "leader" {
             let name = printable(&String::from_utf8_lossy(&key.value));
-            keys.leader = Some(LeaderKey { name, lease: key.lease.map_or(0, |it| it.raw()) });
+            keys.leader =
+                Some(LeaderKey { name, lease: key.lease.map_or(0, quorate_etcd::kv::LeaseId::raw) });
         } else if path == "config" {
             keys.settings = settings(&object(&key));
         }

@@ -1,4 +1,4 @@
-- name: Delete the pod
+- name: Delete the pod of {{ etcd_turn }}; its StatefulSet creates it again
   ansible.builtin.command:
     argv: "{{ etcd_kubectl + ['delete', 'pod', etcd_pod, '--wait=true', '--timeout=' ~ etcd_pod_timeout ~ 's'] }}"
   delegate_to: localhost

@@ -1,0 +1,107 @@
+//! Whether a host can run a member, and whether the CA on the controller can sign its certificates (the role
+//! `etcd_preflight`).
+//!
+//! Each refusal is a message for the user, which is empty if the run may continue.
+
+use crate::reports::{HostFacts, Loop, Stat};
+use crate::vars::{Result, Vars, text};
+use serde::Deserialize;
+
+const MIB: i64 = 1 << 20;
+/// Room for a file of the log, besides the data that a step writes.
+const ROOM_FOR_LOG: i64 = 64 * MIB;
+
+/// All problems together, so that one run shows all of them.
+pub(crate) fn host_refusal(vars: &Vars<'_>) -> Result<String> {
+    let (host, cluster, data) = (vars.host()?, vars.text("etcd_cluster")?, vars.text("etcd_data")?);
+    let clusters: Vec<String> =
+        vars.0.of_hosts(&vars.0.group("etcd"), "etcd_cluster")?.iter().map(text).collect();
+    let mut claims = vars.texts("group_names")?;
+    claims.retain(|group| *group != cluster && clusters.contains(group));
+    if !claims.is_empty() {
+        return Ok(format!(
+            "{host} is in the group {}, which has the name of another cluster, but its etcd_cluster is {cluster}. Nothing \
+             was changed. A host can have only one member",
+            claims.join(", ")
+        ));
+    }
+    let (found, seen) = (vars.read::<HostFacts>("etcd_host")?, vars.seen()?);
+    let runs = seen.is_live() && seen.has_process;
+    let (skew, needed) =
+        (found.clock.saturating_sub(vars.number("etcd_clock")?), vars.number("etcd_min_free")?);
+    let problems = [
+        (skew.saturating_abs() > vars.number("etcd_max_skew")? && vars.flag("etcd_tls")?).then(|| {
+            format!(
+                "its clock is {} s {} the controller's: certificates would not be valid there (etcd_max_skew). Correct the clock first",
+                skew.unsigned_abs(),
+                if skew > 0 { "ahead of" } else { "behind" }
+            )
+        }),
+        found.free.map(|free| free / MIB).filter(|free| *free < needed && !runs).map(|free| {
+            format!("only {free} MiB are free for {data}, and {needed} are needed (etcd_min_free)")
+        }),
+        (!found.read_only.is_empty())
+            .then(|| format!("cannot write to {}: the file system is read-only", found.read_only.join(" "))),
+        (!found.strangers.is_empty())
+            .then(|| format!("{data} contains files that do not belong to etcd: {}", found.strangers.join(" "))),
+        found.taken.first().filter(|_| !runs).map(|port| {
+            format!("port {} is used by another program: find it with ss -ltnp 'sport = :{port}'", found.taken.join(" "))
+        }),
+    ];
+    let problems: Vec<String> = problems.into_iter().flatten().collect();
+    Ok(if problems.is_empty() {
+        String::new()
+    } else {
+        format!("{host}: {}. Nothing was changed", problems.join("; and "))
+    })
+}
+
+/// On a full disk, etcd exits, and does not start again.
+pub(crate) fn room_refusal(vars: &Vars<'_>) -> Result<String> {
+    let needed = vars.number("etcd_room")?.saturating_add(ROOM_FOR_LOG);
+    let Some(free) = vars.read::<HostFacts>("etcd_free")?.free.filter(|free| *free < needed) else {
+        return Ok(String::new());
+    };
+    let (host, step, data) = (vars.host()?, vars.text("etcd_room_for")?, vars.text("etcd_data")?);
+    Ok(format!(
+        "{host}: {step} needs {} MiB on the disk of {data}, but only {} MiB are free. Nothing was changed. To free space, \
+         delete data that earlier runs have moved aside: {data}.purged-*",
+        needed / MIB,
+        free / MIB
+    ))
+}
+
+/// The result of `x509_certificate_info` or of `openssl_privatekey_info`.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Described {
+    public_key: String,
+    expired: bool,
+    not_after: String,
+    msg: String,
+}
+
+pub(crate) fn ca_refusal(vars: &Vars<'_>) -> Result<String> {
+    let (folder, files) = (vars.text("pki_dir")?, vars.read::<Loop<Stat>>("etcd_ca")?.results);
+    let (ca, key): (Described, Described) = (vars.read("etcd_ca_cert")?, vars.read("etcd_ca_key")?);
+    let is_damaged = |(file, found): &(&Stat, &Described)| file.stat.exists && found.public_key.is_empty();
+    Ok(if let Some((file, found)) = files.iter().zip([&ca, &key]).find(is_damaged) {
+        format!(
+            "cannot read {folder}/{}: {}. Nothing was changed. Put the right file there",
+            file.item, found.msg
+        )
+    } else if ca.expired {
+        format!(
+            "the CA in {folder}/ca.crt expired on {}, so the certificates that it signed are no longer valid. Nothing was \
+             changed. To create a new CA: quorate renew --ca",
+            ca.not_after
+        )
+    } else if !ca.public_key.is_empty() && !key.public_key.is_empty() && ca.public_key != key.public_key {
+        format!(
+            "the key in {folder}/ca.key does not match the certificate in {folder}/ca.crt. Nothing was changed. Put the \
+             right key there: no certificate can be signed without it"
+        )
+    } else {
+        String::new()
+    })
+}

@@ -1,0 +1,16 @@
+# A failed unit stays in systemd's list, even without its file.
+- name: Delete the unit
+  ansible.builtin.command:
+    argv:
+      - sh
+      - -c
+      - |
+        cd /etc/systemd/system && rm -f multi-user.target.wants/etcd.service etcd.service.d/removed.conf etcd.service || exit
+        systemctl daemon-reload; systemctl reset-failed etcd.service 2>/dev/null || true
+    removes: /etc/systemd/system/etcd.service
+
+- name: Delete the configuration, certificates and environment
+  ansible.builtin.file:
+    path: "{{ item }}"
+    state: absent
+  loop: [/etc/etcd, /etc/profile.d/etcdctl.sh, /run/etcd]
