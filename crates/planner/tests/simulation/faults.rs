@@ -42,7 +42,19 @@ impl World {
                 self.hosts[*new] =
                     Host { listed: true, disk: self.hosts[*of].disk.clone(), ..Host::default() }
             }
+            // etcd refuses it if the others would have no quorum
+            ("remove-by-hand", [host]) => {
+                let others = self.members().into_iter().filter(|it| !it.learner && it.host != *host);
+                let followers = self.leaders.first().map(|it| it.1.clone()).unwrap_or_default();
+                let (up, down): (Vec<Peer>, Vec<Peer>) = others.partition(|it| followers.contains(&it.host));
+                if up.len() > down.len() {
+                    self.change_members(|peers| peers.retain(|it| it.host != *host)).unwrap();
+                }
+            }
             _ => hosts.iter().for_each(|host| self.host_fault(what, *host)),
+        }
+        for host in self.hosts.iter_mut().filter(|it| it.disk.is_none() && it.unmounted.is_none()) {
+            (host.denied, host.other_directory) = (false, false);
         }
         self.settle();
     }
@@ -51,6 +63,14 @@ impl World {
     fn host_fault(&mut self, what: &str, at: usize) {
         let foreign = self.next_id % FIRST_CLUSTER;
         let has_leader = self.leader().is_some();
+        if what == "unlist" {
+            let names = self
+                .hosts
+                .iter_mut()
+                .enumerate()
+                .filter(|(name, it)| it.alias_of.is_some_and(|of| [*name, of].contains(&at)));
+            names.for_each(|(_, it)| *it = Host::default());
+        }
         let host = &mut self.hosts[at];
         if [
             "stop",
@@ -63,6 +83,7 @@ impl World {
             "damage",
             "foreign",
             "move",
+            "roll-back",
         ]
         .contains(&what)
         {
@@ -106,6 +127,16 @@ impl World {
                     (host.disk, host.runs, host.loops) = (Some(disk), false, false);
                 }
             }
+            // the machine is restored from a backup that lacks the last writes
+            "roll-back" => {
+                if let Some(disk) = &mut host.disk {
+                    let kept = disk.log.iter().rposition(|(_, it)| !matches!(it, Payload::Write(_)));
+                    if let Some(length) = kept.map(|at| at + 1).filter(|length| *length < disk.log.len()) {
+                        Rc::make_mut(&mut disk.log).truncate(length);
+                        (disk.commit, disk.forgot) = (length, Some(disk.vote_term));
+                    }
+                }
+            }
             "damage" => host.disk.iter_mut().for_each(|disk| disk.damaged = true),
             "corrupt" => {
                 if let Some(disk) = host.disk.as_mut().filter(|_| host.runs && has_leader) {
@@ -138,6 +169,9 @@ impl World {
             "low-quota" => host.low_quota = true,
             "expire" => host.expired = host.configured,
             "founds-alone" => host.founds_alone = true,
+            "joins-others" => host.founds_alone = false,
+            "chown" => host.denied = host.disk.is_some(),
+            "chown-back" => host.denied = false,
             "distrust" => host.distrusts = true,
             "tight" => host.tight = true,
             "keep" => host.keeps_files = true,
@@ -147,7 +181,8 @@ impl World {
             "image" => host.image = true,
             "kubeadm" => (host.keeps_files, host.pod) = (true, Some(Definition::Present)),
             "no-kubelet" => (host.configured, host.pod) = (false, Some(Definition::NoKubelet)),
-            "other-directory" => host.other_directory = true,
+            "other-directory" => host.other_directory = host.disk.is_some(),
+            "same-directory" => host.other_directory = false,
             "list" => host.listed = true,
             "list-learner" => (host.listed, host.learner) = (true, true),
             "unlist" => host.listed = false,

@@ -1,25 +1,44 @@
 //! Random faults and commands, which are interrupted at any step. A failure prints its history as a scenario.
 
 use crate::operator::{End, Operator};
-use crate::raft::{Disk, FIRST_CLUSTER, SeededRandom, index, name};
+use crate::raft::{Disk, FIRST_CLUSTER, Host, SeededRandom, index, name};
 use quorate_etcd::{Claims, ClusterChange, GuardPolicy, TargetMember, check_step};
-use quorate_planner::{Advice, Cure, Problem, Reason, Request, Step};
+use quorate_planner::{Advice, Cure, Hazard, Problem, Reason, Request, Step};
 
 #[rustfmt::skip] // a list of words
-const FAULTS: [&str; 27] = [
+const FAULTS: [&str; 34] = [
     "stop", "stop", "off", "off", "on", "on", "gone", "freeze", "cut", "heal", "hide", "lose-data", "lose-data", "lose-log",
     "start-blank", "unmount", "damage", "corrupt", "foreign", "campaign", "move", "force-flag", "low-quota", "expire", "tight",
-    "list", "unlist",
+    "list", "unlist", "second-name", "clone", "chown", "founds-alone", "other-directory", "remove-by-hand", "roll-back",
 ];
 
 /// Following the advice takes at most so many commands.
 const MAX_COMMANDS: usize = 3;
 
 fn random_fault(it: &Operator, dice: &mut SeededRandom) -> String {
-    let (listed, all) = (it.world.listed(), it.world.hosts.len());
+    let (mut listed, all) = (it.world.listed(), it.world.hosts.len());
+    listed.retain(|at| it.world.hosts[*at].alias_of.is_none());
     let (host, other) = (listed[dice.below(listed.len())], dice.below(all));
     match FAULTS.get(dice.below(FAULTS.len() + 3)) {
         Some(&"list") => format!("list h{other}"),
+        Some(fault @ &("second-name" | "clone")) => match &it.world.hosts[other] {
+            Host { listed: false, configured: false, disk: None, unmounted: None, off: false, .. }
+                if it.world.hosts[host].configured && !it.world.hosts[host].off =>
+            {
+                format!("{fault} h{other} h{host}")
+            }
+            _ => "write".into(),
+        },
+        // nothing shows that a member has forgotten a write which only one other member has
+        Some(&"roll-back")
+            if it
+                .world
+                .leaders
+                .first()
+                .is_none_or(|(_, all)| all.len() < it.world.members().len().max(3)) =>
+        {
+            "write".into()
+        }
         Some(&"unlist") if listed.iter().filter(|at| !it.world.hosts[**at].learner).count() < 2 => {
             "write".into()
         }
@@ -65,23 +84,9 @@ impl Operator {
     fn complete(&mut self, command: &str, cut: Option<usize>) -> End {
         match self.run(command, cut) {
             End::Shown(confirm) => self.complete(&confirm.to_string(), cut),
-            End::Interrupted => {
-                // members are started even if the rest is refused
-                let mut steps = self.transcript.iter().rev().take(cut.unwrap_or(0) + 1);
-                let is_start = |line: &String| {
-                    line.starts_with("    start") || line.starts_with("    stop") && !line.contains(',')
-                };
-                let was_begun = cut != Some(0) && !steps.any(is_start);
+            End::Interrupted { promised } => {
                 let end = self.run(command, None);
-                if let End::Refused(problem) = &end
-                    && was_begun
-                    && !self
-                        .transcript
-                        .iter()
-                        .rev()
-                        .take(40)
-                        .any(|line| line.contains("cannot join afterwards"))
-                {
+                if let (End::Refused(problem, _), true) = (&end, promised) {
                     self.world
                         .violations
                         .push(format!("the same command does not finish it: {}", problem.reason));
@@ -96,9 +101,9 @@ impl Operator {
     fn repair(&mut self, reason: &Reason) -> bool {
         let before = self.transcript.len();
         let all: Vec<usize> = (0..self.world.hosts.len()).collect();
-        let gone: Vec<String> =
-            all.iter().filter(|at| self.world.hosts[**at].gone).copied().map(name).collect();
-        let is_gone = |host: &String| gone.contains(host);
+        let machines: Vec<usize> =
+            all.iter().map(|at| self.world.hosts[*at].alias_of.unwrap_or(*at)).collect();
+        let gone: Vec<bool> = machines.iter().map(|at| self.world.hosts[*at].gone).collect();
         let mut on = |hosts: &[usize], faults: &[&str]| {
             for (at, fault) in hosts.iter().flat_map(|at| faults.iter().map(move |fault| (*at, *fault))) {
                 let host = &self.world.hosts[at];
@@ -118,8 +123,12 @@ impl Operator {
             }
         };
         match reason {
-            Reason::Unreachable(host) => on(&[index(host)], &["on", "heal"]),
-            Reason::NotMember(host) if is_gone(host) => self.fault(&format!("unlist {host}")),
+            Reason::Unreachable(host) => on(&[machines[index(host)]], &["on", "heal"]),
+            Reason::NotMember(host) if gone[index(host)] => self.fault(&format!("unlist {host}")),
+            Reason::SameMachine { host, .. } => self.fault(&format!("unlist {host}")),
+            Reason::Hazard { host, hazard: Hazard::Denied(_) } => self.fault(&format!("chown-back {host}")),
+            Reason::FoundsAlone(host) => self.fault(&format!("joins-others {host}")),
+            Reason::DataElsewhere { host, .. } => self.fault(&format!("same-directory {host}")),
             Reason::NoAnswer(_)
             | Reason::TooFewVisible
             | Reason::NotServing { .. }
@@ -128,7 +137,10 @@ impl Operator {
             Reason::Unmounted { .. } => on(&all, &["mount"]),
             Reason::TooSmallToMove(host) => {
                 self.fault(&format!("stop {host}"));
-                self.complete("quorate recover -e etcd_recover_copy=false", None);
+                while let End::Refused(problem, 0) =
+                    self.complete("quorate recover -e etcd_recover_copy=false", None)
+                    && self.repair(&problem.reason)
+                {}
             }
             Reason::TwoClusters(_) => on(&all, &["lose-data"]),
             Reason::NoSpace { .. } | Reason::QuotaTooSmall { .. } if self.world.low_quota => {
@@ -139,38 +151,28 @@ impl Operator {
         self.transcript.len() > before
     }
 
-    /// Runs an advised command. Returns false if it is the restore, which gives up the data.
-    fn obey(&mut self, advice: &Advice) -> bool {
-        match &advice.cure {
-            Cure::Restore | Cure::NewCa | Cure::FreeSpace => return false,
+    /// Runs an advised command, unless it gives up the data.
+    fn obey(&mut self, advice: &Advice) -> Option<End> {
+        let request = match &advice.cure {
+            Cure::Restore | Cure::NewCa | Cure::FreeSpace => return None,
             Cure::Renew => {
                 self.transcript.push("# quorate renew".into());
-                self.world
-                    .hosts
-                    .iter_mut()
-                    .filter(|host| !host.off && !host.hidden)
-                    .for_each(|host| host.expired = false);
+                let reached = self.world.hosts.iter_mut().filter(|host| !host.off && !host.hidden);
+                reached.for_each(|host| host.expired = false);
                 self.world.settle();
+                return Some(End::Done);
             }
-            Cure::Request(request) => {
-                let count = self.transcript.len();
-                let end = self.complete(&request.to_string(), None);
-                if matches!(end, End::Refused(_)) && self.transcript[count + 1].starts_with("    refused") {
-                    self.world.violations.push("the advised command is refused".into());
-                }
-                match request {
-                    // the user deletes the line of a removed member
-                    Request::Remove { hosts } if matches!(end, End::Done) => {
-                        self.fault(&format!("unlist {}", hosts[0]));
-                    }
-                    Request::Sync { .. } if matches!(end, End::Done) => self.configure(),
-                    // a member does not become healthy, and its log names the peer that it cannot reach
-                    _ if matches!(end, End::Failed) => drop(self.repair(&Reason::Cut(Vec::new()))),
-                    _ => {}
-                }
-            }
+            Cure::Request(request) => request,
+        };
+        let end = self.complete(&request.to_string(), None);
+        match (request, &end) {
+            (_, End::Refused(_, 0)) => self.world.violations.push("the advised command is refused".into()),
+            // the user deletes the line of a removed member
+            (Request::Remove { hosts }, End::Done) => self.fault(&format!("unlist {}", hosts[0])),
+            (Request::Sync { .. }, End::Done) => self.configure(),
+            _ => {}
         }
-        true
+        Some(end)
     }
 
     /// The last play of `sync`: members get the settings of the inventory, and restart with them.
@@ -184,7 +186,7 @@ impl Operator {
 
     /// Follows `quorate status` until it is content. Returns false if it names a loss.
     fn follow_advice(&mut self) -> bool {
-        let mut commands = 0;
+        let (mut commands, mut turns, mut is_repeated) = (0, 0, false);
         while self.world.violations.is_empty() {
             let problems: Vec<Problem> = self.status();
             if problems.is_empty() {
@@ -194,6 +196,12 @@ impl Operator {
                 continue;
             }
             let Some(advice) = problems.iter().find_map(|problem| problem.advice.clone()) else {
+                if let Some(Reason::Clone { host, .. }) =
+                    problems.iter().map(|it| &*it.reason).find(|it| matches!(it, Reason::Clone { .. }))
+                {
+                    self.fault(&format!("unlist {host}"));
+                    continue;
+                }
                 // the reasons that are left are about hosts that never come back, or about data that nothing can vouch for
                 let is_loss = |it: &Problem| matches!(*it.reason, Reason::NoAnswer(_) | Reason::Corrupt(_));
                 if !problems.iter().any(is_loss) {
@@ -201,16 +209,21 @@ impl Operator {
                 }
                 return false;
             };
-            // each host that is lost for good, and the certificates, take a command of their own
-            let is_extra = matches!(advice.cure, Cure::Renew | Cure::Request(Request::Remove { .. }));
-            // a cut to a new member shows only once it runs, and the command that it has ended is run again
-            let is_repeated = self.transcript.iter().rev().take(8).any(|line| line.starts_with("heal "));
-            commands += usize::from(!is_extra && !is_repeated);
-            if commands > MAX_COMMANDS || self.transcript.len() > 600 {
+            // the user confirms the loss of a host, or of its data, with a command of its own
+            let is_loss = matches!(
+                advice.cure,
+                Cure::Request(Request::Remove { .. } | Request::Replace { discard_data: true, .. })
+            );
+            commands += usize::from(!is_loss && !is_repeated);
+            turns += 1;
+            if commands > MAX_COMMANDS || turns > 20 {
                 self.world.violations.push("the advice takes too many commands".into());
-            } else if !self.obey(&advice) {
-                return false;
+                break;
             }
+            let Some(end) = self.obey(&advice) else { return false };
+            // a cut to a new member shows only once it runs, in its log, and the command that it has ended is run again
+            is_repeated =
+                matches!(&end, End::Failed | End::Refused(..)) && self.repair(&Reason::Cut(Vec::new()));
         }
         false
     }

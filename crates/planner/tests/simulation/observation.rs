@@ -7,7 +7,7 @@ use quorate_etcd::{
     Address, ClusterId, ClusterSpec, Endpoint, MemberCondition, MemberId, Observation, Scheme, SpecMember,
 };
 use quorate_planner::facts::{
-    CONFIGURATION, DataFacts, HostFacts, LogEnd, Member, NextStart, OtherDirectory, Process,
+    CONFIGURATION, DataFacts, Denied, HostFacts, LogEnd, Member, NextStart, OtherDirectory, Process,
 };
 use quorate_planner::{Facts, Inventory, Runtime, WantedHost};
 use std::collections::BTreeMap;
@@ -129,6 +129,12 @@ impl World {
                 quota: Some(if host.low_quota { STORE / 2 } else { QUOTA }),
                 config_file: (host.configured && !host.keeps_files).then(|| CONFIGURATION.into()),
                 expired_certificate: host.expired.then(|| "/etc/etcd/server.crt".into()),
+                denied: (host.denied && host.disk.is_some()).then(|| Denied {
+                    path: "/data/etcd/member/snap/db".into(),
+                    rights: "owner root and the mode 0600".into(),
+                    user: "etcd".into(),
+                    data: "/data/etcd".into(),
+                }),
                 founds_alone: host.founds_alone,
                 members: host.knows.iter().map(|at| format!("etcd-{at}")).collect(),
             },

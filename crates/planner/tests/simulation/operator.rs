@@ -10,8 +10,12 @@ pub(crate) enum End {
     Done,
     /// The plan is shown, and this request confirms it.
     Shown(Request),
-    Interrupted,
-    Refused(Problem),
+    /// The controller is killed. If it had `promised` the rest, the same command has to finish it.
+    Interrupted {
+        promised: bool,
+    },
+    /// It is refused after so many steps.
+    Refused(Problem, usize),
     /// A step has failed on a host.
     Failed,
 }
@@ -158,7 +162,7 @@ impl Operator {
                             .push(format!("the operation is refused half-way: {}", problem.reason));
                     }
                     self.print_problem("refused: ", &problem);
-                    return End::Refused(problem);
+                    return End::Refused(problem, count);
                 }
             };
             for note in plan.notes.iter().filter(|note| !notes.contains(note)).cloned().collect::<Vec<_>>() {
@@ -173,7 +177,13 @@ impl Operator {
             let Some(step) = plan.steps.first().cloned() else { return End::Done };
             if cut == Some(count) {
                 self.transcript.push("# the controller is killed".into());
-                return End::Interrupted;
+                // members are started, and a survivor is made the cluster, even if the rest is refused
+                let starts = |step: &Step| matches!(step, Step::Start(_) | Step::Stop(_));
+                let is_partial = |plan: &Plan| matches!(plan.steps.last(), Some(Step::ForceNew { .. }));
+                let promised = count > 0
+                    && !operation.done()[..count].iter().any(starts)
+                    && !first.as_ref().is_some_and(is_partial);
+                return End::Interrupted { promised };
             }
             if matches!(step, Step::Abandon(_) | Step::ForceNew { .. }) && first.is_none() {
                 self.accept_recovery(&request, &plan);

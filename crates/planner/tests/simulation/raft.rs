@@ -55,6 +55,8 @@ pub(crate) struct Disk {
     pub(crate) damaged: bool,
     /// Its store has other values than the log says.
     pub(crate) differs: bool,
+    /// It has lost entries that the leader of this term knows it to have.
+    pub(crate) forgot: Option<u64>,
     /// The snapshot and the token of the restore that has created it, and how far that has raised its revision.
     pub(crate) restored: Option<(String, String)>,
     pub(crate) raised: i64,
@@ -126,6 +128,8 @@ pub(crate) struct Host {
     pub(crate) low_quota: bool,
     pub(crate) expired: bool,
     pub(crate) founds_alone: bool,
+    /// Its data belongs to another user than the one that runs etcd.
+    pub(crate) denied: bool,
     /// The hosts that its configuration names.
     pub(crate) knows: Vec<usize>,
     pub(crate) distrusts: bool,
@@ -346,6 +350,7 @@ impl World {
             self.hosts[host].joining = false;
             let disk = self.disk_mut(host);
             (disk.log, disk.commit, disk.vote_term) = (from.log.clone(), length, from.vote_term);
+            disk.forgot = None;
         }
         for host in 0..self.hosts.len() {
             let is_listed = |id| from.members().is_some_and(|all| all.iter().any(|peer| peer.id == id));

@@ -125,7 +125,8 @@ impl World {
         self.violations.extend(wrong);
         let alarms = &self.snapshot.as_ref().unwrap().description.alarms;
         (self.no_space, self.corrupt) = (alarms.no_space, !alarms.corrupt.is_empty());
-        (self.hosts[host].disk, self.hosts[host].store_only) = (Some(disk), false);
+        let it = &mut self.hosts[host];
+        (it.disk, it.store_only, it.denied, it.other_directory) = (Some(disk), false, false, false);
         Ok(())
     }
 }

@@ -101,7 +101,8 @@ impl World {
             Step::MoveAside(_) | Step::Purge(_) | Step::Abandon(_) => {
                 self.stop(host);
                 let it = &mut self.hosts[host];
-                (it.disk, it.store_only, it.unpacked) = (None, false, None);
+                (it.disk, it.store_only, it.unpacked, it.denied) = (None, false, None, false);
+                it.other_directory = false;
                 it.configured &= !matches!(step, Step::Purge(_));
             }
             Step::AddLearner(_) => self.add_learner(host)?,
@@ -126,7 +127,10 @@ impl World {
                     self.violations.push("the alarm is cleared, and a member serves other data".into());
                 }
             }
-            Step::ClearNoSpace => self.no_space = self.hosts.iter().any(|it| it.runs && it.low_quota),
+            Step::ClearNoSpace => {
+                let mut hosts = self.members().into_iter().map(|it| &self.hosts[it.host]);
+                self.no_space = hosts.any(|it| it.runs && it.low_quota);
+            }
             Step::ForceNew { copy, .. } => {
                 self.stop(host);
                 if self.disk(host).damaged || *copy && self.hosts[host].tight {
@@ -214,15 +218,21 @@ impl World {
     pub(crate) fn start(&mut self, host: usize, configures: bool) {
         self.load_programs(host);
         let (low_quota, listed, served) = (self.low_quota, self.listed(), self.leader().is_some());
+        let term = self.leader().map(|leader| self.disk(leader).vote_term);
         let it = &mut self.hosts[host];
         if configures && !it.keeps_files {
+            if it.other_directory && it.disk.is_some() {
+                self.violations.push(format!("h{host} starts in a directory without its data"));
+            }
             (it.forces_new, it.expired, it.founds_alone, it.distrusts, it.configured) =
                 (false, false, false, false, true);
             (it.low_quota, it.knows) = (low_quota, listed);
         }
         let Some(disk) = &mut it.disk else { return };
-        (it.runs, it.loops) = (true, disk.damaged);
-        if it.forces_new && !disk.damaged && !disk.log.is_empty() {
+        // etcd panics if the leader commits an entry that it no longer has
+        disk.damaged |= term.is_some() && disk.forgot == term;
+        (it.runs, it.loops) = (true, disk.damaged || it.denied);
+        if it.forces_new && !it.loops && !disk.log.is_empty() {
             disk.force(Peer { id: disk.member, host, address: it.address, learner: false }, disk.commit);
         }
         if it.low_quota && !std::mem::replace(&mut self.no_space, true) && served {
@@ -259,7 +269,7 @@ impl World {
         Ok(())
     }
 
-    fn change_members(&mut self, change: impl FnOnce(&mut Vec<Peer>)) -> Result<(), String> {
+    pub(crate) fn change_members(&mut self, change: impl FnOnce(&mut Vec<Peer>)) -> Result<(), String> {
         let mut members = self.members();
         change(&mut members);
         if members.iter().all(|peer| peer.learner) {
