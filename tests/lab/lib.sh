@@ -8,7 +8,7 @@ quorate=${QUORATE:-$target/quorate}
 chaos=$target/quorate-chaos
 long=${QUORATE_LAB_LONG:-}
 gate=${QUORATE_LAB_GATE:-}
-passed=0; failed=0
+passed=0; failed=0; flaky=0
 
 workplace() { # workplace NAME: a folder with the shipped playbooks, left behind as it is entered; the lab's name
   lab=${LAB:-}$1$$; work=$(mktemp -d)
@@ -74,8 +74,8 @@ no_finding() { mkdir -p outside && (cd outside && in_lab "$quorate" doctor "$@")
 # shows PAGE NUMBER [STATUS]: that command of a how-to guide prints in this folder what the page has below it
 shows() { QUORATE=$quorate QUORATE_LAB=$lab "$here/tests/lab/page.py" "$@"; }
 
-# case_ NAME FUNCTION ARGUMENTS…: PASS or FAIL. There is a clock in most of this: what fails is run once more, and is
-# then marked.
+# case_ NAME FUNCTION ARGUMENTS…: PASS or FAIL. There is a clock in most of this: what fails is run once more, and a
+# pass is then marked as FLAKY.
 case_() {
   local name=$1 began at_first=; shift
   [ -z "$only" ] || [[ $name == *$only* ]] || return 0
@@ -85,7 +85,7 @@ case_() {
     if [ -z "$gate" ]; then
       echo "AGAIN: $name"; tail -n 60 "$work/out" | sed 's/^/     /'
       after_failure; note=
-      ! "$@" >"$work/out" 2>&1 || at_first=" AT THE SECOND TRY"
+      ! "$@" >"$work/out" 2>&1 || { at_first=" FLAKY"; flaky=$((flaky + 1)); }
     fi
   fi
   if [ "$at_first" = no ]; then
@@ -95,4 +95,4 @@ case_() {
   fi
 }
 after_failure() { kept=; rm -f "$work/writing"; client_job=; }
-ends() { echo; echo "$passed passed, $failed failed${1-}"; [ "$failed" = 0 ] && [ "$passed" -gt 0 ]; }
+ends() { echo; [ "$flaky" = 0 ] || echo "$flaky flaky"; echo "$passed passed, $failed failed${1-}"; [ "$failed" = 0 ] && [ "$passed" -gt 0 ]; }

@@ -22,7 +22,6 @@ const SCRIPTS: &[(&str, &[&str])] = &[
     ("gate::hosts::restart_that_breaks_the_quorum_is_refused", &["lab/run", "restart refused"]),
     ("gate::hosts::grow_from_one_to_three", &["lab/run", "1 to 3 members"]),
     ("gate::hosts::killed_controller_finishes_the_second_time", &["lab/run", "controller killed"]),
-    ("gate::hosts::restore_a_snapshot", &["lab/operations", "restore"]),
     ("gate::hosts::writer_follows_a_move_of_etcd", &["lab/clients"]),
     ("gate::hosts::hostile_host_changes_no_connection_file_or_command", &["lab/hostile"]),
     ("soak::report_in_a_browser", &["browser/run"]),

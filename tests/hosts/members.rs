@@ -1,0 +1,269 @@
+//! Members come and go: add, remove, replace, migrate, restart and sync.
+
+use crate::client::{LOSE_DATA, SNAPSHOT};
+use crate::site::Site;
+
+pub(crate) const CASES: &[crate::Case] = crate::cases![
+    add_a_member_behind_a_firewall_and_remove_it,
+    remove_the_leader,
+    remove_a_member_whose_host_is_off,
+    removal_that_costs_the_quorum_is_refused,
+    replace_a_host_that_was_installed_again,
+    migrate_by_a_learner,
+    migrate_with_the_data,
+    rolling_restart,
+    sync_grows_from_nothing_to_one_to_three,
+    sync_swaps_a_host,
+    sync_starts_and_replaces,
+    sync_removes_two_only_if_told,
+    two_dead_members_of_five,
+    line_of_a_removed_member_reaches_no_client,
+    one_address_has_changed,
+    two_runs_exclude_each_other,
+    every_operation_is_killed_and_run_again,
+];
+
+/// `$E` is a client whose `etcdctl` Quorate sets up.
+fn with_a_client() -> Site {
+    let mut site = Site::boot(5);
+    site.add_groups("infra: { hosts: { $E: } }");
+    site.list("$A $B $C", "");
+    site.play("etcd");
+    site.asked = "$E";
+    site.put("/app/", 20);
+    site
+}
+
+fn add_a_member_behind_a_firewall_and_remove_it() {
+    let site = with_a_client();
+    site.list("$A $B $C $D", "");
+    site.under_load("$A $B $C $D", || {
+        // it dials the others, and they cannot dial it
+        site.on("$D", "ip rule add ipproto tcp sport 2380 blackhole");
+        site.try_play("etcd-add -l $D")
+            .fails()
+            .says("cannot connect to .*$D:2380.*run the same command again");
+        site.on("$D", "ip rule del ipproto tcp sport 2380 blackhole");
+        site.here("ls files/backup/etcd/*.db");
+        site.play_twice("etcd-add -l $D");
+    });
+    site.on("$E", "cat /etc/profile.d/etcdctl.sh").says("$D");
+    site.on("$A", "cat /etc/etcd/etcd.conf").says("^initial-cluster:.*$D");
+    let writer = site.writer("removal", "https://{$A,$B,$C,$D}:2379");
+    site.play_twice("etcd-rm -l $D");
+    writer.verify("https://{$A,$B,$C}:2379");
+    site.is_whole("$A $B $C");
+    site.on("$D", "! test -e /etc/etcd/etcd.conf");
+    site.on("$E", "cat /etc/profile.d/etcdctl.sh").lacks("$D");
+}
+
+fn remove_the_leader() {
+    let site = Site::with_cluster(3, "");
+    site.here("quorate run $A -i inventory.yml -m etcd_leader -a to=$C");
+    site.under_load("$A $B", || drop(site.play("etcd-rm -l $C")));
+    site.play("etcd-add -l $C");
+    site.is_whole("$A $B $C");
+}
+
+fn remove_a_member_whose_host_is_off() {
+    let site = Site::with_cluster(3, "");
+    site.power_off("$C");
+    site.play("etcd-rm -l $C");
+    site.is_whole("$A $B");
+}
+
+fn removal_that_costs_the_quorum_is_refused() {
+    let site = Site::with_cluster(3, "");
+    site.refuses("etcd-rm", "would remove all members");
+    site.on("$C", "systemctl stop etcd");
+    site.refuses("etcd-rm -l $B", "without a quorum");
+    site.refuses("etcd-replace -l $C", "still has its data");
+    site.on("$C", "systemctl start etcd");
+    site.is_whole("$A $B $C");
+}
+
+fn replace_a_host_that_was_installed_again() {
+    let site = Site::with_cluster(3, "");
+    site.on("$C", "systemctl stop etcd; rm -r /data/etcd /etc/etcd /etc/systemd/system/etcd.service; systemctl daemon-reload");
+    site.refuses("etcd-add -l $C", "has lost its data");
+    site.under_load("$A $B $C", || drop(site.play_twice("etcd-replace -l $C")));
+}
+
+fn migrate_by_a_learner() {
+    let site = Site::with_cluster(4, "");
+    site.list("$A $B $C $D", "");
+    site.under_load("$A $B $D", || drop(site.play_twice("etcd-migrate -e etcd_from=$C -e etcd_to=$D")));
+}
+
+fn member_id(site: &Site, host: &str) -> String {
+    site.etcdctl(&format!("member list | grep {host}:2380 | cut -d, -f1")).says("^[0-9a-f]+$").trimmed()
+}
+
+fn migrate_with_the_data() {
+    let site = Site::with_cluster(4, "");
+    let id = member_id(&site, "$C");
+    site.list("$A $B $C $D", "");
+    // what a run leaves that was killed before the cluster heard of the new address
+    site.here(
+        "ssh $C 'systemctl stop etcd; tar -S -C /data/etcd -c member' |
+         ssh $D 'mkdir -p -m 700 /data/etcd/.moving; tar -S -C /data/etcd/.moving -x'",
+    );
+    site.under_load("$A $B $D", || {
+        drop(site.play_twice("etcd-migrate -e etcd_from=$C -e etcd_to=$D -e etcd_by=data"));
+    });
+    assert_eq!(member_id(&site, "$D"), id);
+}
+
+fn rolling_restart() {
+    let site = Site::with_cluster(3, "");
+    let process = || site.on("$B", "systemctl show -P MainPID etcd").text;
+    let before = process();
+    site.under_load("$A $B $C", || drop(site.play("etcd-restart")));
+    assert_ne!(process(), before);
+}
+
+fn sync_grows_from_nothing_to_one_to_three() {
+    let site = Site::boot(3);
+    site.list("$A", "");
+    site.play("etcd-sync");
+    site.put("/app/", 20);
+    site.is_whole("$A");
+    site.list("$A $B $C", "");
+    site.play_twice("etcd-sync");
+    site.is_whole("$A $B $C");
+}
+
+fn sync_swaps_a_host() {
+    let site = with_a_client();
+    site.list("$A $B $D", "");
+    site.under_load("$A $B $D", || drop(site.play_twice("etcd-sync")));
+    site.on("$C", "! test -e /etc/etcd/etcd.conf");
+    site.on("$E", "cat /etc/profile.d/etcdctl.sh").lacks("$C");
+}
+
+/// The member starts without its data, which its unit would refuse. That leaves a log without an entry.
+pub(crate) const START_BLANK: &str = r#"systemctl kill -s KILL etcd; systemctl stop etcd; rm -r /data/etcd/member
+    touch /etc/etcd/joining; systemctl reset-failed etcd; systemctl start --no-block etcd
+    for i in $(seq 240); do [ "$(systemctl show -P NRestarts etcd)" = 0 ] && ! systemctl is-failed -q etcd || break; sleep 0.25; done
+    rm /etc/etcd/joining; ls /data/etcd/member/wal"#;
+
+fn sync_starts_and_replaces() {
+    let site = Site::with_cluster(3, "");
+    // a leader that knows the member to have had entries does not heal it
+    let blank = format!("systemctl restart etcd; {START_BLANK}");
+    for (host, fault) in [("$B", "systemctl stop etcd"), ("$C", LOSE_DATA), ("$C", &blank)] {
+        site.on(host, fault);
+        site.wait_for_quorum();
+        site.play("etcd-sync");
+        site.is_whole("$A $B $C");
+    }
+}
+
+fn sync_removes_two_only_if_told() {
+    let site = Site::with_cluster(3, "");
+    site.list("$A", "");
+    site.refuses("etcd-sync", "would remove 2 members");
+    site.play("etcd-sync -t etcd_diff -e etcd_sync_destroy=2").says("remove etcd-11");
+    site.is_whole("$A $B $C");
+    site.play("etcd-sync -e etcd_sync_destroy=2");
+    site.is_whole("$A");
+}
+
+/// etcd lets no member in while another one is dead. What the guard would refuse is refused before clients are told.
+fn two_dead_members_of_five() {
+    let site = Site::boot(5);
+    site.list("$A $B $C $D $E", "etcd_safeguard: true");
+    site.play("etcd");
+    site.put("/app/", 20);
+    site.on("$C", LOSE_DATA);
+    site.wait_for_quorum();
+    site.refuses("etcd-rm -l $B", "while others are not healthy");
+    site.on("$A", "cat /etc/profile.d/etcdctl.sh").says("$B");
+    site.on("$D", LOSE_DATA);
+    site.wait_for_quorum();
+    site.refuses("etcd-replace -l $C", "others are not healthy .$D");
+    site.play("etcd-sync -e etcd_sync_destroy=2");
+    site.is_whole("$A $B $C $D $E");
+}
+
+fn line_of_a_removed_member_reaches_no_client() {
+    let site = Site::with_cluster(4, "etcd_safeguard: true");
+    site.play("etcd-rm -l $C");
+    site.is_whole("$A $B");
+    site.on("$C", "! systemctl is-failed etcd");
+    site.play("etcd -e etcd_init=existing -t etcd_env -l $A");
+    site.on("$A", "cat /etc/profile.d/etcdctl.sh").lacks("$C");
+    site.add_groups(
+        "pgsql:\n  hosts: { $D: { pg_seq: 1, pg_role: primary } }\n  \
+         vars: { pg_cluster: pg-test, pg_etcd_user: app, pg_etcd_password: secret }",
+    );
+    site.list("$A $B $C", "etcd_safeguard: true");
+    site.on("$D", "getent group postgres || groupadd postgres; mkdir -p /etc/patroni");
+    site.play("pgsql -t pg_conf");
+    site.on("$D", "cat /etc/patroni/config.yml").says("$A:2379").lacks("$C:2379").says(r#"username: "app""#);
+}
+
+/// Gives a host a second address, from which it does not dial, and returns its entry of the inventory with that one.
+pub(crate) fn with_new_address(site: &Site, host: &str, address: &str) -> String {
+    site.on(host, &format!("ip addr add {address}/24 dev eth0"));
+    format!("{host};etcd_address={address};etcd_sans=['IP:{host}']")
+}
+
+fn one_address_has_changed() {
+    let site = Site::with_cluster(3, "etcd_safeguard: true");
+    let id = member_id(&site, "$C");
+    site.list(&format!("$A $B {}", with_new_address(&site, "$C", "10.77.0.112")), "etcd_safeguard: true");
+    site.play("etcd-sync -t etcd_diff").says("move $C: its address is https://$C:2380 in the cluster");
+    site.play_twice("etcd-sync");
+    site.is_whole("$A $B 10.77.0.112");
+    assert_eq!(member_id(&site, "10.77.0.112"), id);
+}
+
+fn two_runs_exclude_each_other() {
+    let site = Site::with_cluster(3, "");
+    let hold = "{ etcd_lock: }, { file: { path: '{{ playbook_dir }}/held', state: touch }, delegate_to: localhost }, { pause: { minutes: 5 } }";
+    site.write("hold.yml", &format!("- {{ hosts: $A, gather_facts: false, tasks: [{hold}] }}"));
+    site.write("want.yml", "- { hosts: $B, gather_facts: false, tasks: [{ etcd_lock: { timeout: 1 } }] }");
+    let script = "quorate play hold.yml -i inventory.yml & p=$!
+        until [ -e held ]; do kill -0 $p || exit; sleep 0.1; done
+        quorate play want.yml -i inventory.yml; status=$?; kill -9 $p; wait $p; exit $status";
+    site.try_here(script).fails().says("another run is working on cluster").says("held by .*process");
+    // nobody waits for the lease of an owner that is dead
+    site.here("quorate play want.yml -i inventory.yml");
+}
+
+/// Kills the controller within seven seconds, at a time that `QUORATE_SEED` changes, and runs the playbook again.
+#[track_caller]
+pub(crate) fn kill_and_repeat(site: &Site, line: &str) {
+    let seed: u32 = std::env::var("QUORATE_SEED").map_or(11, |seed| seed.parse().expect("a number"));
+    let delay = line.bytes().fold(seed, |hash, byte| hash.wrapping_mul(31) ^ u32::from(byte)) % 7000;
+    site.kill_at(line, "", delay);
+    site.play(line);
+}
+
+fn every_operation_is_killed_and_run_again() {
+    let site = Site::with_cluster(4, "");
+    let migrate = "etcd-migrate -e etcd_from=$C -e etcd_to=$D";
+    site.under_load("$A $B $C", || {
+        for (hosts, line, voters) in [
+            ("$A $B $C $D", "etcd-add -l $D", "$A $B $C $D"),
+            ("$A $B $C $D", "etcd-rm -l $D", "$A $B $C"),
+            ("$A $B $C $D", migrate, "$A $B $D"),
+            ("$A $B $C", "etcd-sync", "$A $B $C"),
+            ("$A $B $C $D", &format!("{migrate} -e etcd_by=data"), "$A $B $D"),
+            ("$A $B $C", "etcd-sync -e etcd_sync_destroy=1", "$A $B $C"),
+            ("$A $B $C", "etcd-cert -e etcd_cert=ca", "$A $B $C"),
+        ] {
+            site.list(hosts, "");
+            kill_and_repeat(&site, line);
+            site.is_whole(voters);
+        }
+    });
+    site.on("$C", LOSE_DATA);
+    site.wait_for_quorum();
+    kill_and_repeat(&site, "etcd-replace -l $C");
+    site.is_whole("$A $B $C");
+    site.play("etcd-backup");
+    kill_and_repeat(&site, &format!("etcd-restore -e etcd_snapshot={SNAPSHOT} -e etcd_restore=etcd"));
+    site.is_whole("$A $B $C");
+}

@@ -1,0 +1,52 @@
+# The etcd modules on a cluster of three: a second call changes nothing, check mode changes nothing, mistakes are named.
+- hosts: etcd
+  gather_facts: false
+  tasks:
+    - run_once: true
+      block:
+        - { etcd_key: { name: /m/a, value: one }, check_mode: true, register: r0 }
+        - { etcd_key: { name: /m/a, value: one }, register: r1 }
+        - { etcd_key: { name: /m/a, value: one }, register: r2 }
+        - { etcd_key: { name: /m/, prefix: true, state: absent }, register: r3 }
+        - { etcd_key: { name: /m/, prefix: true, state: absent }, register: r4 }
+        - assert: { that: [r0 is changed, r1 is changed, r2 is not changed, r3 is changed, r3.deleted == 1, r4 is not changed] }
+        - { etcd_leader: { to: $C } }
+        - { etcd_leader: { to: $C }, register: r1 }
+        - { etcd_leader: { away_from: [$C] }, check_mode: true, register: r2 }
+        - { etcd_leader: { away_from: [$C] }, register: r3 }
+        - { etcd_info: , register: info }
+        - assert: { that: [r1 is not changed, r2 is changed, r3 is changed, r3.leader != '$C', info.quorum, "info.members | selectattr('leader') | map(attribute='host') | list == [r3.leader]"] }
+        - { etcd_role: { name: app, permissions: [{ key: /app/, recursive: true, permission: readwrite }] }, register: r1 }
+        - { etcd_role: { name: app, permissions: [{ key: /app/, recursive: true, permission: readwrite }] }, register: r2 }
+        - { etcd_user: { name: app, password: first, roles: [app] }, register: r3 }
+        - { etcd_auth: , register: r4, ignore_errors: true }
+        - assert: { that: [r1 is changed, r2 is not changed, r3 is changed, r4 is failed, "'no user root' in r4.msg"] }
+        - { etcd_user: { name: root, roles: [root] } }
+        - { etcd_auth: , register: r1 }
+        - { etcd_auth: , register: r2 }
+        - { etcd_user: { name: app, password: first, roles: [app] }, register: r3 }
+        - { etcd_user: { name: app, password: second, roles: [app] }, register: r4 }
+        - { etcd_user: { name: root, state: absent }, register: r5, ignore_errors: true }
+        - { etcd_auth: { state: disabled }, register: r6 }
+        - assert: { that: [r1 is changed, r2 is not changed, r3 is not changed, r4 is changed, r5 is failed, r6 is changed] }
+        - { etcd_user: { name: app, state: absent } }
+        - { etcd_role: { name: app, state: absent } }
+        - { etcd_compact: , register: r1 }
+        - { etcd_compact: , register: r2 }
+        - { etcd_alarm: , register: r3 }
+        - { etcd_defrag: , register: r4 }
+        - { etcd_defrag: { min_free_bytes: 0, min_free_percent: 0 }, register: r5 }
+        - assert: { that: [r1 is changed, r2 is not changed, r3 is not changed, r4 is not changed, r5 is changed] }
+        - { etcd_lock: { name: mine }, register: r1 }
+        - { etcd_lock: { name: mine }, register: r2 }
+        - { etcd_lock: { name: mine, state: absent }, register: r3 }
+        - { etcd_lock: { name: mine, state: absent }, register: r4 }
+        - assert: { that: [r1 is changed, r2 is not changed, r3 is changed, r4 is not changed] }
+        - { etcd_info: { endpoints: ["https://$B:2379"] }, register: r1 }
+        - assert: { that: [r1.members | length == 3, r1.quorum] }
+    - { etcd_member: { state: present }, register: r1 }
+    - { etcd_member: { state: promoted }, register: r2 }
+    - assert: { that: [r1 is not changed, r2 is not changed, r1.id == r2.id] }
+    - { etcd_member: { state: nowhere }, register: r1, ignore_errors: true }
+    - { etcd_member: { stat: present }, register: r2, ignore_errors: true }
+    - assert: { that: ["'must be one of' in r1.msg", "'Did you mean' in r2.msg"] }

@@ -1,0 +1,88 @@
+//! The modules, the check, defragmentation, alarms and upgrades.
+
+use crate::site::Site;
+
+pub(crate) const CASES: &[crate::Case] = crate::cases![
+    modules_change_only_what_differs,
+    check_names_a_member_that_is_down,
+    defragment,
+    full_store_takes_writes_again,
+    upgrade_host_by_host,
+];
+
+fn modules_change_only_what_differs() {
+    let site = Site::with_cluster(3, "");
+    site.write("modules.yml", include_str!("modules.yml"));
+    site.here("quorate play modules.yml -i inventory.yml");
+}
+
+fn check_names_a_member_that_is_down() {
+    let site = Site::with_cluster(3, "");
+    site.changes_nothing("etcd-check");
+    // however slow this disk is
+    site.play("etcd-check -e etcd_check_fail=true -e etcd_check_fsync=5");
+    site.on("$C", "systemctl stop etcd");
+    site.play("etcd-check").says("NONE may fail").says("$C: the member is not healthy");
+    site.try_play("etcd-check -e etcd_check_fail=true -e etcd_check_fsync=5").fails();
+}
+
+fn defragment() {
+    let site = Site::with_cluster(3, "");
+    site.refuses(
+        "etcd-defrag -e etcd_room=999999999999999",
+        "$A: .* needs [0-9]* MiB on the disk of /data/etcd",
+    );
+    site.under_load("$A $B $C", || {
+        site.play("etcd-defrag -e etcd_defrag_percent=0 -e etcd_defrag_bytes=0 -e etcd_compact=true")
+            .says("changed=[1-9]");
+    });
+    site.changes_nothing("etcd-defrag");
+}
+
+fn full_store_takes_writes_again() {
+    let site = Site::with_cluster(3, "etcd_quota: 16777216");
+    let fill =
+        "for n in $(seq 40); do base64 -w0 /dev/urandom | head -c 1000000 | etcdctl put big || break; done";
+    site.on("$A", fill).says("space exceeded");
+    site.play("etcd-check").says("ALARM NOSPACE");
+    site.play_twice("etcd-alarm");
+    site.etcdctl("alarm list").lacks("NOSPACE");
+    site.is_whole("$A $B $C");
+    site.put("/small/", 1);
+}
+
+fn upgrade_host_by_host() {
+    let site = Site::with_cluster(4, "");
+    // the controller's own network leads to the packages
+    let mut download = std::process::Command::new(concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/crates/lab/assets/kubeadm/newer-etcd"
+    ));
+    assert!(download.arg(site.folder().join("debs")).status().expect("the script").success());
+    let packages = r#"-e "{etcd_debs: [$(ls $PWD/debs/*.deb | paste -sd,)]}""#;
+    site.refuses("etcd-upgrade -e etcd_version=3.6", "more than one minor");
+    site.refuses(
+        "etcd-upgrade -e etcd_version=3.3",
+        "cannot be downgraded to 3.3.*restore a snapshot.*Nothing was changed",
+    );
+    let upgrade = format!("etcd-upgrade -e etcd_version=3.5 {packages}");
+    site.under_load("$A $B $C", || {
+        // a host that boots meanwhile must not come back with the next release
+        let run = site.play(&upgrade);
+        let is_install = |line: &str| line.contains("Install packages from the controller");
+        let tasks = run
+            .text
+            .lines()
+            .filter(|line| line.starts_with("TASK") && (is_install(line) || line.contains(" is back")));
+        assert_eq!(tasks.map(is_install).collect::<Vec<_>>(), [true, false].repeat(3), "{}", run.text);
+    });
+    assert_eq!(site.etcdctl("endpoint status --cluster").count(r", 3\.5\."), 3);
+    site.changes_nothing(&upgrade);
+    site.refuses("etcd-upgrade -e etcd_version=3.4", "cannot be downgraded to 3.4.*quorate backups");
+    // the repositories of a new host have the older release
+    site.list("$A $B $C $D", "");
+    site.try_play("etcd-add -l $D").fails().says("etcd accepts no member with an older release");
+    site.is_whole("$A $B $C");
+    site.play(&format!("etcd-add -l $D {packages}"));
+    site.is_whole("$A $B $C $D");
+}
