@@ -408,7 +408,9 @@ async fn run_to_end(
     if !ansible && progress.is_none() {
         summary.lines.iter().for_each(|line| display::err(line));
     }
-    closing.iter().for_each(|line| display::out(line));
+    if let Some(line) = &closing {
+        display::out(line);
+    }
     resume::end_journal(&run, code, &runner.recap, ansible || progress.is_some());
     Ok((code, summary.confirm))
 }
@@ -587,11 +589,23 @@ pub(super) fn filter_words(words: &[String]) -> Vec<String> {
     words.iter().flat_map(|w| w.split(',')).map(|w| w.trim().to_owned()).filter(|w| !w.is_empty()).collect()
 }
 
+/// The playbook `namespace.collection.name` of an installed collection.
+fn playbook_of_collection(name: &str) -> Option<PathBuf> {
+    let here = crate::whole_folder(Path::new(""));
+    let collections =
+        crate::settings::Settings::load(&crate::environment, &here).ok()?.paths("COLLECTIONS_PATHS");
+    let paths = crate::playbook::SearchPaths { playbook_dir: here, collections, ..Default::default() };
+    paths.collection_file(name, "playbooks").filter(|_| !name.contains('/'))
+}
+
 /// The path of a playbook. If it does not exist, the error suggests similar names there and in `playbooks/`.
 pub(super) fn locate(name: &str, ansible: bool) -> Result<PathBuf, CommandError> {
     let path = PathBuf::from(name);
     if path.exists() {
         return Ok(crate::without_detours(path));
+    }
+    if let Some(path) = playbook_of_collection(name) {
+        return Ok(path);
     }
     let dir = path.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let names: Vec<String> = [dir.to_path_buf(), PathBuf::from("playbooks")]
@@ -710,7 +724,7 @@ impl Effects {
             .iter()
             .map(|(key, value)| (key.clone(), render::value(scope, value).unwrap_or_else(|_| value.clone())))
             .collect();
-        let text = |names: &[&str]| names.iter().find_map(|name| args.get(*name)).map(str_of);
+        let text = |names: &[&str]| names.iter().find_map(|name| args.get(name)).map(str_of);
         match step.module() {
             "copy" | "template" | "file" | "lineinfile" | "blockinfile" | "ini_file" | "get_url"
             | "assemble" | "unarchive" | "replace" | "openssl_privatekey" | "x509_certificate"
@@ -722,7 +736,7 @@ impl Effects {
                 }
             }
             "service" | "systemd" | "systemd_service" => {
-                self.units.extend(text(&["name", "service", "unit"]))
+                self.units.extend(text(&["name", "service", "unit"]));
             }
             "etcd_service" => {
                 self.units.insert("etcd".into());

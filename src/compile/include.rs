@@ -43,7 +43,7 @@ pub(super) fn tasks_before_run(
     let scope = TaskScope::new(&compiler.shared, vars, host, Some(step));
     let written = step.task.action.args.as_dict()?;
     let mut args = Dict::new();
-    for (key, value) in written.iter() {
+    for (key, value) in written {
         // the keywords in `apply` are rendered later, for each included task
         let rendered =
             if key.as_str() == Some("apply") { value.clone() } else { render::value(&scope, value).ok()? };
@@ -150,15 +150,16 @@ pub(crate) fn load(
         Some(Value::Str(name)) if name.span().is_known() => name.span(),
         _ => step.task.span,
     };
-    let given = RoleArguments { vars: (*step.task.vars).clone(), ..RoleArguments::default() };
+    let mut given = RoleArguments { vars: (*step.task.vars).clone(), ..RoleArguments::default() };
+    given.vars.update(include.locals);
     let used = loader.role(&wanted, named, keywords, given, from, &around, public, true)?;
     // by default, `include_role` runs a role again even if the role itself forbids duplicates
     let allow_duplicates = flag("allow_duplicates").unwrap_or(true);
-    let used = if allow_duplicates != used.role.allow_duplicates {
+    let used = if allow_duplicates == used.role.allow_duplicates {
+        used
+    } else {
         let role = crate::playbook::Role { allow_duplicates, ..(*used.role).clone() };
         Arc::new(crate::playbook::RoleUse { role: Arc::new(role), ..(*used).clone() })
-    } else {
-        used
     };
     let used = match flag("rolespec_validate") {
         Some(false) => Arc::new(crate::playbook::RoleUse { validates: false, ..(*used).clone() }),
@@ -215,7 +216,7 @@ fn applied(apply: &Value, step: &Step) -> Result<(Keywords, Option<Dict>), Diag>
                 keywords.tags = list(value)
                     .iter()
                     .flat_map(|v| str_of(v).split(',').map(|t| Str::new(t.trim())).collect::<Vec<_>>())
-                    .collect()
+                    .collect();
             }
             "when" => keywords.when = list(value),
             "environment" => keywords.environment = list(value),

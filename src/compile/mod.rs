@@ -138,24 +138,21 @@ impl PlayCompiler {
             program.splice(facts..facts, open_blocks(passed));
         }
         let handler_context = StepContext { handlers: true, ..base.clone() };
-        let mut handler_slots: Program = Vec::new();
+        let mut roles = Vec::new();
+        for entries in [&play.roles, &play.pre_tasks, &play.tasks, &play.post_tasks] {
+            roles_in_context(entries, &handler_context, &mut roles);
+        }
+        let (imported, mut listed): (Vec<_>, Vec<_>) =
+            roles.iter().partition(|(role, _)| role.parents.iter().chain([role]).any(|it| it.from_task));
+        // handlers see the variables of the task that imports their role, so those are added for each import
         let mut seen = HashSet::new();
-        let mut of_roles = |lists: &[&Vec<crate::playbook::TaskEntry>], slots: &mut Program| {
-            let mut roles = Vec::new();
-            for entries in lists {
-                roles_in_context(entries, &handler_context, &mut roles);
-            }
-            for (role, context) in &roles {
-                // handlers see the variables of the task that imports their role, so they are added for each import
-                if role.from_task || seen.insert((role.identity, role.role.path.clone())) {
-                    slots.extend(flatten(&role.handlers, context, &self.tags, &render_tags));
-                }
-            }
-        };
-        // the order of ansible-core: handlers of the play's roles, of the play, of the roles that its tasks import
-        of_roles(&[&play.roles], &mut handler_slots);
-        handler_slots.extend(flatten(&play.handlers, &handler_context, &self.tags, &render_tags));
-        of_roles(&[&play.pre_tasks, &play.tasks, &play.post_tasks], &mut handler_slots);
+        listed.retain(|(role, _)| seen.insert((role.identity, &role.role.path)));
+        // the order of ansible-core: handlers of the play's roles, of the play, of the roles that tasks import
+        let handler_slots = (listed.iter().map(|(role, context)| (&role.handlers, context)))
+            .chain([(&play.handlers, &handler_context)])
+            .chain(imported.iter().map(|(role, context)| (&role.handlers, context)))
+            .flat_map(|(handlers, context)| flatten(handlers, context, &self.tags, &render_tags))
+            .collect();
         Ok(CompiledPlay { program, handlers: handler_slots, starts_here: starts.is_some() })
     }
 
@@ -199,7 +196,7 @@ impl PlayCompiler {
         loop {
             let before = tainted.len();
             for layer in &layers {
-                for (key, value) in layer.iter() {
+                for (key, value) in layer {
                     if let Some(name) = key.as_str()
                         && !tainted.contains(name)
                         && crate::program::barriers::mentions_others(value, &tainted)
@@ -318,7 +315,7 @@ impl PlayCompiler {
     ) -> Result<PlayGraph, Diag> {
         let host = hosts.first().cloned().unwrap_or_else(|| Arc::from("localhost"));
         let scope = TaskScope::new(&self.shared, vars, &host, None);
-        let base = StepContext { keywords: Arc::new(play.keywords.clone()), ..StepContext::default() };
+        let base = StepContext::of_play(play.keywords.clone());
         let CompiledPlay { program, handlers, .. } = self.compile(play, vars, &base, &scope, None)?;
         let rules = BarrierRules {
             play: base.keywords.clone(),
@@ -340,7 +337,7 @@ impl PlayCompiler {
 
     /// The tasks of a play in the order of the program, for `--list-tasks` and `--list-tags`.
     pub(crate) fn outline(&self, play: &Play, vars: &Arc<PlayVars>, host: &Arc<str>) -> Program {
-        let base = StepContext { keywords: Arc::new(play.keywords.clone()), ..StepContext::default() };
+        let base = StepContext::of_play(play.keywords.clone());
         let render_tags = self.tag_renderer(vars, host);
         [&play.pre_tasks, &play.roles, &play.tasks, &play.post_tasks]
             .into_iter()

@@ -352,7 +352,7 @@ fn project_texts(files: impl Iterator<Item = (PathBuf, Arc<quorate_yaml::Node>)>
     while let Some((path, depth)) = paths.pop_first() {
         match path.read_dir() {
             Ok(entries) if depth < 8 => {
-                paths.extend(entries.flatten().map(|entry| (entry.path(), depth + 1)))
+                paths.extend(entries.flatten().map(|entry| (entry.path(), depth + 1)));
             }
             _ => texts.extend(std::fs::read_to_string(&path).ok().map(Arc::from)),
         }

@@ -267,6 +267,7 @@ impl Runner {
         let names = Arc::new(names.to_vec());
         *vars.batch.write().unwrap_or_else(PoisonError::into_inner) = names.clone();
         vars.presence_changes.write().unwrap_or_else(PoisonError::into_inner).clear();
+        vars.export_roles(play);
         self.run.pool.expect(names.len());
         self.run.shared.read_vars_files(play, vars, &names, |text| self.run.emit(Event::Warning(text)))?;
         let mut batch = self.prepare(play, vars, &names)?;
@@ -305,7 +306,7 @@ impl Runner {
         if keywords.get(InheritedKeyword::AnyErrorsFatal).is_none() && settings.flag("ANY_ERRORS_FATAL") {
             keywords.set(InheritedKeyword::AnyErrorsFatal, Value::Bool(true));
         }
-        let base = StepContext { keywords: Arc::new(keywords), ..StepContext::default() };
+        let base = StepContext::of_play(keywords);
         let (program, handlers) = self.compile(play, vars, &base, &scope)?;
         let (strategy, free) = self.compiler.strategy(play, &scope)?;
         let max_fail = max_fail_percentage(play, &scope)?;

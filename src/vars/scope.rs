@@ -72,13 +72,7 @@ impl PlayVars {
     pub fn new(play: &Play) -> Self {
         let mut roles: Vec<Arc<RoleUse>> = Vec::new();
         collect_roles(&play.roles, &mut roles);
-        let mut vars = Dict::new();
-        let mut defaults = Dict::new();
-        for role in roles_of(play).iter().filter(|role| role.public) {
-            vars.update(&role.vars);
-            defaults.update(&role.defaults);
-        }
-        PlayVars {
+        let vars = PlayVars {
             // a play without a name has the pattern of its hosts as name
             name: play.name.as_ref().map_or_else(
                 || match &play.hosts {
@@ -90,19 +84,6 @@ impl PlayVars {
                 |name| name.as_str().to_owned(),
             ),
             vars: play.vars.clone(),
-            role_vars: RwLock::new(Arc::new(vars)),
-            role_defaults: RwLock::new(Arc::new(defaults)),
-            role_names: {
-                let named = |entry: &TaskEntry| match entry {
-                    TaskEntry::Role(role) => Some(role.role.name.clone()),
-                    _ => None,
-                };
-                let mut names: Vec<String> = play.roles.iter().filter_map(named).collect();
-                for entries in [&play.pre_tasks, &play.tasks, &play.post_tasks] {
-                    imported_names(entries, &mut names);
-                }
-                RwLock::new(names)
-            },
             dependency_names: {
                 let direct: Vec<&Arc<RoleUse>> = play
                     .roles
@@ -120,7 +101,30 @@ impl PlayVars {
             },
             dir: play.file.parent().map(PathBuf::from).unwrap_or_default(),
             ..PlayVars::default()
+        };
+        vars.export_roles(play);
+        vars
+    }
+
+    /// Sets the names and the exported variables of the play's roles. Each batch begins without those that includes
+    /// have added.
+    pub fn export_roles(&self, play: &Play) {
+        let (mut vars, mut defaults) = (Dict::new(), Dict::new());
+        for role in roles_of(play).iter().filter(|role| role.public) {
+            vars.update(&role.vars);
+            defaults.update(&role.defaults);
         }
+        let named = |entry: &TaskEntry| match entry {
+            TaskEntry::Role(role) => Some(role.role.name.clone()),
+            _ => None,
+        };
+        let mut names: Vec<String> = play.roles.iter().filter_map(named).collect();
+        for entries in [&play.pre_tasks, &play.tasks, &play.post_tasks] {
+            imported_names(entries, &mut names);
+        }
+        *self.role_vars.write().unwrap_or_else(std::sync::PoisonError::into_inner) = Arc::new(vars);
+        *self.role_defaults.write().unwrap_or_else(std::sync::PoisonError::into_inner) = Arc::new(defaults);
+        *self.role_names.write().unwrap_or_else(std::sync::PoisonError::into_inner) = names;
     }
 
     /// The hosts in `ansible_play_hosts` as of a position. `None`: the current ones.
@@ -198,9 +202,9 @@ fn imported_names(entries: &[TaskEntry], names: &mut Vec<String>) {
                 imported_names(&role.tasks, names);
             }
             TaskEntry::Block(block) => {
-                [&block.body, &block.rescue, &block.always]
-                    .into_iter()
-                    .for_each(|list| imported_names(list, names));
+                for list in [&block.body, &block.rescue, &block.always] {
+                    imported_names(list, names);
+                }
             }
             TaskEntry::Task(_) => {}
         }
@@ -221,7 +225,13 @@ pub fn roles_in_context(
                     role: Some(role.clone()),
                     ..context.clone()
                 };
-                roles_in_context(&role.tasks, &inner, out);
+                let (dependencies, own) = role.tasks.split_at(role.dependencies);
+                roles_in_context(dependencies, &inner, out);
+                if context.handlers {
+                    roles_in_context(own, &inner.for_handlers_in(role), out);
+                } else {
+                    roles_in_context(own, &inner, out);
+                }
                 out.push((role.clone(), inner));
             }
             TaskEntry::Block(block) => {
@@ -416,6 +426,10 @@ impl TaskScope {
         if let Some(view) = &self.view {
             view.before_turn();
         }
+        #[expect(
+            clippy::redundant_closure_for_method_calls,
+            reason = "the method alone has one fixed lifetime"
+        )]
         let mut names = self.with_layers(|layers| layers.names());
         names.extend(self.locals.keys().filter_map(|key| key.as_str()).map(Arc::from));
         names.extend(magic::NAMES.iter().map(|name| Arc::from(*name)));

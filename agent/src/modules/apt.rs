@@ -177,7 +177,8 @@ impl Task<'_> {
     /// Updates the package lists if the task requires it.
     fn refresh(&self) -> Result<PackageLists, Failure> {
         let args = self.args;
-        let time = apt::updated_at();
+        let before = apt::updated_at();
+        let time = before.as_secs() as i64;
         let valid = args.int("cache_valid_time").unwrap_or(0);
         if !args.bool("update_cache") && valid == 0 {
             return Ok(PackageLists { updated: false, time });
@@ -196,7 +197,8 @@ impl Task<'_> {
             self.lock_timeout(),
         )?;
         let after = apt::updated_at();
-        Ok(PackageLists { updated: after != time, time: after })
+        // two updates may fall into one second
+        Ok(PackageLists { updated: after != before, time: after.as_secs() as i64 })
     }
 
     /// `dpkg_options` and the lock's timeout, as arguments.

@@ -144,15 +144,12 @@ fn changed_file(text: &str, key: [&str; 3], value: &str, prefer: Prefer, comment
         out.push_str(&new);
         found = Some(new);
     }
-    match found {
-        Some(line) => (out, line),
-        None => {
-            let line = line_of(value, comment);
-            // The comment at the end of the distribution's file stays the last line.
-            let at = out.find("# End of file").unwrap_or(out.len());
-            out.insert_str(at, &line);
-            (out, line)
-        }
+    if let Some(line) = found {
+        (out, line)
+    } else {
+        let line = line_of(value, comment);
+        out.push_str(&line);
+        (out, line)
     }
 }
 
@@ -170,7 +167,7 @@ mod tests {
             ("joe soft nofile 64\n",                  "70", Prefer::Greater, "hey", "joe\tsoft\tnofile\t70\t#hey\n"),
             ("joe soft nofile unlimited\n",           "70", Prefer::Greater, "",    "joe soft nofile unlimited\n"),
             ("joe soft nofile unlimited\n",           "70", Prefer::Smaller, "",    "joe\tsoft\tnofile\t70\n"),
-            ("#joe soft nofile 1\nann - core 0\n# End of file\n", "64", Prefer::Given, "", "#joe soft nofile 1\nann - core 0\njoe\tsoft\tnofile\t64\n# End of file\n"),
+            ("#joe soft nofile 1\nann - core 0\n# End of file\n", "64", Prefer::Given, "", "#joe soft nofile 1\nann - core 0\n# End of file\njoe\tsoft\tnofile\t64\n"),
         ] {
             assert_eq!(changed_file(before, key, value, prefer, comment).0, after, "{before:?}");
         }

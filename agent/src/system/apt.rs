@@ -110,15 +110,14 @@ pub fn is_lock_error(stderr: &str) -> bool {
         && !stderr.contains("Permission denied")
 }
 
-/// When the lists were last updated, in seconds since the epoch; 0 if never.
-pub fn updated_at() -> i64 {
-    let seconds = |path: &str| {
-        let time = std::fs::metadata(path).ok()?.modified().ok()?;
-        time.duration_since(SystemTime::UNIX_EPOCH).ok().map(|since| since.as_secs() as i64)
+/// When the lists were last updated, since the epoch; 0 if never.
+pub fn updated_at() -> Duration {
+    let time = |path: &str| {
+        std::fs::metadata(path).ok()?.modified().ok()?.duration_since(SystemTime::UNIX_EPOCH).ok()
     };
-    seconds("/var/lib/apt/periodic/update-success-stamp")
-        .or_else(|| seconds("/var/lib/apt/lists"))
-        .unwrap_or(0)
+    time("/var/lib/apt/periodic/update-success-stamp")
+        .or_else(|| time("/var/lib/apt/lists"))
+        .unwrap_or_default()
 }
 
 /// Updates the package lists, in at most `retries` attempts. The pause between them doubles from 1 second up to
@@ -197,17 +196,16 @@ impl PackageSpec {
     /// The version to install: apt's candidate if it meets the requirement, otherwise the version with the highest
     /// priority that does, and of several such versions the newest.
     pub fn choose(&self, policy: &AptPolicy) -> Option<String> {
-        match &self.version {
-            None => policy.candidate.clone(),
-            Some(_) => {
-                let candidate = policy.candidate.iter().find(|version| self.accepts(version));
-                let best = policy
-                    .versions
-                    .iter()
-                    .filter(|(version, _)| self.accepts(version))
-                    .max_by(|a, b| a.1.cmp(&b.1).then_with(|| dpkg::compare(&a.0, &b.0)));
-                candidate.or(best.map(|(version, _)| version)).cloned()
-            }
+        if self.version.is_none() {
+            policy.candidate.clone()
+        } else {
+            let candidate = policy.candidate.iter().find(|version| self.accepts(version));
+            let best = policy
+                .versions
+                .iter()
+                .filter(|(version, _)| self.accepts(version))
+                .max_by(|a, b| a.1.cmp(&b.1).then_with(|| dpkg::compare(&a.0, &b.0)));
+            candidate.or(best.map(|(version, _)| version)).cloned()
         }
     }
 }

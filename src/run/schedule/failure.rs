@@ -125,17 +125,15 @@ impl Schedule {
         host.failure_from_other_host = false;
         self.failure_shared.insert((step.id, index));
         let at = host.at;
+        // ansible-core counts a failed include as failed, even if a `rescue` follows
+        let is_rescued =
+            host.has_rescue(&self.program) && !(self.rules.ansible_compat && result.include_failed);
         let outcome = host.fail(&self.program);
         self.record_failure(index, at, outcome);
         let counts = &mut self.counts[index];
-        match outcome {
-            FailureOutcome::Rescue => {
-                // ansible-core counts a failed include as failed, even if a `rescue` follows
-                let failed = self.rules.ansible_compat && result.include_failed;
-                *if failed { &mut counts.failed } else { &mut counts.rescued } += 1;
-                self.actions.push(Action::Rescue { host: index, succeeded: false });
-            }
-            FailureOutcome::AlwaysFirst | FailureOutcome::HostFailed => counts.failed += 1,
+        *if is_rescued { &mut counts.rescued } else { &mut counts.failed } += 1;
+        if outcome == FailureOutcome::Rescue {
+            self.actions.push(Action::Rescue { host: index, succeeded: false });
         }
         self.propagate_failure(step, at, facts);
     }
@@ -154,7 +152,16 @@ impl Schedule {
 
     /// Removes a host from the play, as of a position.
     pub(super) fn leave(&mut self, host: usize, at: usize, status: HostStatus) {
-        self.hosts[host].status = status;
+        let state = &mut self.hosts[host];
+        state.status = status;
+        // `force_handlers` runs the handlers at the end of the section once, up to one that fails
+        if state.ends_section {
+            state.notified.clear();
+        }
+        // for ansible-core, a host that has yet to run its handlers is not lost
+        let awaits_handlers =
+            self.rules.force_handlers && status == HostStatus::Failed && !state.ends_section;
+        state.is_overlooked = self.rules.ansible_compat && awaits_handlers;
         self.actions.push(Action::Counts { host, at, present: false });
         self.actions.push(Action::Left { host, status });
     }
@@ -165,9 +172,13 @@ impl Schedule {
         if self.rules.max_fail.is_some() {
             self.failed_at = Some(at);
         }
-        if !facts.any_errors_fatal(step, 0) {
-            return;
+        if facts.any_errors_fatal(step, 0) {
+            self.fail_others(step, at);
         }
+    }
+
+    /// Applies a host's failure to all hosts.
+    pub(super) fn fail_others(&mut self, step: &Arc<Step>, at: usize) {
         // hosts that failed only because this failure was applied to them do not count
         self.ends_run |= self.hosts.iter().enumerate().any(|(index, host)| {
             is_lost(host)
@@ -196,13 +207,11 @@ impl Schedule {
     /// `rescue` and `always`.
     pub(super) fn count_failures(&mut self) {
         let (Some(at), Some(limit)) = (self.failed_at, self.rules.max_fail) else { return };
-        let behind =
-            |host: usize| self.hosts[host].at <= at && (self.takes_part(host) || self.hosts[host].busy);
-        if (0..self.hosts.len()).any(behind) {
+        if self.hosts.iter().any(|host| host.at <= at && (host.is_active(&self.program) || host.busy)) {
             return;
         }
         self.failed_at = None;
-        let lost = self.hosts.iter().filter(|host| is_lost(host)).count();
+        let lost = self.hosts.iter().filter(|host| is_lost(host) && !host.is_overlooked).count();
         if lost as f64 / self.hosts.len() as f64 * 100.0 <= limit {
             return;
         }
@@ -213,6 +222,8 @@ impl Schedule {
             if self.hosts[host].status == HostStatus::Active {
                 self.hosts[host].leave_blocks();
                 self.share_failure(host, at);
+            } else if self.hosts[host].ends_section {
+                self.hosts[host].notified.clear();
             }
         }
     }

@@ -1,5 +1,6 @@
 //! Handlers: which ones are notified, and when they run.
 
+use super::host::HostStatus;
 use super::{Action, Schedule};
 use crate::program::steps::implicit_step;
 use crate::program::{Slot, SlotContent, Step};
@@ -56,6 +57,12 @@ impl Schedule {
             return false;
         }
         let here: Vec<usize> = waiting.into_iter().filter(|host| self.hosts[*host].at == at).collect();
+        for host in here.iter().filter(|_| self.program[at].only.is_none()) {
+            let host = &mut self.hosts[*host];
+            if std::mem::replace(&mut host.ends_section, true) && host.status == HostStatus::Failed {
+                host.notified.clear();
+            }
+        }
         if here.iter().any(|host| !self.hosts[*host].notified.is_empty()) {
             self.insert_handlers(at + 1, &here);
         }

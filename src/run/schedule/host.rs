@@ -73,6 +73,10 @@ pub(super) struct HostState {
     pub(super) behind: bool,
     /// Whether another host's failure was applied to it. It then never returns to `ansible_play_hosts`.
     pub(super) excluded: bool,
+    /// Whether it runs the handlers at the end of a section of the play.
+    pub(super) ends_section: bool,
+    /// Whether it has failed, and `max_fail_percentage` does not count that.
+    pub(super) is_overlooked: bool,
 }
 
 impl HostState {
@@ -93,6 +97,8 @@ impl HostState {
             last: None,
             behind: false,
             excluded: false,
+            ends_section: false,
+            is_overlooked: false,
         }
     }
 
@@ -185,6 +191,15 @@ impl HostState {
         pending.then(|| self.fail(program))
     }
 
+    /// Whether a `rescue` would handle a failure now, at once or after the `always` of inner blocks.
+    pub(super) fn has_rescue(&self, program: &Program) -> bool {
+        let position = |marker: SlotContent| find(program, self.at, &marker);
+        self.open.iter().any(|open| {
+            open.section == BlockSection::Body
+                && position(SlotContent::Rescue(open.block)) + 1 < position(SlotContent::Always(open.block))
+        })
+    }
+
     /// Handles a failure: moves the host to the nearest `rescue` or `always`, or marks it as failed.
     pub(super) fn fail(&mut self, program: &Program) -> FailureOutcome {
         while let Some(open) = self.open.last_mut() {
@@ -198,26 +213,17 @@ impl HostState {
                         self.at = rescue + 1;
                         return FailureOutcome::Rescue;
                     }
-                    open.section = BlockSection::Always;
-                    open.pending_failure = true;
-                    self.at = always + 1;
-                    return FailureOutcome::AlwaysFirst;
                 }
-                BlockSection::Rescue => {
-                    self.rescuing.pop_back();
-                    if !has_always {
-                        self.open.pop();
-                        continue;
-                    }
-                    open.section = BlockSection::Always;
-                    open.pending_failure = true;
-                    self.at = always + 1;
-                    return FailureOutcome::AlwaysFirst;
-                }
-                BlockSection::Always => {
-                    self.open.pop();
-                }
+                BlockSection::Rescue => drop(self.rescuing.pop_back()),
+                BlockSection::Always => {}
             }
+            if has_always && open.section != BlockSection::Always {
+                open.section = BlockSection::Always;
+                open.pending_failure = true;
+                self.at = always + 1;
+                return FailureOutcome::AlwaysFirst;
+            }
+            self.open.pop();
         }
         self.status = HostStatus::Failed;
         FailureOutcome::HostFailed

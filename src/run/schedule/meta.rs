@@ -93,10 +93,8 @@ impl Schedule {
             | MetaAction::ResetConnection => {}
             // the hosts whose condition is true share one flush
             MetaAction::FlushHandlers => match self.program.get_mut(at + 1) {
-                Some(Slot { node: SlotContent::Flush, only }) => {
-                    if let Some(hosts) = only {
-                        Arc::make_mut(hosts).insert(index);
-                    }
+                Some(Slot { node: SlotContent::Flush, only: Some(hosts) }) => {
+                    Arc::make_mut(hosts).insert(index);
                 }
                 _ => self.insert(
                     at + 1,
@@ -124,8 +122,13 @@ impl Schedule {
 
     /// Ends the play for all active hosts: they begin no more steps.
     pub(super) fn end_active_hosts(&mut self) {
-        for host in &mut self.hosts {
-            if host.status == HostStatus::Active {
+        for index in 0..self.hosts.len() {
+            let host = &mut self.hosts[index];
+            if host.status == HostStatus::Active && host.is_failing() {
+                // its `always` is cut short, and its failure stays
+                host.at = self.program.len();
+                self.leave(index, self.program.len(), HostStatus::Failed);
+            } else if host.status == HostStatus::Active {
                 host.status = HostStatus::Ended;
             }
         }

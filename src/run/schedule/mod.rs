@@ -29,7 +29,7 @@ use crate::playbook::actions::runs_once;
 use crate::program::barriers::BarrierRules;
 use crate::program::{PlayGraph, Program, Slot, SlotContent, Step, StepId, barriers};
 use crate::report::{Counts, Status};
-use host::{FailureOutcome, HostState, step_at};
+use host::{HostState, step_at};
 use positions::Positions;
 use quorate_value::Value;
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -474,20 +474,8 @@ impl Schedule {
                 }
                 SlotContent::Close(block) => {
                     let at = host.at;
-                    let outcome = host.leave_block(*block, &self.program);
-                    if let Some(outcome) = outcome {
+                    if let Some(outcome) = host.leave_block(*block, &self.program) {
                         self.record_failure(index, at, outcome);
-                    }
-                    let host = &self.hosts[index];
-                    match outcome {
-                        // an outer `rescue` handles the failure that was pending until the end of `always`
-                        Some(FailureOutcome::Rescue) if host.failure_from_other_host => {}
-                        Some(FailureOutcome::Rescue) => {
-                            let counts = &mut self.counts[index];
-                            counts.failed = counts.failed.saturating_sub(1);
-                            counts.rescued += 1;
-                        }
-                        Some(FailureOutcome::AlwaysFirst | FailureOutcome::HostFailed) | None => {}
                     }
                 }
                 SlotContent::RoleEnd(role) => {
@@ -499,6 +487,8 @@ impl Schedule {
                 SlotContent::Flush => return moved,
                 SlotContent::Step(step) => {
                     let unwanted = match self.handler_of.get(&step.id) {
+                        // a host that has failed runs its handlers at the end of the section
+                        _ if handlers_only && !host.ends_section => true,
                         Some(handler) => !host.notified.contains(handler),
                         // tasks that a handler includes run with it
                         None => handlers_only && !step.context.handlers,
@@ -509,6 +499,7 @@ impl Schedule {
                             && host.roles_done.contains(&role.identity)
                     });
                     if !(unwanted || is_done_role) {
+                        host.ends_section &= step.context.handlers;
                         return moved;
                     }
                     host.at += 1;
@@ -614,10 +605,8 @@ impl Schedule {
                     self.actions.push(Action::RunOnceIgnored { step: step.id });
                 }
                 once = false;
-            } else if once || runs_once(step.module()) {
-                if !self.once.insert(step.id) {
-                    continue;
-                }
+            } else if (once || runs_once(step.module())) && !self.once.insert(step.id) {
+                continue;
             }
             if let Some(limit) = facts.throttle(&step, index)?
                 && self.in_step.get(&step.id).copied().unwrap_or(0) >= limit
@@ -819,7 +808,13 @@ impl Schedule {
         }
         for (host, step, result) in included.failed {
             self.hosts[host].awaits_include = false;
+            // as in ansible-core, `run_once` implies `any_errors_fatal`
+            let is_shared = !self.rules.free && !result.ignored && facts.runs_once(&step, host);
+            let at = self.hosts[host].at.saturating_sub(1);
             self.finish(host, &step, result, facts);
+            if is_shared && !facts.any_errors_fatal(&step, host) {
+                self.fail_others(&step, at);
+            }
         }
         self.handler_slots.extend(included.handlers);
         for (step, slots) in included.slots {

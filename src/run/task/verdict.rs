@@ -11,7 +11,9 @@ impl TaskExecution<'_> {
         if let Some(number) = scope.locals.get(ATTEMPTS) {
             kept.insert("attempts", number.clone());
         }
-        add_set_variables(&mut here, &attempt.effects);
+        if self.step.keywords.get(InheritedKeyword::DelegateTo).is_none() || !self.delegates_facts(scope) {
+            add_set_variables(&mut here, &attempt.effects);
+        }
         let kept = Value::dict(kept);
         self.add_own_result(&mut here, Progress::Attempt(&kept));
         if let Some(name) = self.register_name(scope) {
@@ -40,7 +42,7 @@ impl TaskExecution<'_> {
         }
         let why = if attempt.status == Status::Failed {
             let mut texts: Vec<String> = attempt.links.iter().map(|(text, _)| text.clone()).collect();
-            texts.extend(["msg", "stderr"].iter().filter_map(|name| attempt.result.get(*name)).map(str_of));
+            texts.extend(["msg", "stderr"].iter().filter_map(|name| attempt.result.get(name)).map(str_of));
             forecast.expected_failure(self.host, self.step, &texts.join(" "))
         } else if attempt.status == Status::Unreachable {
             None

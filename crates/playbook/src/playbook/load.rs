@@ -62,6 +62,34 @@ pub struct SearchPaths {
     pub private_roles: bool,
 }
 
+impl SearchPaths {
+    /// Finds `namespace.collection.name` in a folder of that collection, such as `roles` or `playbooks`.
+    pub fn collection_file(&self, name: &str, below: &str) -> Option<PathBuf> {
+        let mut parts = name.splitn(3, '.');
+        let (ns, coll, rest) = (parts.next()?, parts.next()?, parts.next()?);
+        // As in Ansible, collections next to the playbook come first.
+        let beside = self.playbook_dir.join("collections");
+        let roots = std::iter::once(&beside).chain(&self.collections);
+        let installed = roots.map(|root| root.join("ansible_collections").join(ns).join(coll));
+        let source = self.source_tree.iter().filter(|(name, _)| name.split_once('.') == Some((ns, coll)));
+        let rest = rest.strip_suffix(".yml").or(rest.strip_suffix(".yaml")).unwrap_or(rest).replace('.', "/");
+        source.map(|(_, folder)| folder.clone()).chain(installed).find_map(|collection| {
+            let base = collection.join(below).join(&rest);
+            ["", ".yml", ".yaml"]
+                .iter()
+                .map(|ext| PathBuf::from(format!("{}{ext}", base.display())))
+                .find(|p| p.exists())
+        })
+    }
+}
+
+/// The name of the installed collection that contains a file.
+fn collection_of(file: &Path) -> Option<String> {
+    let mut parts = file.iter().skip_while(|part| *part != "ansible_collections").skip(1);
+    let name = format!("{}.{}", parts.next()?.to_str()?, parts.next()?.to_str()?);
+    parts.next().map(|_| name)
+}
+
 /// Loads playbooks and roles. Each file is read only once.
 pub struct Loader {
     env: Arc<dyn LoaderEnv>,
@@ -457,6 +485,7 @@ impl Loader {
         }
     }
 
+    #[expect(clippy::too_many_arguments, reason = "it passes on all arguments of `playbook_into`")]
     fn import_playbook(
         &self,
         item: &Node,
@@ -470,7 +499,7 @@ impl Loader {
     ) -> Loaded<()> {
         let mut keywords = Keywords::default();
         let mut vars = Dict::new();
-        for (key, entry) in item.as_mapping().into_iter().flat_map(|m| m.iter()) {
+        for (key, entry) in item.as_mapping().into_iter().flat_map(quorate_yaml::Mapping::iter) {
             let Some(key) = key.as_str() else { continue };
             match key {
                 "name"
@@ -497,7 +526,7 @@ impl Loader {
             return Err(Diag::error("E0105", "playbook import parameter must be a string").at(name.span));
         };
         let path = if text.matches('.').count() >= 2 && !text.contains('/') {
-            self.collection_file(text, "playbooks").unwrap_or_else(|| dir.join(text))
+            self.paths.collection_file(text, "playbooks").unwrap_or_else(|| dir.join(text))
         } else {
             dir.join(text)
         };
@@ -507,25 +536,6 @@ impl Loader {
         let path = crate::without_detours(path);
         self.playbook_into(&path, &keywords.inside(outer), &all_vars, plays, errors, depth + 1);
         Ok(())
-    }
-
-    /// Finds the file of `ns.coll.name` in a folder of its collection.
-    fn collection_file(&self, name: &str, below: &str) -> Option<PathBuf> {
-        let mut parts = name.splitn(3, '.');
-        let (ns, coll, rest) = (parts.next()?, parts.next()?, parts.next()?);
-        // As in Ansible, collections next to the playbook come first.
-        let beside = self.paths.playbook_dir.join("collections");
-        let roots = std::iter::once(&beside).chain(&self.paths.collections);
-        let installed = roots.map(|root| root.join("ansible_collections").join(ns).join(coll));
-        let source =
-            self.paths.source_tree.iter().filter(|(name, _)| name.split_once('.') == Some((ns, coll)));
-        source.map(|(_, folder)| folder.clone()).chain(installed).find_map(|collection| {
-            let base = collection.join(below).join(rest.replace('.', "/"));
-            ["", ".yml", ".yaml"]
-                .iter()
-                .map(|ext| PathBuf::from(format!("{}{ext}", base.display())))
-                .find(|p| p.exists())
-        })
     }
 
     /// Registers the folders of plug-ins in a folder. Reading the folder once is faster than a check for each of them.
@@ -548,20 +558,17 @@ impl Loader {
                 .iter()
                 .filter_map(|(k, e)| k.as_str().map(|k| (k, e)))
                 .find(|(k, _)| !play_keys().contains(k) && self.env.resolve_action(k, &[]).is_some());
-            return Err(match action {
-                Some((name, entry)) => {
-                    Diag::error("E0107", format!("'{name}' is not a valid attribute for a Play"))
-                        .at(entry.key.span)
-                        .label("this is a task, and a playbook is a list of plays")
-                        .help("put it below `tasks:` in a play that has `hosts:`")
-                }
-                None => {
-                    let mut diag = Diag::error("E0106", "the field 'hosts' is required but was not set")
-                        .at(node.span)
-                        .label("this play has no `hosts`");
-                    diag.ansible = Some("The field 'hosts' is required but was not set.".to_owned());
-                    diag
-                }
+            return Err(if let Some((name, entry)) = action {
+                Diag::error("E0107", format!("'{name}' is not a valid attribute for a Play"))
+                    .at(entry.key.span)
+                    .label("this is a task, and a playbook is a list of plays")
+                    .help("put it below `tasks:` in a play that has `hosts:`")
+            } else {
+                let mut diag = Diag::error("E0106", "the field 'hosts' is required but was not set")
+                    .at(node.span)
+                    .label("this play has no `hosts`");
+                diag.ansible = Some("The field 'hosts' is required but was not set.".to_owned());
+                diag
             });
         };
         let hosts_value = hosts.value.to_value();
@@ -586,8 +593,14 @@ impl Loader {
                 _ => {}
             }
         }
+        // the playbook of a collection finds its roles and modules by their short names
+        if let Some(own) = collection_of(file) {
+            Arc::make_mut(keywords.collections.get_or_insert_default()).insert(0, own);
+        }
         // `vars` of an `import_playbook` override the play's own, and those of the outermost import override all others
-        outer_vars.iter().for_each(|outer| vars.update(outer));
+        for outer in outer_vars {
+            vars.update(outer);
+        }
         play.vars = Arc::new(vars);
         let folder = file.parent().unwrap_or(Path::new(""));
         let beside = self.foreign_playbook_dir(folder);
@@ -767,13 +780,13 @@ impl Loader {
     fn find_role(&self, name: &str, around: &LoadContext) -> Option<(PathBuf, Option<String>)> {
         let last = name.rsplit('.').next().unwrap_or(name);
         let of = |collection: &str| {
-            let path = self.collection_file(&format!("{collection}.{name}"), "roles")?;
+            let path = self.paths.collection_file(&format!("{collection}.{name}"), "roles")?;
             Some((path, Some(format!("{collection}.{last}"))))
         };
         // The name of a folder can have dots, too.
         if !name.contains('/')
             && let Some((second, _)) = name.match_indices('.').nth(1)
-            && let Some(path) = self.collection_file(name, "roles")
+            && let Some(path) = self.paths.collection_file(name, "roles")
         {
             return Some((path, Some(format!("{}.{last}", &name[..second]))));
         }
@@ -933,7 +946,7 @@ impl Loader {
         role_use.dependencies = tasks.len();
         match self.role_part(&path, "tasks", from.tasks.as_deref())? {
             Some((node, dir)) => {
-                tasks.extend(self.entries(&node, &LoadContext { dir, ..inner.clone() }, "tasks")?)
+                tasks.extend(self.entries(&node, &LoadContext { dir, ..inner.clone() }, "tasks")?);
             }
             None => {
                 if let Some(wanted) = &from.tasks {
@@ -1325,7 +1338,7 @@ impl Loader {
             _ => diag,
         })?;
         let maps = node.as_sequence().unwrap_or_else(|| std::slice::from_ref(node));
-        for entry in maps.iter().filter_map(Node::as_mapping).flat_map(|mapping| mapping.iter()) {
+        for entry in maps.iter().filter_map(Node::as_mapping).flat_map(quorate_yaml::Mapping::iter) {
             // Tasks and blocks have no variables with these two names.
             let dropped = |name: &str| of != "Play" && matches!(name, "tags" | "when");
             if let Some(name) = entry.0.as_str().filter(|name| is_reserved(name) && !dropped(name)) {
@@ -1352,7 +1365,7 @@ impl Loader {
             match key {
                 "name" => {
                     task.name = text_of(&entry.value)
-                        .map_err(|diag| invalid_name_type(diag, &entry.value, node.span))?
+                        .map_err(|diag| invalid_name_type(diag, &entry.value, node.span))?;
                 }
                 "vars" => task.vars = Arc::new(self.read_vars(&entry.value, "Task")?),
                 "args" => extra_args = Some(&entry.value),
@@ -1455,7 +1468,7 @@ impl Loader {
         let short = short_name(&task.action.name);
         let lacks = |names: &[&str]| {
             let args = task.action.args.as_dict();
-            args.is_some_and(|args| !names.iter().any(|name| args.contains_key(*name)))
+            args.is_some_and(|args| !names.iter().any(|name| args.contains_key(name)))
         };
         match short {
             "include_role" if lacks(&["name", "role", "_variable_params"]) => {
@@ -1574,15 +1587,15 @@ impl Loader {
                     };
                     let (module, rest) = split_action(name.as_str().trim());
                     task.action.name = with_marks(&name, module).at(entry.value.span);
-                    if !rest.is_empty() {
+                    if rest.is_empty() {
+                        task.action.args = Value::dict(args);
+                    } else {
                         let mut parsed =
                             self.free_args(module, &with_marks(&name, rest.trim()), entry.value.span)?;
                         if let Value::Dict(parsed) = &mut parsed {
                             Arc::make_mut(parsed).update(&args);
                         }
                         task.action.args = parsed;
-                    } else {
-                        task.action.args = Value::dict(args);
                     }
                 }
                 _ => {
@@ -1979,7 +1992,7 @@ fn tags_of(node: &Node) -> Loaded<Vec<Str>> {
         match item {
             Value::Str(text) if text.is_template() => tags.push(text),
             Value::Str(text) => {
-                tags.extend(text.split(',').map(|t| with_marks(&text, t.trim())).filter(|t| !t.is_empty()))
+                tags.extend(text.split(',').map(|t| with_marks(&text, t.trim())).filter(|t| !t.is_empty()));
             }
             Value::Int(number) => tags.push(Str::from(number.to_string())),
             other => {

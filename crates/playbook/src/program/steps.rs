@@ -55,6 +55,8 @@ pub enum BlockSection {
 pub struct StepContext {
     /// Keywords of all entries that contain these.
     pub keywords: Arc<Keywords>,
+    /// Those of the play alone.
+    pub play_keywords: Arc<Keywords>,
     /// The role whose tasks these are, if any.
     pub role: Option<Arc<RoleUse>>,
     /// Variables of the blocks and imports that contain these, nearest first.
@@ -63,6 +65,23 @@ pub struct StepContext {
     pub include_params: Vec<Arc<Dict>>,
     /// Whether these are handlers.
     pub handlers: bool,
+}
+
+impl StepContext {
+    /// The context of a play's own entries.
+    pub fn of_play(keywords: Keywords) -> StepContext {
+        let keywords = Arc::new(keywords);
+        StepContext { play_keywords: keywords.clone(), keywords, ..StepContext::default() }
+    }
+
+    /// What the handlers of a role inherit if this role imports it: the keywords of the play, of `roles` and of
+    /// `dependencies`. As in ansible-core, the tasks and blocks around the importing role do not count.
+    pub fn for_handlers_in(&self, role: &Arc<RoleUse>) -> StepContext {
+        let entries = role.parents.iter().chain([role]);
+        let keywords =
+            entries.fold(self.play_keywords.clone(), |outer, it| Arc::new(it.keywords.inside(&outer)));
+        StepContext { keywords, block_vars: Vec::new(), include_params: Vec::new(), ..self.clone() }
+    }
 }
 
 /// A task with everything that it inherits.
@@ -266,11 +285,21 @@ impl Flattener<'_> {
                         self.push(SlotContent::Step(step));
                     }
                     self.entries(own, &inner);
-                    if self.out.len() > before {
+                    if self.out.len() > before || self.is_all_of_a_rescue(&inner) {
                         self.push(SlotContent::RoleEnd(role.clone()));
                     }
                 }
             }
+        }
+    }
+
+    /// Whether a role without a task to run begins a `rescue`. For ansible-core, its end is a task with the tag
+    /// `always`, so the failure counts as rescued.
+    fn is_all_of_a_rescue(&self, context: &StepContext) -> bool {
+        matches!(self.out.last(), Some(Slot { node: SlotContent::Rescue(_), .. })) && {
+            let mut tags = (self.render_tags)(&context.keywords.tags, context);
+            tags.push("always".into());
+            self.tags.selects(&tags)
         }
     }
 

@@ -298,10 +298,10 @@ pub(super) fn on_one_line(items: &[Item]) -> String {
                 (task.conditional, " when"),
             ];
             let flags: String = flags.iter().filter(|(set, _)| *set).map(|(_, name)| *name).collect();
-            let includes = if !task.includes.is_empty() {
-                format!(" includes ({})", on_one_line(&task.includes))
-            } else {
+            let includes = if task.includes.is_empty() {
                 String::new()
+            } else {
+                format!(" includes ({})", on_one_line(&task.includes))
             };
             let notifies: String = task.notifies.iter().map(|name| format!(" notifies {name}")).collect();
             let listens: String = task.listens.iter().map(|topic| format!(" listens {topic}")).collect();

@@ -82,8 +82,6 @@ struct Host<'a> {
     is_lost: bool,
     /// Whether the failure of another host was ever applied to it.
     is_excluded: bool,
-    /// Whether its last failure was that of another host.
-    fails_for_another: bool,
     /// Whether such a failure has moved it to tasks that the others have passed. It waits until they have ended.
     is_late: bool,
 }
@@ -101,7 +99,7 @@ impl<'a> Host<'a> {
                 (Some(Item::Flush), _) => return Some((stack, Next::Flush)),
                 (Some(Item::Block(block)), _) => stack.push(List::of(&block.body, Part::Body(block))),
                 (None, Part::Body(block) | Part::Rescue(block)) => {
-                    *list = List::of(&block.always, Part::Always { is_failing: false })
+                    *list = List::of(&block.always, Part::Always { is_failing: false });
                 }
                 (None, Part::Always { is_failing: true }) => return Some((stack, Next::FailAgain)),
                 (None, _) => drop(stack.pop()),
@@ -109,28 +107,27 @@ impl<'a> Host<'a> {
         }
     }
 
-    /// Moves to the nearest `rescue` or `always`, or out of the play. Returns whether it is a `rescue`.
-    fn fail(&mut self) -> bool {
+    /// Moves to the nearest `rescue` or `always`, or out of the play.
+    fn fail(&mut self) {
         while let Some(list) = self.stack.pop() {
             match list.part {
                 Part::Body(block) if !block.rescue.is_empty() => {
                     self.stack.push(List::of(&block.rescue, Part::Rescue(block)));
-                    return true;
+                    return;
                 }
                 Part::Body(block) | Part::Rescue(block) if !block.always.is_empty() => {
                     self.stack.push(List::of(&block.always, Part::Always { is_failing: true }));
-                    return false;
+                    return;
                 }
                 _ => {}
             }
         }
         self.is_lost = true;
-        false
     }
 
     fn fail_for_another(&mut self, at: &Place) {
         if !self.is_lost {
-            (self.is_excluded, self.fails_for_another) = (true, true);
+            self.is_excluded = true;
             self.fail();
             self.is_late |= place(&self.stack) <= *at;
         }
@@ -162,7 +159,7 @@ impl<'a> Play<'a> {
                         self.hosts[host].stack.push(List::of(&self.case.handlers, Part::Handlers));
                     }
                 }
-                Some((hosts, Next::FailAgain)) => hosts.into_iter().for_each(|host| self.fail_again(host)),
+                Some((hosts, Next::FailAgain)) => hosts.iter().for_each(|host| self.hosts[*host].fail()),
                 None if self.hosts.iter().any(|host| host.is_late) => {
                     self.hosts.iter_mut().for_each(|host| host.is_late = false);
                 }
@@ -186,14 +183,6 @@ impl<'a> Play<'a> {
             self.hosts[host].stack = stack;
         }
         Some((hosts, next))
-    }
-
-    fn fail_again(&mut self, host: usize) {
-        if self.hosts[host].fail() && !self.hosts[host].fails_for_another {
-            let counts = &mut self.state.counts[host];
-            counts.failed = counts.failed.saturating_sub(1);
-            counts.rescued += 1;
-        }
     }
 
     fn run_task(&mut self, task: &'a Spec, hosts: &[usize]) {
@@ -264,8 +253,10 @@ impl<'a> Play<'a> {
                 return false;
             }
             Status::Failed => {
-                own.fails_for_another = false;
-                *if own.fail() { &mut counts.rescued } else { &mut counts.failed } += 1;
+                let rescues =
+                    |list: &List<'_>| matches!(list.part, Part::Body(block) if !block.rescue.is_empty());
+                *if own.stack.iter().any(rescues) { &mut counts.rescued } else { &mut counts.failed } += 1;
+                own.fail();
                 return false;
             }
         }
