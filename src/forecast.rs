@@ -377,7 +377,9 @@ impl Forecast {
             }
         }
         let mut calls = inner.calls.remove(&(step.id, host.to_owned())).unwrap_or_default();
-        calls.iter_mut().for_each(|call| call.set_result(&done.result));
+        for call in &mut calls {
+            call.set_result(&done.result);
+        }
         if item.outlook == ExpectedStatus::Change {
             for call in &calls {
                 // files that are created by a delegated task, or by a task that runs once, can be used by all hosts
@@ -532,7 +534,7 @@ impl Forecast {
             let name = base_name(&call.module);
             let mut paths = Vec::new();
             if EDITS.contains(&name) || matches!(name, "find" | "stat" | "slurp") {
-                let given = ["path", "paths", "dest", "src"].iter().filter_map(|name| call.args.get(*name));
+                let given = ["path", "paths", "dest", "src"].iter().filter_map(|name| call.args.get(name));
                 given.for_each(|value| texts_of(value, &mut paths));
             }
             let other = |path: &String| match name {
@@ -543,7 +545,7 @@ impl Forecast {
             if matches!(name, "command" | "shell") {
                 // The command was skipped because of `creates` or `removes`, and an earlier command may change whether
                 // that file exists.
-                let conditions = ["creates", "removes"].iter().filter_map(|name| call.args.get(*name));
+                let conditions = ["creates", "removes"].iter().filter_map(|name| call.args.get(name));
                 conditions.for_each(|value| texts_of(value, &mut paths));
                 let named = |path: &String| planned.commands.iter().any(|text| names_file(text, path));
                 return paths
@@ -668,7 +670,7 @@ fn created_paths(module: &str, args: &Dict) -> Vec<String> {
         "lineinfile" | "blockinfile" | "ini_file" => &["path", "dest"],
         _ => &[],
     };
-    names.iter().filter_map(|name| args.get(*name)).filter_map(Value::as_str).map(str::to_owned).collect()
+    names.iter().filter_map(|name| args.get(name)).filter_map(Value::as_str).map(str::to_owned).collect()
 }
 
 /// The state that earlier tasks of the plan leave on a host: removed and written paths, stopped and started units.
@@ -760,7 +762,7 @@ fn ensured_by(module: &str, args: &Dict) -> Vec<String> {
 fn unit_of(module: &str, args: &Dict) -> Option<String> {
     let name = match short_name(module) {
         "service" | "systemd" | "systemd_service" => {
-            ["name", "service", "unit"].iter().find_map(|name| args.get(*name))?
+            ["name", "service", "unit"].iter().find_map(|name| args.get(name))?
         }
         "quorate.etcd.etcd_service" => match args.get("process").and_then(|process| process.get("name")) {
             Some(name) => name,
@@ -995,7 +997,7 @@ pub fn quorum(cluster: &ClusterForecast) -> Vec<String> {
                 leader = None;
             } else {
                 leader = next_leader;
-                note = " (leadership moves to another member)".to_owned();
+                " (leadership moves to another member)".clone_into(&mut note);
             }
         }
         let healthy = count(&up);

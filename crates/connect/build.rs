@@ -68,7 +68,9 @@ fn hash_of_sources(root: &Path) -> String {
     }
     files.sort();
     let mut hash = Sha256::new();
-    files.iter().for_each(|file| hash.update(std::fs::read(file).expect("the sources can be read")));
+    for file in &files {
+        hash.update(std::fs::read(file).expect("the sources can be read"));
+    }
     hash.finalize()[..6].iter().map(|byte| format!("{byte:02x}")).collect()
 }
 

@@ -70,20 +70,17 @@ struct Document<'a> {
 }
 
 async fn du(args: &Args, session: &Session) -> Result<String, CommandError> {
-    let (database, source) = match &args.from {
-        Some(name) => {
-            (session.open(&session.local_file(name)?, args.passphrase_file.as_deref())?, name.clone())
-        }
-        None => {
-            let cluster = session.cluster()?;
-            let sender = session.members(&cluster).await?.swap_remove(0);
-            let source = format!("{} (member {})", cluster.cluster.name(), sender.member.label());
-            (store::download(&sender).await?.0, source)
-        }
+    let (database, source) = if let Some(name) = &args.from {
+        (session.open(&session.local_file(name)?, args.passphrase_file.as_deref())?, name.clone())
+    } else {
+        let cluster = session.cluster()?;
+        let sender = session.members(&cluster).await?.swap_remove(0);
+        let source = format!("{} (member {})", cluster.cluster.name(), sender.member.label());
+        (store::download(&sender).await?.0, source)
     };
     let progress = Progress::new("reading the keys");
     let usage = usage::measure(&database, args.prefix.as_bytes(), args.depth, args.top, &|bytes| {
-        progress.bytes(bytes)
+        progress.bytes(bytes);
     });
     let usage = usage.map_err(|error| store::unreadable(&source, &error))?;
     let document = Document { format: 1, source: &source, prefix: &args.prefix, usage: &usage };

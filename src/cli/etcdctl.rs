@@ -239,7 +239,7 @@ async fn copy(mut from: impl AsyncRead + Unpin, mut to: impl std::io::Write) -> 
         match from.read(&mut buffer).await? {
             0 => return Ok(()),
             count => {
-                tokio::task::block_in_place(|| to.write_all(&buffer[..count]).and_then(|()| to.flush()))?
+                tokio::task::block_in_place(|| to.write_all(&buffer[..count]).and_then(|()| to.flush()))?;
             }
         }
     }

@@ -298,7 +298,7 @@ pub(super) fn variable(
         let winner = &strongest.value;
         match render::value(scopes.scope(strongest.wins_in[0]), winner) {
             Ok(value) if value != *winner => {
-                text.push_str(&format!("   rendered: {}\n", shown_in(plays, name, &value)))
+                text.push_str(&format!("   rendered: {}\n", shown_in(plays, name, &value)));
             }
             Ok(_) => {}
             Err(error) => text.push_str(&format!("   cannot be rendered before a run: {error}\n")),

@@ -290,7 +290,7 @@ fn read_entry(
 ) -> Result<(), CommandError> {
     match entry {
         Value::Str(text) => {
-            into.push(if role { role::spec(text.as_str()) } else { collection::spec(text.as_str()) })
+            into.push(if role { role::spec(text.as_str()) } else { collection::spec(text.as_str()) });
         }
         Value::Dict(about) => {
             let text = |key: &str| about.get(key).filter(|v| !v.is_null()).map(quorate_value::str_of);

@@ -122,19 +122,16 @@ fn critical(recorded: &RecordedRun, graph: &PlayGraph, hosts: &[String]) -> Opti
     let mut current: HashMap<&str, usize> = HashMap::new();
     let mut known: HashMap<usize, (u64, u64)> = HashMap::new();
     for entry in recorded.entries.iter().filter(|entry| !entry.replayed) {
-        let point = match at.get(&entry.key.place).filter(|_| !entry.key.handler) {
-            Some(point) => {
-                current.insert(&entry.host, *point);
-                *point
-            }
-            None => {
-                let Some(last) = current.get(entry.host.as_str()).copied() else { continue };
-                let next = order.get(&last).map_or(0, |number| number + 1);
-                let flush = |(_, point): &&(usize, &GraphNode)| matches!(point, GraphNode::Handlers);
-                match points[next..].iter().find(flush).filter(|_| entry.key.handler) {
-                    Some((flush, _)) => *flush,
-                    None => last,
-                }
+        let point = if let Some(point) = at.get(&entry.key.place).filter(|_| !entry.key.handler) {
+            current.insert(&entry.host, *point);
+            *point
+        } else {
+            let Some(last) = current.get(entry.host.as_str()).copied() else { continue };
+            let next = order.get(&last).map_or(0, |number| number + 1);
+            let flush = |(_, point): &&(usize, &GraphNode)| matches!(point, GraphNode::Handlers);
+            match points[next..].iter().find(flush).filter(|_| entry.key.handler) {
+                Some((flush, _)) => *flush,
+                None => last,
             }
         };
         let duration = entry.to.saturating_sub(entry.from);

@@ -286,7 +286,7 @@ fn fetch_client_keys(
                     let keys = ClientKeys { ca, cert, key: Zeroizing::new(key) };
                     match ClientIdentity::new(&keys.ca, &keys.cert, keys.key.clone()) {
                         Ok(_) => return Ok(keys),
-                        Err(e) => why = format!("{cert}: {e}", cert = host),
+                        Err(e) => why = format!("{host}: {e}"),
                     }
                 }
             }
@@ -307,12 +307,11 @@ async fn members(
 ) -> Result<Vec<found::FoundMember>, (CommandError, bool)> {
     let (mut why, mut is_rejected) = (String::new(), false);
     for found in processes.values() {
-        let url: Endpoint = match found.client_url().parse() {
-            Ok(url) => url,
-            Err(_) => {
-                why = format!("`{}` is not a valid client URL", found.client_url());
-                continue;
-            }
+        let url: Endpoint = if let Ok(url) = found.client_url().parse() {
+            url
+        } else {
+            why = format!("`{}` is not a valid client URL", found.client_url());
+            continue;
         };
         let list = async { MemberClient::connect(&url, access).await?.member_list().await };
         match list.await {

@@ -155,7 +155,9 @@ fn inventory(args: &Args, ansible: bool) -> Result<(), CommandError> {
     let selection =
         pattern.map(|pattern| inventory.select_within(pattern, project.limit.as_ref().filter(|_| args.list)));
     let warnings = selection.map(|selection| selection.warnings).unwrap_or_default();
-    warnings.iter().for_each(|warning| display::warning(&warning.to_string()));
+    for warning in &warnings {
+        display::warning(&warning.to_string());
+    }
     let text = match &args.host {
         _ if args.graph => inventory.show_graph(args.group.first().map(String::as_str), &show),
         Some(host) => inventory.show_host(host, &show),

@@ -470,7 +470,7 @@ fn progress_printer() -> impl FnMut(UpProgress) {
         UpProgress::BaseReady { path } => display::err(&format!("base image: {}", path.display())),
         UpProgress::Booting { host } => display::err(&format!("booting {host}")),
         UpProgress::Ready { host, after } => {
-            display::err(&format!("{host} is ready after {} ms", after.as_millis()))
+            display::err(&format!("{host} is ready after {} ms", after.as_millis()));
         }
     }
 }

@@ -387,24 +387,22 @@ impl Server {
         let project = common::inspect(&self.shape(), book, &mut Vec::new()).ok()?;
         let plays = book.and_then(|book| project.shared.loader().playbook(book).ok()).unwrap_or_default();
         common::mask_variables(&project);
-        match explain::variable(&project, &plays, name) {
-            Ok(Some(text)) => Some(crate::secrets::scrub(&text).into_owned()),
-            // the playbook does not define it: list all places that do
-            _ => {
-                let all = self.index.occurrences(name);
-                let lines: Vec<String> = all
-                    .iter()
-                    .filter_map(|(path, found)| match found.usage {
-                        Usage::Defined(level) => {
-                            let path = path.strip_prefix(&self.root).unwrap_or(path);
-                            Some(format!("   {level:>2}  {}:{}", path.display(), found.line))
-                        }
-                        _ => None,
-                    })
-                    .collect();
-                (!lines.is_empty()).then(|| lines.join("\n"))
-            }
+        if let Ok(Some(text)) = explain::variable(&project, &plays, name) {
+            return Some(crate::secrets::scrub(&text).into_owned());
         }
+        // the playbook does not define it: list all places that do
+        let all = self.index.occurrences(name);
+        let lines: Vec<String> = all
+            .iter()
+            .filter_map(|(path, found)| match found.usage {
+                Usage::Defined(level) => {
+                    let path = path.strip_prefix(&self.root).unwrap_or(path);
+                    Some(format!("   {level:>2}  {}:{}", path.display(), found.line))
+                }
+                _ => None,
+            })
+            .collect();
+        (!lines.is_empty()).then(|| lines.join("\n"))
     }
 
     fn renamed_word(&mut self, it: &TextDocumentPositionParams) -> Option<(index::Occurrence, Range)> {

@@ -328,7 +328,7 @@ impl<'a> PlannedTasks<'a> {
             for (host, cell) in &task.hosts {
                 match cell.status {
                     Status::Changed => {
-                        by_diff.entry(detail.show(task, host, &cell.diff)).or_default().push(host)
+                        by_diff.entry(detail.show(task, host, &cell.diff)).or_default().push(host);
                     }
                     Status::Skipped if !cell.message.is_empty() => unknown.push(host),
                     Status::Ok => tasks.unchanged += 1,
@@ -449,7 +449,7 @@ fn failure(task: &TaskRecord, host: &Arc<str>, cell: &HostResult) -> String {
 }
 
 fn names(hosts: &[&Arc<str>]) -> String {
-    let some: Vec<&str> = hosts.iter().take(6).map(|host| host.as_ref()).collect();
+    let some: Vec<&str> = hosts.iter().take(6).map(AsRef::as_ref).collect();
     match hosts.len() {
         0..=6 => some.join(" "),
         n => format!("{} … ({n} hosts)", some.join(" ")),

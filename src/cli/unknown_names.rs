@@ -302,7 +302,7 @@ impl<'a> KnownNames<'a> {
             let inventory = self.project.shared.inventory();
             let of_hosts = inventory.hosts().map(|id| inventory.host(id).vars());
             let of_groups = inventory.groups().map(|id| inventory.group(id).vars());
-            for (_, value, _) in of_hosts.chain(of_groups).flat_map(|vars| vars.iter()) {
+            for (_, value, _) in of_hosts.chain(of_groups).flat_map(quorate_inventory::Vars::iter) {
                 text.value(value);
             }
             for value in self.project.shared.extra.values() {

@@ -280,13 +280,11 @@ impl Tool {
         let mut missing = None;
         for written in sources {
             let source = SecretSource::parse(written);
-            match &source.file {
-                Some(path) => missing = add_file(&mut known, path, &source.id).err().or(missing),
-                None => {
-                    let secret =
-                        prompt_password(&source.id, written.ends_with("prompt_ask_vault_pass"), new)?;
-                    known.push(source.id, secret);
-                }
+            if let Some(path) = &source.file {
+                missing = add_file(&mut known, path, &source.id).err().or(missing);
+            } else {
+                let secret = prompt_password(&source.id, written.ends_with("prompt_ask_vault_pass"), new)?;
+                known.push(source.id, secret);
             }
         }
         at_least_one(known, missing)
@@ -599,15 +597,14 @@ fn choose(
     wanted_label: Option<&str>,
 ) -> Result<(String, VaultPassword), CommandError> {
     let label = wanted_label.or_else(|| secrets.ids().next()).unwrap_or_default().to_owned();
-    match secrets.get(&label) {
-        Some(secret) => Ok((label, secret.clone())),
-        None => {
-            let known: Vec<String> = secrets.ids().map(|id| format!("'{id}'")).collect();
-            Err(CommandError::start(format!(
-                "Did not find a match for --encrypt-vault-id={label} in the known vault-ids [{}]",
-                known.join(", ")
-            )))
-        }
+    if let Some(secret) = secrets.get(&label) {
+        Ok((label, secret.clone()))
+    } else {
+        let known: Vec<String> = secrets.ids().map(|id| format!("'{id}'")).collect();
+        Err(CommandError::start(format!(
+            "Did not find a match for --encrypt-vault-id={label} in the known vault-ids [{}]",
+            known.join(", ")
+        )))
     }
 }
 
@@ -786,7 +783,7 @@ fn edit_text(path: &Path, plain: &[u8]) -> Result<Zeroizing<Vec<u8>>, CommandErr
     let mut after = Zeroizing::new(Vec::new());
     let read = std::fs::File::open(&file).and_then(|mut file| file.read_to_end(&mut after));
     for entry in std::fs::read_dir(dir.path()).into_iter().flatten().flatten() {
-        let length = entry.metadata().map(|m| m.len()).unwrap_or(0);
+        let length = entry.metadata().map_or(0, |m| m.len());
         if let Ok(file) = std::fs::OpenOptions::new().write(true).open(entry.path()) {
             shred(file, length);
         }

@@ -315,7 +315,9 @@ mod tests {
         let forecast = Forecast::default();
         forecast.record_member_change("etcd", MemberChange::Purged);
         assert_eq!(shown(&forecast), "a voter up leads, b voter up, c voter up");
-        ["a", "b", "c"].iter().for_each(|host| service(&forecast, host, "stopped"));
+        for host in ["a", "b", "c"] {
+            service(&forecast, host, "stopped");
+        }
         assert_eq!(shown(&forecast), "");
         service(&forecast, "b", "started");
         assert_eq!(shown(&forecast), "b voter up leads");

@@ -109,6 +109,7 @@ pub struct ConnectionFlags {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
+#[expect(clippy::large_enum_variant, reason = "records are read one at a time")]
 enum Record {
     Begun {
         at: u64,
@@ -470,7 +471,7 @@ fn storable_result(step: &Step, done: &TaskResult, no_log: bool) -> Option<Store
     for effect in &done.effects {
         match effect {
             PlayEffect::Facts { host, facts: found } => {
-                facts.push((host.to_string(), Value::dict(found.clone())))
+                facts.push((host.to_string(), Value::dict(found.clone())));
             }
             PlayEffect::ResetConnection => {}
             _ => return None,
@@ -613,10 +614,10 @@ impl RecordedRun {
                     run.entries.push(*entry);
                 }
                 Record::Rescued(host) => {
-                    run.rescued.push((run.entries.len(), host, RescueProgress::Finished))
+                    run.rescued.push((run.entries.len(), host, RescueProgress::Finished));
                 }
                 Record::Rescuing(host) => {
-                    run.rescued.push((run.entries.len(), host, RescueProgress::Started))
+                    run.rescued.push((run.entries.len(), host, RescueProgress::Started));
                 }
                 Record::Refused(text) => run.refusals.push(text),
                 Record::Ended { status, interrupted, took, counts } => {
@@ -648,7 +649,7 @@ impl RecordedRun {
                 match progress {
                     RescueProgress::Finished => drop(failures.pop()),
                     RescueProgress::Started => {
-                        failures.iter_mut().last().into_iter().for_each(|(_, is_handled)| *is_handled = true)
+                        failures.iter_mut().last().into_iter().for_each(|(_, is_handled)| *is_handled = true);
                     }
                 }
             }
@@ -850,13 +851,13 @@ impl Resume {
         }
         let results = {
             let mut helpers = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-            match helpers.iter().find(|(known, _)| known.as_ptr() == Arc::as_ptr(link)) {
-                Some((_, results)) => results.clone(),
-                None => {
-                    let results = HelperResults::default();
-                    helpers.push((Arc::downgrade(link), results.clone()));
-                    results
-                }
+            if let Some((_, results)) = helpers.iter().find(|(known, _)| known.as_ptr() == Arc::as_ptr(link))
+            {
+                results.clone()
+            } else {
+                let results = HelperResults::default();
+                helpers.push((Arc::downgrade(link), results.clone()));
+                results
             }
         };
         results.get_or_init(async || Mutex::new(request_results(link, &self.seals).await)).await;
@@ -1027,7 +1028,9 @@ pub(crate) mod tests {
                 entry("a", "try", Status::Failed),
             ];
             records.extend(more);
-            records.iter().for_each(|r| bytes.extend(frames::encode(&postcard::to_allocvec(r).unwrap())));
+            for r in &records {
+                bytes.extend(frames::encode(&postcard::to_allocvec(r).unwrap()));
+            }
             let run = RecordedRun::read(&JournalName { at: 5, id: "ab".into() }, &bytes, false).unwrap();
             let mut places: Vec<String> = run.replayable().keys().map(|key| key.place.clone()).collect();
             places.sort();

@@ -250,7 +250,7 @@ impl PipelinedTask {
             self.send_commit(JobSentSignal {
                 last_job: Some(LastJob { link: Arc::downgrade(link), id }),
                 allows_next,
-            })
+            });
         };
         // when the run is stopped, tasks that wait for their turn are withdrawn; a loop that has begun runs to its end
         let withdrawn = async {

@@ -453,16 +453,15 @@ impl Runner {
         }
         let Some(journal) = self.run.journal.get() else { return };
         // all hosts get the name that was rendered for the first one
-        let title = match self.titles.get(&step.id) {
-            Some(title) => title.clone(),
-            None => {
-                let scope = TaskScope::new(&self.run.shared, &batch.vars, name, Some(step));
-                let title = self.title_of(&scope, step);
-                if step.task.name.as_ref().is_some_and(Str::is_template) {
-                    self.titles.insert(step.id, title.clone());
-                }
-                title
+        let title = if let Some(title) = self.titles.get(&step.id) {
+            title.clone()
+        } else {
+            let scope = TaskScope::new(&self.run.shared, &batch.vars, name, Some(step));
+            let title = self.title_of(&scope, step);
+            if step.task.name.as_ref().is_some_and(Str::is_template) {
+                self.titles.insert(step.id, title.clone());
             }
+            title
         };
         journal.finished(crate::journal::FinishedTask {
             title,
@@ -878,11 +877,13 @@ impl Runner {
             MetaAction::ClearFacts => {
                 let all = batch.vars.all_hosts.read().unwrap_or_else(PoisonError::into_inner).clone();
                 let hosts = if batch.free { vec![name.clone()] } else { all.to_vec() };
-                hosts.iter().for_each(|host| self.run.shared.clear_facts(host));
+                for host in &hosts {
+                    self.run.shared.clear_facts(host);
+                }
             }
             MetaAction::ResetConnection => self.run.pool.request_reset(&name),
             MetaAction::RefreshInventory => {
-                self.run.shared.refresh_inventory().map_err(|diag| diag.at(step.task.span))?
+                self.run.shared.refresh_inventory().map_err(|diag| diag.at(step.task.span))?;
             }
             MetaAction::Noop
             | MetaAction::FlushHandlers

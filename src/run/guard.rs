@@ -574,21 +574,19 @@ impl GuardRequest<'_> {
 
     /// Waits for this run's lock of the cluster.
     async fn lock_cluster(&self) -> Result<tokio::sync::OwnedMutexGuard<()>, RefusedStep> {
-        let held_lock = match self.cluster_lock.mutex.clone().try_lock_owned() {
-            Ok(held_lock) => held_lock,
-            Err(_) => {
-                let holder =
-                    self.cluster_lock.state().holder.clone().unwrap_or_else(|| "another step".into());
-                self.emit(
-                    1,
-                    format!(
-                        "{} waits for another step: {holder} on cluster \"{}\"",
-                        self.host,
-                        self.cluster.name()
-                    ),
-                );
-                self.cluster_lock.mutex.clone().lock_owned().await
-            }
+        let held_lock = if let Ok(held_lock) = self.cluster_lock.mutex.clone().try_lock_owned() {
+            held_lock
+        } else {
+            let holder = self.cluster_lock.state().holder.clone().unwrap_or_else(|| "another step".into());
+            self.emit(
+                1,
+                format!(
+                    "{} waits for another step: {holder} on cluster \"{}\"",
+                    self.host,
+                    self.cluster.name()
+                ),
+            );
+            self.cluster_lock.mutex.clone().lock_owned().await
         };
         self.cluster_lock.state().holder = Some(format!("{} ({})", self.host, self.call.title()));
         if self.call.run.is_interrupted() {
@@ -738,7 +736,7 @@ impl GuardRequest<'_> {
                 ),
             ),
             Ok(Err(error)) => {
-                self.emit(1, format!("cannot move the leadership away from {}: {error}", self.host))
+                self.emit(1, format!("cannot move the leadership away from {}: {error}", self.host));
             }
             Err(_) => self
                 .emit(1, format!("cannot move the leadership away from {}: no answer within 3 s", self.host)),

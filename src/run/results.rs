@@ -92,7 +92,7 @@ impl Runner {
                     });
                 }
                 PlayEffect::Stats { data, per_host, aggregate } => {
-                    self.stats(name, data, *per_host, *aggregate)
+                    self.stats(name, data, *per_host, *aggregate);
                 }
                 PlayEffect::ResetConnection => self.run.pool.request_reset(name),
             }

@@ -171,7 +171,7 @@ impl Layers<'_> {
     pub(super) fn names(&self) -> IndexSet<Arc<str>> {
         let mut levels: Vec<Vec<Arc<str>>> = Vec::new();
         self.for_each(&mut |_, _, vars| {
-            levels.push(vars.keys().filter_map(Key::as_str).map(Arc::from).collect())
+            levels.push(vars.keys().filter_map(Key::as_str).map(Arc::from).collect());
         });
         levels.into_iter().rev().flatten().collect()
     }

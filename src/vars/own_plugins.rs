@@ -96,7 +96,9 @@ impl OwnPlugins {
             return false;
         }
         if matches!(kind, "filter" | "test" | "lookup") {
-            files.keys().for_each(|name| quorate_template::prefer_plugin(kind, name));
+            for name in files.keys() {
+                quorate_template::prefer_plugin(kind, name);
+            }
         }
         let folder = Folder { kind, path, is_configured, files };
         self.0.write().unwrap_or_else(PoisonError::into_inner).push(folder);

@@ -392,10 +392,9 @@ fn apply_options(style: &mut TemplateSyntax, options: &Dict) {
 
 /// The variables that exist only in template files, such as `ansible_managed` and `template_path`.
 pub fn template_vars(scope: &TaskScope, path: &Path, options: &Dict) -> Dict {
-    use std::os::unix::fs::MetadataExt as _;
     let full = std::path::absolute(path).unwrap_or_else(|_| path.to_path_buf());
     let meta = std::fs::metadata(path).ok();
-    let uid = meta.as_ref().map_or(0, |m| m.uid());
+    let uid = meta.as_ref().map_or(0, std::os::unix::fs::MetadataExt::uid);
     let owner = quorate_agent::system::users::by_uid(uid).map_or_else(|| uid.to_string(), |user| user.name);
     let mtime = meta.as_ref().and_then(|m| m.modified().ok()).unwrap_or(std::time::UNIX_EPOCH);
     let node = rustix::system::uname().nodename().to_string_lossy().into_owned();
@@ -499,7 +498,7 @@ pub fn not_found(name: &str, searched: &[PathBuf]) -> String {
             std::fs::read_dir(dir)
                 .into_iter()
                 .flatten()
-                .filter_map(std::result::Result::ok)
+                .filter_map(Result::ok)
                 .map(|e| e.file_name().to_string_lossy().into_owned()),
         );
     }

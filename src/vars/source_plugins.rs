@@ -71,14 +71,13 @@ impl PythonSources {
     fn ask(&self, what: &str, mut request: Dict) -> Result<Value, CallerError> {
         let mut process = self.process.lock().unwrap_or_else(PoisonError::into_inner);
         let cannot = |error: std::io::Error| format!("{what} cannot run: {}", crate::os::plain_io(&error));
-        let mut bridge = match process.take() {
-            Some(bridge) => bridge,
-            None => {
-                let python = python().ok_or_else(|| {
-                    format!("{what} is written in Python; install ansible-core on this controller to run it")
-                })?;
-                Bridge::start(&python, SCRIPT, self.setup()).map_err(cannot)?
-            }
+        let mut bridge = if let Some(bridge) = process.take() {
+            bridge
+        } else {
+            let python = python().ok_or_else(|| {
+                format!("{what} is written in Python; install ansible-core on this controller to run it")
+            })?;
+            Bridge::start(&python, SCRIPT, self.setup()).map_err(cannot)?
         };
         request.update(&dict! {"folders" => self.own.folders_to_add(), "runs" => self.runs});
         let mut answer = bridge.exchange(request).map_err(cannot)?;

@@ -160,7 +160,7 @@ fn parse_key_list(text: &str) -> Vec<String> {
             }
             ["fpr", _, _, _, _, _, _, _, _, fingerprint, ..] if needs_fingerprint => {
                 if let Some(last) = found.last_mut() {
-                    *last = (*fingerprint).to_owned();
+                    (*fingerprint).clone_into(last);
                 }
                 needs_fingerprint = false;
             }

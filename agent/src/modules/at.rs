@@ -57,16 +57,13 @@ impl Module for At {
         }
         let (count, units) = (count.unwrap_or(0), units.unwrap_or("minutes"));
         let mut line = ctx.command([at.as_str()]);
-        let script = match args.str("script_file") {
-            Some(path) => {
-                line = line.args(["-f", path]);
-                path.to_owned()
-            }
-            None => {
-                line = line.input(format!("{command}\n"));
-                // Ansible writes the command to a temporary file, whose path is in the result
-                std::env::temp_dir().join(format!("at{}", std::process::id())).to_string_lossy().into_owned()
-            }
+        let script = if let Some(path) = args.str("script_file") {
+            line = line.args(["-f", path]);
+            path.to_owned()
+        } else {
+            line = line.input(format!("{command}\n"));
+            // Ansible writes the command to a temporary file, whose path is in the result
+            std::env::temp_dir().join(format!("at{}", std::process::id())).to_string_lossy().into_owned()
         };
         line = line.args(["now", "+", &count.to_string(), units]);
         let output = ctx.run(&line)?;

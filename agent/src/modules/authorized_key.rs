@@ -213,7 +213,7 @@ impl Key {
                 escaped = c == '\\' && !escaped;
                 c.is_whitespace() && !quoted
             })?;
-            options = rest[..end].to_owned();
+            rest[..end].clone_into(&mut options);
             rest = rest[end..].trim_start();
         }
         let mut words = rest.splitn(3, char::is_whitespace);

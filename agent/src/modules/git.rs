@@ -180,14 +180,13 @@ impl Task<'_> {
             || relocated
             || archive_changed
             || !exists;
-        match after {
-            Some(after) => self.finish(changed, before.as_deref(), &after),
-            None => {
-                self.outcome.set("before", before.map_or(Value::Null, Value::from));
-                self.outcome.set("after", Value::Null);
-                self.outcome.set_changed(changed);
-                Ok(self.outcome)
-            }
+        if let Some(after) = after {
+            self.finish(changed, before.as_deref(), &after)
+        } else {
+            self.outcome.set("before", before.map_or(Value::Null, Value::from));
+            self.outcome.set("after", Value::Null);
+            self.outcome.set_changed(changed);
+            Ok(self.outcome)
         }
     }
 

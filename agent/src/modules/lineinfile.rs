@@ -250,6 +250,7 @@ fn absent(path: &str, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
     Ok(outcome.with("found", found.len()))
 }
 
+#[expect(clippy::too_many_arguments, reason = "it is the common end of `present` and `absent`")]
 fn finish(
     path: &str,
     args: &Args,

@@ -250,7 +250,7 @@ impl Task<'_> {
         Ok(Outcome::changed_if(changed)
             .with("vg", self.vg)
             .with("lv", name)
-            .with("size", (volume.bytes / 1048576.0) as i64))
+            .with("size", (volume.bytes / 1_048_576.0) as i64))
     }
 
     fn create(&self, name: &str, volumes: &[Volume]) -> Result<(), Failure> {
@@ -409,7 +409,7 @@ mod tests {
         ] {
             assert_eq!(Size::parse(text).unwrap().words(), words, "{text}");
         }
-        assert_eq!(Size::parse("2g").unwrap().bytes(), 2147483648.0);
+        assert_eq!(Size::parse("2g").unwrap().bytes(), 2_147_483_648.0);
         for bad in ["x", "101%VG", "10%X", "5z"] {
             assert!(Size::parse(bad).is_err(), "{bad}");
         }

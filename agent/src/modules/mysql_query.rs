@@ -122,7 +122,7 @@ fn to_sql(value: &Value) -> String {
 /// Inserts the values into the query. Without values, `%` has no special meaning.
 fn fill_query(query: &str, args: &Args) -> Result<String, sql::FillError> {
     let (named, positional) = (args.dict("named_args"), args.list("positional_args"));
-    if named.is_none_or(|named| named.is_empty()) && positional.is_empty() {
+    if named.is_none_or(quorate_value::Dict::is_empty) && positional.is_empty() {
         return Ok(query.to_owned());
     }
     sql::fill(query, args, to_sql, "not enough arguments for format string")

@@ -129,7 +129,9 @@ fn wanted(args: &Args) -> Result<KeyStore, Failure> {
 }
 
 fn same(existing: &KeyStore, wanted: &KeyStore) -> Result<bool, PkiError> {
-    let public = |store: &KeyStore| store.key.as_ref().map(|key| key.public()).transpose();
+    let public = |store: &KeyStore| {
+        store.key.as_ref().map(super::super::system::pki::key::PrivateKey::public).transpose()
+    };
     let certificate = |store: &KeyStore| store.certificate.as_ref().map(|c| c.signed.der.clone());
     let others = |store: &KeyStore| {
         let mut all: Vec<_> = store.others.iter().map(|other| other.signed.der.clone()).collect();

@@ -266,7 +266,7 @@ fn parse(text: &str, unit: &str) -> Table {
     let field = |at: usize| fields.get(at).copied().unwrap_or_default();
     let (whole, own_unit) = size(field(1)).unwrap_or((0.0, None));
     let unit = own_unit.map_or(unit, |own_unit| own_unit.to_lowercase());
-    table.label = field(5).to_owned();
+    field(5).clone_into(&mut table.label);
     table.disk = dict! {
         "dev" => field(0), "size" => Value::Float(whole), "unit" => unit.as_str(), "table" => field(5),
         "model" => field(6), "logical_block" => field(3).parse().unwrap_or(0i64),

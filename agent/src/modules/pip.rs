@@ -76,7 +76,7 @@ impl Module for Pip {
         }
         let pip = task.find_pip()?;
         let packages = packages(args)?;
-        let sources = packages.iter().any(|package| package.is_source());
+        let sources = packages.iter().any(version::Requirement::is_source);
         let mut extra = match args.str("extra_args") {
             Some(text) => shlex::split(text)?,
             None => Vec::new(),
@@ -115,7 +115,7 @@ impl Module for Pip {
             .map(|&word| word.to_owned()),
         );
         argv.extend(extra);
-        argv.extend(packages.iter().map(|package| package.written()));
+        argv.extend(packages.iter().map(version::Requirement::written));
         if let Some(file) = args.str("requirements") {
             argv.extend(["-r".into(), file.to_owned()]);
         }

@@ -93,7 +93,9 @@ fn run(args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
             return Err(refused(query, "can't execute an empty query"));
         };
         script += &format!("\\echo {marker} query\n\\o /dev/null\n");
-        others.iter().for_each(|statement| script += &format!("{statement}\n;\n"));
+        for statement in others {
+            script += &format!("{statement}\n;\n");
+        }
         script += &format!(
             "\\o\n\\echo {marker} types\n{last}\n\\gdesc\n\\echo {marker} rows\n{last}\n;\n\\echo {marker} count :ROW_COUNT\n"
         );

@@ -59,14 +59,12 @@ impl Module for Replace {
             Some(pattern) => {
                 let regex = Regex::new(pattern, RegexFlags { dotall: true, ..RegexFlags::default() })?;
                 let found = regex.search(&text.text)?;
-                match found.and_then(|found| found.named("subsection")) {
-                    Some(section) => section,
-                    None => {
-                        let msg = format!(
-                            "Pattern for before/after params did not match the given file: {pattern}"
-                        );
-                        return Ok(Outcome::ok().msg(msg).with("rc", 0i64));
-                    }
+                if let Some(section) = found.and_then(|found| found.named("subsection")) {
+                    section
+                } else {
+                    let msg =
+                        format!("Pattern for before/after params did not match the given file: {pattern}");
+                    return Ok(Outcome::ok().msg(msg).with("rc", 0i64));
                 }
             }
         };

@@ -132,20 +132,17 @@ fn unit_files(text: &str, active: &BTreeMap<String, String>, services: &mut Serv
     for line in text.lines() {
         let mut words = line.split_whitespace();
         let (Some(name), Some(status)) = (words.next(), words.next()) else { continue };
-        match services.get_mut(name) {
-            Some(service) => {
-                let bad = ["not-found", "masked", "failed"];
-                if !bad.contains(&property(service, "status")) {
-                    service.insert("status", status);
-                }
+        if let Some(service) = services.get_mut(name) {
+            let bad = ["not-found", "masked", "failed"];
+            if !bad.contains(&property(service, "status")) {
+                service.insert("status", status);
             }
-            None => {
-                let state = active.get(name).map_or("unknown", String::as_str);
-                services.insert(
-                    name.to_owned(),
-                    dict! {"name" => name, "state" => state, "status" => status, "source" => "systemd"},
-                );
-            }
+        } else {
+            let state = active.get(name).map_or("unknown", String::as_str);
+            services.insert(
+                name.to_owned(),
+                dict! {"name" => name, "state" => state, "status" => status, "source" => "systemd"},
+            );
         }
     }
 }

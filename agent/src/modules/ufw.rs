@@ -247,7 +247,9 @@ impl Firewall<'_> {
             [("interface", &["on"][..]), ("interface_in", &["in", "on"]), ("interface_out", &["out", "on"])]
         {
             if let Some(value) = args.str(name) {
-                lead.iter().for_each(|word| push(word));
+                for word in lead {
+                    push(word);
+                }
                 push(value);
             }
         }

@@ -169,14 +169,14 @@ fn present(args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
     let groups = requested_groups(args)?;
     let account = UserAccount {
         shadow: user.as_ref().and_then(|_| Shadow::of(name)),
-        groups: memberships(name, &groups),
+        groups: memberships(name, groups.as_deref().unwrap_or_default()),
         primary: requested_primary_group(args)?,
         same_named_group: user.is_none() && !args.has("group") && users::group_by_name(name).is_some(),
         user,
     };
     let mut outcome = Outcome::ok().with("name", name).with("state", "present");
     let existed = account.user.is_some();
-    let AccountCommands { list } = commands::decide(args, &account, &groups, tools)?;
+    let AccountCommands { list } = commands::decide(args, &account, groups.as_deref(), tools)?;
     if existed {
         outcome.set("append", args.bool("append"));
         outcome.set("move_home", args.bool("move_home"));
@@ -283,9 +283,9 @@ fn requested_primary_group(args: &Args) -> Result<Option<u32>, Failure> {
 }
 
 /// The groups that list this user, of the local ones and those that are requested.
-fn memberships(name: &str, requested: &Option<Vec<String>>) -> Vec<String> {
+fn memberships(name: &str, requested: &[String]) -> Vec<String> {
     let mut groups = users::groups();
-    for requested in requested.iter().flatten() {
+    for requested in requested {
         if !groups.iter().any(|group| group.name == *requested) {
             groups.extend(users::group_by_name(requested));
         }

@@ -298,13 +298,12 @@ impl<'a> Wanted<'a> {
 
 fn diff_side(content: Option<&[u8]>) -> Dict {
     let Some(content) = content else { return Dict::new() };
-    match Crl::load(content).and_then(|list| list.show(Encoding::AsIs, true)) {
-        Ok(facts) => {
-            let mut facts_with_state = dict! {"can_parse_crl" => true};
-            facts_with_state.extend(facts);
-            facts_with_state
-        }
-        Err(_) => dict! {"can_parse_crl" => false},
+    if let Ok(facts) = Crl::load(content).and_then(|list| list.show(Encoding::AsIs, true)) {
+        let mut facts_with_state = dict! {"can_parse_crl" => true};
+        facts_with_state.extend(facts);
+        facts_with_state
+    } else {
+        dict! {"can_parse_crl" => false}
     }
 }
 

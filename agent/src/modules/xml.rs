@@ -364,7 +364,9 @@ impl Job<'_> {
             let now: Vec<NodeId> =
                 self.tree.children(id).iter().copied().filter(|&child| !self.tree.is_text(child)).collect();
             if shown(self.tree, &now) != shown(self.tree, children) {
-                now.into_iter().for_each(|child| self.tree.remove(child));
+                for child in now {
+                    self.tree.remove(child);
+                }
                 changed = true;
             }
         }
@@ -406,7 +408,9 @@ impl Job<'_> {
 
     fn insert(&mut self, parent: NodeId, at: usize, children: &[NodeId]) {
         self.tree.insert(parent, at, children);
-        children.iter().for_each(|&child| self.tree.reuse_prefixes(child));
+        for &child in children {
+            self.tree.reuse_prefixes(child);
+        }
     }
 
     /// Creates the elements that the task describes. They have no parent yet.
@@ -619,10 +623,10 @@ fn plan(step: &LocationStep, last: bool) -> Option<Plan<'_>> {
         match (step.axis, &step.test) {
             _ if path.absolute || !step.predicates.is_empty() => return None,
             ("attribute", NodeTest::Name(prefix, local)) if local != "*" => {
-                plan.attributes.push((prefix, local, value))
+                plan.attributes.push((prefix, local, value));
             }
             ("child", NodeTest::Text) | ("self", NodeTest::Node) if !value.is_empty() => {
-                plan.text = Some(value)
+                plan.text = Some(value);
             }
             _ => return None,
         }

@@ -193,7 +193,9 @@ fn parse(text: &str) -> Sections {
 fn sorted_text(sections: &Sections) -> String {
     let mut sorted = sections.clone();
     sorted.sort();
-    sorted.iter_mut().for_each(|(_, entries)| entries.sort());
+    for (_, entries) in &mut sorted {
+        entries.sort();
+    }
     to_text(&sorted, "\n")
 }
 

@@ -87,22 +87,17 @@ impl Spools {
     ) -> Result<FileContent, ContentError> {
         let mut state = self.state();
         // look at the transfers first, since they count the announced fetches
-        let mut must_request = match state.transfers.get_mut(hash) {
-            Some(transfer) => {
-                transfer.waiting += 1;
-                transfer.announced -= usize::from(announced);
-                false
+        let mut must_request = if let Some(transfer) = state.transfers.get_mut(hash) {
+            transfer.waiting += 1;
+            transfer.announced -= usize::from(announced);
+            false
+        } else {
+            if let Some(body) = state.available.get(hash).and_then(Available::body) {
+                return Ok(body);
             }
-            None => {
-                if let Some(body) = state.available.get(hash).and_then(Available::body) {
-                    return Ok(body);
-                }
-                let path_hint = path_hint.map(Path::to_path_buf);
-                state
-                    .transfers
-                    .insert(*hash, Transfer { waiting: 1, path_hint, ..Transfer::requested_by(job) });
-                true
-            }
+            let path_hint = path_hint.map(Path::to_path_buf);
+            state.transfers.insert(*hash, Transfer { waiting: 1, path_hint, ..Transfer::requested_by(job) });
+            true
         };
         loop {
             if must_request {
@@ -227,7 +222,7 @@ impl State {
                     transfer.done = Some(Err(ContentError::Unwritable(errno(&error))));
                 }
                 (Ok(()), AfterChunk::End(sums)) => {
-                    transfer.done = Some(self.complete(hash, &mut transfer, sums))
+                    transfer.done = Some(self.complete(hash, &mut transfer, sums));
                 }
                 (Ok(()), AfterChunk::More) => {}
             }
@@ -252,13 +247,12 @@ impl State {
             let create = |path: &Path| File::options().write(true).create_new(true).mode(0o600).open(path);
             let hinted =
                 transfer.path_hint.take().and_then(|path| create(&path).ok().map(|file| (path, file)));
-            let (path, mut file) = match hinted {
-                Some(hinted) => hinted,
-                None => {
-                    let path = self.new_path()?;
-                    let file = create(&path)?;
-                    (path, file)
-                }
+            let (path, mut file) = if let Some(hinted) = hinted {
+                hinted
+            } else {
+                let path = self.new_path()?;
+                let file = create(&path)?;
+                (path, file)
             };
             let spool = Spool::new(path);
             file.write_all(&std::mem::take(&mut transfer.memory))?;

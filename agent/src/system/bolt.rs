@@ -324,7 +324,9 @@ pub mod fixture {
         let empty = [&[0; BUCKET_HEADER][..], &leaf(0, &[], 0)].concat();
         all.push(leaf(3, &[(bucket.as_bytes().to_vec(), header), (b"meta".to_vec(), empty)], IS_BUCKET));
         all.extend(rest);
-        all.iter_mut().for_each(|page| page.resize(PAGE, 0));
+        for page in &mut all {
+            page.resize(PAGE, 0);
+        }
         all.concat()
     }
 }

@@ -88,14 +88,13 @@ pub fn run_on_terminal(
             break None;
         }
     };
-    output.rc = match ended {
-        Some(status) => Some(status.code().unwrap_or_else(|| -status.signal().unwrap_or(1))),
-        None => {
-            // Closing the terminal ends the session, but the program itself may ignore that.
-            child.kill().ok();
-            child.wait()?;
-            None
-        }
+    output.rc = if let Some(status) = ended {
+        Some(status.code().unwrap_or_else(|| -status.signal().unwrap_or(1)))
+    } else {
+        // Closing the terminal ends the session, but the program itself may ignore that.
+        child.kill().ok();
+        child.wait()?;
+        None
     };
     Ok(output)
 }

@@ -132,17 +132,16 @@ pub fn is_chroot() -> bool {
         return true;
     }
     let Ok(own) = std::fs::metadata("/") else { return false };
-    match std::fs::metadata("/proc/1/root/.") {
-        Ok(init) => (own.ino(), own.dev()) != (init.ino(), init.dev()),
-        Err(_) => {
-            // The inode number of a root directory, which depends on the file system.
-            let root = match rustix::fs::statfs("/").map(|fs| fs.f_type) {
-                Ok(0x9123_683e) => 256,
-                Ok(0x5846_5342) => 128,
-                _ => 2,
-            };
-            own.ino() != root
-        }
+    if let Ok(init) = std::fs::metadata("/proc/1/root/.") {
+        (own.ino(), own.dev()) != (init.ino(), init.dev())
+    } else {
+        // The inode number of a root directory, which depends on the file system.
+        let root = match rustix::fs::statfs("/").map(|fs| fs.f_type) {
+            Ok(0x9123_683e) => 256,
+            Ok(0x5846_5342) => 128,
+            _ => 2,
+        };
+        own.ino() != root
     }
 }
 

@@ -905,6 +905,8 @@ mod tests {
         assert_eq!(answer, Ok(7));
         assert!(!pool.busy());
         assert!(silent.iter().all(|task| !task.is_finished()));
-        silent.iter().for_each(|task| task.abort());
+        for task in &silent {
+            task.abort();
+        }
     }
 }

@@ -277,14 +277,15 @@ impl Link {
         let answer = async { answer.await.map_err(|_| JobError::Lost(remote.lost())) };
         match limit {
             None => answer.await,
-            Some(limit) => match tokio::time::timeout(limit, answer).await {
-                Ok(result) => result,
-                Err(_) => {
+            Some(limit) => {
+                if let Ok(result) = tokio::time::timeout(limit, answer).await {
+                    result
+                } else {
                     remote.take(id);
                     remote.send(&Request::Cancel { id }).await.ok();
                     Err(JobError::TimedOut(limit))
                 }
-            },
+            }
         }
     }
 
@@ -325,7 +326,7 @@ impl Link {
         let id = remote.next_id.fetch_add(1, Ordering::Relaxed);
         remote.put(id, Pending::Read { chunks });
         let request = Request::Read { id, path: path.to_owned(), offset: 0 };
-        remote.send(&request).await.map_err(|_| JobError::Lost(remote.lost()))?;
+        remote.send(&request).await.map_err(|()| JobError::Lost(remote.lost()))?;
         Ok(receiver)
     }
 
@@ -342,7 +343,7 @@ impl Link {
         remote
             .send(&Request::TunnelOpen { id, host: host.to_owned(), port })
             .await
-            .map_err(|_| HostError(remote.lost().message))?;
+            .map_err(|()| HostError(remote.lost().message))?;
         opened.await.map_err(|_| HostError(remote.lost().message))??;
         let (near, far) = tokio::io::duplex(256 * 1024);
         let (mut far_read, mut far_write) = tokio::io::split(far);

@@ -183,16 +183,12 @@ impl NativeSsh {
         let mut keys = Vec::new();
         for path in &options.known_hosts_files {
             let known = self.known.lock().expect("no panic while reading keys").get(path).cloned();
-            let known = match known {
-                Some(known) => known,
-                None => {
-                    let known = Arc::new(KnownHosts::read(path));
-                    self.known
-                        .lock()
-                        .expect("no panic while reading keys")
-                        .insert(path.clone(), known.clone());
-                    known
-                }
+            let known = if let Some(known) = known {
+                known
+            } else {
+                let known = Arc::new(KnownHosts::read(path));
+                self.known.lock().expect("no panic while reading keys").insert(path.clone(), known.clone());
+                known
             };
             keys.extend(known.keys(&name)?);
             // ssh also looks for the host name without the port
@@ -344,13 +340,9 @@ async fn connect_tcp(options: &SshOptions, target: &Target) -> Result<tokio::net
         let line = format!("ssh: connect to host {} port {}: {why}", options.address, options.port);
         super::ssh::explain(&line, target)
     };
-    let addresses = match tokio::net::lookup_host((options.address.as_str(), options.port)).await {
-        Ok(addresses) => addresses,
-        Err(_) => {
-            let line =
-                format!("ssh: Could not resolve hostname {}: Name or service not known", options.address);
-            return Err(super::ssh::explain(&line, target));
-        }
+    let Ok(addresses) = tokio::net::lookup_host((options.address.as_str(), options.port)).await else {
+        let line = format!("ssh: Could not resolve hostname {}: Name or service not known", options.address);
+        return Err(super::ssh::explain(&line, target));
     };
     let mut why = "Name or service not known".to_owned();
     for address in addresses {

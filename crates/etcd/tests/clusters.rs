@@ -147,7 +147,7 @@ async fn one_member_grows_to_three_over_tls_and_back() {
     let mut cluster = Cluster::plan(2, 3, true);
     let alone = cluster.initial_cluster(1);
     cluster.spawn(0, "new", &alone);
-    let seen = cluster.until("the first serves", |seen| seen.commits()).await;
+    let seen = cluster.until("the first serves", quorate_etcd::Observation::commits).await;
     assert_eq!(seen.members[1].role, MemberRole::Unlisted);
     assert_eq!(ask(&cluster, ClusterChange::Restart(on(&cluster, 0))).await, "G0110");
     assert_eq!(ask(&cluster, ClusterChange::AddVoter { peer: cluster.nodes[1].peer.clone() }).await, "G0111");
@@ -265,7 +265,7 @@ async fn keys_of_company_pkis() {
         let mut cluster = cluster.with(pki);
         let alone = cluster.initial_cluster(1);
         cluster.spawn(0, "new", &alone);
-        let seen = cluster.until("it serves", |seen| seen.commits()).await;
+        let seen = cluster.until("it serves", quorate_etcd::Observation::commits).await;
         assert_eq!(seen.members[0].condition, MemberCondition::Healthy, "{key:?}");
         // the private key must belong to the certificate
         let (pki, other) = (cluster.pki.as_ref().unwrap(), Pki::by_openssl(&curve, "127.0.0.1"));
@@ -282,7 +282,7 @@ async fn operations_on_one_member() {
     cluster.extra = vec!["--quota-backend-bytes".to_owned(), "2000000".to_owned()];
     let alone = cluster.initial_cluster(1);
     cluster.spawn(0, "new", &alone);
-    let seen = cluster.until("it serves", |seen| seen.commits()).await;
+    let seen = cluster.until("it serves", quorate_etcd::Observation::commits).await;
     let client = connect(&cluster, 0).await;
 
     // Keys and transactions.

@@ -68,7 +68,7 @@ impl Inventory {
             _ if valid => {}
             GroupNames::Ignore => {}
             GroupNames::Never => {
-                self.warnings.push(InventoryWarning::GroupName { name: name.to_owned(), span })
+                self.warnings.push(InventoryWarning::GroupName { name: name.to_owned(), span });
             }
             GroupNames::Silently | GroupNames::Always => {
                 let to = safe_group_name(name);

@@ -255,13 +255,12 @@ impl Lab {
             clocks: BTreeMap::new(),
             project: options.project.clone(),
         };
-        let state = match old {
-            Some(state) => state,
-            None => {
-                // without a state, these disks are from before a restart of this machine
-                self.remove_disks(&self.paths.disks)?;
-                new(base)
-            }
+        let state = if let Some(state) = old {
+            state
+        } else {
+            // without a state, these disks are from before a restart of this machine
+            self.remove_disks(&self.paths.disks)?;
+            new(base)
         };
         Ok(LabState { hosts, controller: addresses.controller, reserved, ..state })
     }

@@ -449,7 +449,7 @@ pub fn register_hidden_file(path: &std::path::Path) {
 pub fn register_option(value: &Value) {
     if collects_plain() {
         for_each_string(value, &mut |text| {
-            register_named_text(text, NameContext::Value(SecretKind::Password))
+            register_named_text(text, NameContext::Value(SecretKind::Password));
         });
     }
 }

@@ -366,15 +366,12 @@ impl Reader<'_> {
                 let end = after.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(after.len());
                 after.split_at(end)
             });
-            match (self.env)(name).filter(|_| !name.is_empty()) {
-                Some(value) => {
-                    out.push_str(&value);
-                    rest = after;
-                }
-                None => {
-                    out.push('$');
-                    rest = &rest[before.len() + 1..];
-                }
+            if let Some(value) = (self.env)(name).filter(|_| !name.is_empty()) {
+                out.push_str(&value);
+                rest = after;
+            } else {
+                out.push('$');
+                rest = &rest[before.len() + 1..];
             }
         }
         out + rest

@@ -196,7 +196,7 @@ impl DefaultCallback {
     fn recap(&mut self, recap: &Recap) {
         self.banner("PLAY RECAP");
         let mut hosts: Vec<_> = recap.hosts.iter().collect();
-        hosts.sort_by(|(a, _), (b, _)| a.cmp(b));
+        hosts.sort_by_key(|(a, _)| *a);
         let shape = if self.options.fits {
             RecapLayout::for_width(&hosts, display::size().0)
         } else {
@@ -653,7 +653,7 @@ impl EventSink for DefaultCallback {
                 self.banner(&text);
             }
             Event::NoHostsMatched => {
-                display::event_out(&self.look.paint(Tone::Skipped, "skipping: no hosts matched"))
+                display::event_out(&self.look.paint(Tone::Skipped, "skipping: no hosts matched"));
             }
             Event::NoHostsRemaining => self.banner("NO MORE HOSTS LEFT"),
             Event::Asked(question) => self.banner(question),
@@ -759,7 +759,9 @@ impl EventSink for DefaultCallback {
                     let mut of_hosts: Vec<_> =
                         of_hosts.map(|(key, value)| (key.json_text(), value)).collect();
                     of_hosts.sort_by(|(a, _), (b, _)| a.cmp(b));
-                    of_hosts.iter().for_each(|(host, value)| print(&display::one_line(host), value));
+                    for (host, value) in &of_hosts {
+                        print(&display::one_line(host), value);
+                    }
                     if let Some(value) = recap.custom.get("_run") {
                         display::event_out("");
                         print("RUN", value);

@@ -355,7 +355,7 @@ impl Junit {
             if !step.title().starts_with(&prefix) {
                 return;
             }
-            title = step.title()[prefix.len()..].trim().to_owned();
+            step.title()[prefix.len()..].trim().clone_into(&mut title);
         }
         let censored = outcome.result.get("_ansible_no_log").is_some_and(Value::is_truthy)
             || outcome.result.contains_key("censored");

@@ -144,7 +144,8 @@ pub fn region(lines: Vec<String>) {
         &region.lines.iter().map(|line| escape_control_characters(line)).collect::<Vec<_>>().join("\n"),
     );
     text.push_str("\x1b[?2026l");
-    region.drawn = region.lines.clone();
+    let region = &mut *region;
+    region.drawn.clone_from(&region.lines);
     let mut stdout = std::io::stdout().lock();
     write!(stdout, "{text}").and_then(|()| stdout.flush()).ok();
 }

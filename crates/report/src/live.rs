@@ -264,7 +264,7 @@ impl View {
                 }
             }
             Event::Result { step, looped, outcome } => {
-                self.result(step, *looped, outcome, took.unwrap_or(now))
+                self.result(step, *looped, outcome, took.unwrap_or(now));
             }
             Event::Included { .. } => {}
             Event::Warning(text) => self.warn(text, &mut out),
@@ -385,12 +385,11 @@ impl View {
         // files whose paths differ only in the host's name count as one
         let mut changes: IndexMap<String, (&str, Vec<Arc<str>>)> = IndexMap::new();
         for (what, hosts) in &self.changes {
-            let same = match hosts.as_slice() {
-                [host] => what.split('/').map(|part| if part == &**host { "HOST" } else { part }),
-                _ => {
-                    changes.insert(what.clone(), (what, hosts.clone()));
-                    continue;
-                }
+            let same = if let [host] = hosts.as_slice() {
+                what.split('/').map(|part| if part == &**host { "HOST" } else { part })
+            } else {
+                changes.insert(what.clone(), (what, hosts.clone()));
+                continue;
             };
             let (_, all) = changes.entry(same.collect::<Vec<_>>().join("/")).or_insert((what, Vec::new()));
             all.extend(hosts.iter().cloned());

@@ -5,6 +5,7 @@ use super::{ErrorChain, Event, EventSink, OutputOptions, ReportedResult, Status,
 use crate::playbook::InheritedKeyword;
 use crate::program::Step;
 use quorate_value::{Dict, JsonStyle, Span, Value, dict, repr, source_of, str_of};
+use std::collections::HashSet;
 use std::path::Path;
 
 /// The source file that tasks of ad-hoc commands have in their positions.
@@ -18,9 +19,9 @@ pub struct MinimalCallback {
     /// Whether to print advice on failures, and not ansible-core's error messages.
     show_help: bool,
     /// Advice that was printed. Each text is printed only once.
-    shown_help: std::collections::HashSet<String>,
+    shown_help: HashSet<String>,
     /// Errors that were printed. Each is printed only once.
-    shown_texts: std::collections::HashSet<String>,
+    shown_texts: HashSet<String>,
 }
 
 /// Joins the words of a text, as many as fit into [`ansible::LONGEST_EXCERPT`].
@@ -52,8 +53,8 @@ impl MinimalCallback {
             options,
             one_line,
             show_help,
-            shown_help: Default::default(),
-            shown_texts: Default::default(),
+            shown_help: HashSet::default(),
+            shown_texts: HashSet::default(),
         }
     }
 

@@ -453,7 +453,7 @@ impl EventSink for Recorder {
                 let took = self.clock.now();
                 {
                     let mut record = record();
-                    record.recap = recap.hosts.clone();
+                    record.recap.clone_from(&recap.hosts);
                     record.took = took;
                     record.ended = true;
                     record.sightings = self.clock.sightings();

@@ -569,18 +569,15 @@ impl Lexer<'_> {
         let rest = self.rest();
         // in `d.0.1`, the indexes 0 and 1 follow each other; this is not the number 0.1
         let after_dot = self.text[..start].ends_with('.');
-        let (length, value) = match float_length(rest).filter(|_| !after_dot) {
-            Some(length) => {
-                let digits = rest[..length].replace('_', "");
-                (length, Value::Float(digits.parse().unwrap_or(f64::INFINITY)))
-            }
-            None => {
-                let (length, radix) = integer_length(rest);
-                let digits = rest[if radix == 10 { 0 } else { 2 }..length].replace('_', "");
-                match BigInt::parse_bytes(digits.as_bytes(), radix) {
-                    Some(number) => (length, Value::integer(number)),
-                    None => return self.fail("invalid number", start, start + length),
-                }
+        let (length, value) = if let Some(length) = float_length(rest).filter(|_| !after_dot) {
+            let digits = rest[..length].replace('_', "");
+            (length, Value::Float(digits.parse().unwrap_or(f64::INFINITY)))
+        } else {
+            let (length, radix) = integer_length(rest);
+            let digits = rest[if radix == 10 { 0 } else { 2 }..length].replace('_', "");
+            match BigInt::parse_bytes(digits.as_bytes(), radix) {
+                Some(number) => (length, Value::integer(number)),
+                None => return self.fail("invalid number", start, start + length),
             }
         };
         self.at += length;

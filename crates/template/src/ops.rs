@@ -379,7 +379,9 @@ pub(crate) fn equal(vm: &Vm, a: &V, b: &V) -> Result<bool> {
             (NativeObject::Date(x), NativeObject::Date(y)) => x.micros_since(y) == Some(0),
             (NativeObject::Delta(x), NativeObject::Delta(y)) => x.micros == y.micros,
             (NativeObject::Bytes(x), NativeObject::Bytes(y)) => x == y,
-            (NativeObject::Group(a, b), NativeObject::Group(c, d)) => equal(vm, a, c)? && equal(vm, b, d)?,
+            (NativeObject::Group(key, items), NativeObject::Group(other_key, other_items)) => {
+                equal(vm, key, other_key)? && equal(vm, items, other_items)?
+            }
             _ => Rc::ptr_eq(x, y),
         },
         _ => match (Num::of(a), Num::of(b)) {

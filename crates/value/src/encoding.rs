@@ -22,7 +22,7 @@ pub fn to_utf8(bytes: &[u8]) -> Result<Cow<'_, [u8]>, NotUtf8> {
     let Some(name) = wide_encoding(bytes) else { return Ok(Cow::Borrowed(bytes)) };
     let size = if name == "UTF-32" { 4 } else { 2 };
     // the first character is a byte-order mark or ASCII, so a leading zero byte means big-endian
-    let big = matches!(bytes, [0xfe, ..] | [0, ..]);
+    let big = matches!(bytes, [0xfe | 0, ..]);
     let unit = |unit: &[u8]| {
         let bytes = unit.iter().copied();
         let join = |all: u32, byte: u8| all << 8 | u32::from(byte);

@@ -119,12 +119,11 @@ impl JsonStyle {
                 '\t' => out.push_str("\\t"),
                 '\u{8}' => out.push_str("\\b"),
                 '\u{c}' => out.push_str("\\f"),
-                c if self.ascii
-                    && let Some(byte) = crate::raw::byte_of(c) =>
-                {
-                    let _ = write!(out, "\\udc{byte:02x}");
-                }
-                c if (c as u32) < 0x20 || (self.ascii && c as u32 >= 0x7f && c as u32 != 0x7f) => {
+                c if (c as u32) < 0x20 || (self.ascii && c as u32 > 0x7f) => {
+                    if let Some(byte) = crate::raw::byte_of(c) {
+                        let _ = write!(out, "\\udc{byte:02x}");
+                        continue;
+                    }
                     for unit in c.encode_utf16(&mut [0; 2]) {
                         let _ = write!(out, "\\u{unit:04x}");
                     }

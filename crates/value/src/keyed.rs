@@ -104,7 +104,7 @@ impl<T> Keyed<T> {
         match &mut self.index {
             Some(index) => index.add(&self.entries, self.entries.len() - 1),
             None if self.entries.len() > FEW => {
-                self.index = Some(Box::new(Index::of(&self.entries, 4 * FEW)))
+                self.index = Some(Box::new(Index::of(&self.entries, 4 * FEW)));
             }
             None => {}
         }

@@ -308,12 +308,12 @@ impl<'a> Reader<'a> {
         {
             return None;
         }
-        let value = match style {
+        let value = match (self.keys.get(name), style) {
             _ if name.is_empty() => ScalarValue::Borrowed(""),
             // `keys` has only plain keys that are strings.
-            _ if let Some(known) = self.keys.get(name) => ScalarValue::Key(known.clone()),
-            ScalarStyle::Plain if scalar::resolve(name) != ScalarTag::Str => resolve_plain(name)?,
-            ScalarStyle::Plain => {
+            (Some(known), _) => ScalarValue::Key(known.clone()),
+            (_, ScalarStyle::Plain) if scalar::resolve(name) != ScalarTag::Str => resolve_plain(name)?,
+            (_, ScalarStyle::Plain) => {
                 ScalarValue::Key(self.keys.entry(name).or_insert_with(|| Arc::from(name)).clone())
             }
             _ => ScalarValue::Key(Arc::from(name)),
@@ -576,9 +576,9 @@ fn shift_lines(node: &mut Node, lines: u32, text_end: Span, next: Span) {
             _ => {}
         },
         NodeKind::Sequence(items) => {
-            Arc::make_mut(&mut items.items)
-                .iter_mut()
-                .for_each(|item| shift_lines(item, lines, text_end, next));
+            for item in Arc::make_mut(&mut items.items).iter_mut() {
+                shift_lines(item, lines, text_end, next);
+            }
         }
         NodeKind::Mapping(mapping) => {
             for entry in Arc::make_mut(&mut mapping.entries).values_mut() {

@@ -278,7 +278,9 @@ impl<'a> Lint<'a> {
 
     fn conditions(&mut self, node: &Node) {
         if let Some(items) = node.as_sequence() {
-            items.iter().for_each(|item| self.conditions(item));
+            for item in items {
+                self.conditions(item);
+            }
             return;
         }
         let Some(text) = node.as_text() else { return };
@@ -337,28 +339,26 @@ impl<'a> Lint<'a> {
             }
             let kind = plugin.word();
             let known = match plugin {
-                PluginKind::Filter => doc::summaries::FILTERS,
-                PluginKind::Test => doc::summaries::TESTS,
+                PluginKind::Filter => quorate_template::filter_names(),
+                PluginKind::Test => quorate_template::test_names(),
             };
-            diag = match python_plugin(place, kind, name) {
-                Some(path) => diag
-                    .note(format!(
-                        "it is defined in {}: {kind}s written in Python need ansible-core on this controller",
-                        path.display()
-                    ))
-                    .help("install ansible-core, or use a Jinja expression instead"),
-                None => {
-                    let mut diag = diag.did_you_mean(name, known.iter().map(|(name, _)| *name));
-                    // the controller that runs the playbook may have the collection
-                    if name.matches('.').count() >= 2 && short_name(name) == name && diag.help.is_none() {
-                        diag.severity = crate::diag::Severity::Warning;
-                        diag.help = Some(format!(
-                            "install ansible-core and the collection of this {kind} on the controller"
-                        ));
-                    }
-                    diag.help.get_or_insert_with(|| format!("`quorate doc -t {kind} -l` lists all {kind}s"));
-                    diag
+            diag = if let Some(path) = python_plugin(place, kind, name) {
+                diag.note(format!(
+                    "it is defined in {}: {kind}s written in Python need ansible-core on this controller",
+                    path.display()
+                ))
+                .help("install ansible-core, or use a Jinja expression instead")
+            } else {
+                let mut diag = diag.did_you_mean(name, known.iter().copied());
+                // the controller that runs the playbook may have the collection
+                if name.matches('.').count() >= 2 && short_name(name) == name && diag.help.is_none() {
+                    diag.severity = crate::diag::Severity::Warning;
+                    diag.help = Some(format!(
+                        "install ansible-core and the collection of this {kind} on the controller"
+                    ));
                 }
+                diag.help.get_or_insert_with(|| format!("`quorate doc -t {kind} -l` lists all {kind}s"));
+                diag
             };
         }
         self.found.push(diag);

@@ -171,17 +171,13 @@ pub(super) fn extra_vars(
                 continue;
             }
         };
-        let value = match quorate_value::from_json_str(&source) {
-            Ok(value) => value.trusted(),
-            Err(_) => {
-                // diagnostics never show the decrypted text of a vault
-                let shown = if vaulted { "" } else { source.as_str() };
-                let file = FileId::register(Path::new(&name), shown.into());
-                quorate_yaml::parse(&source, file)
-                    .map_err(|e| CommandError::start(e.report()))?
-                    .root
-                    .to_value()
-            }
+        let value = if let Ok(value) = quorate_value::from_json_str(&source) {
+            value.trusted()
+        } else {
+            // diagnostics never show the decrypted text of a vault
+            let shown = if vaulted { "" } else { source.as_str() };
+            let file = FileId::register(Path::new(&name), shown.into());
+            quorate_yaml::parse(&source, file).map_err(|e| CommandError::start(e.report()))?.root.to_value()
         };
         let value = if vaulted { crate::secrets::values(&value) } else { value };
         match value {

@@ -153,7 +153,7 @@ fn refuse_mistakes(loaded: &LoadedInventory) -> Result<(), CommandError> {
 
 /// Prints Ansible's warnings about sources that cannot be read, and fails for those that no command may go without.
 fn warn_of_unread(loaded: &LoadedInventory) -> Result<(), CommandError> {
-    for warning in loaded.failures.iter().flat_map(|failure| failure.ansible_warnings()) {
+    for warning in loaded.failures.iter().flat_map(quorate_inventory::SourceFailure::ansible_warnings) {
         display::warning(&warning);
     }
     if let Some(failure) = loaded.failures.iter().find(|failure| contains_etcd_cluster(&failure.source)) {

@@ -225,7 +225,7 @@ async fn measure(group: &Group, window: Duration) -> Vec<Member> {
                 found.host.survey::<State>(state_arguments(group, found, window), window + PATIENCE).await;
             let state = state
                 .inspect_err(|why| {
-                    crate::report::display::warning(&format!("{} was not measured: {why}", found.label))
+                    crate::report::display::warning(&format!("{} was not measured: {why}", found.label));
                 })
                 .ok();
             (

@@ -159,21 +159,24 @@ impl<'a> HostScopes<'a> {
                     .map(|view| &raw const *view.play);
                 let key = (level, role.map(|role| role.identity), play);
                 let same = known.iter().find(|it| (it.0, it.1, it.2) == key && lines[it.3].value == value);
-                let at = same.map(|it| it.3).unwrap_or_else(|| {
-                    let (number, words) = level.describe();
-                    let what =
-                        role.map_or(words.to_owned(), |role| format!("{words} of role {}", role.role.name));
-                    let files = view
-                        .filter(|_| level != Level::Extra)
-                        .map(|view| view.files(level, role.map(|it| &**it), scope));
-                    let place = files.map(|files| place(name, &value, &files)).unwrap_or_default();
-                    let is_same =
-                        |line: &Line| line.what == what && line.place == place && line.value == value;
-                    lines.iter().position(is_same).unwrap_or_else(|| {
-                        lines.push(Line { level: number, what, place, value, wins_in: Vec::new() });
-                        lines.len() - 1
-                    })
-                });
+                let at = same.map_or_else(
+                    || {
+                        let (number, words) = level.describe();
+                        let what = role
+                            .map_or(words.to_owned(), |role| format!("{words} of role {}", role.role.name));
+                        let files = view
+                            .filter(|_| level != Level::Extra)
+                            .map(|view| view.files(level, role.map(|it| &**it), scope));
+                        let place = files.map(|files| place(name, &value, &files)).unwrap_or_default();
+                        let is_same =
+                            |line: &Line| line.what == what && line.place == place && line.value == value;
+                        lines.iter().position(is_same).unwrap_or_else(|| {
+                            lines.push(Line { level: number, what, place, value, wins_in: Vec::new() });
+                            lines.len() - 1
+                        })
+                    },
+                    |it| it.3,
+                );
                 if same.is_none() {
                     known.push((key.0, key.1, key.2, at));
                 }

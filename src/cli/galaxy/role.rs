@@ -165,7 +165,7 @@ fn get(place: &Directories<'_>, role: &Requirement, into: &Path) -> Result<Optio
             unpack(local)?;
         }
         None if local.is_dir() => {
-            files::copy(local, into, &|path| path.ends_with(".git")).map_err(CommandError::start)?
+            files::copy(local, into, &|path| path.ends_with(".git")).map_err(CommandError::start)?;
         }
         None if role.source.starts_with("http") && role.source.contains("://") => {
             place.servers.download(&role.source, &archive)?;

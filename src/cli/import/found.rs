@@ -164,7 +164,7 @@ impl EtcdProcess {
         // with a configuration file, etcd ignores flags and environment variables
         match (file, conf) {
             (_, Some(conf)) => {
-                process.settings = super::config::settings(&decode(&conf).unwrap_or_default())?
+                process.settings = super::config::settings(&decode(&conf).unwrap_or_default())?;
             }
             (Some(file), None) => return Err(ProcessError::Unreadable(file.to_owned())),
             (None, None) => process.flags(&flags),
@@ -191,12 +191,11 @@ impl EtcdProcess {
         while let Some(flag) = flags.next() {
             let Some(flag) = flag.strip_prefix('-') else { continue };
             let flag = flag.trim_start_matches('-');
-            let (name, value) = match flag.split_once('=') {
-                Some((name, value)) => (name, value.to_owned()),
-                None => {
-                    let value = flags.next_if(|next| !next.starts_with('-')).cloned();
-                    (flag, value.unwrap_or_else(|| "true".into()))
-                }
+            let (name, value) = if let Some((name, value)) = flag.split_once('=') {
+                (name, value.to_owned())
+            } else {
+                let value = flags.next_if(|next| !next.starts_with('-')).cloned();
+                (flag, value.unwrap_or_else(|| "true".into()))
             };
             self.settings.insert(name.to_owned(), value);
         }

@@ -387,7 +387,7 @@ impl Reader<'_> {
 
     /// Adds the names in all templates of a value.
     fn values(&mut self, node: &Node) {
-        if node.as_text().is_some_and(|text| text.is_template()) {
+        if node.as_text().is_some_and(quorate_value::Str::is_template) {
             self.template(self.offset(node.span), self.offset(node.end));
         }
         for item in node.as_sequence().into_iter().flatten() {
@@ -400,7 +400,9 @@ impl Reader<'_> {
 
     fn conditions(&mut self, node: &Node) {
         if let Some(items) = node.as_sequence() {
-            items.iter().for_each(|item| self.conditions(item));
+            for item in items {
+                self.conditions(item);
+            }
             return;
         }
         let Some(text) = node.as_text() else { return };

@@ -190,7 +190,7 @@ struct Args<'a>(&'a Dict);
 
 impl Args<'_> {
     fn text(&self, names: &[&str]) -> Option<String> {
-        names.iter().find_map(|name| self.0.get(*name)).filter(|value| !value.is_null()).map(str_of)
+        names.iter().find_map(|name| self.0.get(name)).filter(|value| !value.is_null()).map(str_of)
     }
 
     fn need(&self, names: &[&str]) -> Result<String, NotScripted> {
@@ -202,7 +202,7 @@ impl Args<'_> {
     }
 
     fn list(&self, names: &[&str]) -> Vec<String> {
-        match names.iter().find_map(|name| self.0.get(*name)) {
+        match names.iter().find_map(|name| self.0.get(name)) {
             Some(Value::List(items)) => items.iter().map(str_of).collect(),
             Some(Value::Null) | None => Vec::new(),
             Some(one) => str_of(one).split(',').map(|word| word.trim().to_owned()).collect(),
@@ -221,7 +221,7 @@ fn ownership(args: &Args<'_>, path: &str) -> Vec<String> {
     let deep = if args.flag("recurse") { "-R " } else { "" };
     match (args.text(&["owner"]), args.text(&["group"])) {
         (Some(owner), Some(group)) => {
-            out.push(format!("chown {deep}{} {path}", operand(&format!("{owner}:{group}"))))
+            out.push(format!("chown {deep}{} {path}", operand(&format!("{owner}:{group}"))));
         }
         (Some(owner), None) => out.push(format!("chown {deep}{} {path}", operand(&owner))),
         (None, Some(group)) => out.push(format!("chgrp {deep}{} {path}", operand(&group))),
@@ -376,7 +376,9 @@ fn member_process(given: &Dict, args: &Args<'_>) -> Result<Vec<String>, NotScrip
             lines.push(format!("systemctl {verb} {name}"));
             Ok(lines)
         }
-        "podman" | "docker" if kills && state == "stopped" => Ok(vec![format!("{runtime} stop -t 0 {name}")]),
+        "podman" | "docker" if kills && state == "stopped" => {
+            Ok(vec![format!("{runtime} kill {name} || true"), format!("{runtime} stop {name}")])
+        }
         "podman" | "docker" if state == "absent" => Ok(vec![format!("{runtime} rm -f {name}")]),
         "podman" | "docker" if state != "started" => Ok(vec![format!("{runtime} {verb} -t 60 {name}")]),
         _ => Err(NotScripted::UnknownProcess),
@@ -396,7 +398,7 @@ fn commands(call: &PlannedCall, item: &PlanItem) -> Result<Vec<String>, NotScrip
         call.secret.as_ref().or(call.environment_secret.as_ref().filter(|_| needs_environment))
     {
         let text = |names: &[&str]| {
-            let found = names.iter().find_map(|name| call.args.get(*name)).map(str_of);
+            let found = names.iter().find_map(|name| call.args.get(name)).map(str_of);
             found.filter(|text| !crate::secrets::contains_secret(text))
         };
         let target = text(&["dest", "path"]).map_or_else(String::new, |path| format!(" for {path}"));
@@ -553,13 +555,11 @@ fn commands(call: &PlannedCall, item: &PlanItem) -> Result<Vec<String>, NotScrip
         }
         "group" => {
             let name = name_of(&args.need(&["name"])?)?;
-            out.push(match args.text(&["state"]).as_deref() {
-                Some("absent") => format!("groupdel {name}"),
-                _ => {
-                    let gid =
-                        args.text(&["gid"]).map_or_else(String::new, |gid| format!(" -g {}", quoted(&gid)));
-                    format!("(getent group {name} >/dev/null || groupadd{gid} {name})")
-                }
+            out.push(if let Some("absent") = args.text(&["state"]).as_deref() {
+                format!("groupdel {name}")
+            } else {
+                let gid = args.text(&["gid"]).map_or_else(String::new, |gid| format!(" -g {}", quoted(&gid)));
+                format!("(getent group {name} >/dev/null || groupadd{gid} {name})")
             });
         }
         "get_url" => {

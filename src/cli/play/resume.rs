@@ -208,7 +208,7 @@ pub(super) fn begin_journal(args: &PlayArgs, past: Option<&RecordedRun>, project
         // Ansible has no journal, so its users need no warning
         Err(_) if project.shared.options.ansible_mode => {}
         Err(error) => {
-            display::warning(&format!("this run is not recorded, so it cannot be resumed: {error}"))
+            display::warning(&format!("this run is not recorded, so it cannot be resumed: {error}"));
         }
     }
 }
@@ -295,20 +295,20 @@ fn flags_of(shape: &CommonArgs) -> ConnectionFlags {
 
 /// Sets the stored flags that the command line does not set.
 fn apply_flags(flags: &ConnectionFlags, shape: &mut CommonArgs) {
-    fn take<T: Clone>(given: &mut Option<T>, then: &Option<T>) {
+    fn take<T: Clone>(given: &mut Option<T>, then: Option<&T>) {
         if given.is_none() {
-            given.clone_from(then);
+            *given = then.cloned();
         }
     }
-    take(&mut shape.user, &flags.user);
-    take(&mut shape.private_key, &flags.private_key);
-    take(&mut shape.connection, &flags.connection);
-    take(&mut shape.timeout, &flags.timeout);
-    take(&mut shape.become_user, &flags.become_user);
-    take(&mut shape.become_method, &flags.become_method);
-    take(&mut shape.become_password_file, &flags.become_password_file);
-    take(&mut shape.connection_password_file, &flags.connection_password_file);
-    take(&mut shape.forks, &flags.forks);
+    take(&mut shape.user, flags.user.as_ref());
+    take(&mut shape.private_key, flags.private_key.as_ref());
+    take(&mut shape.connection, flags.connection.as_ref());
+    take(&mut shape.timeout, flags.timeout.as_ref());
+    take(&mut shape.become_user, flags.become_user.as_ref());
+    take(&mut shape.become_method, flags.become_method.as_ref());
+    take(&mut shape.become_password_file, flags.become_password_file.as_ref());
+    take(&mut shape.connection_password_file, flags.connection_password_file.as_ref());
+    take(&mut shape.forks, flags.forks.as_ref());
     shape.become_ |= flags.become_;
     shape.diff |= flags.diff;
     shape.lenient |= flags.lenient;

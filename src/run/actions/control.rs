@@ -332,7 +332,7 @@ pub(super) fn include_vars(call: &ActionCall<'_>) -> ActionResult {
             "name",
         ],
     )?;
-    let has = |names: &[&str]| names.iter().any(|name| call.args.contains_key(*name));
+    let has = |names: &[&str]| names.iter().any(|name| call.args.contains_key(name));
     if has(&["dir", "depth", "files_matching", "ignore_files", "extensions", "ignore_unknown_extensions"])
         && has(&["file", "_raw_params"])
     {
@@ -634,52 +634,47 @@ pub(super) async fn pause(call: &ActionCall<'_>) -> ActionResult {
     let clock = || quorate_agent::system::clock::datetime(&quorate_agent::system::clock::now());
     let start = clock();
     let mut input = Str::default();
-    match wait {
-        Some(wait) => {
-            let exact = call.args.get("minutes").map(|minutes| (minutes, 60_u32));
-            let exact = exact.or_else(|| Some((call.args.get("seconds")?, 1)));
-            // for large numbers, show the digits as written, since a float would round them
-            let exact =
-                exact.and_then(|(text, unit)| Some(str_of(text).trim().parse::<BigInt>().ok()? * unit));
-            let shown = exact
-                .filter(|_| wait > 1e15)
-                .map_or_else(|| format!("{:.0}", wait.trunc()), |it| it.to_string());
-            let text = prompt.as_ref().map_or_else(
-                || format!("Pausing for {shown} seconds"),
-                |_| format!("Pausing for {shown} seconds\n(ctrl+C then 'C' = continue early, ctrl+C then 'A' = abort)\r"),
-            );
-            (call.emit)(crate::report::Event::Paused { text, asks: false });
-            let mut left = quorate_agent::system::clock::whole_pause(wait)
-                .map_err(|why| TaskFailure::task(call.step, vec![(why.to_string(), Span::default())]))?;
-            while !left.is_zero() && !call.run.is_interrupted() {
-                let interval = left.min(Duration::from_millis(200));
-                tokio::time::sleep(interval).await;
-                left -= interval;
-            }
+    if let Some(wait) = wait {
+        let exact = call.args.get("minutes").map(|minutes| (minutes, 60_u32));
+        let exact = exact.or_else(|| Some((call.args.get("seconds")?, 1)));
+        // for large numbers, show the digits as written, since a float would round them
+        let exact = exact.and_then(|(text, unit)| Some(str_of(text).trim().parse::<BigInt>().ok()? * unit));
+        let shown =
+            exact.filter(|_| wait > 1e15).map_or_else(|| format!("{:.0}", wait.trunc()), |it| it.to_string());
+        let text = prompt.as_ref().map_or_else(
+            || format!("Pausing for {shown} seconds"),
+            |_| format!("Pausing for {shown} seconds\n(ctrl+C then 'C' = continue early, ctrl+C then 'A' = abort)\r"),
+        );
+        (call.emit)(crate::report::Event::Paused { text, asks: false });
+        let mut left = quorate_agent::system::clock::whole_pause(wait)
+            .map_err(|why| TaskFailure::task(call.step, vec![(why.to_string(), Span::default())]))?;
+        while !left.is_zero() && !call.run.is_interrupted() {
+            let interval = left.min(Duration::from_millis(200));
+            tokio::time::sleep(interval).await;
+            left -= interval;
         }
-        None => {
-            use std::io::IsTerminal as _;
-            let text = format!(
-                "[{}]\n{}:",
-                call.step.title(),
-                prompt.as_deref().unwrap_or("Press enter to continue, Ctrl+C to interrupt")
-            );
-            let asks = std::io::stdin().is_terminal();
-            let run = call.run.clone();
-            let ask = move || run.emit(crate::report::Event::Paused { text, asks });
-            if asks {
-                let line = tokio::task::spawn_blocking(move || crate::report::ask::answer(echo, ask)).await;
-                input = Str::from(line.ok().and_then(Result::ok).unwrap_or_default());
-                if !echo {
-                    crate::secrets::register_password(&input);
-                    input = input.secret();
-                }
-            } else {
-                ask();
-                call.run.emit(crate::report::Event::Warning(
-                    "Not waiting for response to prompt as stdin is not interactive".into(),
-                ));
+    } else {
+        use std::io::IsTerminal as _;
+        let text = format!(
+            "[{}]\n{}:",
+            call.step.title(),
+            prompt.as_deref().unwrap_or("Press enter to continue, Ctrl+C to interrupt")
+        );
+        let asks = std::io::stdin().is_terminal();
+        let run = call.run.clone();
+        let ask = move || run.emit(crate::report::Event::Paused { text, asks });
+        if asks {
+            let line = tokio::task::spawn_blocking(move || crate::report::ask::answer(echo, ask)).await;
+            input = Str::from(line.ok().and_then(Result::ok).unwrap_or_default());
+            if !echo {
+                crate::secrets::register_password(&input);
+                input = input.secret();
             }
+        } else {
+            ask();
+            call.run.emit(crate::report::Event::Warning(
+                "Not waiting for response to prompt as stdin is not interactive".into(),
+            ));
         }
     }
     let elapsed = started.elapsed();
@@ -715,10 +710,10 @@ pub(super) fn expand(call: &ActionCall<'_>) -> ActionResult {
         let expand = RenderedInclude { args, locals: Dict::new(), label: None };
         return Ok((result, vec![PlayEffect::Expand(Box::new(expand))]));
     }
-    if !args.contains_key("name") {
-        if let Some(role) = args.remove("role") {
-            args.insert("name", role);
-        }
+    if !args.contains_key("name")
+        && let Some(role) = args.remove("role")
+    {
+        args.insert("name", role);
     }
     let Some(name) = args.get("name").map(str_of).filter(|n| !n.is_empty()) else {
         return Err(TaskFailure::action("'name' is a required field for include_role."));

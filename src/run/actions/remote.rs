@@ -498,7 +498,9 @@ fn program(
                     TaskFailure::task(call.step, vec![(text, call.step.task.span)]).because(&e)
                 })?;
                 let mut first = format!("#!{}", str_of(&wanted));
-                rest.iter().for_each(|word| first.push_str(&format!(" {word}")));
+                for word in rest {
+                    first.push_str(&format!(" {word}"));
+                }
                 bytes = format!("{first}{}", &text[line.len()..]).into_bytes();
             }
         }
@@ -596,17 +598,16 @@ pub(super) async fn package(call: &ActionCall<'_>) -> ActionResult {
         Some(manager) => Some(manager),
         None => fact(call, "pkg_mgr")?,
     };
-    let manager = match known {
-        Some(manager) => manager,
-        None => {
-            let setup = dict! {"gather_subset" => Value::list([Value::from("!all"), Value::from("!min"), Value::from("pkg_mgr")]), "filter" => "ansible_pkg_mgr"};
-            let facts = module(call, "ansible.builtin.setup", setup, Vec::new()).await?;
-            facts
-                .get("ansible_facts")
-                .and_then(|f| f.get("ansible_pkg_mgr").cloned())
-                .map(|v| str_of(&v))
-                .unwrap_or_default()
-        }
+    let manager = if let Some(manager) = known {
+        manager
+    } else {
+        let setup = dict! {"gather_subset" => Value::list([Value::from("!all"), Value::from("!min"), Value::from("pkg_mgr")]), "filter" => "ansible_pkg_mgr"};
+        let facts = module(call, "ansible.builtin.setup", setup, Vec::new()).await?;
+        facts
+            .get("ansible_facts")
+            .and_then(|f| f.get("ansible_pkg_mgr").cloned())
+            .map(|v| str_of(&v))
+            .unwrap_or_default()
     };
     let Some(name) = package_module(&manager) else {
         let message = format!("Could not find a matching action for the \"{manager}\" package manager.");

@@ -222,7 +222,7 @@ async fn confirm(
 /// The paths and units that a task changes. For each path: whether the whole folder has to be saved, with its content.
 fn changed_by(module: &str, args: &Dict) -> (Vec<(String, bool)>, Vec<String>) {
     let text = |names: &[&str]| {
-        names.iter().find_map(|name| args.get(*name)).filter(|value| !value.is_null()).map(str_of)
+        names.iter().find_map(|name| args.get(name)).filter(|value| !value.is_null()).map(str_of)
     };
     let mut paths = Vec::new();
     let mut units = Vec::new();

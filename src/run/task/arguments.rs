@@ -269,7 +269,9 @@ impl TaskExecution<'_> {
                 }
             }
         }
-        out.iter().for_each(|(name, value)| crate::secrets::register_variable(name, value));
+        for (name, value) in &out {
+            crate::secrets::register_variable(name, value);
+        }
         Ok(out.into_iter().collect())
     }
 }

@@ -422,18 +422,17 @@ impl TaskExecution<'_> {
             None => None,
             Some(previous) => previous.await.ok(),
         };
-        let pipelined = match last_job {
-            Some(last_job) => {
-                // if the item reads this variable, it is deferred
-                let unknown = Vec::from_iter(previous_result.name.clone());
-                unknown.iter().for_each(|name| drop(scope.locals.remove(name)));
-                task.item(Some((last_job, turn, unknown)), commit())
+        let pipelined = if let Some(last_job) = last_job {
+            // if the item reads this variable, it is deferred
+            let unknown = Vec::from_iter(previous_result.name.clone());
+            for name in &unknown {
+                scope.locals.remove(name);
             }
-            None => {
-                turn.await.ok();
-                previous_result.add_to(&mut scope);
-                task.item(None, commit())
-            }
+            task.item(Some((last_job, turn, unknown)), commit())
+        } else {
+            turn.await.ok();
+            previous_result.add_to(&mut scope);
+            task.item(None, commit())
         };
         let mut here = scope.fork();
         here.view = Some(pipelined.view());

@@ -51,21 +51,18 @@ pub(super) fn random_string(call: &LookupCall) -> Result<Vec<Value>> {
     if letters.iter().any(|alphabet| alphabet.is_empty()) {
         return Err(failed(call, "Available characters cannot be None, please change constraints"));
     }
-    let drawn: Vec<char> = match text("seed") {
-        Some(seed) => {
-            let picks = seeded_picks(&seed, letters.iter().map(|alphabet| alphabet.len()));
-            letters.iter().zip(picks).map(|(alphabet, at)| alphabet[at]).collect()
+    let drawn: Vec<char> = if let Some(seed) = text("seed") {
+        let picks = seeded_picks(&seed, letters.iter().map(|alphabet| alphabet.len()));
+        letters.iter().zip(picks).map(|(alphabet, at)| alphabet[at]).collect()
+    } else {
+        let mut drawn = letters
+            .iter()
+            .map(|alphabet| random_pick(alphabet.len()).map(|at| alphabet[at]))
+            .collect::<Result<Vec<_>>>()?;
+        for at in (1..drawn.len()).rev() {
+            drawn.swap(at, random_pick(at + 1)?);
         }
-        None => {
-            let mut drawn = letters
-                .iter()
-                .map(|alphabet| random_pick(alphabet.len()).map(|at| alphabet[at]))
-                .collect::<Result<Vec<_>>>()?;
-            for at in (1..drawn.len()).rev() {
-                drawn.swap(at, random_pick(at + 1)?);
-            }
-            drawn
-        }
+        drawn
     };
     let drawn: String = drawn.into_iter().collect();
     Ok(vec![Value::from(if flag(call, "base64", false) {

@@ -46,7 +46,7 @@ pub(super) fn copy_file(args: &Args, ctx: &Ctx, src: &str, metadata: &Metadata) 
     {
         return Err(Failure::new(format!("Destination directory {} does not exist", parent.display())));
     }
-    settings.dest = dest.clone();
+    settings.dest.clone_from(&dest);
     let source = CopySource::File(src.to_owned());
     let hash = source.hash()?;
     let sums = sums_of(src);

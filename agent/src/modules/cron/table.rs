@@ -73,7 +73,7 @@ impl CronLines {
     pub(super) fn set_job(&mut self, name: &str, line: &str) {
         match self.find(name) {
             Some(at) if at + 1 < self.0.len() && !self.0[at + 1].starts_with(MARK) => {
-                self.0[at + 1] = line.to_owned()
+                line.clone_into(&mut self.0[at + 1]);
             }
             Some(at) => self.0.insert(at + 1, line.to_owned()),
             None => {

@@ -308,12 +308,11 @@ pub fn diff_side(content: Option<&[u8]>) -> Dict {
     let Some(content) = content else { return Dict::new() };
     let shown = Certificate::load(content)
         .and_then(|found| show::certificate(&found, Encoding::AsIs, FingerprintSet::One));
-    match shown {
-        Ok(facts) => {
-            let mut side = dict! {"can_parse_certificate" => true};
-            side.extend(facts);
-            side
-        }
-        Err(_) => dict! {"can_parse_certificate" => false},
+    if let Ok(facts) = shown {
+        let mut side = dict! {"can_parse_certificate" => true};
+        side.extend(facts);
+        side
+    } else {
+        dict! {"can_parse_certificate" => false}
     }
 }

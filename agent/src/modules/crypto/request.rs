@@ -285,13 +285,12 @@ pub fn diff_side(content: Option<&[u8]>) -> Dict {
     let Some(content) = content else { return Dict::new() };
     let shown = SigningRequest::load(content)
         .and_then(|request| show::request(&request, Encoding::AsIs, FingerprintSet::One));
-    match shown {
-        Ok(facts) => {
-            let mut side = dict! {"can_parse_csr" => true};
-            side.extend(facts);
-            side
-        }
-        Err(_) => dict! {"can_parse_csr" => false},
+    if let Ok(facts) = shown {
+        let mut side = dict! {"can_parse_csr" => true};
+        side.extend(facts);
+        side
+    } else {
+        dict! {"can_parse_csr" => false}
     }
 }
 

@@ -76,7 +76,7 @@ pub(super) fn removal(args: &Args, tools: AccountTools) -> Vec<String> {
 pub(super) fn decide(
     args: &Args,
     account: &UserAccount,
-    groups: &Option<Vec<String>>,
+    groups: Option<&[String]>,
     tools: AccountTools,
 ) -> Result<AccountCommands, Failure> {
     let mut commands = match (&account.user, tools) {
@@ -107,7 +107,7 @@ fn password(args: &Args) -> Option<String> {
 fn creation(
     args: &Args,
     account: &UserAccount,
-    groups: &Option<Vec<String>>,
+    groups: Option<&[String]>,
     tools: AccountTools,
 ) -> AccountCommands {
     let mut commands = AccountCommands::default();
@@ -121,7 +121,7 @@ fn creation(
     if let Some(group) = args.str("group") {
         option("-g", group.into());
     }
-    if let Some(groups) = groups.as_ref().filter(|groups| !groups.is_empty() && !local) {
+    if let Some(groups) = groups.filter(|groups| !groups.is_empty() && !local) {
         option("-G", groups.join(","));
     }
     for (flag, param) in [("-Z", "seuser"), ("-c", "comment"), ("-d", "home"), ("-s", "shell")] {
@@ -161,7 +161,7 @@ fn creation(
     commands.run(words);
     commands.list.extend(password(args).map(AccountCommand::SetPassword));
     if local {
-        for group in groups.iter().flatten() {
+        for group in groups.into_iter().flatten() {
             commands.run(["lgroupmod", "-M", name, group]);
         }
         if let Some(expires) = args.float("expires") {
@@ -171,7 +171,7 @@ fn creation(
     commands
 }
 
-fn busybox_creation(args: &Args, groups: &Option<Vec<String>>) -> AccountCommands {
+fn busybox_creation(args: &Args, groups: Option<&[String]>) -> AccountCommands {
     let mut commands = AccountCommands::default();
     let name = args.text("name");
     let mut words: Vec<String> = vec!["adduser".into(), "-D".into()];
@@ -196,7 +196,7 @@ fn busybox_creation(args: &Args, groups: &Option<Vec<String>>) -> AccountCommand
     words.extend(args.bool("system").then(|| "-S".into()));
     words.push(name.into());
     commands.run(words);
-    for group in groups.iter().flatten() {
+    for group in groups.into_iter().flatten() {
         commands.run(["adduser", name, group]);
     }
     commands.list.extend(password(args).map(AccountCommand::SetPassword));
@@ -211,7 +211,7 @@ fn changes(
     args: &Args,
     account: &UserAccount,
     user: &User,
-    groups: &Option<Vec<String>>,
+    groups: Option<&[String]>,
     tools: AccountTools,
 ) -> Result<AccountCommands, Failure> {
     let mut commands = AccountCommands::default();
@@ -233,7 +233,7 @@ fn changes(
     let wrong_groups = !missing.is_empty() || !leaving.is_empty();
     if wrong_groups && tools == AccountTools::Shadow {
         let append = args.bool("append");
-        let listed = groups.as_deref().unwrap_or_default().join(",");
+        let listed = groups.unwrap_or_default().join(",");
         if append {
             words.push("-a".into());
         }
@@ -311,11 +311,7 @@ fn changes(
 }
 
 /// The groups that the user has to join, and those that the user has to leave.
-fn memberships(
-    args: &Args,
-    account: &UserAccount,
-    groups: &Option<Vec<String>>,
-) -> (Vec<String>, Vec<String>) {
+fn memberships(args: &Args, account: &UserAccount, groups: Option<&[String]>) -> (Vec<String>, Vec<String>) {
     let Some(requested) = groups else { return (vec![], vec![]) };
     let missing = requested.iter().filter(|group| !account.groups.contains(group)).cloned().collect();
     let leaving = account.groups.iter().filter(|group| !requested.contains(group)).cloned();
@@ -366,7 +362,7 @@ mod tests {
         let requested = args.has("groups").then(|| {
             args.strings("groups").into_iter().filter(|group| !group.is_empty()).collect::<Vec<_>>()
         });
-        match decide(&args, &account, &requested, tools) {
+        match decide(&args, &account, requested.as_deref(), tools) {
             Ok(commands) => commands
                 .list
                 .iter()

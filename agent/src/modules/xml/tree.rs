@@ -184,15 +184,12 @@ impl XmlTree {
                 Event::GeneralRef(name) => {
                     let character =
                         name.resolve_char_ref().map_err(|error| wrong(SyntaxError::markup(error)))?;
-                    match character {
-                        Some(character) => {
-                            tree.add_text(at, character.encode_utf8(&mut [0; 4])).map_err(wrong)?
-                        }
-                        None => {
-                            let name = name.into_inner();
-                            let text = entities.text(&name).ok_or_else(|| wrong(entities.missing(&name)))?;
-                            tree.add_text(at, text).map_err(wrong)?;
-                        }
+                    if let Some(character) = character {
+                        tree.add_text(at, character.encode_utf8(&mut [0; 4])).map_err(wrong)?;
+                    } else {
+                        let name = name.into_inner();
+                        let text = entities.text(&name).ok_or_else(|| wrong(entities.missing(&name)))?;
+                        tree.add_text(at, text).map_err(wrong)?;
                     }
                 }
                 Event::CData(text) => {

@@ -168,7 +168,7 @@ fn identify(host: &FactSource, release: &OsRelease) -> Distribution {
     };
     let set_distribution =
         |found: &mut Distribution, path: &'static str, variety: &'static str, name: &str| {
-            found.name = name.to_owned();
+            name.clone_into(&mut found.name);
             found.file = Some((path, variety));
             found.parsed = true;
         };

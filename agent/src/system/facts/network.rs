@@ -59,10 +59,10 @@ fn describe(host: &FactSource, kernel: &Kernel) -> Dict {
         for number in
             [&kernel.route_v4, &kernel.route_v6].into_iter().flatten().filter_map(|route| route.interface)
         {
-            if let Entry::Vacant(unknown) = numbers.entry(number) {
-                if let Some(name) = netlink::interface_name(number) {
-                    unknown.insert(name);
-                }
+            if let Entry::Vacant(unknown) = numbers.entry(number)
+                && let Some(name) = netlink::interface_name(number)
+            {
+                unknown.insert(name);
             }
         }
     }

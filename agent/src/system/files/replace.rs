@@ -54,8 +54,8 @@ impl Replacement {
         let path = Path::new(dest);
         let existing = std::fs::metadata(path).ok();
         let mut settings = Settings {
-            uid: existing.as_ref().map(|metadata| metadata.uid()),
-            gid: existing.as_ref().map(|metadata| metadata.gid()),
+            uid: existing.as_ref().map(rustix::fs::MetadataExt::uid),
+            gid: existing.as_ref().map(rustix::fs::MetadataExt::gid),
             mode: existing.as_ref().map_or(0o666 & !super::mode::umask(), |m| m.mode() & 0o7777),
             unsafe_writes: wanted.unsafe_writes,
             owner_requested: false,

@@ -230,7 +230,7 @@ pub fn tlv(tag: u8, body: &[u8]) -> Vec<u8> {
 
 /// A SEQUENCE of encoded values.
 pub fn sequence<T: AsRef<[u8]>>(parts: &[T]) -> Vec<u8> {
-    let body: Vec<u8> = parts.iter().flat_map(|part| part.as_ref()).copied().collect();
+    let body: Vec<u8> = parts.iter().flat_map(AsRef::as_ref).copied().collect();
     tlv(SEQUENCE, &body)
 }
 

@@ -153,12 +153,11 @@ impl PrivateKey {
     /// Checks with a signature whether the public and the private key belong together. `None` if the key cannot sign.
     pub fn is_consistent(&self) -> Option<bool> {
         let public = self.public().ok()?;
-        match self {
-            PrivateKey::X25519(_) => None,
-            _ => {
-                let (algorithm, signature) = self.sign(Digest::Sha256, b"consistency").ok()?;
-                Some(public.verify(&algorithm, b"consistency", &signature).unwrap_or(false))
-            }
+        if let PrivateKey::X25519(_) = self {
+            None
+        } else {
+            let (algorithm, signature) = self.sign(Digest::Sha256, b"consistency").ok()?;
+            Some(public.verify(&algorithm, b"consistency", &signature).unwrap_or(false))
         }
     }
 
@@ -379,7 +378,7 @@ impl PublicKey {
 }
 
 fn pss_digest(mut parameters: DerReader<'_>) -> Result<Digest, PkiError> {
-    if let Some(mut parameters) = parameters.optional(der::SEQUENCE)?.map(|value| value.inside())
+    if let Some(mut parameters) = parameters.optional(der::SEQUENCE)?.map(super::der::Tlv::inside)
         && let Some(hash) = parameters.optional(der::explicit(0))?
     {
         let oid = hash.inside().sequence()?.oid()?;

@@ -211,8 +211,8 @@ pub fn save(key: &PrivateKey, comment: &str, passphrase: Option<&str>) -> Result
     let secret = match (key, &public.kind) {
         (PrivateKey::Rsa(key), _) => {
             let numbers = PrivateKey::rsa_numbers(key)?;
-            let [n, e, d, p, q, _, _, coefficient] = &numbers.all;
-            [n, e, d, coefficient, p, q].map(|part| number(part)).concat()
+            let [modulus, exponent, secret, p, q, _, _, coefficient] = &numbers.all;
+            [modulus, exponent, secret, coefficient, p, q].map(|part| number(part)).concat()
         }
         (PrivateKey::Ed25519(seed), PublicKind::Ed25519(bytes)) => {
             [string(bytes), string(&[seed.as_slice(), bytes].concat())].concat()

@@ -243,12 +243,11 @@ impl Etcd {
             Ok(client) => client.txn(txn.clone()).await,
             Err(error) => Err(error),
         };
-        let done = match first {
-            Ok(done) => done,
-            Err(_) => {
-                *self.client.lock().await = None;
-                self.client().await?.txn(txn).await?
-            }
+        let done = if let Ok(done) = first {
+            done
+        } else {
+            *self.client.lock().await = None;
+            self.client().await?.txn(txn).await?
         };
         Ok(done.succeeded)
     }

@@ -376,7 +376,8 @@ pub(super) async fn serve<F: Future<Output = Result<Option<Channel>, ConnectErro
     while let Ok((kind, body)) = read_frame(&mut read).await {
         match kind {
             DATA => {
-                if input.as_ref().is_some_and(|input| !input.put(body)) {
+                let is_taken = input.as_ref().is_none_or(|input| input.put(body));
+                if !is_taken {
                     break;
                 }
             }

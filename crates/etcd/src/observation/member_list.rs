@@ -227,14 +227,13 @@ fn claims(spec: &ClusterSpec, answers: &[Answer<'_>]) -> Vec<MemberClaim> {
     let mut claims: Vec<(Option<&Membership>, MemberClaim)> = Vec::new();
     for answer in answers.iter().filter(|answer| answer.list.is_some() || answer.reads) {
         let membership = answer.list.as_ref().map(|list| &list.membership);
-        match claims.iter_mut().find(|(other, _)| *other == membership) {
-            Some((_, claim)) => claim.by.push(answer.label.clone()),
-            None => {
-                let list = answer.list.iter().flat_map(|list| list.entries).map(labelled);
-                let mut list: Vec<ListedMember> = list.collect();
-                list.sort_by(|a, b| a.name.cmp(&b.name));
-                claims.push((membership, MemberClaim { by: vec![answer.label.clone()], list }));
-            }
+        if let Some((_, claim)) = claims.iter_mut().find(|(other, _)| *other == membership) {
+            claim.by.push(answer.label.clone());
+        } else {
+            let list = answer.list.iter().flat_map(|list| list.entries).map(labelled);
+            let mut list: Vec<ListedMember> = list.collect();
+            list.sort_by(|a, b| a.name.cmp(&b.name));
+            claims.push((membership, MemberClaim { by: vec![answer.label.clone()], list }));
         }
     }
     claims.into_iter().map(|(_, claim)| claim).collect()

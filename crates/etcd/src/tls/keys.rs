@@ -105,7 +105,7 @@ impl KeyProvider for Keys {
     fn load_private_key(&self, key: PrivateKeyDer<'static>) -> Result<Arc<dyn SigningKey>, Error> {
         ring::default_provider().key_provider.load_private_key(key.clone_key()).or_else(|refusal| {
             if let Some(key) = on_p521(&key) {
-                return Ok(Arc::new(Key::P521(key)));
+                return Ok(Arc::new(Key::P521(Box::new(key))));
             }
             match large_rsa(&key) {
                 Some(key) => Ok(Arc::new(Key::Rsa(Arc::new(key)))),
@@ -135,7 +135,7 @@ fn large_rsa(key: &PrivateKeyDer<'_>) -> Option<RsaPrivateKey> {
 /// A client key that ring does not support.
 #[derive(Clone)]
 enum Key {
-    P521(P521),
+    P521(Box<P521>),
     Rsa(Arc<RsaPrivateKey>),
 }
 

@@ -106,8 +106,11 @@ impl Generator<'_> {
                 return Err(InventoryError::Name { span: parent.span, problem, ansible });
             };
             let group = inventory.declare_group(&self.text(name, vars)?, name.span)?;
-            for (key, entry) in
-                parent.get("vars").and_then(Node::as_mapping).into_iter().flat_map(|vars| vars.iter())
+            for (key, entry) in parent
+                .get("vars")
+                .and_then(Node::as_mapping)
+                .into_iter()
+                .flat_map(quorate_yaml::Mapping::iter)
             {
                 // Strings in lists and mappings are rendered later, by the plays.
                 let value = match entry.value.to_value() {

@@ -295,9 +295,10 @@ fn add(inventory: &mut Inventory, lines: Vec<Line>) -> Vec<InventoryError> {
                     None => errors.extend(inventory.set_group_var(current.0, name, value, span).err()),
                 }
             }
-            Line::Child { name, span } => match inventory.group_id(&name) {
-                Some(child) => errors.extend(inventory.add_child(current.0, child, span).err()),
-                None => {
+            Line::Child { name, span } => {
+                if let Some(child) = inventory.group_id(&name) {
+                    errors.extend(inventory.add_child(current.0, child, span).err());
+                } else {
                     let entry = pending.entry(name).or_insert_with(|| Pending {
                         section: format!("`[{}:children]`", current.1),
                         span,
@@ -305,7 +306,7 @@ fn add(inventory: &mut Inventory, lines: Vec<Line>) -> Vec<InventoryError> {
                     });
                     entry.parents.push((current.0, span));
                 }
-            },
+            }
         }
     }
     for (group, key, value, span) in waiting_vars {

@@ -29,7 +29,7 @@ impl<'a> PluginConfig<'a> {
                 problem: "requires the template engine, which is not available".into(),
             }]);
         };
-        for (key, entry) in root.as_mapping().into_iter().flat_map(|options| options.iter()) {
+        for (key, entry) in root.as_mapping().into_iter().flat_map(quorate_yaml::Mapping::iter) {
             let text = key.json_text();
             if !options.contains(&text.as_ref()) {
                 inventory.warnings.push(InventoryWarning::UnknownOption {
@@ -60,15 +60,11 @@ impl<'a> PluginConfig<'a> {
     /// The entries of an option that is a mapping, with their positions.
     pub(super) fn mapping(&self, name: &str, errors: &mut Vec<InventoryError>) -> Vec<(Key, Value, Span)> {
         let Some(node) = self.root.get(name).filter(|node| !node.is_null()) else { return Vec::new() };
-        match node.as_mapping() {
-            Some(mapping) => mapping
-                .iter()
-                .map(|(key, entry)| (key.clone(), entry.value.to_value(), entry.key.span))
-                .collect(),
-            None => {
-                errors.push(self.shape(name, "a mapping", node));
-                Vec::new()
-            }
+        if let Some(mapping) = node.as_mapping() {
+            mapping.iter().map(|(key, entry)| (key.clone(), entry.value.to_value(), entry.key.span)).collect()
+        } else {
+            errors.push(self.shape(name, "a mapping", node));
+            Vec::new()
         }
     }
 

@@ -78,7 +78,7 @@ impl Reader<'_> {
                     }
                 }
                 ("children", DeValue::Array(children)) => {
-                    for child in children.iter() {
+                    for child in children {
                         let span = self.positions.span(&child.span());
                         match child.get_ref().as_str() {
                             Some(child) => self.child(group, child, span),

@@ -161,7 +161,7 @@ fn vault_is_opened_only_for_hosts_that_need_it() {
     assert_eq!(vars.get("password").unwrap().as_str(), Some("hunter2"));
     assert!(vars.get("password").unwrap().holds_secret() && vars.get("nested").unwrap().holds_secret());
     assert!(!vars.get("user").unwrap().holds_secret());
-    let errors: Vec<String> = inventory.check_vars().iter().map(|error| error.to_string()).collect();
+    let errors: Vec<String> = inventory.check_vars().iter().map(ToString::to_string).collect();
     assert_eq!(errors.len(), 1);
     assert!(errors[0].ends_with("host_vars/b.yml`: no password opens it"), "{errors:?}");
 }

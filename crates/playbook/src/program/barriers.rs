@@ -143,6 +143,7 @@ fn barrier_of(step: &Step, rules: &BarrierRules) -> Option<Barrier> {
 
 /// Whether the text of a value refers to other hosts' state: `hostvars` and similar names, or one of the `tainted`
 /// variables.
+#[expect(clippy::implicit_hasher, reason = "all callers have the same set")]
 pub fn mentions_others(value: &Value, tainted: &HashSet<String>) -> bool {
     match value {
         Value::Str(text) => {

@@ -122,10 +122,10 @@ pub fn text(pictures: &[Drawing]) -> String {
             for (from, why) in before.iter().rev() {
                 match why {
                     EdgeReason::Reads(name) => {
-                        notes.push(format!("reads `{name}` from step {}", numbers[from]))
+                        notes.push(format!("reads `{name}` from step {}", numbers[from]));
                     }
                     EdgeReason::Notifies(name) => {
-                        notes.push(format!("`{name}` notified by step {}", numbers[from]))
+                        notes.push(format!("`{name}` notified by step {}", numbers[from]));
                     }
                     EdgeReason::Rescues => notes.push(why.reason()),
                     EdgeReason::Order | EdgeReason::Barrier(_) => {}

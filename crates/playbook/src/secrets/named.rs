@@ -409,7 +409,7 @@ pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
 pub(super) fn generated(line: &str) -> impl Iterator<Item = &str> {
     let is_generated = |word: &&str| match kinds(word) {
         0 | 1 => false,
-        2 => word.len() >= 16 && word.chars().all(|c| c.is_alphanumeric()),
+        2 => word.len() >= 16 && word.chars().all(char::is_alphanumeric),
         _ => word.len() >= 8 && !leads_elsewhere(word) && !word.starts_with(['/', '~', '.']),
     };
     words(line).filter(is_generated)

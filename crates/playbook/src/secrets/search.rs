@@ -457,16 +457,14 @@ fn notation(text: &[u8], at: usize) -> Option<(char, usize)> {
         b'\\' => {
             let start = at + slashes(&text[at..]);
             let code = hex(start + 1, 4).filter(|_| text[start] == b'u')?;
-            match char::from_u32(code) {
-                Some(c) => Some((c, start + 5)),
-                // The first half of a letter with a large number.
-                None => {
-                    let next = start + 5 + slashes(text.get(start + 5..)?);
-                    let half = hex(next + 1, 4).filter(|half| text[next] == b'u' && *half >= 0xdc00)?;
-                    let code = 0x10000 + ((code - 0xd800) << 10) + (half - 0xdc00);
-                    Some((char::from_u32(code)?, next + 5))
-                }
+            if let Some(c) = char::from_u32(code) {
+                return Some((c, start + 5));
             }
+            // the first half of a letter with a large number
+            let next = start + 5 + slashes(text.get(start + 5..)?);
+            let half = hex(next + 1, 4).filter(|half| text[next] == b'u' && *half >= 0xdc00)?;
+            let code = 0x10000 + ((code - 0xd800) << 10) + (half - 0xdc00);
+            Some((char::from_u32(code)?, next + 5))
         }
         _ => None,
     }
@@ -750,7 +748,9 @@ mod tests {
                 let mut shown = text.clone();
                 let mut found = SecretSearch::new(seeds(&secret, &mut BTreeMap::new())).find(&text);
                 found.sort_by_key(|range| std::cmp::Reverse(range.start));
-                found.into_iter().for_each(|range| shown.replace_range(range, "********"));
+                for range in found {
+                    shown.replace_range(range, "********");
+                }
                 assert!(serde_json::from_str::<String>(&shown).is_ok(), "{secret:?}: {shown}");
             }
         }

@@ -151,7 +151,7 @@ pub fn register_values(value: &Value) {
 }
 
 fn register_entries(entries: &Dict, named: bool, keys: bool) {
-    for (key, item) in entries.iter() {
+    for (key, item) in entries {
         let key = key.as_str();
         if keys {
             learn(key.into_iter().filter(|key| is_secret_key(key)));
@@ -160,7 +160,7 @@ fn register_entries(entries: &Dict, named: bool, keys: bool) {
         match item {
             // In an inventory, these contain names of hosts and groups.
             Value::Dict(names) if matches!(key, Some("hosts" | "children")) => {
-                register_entries(names, named, false)
+                register_entries(names, named, false);
             }
             item => register_value(item, named),
         }

@@ -60,14 +60,13 @@ impl RenderOutput {
         if matches!(value, V::Null) {
             return Ok(());
         }
-        match &mut self.state {
-            State::Nothing => self.state = State::One(value),
-            _ => {
-                let out = self.begin_text(vm)?;
-                vm.print(out, &value)?;
-                if let (State::Text(_, secret), V::Str(text)) = (&mut self.state, &value) {
-                    *secret |= text.is_secret();
-                }
+        if let State::Nothing = &mut self.state {
+            self.state = State::One(value);
+        } else {
+            let out = self.begin_text(vm)?;
+            vm.print(out, &value)?;
+            if let (State::Text(_, secret), V::Str(text)) = (&mut self.state, &value) {
+                *secret |= text.is_secret();
             }
         }
         Ok(())
@@ -420,9 +419,10 @@ impl Vm<'_> {
                 None => sequence(&list.items(self)?)?,
             },
             V::Tuple(items) => sequence(items)?,
-            V::Dict(map) => match map.untouched() {
-                Some((base, realm)) => self.finish_shared(&Value::Dict(base), &realm, depth)?,
-                None => {
+            V::Dict(map) => {
+                if let Some((base, realm)) = map.untouched() {
+                    self.finish_shared(&Value::Dict(base), &realm, depth)?
+                } else {
                     let mut out = Dict::with_capacity(map.len());
                     for (key, value) in map.entries(self)? {
                         match self.finish_value(&value, depth + 1)? {
@@ -432,7 +432,7 @@ impl Vm<'_> {
                     }
                     Value::dict(out)
                 }
-            },
+            }
             V::Object(object) => {
                 let mut out = Dict::new();
                 for key in object.keys() {

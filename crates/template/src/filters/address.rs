@@ -528,8 +528,8 @@ fn slaac(vm: &Vm, args: ArgValues) -> Result<V> {
     let Some(given) = first(&bound).filter(|given| given.net.v6) else { return Ok(NO) };
     let [_, mac] = bound;
     let Some(mac) = hardware(&vm.to_text(&mac.unwrap_or(V::Null))?) else { return Ok(NO) };
-    let [a, b, c, d, e, f] = hardware_bytes(mac).map(u64::from);
-    let id = (a ^ 2) << 56 | b << 48 | c << 40 | 0xff << 32 | 0xfe << 24 | d << 16 | e << 8 | f;
+    let bytes = hardware_bytes(mac);
+    let id = u64::from_be_bytes([bytes[0] ^ 2, bytes[1], bytes[2], 0xff, 0xfe, bytes[3], bytes[4], bytes[5]]);
     let network = given.net.first() >> 64 << 64;
     Ok(text(given.net.show(network | u128::from(id))))
 }

@@ -454,15 +454,14 @@ fn subelements(vm: &Vm, args: ArgValues) -> Result<V> {
     for item in items {
         let mut values = item.clone();
         for part in &path {
-            let found = match &values {
-                V::Dict(map) => map.get(vm, &vm.key(part)?)?,
-                _ => {
-                    let shown = vm.to_str(&values)?;
-                    return Err(Error::runtime(format!(
-                        "the key {} should point to a dictionary, got '{shown}'",
-                        vm.to_str(part)?
-                    )));
-                }
+            let found = if let V::Dict(map) = &values {
+                map.get(vm, &vm.key(part)?)?
+            } else {
+                let shown = vm.to_str(&values)?;
+                return Err(Error::runtime(format!(
+                    "the key {} should point to a dictionary, got '{shown}'",
+                    vm.to_str(part)?
+                )));
             };
             values = match found {
                 Some(found) => found,

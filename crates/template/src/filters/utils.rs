@@ -47,17 +47,14 @@ fn steps(path: &str) -> Option<Vec<Step>> {
     while !rest.is_empty() {
         if let Some(inner) = rest.strip_prefix('[') {
             let quote = inner.chars().next().filter(|c| matches!(c, '\'' | '"'));
-            match quote {
-                Some(quote) => {
-                    let (name, after) = inner[1..].split_once(quote)?;
-                    out.push(Step::Name(name.to_owned()));
-                    rest = after.strip_prefix(']')?;
-                }
-                None => {
-                    let (index, after) = inner.split_once(']')?;
-                    out.push(Step::Index(index.trim().parse().ok()?));
-                    rest = after;
-                }
+            if let Some(quote) = quote {
+                let (name, after) = inner[1..].split_once(quote)?;
+                out.push(Step::Name(name.to_owned()));
+                rest = after.strip_prefix(']')?;
+            } else {
+                let (index, after) = inner.split_once(']')?;
+                out.push(Step::Index(index.trim().parse().ok()?));
+                rest = after;
             }
         } else {
             let body = rest.strip_prefix('.').filter(|_| !out.is_empty()).unwrap_or(rest);
@@ -481,13 +478,12 @@ fn hash_salt(vm: &Vm, args: ArgValues) -> Result<V> {
 fn type5_pw(vm: &Vm, args: ArgValues) -> Result<V> {
     let [password, salt] = args.bind("type5_pw", ["password", "salt"], 1)?;
     let password = vm.to_text(&password.unwrap_or(V::Null))?;
-    let salt = match salt.filter(|salt| !matches!(salt, V::Null)) {
-        Some(salt) => vm.to_text(&salt)?,
-        None => {
-            vm.record_impure_read();
-            let mut random = crate::random::Random::unpredictable();
-            Str::from((0..4).map(|_| char::from(b'a' + random.below(26) as u8)).collect::<String>())
-        }
+    let salt = if let Some(salt) = salt.filter(|salt| !matches!(salt, V::Null)) {
+        vm.to_text(&salt)?
+    } else {
+        vm.record_impure_read();
+        let mut random = crate::random::Random::unpredictable();
+        Str::from((0..4).map(|_| char::from(b'a' + random.below(26) as u8)).collect::<String>())
     };
     if !crate::crypt::is_salt(&salt) {
         return Err(Error::runtime(

@@ -52,13 +52,12 @@ pub(super) fn call(vm: &Vm, map: &Rc<Map>, name: &str, args: ArgValues) -> Resul
         "setdefault" => {
             let [key, default] = args.bind("dict.setdefault", ["key", "default"], 1)?;
             let key = key_of(&key.unwrap_or(V::Null))?;
-            match map.get(vm, &key)? {
-                Some(found) => found,
-                None => {
-                    let value = default.unwrap_or(V::Null);
-                    map.change(|entries| drop(entries.insert(key, value.clone())));
-                    value
-                }
+            if let Some(found) = map.get(vm, &key)? {
+                found
+            } else {
+                let value = default.unwrap_or(V::Null);
+                map.change(|entries| drop(entries.insert(key, value.clone())));
+                value
             }
         }
         "update" => {

@@ -70,12 +70,11 @@ pub(crate) fn drop_iteratively(values: impl Iterator<Item = V>) {
     if values.peek().is_none() {
         return;
     }
-    let first = PENDING_DROPS.with_borrow_mut(|pending| match pending {
-        Some(waiting) => {
+    let first = PENDING_DROPS.with_borrow_mut(|pending| {
+        if let Some(waiting) = pending {
             waiting.extend(values);
             false
-        }
-        None => {
+        } else {
             *pending = Some(values.collect());
             true
         }

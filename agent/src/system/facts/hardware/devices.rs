@@ -185,7 +185,7 @@ mod tests {
     #[test]
     fn sizes_are_formatted_as_by_ansible() {
         for (bytes, expected) in
-            [(0.0, "0.00 Bytes"), (2048.0, "2.00 KB"), (274877906944.0, "256.00 GB"), (1.5e12, "1.36 TB")]
+            [(0.0, "0.00 Bytes"), (2048.0, "2.00 KB"), (274_877_906_944.0, "256.00 GB"), (1.5e12, "1.36 TB")]
         {
             assert_eq!(human_size(bytes), expected);
         }
