@@ -98,9 +98,6 @@ impl State<'_> {
         if new.data != Data::Own && !is_unpacked {
             return Err(self.data_problem(new));
         }
-        if old.data == Data::CopyOf(new.name()) && old.has_process() {
-            return Err(self.data_problem(old));
-        }
         // the old host is purged only once the other members have reached the new one
         if is_unpacked || old.data == Data::CopyOf(new.name()) {
             self.push_once(Step::Arrive(new.name()));

@@ -106,6 +106,8 @@ impl World {
             "freeze" => host.frozen = host.runs && !host.loops,
             "cut" => host.cut = true,
             "hide" => host.hidden = true,
+            "no-ssh" => host.no_ssh = true,
+            "next-address" => host.has_next_address = true,
             "heal" => {
                 (host.cut, host.hidden) = (false, false);
                 self.cuts.retain(|(one, other)| *one != at && *other != at);
@@ -174,6 +176,7 @@ impl World {
             "chown-back" => host.denied = false,
             "distrust" => host.distrusts = true,
             "tight" => host.tight = true,
+            "full" => host.full = true,
             "keep" => host.keeps_files = true,
             "official" => host.official = true,
             "pin" => host.pinned = true,

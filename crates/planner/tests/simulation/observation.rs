@@ -31,7 +31,8 @@ impl World {
         let host = |at: usize| WantedHost {
             name: name(at),
             member: format!("etcd-{}", self.hosts[at].seq.unwrap_or(at)),
-            peer: url(at, self.hosts[at].address, 2380).to_string(),
+            peer: url(at, self.hosts[at].address + usize::from(self.hosts[at].has_next_address), 2380)
+                .to_string(),
             data: "/data/etcd".into(),
             quota: Some(if self.low_quota { STORE / 2 } else { QUOTA }),
             learner: self.hosts[at].learner,
@@ -104,7 +105,7 @@ impl World {
             alarms: Some(self.alarms()).filter(|_| verifies).unwrap_or_default(),
         };
         let elsewhere = host.disk.as_ref().filter(|_| host.other_directory);
-        (!host.off && !host.hidden).then(|| HostFacts {
+        (!host.off && !host.hidden && !host.no_ssh).then(|| HostFacts {
             machine: name(machine),
             process: match host {
                 Host { loops: true, .. } => Process::Looping,
@@ -121,7 +122,11 @@ impl World {
                 member: MemberId::new(disk.member),
             }),
             unmounted: host.unmounted.as_ref().map(|_| "/data".into()),
-            free: Some(if host.tight { STORE + 1 } else { 100 * STORE }),
+            free: Some(match host {
+                Host { full: true, .. } => 0,
+                Host { tight: true, .. } => STORE + 1,
+                _ => 100 * STORE,
+            }),
             configured: host.configured,
             definition: host.pod.unwrap_or_default(),
             next_start: NextStart {

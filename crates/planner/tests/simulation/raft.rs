@@ -106,6 +106,8 @@ pub(crate) struct Host {
     pub(crate) cut: bool,
     /// The controller cannot reach it, but the other members can.
     pub(crate) hidden: bool,
+    /// The controller reaches its member, but not its sshd.
+    pub(crate) no_ssh: bool,
     pub(crate) runs: bool,
     pub(crate) frozen: bool,
     /// systemd restarts its unit in a loop.
@@ -135,9 +137,12 @@ pub(crate) struct Host {
     pub(crate) distrusts: bool,
     /// Its disk has less room than its data takes.
     pub(crate) tight: bool,
+    /// Its disk has no room at all.
+    pub(crate) full: bool,
     /// What the inventory says about it.
     pub(crate) listed: bool,
     pub(crate) seq: Option<usize>,
+    pub(crate) has_next_address: bool,
     pub(crate) learner: bool,
     pub(crate) keeps_files: bool,
     /// Its member is a static pod; `None` for a unit.

@@ -53,7 +53,7 @@ fn variants<'a>(source: &'a str, name: &str) -> Vec<&'a str> {
         .collect()
 }
 
-/// Every reason and every step is in a recorded answer, so no rule can be switched off without a difference here.
+/// Every reason and every step is in a recorded answer.
 #[test]
 fn scenarios_have_their_recorded_answers() {
     let mut seen = Vec::new();
