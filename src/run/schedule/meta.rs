@@ -124,7 +124,7 @@ impl Schedule {
     pub(super) fn end_active_hosts(&mut self) {
         for index in 0..self.hosts.len() {
             let host = &mut self.hosts[index];
-            if host.status == HostStatus::Active && host.is_failing() {
+            if host.status == HostStatus::Active && host.is_failing() && !host.has_rescue(&self.program) {
                 // its `always` is cut short, and its failure stays
                 host.at = self.program.len();
                 self.leave(index, self.program.len(), HostStatus::Failed);
