@@ -1,7 +1,7 @@
 //! New certificates and new CAs, also when the old ones are lost, expired or mixed up.
 
 use crate::members::kill_and_repeat;
-use crate::site::Site;
+use crate::site::{SAFE, Site};
 
 pub(crate) const CASES: &[crate::Case] = crate::cases![
     renewal_restarts_no_member,
@@ -14,7 +14,6 @@ pub(crate) const CASES: &[crate::Case] = crate::cases![
     clocks_of_the_hosts_are_behind,
 ];
 
-const SAFE: &str = "etcd_safeguard: true";
 const RENEW: &str = "etcd-cert -e etcd_cert=renew";
 const NEW_CA: &str = "etcd-cert -e etcd_cert=ca";
 

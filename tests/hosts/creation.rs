@@ -1,7 +1,7 @@
 //! `etcd.yml` creates a cluster, or builds one again, and costs nobody's data.
 
 use crate::client::SNAPSHOT;
-use crate::site::Site;
+use crate::site::{SAFE, Site};
 
 pub(crate) const CASES: &[crate::Case] = crate::cases![
     killed_creation_is_finished_with_the_safeguard_on,
@@ -12,8 +12,6 @@ pub(crate) const CASES: &[crate::Case] = crate::cases![
     data_directory_is_a_mount_point,
     inventory_names_another_data_directory,
 ];
-
-const SAFE: &str = "etcd_safeguard: true";
 
 fn killed_creation_is_finished_with_the_safeguard_on() {
     let site = Site::boot(3);

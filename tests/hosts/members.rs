@@ -1,7 +1,7 @@
 //! Members come and go: add, remove, replace, migrate, restart and sync.
 
 use crate::client::{LOSE_DATA, SNAPSHOT};
-use crate::site::Site;
+use crate::site::{SAFE, Site};
 
 pub(crate) const CASES: &[crate::Case] = crate::cases![
     add_a_member_behind_a_firewall_and_remove_it,
@@ -172,7 +172,7 @@ fn sync_removes_two_only_if_told() {
 /// etcd lets no member in while another one is dead. What the guard would refuse is refused before clients are told.
 fn two_dead_members_of_five() {
     let site = Site::boot(5);
-    site.list("$A $B $C $D $E", "etcd_safeguard: true");
+    site.list("$A $B $C $D $E", SAFE);
     site.play("etcd");
     site.put("/app/", 20);
     site.on("$C", LOSE_DATA);
@@ -187,7 +187,7 @@ fn two_dead_members_of_five() {
 }
 
 fn line_of_a_removed_member_reaches_no_client() {
-    let site = Site::with_cluster(4, "etcd_safeguard: true");
+    let site = Site::with_cluster(4, SAFE);
     site.play("etcd-rm -l $C");
     site.is_whole("$A $B");
     site.on("$C", "! systemctl is-failed etcd");
@@ -197,7 +197,7 @@ fn line_of_a_removed_member_reaches_no_client() {
         "pgsql:\n  hosts: { $D: { pg_seq: 1, pg_role: primary } }\n  \
          vars: { pg_cluster: pg-test, pg_etcd_user: app, pg_etcd_password: secret }",
     );
-    site.list("$A $B $C", "etcd_safeguard: true");
+    site.list("$A $B $C", SAFE);
     site.on("$D", "getent group postgres || groupadd postgres; mkdir -p /etc/patroni");
     site.play("pgsql -t pg_conf");
     site.on("$D", "cat /etc/patroni/config.yml").says("$A:2379").lacks("$C:2379").says(r#"username: "app""#);
@@ -210,9 +210,9 @@ pub(crate) fn with_new_address(site: &Site, host: &str, address: &str) -> String
 }
 
 fn one_address_has_changed() {
-    let site = Site::with_cluster(3, "etcd_safeguard: true");
+    let site = Site::with_cluster(3, SAFE);
     let id = member_id(&site, "$C");
-    site.list(&format!("$A $B {}", with_new_address(&site, "$C", "10.77.0.112")), "etcd_safeguard: true");
+    site.list(&format!("$A $B {}", with_new_address(&site, "$C", "10.77.0.112")), SAFE);
     site.play("etcd-sync -t etcd_diff").says("move $C: its address is https://$C:2380 in the cluster");
     site.play_twice("etcd-sync");
     site.is_whole("$A $B 10.77.0.112");

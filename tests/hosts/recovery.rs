@@ -2,7 +2,7 @@
 
 use crate::client::{LOSE_DATA, SNAPSHOT};
 use crate::members::{START_BLANK, with_new_address};
-use crate::site::Site;
+use crate::site::{SAFE, Site};
 
 pub(crate) const CASES: &[crate::Case] = crate::cases![
     backup_rotates_encrypts_and_is_restored,
@@ -21,7 +21,6 @@ pub(crate) const CASES: &[crate::Case] = crate::cases![
     survivor_is_the_one_with_the_last_entry,
 ];
 
-const SAFE: &str = "etcd_safeguard: true";
 const RECOVER: &str = "etcd-recover -e etcd_recover=etcd";
 
 fn backup_rotates_encrypts_and_is_restored() {

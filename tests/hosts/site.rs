@@ -11,6 +11,9 @@ use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tempfile::TempDir;
 
+/// The variables of a cluster that no run may purge.
+pub(crate) const SAFE: &str = "etcd_safeguard: true";
+
 const NAMES: [&str; 6] = ["$A", "$B", "$C", "$D", "$E", "$F"];
 
 pub(crate) fn address(host: usize) -> String {
