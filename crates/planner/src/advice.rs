@@ -105,9 +105,11 @@ pub(crate) fn cure(
         Reason::TooManyRemovals { members, .. } => {
             vec![request(Some("to confirm"), Request::Sync { destroy: members.len() })]
         }
-        Reason::Pending { member, .. } => vec![sync, request(Some("to give it up"), remove(member))],
-        // one command for all differences
-        Reason::NotMember(_) if differences(state) > 1 && accepted(state, sync.clone()).is_ok() => vec![sync],
+        Reason::Pending { member, .. } => {
+            let removal = state.host(member).map(|_| request(Some("to give it up"), remove(member)));
+            [sync].into_iter().chain(removal).collect()
+        }
+        Reason::NotMember(_) if is_for_sync(state) => vec![sync],
         Reason::NotMember(host) => {
             vec![request(Some("unless you delete it there"), Request::Add { hosts: one(host) }), sync]
         }
@@ -178,12 +180,16 @@ pub(crate) fn cure(
     Err(obstacle)
 }
 
-/// The number of hosts and members that are not as the inventory wants them.
-fn differences(state: &State<'_>) -> usize {
+/// Whether several hosts and members are not as the inventory wants them, and one `sync` cures all, at the latest once a
+/// wrong directory is corrected.
+fn is_for_sync(state: &State<'_>) -> bool {
     let differs = |host: &&Host<'_>| {
         state.entry(&host.wanted.name).is_none() || state.check_start(host, false).is_err()
     };
-    state.hosts.iter().filter(differs).count() + state.members.iter().filter(|it| it.host.is_none()).count()
+    let strangers = state.members.iter().filter(|it| it.host.is_none()).count();
+    let sync = Advice { condition: None, cure: Cure::Request(Request::SYNC) };
+    state.hosts.iter().filter(differs).count() + strangers > 1
+        && matches!(accepted(state, sync), Ok(_) | Err(Some(Reason::DataElsewhere { .. })))
 }
 
 /// The refused restore, or else a recovery, with the confirmation that these hosts are off.

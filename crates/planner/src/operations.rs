@@ -15,7 +15,7 @@ pub(crate) use recover::survey;
 pub use restore::RestoreRefusal;
 pub use upgrade::UpgradeRefusal;
 
-use crate::facts::{CONFIGURATION, Health, HostFacts, ListState, OtherDirectory, Process};
+use crate::facts::{CONFIGURATION, Health, HostFacts, ListState, Member, OtherDirectory, Process};
 use crate::state::{Data, Host, State};
 use crate::{Plan, Reason, Request};
 
@@ -52,6 +52,13 @@ pub(crate) fn plan(mut state: State<'_>, request: &Request) -> Result<Plan, Reas
 
 fn data_elsewhere(host: &Host<'_>, other: &OtherDirectory) -> Reason {
     Reason::DataElsewhere { host: host.name(), there: other.path.clone(), wanted: host.wanted.data.clone() }
+}
+
+/// The address of a member, or its ID if that is no word for a command line.
+fn address(member: &Member) -> String {
+    let url = member.peer_urls.first().and_then(|url| url.parse::<crate::endpoint::Endpoint>().ok());
+    let is_plain = |text: &String| text.chars().all(|c| c.is_ascii_alphanumeric() || ".:_-".contains(c));
+    url.map(|url| url.address().host.clone()).filter(is_plain).unwrap_or_else(|| member.id.to_string())
 }
 
 impl State<'_> {
@@ -120,11 +127,19 @@ impl State<'_> {
         if self.quorum { Ok(()) } else { Err(self.without_quorum()) }
     }
 
+    /// Checks that the voters which the controller sees healthy are a quorum by themselves.
+    fn check_visible(&self) -> Planned {
+        let healthy = self.voters().filter(|it| it.is_healthy()).count();
+        if healthy >= self.need() { Ok(()) } else { Err(Reason::TooFewVisible) }
+    }
+
     /// For changes that every voter has to take part in.
     fn check_all_healthy(&self) -> Planned {
         match self.broken_voters() {
-            broken if broken.is_empty() => Ok(()),
-            broken => Err(Reason::NotAllHealthy(broken)),
+            broken if !broken.is_empty() => Err(Reason::NotAllHealthy(broken)),
+            // the next leader may not reach everybody
+            _ if !self.cuts().is_empty() => Err(Reason::Cut(self.cuts())),
+            _ => Ok(()),
         }
     }
 
@@ -154,14 +169,34 @@ impl State<'_> {
     pub(crate) fn without_quorum(&self) -> Reason {
         let checked = self.check_one_cluster().and_then(|()| self.check_access());
         let with_data: Vec<&Host<'_>> = self.voters_with_data().collect();
-        let stopped: Vec<&Host<'_>> =
-            with_data.iter().copied().filter(|host| host.process != Process::Running).collect();
+        let may_start = |host: &&Host<'_>| host.process != Process::Running && !self.is_lost_to_others(host);
+        let stopped: Vec<&Host<'_>> = with_data.iter().copied().filter(may_start).collect();
         let names = |hosts: &[&Host<'_>]| hosts.iter().map(|host| host.name()).collect();
         if let Err(reason) = checked {
             return reason;
         }
+        // data in another directory may be that of the real cluster, beside a stray one here
+        let is_unknown = |host: &&Host<'_>| {
+            let other = host.facts.and_then(|it| it.other_directory.as_ref());
+            other.is_some_and(|other| self.members.iter().all(|it| it.id != other.member))
+        };
+        if let Some(reason) =
+            self.hosts.iter().filter(is_unknown).find_map(|it| self.check_directory(it).err())
+        {
+            return reason;
+        }
+        // the same goes for a disk that is not mounted, if no other disk shows whose cluster this is
+        let unmounted = |host: &&Host<'_>| {
+            Some(Reason::Unmounted { host: host.name(), point: host.facts?.unmounted.clone()? })
+        };
+        if let [only] = with_data.as_slice()
+            && let Some(reason) = unmounted(only)
+        {
+            return reason;
+        }
         if with_data.len() >= self.need() {
-            let is_cut = stopped.is_empty() || self.has_lost_addresses();
+            let found = with_data.iter().filter(|host| !self.is_lost_to_others(host)).count();
+            let is_cut = stopped.is_empty() || found < self.need();
             return if is_cut {
                 Reason::Disconnected(names(&with_data))
             } else {
@@ -195,24 +230,15 @@ impl State<'_> {
         }
     }
 
-    /// Whether so many voters have new addresses that the member list connects no quorum.
-    fn has_lost_addresses(&self) -> bool {
-        self.voters().count() > 1
-            && self.voters_with_data().filter(|host| !self.has_moved(host)).count() < self.need()
+    /// Whether other voters would look for the host's member at an address that it no longer has.
+    fn is_lost_to_others(&self, host: &Host<'_>) -> bool {
+        self.has_moved(host) && (self.quorum || self.voters().count() > 1)
     }
 
     /// Hosts that do not answer, and members without a host in the inventory: they may run, and may have newer data.
     /// A member is named by its address.
     pub(crate) fn silent(&self) -> Vec<String> {
         let hosts = self.hosts.iter().filter(|host| host.data == Data::Unknown).map(Host::name);
-        let address = |member: &crate::facts::Member| {
-            let url = member.peer_urls.first().and_then(|url| url.parse::<crate::endpoint::Endpoint>().ok());
-            let is_plain =
-                |text: &String| text.chars().all(|c| c.is_ascii_alphanumeric() || ".:_-".contains(c));
-            url.map(|url| url.address().host.clone())
-                .filter(is_plain)
-                .unwrap_or_else(|| member.id.to_string())
-        };
         hosts.chain(self.members.iter().filter(|it| it.host.is_none()).map(address)).collect()
     }
 }

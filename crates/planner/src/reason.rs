@@ -271,7 +271,7 @@ impl fmt::Display for Reason {
                 lists.join("; ")
             ),
             Self::TooFewVisible => "the cluster has a quorum, but the controller reaches too few of its members: \
-                                    repair the connections to their hosts"
+                                    repair the connections to their hosts, and check that the inventory has them"
                 .to_owned(),
             Self::TwoClusters(hosts) => format!(
                 "the hosts have data of different clusters ({}): find out which one the clients use, and move the \
@@ -328,7 +328,7 @@ impl fmt::Display for Reason {
                 "an etcd already runs on {host}, and belongs to another cluster. If that cluster is in use, remove \
                  {host} from it, with that cluster's inventory"
             ),
-            Self::ForeignData { host, runs: false } => format!("the data on {host} belongs to another cluster"),
+            Self::ForeignData { host, runs: false } => format!("the data on {host} belongs to another cluster. If {host} is not meant for this one, delete it from the inventory"),
             Self::Clone { host, other } => format!(
                 "{host} has the data of the member on {other}: it is the same machine under another name, or a clone \
                  of it. Delete {host} from the inventory. If it is a clone, stop etcd on it"

@@ -4,7 +4,7 @@
 //! would change the cluster. So the rules for a later step see the effects of the earlier ones, and a refusal of the last
 //! step comes before the first one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::endpoint::same_place;
 use crate::facts::{Facts, Health, HostFacts, ListState, LogEnd, Member, Process};
@@ -96,8 +96,11 @@ impl<'a> State<'a> {
         };
         let hosts: Vec<Host<'a>> = inventory.hosts.iter().map(host).collect();
         let mut copies: BTreeMap<ClusterId, usize> = BTreeMap::new();
-        for log in hosts.iter().filter_map(Host::log) {
-            *copies.entry(log.cluster).or_default() += 1;
+        // clones count once
+        let logs: BTreeSet<_> =
+            hosts.iter().filter_map(Host::log).map(|log| (log.cluster, log.member)).collect();
+        for (cluster, _) in logs {
+            *copies.entry(cluster).or_default() += 1;
         }
         let most = copies.iter().max_by_key(|(_, count)| **count).map(|(id, _)| *id);
         let cluster = if quorum { seen.id.or(most) } else { most.or(seen.id) };

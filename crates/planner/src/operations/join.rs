@@ -183,7 +183,10 @@ impl State<'_> {
         let may_discard = replaces == Replaces::Always && (is_idle || entry.is_some());
         match &host.data {
             Data::Unknown => return Err(Reason::Unreachable(host.name())),
-            Data::Own if !self.is_replaced(host, replaces)? => return Ok(()),
+            Data::Own if !self.is_replaced(host, replaces)? => {
+                // it is configured again until it has served
+                return if entry.is_some_and(|it| it.served) { Ok(()) } else { self.check_quota(host) };
+            }
             Data::Foreign if !(may_discard || host.wanted.may_purge && is_idle) => {
                 return Err(self.data_problem(host));
             }
@@ -197,6 +200,7 @@ impl State<'_> {
                     && host.process == Process::Running
                     && self.facts.cluster.answers_on(&host.wanted.name) =>
             {
+                self.check_directory(host)?;
                 return Err(Reason::ForeignData { host: host.name(), runs: true });
             }
             _ => {}

@@ -60,11 +60,8 @@ impl State<'_> {
 
     /// Removes a member, if the others keep a quorum. A healthy voter stays while another one is not healthy.
     pub(super) fn remove_member(&mut self, member: &Member, why: Removal) -> Planned {
-        if member.learner {
-            if !self.count_without(member.id, self.voters().count()).has_quorum() {
-                return Err(Reason::TooFewVisible);
-            }
-        } else {
+        self.check_visible()?;
+        if !member.learner {
             let voters = self.voters().count() - 1;
             let after = self.count_without(member.id, voters);
             if voters == 0 {

@@ -6,7 +6,7 @@
 use std::fmt;
 
 use super::{Planned, ROOM_FOR_LOG};
-use crate::facts::Member;
+use crate::facts::{Member, Process};
 use crate::state::{Data, Host, State};
 use crate::{Reason, Step};
 
@@ -63,7 +63,12 @@ impl State<'_> {
         if old.data != Data::Own {
             return Err(self.data_problem(old));
         }
-        self.check_others_of(member)?;
+        self.check_directory(old)?;
+        // the move of a member that is down repairs the cluster; one that runs may vote, whatever it answers
+        let may_vote = member.is_healthy() || old.process == Process::Running;
+        if may_vote && self.voters().any(|it| it.id != member.id && !it.is_healthy()) {
+            self.check_others_healthy()?;
+        }
         self.check_arrival(new, super::join::Replaces::Never)?;
         let size = old.facts.and_then(|it| it.data.as_ref()).map_or(0, |data| data.size);
         let is_packed = self.done.contains(&Step::Pack(old.name())) && !old.has_process();
@@ -87,19 +92,18 @@ impl State<'_> {
         Ok(())
     }
 
-    /// Checks that no other voter is down, unless the member itself is, too: then its move repairs the cluster.
-    fn check_others_of(&self, member: &Member) -> Planned {
-        if member.is_healthy() { self.check_others_healthy() } else { Ok(()) }
-    }
-
     /// The member list has the address of the new host already.
     fn resume_move(&mut self, old: &Host<'_>, new: &Host<'_>) -> Planned {
         let is_unpacked = new.data == Data::Missing && new.facts.is_some_and(|it| it.is_unpacked);
         if new.data != Data::Own && !is_unpacked {
             return Err(self.data_problem(new));
         }
+        self.check_directory(new)?;
         // the old host is purged only once the other members have reached the new one
         if is_unpacked || old.data == Data::CopyOf(new.name()) {
+            if !is_unpacked {
+                self.check_start(new, true)?;
+            }
             self.push_once(Step::Arrive(new.name()));
         }
         Ok(())

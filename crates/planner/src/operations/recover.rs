@@ -6,7 +6,7 @@
 //! * Every other member of the cluster's own list is stopped, or confirmed to stay off.
 
 use super::join::Replaces;
-use crate::facts::{Definition, Process};
+use crate::facts::{Definition, Member, Process};
 use crate::id::MemberId;
 use crate::state::{Data, Host, State};
 use crate::{Reason, Request, Runtime, Step};
@@ -22,7 +22,7 @@ impl<'a> State<'a> {
         fenced: &[String],
         copy: bool,
     ) -> Result<Option<Request>, Reason> {
-        let silent = if self.quorum { Vec::new() } else { self.silent() };
+        let silent = if self.quorum { Vec::new() } else { self.to_fence() };
         if self.quorum && !confirmed {
             self.notes.push("the cluster has a quorum, so it needs no recovery".to_owned());
             return Ok(None);
@@ -55,6 +55,18 @@ impl<'a> State<'a> {
         Ok((!confirmed).then_some(Request::Recover { confirmed: true, fenced: silent, copy }))
     }
 
+    /// Where etcd has to stay stopped. A host that has a member's data, but neither its address nor its name, may be a
+    /// clone, so the member's own address counts, too.
+    fn to_fence(&self) -> Vec<String> {
+        let is_elsewhere = |it: &&Member| {
+            self.host_of(it).is_some_and(|host| self.has_moved(host) && host.wanted.member != it.name)
+        };
+        self.silent()
+            .into_iter()
+            .chain(self.members.iter().filter(is_elsewhere).map(super::address))
+            .collect()
+    }
+
     fn add_again(&mut self, hosts: &[String]) -> super::Planned {
         self.start(&self.named(hosts))?;
         self.join(hosts, Replaces::Lost, false)
@@ -83,7 +95,10 @@ impl<'a> State<'a> {
         let Some(survivor) = self.survivor().filter(|_| may_recover || has_moved_alone) else {
             return Err(reason);
         };
-        if fenced.is_some_and(|fenced| !silent.iter().all(|name| fenced.contains(name))) {
+        // once the newest log is moved aside, an older one may list members that were removed
+        let has_begun = matches!(self.done.last(), Some(Step::Abandon(_)));
+        let mut due = silent.iter().filter(|name| !has_begun || self.host(name).is_some());
+        if fenced.is_some_and(|fenced| !due.all(|name| fenced.contains(name))) {
             return Err(Reason::NotFenced(silent.to_vec()));
         }
         // a disk that is not mounted may have the newest data

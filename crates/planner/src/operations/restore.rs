@@ -95,6 +95,11 @@ impl<'a> State<'a> {
             match host.facts {
                 _ if host.wanted.outside_run => return Err(Reason::OutsideRun(host.name())),
                 None => return Err(RestoreRefusal::NoAnswerFrom(host.name()).into()),
+                Some(HostFacts { unmounted: Some(point), other_directory: None, .. }) => {
+                    return Err(Reason::Unmounted { host: host.name(), point: point.clone() });
+                }
+                // it has passed before its data was staged, and its configuration may be new since then
+                Some(facts) if facts.staged.is_some() && facts.unmounted.is_none() => {}
                 Some(_) => self.check_directory(host)?,
             }
         }
@@ -110,6 +115,10 @@ impl<'a> State<'a> {
         let runs = progress.placed.iter().all(|host| host.process == Process::Running);
         if !request.confirmed && progress.due.is_empty() && runs {
             return Ok(None);
+        }
+        // no step writes their settings again
+        for host in progress.placed.iter().filter(|host| host.process != Process::Running) {
+            self.check_start(host, false)?;
         }
         self.push_once(Step::PrepareRestore(voters.clone()));
         if progress.due.is_empty() {
@@ -140,9 +149,18 @@ impl<'a> State<'a> {
         };
         let changed: Vec<String> =
             progress.due.iter().filter(|host| !is_waiting(host)).map(Host::name).collect();
-        let has_revision =
-            progress.placed.iter().all(|host| placed(host).is_some_and(|it| it.revision.is_some()));
-        if progress.due.is_empty() || if progress.has_served { changed.is_empty() } else { has_revision } {
+        // new data has to get the revision, the members and the addresses of the data that is in place
+        let has_moved = self.hosts.iter().any(|host| self.has_moved(host));
+        let voters = progress.placed.len() + progress.due.len();
+        let fits = |host: &Host<'_>| {
+            let listed = host.facts.and_then(|it| it.data.as_ref()).map_or(0, |data| data.members.len());
+            !has_moved
+                && [0, voters].contains(&listed)
+                && placed(host).is_some_and(|it| it.revision.is_some())
+        };
+        let continues =
+            if progress.has_served { changed.is_empty() } else { progress.placed.iter().all(fits) };
+        if progress.due.is_empty() || continues {
             return Ok(progress);
         }
         // a second run of the same command must not cost a working cluster its writes
@@ -262,7 +280,8 @@ impl<'a> State<'a> {
     fn new_revision(&self, request: &Restore) -> i64 {
         let highest = self.known_revision().max(request.snapshot.revision).unwrap_or(0).min(1 << 62);
         let by_clock = (request.now - EPOCH).saturating_mul(REVISIONS_PER_SECOND);
-        if by_clock > highest + 10 * REVISIONS_PER_SECOND { by_clock } else { highest + JUMP }
+        // a revision ahead of the clock would be too high for a later restore without data, so the margin is small
+        if by_clock > highest + REVISIONS_PER_SECOND { by_clock } else { highest + JUMP }
     }
 
     /// Adds the steps after the start: alarms that were in the snapshot, clients, and learners.

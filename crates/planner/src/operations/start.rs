@@ -16,7 +16,7 @@ impl State<'_> {
             match host.data {
                 // it would vote without knowing its earlier votes
                 Data::Missing | Data::Blank if host.has_process() => stops.push(host.name()),
-                Data::Own if self.quorum && self.has_moved(host) => {}
+                Data::Own if self.is_lost_to_others(host) => {}
                 Data::Own if host.process != Process::Running => {
                     self.check_start(host, true)?;
                     if host.process == Process::Frozen && entry.health != Health::Unreachable {
@@ -57,7 +57,9 @@ impl State<'_> {
                 self.check_quota(host)?;
             }
         }
-        let size = facts.data.as_ref().map(|data| data.store_size).filter(|_| !self.facts.cluster.no_space);
+        let size =
+            facts.data.as_ref().map(|data| data.store_size).or_else(|| self.entry(&host.wanted.name)?.size);
+        let size = size.filter(|_| !self.facts.cluster.no_space);
         match Hazard::of(&next, self.members.len(), size) {
             Some(hazard) => Err(Reason::Hazard { host: host.name(), hazard }),
             None => Ok(()),

@@ -25,14 +25,29 @@ impl State<'_> {
             self.push(Step::Create(voters));
         }
         self.start(&self.hosts.clone())?;
-        // Starting members loses nothing, and may be what clients wait for. So a refusal of the rest comes afterwards.
         let started = self.clone();
-        let rest = self.change_members(destroy);
-        if rest.is_err() && matches!(started.steps.last(), Some(Step::Start(_) | Step::Stop(_))) {
-            *self = started;
-            return Ok(());
+        let mut moved = None;
+        let rest = self.update_addresses(false).and_then(|()| {
+            moved = Some(self.clone());
+            self.change_members(destroy)
+        });
+        // Bringing members back loses nothing, and may be what clients wait for. So a refusal of the rest comes afterwards.
+        match moved.into_iter().chain([started]).find(State::only_repairs).filter(|_| rest.is_err()) {
+            Some(repaired) => *self = repaired,
+            None => rest?,
         }
-        rest
+        Ok(())
+    }
+
+    /// Whether there are steps, and all of them bring back members that are down.
+    fn only_repairs(&self) -> bool {
+        let repairs = |step: &Step| match step {
+            Step::UpdateAddress { id, .. } => {
+                self.facts.cluster.members.iter().any(|it| it.id == *id && !it.is_healthy())
+            }
+            _ => matches!(step, Step::Start(_) | Step::Stop(_)),
+        };
+        !self.steps.is_empty() && self.steps.iter().all(repairs)
     }
 
     /// Whether the cluster is yet to be created, or its creation was interrupted before it elected a leader.
@@ -57,19 +72,30 @@ impl State<'_> {
             && self.inventory.snapshot.is_none()
     }
 
-    fn change_members(&mut self, destroy: usize) -> Planned {
+    /// A healthy member that the cluster cannot do without now waits for the `last` turn, after the others are repaired.
+    fn update_addresses(&mut self, last: bool) -> Planned {
         for host in self.hosts.clone() {
             self.check_quota(&host)?;
-            let Some(entry) = self.entry(&host.wanted.name).cloned() else { continue };
-            if host.data == Data::Own && self.has_moved(&host) {
-                self.check_address_change(&entry)?;
-                self.push(Step::UpdateAddress { host: host.name(), id: entry.id, from: entry.peer_urls });
-            } else if host.wanted.learner && !entry.learner {
-                let note = format!(
+            let has_moved = host.data == Data::Own && self.has_moved(&host);
+            let Some(entry) = self.entry(&host.wanted.name).filter(|_| has_moved).cloned() else { continue };
+            match self.check_address_change(&entry) {
+                Ok(()) => {
+                    self.push(Step::UpdateAddress { host: host.name(), id: entry.id, from: entry.peer_urls });
+                }
+                Err(_) if entry.is_healthy() && !last => {}
+                Err(reason) => return Err(reason),
+            }
+        }
+        Ok(())
+    }
+
+    fn change_members(&mut self, destroy: usize) -> Planned {
+        for host in self.hosts.clone() {
+            if host.wanted.learner && self.entry(&host.wanted.name).is_some_and(|it| !it.learner) {
+                self.notes.push(format!(
                     "{} is a voter, but a learner in the inventory: to make it one, remove it and add it again",
                     host.name()
-                );
-                self.notes.push(note);
+                ));
             }
         }
         // a member that the controller cannot query may be healthy
@@ -91,6 +117,7 @@ impl State<'_> {
             self.hosts.iter().filter(|host| !is_left_alone(host)).map(Host::name).collect();
         self.join(&hosts, Replaces::Lost, true)?;
         self.clear_corrupt()?;
+        self.update_addresses(true)?;
         if !alive.is_empty() {
             self.push_once(Step::UpdateClients(Vec::new()));
             self.remove_members(alive, why)?;

@@ -168,6 +168,7 @@ impl World {
             "campaign" => host.disk.iter_mut().filter(|_| host.cut).for_each(|disk| disk.vote_term += 20),
             "move" => host.address += 1,
             "force-flag" => host.forces_new = true,
+            "correct-settings" => (host.forces_new, host.low_quota) = (false, false),
             "low-quota" => host.low_quota = true,
             "expire" => host.expired = host.configured,
             "founds-alone" => host.founds_alone = true,

@@ -12,13 +12,14 @@ const FAULTS: [&str; 34] = [
     "list", "unlist", "second-name", "clone", "chown", "founds-alone", "other-directory", "remove-by-hand", "roll-back",
 ];
 
-/// Following the advice takes at most so many commands.
+/// The advice takes at most so many commands until the cluster is healthy, and as many until nothing else is left.
 const MAX_COMMANDS: usize = 3;
 
 fn random_fault(it: &Operator, dice: &mut SeededRandom) -> String {
     let (mut listed, all) = (it.world.listed(), it.world.hosts.len());
     listed.retain(|at| it.world.hosts[*at].alias_of.is_none());
     let (host, other) = (listed[dice.below(listed.len())], dice.below(all));
+    let voters = it.world.members().iter().filter(|it| !it.learner).count();
     match FAULTS.get(dice.below(FAULTS.len() + 3)) {
         Some(&"list") => format!("list h{other}"),
         Some(fault @ &("second-name" | "clone")) => match &it.world.hosts[other] {
@@ -30,24 +31,14 @@ fn random_fault(it: &Operator, dice: &mut SeededRandom) -> String {
             _ => "write".into(),
         },
         // nothing shows that a member has forgotten a write which only one other member has
-        Some(&"roll-back")
-            if it
-                .world
-                .leaders
-                .first()
-                .is_none_or(|(_, all)| all.len() < it.world.members().len().max(3)) =>
-        {
+        Some(&"roll-back") if voters < 3 || it.world.leaders[0].1.len() < it.world.members().len() => {
             "write".into()
         }
         Some(&"unlist") if listed.iter().filter(|at| !it.world.hosts[**at].learner).count() < 2 => {
             "write".into()
         }
         // only a majority can tell which data is right
-        Some(&"corrupt" | &"foreign")
-            if it.world.corrupt || it.world.members().iter().filter(|it| !it.learner).count() < 3 =>
-        {
-            "write".into()
-        }
+        Some(&"corrupt" | &"foreign") if it.world.corrupt || voters < 3 => "write".into(),
         // etcd gives no hash of a learner's store
         Some(&"corrupt") if it.world.members().iter().any(|it| it.learner && it.host == host) => {
             "write".into()
@@ -86,7 +77,10 @@ impl Operator {
             End::Shown(confirm) => self.complete(&confirm.to_string(), cut),
             End::Interrupted { promised } => {
                 let end = self.run(command, None);
-                if let (End::Refused(problem, _), true) = (&end, promised) {
+                // a cut to a new member shows only once it runs
+                if let (End::Refused(problem, _), true) = (&end, promised)
+                    && !matches!(*problem.reason, Reason::Cut(_))
+                {
                     self.world
                         .violations
                         .push(format!("the same command does not finish it: {}", problem.reason));
@@ -114,6 +108,7 @@ impl Operator {
                             || host.hidden
                             || self.world.cuts.iter().any(|(one, other)| [*one, *other].contains(&at))
                     }
+                    "list" => host.runs && !host.listed,
                     "mount" => host.unmounted.is_some(),
                     _ => host.disk.as_ref().is_some_and(|disk| disk.cluster < FIRST_CLUSTER) && !host.off,
                 };
@@ -129,10 +124,10 @@ impl Operator {
             Reason::Hazard { host, hazard: Hazard::Denied(_) } => self.fault(&format!("chown-back {host}")),
             Reason::FoundsAlone(host) => self.fault(&format!("joins-others {host}")),
             Reason::DataElsewhere { host, .. } => self.fault(&format!("same-directory {host}")),
-            Reason::NoAnswer(_)
-            | Reason::TooFewVisible
-            | Reason::NotServing { .. }
-            | Reason::ListsDiffer(_) => on(&all, &["on", "heal"]),
+            Reason::NoAnswer(_) | Reason::NotServing { .. } | Reason::ListsDiffer(_) => {
+                on(&all, &["on", "heal"]);
+            }
+            Reason::TooFewVisible => on(&all, &["on", "heal", "list"]),
             Reason::Disconnected(_) | Reason::Cut(_) => on(&all, &["heal"]),
             Reason::Unmounted { .. } => on(&all, &["mount"]),
             Reason::TooSmallToMove(host) => {
@@ -186,20 +181,29 @@ impl Operator {
 
     /// Follows `quorate status` until it is content. Returns false if it names a loss.
     fn follow_advice(&mut self) -> bool {
-        let (mut commands, mut turns, mut is_repeated) = (0, 0, false);
+        // after a repair by hand, each earlier command may have to run again
+        let (mut commands, mut turns, mut obeyed, mut repeatable) = ([0, 0], 0, Vec::new(), Vec::new());
         while self.world.violations.is_empty() {
             let problems: Vec<Problem> = self.status();
             if problems.is_empty() {
                 return true;
             }
             if problems.iter().any(|problem| self.repair(&problem.reason)) {
+                repeatable.clone_from(&obeyed);
                 continue;
             }
             let Some(advice) = problems.iter().find_map(|problem| problem.advice.clone()) else {
-                if let Some(Reason::Clone { host, .. }) =
-                    problems.iter().map(|it| &*it.reason).find(|it| matches!(it, Reason::Clone { .. }))
-                {
-                    self.fault(&format!("unlist {host}"));
+                let by_hand = |it: &Problem| match &*it.reason {
+                    Reason::Clone { host, .. } | Reason::ForeignData { host, runs: false } => {
+                        Some(format!("unlist {host}"))
+                    }
+                    Reason::Hazard { host, hazard: Hazard::Quota { .. } | Hazard::ForcesNewCluster(_) } => {
+                        Some(format!("correct-settings {host}"))
+                    }
+                    _ => None,
+                };
+                if let Some(repair) = problems.iter().find_map(by_hand) {
+                    self.fault(&repair);
                     continue;
                 }
                 // the reasons that are left are about hosts that never come back, or about data that nothing can vouch for
@@ -214,23 +218,27 @@ impl Operator {
                 advice.cure,
                 Cure::Request(Request::Remove { .. } | Request::Replace { discard_data: true, .. })
             );
-            commands += usize::from(!is_loss && !is_repeated);
+            let commands = &mut commands[usize::from(problems.iter().any(|it| it.reason.is_acute()))];
+            *commands += usize::from(!is_loss && !repeatable.contains(&advice.cure));
+            repeatable.retain(|cure| *cure != advice.cure);
+            obeyed.push(advice.cure.clone());
             turns += 1;
-            if commands > MAX_COMMANDS || turns > 20 {
+            if *commands > MAX_COMMANDS || turns > 20 {
                 self.world.violations.push("the advice takes too many commands".into());
                 break;
             }
             let Some(end) = self.obey(&advice) else { return false };
-            // a cut to a new member shows only once it runs, in its log, and the command that it has ended is run again
-            is_repeated =
-                matches!(&end, End::Failed | End::Refused(..)) && self.repair(&Reason::Cut(Vec::new()));
+            // a cut to a new member shows only once it runs, in its log
+            if matches!(&end, End::Failed | End::Refused(..)) && self.repair(&Reason::Cut(Vec::new())) {
+                repeatable.clone_from(&obeyed);
+            }
         }
         false
     }
 }
 
-/// Runs one history. Returns whether it ends with a healthy cluster.
-fn run_history(seed: u64) -> bool {
+/// Runs one history. Returns whether it ends with a healthy cluster, or what has gone wrong, and how.
+fn run_history(seed: u64) -> Result<bool, String> {
     let mut dice = SeededRandom(seed);
     let voters = [3, 3, 3, 5, 5, 4, 2, 1][dice.below(8)];
     let mut it = Operator::with_cluster(voters, Some(SeededRandom(!seed)));
@@ -252,15 +260,22 @@ fn run_history(seed: u64) -> bool {
         // nothing tells the planner that the cluster had other data than the inventory's hosts have
         let left = || it.world.hosts.iter().filter(|host| host.listed && !host.gone);
         let is_whole = |disk: &Disk| disk.cluster >= FIRST_CLUSTER && !disk.log.is_empty() && !disk.damaged;
-        let visible =
-            || left().filter(|host| !host.off && !host.hidden).filter_map(|host| host.disk.as_ref());
+        let visible = || {
+            left()
+                .filter(|host| !host.off && !host.hidden)
+                .flat_map(|host| [&host.disk, &host.unmounted])
+                .flatten()
+        };
         let is_misled = visible().any(|disk| disk.cluster < FIRST_CLUSTER) && !visible().any(is_whole);
         if is_misled || !left().flat_map(|host| [&host.disk, &host.unmounted]).flatten().any(is_whole) {
-            return false;
+            return Ok(false);
         }
         it.world.hosts.iter_mut().for_each(|host| host.joined = None);
         let cut = dice.chance(60).then(|| dice.below(9));
         it.complete(&random_command(&it, &mut dice), cut);
+        if !it.world.violations.is_empty() {
+            break;
+        }
     }
     let is_healthy = it.follow_advice();
     if is_healthy {
@@ -273,18 +288,28 @@ fn run_history(seed: u64) -> bool {
             it.world.violations.push("status is content, and the cluster is not healthy".into());
         }
     }
-    assert!(
-        it.world.violations.is_empty(),
-        "seed {seed}:\n{}\n\n{}",
-        it.transcript.join("\n"),
-        it.world.violations.join("\n")
-    );
-    is_healthy
+    match it.world.violations.first() {
+        Some(violation) => Err(format!("=== seed {seed}: {violation}\n{}\n", it.transcript.join("\n"))),
+        None => Ok(is_healthy),
+    }
 }
 
 #[test]
 fn no_history_loses_a_write_or_a_quorum_and_advice_leads_out() {
-    let healthy = crate::seeds().filter(|seed| run_history(*seed)).count();
+    let (mut healthy, mut failures) = (0, Vec::new());
+    for seed in crate::seeds() {
+        match run_history(seed) {
+            Ok(is_healthy) => healthy += usize::from(is_healthy),
+            Err(history) => failures.push(history),
+        }
+    }
+    failures.sort_by_key(String::len);
+    assert!(
+        failures.is_empty(),
+        "{} histories fail, the shortest first:\n{}",
+        failures.len(),
+        failures.join("\n")
+    );
     // histories in which all data is lost prove little
     assert!(healthy * 3 > crate::seeds().count() * 2, "only {healthy} histories end with a cluster");
 }
@@ -339,6 +364,19 @@ fn no_lie_of_one_member_costs_the_quorum() {
     }
     let count = crate::seeds().count();
     assert!(allowed > count && refused > count / 2, "{allowed} restarts allowed, {refused} refused");
+}
+
+#[test]
+fn host_that_falls_silent_during_a_recovery_ends_it() {
+    let mut it = Operator::with_cluster(5, None);
+    it.fault("damage h1 h2 h3");
+    let mut operation =
+        quorate_planner::Operation::new(Request::Recover { confirmed: true, fenced: Vec::new(), copy: true });
+    let plan = operation.next(&it.world.facts(), &it.world.inventory(&[])).unwrap();
+    it.world.carry_out(&plan.steps[0]).unwrap();
+    it.fault("hide h4");
+    let problem = operation.next(&it.world.facts(), &it.world.inventory(&[])).unwrap_err();
+    assert_eq!(*problem.reason, Reason::NotFenced(vec![name(4)]));
 }
 
 #[test]

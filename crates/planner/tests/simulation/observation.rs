@@ -188,7 +188,7 @@ impl World {
                 .disk
                 .as_ref()
                 .map(|disk| MemberId::new(disk.member))
-                .filter(|id| healthy.contains(id))
+                .filter(|id| healthy.contains(id) && self.is_active(at))
         };
         seen.cuts = self.cuts.iter().filter_map(|(one, other)| id(*one).zip(id(*other))).collect();
         seen

@@ -1,6 +1,6 @@
 //! A user who runs commands on the world, and a transcript of what they answer.
 
-use crate::raft::{World, index};
+use crate::raft::{Disk, Peer, World, index};
 use quorate_planner::facts::{Health, Offer};
 use quorate_planner::{Operation, Plan, Problem, Reason, Release, Request, Restore, Step, findings};
 
@@ -32,6 +32,11 @@ pub(crate) struct Operator {
 fn variants(value: &impl std::fmt::Debug) -> Vec<String> {
     let name = |text: &str| text.chars().take_while(char::is_ascii_alphanumeric).collect();
     format!("{value:?}").splitn(3, '(').take(2).map(name).collect()
+}
+
+/// Whether a step brings a member back, which `sync` does even if it refuses the rest.
+fn repairs(step: &Step) -> bool {
+    matches!(step, Step::Start(_) | Step::Stop(_) | Step::UpdateAddress { .. })
 }
 
 /// The request of a command line, and the hosts that it runs on.
@@ -130,7 +135,12 @@ impl Operator {
         self.world.hosts.iter_mut().for_each(|host| host.offer = Offer::default());
         let revision = self.world.leader().map(|leader| self.world.disk(leader).revision());
         let members = self.world.facts().cluster.members;
-        let had_hashes = !members.is_empty() && members.iter().all(|it| it.health == Health::Healthy);
+        let healthy: Vec<String> = members
+            .iter()
+            .filter(|it| it.health == Health::Healthy)
+            .map(|it| it.host.clone().unwrap_or(it.name.clone()))
+            .collect();
+        let had_hashes = !members.is_empty() && members.len() == healthy.len();
         let mut operation = Operation::new(request.clone());
         let (mut first, mut notes): (Option<Plan>, Vec<String>) = (None, Vec::new());
         loop {
@@ -144,18 +154,19 @@ impl Operator {
                         (&*problem.reason, operation.done().last()),
                         (Reason::NoSpace { .. }, Some(Step::ForceNew { .. }))
                     );
-                    let has_joined = operation.done().iter().any(|step| matches!(step, Step::Join(_)));
-                    let is_cut = has_joined && matches!(*problem.reason, Reason::Cut(_));
+                    let is_cut = match &*problem.reason {
+                        Reason::Cut(cuts) | Reason::WouldLoseQuorum { cuts, .. } => {
+                            cuts.iter().any(|(one, other)| !healthy.contains(one) || !healthy.contains(other))
+                        }
+                        _ => false,
+                    };
                     // the release of a package is known once it is installed, that of a member once it has restarted
                     let is_release =
                         matches!(operation.done().last(), Some(Step::Install { .. } | Step::Upgrade(_)))
                             && matches!(*problem.reason, Reason::Upgrade(_));
                     let is_news = is_release || is_full || is_cut || self.world.corrupt && !had_hashes;
                     if !is_news
-                        && first.is_some_and(|first| {
-                            first.steps.len() > count
-                                && !matches!(first.steps[0], Step::Start(_) | Step::Stop(_))
-                        })
+                        && first.is_some_and(|first| first.steps.len() > count && !repairs(&first.steps[0]))
                     {
                         self.world
                             .violations
@@ -178,10 +189,10 @@ impl Operator {
             if cut == Some(count) {
                 self.transcript.push("# the controller is killed".into());
                 // members are started, and a survivor is made the cluster, even if the rest is refused
-                let starts = |step: &Step| matches!(step, Step::Start(_) | Step::Stop(_));
                 let is_partial = |plan: &Plan| matches!(plan.steps.last(), Some(Step::ForceNew { .. }));
                 let promised = count > 0
-                    && !operation.done()[..count].iter().any(starts)
+                    && (had_hashes || !self.world.corrupt)
+                    && !operation.done()[..count].iter().any(repairs)
                     && !first.as_ref().is_some_and(is_partial);
                 return End::Interrupted { promised };
             }
@@ -207,7 +218,11 @@ impl Operator {
             if matches!(step, Step::StartRestored(_)) && now.is_some() && now < revision {
                 self.world.violations.push("the revision has gone back".into());
             }
-            if had_leader && self.world.leader().is_none() && !matches!(step, Step::StopForRestore(_)) {
+            let stops_all = matches!(
+                (&request, &step),
+                (Request::Restore(_), Step::StopForRestore(_) | Step::Abandon(_))
+            );
+            if had_leader && self.world.leader().is_none() && !stops_all {
                 self.world.violations.push(format!("the cluster has lost its quorum by: {step}"));
             }
             if let Err(why) = result {
@@ -224,21 +239,20 @@ impl Operator {
         for host in fenced {
             self.world.fault(&format!("gone {}", host.split('-').next().unwrap()));
         }
-        if !plan.notes.iter().any(|note| note.ends_with("a recovery loses no writes")) {
-            let survivor = plan
-                .steps
-                .iter()
-                .find(|step| matches!(step, Step::ForceNew { .. }))
-                .map(|step| index(&step.hosts()[0]));
-            let members = self
-                .world
-                .disk(survivor.unwrap())
-                .members_at(self.world.disk(survivor.unwrap()).log.len())
-                .unwrap()
-                .clone();
-            self.world.give_up_writes(|host, disk| {
-                !host.gone && !disk.damaged && members.iter().any(|it| it.id == disk.member)
-            });
+        if plan.notes.iter().any(|note| note.ends_with("a recovery loses no writes")) {
+            return;
         }
+        let forced = plan.steps.iter().find(|step| matches!(step, Step::ForceNew { .. })).unwrap();
+        let survivor = index(&forced.hosts()[0]);
+        let own = self.world.disk(survivor).clone();
+        let gone: Vec<bool> = self.world.hosts.iter().map(|host| host.gone).collect();
+        self.world.give_up_writes(|host, disk| {
+            let lists = |by: &Disk, is_it: &dyn Fn(&Peer) -> bool| {
+                by.members_at(by.log.len()).is_some_and(|all| all.iter().any(is_it))
+            };
+            let is_member = lists(&own, &|it| it.id == disk.member && it.host == host)
+                && lists(disk, &|it| it.id == disk.member);
+            host == survivor || is_member && !gone[host] && !disk.damaged && !disk.differs
+        });
     }
 }

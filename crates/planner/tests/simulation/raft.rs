@@ -420,11 +420,10 @@ impl World {
     }
 
     /// No longer expects writes that none of these disks has.
-    pub(crate) fn give_up_writes(&mut self, is_left: impl Fn(&Host, &Disk) -> bool) {
+    pub(crate) fn give_up_writes(&mut self, is_left: impl Fn(usize, &Disk) -> bool) {
         let mut left: BTreeMap<u64, u128> = BTreeMap::new();
-        for host in &self.hosts {
-            for disk in [&host.disk, &host.unmounted].into_iter().flatten().filter(|disk| is_left(host, disk))
-            {
+        for (at, host) in self.hosts.iter().enumerate() {
+            for disk in [&host.disk, &host.unmounted].into_iter().flatten().filter(|disk| is_left(at, disk)) {
                 *left.entry(disk.cluster).or_default() |= disk.writes(disk.log.len());
             }
         }

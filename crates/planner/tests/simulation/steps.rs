@@ -67,9 +67,20 @@ impl World {
             | Step::FinishRestore
             | Step::CheckV2(_) => {}
             Step::Stage { token, revision, .. } => self.stage(hosts, token, revision.unwrap()),
-            Step::StopForRestore(_) => hosts.iter().for_each(|host| self.stop(*host)),
+            Step::StopForRestore(_) => {
+                for host in hosts {
+                    self.configure(*host);
+                    self.stop(*host);
+                }
+            }
             Step::PutInPlace(_) => hosts.iter().try_for_each(|host| self.put_in_place(*host))?,
-            Step::StartRestored(_) => hosts.iter().for_each(|host| self.start(*host, true)),
+            Step::StartRestored(_) => {
+                for host in hosts {
+                    if !self.hosts[*host].runs || self.hosts[*host].loops {
+                        self.start(*host, false);
+                    }
+                }
+            }
             Step::CheckUpgrade(_) | Step::FindPatch(_) | Step::Install { .. } => {
                 for host in hosts {
                     self.change_programs(step, *host);
@@ -81,7 +92,11 @@ impl World {
                 (self.archive, self.hosts[host].configured) = (self.hosts[host].disk.clone(), false);
             }
             Step::Unpack { id, .. } => {
-                self.hosts[host].unpacked = self.archive.take();
+                let it = &mut self.hosts[host];
+                it.unpacked = self.archive.take();
+                if std::mem::take(&mut it.other_directory) {
+                    (it.disk, it.denied) = (None, false);
+                }
                 self.moved = self.members().iter().find(|it| it.id == id.raw()).map(|it| (it.id, it.host));
                 let address = self.hosts[host].address;
                 self.change_members(|peers| {
@@ -117,7 +132,10 @@ impl World {
                 self.stop(host);
                 let address = self.hosts[host].address;
                 self.change_members(|peers| {
-                    peers.iter_mut().filter(|it| it.id == id.raw()).for_each(|it| it.address = address);
+                    peers
+                        .iter_mut()
+                        .filter(|it| it.id == id.raw())
+                        .for_each(|it| (it.host, it.address) = (host, address));
                 })?;
                 self.start(host, true);
             }
@@ -214,20 +232,30 @@ impl World {
         self.settle();
     }
 
-    /// Starts the unit of a host. If the step `configures` it first, it has the settings of the inventory.
-    pub(crate) fn start(&mut self, host: usize, configures: bool) {
-        self.load_programs(host);
-        let (low_quota, listed, served) = (self.low_quota, self.listed(), self.leader().is_some());
-        let term = self.leader().map(|leader| self.disk(leader).vote_term);
+    /// Gives a host the settings of the inventory.
+    fn configure(&mut self, host: usize) {
+        let (low_quota, listed) = (self.low_quota, self.listed());
         let it = &mut self.hosts[host];
-        if configures && !it.keeps_files {
-            if it.other_directory && it.disk.is_some() {
-                self.violations.push(format!("h{host} starts in a directory without its data"));
-            }
+        if !it.keeps_files {
             (it.forces_new, it.expired, it.founds_alone, it.distrusts, it.configured) =
                 (false, false, false, false, true);
             (it.low_quota, it.knows) = (low_quota, listed);
         }
+    }
+
+    /// Starts the unit of a host. If the step `configures` it first, it has the settings of the inventory.
+    pub(crate) fn start(&mut self, host: usize, configures: bool) {
+        self.load_programs(host);
+        let (served, term) =
+            (self.leader().is_some(), self.leader().map(|leader| self.disk(leader).vote_term));
+        if configures {
+            let it = &self.hosts[host];
+            if it.other_directory && it.disk.is_some() && !it.keeps_files {
+                self.violations.push(format!("h{host} starts in a directory without its data"));
+            }
+            self.configure(host);
+        }
+        let it = &mut self.hosts[host];
         let Some(disk) = &mut it.disk else { return };
         // etcd panics if the leader commits an entry that it no longer has
         disk.damaged |= term.is_some() && disk.forgot == term;
@@ -256,6 +284,11 @@ impl World {
         let peer =
             self.members().into_iter().find(|peer| peer.host == host).ok_or("member count is unequal")?;
         let cluster = self.disk(self.leader().unwrap()).cluster;
+        // data in another directory is not in its way
+        let it = &mut self.hosts[host];
+        if it.other_directory && it.disk.as_ref().is_some_and(|disk| disk.member != peer.id) {
+            (it.disk, it.other_directory, it.denied) = (None, false, false);
+        }
         match &self.hosts[host].disk {
             Some(disk) if disk.member != peer.id => return Err("the data directory is not empty".into()),
             Some(_) => {}
