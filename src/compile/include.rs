@@ -63,7 +63,7 @@ pub(crate) fn load(
 ) -> Result<IncludedTasks, Diag> {
     let step = include.step;
     let render_tags = compiler.tag_renderer(vars, host);
-    let mut context = (*step.context).clone();
+    let mut context = StepContext { is_nested: true, ..(*step.context).clone() };
     // included tasks inherit only `apply` and the variables of the include; these take precedence over facts
     if !step.task.vars.is_empty() {
         context.include_params.insert(0, step.task.vars.clone());

@@ -232,15 +232,13 @@ impl Runner {
             self.step(batch, Input::Interrupted, sender)?;
         }
         let mut next = Some(input);
-        while let Some(input) = next.take() {
-            let adds_handlers = matches!(&input, Input::Included(included) if !included.handlers.is_empty());
-            let is_in_handler = |(step, _): &(StepId, _)| {
-                batch.schedule.find(*step).is_some_and(|(_, step)| step.context.handlers)
-            };
-            // handlers that are running have their place in the program already
-            let replaces_handlers = adds_handlers
-                && !batch.free
-                && matches!(&input, Input::Included(included) if !included.slots.iter().any(is_in_handler));
+        while let Some(mut input) = next.take() {
+            // first, since hosts reach their handlers at once after an include without tasks
+            if let Input::Included(included) = &mut input
+                && !included.handlers.is_empty()
+            {
+                self.add_handlers(batch, included);
+            }
             let changes_hosts = matches!(
                 input,
                 Input::Meta { action: MetaAction::EndPlay | MetaAction::ClearHostErrors, applies: true, .. }
@@ -255,13 +253,6 @@ impl Runner {
                     self.emit_banner(&step);
                 }
             })?;
-            if adds_handlers {
-                batch.handlers = batch.schedule.handlers();
-                batch.handler_index = HandlerIndex::new(&batch.handlers);
-            }
-            if replaces_handlers {
-                self.notify_again(batch);
-            }
             if changes_hosts {
                 self.refresh_alive(batch);
             }

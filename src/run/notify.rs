@@ -4,6 +4,7 @@
 
 use super::batch::Batch;
 use super::runner::Runner;
+use super::schedule::Included;
 use super::task::TaskResult;
 use crate::program::Step;
 use crate::report::Event;
@@ -134,9 +135,17 @@ impl Runner {
         batch.handler_index.find(wanted, |number| self.handler_titles(batch, host, number))
     }
 
-    /// Called when an include has added handlers: they take over the pending notifications of their names. So the
-    /// handler of a role that is included twice runs once.
-    pub(super) fn notify_again(&self, batch: &mut Batch) {
+    /// Adds the handlers of an include. They take over the pending notifications of their names, so the handler of a role
+    /// that is included twice runs once.
+    pub(super) fn add_handlers(&self, batch: &mut Batch, included: &mut Included) {
+        batch.schedule.add_handlers(std::mem::take(&mut included.handlers));
+        batch.handlers = batch.schedule.handlers();
+        batch.handler_index = HandlerIndex::new(&batch.handlers);
+        // handlers that are running have their place in the program already
+        let is_handler = |step| batch.schedule.find(step).is_some_and(|(_, step)| step.context.handlers);
+        if batch.free || included.slots.iter().any(|(step, _)| is_handler(*step)) {
+            return;
+        }
         for index in 0..batch.names.len() {
             let mut pending = std::mem::take(&mut batch.notifications[index]);
             pending.retain(|_, handlers| handlers.iter().all(|it| batch.schedule.is_notified(index, *it)));

@@ -31,7 +31,9 @@ impl Runner {
         let all_hosts: Vec<Arc<str>> = if once { batch.names.to_vec() } else { vec![name.clone()] };
         self.keep_versions(batch, index, done, &all_hosts);
         // a `run_once` task sets the variables of its own host for all hosts
-        let affected = |host| if host == name { all_hosts.as_slice() } else { std::slice::from_ref(host) };
+        let shares = !done.effects.iter().any(|effect| matches!(effect, PlayEffect::FactsStayHere));
+        let affected =
+            |host| if shares && host == name { all_hosts.as_slice() } else { std::slice::from_ref(host) };
         for effect in &done.effects {
             match effect {
                 // a task that has failed, even in one item or with `ignore_errors`, changes no variable, host or group
@@ -95,6 +97,7 @@ impl Runner {
                     self.stats(name, data, *per_host, *aggregate);
                 }
                 PlayEffect::ResetConnection => self.run.pool.request_reset(name),
+                PlayEffect::FactsStayHere => {}
             }
         }
         if let Some(variable) = &done.register

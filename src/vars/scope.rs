@@ -220,19 +220,8 @@ pub fn roles_in_context(
     for entry in entries {
         match entry {
             TaskEntry::Role(role) => {
-                let inner = StepContext {
-                    keywords: Arc::new(role.keywords.inside(&context.keywords)),
-                    role: Some(role.clone()),
-                    ..context.clone()
-                };
-                let (dependencies, own) = role.tasks.split_at(role.dependencies);
-                roles_in_context(dependencies, &inner, out);
-                if context.handlers {
-                    roles_in_context(own, &inner.for_handlers_in(role), out);
-                } else {
-                    roles_in_context(own, &inner, out);
-                }
-                out.push((role.clone(), inner));
+                let own = with_imports_first(role, context, out);
+                out.extend(own);
             }
             TaskEntry::Block(block) => {
                 let mut inner = context.clone();
@@ -247,6 +236,31 @@ pub fn roles_in_context(
             TaskEntry::Task(_) => {}
         }
     }
+}
+
+/// Collects the roles that a role and its dependencies import, and returns the dependencies and the role. In ansible-core,
+/// the handlers of all imports come before those of the dependencies.
+fn with_imports_first(
+    role: &Arc<RoleUse>,
+    context: &StepContext,
+    out: &mut Vec<(Arc<RoleUse>, StepContext)>,
+) -> Vec<(Arc<RoleUse>, StepContext)> {
+    let inner = StepContext {
+        keywords: Arc::new(role.keywords.inside(&context.keywords)),
+        role: Some(role.clone()),
+        ..context.clone()
+    };
+    let (dependencies, own) = role.tasks.split_at(role.dependencies);
+    let mut later = Vec::new();
+    for entry in dependencies {
+        match entry {
+            TaskEntry::Role(it) if context.handlers => later.extend(with_imports_first(it, &inner, out)),
+            _ => roles_in_context(std::slice::from_ref(entry), &inner, out),
+        }
+    }
+    roles_in_context(own, &if context.handlers { inner.for_handlers_in(role) } else { inner.clone() }, out);
+    later.push((role.clone(), inner));
+    later
 }
 
 /// The roles of a play in the order in which they export their variables: those in `roles`, then the imported ones.

@@ -86,6 +86,8 @@ class Generator:
         task: Entry = {"name": self.label("t")}
         if self.wants("failures", 0.2):
             task |= {"fail": {"msg": "no"}, "when": self.condition()}
+            if self.wants("once", 0.2):
+                task["run_once"] = True
         elif self.wants("vars", 0.15):
             task["set_fact"] = {self.dice.choice("vvw"): self.label("fact") + "{{ inventory_hostname }}"}
         elif self.wants("vars", 0.07):

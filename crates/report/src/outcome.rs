@@ -61,6 +61,8 @@ pub enum PlayEffect {
     },
     /// The connection must be closed and opened again.
     ResetConnection,
+    /// The task has delegated its facts to its own host, so `run_once` does not give them to the others.
+    FactsStayHere,
 }
 
 /// A dynamic include, with its templates rendered.

@@ -97,13 +97,7 @@ impl Schedule {
                 continue;
             }
             if failed {
-                // as in ansible-core, the failure is applied twice: for the step, and because it affects all hosts. The
-                // second time, it also ends the `rescue` that the first one has begun
-                for _ in 0..2 {
-                    if self.hosts[other].status == HostStatus::Active {
-                        self.share_failure(other, at);
-                    }
-                }
+                self.share_failure_twice(other, step, at);
             } else if self.takes_part(other) && self.hosts[other].at == at {
                 if let Some(handler) = self.handler_of.get(&step.id) {
                     self.hosts[other].notified.remove(handler);
@@ -115,6 +109,22 @@ impl Schedule {
         self.once.remove(&step.id);
         if (0..self.hosts.len()).any(|host| self.takes_part(host) && self.hosts[host].at == at) {
             self.once.insert(step.id);
+        }
+    }
+
+    /// As in ansible-core, the failure of a `run_once` step is applied twice: for the step, and because it affects all
+    /// hosts. The second time reaches only the block that lists the host's last step itself, and ends the `rescue` or
+    /// `always` that has just begun there.
+    fn share_failure_twice(&mut self, index: usize, step: &Step, at: usize) {
+        let host = &self.hosts[index];
+        if host.status != HostStatus::Active {
+            return;
+        }
+        let last = if host.at == at { Some(step) } else { host.last_step(&self.program).map(|(_, it)| it) };
+        let own_block = last.and_then(|it| it.context.own_block);
+        self.share_failure(index, at);
+        if own_block.is_some_and(|block| self.hosts[index].is_directly_in(block)) {
+            self.share_failure(index, at);
         }
     }
 
@@ -160,7 +170,7 @@ impl Schedule {
         }
         // for ansible-core, a host that has yet to run its handlers is not lost
         let awaits_handlers =
-            self.rules.force_handlers && status == HostStatus::Failed && !state.ends_section;
+            self.rules.force_handlers && status == HostStatus::Failed && !state.notified.is_empty();
         state.is_overlooked = self.rules.ansible_compat && awaits_handlers;
         self.actions.push(Action::Counts { host, at, present: false });
         self.actions.push(Action::Left { host, status });
@@ -211,7 +221,8 @@ impl Schedule {
             return;
         }
         self.failed_at = None;
-        let lost = self.hosts.iter().filter(|host| is_lost(host) && !host.is_overlooked).count();
+        let counts = |host: &&HostState| host.counts_as_failed || is_lost(host) && !host.is_overlooked;
+        let lost = self.hosts.iter().filter(counts).count();
         if lost as f64 / self.hosts.len() as f64 * 100.0 <= limit {
             return;
         }
@@ -234,7 +245,7 @@ impl Schedule {
         let host = &mut self.hosts[index];
         host.rescuing.push_back((Value::Null, Value::dict(Dict::new())));
         host.failure_from_other_host = true;
-        host.excluded = true;
+        (host.excluded, host.counts_as_failed) = (true, true);
         if !self.rules.free && !host.behind {
             host.step_back(index, &self.program, &self.passes);
         }

@@ -3,7 +3,7 @@
 use super::host::HostStatus;
 use super::{Action, Schedule};
 use crate::program::steps::implicit_step;
-use crate::program::{Slot, SlotContent, Step};
+use crate::program::{Program, Slot, SlotContent, Step};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -15,6 +15,11 @@ impl Schedule {
             _ => None,
         };
         self.handler_slots.iter().filter_map(step).collect()
+    }
+
+    /// Adds the handlers of included roles.
+    pub(in crate::run) fn add_handlers(&mut self, handlers: Program) {
+        self.handler_slots.extend(handlers);
     }
 
     /// Records that a host has notified a handler. Returns false if it had done so before.

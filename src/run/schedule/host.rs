@@ -4,7 +4,7 @@
 //!
 //! Source: "Blocks" and "Error handling in playbooks" of Ansible's documentation.
 
-use crate::program::{BlockId, BlockSection, Program, Slot, SlotContent, StepId};
+use crate::program::{BlockId, BlockSection, Program, SlotContent, Step, StepId};
 use quorate_value::Value;
 use std::collections::{HashSet, VecDeque};
 
@@ -28,6 +28,15 @@ struct OpenBlock {
     section: BlockSection,
     /// Whether a failure continues after the `always` of the block.
     pending_failure: bool,
+}
+
+impl OpenBlock {
+    /// The first position of its `rescue`, if that is not empty and would handle a failure at a position.
+    fn rescue(&self, program: &Program, at: usize) -> Option<usize> {
+        let is_in_body = self.section == BlockSection::Body;
+        let first = is_in_body.then(|| find(program, at, &SlotContent::Rescue(self.block)) + 1)?;
+        (first < find(program, at, &SlotContent::Always(self.block))).then_some(first)
+    }
 }
 
 /// Where a host continues after a failure.
@@ -73,6 +82,8 @@ pub(super) struct HostState {
     pub(super) behind: bool,
     /// Whether another host's failure was applied to it. It then never returns to `ansible_play_hosts`.
     pub(super) excluded: bool,
+    /// The failure of another host was applied to it, so it counts for `max_fail_percentage` even if it is rescued.
+    pub(super) counts_as_failed: bool,
     /// Whether it runs the handlers at the end of a section of the play.
     pub(super) ends_section: bool,
     /// Whether it has failed, and `max_fail_percentage` does not count that.
@@ -97,6 +108,7 @@ impl HostState {
             last: None,
             behind: false,
             excluded: false,
+            counts_as_failed: false,
             ends_section: false,
             is_overlooked: false,
         }
@@ -119,9 +131,7 @@ impl HostState {
                     .take_while(|slot| !matches!(slot.node, SlotContent::Open(block) if block == open.block))
                     .any(|slot| matches!(slot.node, SlotContent::Rescue(block) if block == open.block))
         });
-        let is_last =
-            |slot: &Slot| matches!(&slot.node, SlotContent::Step(step) if Some(step.id) == self.last);
-        let Some(last) = program.iter().rposition(is_last).filter(|_| passed) else { return };
+        let Some((last, _)) = self.last_step(program).filter(|_| passed) else { return };
         // find the blocks around the step by the markers after it, since a later pass may begin in the middle of a
         // block
         let end = passes.iter().copied().find(|start| *start > last).unwrap_or(program.len());
@@ -152,6 +162,19 @@ impl HostState {
         }
         self.open = around;
         self.at = last + 1;
+    }
+
+    /// The last step that it reached, with its position.
+    pub(super) fn last_step<'a>(&self, program: &'a Program) -> Option<(usize, &'a Step)> {
+        program.iter().enumerate().rev().find_map(|(at, slot)| match &slot.node {
+            SlotContent::Step(step) if Some(step.id) == self.last => Some((at, &**step)),
+            _ => None,
+        })
+    }
+
+    /// Whether this is the innermost block around its position.
+    pub(super) fn is_directly_in(&self, block: BlockId) -> bool {
+        self.open.last().is_some_and(|open| open.block == block)
     }
 
     pub(super) fn enter_block(&mut self, block: BlockId) {
@@ -193,11 +216,7 @@ impl HostState {
 
     /// Whether a `rescue` would handle a failure now, at once or after the `always` of inner blocks.
     pub(super) fn has_rescue(&self, program: &Program) -> bool {
-        let position = |marker: SlotContent| find(program, self.at, &marker);
-        self.open.iter().any(|open| {
-            open.section == BlockSection::Body
-                && position(SlotContent::Rescue(open.block)) + 1 < position(SlotContent::Always(open.block))
-        })
+        self.open.iter().any(|open| open.rescue(program, self.at).is_some())
     }
 
     /// Handles a failure: moves the host to the nearest `rescue` or `always`, or marks it as failed.
@@ -205,17 +224,13 @@ impl HostState {
         while let Some(open) = self.open.last_mut() {
             let always = find(program, self.at, &SlotContent::Always(open.block));
             let has_always = find(program, self.at, &SlotContent::Close(open.block)) > always + 1;
-            match open.section {
-                BlockSection::Body => {
-                    let rescue = find(program, self.at, &SlotContent::Rescue(open.block));
-                    if rescue + 1 < always {
-                        open.section = BlockSection::Rescue;
-                        self.at = rescue + 1;
-                        return FailureOutcome::Rescue;
-                    }
-                }
-                BlockSection::Rescue => drop(self.rescuing.pop_back()),
-                BlockSection::Always => {}
+            if let Some(rescue) = open.rescue(program, self.at) {
+                open.section = BlockSection::Rescue;
+                self.at = rescue;
+                return FailureOutcome::Rescue;
+            }
+            if open.section == BlockSection::Rescue {
+                self.rescuing.pop_back();
             }
             if has_always && open.section != BlockSection::Always {
                 open.section = BlockSection::Always;
@@ -240,6 +255,19 @@ impl HostState {
     /// Whether a failure is pending until an `always` ends. The host counts as failed until a `rescue` handles it.
     pub(super) fn is_failing(&self) -> bool {
         self.open.iter().any(|open| open.pending_failure)
+    }
+
+    /// Whether a failure is pending that no `rescue` would handle.
+    pub(super) fn is_failing_for_good(&self, program: &Program) -> bool {
+        let mut unhandled = self.open.iter().take_while(|open| open.rescue(program, self.at).is_none());
+        unhandled.any(|open| open.pending_failure)
+    }
+
+    /// Whether a failure is pending in a block that is inside no other, and the host is in no `rescue`. If a host ends
+    /// early, ansible-core forgets all other failures.
+    pub(super) fn fails_top_block(&self) -> bool {
+        self.open.first().is_some_and(|open| open.pending_failure && !open.block.is_nested)
+            && self.open.last().is_some_and(|open| open.section != BlockSection::Rescue)
     }
 
     /// Leaves all blocks, so that no `rescue` or `always` runs after the next failure.

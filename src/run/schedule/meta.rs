@@ -101,6 +101,7 @@ impl Schedule {
                     vec![Slot { node: SlotContent::Flush, only: Some(Arc::new([index].into())) }],
                 ),
             },
+            MetaAction::EndHost if self.stays_failed(index) => self.end_as_failed(index),
             MetaAction::EndHost => self.leave(index, at, HostStatus::Ended),
             MetaAction::EndPlay | MetaAction::EndBatch => self.end_active_hosts(),
             MetaAction::EndRole => {
@@ -123,16 +124,28 @@ impl Schedule {
     /// Ends the play for all active hosts: they begin no more steps.
     pub(super) fn end_active_hosts(&mut self) {
         for index in 0..self.hosts.len() {
-            let host = &mut self.hosts[index];
-            if host.status == HostStatus::Active && host.is_failing() && !host.has_rescue(&self.program) {
-                // its `always` is cut short, and its failure stays
-                host.at = self.program.len();
-                self.leave(index, self.program.len(), HostStatus::Failed);
-            } else if host.status == HostStatus::Active {
-                host.status = HostStatus::Ended;
+            match self.hosts[index].status {
+                HostStatus::Active if self.stays_failed(index) => self.end_as_failed(index),
+                HostStatus::Active => self.hosts[index].status = HostStatus::Ended,
+                _ => {}
             }
         }
         self.positions.all_moved = true;
+    }
+
+    /// Whether a host has failed if its `always` is cut short here.
+    fn stays_failed(&self, index: usize) -> bool {
+        let host = &self.hosts[index];
+        if self.rules.ansible_compat {
+            host.fails_top_block()
+        } else {
+            host.is_failing_for_good(&self.program)
+        }
+    }
+
+    fn end_as_failed(&mut self, index: usize) {
+        self.hosts[index].at = self.program.len();
+        self.leave(index, self.program.len(), HostStatus::Failed);
     }
 
     /// `clear_host_errors`. The hosts do not return to `ansible_play_hosts`, as with ansible-core.
@@ -141,6 +154,7 @@ impl Schedule {
             if host.status != HostStatus::Ended {
                 self.actions.push(Action::Rescue { host: index, succeeded: true });
             }
+            host.counts_as_failed = false;
             match host.status {
                 // it continues after the step at which it was unreachable, when the other hosts have ended
                 HostStatus::Unreachable => {

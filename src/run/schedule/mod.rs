@@ -816,7 +816,6 @@ impl Schedule {
                 self.fail_others(&step, at);
             }
         }
-        self.handler_slots.extend(included.handlers);
         for (step, slots) in included.slots {
             if let Some((at, _)) = self.find(step) {
                 self.insert(at + 1, slots);

@@ -630,6 +630,12 @@ impl TaskExecution<'_> {
             let owner = call.delegated.filter(|_| delegates).unwrap_or(self.host);
             effects.push(PlayEffect::Facts { host: Arc::from(owner), facts: untrusted(facts) });
         }
+        if !effects.is_empty()
+            && call.delegated == Some(&**self.host)
+            && self.evaluate(|| self.delegates_facts(scope)).await
+        {
+            effects.push(PlayEffect::FactsStayHere);
+        }
         let (status, links) = if is_set(&result, "failed") {
             (Status::Failed, vec![(failure_text(&call.module, &result), self.step.task.span)])
         } else if is_set(&result, "skipped") {

@@ -1208,14 +1208,14 @@ impl Loader {
                 _ => diag,
             })?;
         let validates = args.get("rolespec_validate").and_then(Value::to_bool_loose).unwrap_or(true);
-        if (allow && !used.role.allow_duplicates) || !validates {
+        if allow != used.role.allow_duplicates || !validates {
             let mut own = clone_without_tasks(&used);
             own.validates = validates;
             own.role = Arc::new(Role {
                 name: used.role.name.clone(),
                 collection: used.role.collection,
                 path: used.role.path.clone(),
-                allow_duplicates: allow || used.role.allow_duplicates,
+                allow_duplicates: allow,
                 collections: used.role.collections.clone(),
                 argument_specs: used.role.argument_specs.clone(),
             });

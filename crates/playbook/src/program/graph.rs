@@ -339,7 +339,7 @@ mod tests {
 
     #[test]
     fn rescue_follows_only_a_failure() {
-        let block = BlockId(1);
+        let block = BlockId { number: 1, is_nested: false };
         let mark = |node| Slot { node, only: None };
         let program = vec![
             mark(SlotContent::Open(block)),

@@ -31,7 +31,12 @@ pub struct StepId(pub u32);
 
 /// The ID of a block, unique within a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct BlockId(pub u32);
+pub struct BlockId {
+    /// Its number.
+    pub number: u32,
+    /// Whether it is inside another block, an import or an include.
+    pub is_nested: bool,
+}
 
 static NEXT_ID: AtomicU32 = AtomicU32::new(1);
 
@@ -65,6 +70,10 @@ pub struct StepContext {
     pub include_params: Vec<Arc<Dict>>,
     /// Whether these are handlers.
     pub handlers: bool,
+    /// The block that lists these itself, if it has a `rescue` or an `always`.
+    pub own_block: Option<BlockId>,
+    /// Whether these are inside a block, an import or an include.
+    pub is_nested: bool,
 }
 
 impl StepContext {
@@ -230,7 +239,7 @@ pub fn flatten(
     render_tags: &dyn Fn(&[Str], &StepContext) -> Vec<String>,
 ) -> Program {
     let mut flattener = Flattener { tags, render_tags, out: Vec::new() };
-    flattener.entries(entries, context);
+    flattener.entries(entries, &StepContext { own_block: None, ..context.clone() });
     flattener.out
 }
 
@@ -252,7 +261,8 @@ impl Flattener<'_> {
             match entry {
                 TaskEntry::Task(task) => self.task(task, &shared),
                 TaskEntry::Block(block) => {
-                    let mut inner = context.clone();
+                    let mut inner = StepContext { own_block: None, ..context.clone() };
+                    inner.is_nested = true;
                     inner.keywords = Arc::new(block.keywords.inside(&context.keywords));
                     if !block.vars.is_empty() {
                         inner.block_vars.insert(0, block.vars.clone());
@@ -261,7 +271,8 @@ impl Flattener<'_> {
                         self.entries(&block.body, &inner);
                         continue;
                     }
-                    let id = BlockId(next_id());
+                    let id = BlockId { number: next_id(), is_nested: context.is_nested };
+                    inner.own_block = Some(id);
                     let before = self.out.len();
                     self.push(SlotContent::Open(id));
                     self.entries(&block.body, &inner);
@@ -275,9 +286,13 @@ impl Flattener<'_> {
                     }
                 }
                 TaskEntry::Role(role) => {
-                    let mut inner = context.clone();
+                    let mut inner = StepContext { own_block: None, ..context.clone() };
                     inner.keywords = Arc::new(role.keywords.inside(&context.keywords));
                     inner.role = Some(role.clone());
+                    inner.is_nested |= role.from_task;
+                    // the parameters of a role win over the variables with which it includes another one
+                    let outer = context.role.as_ref().filter(|it| role.from_task && !it.params.is_empty());
+                    inner.include_params.splice(0..0, outer.map(|it| it.params.clone()));
                     let before = self.out.len();
                     let (dependencies, own) = role.tasks.split_at(role.dependencies);
                     self.entries(dependencies, &inner);

@@ -82,23 +82,23 @@ struct Compiler<'a> {
 }
 
 impl<'a> Compiler<'a> {
-    fn program(&mut self, items: &'a [Item]) -> Program {
+    fn program(&mut self, items: &'a [Item], own_block: Option<BlockId>) -> Program {
         let slot = |node| Slot { node, only: None };
         let mut program = Vec::new();
         for item in items {
             match item {
                 Item::Flush => program.push(slot(SlotContent::Flush)),
-                Item::Task(task) => program.push(slot(SlotContent::Step(self.step(task)))),
+                Item::Task(task) => program.push(slot(SlotContent::Step(self.step(task, own_block)))),
                 Item::Block(Block { body, rescue, always }) => {
                     self.blocks += 1;
-                    let id = BlockId(self.blocks);
+                    let id = BlockId { number: self.blocks, is_nested: false };
                     for (marker, items) in [
                         (SlotContent::Open(id), body),
                         (SlotContent::Rescue(id), rescue),
                         (SlotContent::Always(id), always),
                     ] {
                         program.push(slot(marker));
-                        program.extend(self.program(items));
+                        program.extend(self.program(items, Some(id)));
                     }
                     program.push(slot(SlotContent::Close(id)));
                 }
@@ -107,7 +107,7 @@ impl<'a> Compiler<'a> {
         program
     }
 
-    fn step(&mut self, spec: &'a Spec) -> Arc<Step> {
+    fn step(&mut self, spec: &'a Spec, own_block: Option<BlockId>) -> Arc<Step> {
         let module = if spec.includes.is_empty() { "stat" } else { "include_tasks" };
         let mut task = Task::plain(&spec.name(), module, Dict::new(), Span::default());
         let keywords = [
@@ -123,7 +123,7 @@ impl<'a> Compiler<'a> {
             (!matches!(spec.kind, Kind::WriteFile | Kind::WriteWorld)).then(|| Value::from(VARIABLE));
         task.listen = spec.listens.iter().copied().map(Value::from).collect();
         self.specs.insert(spec.name(), spec);
-        implicit_step(task, &Arc::new(StepContext::default()), Vec::new())
+        implicit_step(task, &Arc::new(StepContext { own_block, ..StepContext::default() }), Vec::new())
     }
 }
 
@@ -197,7 +197,8 @@ impl<'a, 'b> Batch<'a, 'b> {
             ..Rules::default()
         };
         let mut compiler = Compiler::default();
-        let (program, handlers) = (compiler.program(&case.tasks), compiler.program(&case.handlers));
+        let (program, handlers) =
+            (compiler.program(&case.tasks, None), compiler.program(&case.handlers, None));
         let machines = Machines::numbered(&case.machines[hosts.clone()]);
         Batch {
             schedule: Schedule::new(program, handlers, rules, hosts.len(), machines),
@@ -307,7 +308,7 @@ impl<'a, 'b> Batch<'a, 'b> {
         for (step, (spec, hosts)) in std::mem::take(&mut self.includes) {
             included.read_for.extend(&hosts);
             let only = Some(Arc::new(hosts));
-            let slots = self.compiler.program(&spec.includes).into_iter();
+            let slots = self.compiler.program(&spec.includes, None).into_iter();
             included.slots.push((step, slots.map(|slot| Slot { only: only.clone(), ..slot }).collect()));
         }
         included

@@ -198,16 +198,17 @@ impl<'a> Play<'a> {
             return;
         }
         self.state.ends_run |= task.fatal && self.lost() > 0;
-        // the second failure of a `run_once` task also ends the `rescue` that the first one has begun
-        let times = if task.once { 2 } else { usize::from(task.fatal) };
-        for other in self.batch.clone().filter(|host| !failed.contains(host)) {
-            (0..times).for_each(|_| self.hosts[other].fail_for_another(&at));
+        for other in self.batch.clone().filter(|host| (task.once || task.fatal) && !failed.contains(host)) {
+            let host = &mut self.hosts[other];
+            let depth = host.stack.len();
+            host.fail_for_another(&at);
+            // a `run_once` task fails a second time, but only in the block that lists the host's last task
+            if task.once && host.stack.len() == depth {
+                host.fail_for_another(&at);
+            }
         }
-        if self
-            .case
-            .max_fail
-            .is_some_and(|limit| self.lost() as f64 / self.batch.len() as f64 * 100.0 > limit)
-        {
+        let counted = self.hosts[self.batch.clone()].iter().filter(|it| it.is_lost || it.is_excluded).count();
+        if self.case.max_fail.is_some_and(|limit| counted as f64 / self.batch.len() as f64 * 100.0 > limit) {
             self.state.ends_run = true;
             self.batch.clone().for_each(|host| self.hosts[host].is_lost = true);
         }
