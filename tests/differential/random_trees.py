@@ -4,6 +4,7 @@
 
 PROGRAMS is a folder with Quorate as `ansible-playbook`. Compared are the results of the tasks and the trees after them. A
 difference is printed as a case for `tests/differential/playbooks/generated.txt`; the exit status is 1 if there is one.
+What `docs/reference/differences.md` lists for `unarchive` is not generated.
 Each case has a temporary folder, and no path or link leads out of it. Many cases share one start of an engine.
 """
 
@@ -124,13 +125,13 @@ class Generator:
     def task(self, module: str) -> Task:
         owners = self.some(0.1, owner=["daemon"], group=["daemon"]) if os.geteuid() == 0 else {}
         args = self.some(0.3, mode=MODES) | owners | getattr(self, module)()
-        return {module: args} | self.some(0.12, check_mode=[True])
+        return {module: args} | self.some(0.12 * (module != "unarchive"), check_mode=[True])
 
     def case(self) -> Case:
         module = self.dice.choice("copy copy template file file lineinfile blockinfile unarchive assemble ini_file".split())
         task = self.task(module)
         # a second run of the same task shows whether it reports changes that it does not make
-        return Case(self.tree(), [task] * self.dice.choice([1, 1, 2]))
+        return Case(self.tree(), [task] * self.dice.choice([1, 1, 1 if "keep_newer" in task[module] else 2]))
 
 
 def placed(task: Task, folder: str) -> Task:

@@ -77,6 +77,10 @@ impl Module for IniFile {
                 "Parameter 'value(s)' must be defined if state=present and allow_no_value=False.",
             ));
         }
+        let has_value = args.has("value") || args.has("values");
+        if args.text("state") == "present" && has_value && !args.has("option") && !args.has("section") {
+            return Err(Failure::new("A value needs an `option`."));
+        }
         let text = FileText::read(path, exists)?;
         let change = Change::of(args, &text);
         let mut lines = edit::lines(&text.text);

@@ -556,10 +556,9 @@ pub(super) async fn assemble(call: &ActionCall<'_>) -> ActionResult {
             assembled.push(b'\n');
         }
         if let Some(delimiter) = delimiter.as_ref().filter(|_| !assembled.is_empty()) {
+            // as in ansible-core, on the controller a newline follows even a delimiter that ends with one
             assembled.extend(delimiter.as_bytes());
-            if !delimiter.ends_with('\n') {
-                assembled.push(b'\n');
-            }
+            assembled.push(b'\n');
         }
         want_newline = !bytes.ends_with(b"\n");
         assembled.extend(bytes);

@@ -100,6 +100,11 @@ pub(super) fn copy_directory(args: &Args, ctx: &Ctx, src: &str) -> Result<Outcom
         let target_dir = format!("{}/{}", dest.trim_end_matches('/'), base_name(src));
         (target_dir.clone(), if existed { target_dir } else { dest.to_owned() })
     };
+    if let Some(parent) = Path::new(dest).parent().filter(|it| it.is_absolute() && !it.exists())
+        && !dest.ends_with('/')
+    {
+        return Err(Failure::new(format!("Destination directory {} does not exist", parent.display())));
+    }
     let from = Path::new(src);
     if files::real_path(&target_dir).starts_with(&format!("{}/", files::real_path(src).trim_end_matches('/')))
     {
