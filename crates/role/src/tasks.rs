@@ -99,6 +99,8 @@ pub(crate) struct Launch {
     elects: bool,
     /// An earlier run may have been killed, and have left Patroni paused.
     resumes_postgres: bool,
+    /// The purge of an earlier cluster may have paused Patroni.
+    resumes_after_purge: bool,
     /// The members to restart: followers first, so that the leadership changes only once.
     turns: Vec<String>,
 }
@@ -108,11 +110,13 @@ pub(crate) fn launch(vars: &Vars<'_>) -> Result<Launch> {
     let mut turns = vars.hosts_with(&vars.texts("etcd_here")?, "etcd_stale", flag)?;
     let leaders = vars.hosts_with(&turns, "etcd_leads", flag)?;
     turns.sort_by_key(|host| leaders.contains(host));
+    let resumes = is_speaker && !vars.texts("etcd_postgres")?.is_empty();
     Ok(Launch {
         compares: vars.seen()?.is_live() && setup.has_data,
         leads: leads(vars)?,
         elects: is_speaker && setup.founds,
-        resumes_postgres: is_speaker && !vars.texts("etcd_postgres")?.is_empty(),
+        resumes_postgres: resumes && !setup.founds,
+        resumes_after_purge: resumes && setup.founds,
         turns,
     })
 }
@@ -158,6 +162,8 @@ pub(crate) struct Purge {
     hosts: Vec<String>,
     /// This host saves a snapshot: without one, later purges could delete the last copy of the data.
     saves: bool,
+    /// A new cluster has no leader key, and a replica that is not paused may take it before the primary.
+    pauses_postgres: bool,
     /// `first`, `last`, or `never` if there is nothing to stop. A leader that stops first tries to transfer its
     /// leadership, which takes 7 s if the others are stopping, too.
     stops: &'static str,
@@ -177,11 +183,12 @@ pub(crate) fn purge(vars: &Vars<'_>) -> Result<Purge> {
     let has_process =
         seen.is_live() || !vars.is_unit()? || seen.files.is_none() || seen.file("etcd.service").is_some();
     let data = vars.text("etcd_data")?;
+    let ends_cluster = !hosts.is_empty() && last_copies && vars.known()?.live;
     Ok(Purge {
-        saves: !hosts.is_empty()
-            && last_copies
-            && vars.known()?.live
-            && vars.number("etcd_backup_before")? > 0,
+        saves: ends_cluster && vars.number("etcd_backup_before")? > 0,
+        pauses_postgres: ends_cluster
+            && !vars.flag("etcd_removing")?
+            && !vars.texts("etcd_postgres")?.is_empty(),
         hosts,
         stops: match (has_process, here.len() > 1 && leads(vars)?) {
             (false, _) => "never",

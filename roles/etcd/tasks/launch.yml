@@ -49,6 +49,13 @@
 
 - ansible.builtin.include_role:
     name: etcd_bound
+    tasks_from: resume
+  vars:
+    etcd_client_ready: false    # their files are updated afterwards
+  when: etcd_do.launch.resumes_after_purge
+
+- ansible.builtin.include_role:
+    name: etcd_bound
   when: etcd_do.launch.turns | length > 0
 
 # Followers first, the leader last, so that the leadership changes only once.

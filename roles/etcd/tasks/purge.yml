@@ -22,6 +22,14 @@
   ansible.builtin.include_tasks: save.yml
   when: etcd_do.purge.saves
 
+# Patroni remembers the pause, and the primary writes it into the new cluster.
+- ansible.builtin.include_role:
+    name: etcd_bound
+    tasks_from: hold
+  vars:
+    etcd_client_ready: false    # a cluster is also rebuilt because it does not work
+  when: etcd_do.purge.pauses_postgres
+
 - when: etcd_is_purged
   block:
     # A removed member has stopped by itself. Its unit is disabled all the same: systemd takes links that are left in

@@ -449,7 +449,7 @@ impl Work<'_> {
     async fn end_pause(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
         let keys = self.store.read(&instances[0].prefix).await?;
         // a Patroni that has lost its login meanwhile would let its primary step down
-        let restarted = if is_ours(&keys, instances) {
+        let restarted = if is_ours(&keys, instances) || is_pause_hidden(&keys, instances) {
             self.restart_patronis(instances, vec![None; instances.len()], false).await
         } else {
             Ok(())
@@ -493,7 +493,15 @@ impl Work<'_> {
     /// Ends the pause, unless it is an operator's.
     async fn resume(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
         let prefix = &instances[0].prefix;
-        let keys = self.store.read(prefix).await?;
+        let (began, mut keys) = (Instant::now(), self.store.read(prefix).await?);
+        while is_pause_hidden(&keys, instances) && !self.call.check {
+            if keys.members.is_empty() || self.is_over(began, self.timeout) {
+                // the timers stay
+                return Ok(());
+            }
+            tokio::time::sleep(PAUSE).await;
+            keys = self.store.read(prefix).await?;
+        }
         let (resumes, is_marked) = (is_ours(&keys, instances), keys.settings.is_some_and(|it| it.is_marked));
         if resumes && self.armed.is_none() {
             self.changes.push(format!("resume {prefix}"));
@@ -518,6 +526,11 @@ impl Work<'_> {
 /// Whether the cluster is paused, and a playbook has done so.
 fn is_ours(keys: &ClusterKeys, instances: &[Instance]) -> bool {
     operations::is_own_pause(keys, instances.iter().any(|it| it.has_pause_file))
+}
+
+/// Whether only the Patronis know of a playbook's pause: etcd is new, and the primary has yet to write its settings.
+fn is_pause_hidden(keys: &ClusterKeys, instances: &[Instance]) -> bool {
+    keys.settings.is_none() && instances.iter().any(|it| it.has_pause_file && it.runs())
 }
 
 fn does_not_pause(instance: &Instance) -> TaskFailure {
