@@ -14,9 +14,10 @@
 
     - name: Write the expiry dates of the certificates
       ansible.builtin.copy:
-        content: |
-          # HELP etcd_certificate_not_after_seconds Time when a certificate expires, in seconds since 1970.
-          # TYPE etcd_certificate_not_after_seconds gauge
-          {{ lookup('quorate.etcd', 'expiry_metrics') | join('\n') }}
+        # in quotes, since only there is \n a line break
+        content: "\
+          # HELP etcd_certificate_not_after_seconds Time when a certificate expires, in seconds since 1970.\n\
+          # TYPE etcd_certificate_not_after_seconds gauge\n\
+          {{ lookup('quorate.etcd', 'expiry_metrics') | join('\n') }}\n"
         dest: "{{ etcd_textfile_dir }}/etcd_certificates.prom"
         mode: "0644"
