@@ -47,6 +47,10 @@ impl Surroundings for Controller<'_> {
         lookups::run(self.scope, call, caller)
     }
 
+    fn is_computation(&self, lookup: &str) -> bool {
+        matches!(lookup, "quorate.etcd" | "quorate.etcd_setup")
+    }
+
     fn plugin(&self, kind: &str, call: &LookupCall, caller: &dyn Caller) -> Option<Result<Value>> {
         self.scope.shared.plugins.run(kind, call, caller)
     }

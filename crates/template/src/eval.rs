@@ -48,8 +48,8 @@ pub(crate) struct Vm<'a> {
     raises_undefined: Cell<bool>,
     /// The templates that are being rendered, with their scopes, to detect those that depend on themselves.
     active: RefCell<Vec<(usize, usize)>>,
-    /// Results of variables that are templates, if they are scalars and the same each time.
-    rendered: RefCell<HashMap<Arc<str>, V>>,
+    /// Results of variables that are templates, if they are the same each time, and have nothing left to render.
+    rendered: RefCell<HashMap<Arc<str>, Value>>,
     stack_limit: usize,
     outermost: bool,
     /// Scopes and frames that refer to themselves through a macro or a block. They are emptied at the end, so that they
@@ -468,10 +468,12 @@ impl<'a> Vm<'a> {
         }
         let own = matches!(realm, RenderScope::Root);
         if own && let Some(found) = self.rendered.borrow().get(name) {
-            if matches!(found, V::Str(text) if text.is_secret()) {
+            if found.as_text().is_some_and(Str::is_secret) {
                 self.record_secret_read();
             }
-            return Ok(Some(found.clone()));
+            return Ok(Some(
+                found.as_text().map_or_else(|| V::from_finished(found), |it| V::Str(it.clone())),
+            ));
         }
         let impure = self.impure.replace(false);
         let result = self.render_nested(text, &realm);
@@ -480,9 +482,8 @@ impl<'a> Vm<'a> {
         match result {
             Ok(V::Undefined(error)) => Ok(Some(V::Undefined(Rc::new((*error).clone().through(via()))))),
             Ok(found) => {
-                if own && pure && matches!(found, V::Str(_) | V::Int(_) | V::Bool(_) | V::Float(_) | V::Null)
-                {
-                    self.rendered.borrow_mut().insert(Arc::from(name), found.clone());
+                if let Some(value) = found.finished().filter(|_| own && pure) {
+                    self.rendered.borrow_mut().insert(Arc::from(name), value);
                 }
                 Ok(Some(found))
             }

@@ -149,6 +149,12 @@ pub trait Surroundings {
         None
     }
 
+    /// Whether a lookup reads nothing but its arguments and variables, so that a template may use its result again.
+    fn is_computation(&self, lookup: &str) -> bool {
+        let _ = lookup;
+        false
+    }
+
     /// Runs a filter or a test that [`crate::more_plugins`] has found. The input is the first term.
     fn plugin(&self, kind: &str, call: &LookupCall, caller: &dyn Caller) -> Option<Result<Value>> {
         let _ = (kind, call, caller);

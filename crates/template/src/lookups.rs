@@ -146,7 +146,7 @@ fn join_results(vm: &Vm, mut found: Vec<V>) -> Result<V> {
         && let Some(only) = found.pop()
     {
         return Ok(match only {
-            V::List(_) | V::Tuple(_) => V::list(vm.iterate(&only)?),
+            V::List(_) | V::Tuple(_) if only.finished().is_none() => V::list(vm.iterate(&only)?),
             other => other,
         });
     }
@@ -168,7 +168,9 @@ fn lookup_in_world(
     options: &[(Arc<str>, V)],
     frame: &Rc<Frame>,
 ) -> Result<Vec<V>> {
-    vm.record_impure_read();
+    if !vm.ctx.world.is_computation(name) {
+        vm.record_impure_read();
+    }
     let mut call = LookupCall {
         name: Arc::from(name.as_str()),
         terms: Vec::with_capacity(terms.len()),

@@ -126,6 +126,20 @@ impl V {
         }
     }
 
+    /// The same as plain data, if that takes no rendering and no copying.
+    pub(crate) fn finished(&self) -> Option<Value> {
+        Some(match self {
+            V::Null => Value::Null,
+            V::Bool(flag) => Value::Bool(*flag),
+            V::Int(number) => Value::Int(*number),
+            V::Float(number) => Value::Float(*number),
+            V::Str(text) => Value::Str(text.clone()),
+            V::List(list) => Value::List(list.untouched().filter(|it| matches!(it.1, RenderScope::Done))?.0),
+            V::Dict(map) => Value::Dict(map.untouched().filter(|it| matches!(it.1, RenderScope::Done))?.0),
+            _ => return None,
+        })
+    }
+
     /// Whether the value is undefined, for whatever reason.
     pub(crate) fn is_undefined(&self) -> bool {
         matches!(self, V::Undefined(_))
