@@ -26,7 +26,7 @@
   when: groups['etcd_clients_due'] is defined
 
 - name: etcd-sync continue
-  hosts: etcd
+  hosts: etcd_clients_due    # all members, if the steps have paused for the clients
   gather_facts: false
   become: true
   any_errors_fatal: true
@@ -39,7 +39,7 @@
 - ansible.builtin.import_playbook: etcd-clients.yml
 
 - name: etcd-sync remove healthy members
-  hosts: etcd
+  hosts: etcd_clients_due
   gather_facts: false
   become: true
   any_errors_fatal: true

@@ -63,7 +63,7 @@ const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time between two observations of a cluster.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// Time between the end of a step and the next one: etcd counts a member as connected only after 5 s.
+/// Time between the return of a member and the next step: etcd counts a member as connected only after 5 s.
 const COOLDOWN: Duration = Duration::from_secs(5);
 /// After waiting for this time, the run prints a warning.
 const WARN_AFTER: Duration = Duration::from_secs(3);
@@ -506,6 +506,7 @@ impl Guard {
         let watch = StoppedMember {
             presence: afterwards.presence(&request.reach, &request.host).await,
             held_lock,
+            healthy_since: None,
             shared: self.shared.clone(),
             claim,
             host: request.host,

@@ -17,6 +17,7 @@ pub(crate) const CASES: &[crate::Case] = crate::cases![
     sync_starts_and_replaces,
     sync_removes_two_only_if_told,
     two_dead_members_of_five,
+    no_learner_is_waited_for_while_the_voters_are_stopped,
     line_of_a_removed_member_reaches_no_client,
     one_address_has_changed,
     two_runs_exclude_each_other,
@@ -184,6 +185,14 @@ fn two_dead_members_of_five() {
     site.refuses("etcd-replace -l $C", "others are not healthy .$D");
     site.play("etcd-sync -e etcd_sync_destroy=2");
     site.is_whole("$A $B $C $D $E");
+}
+
+fn no_learner_is_waited_for_while_the_voters_are_stopped() {
+    let site = Site::with_cluster(4, "");
+    site.list("$A $B $C $D", "");
+    site.on("$B $C", "systemctl stop etcd");
+    let wait = "quorate run $D -i inventory.yml -m etcd_health -a 'expect=learner timeout=86400'";
+    site.try_here(wait).fails().says("not running on ($B, $C|$C, $B)").says("quorate sync");
 }
 
 fn line_of_a_removed_member_reaches_no_client() {

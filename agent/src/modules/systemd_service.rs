@@ -109,7 +109,11 @@ pub(super) fn run_unit(
     let manager = Systemctl::of(ctx, "system", no_block, false)?;
     let mut before = Dict::new();
     if !ctx.check {
-        let shown = manager.call_on("show", unit, &["-p", "NeedDaemonReload", "-p", "MainPID"])?;
+        let shown = manager.call_on(
+            "show",
+            unit,
+            &["-p", "NeedDaemonReload", "-p", "MainPID", "-p", "ActiveState"],
+        )?;
         before = systemd::properties(&shown.stdout_text());
     }
     if matches!(state, Some("started" | "restarted")) && !ctx.check {
@@ -117,7 +121,7 @@ pub(super) fn run_unit(
         if property(&before, "NeedDaemonReload") == "yes" {
             manager.call(&["daemon-reload"])?;
         }
-        if no_block {
+        if no_block && (state == Some("restarted") || property(&before, "ActiveState") != "active") {
             // A unit that failed too often is not started again, and a task that does not wait would not notice.
             manager.call_on("reset-failed", unit, &[])?;
         }

@@ -159,28 +159,22 @@ fn check_observation(expected: &ExpectedState, seen: &Observation) -> Result<(),
 const SMALL_STORE: u64 = 16 << 20;
 
 /// After this time of refused connections, etcd is not about to start on a host: systemd restarts a failed unit within
-/// seconds, and reading a large log takes less than a minute.
-const DEAD_AFTER: Duration = Duration::from_mins(1);
+/// seconds, and etcd opens its ports before it reads its log. Clients wait meanwhile, so the user has to learn of it soon.
+pub const DEAD_AFTER: Duration = Duration::from_secs(20);
 
 /// Intervals and timeouts of [`wait_settled`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SettleTiming {
-    /// Time between two observations.
+    /// Time between two observations of a member that has the expected state. Until then, they are five times as frequent.
     pub poll: Duration,
     /// Total time.
     pub deadline: Duration,
-    /// Time to wait after success, before the next step: etcd counts a member as connected only after 5 s.
-    pub settle: Duration,
 }
 
 impl SettleTiming {
     /// Timing for a member with a database of this size in bytes: 60 s, and one more second for every 50 MB.
     pub fn for_database(bytes: u64) -> Self {
-        Self {
-            poll: Duration::from_millis(500),
-            deadline: Duration::from_secs(60 + bytes / 50_000_000),
-            settle: Duration::from_secs(5),
-        }
+        Self { poll: Duration::from_millis(500), deadline: Duration::from_secs(60 + bytes / 50_000_000) }
     }
 }
 
@@ -218,13 +212,10 @@ pub async fn wait_settled(
             return Err(UnmetCondition::NoQuorum(down));
         }
         match state {
-            Ok(()) => {
-                let last = last.clone();
-                tokio::time::sleep(timing.settle).await;
-                return Ok(last);
-            }
+            Ok(()) => return Ok(last.clone()),
             Err(missing) if started.elapsed() >= timing.deadline => return Err(missing),
-            Err(_) => tokio::time::sleep(timing.poll).await,
+            Err(UnmetCondition::MorePolls(..)) => tokio::time::sleep(timing.poll).await,
+            Err(_) => tokio::time::sleep(timing.poll / 5).await,
         }
     }
 }

@@ -27,11 +27,8 @@ use quorate_etcd::{
 use rustix::process::Signal;
 use zeroize::Zeroizing;
 
-const QUICK: SettleTiming = SettleTiming {
-    poll: Duration::from_millis(200),
-    deadline: Duration::from_secs(20),
-    settle: Duration::ZERO,
-};
+const QUICK: SettleTiming =
+    SettleTiming { poll: Duration::from_millis(200), deadline: Duration::from_secs(20) };
 
 fn on(cluster: &Cluster, at: usize) -> TargetMember {
     TargetMember::host(cluster.nodes[at].name.clone())

@@ -11,8 +11,8 @@ done || exit 1
 scheme=http tls='^(client|peer)-transport-security:|^ '
 ! grep -q '^client-transport-security:' "$1" || [ ! -e /etc/etcd/server.key ] || scheme=https tls='^$'
 {
-  grep -Ev "^(name|data-dir|wal-dir|listen-|advertise-|initial-|discovery|force-new-cluster|log-level|log-output|enable-log-rotation|log-rotation)|$tls" "$1"
-  # port 0 selects any free port
+  grep -Ev "^(name|data-dir|wal-dir|listen-|advertise-|initial-|discovery|force-new-cluster|heartbeat-interval|election-timeout|log-level|log-output|enable-log-rotation|log-rotation)|$tls" "$1"
+  # port 0 selects any free port; the role has checked the two times, and short ones end the election at once
   cat <<END
 name: try
 data-dir: $dir/data
@@ -22,13 +22,15 @@ advertise-client-urls: $scheme://127.0.0.1:0
 listen-peer-urls: $scheme://127.0.0.1:0
 initial-advertise-peer-urls: $scheme://127.0.0.1:0
 initial-cluster: try=$scheme://127.0.0.1:0
+heartbeat-interval: 10
+election-timeout: 50
 log-level: info
 END
 } >"$dir/conf"
 chown -R "$3" "$dir"
 setpriv --reuid "$3" --regid "$3" --init-groups -- "$2" --config-file "$dir/conf" >"$dir/log" 2>&1 &
 pid=$!
-for _ in $(seq 100); do
+for _ in $(seq 400); do
   if ! kill -0 "$pid" 2>/dev/null; then
     ! grep -q 'no space left' "$dir/log" || exit 0
     why=$(sed -nE 's/.*"error":"(([^"\\]|\\.)*)".*/\1/p' "$dir/log" | tail -n 1 | sed 's/\\"/"/g')
@@ -36,7 +38,7 @@ for _ in $(seq 100); do
     exit 1
   fi
   grep -q 'serving client traffic' "$dir/log" && break
-  sleep 0.1
+  sleep 0.025
 done
 kill -9 "$pid"; wait "$pid" 2>/dev/null
 exit 0

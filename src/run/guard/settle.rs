@@ -13,7 +13,7 @@ use super::{ClusterLock, GuardState, POLL_INTERVAL, record};
 use crate::report::Event;
 use crate::run::actions::ActionCall;
 use crate::run::task::{PlayEffect, TaskFailure};
-use quorate_etcd::settle::ExpectedState;
+use quorate_etcd::settle::{ExpectedState, UnmetCondition};
 use quorate_etcd::{
     Claim, IdleConnection, MemberId, MemberRole, Observation, SettleTiming, TargetMember, wait_settled,
 };
@@ -89,6 +89,8 @@ pub(super) struct StoppedMember {
     /// Size of the member's database in bytes.
     pub(super) db_size: u64,
     pub(super) afterwards: SettleCondition,
+    /// When it was first seen healthy after the step.
+    pub(super) healthy_since: Option<Instant>,
     /// A connection from before the step.
     pub(super) presence: Option<IdleConnection>,
 }
@@ -106,7 +108,7 @@ impl Drop for Permit {
 #[derive(Debug, thiserror::Error)]
 #[error("not healthy again after {} s: {missing}", waited.as_secs())]
 struct NotHealthy {
-    missing: quorate_etcd::settle::UnmetCondition,
+    missing: UnmetCondition,
     waited: Duration,
 }
 
@@ -115,7 +117,7 @@ impl StoppedMember {
         self.shared.held.lock().unwrap_or_else(PoisonError::into_inner).retain(|claim| *claim != self.claim);
         let mut state = self.cluster_lock.state();
         state.holder = None;
-        state.last_release = Some(Instant::now());
+        state.last_release = Some(self.healthy_since.unwrap_or_else(Instant::now));
         drop(state);
     }
 
@@ -172,11 +174,13 @@ impl StoppedMember {
             }
         };
         let mut timing = SettleTiming::for_database(self.db_size);
-        timing.settle = Duration::ZERO; // this wait is part of the next step
         timing.deadline = limit.unwrap_or(timing.deadline);
         let began = Instant::now();
         let mut next = Duration::from_secs(5);
-        let progress = |seen: &Observation, missing: Option<&quorate_etcd::settle::UnmetCondition>| {
+        let mut healthy_since = None;
+        let progress = |seen: &Observation, missing: Option<&UnmetCondition>| {
+            let is_healthy = matches!(missing, None | Some(UnmetCondition::MorePolls(..)));
+            healthy_since = is_healthy.then(|| healthy_since.unwrap_or_else(Instant::now));
             self.run.record_cluster(&self.cluster, seen, self.max_lag);
             if let Some(missing) = missing.filter(|_| began.elapsed() >= next) {
                 next = began.elapsed() + Duration::from_secs(5);
@@ -186,6 +190,7 @@ impl StoppedMember {
         match wait_settled(&self.reach.spec, &self.reach.access, &expected, timing, progress).await {
             Ok(seen) => {
                 self.cluster_lock.state().seen = Some(seen);
+                self.healthy_since = healthy_since;
                 Ok(())
             }
             Err(missing) => Err(NotHealthy { missing, waited: began.elapsed() }),

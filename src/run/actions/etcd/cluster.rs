@@ -9,6 +9,7 @@ use crate::run::guard::cluster::Cluster;
 use crate::run::guard::reach::{ClusterConnections, answered};
 use crate::run::guard::{Intent, RefusedStep};
 use crate::run::task::TaskFailure;
+use quorate_etcd::settle::DEAD_AFTER;
 use quorate_etcd::snapshot::{Agreement, agreement};
 use quorate_etcd::{
     MemberClient, MemberCondition, MemberId, MemberRole, Observation, SeenMember, TargetMember,
@@ -132,7 +133,7 @@ pub(super) async fn health(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     }
     let EtcdSession { cluster, mut reach, .. } = session;
     let began = Instant::now();
-    let mut next = Duration::from_secs(5);
+    let (mut next, mut next_look) = (Duration::from_secs(5), DEAD_AFTER);
     loop {
         let seen = reach.observe().await;
         call.run.record_cluster(cluster.name(), &seen, cluster.policy.max_lag);
@@ -141,7 +142,12 @@ pub(super) async fn health(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
             return Ok(cluster_result(&cluster, &seen, reach.trouble.as_deref()));
         }
         let elapsed = began.elapsed();
-        if elapsed >= timeout || call.run.is_interrupted() {
+        let mut is_in_vain = false;
+        if expect == Expect::Learner && elapsed >= next_look {
+            next_look = elapsed + Duration::from_secs(5);
+            is_in_vain = Box::pin(majority_is_stopped(call)).await;
+        }
+        if elapsed >= timeout || is_in_vain || call.run.is_interrupted() {
             let trouble = reach.trouble.as_ref().map(|trouble| format!(" ({trouble})")).unwrap_or_default();
             let message = format!(
                 "the cluster is not healthy after {} s: {}{trouble}",
@@ -172,6 +178,14 @@ pub(super) async fn health(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
         }
         tokio::time::sleep(PAUSE).await;
     }
+}
+
+/// Whether so many voters are stopped that the member on the task's host cannot join.
+async fn majority_is_stopped(call: &ActionCall<'_>) -> bool {
+    let context = super::context(call);
+    let Some(cluster) = Cluster::of(&context, call.host) else { return false };
+    let seen = ClusterConnections::new(&context, &cluster, None).observe().await;
+    !seen.resting_majority(&TargetMember::host(&**call.host)).is_empty()
 }
 
 /// What the planner finds wrong with the whole cluster of the task's host.

@@ -8,7 +8,6 @@ use quorate_etcd::ops::OperationResult;
 use quorate_etcd::settle::ExpectedState;
 use quorate_etcd::{ClusterChange, MemberRole, Observation, SeenMember, SettleTiming, wait_settled};
 use quorate_value::{Dict, Value, dict};
-use std::time::Duration;
 
 pub(super) async fn defrag(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let mut session = EtcdSession::open(call).await?;
@@ -73,7 +72,7 @@ pub(super) async fn defrag(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let member = member.ok_or_else(|| TaskFailure::action(format!("{named} is not in the member list")))?;
     let done = session.client(&member).await?.defragment().await;
     let expected = ExpectedState::voter(target, id);
-    let timing = SettleTiming { settle: Duration::ZERO, ..SettleTiming::for_database(before) };
+    let timing = SettleTiming::for_database(before);
     let back = wait_settled(&session.reach.spec, &session.reach.access, &expected, timing, |_, _| {}).await;
     if let Err(missing) = back {
         let what = format!("{named} is not healthy after its defragmentation: {missing}");

@@ -218,7 +218,7 @@ async fn wait_for_member(
     expected: &ExpectedState,
     deadline: Duration,
 ) -> Result<(), NotReady> {
-    let timing = SettleTiming { poll: Duration::from_millis(300), deadline, settle: Duration::ZERO };
+    let timing = SettleTiming { poll: Duration::from_millis(300), deadline };
     let mut last = 0;
     let began = std::time::Instant::now();
     let progress = |_: &Observation, missing: Option<&quorate_etcd::settle::UnmetCondition>| {
