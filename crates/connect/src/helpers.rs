@@ -62,7 +62,7 @@ pub(super) fn find(arch: &str, host: &str) -> Result<&'static Helper, ConnectErr
         let arch: String = arch.chars().filter(|c| c.is_ascii_alphanumeric() || *c == '_').take(20).collect();
         let [folder, _] = folders();
         let folder = quorate_value::quote::shell(&folder.display().to_string());
-        let text = format!("{host} is a {arch} machine, and its helper {} is not in {folder}", file_name(&arch));
+        let text = format!("{host} has the architecture {arch}, and its helper {} is not in {folder}", file_name(&arch));
         ConnectError::new(ConnectStage::Helper, text).help(format!(
             "install a package of quorate, which has helpers for x86_64 and aarch64, or build this one in the source tree: packaging/helper {arch} {folder}"
         ))

@@ -30,7 +30,7 @@
   vars:
     quorate_summary: "{{ etcd_next.ends }}"
     quorate_confirm: "{{ etcd_next.confirm }}"
-  when: etcd_next.report | length > 0
+  when: etcd_next.prints
 
 - name: "Step: {{ etcd_next.title }}"
   ansible.builtin.include_tasks: "steps/{{ etcd_next.step }}.yml"

@@ -1,8 +1,9 @@
 - name: Check whether the user etcd exists
-  ansible.builtin.getent:
-    database: passwd
-    key: etcd
-    fail_key: false
+  ansible.builtin.command: id etcd
+  register: etcd_user_id
+  changed_when: false
+  failed_when: false
+  check_mode: false
 
 - name: Create the user etcd, as the package does
   ansible.builtin.user:
@@ -11,4 +12,4 @@
     home: /var/lib/etcd
     create_home: false
     shell: /usr/sbin/nologin
-  when: ansible_facts.getent_passwd.etcd is none
+  when: etcd_user_id.rc != 0

@@ -73,7 +73,8 @@ pub(super) async fn next_step(session: &mut EtcdSession<'_>) -> Result<Dict, Tas
         Err(_) => (dict! {"changed" => false, "continues" => false, "title" => "none"}, "", Vec::new()),
     };
     result.insert("step", file);
-    result.insert("report", list(report.iter().filter(|_| is_first)));
+    result.insert("prints", is_first && !report.is_empty());
+    result.insert("report", list(&report));
     Ok(result)
 }
 

@@ -112,6 +112,9 @@ fn files(context: &GuardContext, group: &str, host: &str, is_member: bool) -> Ve
 /// Those of the files that the host uses. A certificate of another CA is about to be replaced, so it does not count.
 async fn in_use(context: &GuardContext, host: &str, files: &[File]) -> Vec<Lacking> {
     let printed: Printed = certificates::on_host(context, host, script::TIMEOUT).await;
+    if printed.file("server").is_some_and(|certificate| is_of_another_host(context, host, &certificate)) {
+        return Vec::new();
+    }
     let has_auth = printed.has("member")
         && files.iter().any(|it| it.proof.contains(&AUTH))
         && may_have_auth(context, host).await;
@@ -127,6 +130,17 @@ async fn in_use(context: &GuardContext, host: &str, files: &[File]) -> Vec<Lacki
         content: it.content,
     };
     files.iter().filter(|it| it.proof.iter().all(holds)).map(lacking).collect()
+}
+
+/// Whether the controller has a member's certificate under the name of another host. The two are then one machine, or
+/// one is a clone, which the planner reports.
+fn is_of_another_host(context: &GuardContext, host: &str, certificate: &str) -> bool {
+    let pki = folder(&context.scope(host), "pki_dir", "files/pki");
+    let kept = |other: &String| std::fs::read_to_string(pki.join(format!("etcd/{other}.crt"))).ok();
+    let others = group(context, "etcd").into_iter().filter(|other| other != host);
+    others
+        .filter_map(|other| kept(&other))
+        .any(|it| !certificate.is_empty() && it.contains(certificate.trim()))
 }
 
 /// Whether the host's cluster authenticates its clients, or cannot be asked.
