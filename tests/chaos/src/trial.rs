@@ -295,7 +295,9 @@ impl Trial<'_> {
     fn run_operation(&self, schedule: &Schedule) -> Result<(u64, u64), String> {
         std::thread::sleep(Duration::from_millis(300));
         if let Operation::Replace(host) = schedule.operation {
-            let lose = format!("systemctl stop etcd; rm -rf {}/member", self.data());
+            // at the next boot, the unit of others would create a cluster of its own, which is not Quorate's doing
+            let stop = if self.shape.foreign { "disable --now" } else { "stop" };
+            let lose = format!("systemctl {stop} etcd; rm -rf {}/member", self.data());
             self.lab(&["ssh", HOSTS[host], &lose])?;
         }
         let words = words(&schedule.operation);
