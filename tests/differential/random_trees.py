@@ -4,7 +4,7 @@
 
 PROGRAMS is a folder with Quorate as `ansible-playbook`. Compared are the results of the tasks and the trees after them. A
 difference is printed as a case for `tests/differential/playbooks/generated.txt`; the exit status is 1 if there is one.
-What `docs/reference/differences.md` lists for `unarchive` is not generated.
+What `docs/reference/differences.md` lists is not generated: see `is_listed`.
 Each case has a temporary folder, and no path or link leads out of it. Many cases share one start of an engine.
 """
 
@@ -125,13 +125,37 @@ class Generator:
     def task(self, module: str) -> Task:
         owners = self.some(0.1, owner=["daemon"], group=["daemon"]) if os.geteuid() == 0 else {}
         args = self.some(0.3, mode=MODES) | owners | getattr(self, module)()
-        return {module: args} | self.some(0.12 * (module != "unarchive"), check_mode=[True])
+        return {module: args} | self.some(0.12, check_mode=[True])
 
     def case(self) -> Case:
         module = self.dice.choice("copy copy template file file lineinfile blockinfile unarchive assemble ini_file".split())
-        task = self.task(module)
-        # a second run of the same task shows whether it reports changes that it does not make
-        return Case(self.tree(), [task] * self.dice.choice([1, 1, 1 if "keep_newer" in task[module] else 2]))
+        while True:
+            # a second run of the same task shows whether it reports changes that it does not make
+            case = Case(self.tree(), [self.task(module)] * self.dice.choice([1, 1, 2]))
+            if not is_listed(case):
+                return case
+
+
+def is_listed(case: Case) -> bool:
+    """Whether the case has an intended difference."""
+    (module, args), *check_mode = case.tasks[0].items()
+    match module:
+        case "unarchive":
+            return bool(check_mode) or "keep_newer" in args and (len(case.tasks) > 1 or "include" in args)
+        case "lineinfile":
+            return args.get("insertafter") == "^b" and any(re.search("b(=2)?' >", line) for line in case.tree)
+        case "assemble":
+            return bool(check_mode) and "remote_src" in args
+        case "ini_file" if "state" in args and not args.keys() & {"section", "option"}:
+            return any("printf '[" in line for line in case.tree)
+        case "ini_file":
+            return "allow_no_value" in args and ("value" in args or "values" in args)
+        case "copy" if "remote_src" in args and "dir" in args["src"]:
+            is_link_to_folder = "ln -s d t/l" in case.tree and any("mkdir" in line for line in case.tree)
+            return args["dest"] in ("@/t/f", "@/t/h", "@/t/d/f") or args["dest"] == "@/t/l" and not is_link_to_folder
+        case "copy":
+            return "content" in args and args["dest"] == "@/t/l" and "ln -s d t/l" in case.tree
+    return False
 
 
 def placed(task: Task, folder: str) -> Task:

@@ -1,6 +1,6 @@
 //! `assemble`: joins the files of a directory on the host into one file, sorted by name.
 //!
-//! Not here: directories on the controller. The controller joins their files and runs `copy`.
+//! For a directory on the controller, the controller calls [`join_files`] and runs `copy`.
 
 use super::copy::single::run_validate;
 use crate::args::Args;
@@ -45,11 +45,9 @@ impl Module for Assemble {
         if !Path::new(src).is_dir() {
             return Err(Failure::new(format!("Source ({src}) is not a directory")));
         }
-        let regexp = args.str("regexp").map(|pattern| Regex::new(pattern, RegexFlags::default()));
-        let regexp = regexp.transpose().map_err(|error| {
-            Failure::new(format!("Invalid Regexp ({error}) in \"{}\"", args.text("regexp")))
-        })?;
-        let content = join_files(src, args.str("delimiter"), regexp.as_ref(), args.bool("ignore_hidden"))?;
+        let delimiter =
+            args.str("delimiter").map(unescape).map(|it| if it.ends_with('\n') { it } else { it + "\n" });
+        let content = join_files(src, delimiter.as_deref(), args.str("regexp"), args.bool("ignore_hidden"))?;
         let (checksum, md5) = (Algorithm::Sha1.digest(&content), Algorithm::Md5.digest(&content));
         let current = Path::new(dest).is_file().then(|| Algorithm::Sha1.digest_file(dest).ok()).flatten();
         let differs = current.as_ref() != Some(&checksum);
@@ -95,24 +93,28 @@ impl Module for Assemble {
     }
 }
 
-/// Joins the files, with the delimiter between them. Each file starts on a new line.
-fn join_files(
+/// Joins the files, with the delimiter between them. Each file and each delimiter starts on a new line.
+pub fn join_files(
     src: &str,
     delimiter: Option<&str>,
-    regexp: Option<&Regex>,
+    pattern: Option<&str>,
     ignore_hidden: bool,
 ) -> Result<Vec<u8>, Failure> {
+    let compile = |pattern| {
+        Regex::new(pattern, RegexFlags::default())
+            .map_err(|error| Failure::new(format!("Invalid Regexp ({error}) in \"{pattern}\"")))
+    };
+    let regexp = pattern.map(compile).transpose()?;
     let read_error = |error| files::io_failure("could not read", src, &error);
     let mut names = Vec::new();
     for entry in std::fs::read_dir(src).map_err(read_error)? {
         names.push(entry.map_err(read_error)?.file_name().to_string_lossy().into_owned());
     }
     names.sort();
-    let delimiter = delimiter.map(unescape);
     let mut content: Vec<u8> = Vec::new();
     let (mut first, mut line_is_open) = (true, false);
     for name in names {
-        if let Some(regexp) = regexp
+        if let Some(regexp) = &regexp
             && !regexp.found_in(&name)?
         {
             continue;
@@ -126,11 +128,8 @@ fn join_files(
         if line_is_open {
             content.push(b'\n');
         }
-        if let (false, Some(delimiter)) = (first, &delimiter) {
+        if let (false, Some(delimiter)) = (first, delimiter) {
             content.extend_from_slice(delimiter.as_bytes());
-            if !delimiter.ends_with('\n') {
-                content.push(b'\n');
-            }
         }
         first = false;
         // an empty file also counts as a line without a newline, as in ansible-core
@@ -141,7 +140,7 @@ fn join_files(
 }
 
 /// Replaces `\n`, `\t`, `\r` and `\\` in a delimiter, as in Python's string literals.
-fn unescape(text: &str) -> String {
+pub fn unescape(text: &str) -> String {
     let mut out = String::new();
     let mut chars = text.chars();
     while let Some(c) = chars.next() {
@@ -171,6 +170,6 @@ mod tests {
         let joined = |delimiter, hidden| join_files(src, delimiter, None, hidden).unwrap();
         assert_eq!(joined(None, true), b"one\ntwo\nthree\n");
         assert_eq!(joined(None, false), b"\none\ntwo\nthree\n");
-        assert_eq!(joined(Some("--"), true), b"one\n--\ntwo\n--\nthree\n");
+        assert_eq!(joined(Some("--\n"), true), b"one\n--\ntwo\n--\nthree\n");
     }
 }

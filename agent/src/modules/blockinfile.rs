@@ -57,6 +57,9 @@ impl Module for BlockInFile {
             return Err(Failure::new(format!("Path {path} does not exist !")).with("rc", 257i64));
         }
         if !exists && args.text("state") == "absent" {
+            if !ctx.check {
+                edit::make_parent(path)?;
+            }
             return Ok(Outcome::ok().msg(format!("File {path} not present")));
         }
         let text = FileText::read_encoded(path, exists, args)?;

@@ -91,7 +91,9 @@ fn from_controller(
     source: &CopySource,
     from_text: bool,
 ) -> Result<Outcome, Failure> {
-    let into_directory = dest.ends_with('/') || Path::new(dest).is_dir();
+    // without `force`, a link to a directory counts as the file that exists
+    let is_kept_link = !args.bool("force") && !args.bool("follow") && Path::new(dest).is_symlink();
+    let into_directory = dest.ends_with('/') || Path::new(dest).is_dir() && !is_kept_link;
     if into_directory && from_text {
         return Err(Failure::new("can not use content with a dir as dest"));
     }

@@ -88,11 +88,27 @@ impl FileText {
     }
 
     /// Replaces the file if `validate` accepts the new text. Returns the path of the backup if the task requests one.
+    /// If the path is a symbolic link, its target is replaced.
     pub(super) fn replace(
         &self,
         path: &str,
         after: &str,
         exists: bool,
+        args: &Args,
+        ctx: &Ctx,
+    ) -> Result<Option<String>, Failure> {
+        if !exists {
+            make_parent(path)?;
+        }
+        self.replace_at(path, &files::real_path(path), after, args, ctx)
+    }
+
+    /// Like [`FileText::replace`], but it replaces `target`, even if that is a link. The backup is beside `path`.
+    pub(super) fn replace_at(
+        &self,
+        path: &str,
+        target: &str,
+        after: &str,
         args: &Args,
         ctx: &Ctx,
     ) -> Result<Option<String>, Failure> {
@@ -105,11 +121,9 @@ impl FileText {
                 ))
             })?,
         };
-        if !exists {
-            make_parent(path)?;
-        }
-        let backup = if args.bool("backup") && exists { files::backup(path)? } else { None };
-        write(path, &bytes, args.str("validate"), &args.wanted_attributes(), ctx)?;
+        let backup =
+            if args.bool("backup") && Path::new(path).exists() { files::backup(path)? } else { None };
+        write_at(target, &bytes, args.str("validate"), &args.wanted_attributes(), ctx)?;
         Ok(backup)
     }
 }
@@ -127,18 +141,27 @@ pub(super) fn write(
     wanted: &WantedAttributes,
     ctx: &Ctx,
 ) -> Result<(), Failure> {
+    write_at(&files::real_path(path), content, validate, wanted, ctx)
+}
+
+fn write_at(
+    path: &str,
+    content: &[u8],
+    validate: Option<&str>,
+    wanted: &WantedAttributes,
+    ctx: &Ctx,
+) -> Result<(), Failure> {
     if let Some(template) = validate.filter(|template| !template.contains("%s")) {
         return Err(Failure::new(format!("validate must contain %s: {template}")));
     }
-    let real = files::real_path(path);
     let mut replacement = Replacement::of(
-        &real,
+        path,
         &WantedAttributes { unsafe_writes: wanted.unsafe_writes, ..WantedAttributes::default() },
     )?;
     replacement
         .file()
         .write_all(content)
-        .map_err(|error| files::io_failure("could not write", &real, &error))?;
+        .map_err(|error| files::io_failure("could not write", path, &error))?;
     if let Some(template) = validate {
         let output = run_validate(template, replacement.temporary(), ctx)?;
         if !output.ok() {

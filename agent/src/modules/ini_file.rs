@@ -1,12 +1,12 @@
 //! `ini_file`: manages an option or a section of an INI file.
 //!
-//! **Invariant:** only lines of the task's option or section change. Comments and empty lines stay as they are.
+//! **Invariant:** only lines of the task's option or section change. Other comments and empty lines stay.
 
 use super::edit::{self, FileText};
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, ParamType, Spec};
-
+use crate::system::files;
 use quorate_value::{Value, str_of};
 use std::path::Path;
 
@@ -50,7 +50,7 @@ static SPEC: Spec = Spec::new("ini_file", "Sets or removes an option or a sectio
             .doc("Replaces a commented-out line of the option with the new line."),
         Param::bool("follow")
             .default_bool(false)
-            .doc("Accepted for compatibility; links are always followed."),
+            .doc("If the path is a symbolic link, writes to its target instead of replacing the link."),
     ])
     .mutually_exclusive(&[&["value", "values"]])
     .files()
@@ -77,23 +77,25 @@ impl Module for IniFile {
                 "Parameter 'value(s)' must be defined if state=present and allow_no_value=False.",
             ));
         }
-        let has_value = args.has("value") || args.has("values");
-        if args.text("state") == "present" && has_value && !args.has("option") && !args.has("section") {
-            return Err(Failure::new("A value needs an `option`."));
+        if !exists && !ctx.check {
+            edit::make_parent(path)?;
         }
         let text = FileText::read(path, exists)?;
         let change = Change::of(args, &text);
-        let mut lines = edit::lines(&text.text);
-        let msg = change.apply(&mut lines);
+        // as Python reads text: without a byte-order mark, and with one kind of line end
+        let before = text.text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
+        let mut lines = edit::lines(&before);
+        let msg = change.apply(&mut lines)?;
         let after = lines.concat();
-        let changed = after != text.text;
+        let changed = after != before || msg == "section removed";
         let msg = if changed { msg } else { "OK" };
-        let diff = text.diff(path, &after, ctx);
+        let diff = text.diff(path, if changed { &after } else { &text.text }, ctx);
+        let target = if args.bool("follow") { files::real_path(path) } else { path.to_owned() };
         let backup =
-            if changed && !ctx.check { text.replace(path, &after, exists, args, ctx)? } else { None };
+            if changed && !ctx.check { text.replace_at(&target, &target, &after, args, ctx)? } else { None };
         let mut outcome =
             Outcome::changed_if(changed).msg(msg).with("path", path).with("diff", Value::from(diff));
-        if Path::new(path).exists() && args.wanted_attributes().apply(path, ctx, None)? {
+        if !ctx.check && Path::new(path).exists() && args.wanted_attributes().apply(&target, ctx, None)? {
             outcome.set_changed(true);
         }
         if let Some(copy) = backup {
@@ -156,17 +158,17 @@ impl Change {
     }
 
     /// Changes the lines, and returns the message of the result.
-    fn apply(&self, lines: &mut Vec<String>) -> &'static str {
+    fn apply(&self, lines: &mut Vec<String>) -> Result<&'static str, Failure> {
         if lines.is_empty() && self.present && (self.section.is_some() || self.option.is_some()) {
             // as in ansible-core, a new file starts with an empty line, so that it has the same checksum
             lines.push("\n".into());
         }
+        if let Some(last) = lines.last_mut().filter(|last| !last.ends_with('\n')) {
+            last.push('\n');
+        }
         let Some((start, end)) = self.find_section(lines) else {
             if !self.present {
-                return "OK";
-            }
-            if lines.last().is_some_and(|last| !last.ends_with('\n')) {
-                lines.push("\n".into());
+                return Ok("OK");
             }
             if let Some(section) = &self.section {
                 lines.push(format!("[{section}]\n"));
@@ -176,17 +178,20 @@ impl Change {
                 lines.extend(values.iter().map(|value| change.line(Some(value))));
             }
             lines.extend(self.new_lines());
-            return if self.option.is_some() { "section and option added" } else { "only section added" };
+            return Ok(if self.option.is_some() { "section and option added" } else { "only section added" });
         };
-        if self.option.is_none() {
-            if !self.present {
-                let from = if self.section.is_some() { start.saturating_sub(1) } else { start };
-                lines.drain(from..end);
-                return "section removed";
+        Ok(match (&self.option, self.present) {
+            (Some(option), true) => self.set_option(option, lines, start, end),
+            (Some(option), false) => self.remove_option(option, lines, start, end),
+            (None, true) if self.exclusive && !self.values.is_empty() => {
+                return Err(Failure::new("A value needs an `option`."));
             }
-            return "OK";
-        }
-        if self.present { self.set_option(lines, start, end) } else { self.remove_option(lines, start, end) }
+            (None, true) => "OK",
+            (None, false) => {
+                lines.drain(start - usize::from(self.section.is_some())..end);
+                "section removed"
+            }
+        })
     }
 
     fn without_section(&self) -> Change {
@@ -247,52 +252,33 @@ impl Change {
         None
     }
 
-    fn set_option(&self, lines: &mut Vec<String>, start: usize, end: usize) -> &'static str {
-        let option = self.option.as_deref().unwrap_or_default();
+    fn set_option(&self, option: &str, lines: &mut Vec<String>, start: usize, end: usize) -> &'static str {
         let mut wanted: Vec<Option<&str>> = self.values.iter().map(|value| Some(value.as_str())).collect();
+        let mut section: Vec<String> = lines[start..end].to_vec();
+        let mut others = Vec::new();
         if wanted.is_empty() {
             wanted.push(None);
         }
-        let mut section: Vec<String> = lines[start..end].to_vec();
-        // lines that are already right stay in their place
-        let mut kept = vec![false; section.len()];
-        wanted.retain(|value| {
-            let right = section.iter().enumerate().position(|(at, line)| {
-                !kept[at]
-                    && option_of(line, option).is_some_and(|found| !found.inactive && found.value == *value)
-            });
-            if let Some(at) = right {
-                kept[at] = true;
-                if !self.ignore_spaces {
-                    section[at] = self.line(*value);
-                }
-            }
-            right.is_none()
-        });
-        let mut msg = "option changed";
-        // other lines of the option are replaced by the missing values, active lines first
-        for inactive in [false, true] {
-            if inactive && !self.inactive || !self.exclusive && !inactive {
+        for (at, line) in section.iter_mut().enumerate() {
+            let Some(found) = option_of(line, option).filter(|it| self.inactive || !it.inactive) else {
                 continue;
-            }
-            for at in 0..section.len() {
-                if wanted.is_empty() {
-                    break;
-                }
-                if !kept[at]
-                    && option_of(&section[at], option).is_some_and(|found| found.inactive == inactive)
-                {
-                    section[at] = self.line(wanted.remove(0));
-                    kept[at] = true;
-                }
+            };
+            // a line with a wanted value stays in its place; an option without a value takes the first line
+            let fits = |value: Option<&str>| value.is_none_or(|it| it == found.value.unwrap_or_default());
+            let Some(value) = wanted.iter().copied().position(fits).map(|index| wanted.remove(index)) else {
+                others.push(at);
+                continue;
+            };
+            if !self.ignore_spaces || found.inactive || found.value != value {
+                *line = self.line(value);
             }
         }
-        if self.exclusive {
-            let mut at = 0;
-            section.retain(|line| {
-                at += 1;
-                kept[at - 1] || option_of(line, option).is_none_or(|found| found.inactive)
-            });
+        let mut msg = "option changed";
+        if self.exclusive && !self.values.is_empty() {
+            // the missing values replace the other lines of the option, and the rest of those is deleted
+            for at in others {
+                section[at] = if wanted.is_empty() { String::new() } else { self.line(wanted.remove(0)) };
+            }
         }
         if !wanted.is_empty() {
             msg = "option added";
@@ -301,31 +287,19 @@ impl Change {
                 .iter()
                 .rposition(|line| !line.trim().is_empty() && !is_comment(line))
                 .map_or(0, |at| at + 1);
-            if let Some(before) =
-                at.checked_sub(1).map(|at| &mut section[at]).filter(|line| !line.ends_with('\n'))
-            {
-                before.push('\n');
-            }
             let new: Vec<String> = wanted.into_iter().map(|value| self.line(value)).collect();
             section.splice(at..at, new);
-        }
-        if let (Some(heading), true) = (start.checked_sub(1).map(|at| &mut lines[at]), !section.is_empty())
-            && !heading.ends_with('\n')
-        {
-            heading.push('\n');
         }
         lines.splice(start..end, section);
         msg
     }
 
-    fn remove_option(&self, lines: &mut Vec<String>, start: usize, end: usize) -> &'static str {
-        let option = self.option.as_deref().unwrap_or_default();
+    fn remove_option(&self, option: &str, lines: &mut Vec<String>, start: usize, end: usize) -> &'static str {
         let section: Vec<String> = lines[start..end]
             .iter()
             .filter(|line| {
                 option_of(line, option).is_none_or(|found| {
-                    let named = self.values.is_empty()
-                        || found.value.is_some_and(|v| self.values.iter().any(|w| w == v));
+                    let named = self.values.iter().any(|value| value == found.value.unwrap_or_default());
                     found.inactive || !(self.exclusive || named)
                 })
             })
@@ -372,7 +346,7 @@ mod tests {
         assert_eq!(checked.error, None);
         let change = Change::of(&Args::new(checked.args, &SPEC), &FileText::of(Vec::new()));
         let mut lines = edit::lines(before);
-        let msg = change.apply(&mut lines);
+        let msg = change.apply(&mut lines).unwrap();
         (lines.concat(), msg)
     }
 

@@ -141,9 +141,7 @@ impl<'a> Job<'a> {
         let mut report = compare::ItemizedChanges::default();
         self.each(&mut |member, path, content| {
             unpacked.add(member, path);
-            if self.format == ArchiveFormat::Zip {
-                unpacked.add_top_directory(&self.dest, path);
-            }
+            unpacked.add_top_directory(&self.dest, path);
             report.compare(&self, member, path, content)
         })?;
         if !self.args.strings("include").is_empty() && unpacked.names.is_empty() {
@@ -223,7 +221,7 @@ struct Unpacked {
 }
 
 impl Unpacked {
-    /// Zip archives often have no entries for the directories of their members.
+    /// The first directory of a member gets the attributes, too, even if it has no entry or is not selected.
     fn add_top_directory(&mut self, dest: &str, path: &Path) {
         let below = path.strip_prefix(dest).unwrap_or(path);
         if let (Some(top), true) = (below.components().next(), below.components().count() > 1) {

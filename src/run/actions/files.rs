@@ -10,6 +10,7 @@ use crate::run::FailureCause;
 use crate::run::task::TaskFailure;
 use crate::vars::render;
 use base64::Engine as _;
+use quorate_agent::modules::assemble::{join_files, unescape};
 use quorate_agent::protocol::{Hash, hash_of, hex};
 use quorate_agent::system::files::{Algorithm, content_hash};
 use quorate_value::{Dict, Value, dict, str_of};
@@ -524,45 +525,12 @@ pub(super) async fn assemble(call: &ActionCall<'_>) -> ActionResult {
     if !dir.is_dir() {
         return Err(TaskFailure::action(format!("Source ({src}) is not a directory")));
     }
-    let pattern = match text(call, "regexp") {
-        Some(pattern) => Some(
-            quorate_inventory::regex(&pattern)
-                .map_err(|e| TaskFailure::action(format!("Invalid Regexp ({e}) in \"{pattern}\"")))?,
-        ),
-        None => None,
-    };
-    let hidden = flag(call, "ignore_hidden");
-    let delimiter = text(call, "delimiter").map(|d| d.replace("\\n", "\n").replace("\\t", "\t"));
-    let mut names: Vec<PathBuf> = std::fs::read_dir(&dir)
-        .map_err(|e| TaskFailure::action(format!("could not read {}: {}", dir.display(), plain_io(&e))))?
-        .filter_map(Result::ok)
-        .map(|e| e.path())
-        .filter(|path| path.is_file())
-        .collect();
-    names.sort();
-    let mut assembled: Vec<u8> = Vec::new();
-    let mut want_newline = false;
-    for (i, path) in names.iter().enumerate() {
-        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        if pattern.as_ref().is_some_and(|re| !re.is_match(&name).unwrap_or(false))
-            || (hidden && name.starts_with('.'))
-        {
-            continue;
-        }
-        let bytes = std::fs::read(path).map_err(|e| {
-            TaskFailure::action(format!("could not read {}: {}", path.display(), plain_io(&e)))
-        })?;
-        if want_newline && i > 0 {
-            assembled.push(b'\n');
-        }
-        if let Some(delimiter) = delimiter.as_ref().filter(|_| !assembled.is_empty()) {
-            // as in ansible-core, on the controller a newline follows even a delimiter that ends with one
-            assembled.extend(delimiter.as_bytes());
-            assembled.push(b'\n');
-        }
-        want_newline = !bytes.ends_with(b"\n");
-        assembled.extend(bytes);
-    }
+    // as in ansible-core, on the controller a newline follows even a delimiter that ends with one
+    let delimiter = text(call, "delimiter").map(|it| unescape(&it) + "\n");
+    let (pattern, ignore_hidden) = (text(call, "regexp"), flag(call, "ignore_hidden"));
+    let assembled =
+        join_files(&dir.to_string_lossy(), delimiter.as_deref(), pattern.as_deref(), ignore_hidden)
+            .map_err(|failure| TaskFailure::action(failure.message()))?;
     let mut args = call.args.clone();
     for own in ["regexp", "delimiter", "ignore_hidden", "remote_src", "decrypt"] {
         args.remove(own);

@@ -3,7 +3,7 @@
 use super::single::{CopyDestination, CopySource, sums_of, write};
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Outcome};
-use crate::system::files::{self, FileKind};
+use crate::system::files::{self, FileKind, WantedAttributes};
 use crate::system::{clock, process::errno};
 use quorate_value::Value;
 use std::fs::Metadata;
@@ -15,6 +15,12 @@ fn base_name(path: &str) -> &str {
     path.trim_end_matches('/').rsplit('/').next().unwrap_or(path)
 }
 
+/// The result in check mode for a destination that ends with `/`, and does not exist.
+fn would_create(dest: &str, src: &str) -> Outcome {
+    let directory = dest.trim_end_matches('/');
+    Outcome::changed().with("src", src).msg(format!("dest directory {directory} would be created"))
+}
+
 /// Copies a file.
 pub(super) fn copy_file(args: &Args, ctx: &Ctx, src: &str, metadata: &Metadata) -> Result<Outcome, Failure> {
     let mut dest = args.text("dest").to_owned();
@@ -24,18 +30,16 @@ pub(super) fn copy_file(args: &Args, ctx: &Ctx, src: &str, metadata: &Metadata) 
     }
     let name = args.nonempty("_original_basename").unwrap_or(base_name(src));
     if dest.ends_with('/') && !Path::new(&dest).exists() {
-        let directory = dest.trim_end_matches('/').to_owned();
         if ctx.check {
-            return Ok(Outcome::changed()
-                .with("src", src)
-                .msg(format!("dest directory {directory} would be created")));
+            return Ok(would_create(&dest, src));
         }
-        super::single::make_directories(&directory, &settings.wanted, settings.directory_mode.as_ref(), ctx)?;
+        let directory = dest.trim_end_matches('/');
+        super::single::make_directories(directory, &settings.wanted, settings.directory_mode.as_ref(), ctx)?;
     }
     if Path::new(&dest).is_dir() {
         dest = format!("{}/{name}", dest.trim_end_matches('/'));
     }
-    if !settings.force && std::fs::symlink_metadata(&dest).is_ok() {
+    if !settings.force && Path::new(&dest).exists() {
         return Ok(Outcome::ok().msg("file already exists").with("src", src).with("dest", dest));
     }
     if settings.follow && FileKind::at(&dest) == FileKind::Link && Path::new(&dest).exists() {
@@ -66,7 +70,8 @@ pub(super) fn copy_file(args: &Args, ctx: &Ctx, src: &str, metadata: &Metadata) 
             // the new file does not inherit attributes of the replaced one: it gets the source's mode and belongs to
             // the user who copies
             let wanted = &mut settings.wanted;
-            wanted.mode.get_or_insert(Value::Int(i64::from(metadata.mode() & 0o7777)));
+            let mode = metadata.mode() & 0o7777;
+            wanted.mode = Some(Value::Int(i64::from(wanted.bits(&dest, mode, false)?.unwrap_or(mode))));
             wanted.owner.get_or_insert_with(|| rustix::process::geteuid().as_raw().to_string());
             wanted.group.get_or_insert_with(|| rustix::process::getegid().as_raw().to_string());
         }
@@ -90,6 +95,9 @@ pub(super) fn copy_directory(args: &Args, ctx: &Ctx, src: &str) -> Result<Outcom
     let dest = args.text("dest");
     let settings = CopyDestination::of(args);
     let existed = Path::new(dest).is_dir();
+    if ctx.check && !existed && dest.ends_with('/') {
+        return Ok(would_create(dest, src));
+    }
     if Path::new(dest).exists() && !existed {
         return Err(Failure::new(format!("cannot overwrite non-directory '{dest}' with directory '{src}'")));
     }
@@ -100,6 +108,9 @@ pub(super) fn copy_directory(args: &Args, ctx: &Ctx, src: &str) -> Result<Outcom
         let target_dir = format!("{}/{}", dest.trim_end_matches('/'), base_name(src));
         (target_dir.clone(), if existed { target_dir } else { dest.to_owned() })
     };
+    if !settings.force && Path::new(&target_dir).exists() {
+        return Ok(Outcome::ok().msg("file already exists").with("src", src).with("dest", shown));
+    }
     if let Some(parent) = Path::new(dest).parent().filter(|it| it.is_absolute() && !it.exists())
         && !dest.ends_with('/')
     {
@@ -110,16 +121,21 @@ pub(super) fn copy_directory(args: &Args, ctx: &Ctx, src: &str) -> Result<Outcom
     {
         return Err(Failure::new(format!("cannot copy the directory {src} into itself: {target_dir}")));
     }
-    let mut tree_copy =
-        TreeCopy { ctx, settings: &settings, follow: args.bool("local_follow"), changed: false };
+    let mut tree_copy = TreeCopy { ctx, follow: args.bool("local_follow"), changed: false };
     if !existed && !ctx.check {
         let parent = Path::new(&target_dir).parent().unwrap_or(Path::new("/")).to_string_lossy().into_owned();
-        super::single::make_directories(&parent, &settings.wanted, settings.directory_mode.as_ref(), ctx)?;
+        let mode = settings.directory_mode.as_ref().filter(|_| dest.ends_with('/'));
+        super::single::make_directories(&parent, &settings.wanted, mode, ctx)?;
     }
     tree_copy
         .directory(from, Path::new(&target_dir))
         .map_err(|error| Failure::new(format!("could not copy {src} to {target_dir}: {}", errno(&error))))?;
     let mut changed = tree_copy.changed;
+    let (owner, group) = (settings.wanted.owner.clone(), settings.wanted.group.clone());
+    if (owner.is_some() || group.is_some()) && Path::new(&target_dir).exists() {
+        let owners = WantedAttributes { owner, group, ..WantedAttributes::default() };
+        changed |= apply_to_tree(&owners, Path::new(&target_dir), ctx)?;
+    }
     let attributes_path =
         if existed || src.ends_with('/') { target_dir.as_str() } else { dest.trim_end_matches('/') };
     if Path::new(attributes_path).exists() {
@@ -132,9 +148,24 @@ pub(super) fn copy_directory(args: &Args, ctx: &Ctx, src: &str) -> Result<Outcom
         .with("md5sum", Value::Null))
 }
 
+/// Sets attributes on a directory and on all that it has, also on what was there before. Links are not followed.
+fn apply_to_tree(wanted: &WantedAttributes, directory: &Path, ctx: &Ctx) -> Result<bool, Failure> {
+    let text = directory.to_string_lossy();
+    let mut changed = wanted.apply(&text, ctx, None)?;
+    let read_error = |error| files::io_failure("could not read", &text, &error);
+    for entry in std::fs::read_dir(directory).map_err(read_error)? {
+        let entry = entry.map_err(read_error)?;
+        changed |= if entry.file_type().map_err(read_error)?.is_dir() {
+            apply_to_tree(wanted, &entry.path(), ctx)?
+        } else {
+            wanted.apply(&entry.path().to_string_lossy(), ctx, None)?
+        };
+    }
+    Ok(changed)
+}
+
 struct TreeCopy<'a> {
     ctx: &'a Ctx,
-    settings: &'a CopyDestination,
     follow: bool,
     changed: bool,
 }
@@ -166,19 +197,17 @@ impl TreeCopy<'_> {
         }
         if created && !self.ctx.check {
             copy_attributes(from, to)?;
-            self.set_owner(to)?;
         }
         Ok(())
     }
 
     fn file(&mut self, from: &Path, to: &Path) -> io::Result<()> {
-        let existing = files::observe(to)?;
-        if existing.is_some() {
+        if files::observe(to)?.is_some() {
             let text = to.to_string_lossy();
             let size = std::fs::metadata(from)?.len();
             let same =
                 files::content_hash(from).is_ok_and(|hash| files::has_content(&*text, &hash, Some(size)));
-            if same || !self.settings.force {
+            if same {
                 return Ok(());
             }
         }
@@ -192,10 +221,7 @@ impl TreeCopy<'_> {
         let hash = files::content_hash(from)?;
         write(&settings, &source, &hash, self.ctx)
             .map_err(|failure| io::Error::other(failure.message().to_owned()))?;
-        if existing.is_none() {
-            copy_attributes(from, to)?;
-        }
-        self.set_owner(to)
+        copy_attributes(from, to)
     }
 
     fn link(&mut self, from: &Path, to: &Path) -> io::Result<()> {
@@ -203,23 +229,11 @@ impl TreeCopy<'_> {
         if std::fs::read_link(to).is_ok_and(|now| now == target) {
             return Ok(());
         }
-        if files::observe(to)?.is_some() && !self.settings.force {
-            return Ok(());
-        }
         self.changed = true;
         if self.ctx.check {
             return Ok(());
         }
-        files::replace_link(&to.to_string_lossy(), &target.to_string_lossy())?;
-        self.set_owner(to)
-    }
-
-    fn set_owner(&self, path: &Path) -> io::Result<()> {
-        let text = path.to_string_lossy();
-        let failed = |failure: Failure| io::Error::other(failure.message().to_owned());
-        let wanted = &self.settings.wanted;
-        let (uid, gid) = (wanted.uid(&text).map_err(failed)?, wanted.gid(&text).map_err(failed)?);
-        std::os::unix::fs::lchown(path, uid, gid)
+        files::replace_link(&to.to_string_lossy(), &target.to_string_lossy())
     }
 }
 

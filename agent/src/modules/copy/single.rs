@@ -132,7 +132,8 @@ pub(super) fn copy_file(
 ) -> Result<Outcome, Failure> {
     let mut settings = settings.clone();
     let given_dest = settings.dest.clone();
-    let exists = std::fs::symlink_metadata(&settings.dest).is_ok();
+    let exists =
+        Path::new(&settings.dest).exists() || !settings.follow && Path::new(&settings.dest).is_symlink();
     if !settings.force && exists {
         return Ok(Outcome::ok().with("dest", settings.dest).with("src", settings.shown_source).plain());
     }
@@ -254,7 +255,7 @@ pub(super) fn write(
     if let Some(template) = settings.validate.as_deref().filter(|template| !template.contains("%s")) {
         return Err(Failure::new(format!("validate must contain %s: {template}")));
     }
-    let mut replacement = Replacement::of(&settings.dest, &settings.wanted)?;
+    let mut replacement = Replacement::of_entry(&settings.dest, &settings.wanted)?;
     if settings.many {
         replacement.sync_in_background();
     }

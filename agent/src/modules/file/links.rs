@@ -23,7 +23,7 @@ impl Task<'_> {
             Path::new(&self.path).parent().unwrap_or(Path::new("/"))
         };
         let target = base.join(&src);
-        if !self.force && !target.exists() {
+        if !self.force && self.src.is_some() && !target.exists() {
             let msg = format!(
                 "src file does not exist, use 'force=yes' if you really want to create the link: {}",
                 target.display()

@@ -7,7 +7,7 @@ use super::attributes::{WantedAttributes, change_owner, change_owner_of_open};
 use super::{io_failure, label};
 use crate::module::Failure;
 use crate::system::clock;
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
@@ -51,12 +51,25 @@ impl Replacement {
     /// Creates the file that will replace `dest`. It gets the attributes in `wanted`. Others are those of the existing
     /// file; a new file gets mode 0666 without the bits of the umask.
     pub fn of(dest: &str, wanted: &WantedAttributes) -> Result<Replacement, Failure> {
+        Replacement::inheriting(dest, wanted, std::fs::metadata(dest).ok().as_ref())
+    }
+
+    /// Like [`Replacement::of`], but if `dest` is a link, the file is a new one: it gets nothing from the link's target.
+    pub fn of_entry(dest: &str, wanted: &WantedAttributes) -> Result<Replacement, Failure> {
+        let existing = std::fs::symlink_metadata(dest).ok().filter(|it| !it.is_symlink());
+        Replacement::inheriting(dest, wanted, existing.as_ref())
+    }
+
+    fn inheriting(
+        dest: &str,
+        wanted: &WantedAttributes,
+        existing: Option<&Metadata>,
+    ) -> Result<Replacement, Failure> {
         let path = Path::new(dest);
-        let existing = std::fs::metadata(path).ok();
         let mut settings = Settings {
-            uid: existing.as_ref().map(rustix::fs::MetadataExt::uid),
-            gid: existing.as_ref().map(rustix::fs::MetadataExt::gid),
-            mode: existing.as_ref().map_or(0o666 & !super::mode::umask(), |m| m.mode() & 0o7777),
+            uid: existing.map(Metadata::uid),
+            gid: existing.map(Metadata::gid),
+            mode: existing.map_or(0o666 & !super::mode::umask(), |m| m.mode() & 0o7777),
             unsafe_writes: wanted.unsafe_writes,
             owner_requested: false,
             mode_requested: wanted.mode.is_some(),
@@ -167,7 +180,9 @@ impl Replacement {
         }
         label::copy_label(&self.dest, &self.temporary);
         file.set_permissions(std::fs::Permissions::from_mode(self.settings.mode))?;
-        self.keep_acl();
+        if self.settings.existing {
+            self.keep_acl();
+        }
         if self.waits_for_disk() { file.sync_all() } else { Ok(()) }
     }
 
