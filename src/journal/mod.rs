@@ -473,7 +473,7 @@ fn storable_result(step: &Step, done: &TaskResult, no_log: bool) -> Option<Store
             PlayEffect::Facts { host, facts: found } => {
                 facts.push((host.to_string(), Value::dict(found.clone())));
             }
-            PlayEffect::ResetConnection | PlayEffect::FactsStayHere => {}
+            PlayEffect::ResetConnection => {}
             _ => return None,
         }
     }

@@ -312,9 +312,7 @@ impl Runner {
             Action::ReadIncludes => {
                 return self.read_includes(batch).map(|included| Some(Input::Included(included)));
             }
-            Action::Counts { host, at, present } => {
-                batch.vars.set_present(&batch.names[host], at, present);
-            }
+            Action::Absent { host, at } => batch.vars.set_absent(&batch.names[host], at),
             Action::Left { host, status } => {
                 tracing::debug!(host = %batch.names[host], ?status, "the host leaves the play");
                 let name = batch.names[host].clone();

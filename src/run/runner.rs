@@ -242,7 +242,7 @@ impl Runner {
             }
             let ended_run = self.batch(play, &vars, &batch).await?;
             // a host that `end_host` has stopped is in `ansible_play_hosts` again for later batches
-            if !vars.presence_changes.read().unwrap_or_else(PoisonError::into_inner).is_empty() {
+            if !vars.absences.read().unwrap_or_else(PoisonError::into_inner).is_empty() {
                 reset_alive(self);
             }
             if std::mem::take(&mut self.ended_play) {
@@ -266,7 +266,7 @@ impl Runner {
         self.failed.extend(std::mem::take(&mut self.excluded));
         let names = Arc::new(names.to_vec());
         *vars.batch.write().unwrap_or_else(PoisonError::into_inner) = names.clone();
-        vars.presence_changes.write().unwrap_or_else(PoisonError::into_inner).clear();
+        vars.absences.write().unwrap_or_else(PoisonError::into_inner).clear();
         vars.export_roles(play);
         self.run.pool.expect(names.len());
         self.run.shared.read_vars_files(play, vars, &names, |text| self.run.emit(Event::Warning(text)))?;

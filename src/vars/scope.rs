@@ -44,13 +44,12 @@ pub struct PlayVars {
     pub batch: RwLock<Arc<Vec<Arc<str>>>>,
     /// Hosts of the play that have not failed.
     pub alive: RwLock<Arc<Vec<Arc<str>>>>,
-    /// Hosts of the current batch that have left `ansible_play_hosts` or returned to it: each change with its position,
-    /// and whether the host is in the list from then on.
-    pub presence_changes: RwLock<HashMap<Arc<str>, Vec<(usize, bool)>>>,
+    /// Hosts of the current batch that have left `ansible_play_hosts`, each with the last position at which it is there.
+    pub absences: RwLock<HashMap<Arc<str>, usize>>,
     /// The folder of the playbook file.
     pub dir: PathBuf,
-    /// How often `presence_changes` has grown.
-    presence_version: AtomicUsize,
+    /// How often `absences` has grown.
+    absences_version: AtomicUsize,
     /// The lists of hosts that a task has read last.
     host_lists: Mutex<Option<HostLists>>,
 }
@@ -130,18 +129,14 @@ impl PlayVars {
     /// The hosts in `ansible_play_hosts` as of a position. `None`: the current ones.
     pub fn alive_at(&self, position: Option<usize>) -> Arc<Vec<Arc<str>>> {
         let alive = read(&self.alive);
-        let presence_changes =
-            self.presence_changes.read().unwrap_or_else(std::sync::PoisonError::into_inner);
-        if presence_changes.is_empty() {
+        let absences = self.absences.read().unwrap_or_else(std::sync::PoisonError::into_inner);
+        if absences.is_empty() {
             return alive;
         }
         let now: HashSet<&Arc<str>> = alive.iter().collect();
-        let was_there = |host: &&Arc<str>| match presence_changes.get(*host) {
+        let was_there = |host: &&Arc<str>| match absences.get(*host) {
             None => now.contains(host),
-            Some(changes) => {
-                let seen = |(at, _): &&(usize, bool)| position.is_none_or(|position| *at < position);
-                changes.iter().rev().find(seen).is_none_or(|(_, present)| *present)
-            }
+            Some(last) => position.is_some_and(|position| position <= *last),
         };
         Arc::new(read(&self.all_hosts).iter().filter(was_there).cloned().collect())
     }
@@ -149,7 +144,7 @@ impl PlayVars {
     /// The lists of hosts as of a position. `None`: the current ones.
     pub(super) fn host_lists(&self, position: Option<usize>) -> HostLists {
         let sources = [&self.all_hosts, &self.alive, &self.batch].map(read);
-        let version = self.presence_version.load(Ordering::Acquire);
+        let version = self.absences_version.load(Ordering::Acquire);
         let changes = (version > 0).then_some((position, version));
         let mut kept = self.host_lists.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         kept.take_if(|kept| {
@@ -170,14 +165,11 @@ impl PlayVars {
         kept.get_or_insert_with(make).clone()
     }
 
-    /// Records whether a host is in `ansible_play_hosts` for tasks after this position.
-    pub fn set_present(&self, host: &Arc<str>, position: usize, present: bool) {
-        let mut presence_changes =
-            self.presence_changes.write().unwrap_or_else(std::sync::PoisonError::into_inner);
-        if !present || presence_changes.contains_key(host) {
-            presence_changes.entry(host.clone()).or_default().push((position, present));
-            self.presence_version.fetch_add(1, Ordering::AcqRel);
-        }
+    /// Records that a host is not in `ansible_play_hosts` for tasks after this position, unless it has left before.
+    pub fn set_absent(&self, host: &Arc<str>, position: usize) {
+        let mut absences = self.absences.write().unwrap_or_else(std::sync::PoisonError::into_inner);
+        absences.entry(host.clone()).or_insert(position);
+        self.absences_version.fetch_add(1, Ordering::AcqRel);
     }
 
     /// Makes the variables of the public roles in a dynamic include visible to the rest of the play.

@@ -69,14 +69,14 @@ impl Schedule {
                 self.hosts[index].at += 1;
                 // ansible-core applies `any_errors_fatal` even to an ignored unreachable host
                 if self.rules.ansible_compat {
-                    self.propagate_failure(step, at, facts);
+                    self.propagate_failure(index, step, at, facts);
                 }
             }
             Status::Failed => self.fail(index, step, &mut result, facts),
             Status::Unreachable => {
                 counts.unreachable += 1;
                 self.leave(index, at, HostStatus::Unreachable);
-                self.propagate_failure(step, at, facts);
+                self.propagate_failure(index, step, at, facts);
             }
         }
         if std::mem::take(&mut self.hosts[index].fails_after_step)
@@ -96,13 +96,18 @@ impl Schedule {
             if other == index || self.hosts[other].busy {
                 continue;
             }
+            let is_here = self.takes_part(other) && self.hosts[other].at == at;
+            if is_here {
+                self.hosts[other].last = Some(step.id);
+            }
             if failed {
-                self.share_failure_twice(other, step, at);
-            } else if self.takes_part(other) && self.hosts[other].at == at {
+                // as in ansible-core: once for the step, and once because its failure affects all hosts
+                self.share_failure(other, at);
+                self.share_failure(other, at);
+            } else if is_here {
                 if let Some(handler) = self.handler_of.get(&step.id) {
                     self.hosts[other].notified.remove(handler);
                 }
-                self.hosts[other].last = Some(step.id);
                 self.hosts[other].at += 1;
             }
         }
@@ -112,52 +117,28 @@ impl Schedule {
         }
     }
 
-    /// As in ansible-core, the failure of a `run_once` step is applied twice: for the step, and because it affects all
-    /// hosts. The second time reaches only the block that lists the host's last step itself, and ends the `rescue` or
-    /// `always` that has just begun there.
-    fn share_failure_twice(&mut self, index: usize, step: &Step, at: usize) {
-        let host = &self.hosts[index];
-        if host.status != HostStatus::Active {
-            return;
-        }
-        let last = if host.at == at { Some(step) } else { host.last_step(&self.program).map(|(_, it)| it) };
-        let own_block = last.and_then(|it| it.context.own_block);
-        self.share_failure(index, at);
-        if own_block.is_some_and(|block| self.hosts[index].is_directly_in(block)) {
-            self.share_failure(index, at);
-        }
-    }
-
     fn fail(&mut self, index: usize, step: &Arc<Step>, result: &mut StepResult, facts: &dyn StepFacts) {
         let host = &mut self.hosts[index];
         host.rescuing.push_back(result.failure.take().unwrap_or_default());
         host.fails_after_step = false; // its own failure replaces that of the other host
-        host.failure_from_other_host = false;
         self.failure_shared.insert((step.id, index));
         let at = host.at;
         // ansible-core counts a failed include as failed, even if a `rescue` follows
-        let is_rescued =
-            host.has_rescue(&self.program) && !(self.rules.ansible_compat && result.include_failed);
+        let is_failed_include = self.rules.ansible_compat && result.include_failed;
+        host.counts_as_failed |= is_failed_include;
+        let is_rescued = host.has_rescue(&self.program) && !is_failed_include;
         let outcome = host.fail(&self.program);
-        self.record_failure(index, at, outcome);
+        if outcome == FailureOutcome::HostFailed {
+            self.leave(index, at, HostStatus::Failed);
+        } else if !is_rescued {
+            self.actions.push(Action::Absent { host: index, at });
+        }
         let counts = &mut self.counts[index];
         *if is_rescued { &mut counts.rescued } else { &mut counts.failed } += 1;
         if outcome == FailureOutcome::Rescue {
             self.actions.push(Action::Rescue { host: index, succeeded: false });
         }
-        self.propagate_failure(step, at, facts);
-    }
-
-    /// Records the outcome of a failure at a position. Only hosts that a `rescue` helps stay in `ansible_play_hosts`.
-    pub(super) fn record_failure(&mut self, index: usize, at: usize, outcome: FailureOutcome) {
-        match outcome {
-            FailureOutcome::HostFailed => self.leave(index, at, HostStatus::Failed),
-            FailureOutcome::AlwaysFirst | FailureOutcome::Rescue => {
-                let host = &self.hosts[index];
-                let present = outcome == FailureOutcome::Rescue && !host.is_failing() && !host.excluded;
-                self.actions.push(Action::Counts { host: index, at, present });
-            }
-        }
+        self.propagate_failure(index, step, at, facts);
     }
 
     /// Removes a host from the play, as of a position.
@@ -172,39 +153,37 @@ impl Schedule {
         let awaits_handlers =
             self.rules.force_handlers && status == HostStatus::Failed && !state.notified.is_empty();
         state.is_overlooked = self.rules.ansible_compat && awaits_handlers;
-        self.actions.push(Action::Counts { host, at, present: false });
+        self.actions.push(Action::Absent { host, at });
         self.actions.push(Action::Left { host, status });
     }
 
     /// With `any_errors_fatal`, applies a host's failure to all hosts.
-    fn propagate_failure(&mut self, step: &Arc<Step>, at: usize, facts: &dyn StepFacts) {
+    fn propagate_failure(&mut self, index: usize, step: &Arc<Step>, at: usize, facts: &dyn StepFacts) {
         self.positions.all_moved = true;
         if self.rules.max_fail.is_some() {
             self.failed_at = Some(at);
         }
         if facts.any_errors_fatal(step, 0) {
-            self.fail_others(step, at);
+            self.fail_others(index, step, at);
         }
     }
 
     /// Applies a host's failure to all hosts.
-    pub(super) fn fail_others(&mut self, step: &Arc<Step>, at: usize) {
-        // hosts that failed only because this failure was applied to them do not count
-        self.ends_run |= self.hosts.iter().enumerate().any(|(index, host)| {
-            is_lost(host)
-                && !(host.failure_from_other_host && self.failure_shared.contains(&(step.id, index)))
-        });
+    pub(super) fn fail_others(&mut self, index: usize, step: &Arc<Step>, at: usize) {
+        self.ends_run |= is_lost(&self.hosts[index]);
         // `follow` applies the failures of `run_once` steps
         if self.once.contains(&step.id) {
             return;
         }
         for other in 0..self.hosts.len() {
             let host = &mut self.hosts[other];
-            if host.status != HostStatus::Active || self.failure_shared.contains(&(step.id, other)) {
+            if is_lost(host) || self.failure_shared.contains(&(step.id, other)) {
                 continue;
             }
             // a host that is at the same step completes it first, and fails afterwards
-            if host.busy || (!host.behind && step_at(&self.program, host.at) == Some(step.id)) {
+            if host.busy
+                || (host.is_active(&self.program) && step_at(&self.program, host.at) == Some(step.id))
+            {
                 host.fails_after_step = true;
                 continue;
             }
@@ -243,16 +222,23 @@ impl Schedule {
     /// helps it.
     fn share_failure(&mut self, index: usize, at: usize) {
         let host = &mut self.hosts[index];
+        if is_lost(host) {
+            return;
+        }
+        host.counts_as_failed = true;
+        self.actions.extend([Action::ExcludeLater { host: index }, Action::Absent { host: index, at }]);
+        if host.status == HostStatus::Ended || host.has_failed_out_of_block(&self.program) {
+            return;
+        }
         host.rescuing.push_back((Value::Null, Value::dict(Dict::new())));
-        host.failure_from_other_host = true;
-        (host.excluded, host.counts_as_failed) = (true, true);
         if !self.rules.free && !host.behind {
             host.step_back(index, &self.program, &self.passes);
         }
         let outcome = host.fail(&self.program);
         host.behind |= host.status == HostStatus::Active && host.at <= at;
-        self.actions.push(Action::ExcludeLater { host: index });
-        self.record_failure(index, at, outcome);
+        if outcome == FailureOutcome::HostFailed {
+            self.leave(index, at, HostStatus::Failed);
+        }
     }
 
     /// Called when no other host has steps left: appends a copy of the remaining steps for hosts that were moved back.

@@ -61,8 +61,6 @@ pub(super) struct HostState {
     pub(super) awaits_include: bool,
     /// Whether another host's failure will be applied to it after its current step.
     pub(super) fails_after_step: bool,
-    /// Whether the failure that it handles came from another host.
-    pub(super) failure_from_other_host: bool,
     pub(super) status: HostStatus,
     open: Vec<OpenBlock>,
     /// Numbers of handlers to run.
@@ -80,9 +78,9 @@ pub(super) struct HostState {
     /// Whether another host's failure has moved it back to steps that the others have passed. It continues when the
     /// others have ended.
     pub(super) behind: bool,
-    /// Whether another host's failure was applied to it. It then never returns to `ansible_play_hosts`.
-    pub(super) excluded: bool,
-    /// The failure of another host was applied to it, so it counts for `max_fail_percentage` even if it is rescued.
+    /// What `last` was at its last failure.
+    failed_after: Option<StepId>,
+    /// Whether it counts for `max_fail_percentage` even if it is rescued, as after the failure of another host.
     pub(super) counts_as_failed: bool,
     /// Whether it runs the handlers at the end of a section of the play.
     pub(super) ends_section: bool,
@@ -97,7 +95,6 @@ impl HostState {
             busy: false,
             awaits_include: false,
             fails_after_step: false,
-            failure_from_other_host: false,
             status: HostStatus::Active,
             open: Vec::new(),
             notified: HashSet::new(),
@@ -107,7 +104,7 @@ impl HostState {
             ahead: VecDeque::new(),
             last: None,
             behind: false,
-            excluded: false,
+            failed_after: None,
             counts_as_failed: false,
             ends_section: false,
             is_overlooked: false,
@@ -165,16 +162,20 @@ impl HostState {
     }
 
     /// The last step that it reached, with its position.
-    pub(super) fn last_step<'a>(&self, program: &'a Program) -> Option<(usize, &'a Step)> {
+    fn last_step<'a>(&self, program: &'a Program) -> Option<(usize, &'a Step)> {
         program.iter().enumerate().rev().find_map(|(at, slot)| match &slot.node {
             SlotContent::Step(step) if Some(step.id) == self.last => Some((at, &**step)),
             _ => None,
         })
     }
 
-    /// Whether this is the innermost block around its position.
-    pub(super) fn is_directly_in(&self, block: BlockId) -> bool {
-        self.open.last().is_some_and(|open| open.block == block)
+    /// Whether a failure has moved it out of the block that lists its last step. Until its next step, the failures of
+    /// other hosts do not move it further, since ansible-core applies them to that block.
+    pub(super) fn has_failed_out_of_block(&self, program: &Program) -> bool {
+        let own_block = || self.last_step(program).and_then(|(_, step)| step.context.own_block);
+        self.last.is_some()
+            && self.failed_after == self.last
+            && own_block().is_none_or(|block| self.open.iter().all(|open| open.block != block))
     }
 
     pub(super) fn enter_block(&mut self, block: BlockId) {
@@ -221,6 +222,7 @@ impl HostState {
 
     /// Handles a failure: moves the host to the nearest `rescue` or `always`, or marks it as failed.
     pub(super) fn fail(&mut self, program: &Program) -> FailureOutcome {
+        self.failed_after = self.last;
         while let Some(open) = self.open.last_mut() {
             let always = find(program, self.at, &SlotContent::Always(open.block));
             let has_always = find(program, self.at, &SlotContent::Close(open.block)) > always + 1;
@@ -252,11 +254,6 @@ impl HostState {
         self.status = HostStatus::Active;
     }
 
-    /// Whether a failure is pending until an `always` ends. The host counts as failed until a `rescue` handles it.
-    pub(super) fn is_failing(&self) -> bool {
-        self.open.iter().any(|open| open.pending_failure)
-    }
-
     /// Whether a failure is pending that no `rescue` would handle.
     pub(super) fn is_failing_for_good(&self, program: &Program) -> bool {
         let mut unhandled = self.open.iter().take_while(|open| open.rescue(program, self.at).is_none());
@@ -273,6 +270,7 @@ impl HostState {
     /// Leaves all blocks, so that no `rescue` or `always` runs after the next failure.
     pub(super) fn leave_blocks(&mut self) {
         self.open.clear();
+        self.failed_after = None;
     }
 }
 

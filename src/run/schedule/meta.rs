@@ -160,7 +160,6 @@ impl Schedule {
                 HostStatus::Unreachable => {
                     host.at += 1;
                     host.behind = !self.rules.free;
-                    host.excluded = true;
                     host.clear_errors();
                 }
                 // the host takes part in later plays, but not in the rest of this one

@@ -29,7 +29,7 @@ use crate::playbook::actions::runs_once;
 use crate::program::barriers::BarrierRules;
 use crate::program::{PlayGraph, Program, Slot, SlotContent, Step, StepId, barriers};
 use crate::report::{Counts, Status};
-use host::{HostState, step_at};
+use host::{FailureOutcome, HostState, step_at};
 use positions::Positions;
 use quorate_value::Value;
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -148,8 +148,8 @@ pub(super) enum Action {
     ReadIncludes,
     /// Record that a host has left the play.
     Left { host: usize, status: HostStatus },
-    /// Record whether a host is in `ansible_play_hosts` from this position on.
-    Counts { host: usize, at: usize, present: bool },
+    /// Record that a host is not in `ansible_play_hosts` after this position.
+    Absent { host: usize, at: usize },
     /// Exclude a host from later plays, because another host's failure was applied to it.
     ExcludeLater { host: usize },
     /// Record that a `rescue` begins on a host, or has succeeded.
@@ -474,8 +474,10 @@ impl Schedule {
                 }
                 SlotContent::Close(block) => {
                     let at = host.at;
-                    if let Some(outcome) = host.leave_block(*block, &self.program) {
-                        self.record_failure(index, at, outcome);
+                    if host.leave_block(*block, &self.program) == Some(FailureOutcome::HostFailed) {
+                        self.leave(index, at, HostStatus::Failed);
+                        // ansible-core counts only hosts that have nothing left to run when their task fails
+                        self.hosts[index].is_overlooked = self.rules.ansible_compat;
                     }
                 }
                 SlotContent::RoleEnd(role) => {
@@ -813,7 +815,7 @@ impl Schedule {
             let at = self.hosts[host].at.saturating_sub(1);
             self.finish(host, &step, result, facts);
             if is_shared && !facts.any_errors_fatal(&step, host) {
-                self.fail_others(&step, at);
+                self.fail_others(host, &step, at);
             }
         }
         for (step, slots) in included.slots {

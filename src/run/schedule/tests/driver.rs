@@ -281,8 +281,8 @@ impl<'a, 'b> Batch<'a, 'b> {
             }
             Action::Reached(lowest) => self.progress.reach(lowest),
             Action::Resume { host } => self.queues[host][0].stage = Stage::New,
-            Action::Counts { host, at, present } => {
-                self.vars.set_present(&self.play.names[self.hosts.start + host], at, present);
+            Action::Absent { host, at } => {
+                self.vars.set_absent(&self.play.names[self.hosts.start + host], at);
             }
             Action::Left { host, .. } | Action::ExcludeLater { host } => {
                 self.play.lost.insert(self.hosts.start + host);

@@ -84,6 +84,10 @@ struct Host<'a> {
     is_excluded: bool,
     /// Whether such a failure has moved it to tasks that the others have passed. It waits until they have ended.
     is_late: bool,
+    /// Whether a failure of its own has no `rescue`.
+    is_doomed: bool,
+    /// Whether a failure has ended the list of its last task. Failures of others then do not move it.
+    is_adrift: bool,
 }
 
 impl<'a> Host<'a> {
@@ -119,15 +123,15 @@ impl<'a> Host<'a> {
                     self.stack.push(List::of(&block.always, Part::Always { is_failing: true }));
                     return;
                 }
-                _ => {}
+                _ => self.is_adrift = true,
             }
         }
         self.is_lost = true;
     }
 
     fn fail_for_another(&mut self, at: &Place) {
-        if !self.is_lost {
-            self.is_excluded = true;
+        self.is_excluded |= !self.is_lost;
+        if !self.is_lost && !self.is_adrift {
             self.fail();
             self.is_late |= place(&self.stack) <= *at;
         }
@@ -135,8 +139,7 @@ impl<'a> Host<'a> {
 
     /// Whether it is in `ansible_play_hosts`.
     fn is_in_play(&self) -> bool {
-        let is_failing = self.stack.iter().any(|list| matches!(list.part, Part::Always { is_failing: true }));
-        !(self.is_lost || self.is_excluded || is_failing)
+        !(self.is_lost || self.is_excluded || self.is_doomed)
     }
 }
 
@@ -181,6 +184,7 @@ impl<'a> Play<'a> {
         let hosts = ahead.iter().map(|(host, _)| *host).collect();
         for (host, (stack, _)) in ahead {
             self.hosts[host].stack = stack;
+            self.hosts[host].is_adrift &= !matches!(next, Next::Task(_));
         }
         Some((hosts, next))
     }
@@ -197,13 +201,11 @@ impl<'a> Play<'a> {
         if failed.is_empty() {
             return;
         }
-        self.state.ends_run |= task.fatal && self.lost() > 0;
+        self.state.ends_run |= task.fatal && failed.iter().any(|host| self.hosts[*host].is_lost);
         for other in self.batch.clone().filter(|host| (task.once || task.fatal) && !failed.contains(host)) {
             let host = &mut self.hosts[other];
-            let depth = host.stack.len();
             host.fail_for_another(&at);
-            // a `run_once` task fails a second time, but only in the block that lists the host's last task
-            if task.once && host.stack.len() == depth {
+            if task.once {
                 host.fail_for_another(&at);
             }
         }
@@ -212,10 +214,6 @@ impl<'a> Play<'a> {
             self.state.ends_run = true;
             self.batch.clone().for_each(|host| self.hosts[host].is_lost = true);
         }
-    }
-
-    fn lost(&self) -> usize {
-        self.batch.clone().filter(|host| self.hosts[*host].is_lost).count()
     }
 
     /// Runs a task on a host. Returns false if that fails.
@@ -256,7 +254,9 @@ impl<'a> Play<'a> {
             Status::Failed => {
                 let rescues =
                     |list: &List<'_>| matches!(list.part, Part::Body(block) if !block.rescue.is_empty());
-                *if own.stack.iter().any(rescues) { &mut counts.rescued } else { &mut counts.failed } += 1;
+                let is_rescued = own.stack.iter().any(rescues);
+                *if is_rescued { &mut counts.rescued } else { &mut counts.failed } += 1;
+                own.is_doomed |= !is_rescued;
                 own.fail();
                 return false;
             }
