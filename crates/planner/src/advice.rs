@@ -84,6 +84,7 @@ pub(crate) fn cure(
     let one = |host: &String| vec![host.clone()];
     let replace = |host, discard_data| Request::Replace { hosts: one(host), discard_data };
     let remove = |host| Request::Remove { hosts: one(host) };
+    let restart = |host| Request::Restart { hosts: one(host), since: None };
     let (fenced, copy) = match refused {
         Some(Request::Recover { fenced, copy, .. }) => (fenced.clone(), *copy),
         _ => (Vec::new(), true),
@@ -113,7 +114,9 @@ pub(crate) fn cure(
         Reason::NotMember(host) => {
             vec![request(Some("unless you delete it there"), Request::Add { hosts: one(host) }), sync]
         }
-        Reason::Frozen(host) => vec![request(None, Request::Restart { hosts: one(host), since: None }), sync],
+        // one `sync` brings back the other members, too
+        Reason::Frozen(host) if state.broken_voters().len() > 1 => vec![sync, request(None, restart(host))],
+        Reason::Frozen(host) => vec![request(None, restart(host)), sync],
         Reason::DataLost(host) | Reason::Damaged { host, .. } => {
             vec![
                 request(None, replace(host, false)),
@@ -170,6 +173,15 @@ pub(crate) fn cure(
         }
         _ => Vec::new(),
     };
+    first_accepted(state, reason, candidates)
+}
+
+/// The first of these cures that the planner accepts, or else the first new reason for which it refuses one.
+fn first_accepted(
+    state: &State<'_>,
+    reason: &Reason,
+    candidates: Vec<Advice>,
+) -> Result<Advice, Option<Reason>> {
     let mut obstacle = None;
     for advice in candidates {
         match accepted(state, advice) {

@@ -214,7 +214,9 @@ impl State<'_> {
         };
         if !silent.is_empty() && (self.members.is_empty() || with_data.len() + silent.len() >= self.need()) {
             Reason::NoAnswer(silent)
-        } else if self.hosts.iter().any(|host| host.data == Data::Own) {
+        } else if self.survivor().is_some()
+            || silent.is_empty() && self.hosts.iter().any(|host| host.data == Data::Own)
+        {
             Reason::MajorityLost { left: with_data.len(), voters: self.voters().count() }
         } else if !silent.is_empty() {
             Reason::NoAnswer(silent)

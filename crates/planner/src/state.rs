@@ -56,6 +56,11 @@ impl Host<'_> {
     pub(crate) fn has_process(&self) -> bool {
         self.process != Process::Stopped
     }
+
+    fn runs_with_expired_certificate(&self) -> bool {
+        let has_expired = self.facts.is_some_and(|it| it.next_start.expired_certificate.is_some());
+        has_expired && self.process == Process::Running && self.data == Data::Own && !self.wanted.keeps_files
+    }
 }
 
 /// The cluster after the steps that are planned so far.
@@ -280,6 +285,10 @@ impl<'a> State<'a> {
                     if creates {
                         self.set(host, Process::Running, Some(Data::Own));
                     }
+                }
+                // a running member reads its new certificates at once
+                Step::Prepare(_) if self.host(host).is_some_and(Host::runs_with_expired_certificate) => {
+                    self.set(host, Process::Running, None);
                 }
                 Step::Promote(_) => self.change_entry(host, |it| it.learner = false),
                 Step::UpdateAddress { .. } => self.arrive(host),

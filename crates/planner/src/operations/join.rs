@@ -94,8 +94,10 @@ impl State<'_> {
         if announces && !self.corrupt {
             self.push_once(Step::Snapshot);
         }
-        let (alive, dead): (Vec<Host<'_>>, Vec<Host<'_>>) =
+        let (alive, mut dead): (Vec<Host<'_>>, Vec<Host<'_>>) =
             self.named(&outgoing).into_iter().partition(|host| self.is_serving(host));
+        // a member with wrong data may still vote, so it leaves after those that are down
+        dead.sort_by_key(|host| self.entry(&host.wanted.name).is_some_and(Member::is_healthy));
         if !outgoing.is_empty() && !self.done.iter().any(|step| matches!(step, Step::UpdateClients(_))) {
             // clients need a member that stays
             let stays = self.voters().any(|it| it.host.as_ref().is_some_and(|host| !outgoing.contains(host)));

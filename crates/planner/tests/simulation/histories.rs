@@ -1,6 +1,6 @@
 //! Random faults and commands, which are interrupted at any step. A failure prints its history as a scenario.
 
-use crate::operator::{End, Operator};
+use crate::operator::{End, Operator, cuts_of};
 use crate::raft::{Disk, FIRST_CLUSTER, Host, SeededRandom, index, name};
 use quorate_etcd::{Claims, ClusterChange, GuardPolicy, TargetMember, check_step};
 use quorate_planner::{Advice, Cure, Hazard, Problem, Reason, Request, Step};
@@ -79,7 +79,7 @@ impl Operator {
                 let end = self.run(command, None);
                 // a cut to a new member shows only once it runs
                 if let (End::Refused(problem, _), true) = (&end, promised)
-                    && !matches!(*problem.reason, Reason::Cut(_))
+                    && cuts_of(&problem.reason).is_empty()
                 {
                     self.world
                         .violations

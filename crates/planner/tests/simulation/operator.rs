@@ -39,6 +39,14 @@ fn repairs(step: &Step) -> bool {
     matches!(step, Step::Start(_) | Step::Stop(_) | Step::UpdateAddress { .. })
 }
 
+/// The pairs of members without a connection that a reason names.
+pub(crate) fn cuts_of(reason: &Reason) -> &[(String, String)] {
+    match reason {
+        Reason::Cut(cuts) | Reason::WouldLoseQuorum { cuts, .. } => cuts,
+        _ => &[],
+    }
+}
+
 /// The request of a command line, and the hosts that it runs on.
 fn parse(line: &str, world: &mut World) -> (Request, Vec<String>) {
     let words: Vec<&str> = line.split(' ').collect();
@@ -154,12 +162,9 @@ impl Operator {
                         (&*problem.reason, operation.done().last()),
                         (Reason::NoSpace { .. }, Some(Step::ForceNew { .. }))
                     );
-                    let is_cut = match &*problem.reason {
-                        Reason::Cut(cuts) | Reason::WouldLoseQuorum { cuts, .. } => {
-                            cuts.iter().any(|(one, other)| !healthy.contains(one) || !healthy.contains(other))
-                        }
-                        _ => false,
-                    };
+                    let is_cut = cuts_of(&problem.reason)
+                        .iter()
+                        .any(|(one, other)| !healthy.contains(one) || !healthy.contains(other));
                     // the release of a package is known once it is installed, that of a member once it has restarted
                     let is_release =
                         matches!(operation.done().last(), Some(Step::Install { .. } | Step::Upgrade(_)))
