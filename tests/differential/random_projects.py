@@ -297,7 +297,8 @@ def listed(project: Project, lines: list[str]) -> str | None:
         return "a handler fails, and the host is rescued"
     of_roles = [it for path, handlers in project.items() if path.endswith("handlers/main.yml") for it in handlers]
     handlers = of_roles + [it for play in project["play.yml"] for it in play.get("handlers", [])]
-    if any("notify" in it for it in handlers) and any(it["name"] == "hb" for it in of_roles):
+    # the handlers of a play come after those of its `roles`, and before those of roles that its tasks name
+    if any("notify" in it for it in handlers) and any(it["name"] == "hb" or "notify" in it for it in of_roles):
         return "a handler notifies an earlier one"
     return None
 
