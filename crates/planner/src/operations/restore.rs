@@ -119,6 +119,10 @@ impl<'a> State<'a> {
         // no step writes their settings again
         for host in progress.placed.iter().filter(|host| host.process != Process::Running) {
             self.check_start(host, false)?;
+            // a clone has the mark of the restore, too
+            if matches!(host.data, Data::CopyOf(_)) && progress.due.is_empty() {
+                return Err(self.data_problem(host));
+            }
         }
         self.push_once(Step::PrepareRestore(voters.clone()));
         if progress.due.is_empty() {
