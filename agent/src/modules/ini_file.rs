@@ -1,6 +1,7 @@
 //! `ini_file`: manages an option or a section of an INI file.
 //!
 //! **Invariant:** only lines of the task's option or section change. Other comments and empty lines stay.
+//! As in ansible-core, a file that is written has LF at the end of each line, and no byte-order mark.
 
 use super::edit::{self, FileText};
 use crate::args::Args;

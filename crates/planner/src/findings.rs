@@ -84,9 +84,7 @@ impl State<'_> {
                 Some(Reason::Frozen(host.name()))
             }
             (Data::Own, _) if host.process == Process::Running => match &member.health {
-                Health::Rejects(_)
-                    if host.facts.is_some_and(|it| it.next_start.expired_certificate.is_some()) =>
-                {
+                Health::Rejects(_) if host.has_expired_certificate() => {
                     Some(Reason::CertificatesExpired(vec![host.name()]))
                 }
                 _ if self.has_moved(host) => Some(Reason::Moved(host.name())),

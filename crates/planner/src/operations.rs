@@ -154,10 +154,8 @@ impl State<'_> {
         let distrusting = with_data.clone().filter(|host| host.facts.is_some_and(|it| it.distrusts));
         why.extend(distrusting.map(|host| format!("{} trusts another CA than the controller", host.name())));
         // members that started with expired certificates wait for each other, and answer nobody
-        let has_expired = |host: &&Host<'_>| {
-            let has_expired = host.facts.is_some_and(|it| it.next_start.expired_certificate.is_some());
-            has_expired && (host.has_process() || !why.is_empty())
-        };
+        let has_expired =
+            |host: &&Host<'_>| host.has_expired_certificate() && (host.has_process() || !why.is_empty());
         match with_data.filter(has_expired).map(Host::name).collect::<Vec<_>>() {
             expired if !expired.is_empty() => Err(Reason::CertificatesExpired(expired)),
             _ if why.is_empty() => Ok(()),

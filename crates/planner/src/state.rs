@@ -57,9 +57,13 @@ impl Host<'_> {
         self.process != Process::Stopped
     }
 
+    pub(crate) fn has_expired_certificate(&self) -> bool {
+        self.facts.is_some_and(|it| it.next_start.expired_certificate.is_some())
+    }
+
     fn runs_with_expired_certificate(&self) -> bool {
-        let has_expired = self.facts.is_some_and(|it| it.next_start.expired_certificate.is_some());
-        has_expired && self.process == Process::Running && self.data == Data::Own && !self.wanted.keeps_files
+        let runs = self.process == Process::Running && self.data == Data::Own;
+        runs && self.has_expired_certificate() && !self.wanted.keeps_files
     }
 }
 
