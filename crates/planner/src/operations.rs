@@ -54,6 +54,12 @@ fn data_elsewhere(host: &Host<'_>, other: &OtherDirectory) -> Reason {
     Reason::DataElsewhere { host: host.name(), there: other.path.clone(), wanted: host.wanted.data.clone() }
 }
 
+/// The disk may have newer data, and hides what is written to its mount point as soon as it is back.
+fn check_mounted(host: &Host<'_>) -> Planned {
+    let point = host.facts.and_then(|it| it.unmounted.clone());
+    point.map_or(Ok(()), |point| Err(Reason::Unmounted { host: host.name(), point }))
+}
+
 /// The address of a member, or its ID if that is no word for a command line.
 fn address(member: &Member) -> String {
     let url = member.peer_urls.first().and_then(|url| url.parse::<crate::endpoint::Endpoint>().ok());
@@ -107,12 +113,8 @@ impl State<'_> {
             Some(other) if is_ours || self.members.iter().any(|it| it.id == other.member) => {
                 Err(data_elsewhere(host, other))
             }
-            _ => match &facts.unmounted {
-                Some(point) if host.data != Data::Own => {
-                    Err(Reason::Unmounted { host: host.name(), point: point.clone() })
-                }
-                _ => Ok(()),
-            },
+            _ if host.data == Data::Own => Ok(()),
+            _ => check_mounted(host),
         }
     }
 
@@ -184,11 +186,8 @@ impl State<'_> {
             return reason;
         }
         // the same goes for a disk that is not mounted, if no other disk shows whose cluster this is
-        let unmounted = |host: &&Host<'_>| {
-            Some(Reason::Unmounted { host: host.name(), point: host.facts?.unmounted.clone()? })
-        };
         if let [only] = with_data.as_slice()
-            && let Some(reason) = unmounted(only)
+            && let Err(reason) = check_mounted(only)
         {
             return reason;
         }
@@ -205,6 +204,9 @@ impl State<'_> {
             return reason;
         }
         let silent = self.silent();
+        let has_entries = |host: &Host<'_>| {
+            host.data == Data::Own && self.entry(&host.wanted.name).is_some_and(|it| it.served)
+        };
         let is_used = |host: &Host<'_>| {
             host.data != Data::Missing
                 || host.has_process()
@@ -212,9 +214,7 @@ impl State<'_> {
         };
         if !silent.is_empty() && (self.members.is_empty() || with_data.len() + silent.len() >= self.need()) {
             Reason::NoAnswer(silent)
-        } else if self.survivor().is_some()
-            || silent.is_empty() && self.hosts.iter().any(|host| host.data == Data::Own)
-        {
+        } else if self.survivor().is_some() || silent.is_empty() && self.hosts.iter().any(has_entries) {
             Reason::MajorityLost { left: with_data.len(), voters: self.voters().count() }
         } else if !silent.is_empty() {
             Reason::NoAnswer(silent)
@@ -230,9 +230,14 @@ impl State<'_> {
         }
     }
 
-    /// Whether other voters would look for the host's member at an address that it no longer has.
+    /// Whether other voters, or the original of a clone, have another address for the host's member.
     fn is_lost_to_others(&self, host: &Host<'_>) -> bool {
-        self.has_moved(host) && (self.quorum || self.voters().count() > 1)
+        self.has_moved(host) && (self.quorum || self.voters().count() > 1 || self.may_be_clone(host))
+    }
+
+    /// Whether the host has the data of a member, but neither its address nor its name. That member may still run.
+    fn may_be_clone(&self, host: &Host<'_>) -> bool {
+        self.has_moved(host) && self.entry(&host.wanted.name).is_some_and(|it| it.name != host.wanted.member)
     }
 
     /// Hosts that do not answer, and members without a host in the inventory: they may run, and may have newer data.

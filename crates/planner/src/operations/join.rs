@@ -207,7 +207,9 @@ impl State<'_> {
             }
             _ => {}
         }
-        if replaces != Replaces::Always {
+        if replaces == Replaces::Always {
+            super::check_mounted(host)?;
+        } else {
             self.check_directory(host)?;
         }
         self.check_new_member(host)
@@ -278,6 +280,9 @@ impl State<'_> {
             self.push(Step::AddLearner(host.name()));
         }
         if self.entry(name).is_some_and(|it| !it.served) {
+            if host.data == Data::Own && host.process == Process::Frozen {
+                self.push(Step::Stop(host.name()));
+            }
             self.push(Step::Join(host.name()));
         }
         if self.entry(name).is_some_and(|it| it.learner) && !host.wanted.learner {

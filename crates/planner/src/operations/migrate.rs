@@ -57,6 +57,10 @@ impl State<'_> {
         if !during.has_quorum() {
             return Err(self.would_lose_quorum(member, during, true));
         }
+        // the controller finds the other members only through hosts of the inventory
+        if !self.voters().any(|it| it.id != member.id && it.is_healthy() && it.host.is_some()) {
+            return Err(Reason::TooFewVisible);
+        }
         if self.corrupt {
             return Err(Reason::Corrupt(self.differing()));
         }

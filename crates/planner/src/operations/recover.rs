@@ -55,12 +55,9 @@ impl<'a> State<'a> {
         Ok((!confirmed).then_some(Request::Recover { confirmed: true, fenced: silent, copy }))
     }
 
-    /// Where etcd has to stay stopped. A host that has a member's data, but neither its address nor its name, may be a
-    /// clone, so the member's own address counts, too.
+    /// Where etcd has to stay stopped. If a host may be a clone, the member's own address counts, too.
     fn to_fence(&self) -> Vec<String> {
-        let is_elsewhere = |it: &&Member| {
-            self.host_of(it).is_some_and(|host| self.has_moved(host) && host.wanted.member != it.name)
-        };
+        let is_elsewhere = |it: &&Member| self.host_of(it).is_some_and(|host| self.may_be_clone(host));
         self.silent()
             .into_iter()
             .chain(self.members.iter().filter(is_elsewhere).map(super::address))

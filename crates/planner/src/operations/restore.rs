@@ -95,8 +95,8 @@ impl<'a> State<'a> {
             match host.facts {
                 _ if host.wanted.outside_run => return Err(Reason::OutsideRun(host.name())),
                 None => return Err(RestoreRefusal::NoAnswerFrom(host.name()).into()),
-                Some(HostFacts { unmounted: Some(point), other_directory: None, .. }) => {
-                    return Err(Reason::Unmounted { host: host.name(), point: point.clone() });
+                Some(HostFacts { unmounted: Some(_), other_directory: None, .. }) => {
+                    super::check_mounted(host)?
                 }
                 // it has passed before its data was staged, and its configuration may be new since then
                 Some(facts) if facts.staged.is_some() && facts.unmounted.is_none() => {}

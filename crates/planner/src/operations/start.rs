@@ -52,7 +52,7 @@ impl State<'_> {
         let mut next = facts.next_start.clone();
         if configures && !host.wanted.keeps_files {
             next.expired_certificate = None;
-            if next.config_file.as_deref() == Some(CONFIGURATION) {
+            if !facts.configured || next.config_file.as_deref() == Some(CONFIGURATION) {
                 (next.force_new_cluster, next.quota) = (None, None);
                 self.check_quota(host)?;
             }
