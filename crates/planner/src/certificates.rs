@@ -281,4 +281,22 @@ mod tests {
             assert!(found.starts_with(name), "{found}, not {name}");
         }
     }
+
+    #[test]
+    fn advice_depends_on_who_has_issued_the_certificates() {
+        let says = |mode, change: fn(&mut CertificateInput), text| {
+            let message = decide(mode, change).unwrap_err().to_string();
+            assert!(message.contains(text), "{message}");
+        };
+        says("ca", |it| it.is_foreign = true, "another tool has issued");
+        says("ca", |it| it.ca_users.push("kubelet".into()), "kubelet would not trust");
+        says("", |it| (it.has_expired, it.not_after) = (true, "Monday".into()), "the CA expired on Monday:");
+        says("", |it| it.files.push("ca.expired.crt".into()), "the CA expired:");
+        says("renew", |it| it.files.clear(), "If the key is lost");
+        says(
+            "renew",
+            |it| (it.files, it.is_foreign, it.certificates) = (vec![], true, vec!["a.crt".into()]),
+            "kubeadm has it",
+        );
+    }
 }

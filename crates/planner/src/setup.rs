@@ -25,6 +25,8 @@ use crate::facts::{CONFIGURATION, LogEnd};
 use crate::live::Liveness;
 
 mod refusal;
+#[cfg(test)]
+mod tests;
 
 pub use refusal::SetupRefusal;
 

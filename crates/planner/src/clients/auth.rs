@@ -391,6 +391,9 @@ mod tests {
         assert!(only(&facts, false).ends_with("first set `etcd_auth: true` in the inventory"));
         facts.members[1].obstacle = Some(Obstacle::OfflineCa("ca.key".into()));
         assert!(only(&facts, true).ends_with("first put the CA's key back into ca.key"));
+        facts.members[1].member = "other".into();
+        assert!(only(&facts, true).ends_with("a certificate whose common name is not a user"));
+        assert_eq!(super::super::Fault::Gateway(facts.open_gateways(true).remove(0)).cure(), None);
         facts.members[1].gateway = None;
         assert_eq!(facts.open_gateways(true), []);
     }

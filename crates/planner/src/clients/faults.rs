@@ -316,12 +316,17 @@ mod tests {
             (|c, _| c.patronis[1].api = Api::V2, Broken, "only some Patronis", "pgsql-etcd3.yml -i x"),
             (|c, _| api(c, ApiState::NotReady("500".into())), Broken, "the API server on k is not ready: 500", ""),
             (|c, _| api(c, ApiState::LeftStopped), Broken, "an operation has stopped", "state=started -i x"),
+            (|c, _| { pause(c, PauseOwner::Quorate); c.patronis[0].api = Api::V2; c.patronis[1].api = Api::V2; c.patronis[0].settings = keys(c).settings; }, Broken, "only some Patronis", "pgsql-etcd3.yml -i x"),
+            (|c, w| { let auth = c.auth.as_mut().unwrap(); (auth.enabled, auth.users) = (true, Some(Vec::new())); (w.auth, w.users) = (Some(true), vec!["app".into()]); }, Unapplied, "etcd lacks users that are in etcd_users: app", "quorate sync -i x"),
             (|_, w| w.auth = Some(true), Unapplied, "authentication is off", "quorate sync -i x"),
             (|c, _| c.patronis[0].knows_config = false, Attention, "Patroni on p runs with other endpoints", "sync --clients -i x"),
             (|c, _| c.patronis[1].replicates = false, Attention, "PostgreSQL on r does not replicate", ""),
+            (|c, _| keys(c).members.get_mut("r").unwrap().state = "starting".into(), Attention, "PostgreSQL on r has the state `starting`", ""),
             (|c, _| c.timer = Some(Timer { unit: "b".into(), schedule: "daily".into(), active: true, failed: true }), Attention, "the last run", "journalctl -u b.service"),
             (|_, w| w.postgres.push(("new".into(), true)), Omitted, "Patroni is not set up on new", "pgsql.yml -i x"),
             (|_, w| w.schedule = Some("daily".into()), Omitted, "etcd_backup_schedule is `daily`, but this controller has no", "backup --every 'daily' -i x"),
+            (|c, w| { w.postgres.push(("r".into(), true)); c.patronis[1].vip = None; }, Omitted, "vip-manager is not set up on r", "pgsql.yml -i x"),
+            (|c, w| { w.schedule = Some(String::new()); c.timer = Some(Timer { unit: "b".into(), schedule: "daily".into(), active: true, failed: false }); }, Omitted, "etcd_backup_schedule is ``", "backup --every 'never' -i x"),
             (|c, _| c.keys.clear(), Omitted, "PostgreSQL cluster db was not checked", ""),
             (|c, _| pause(c, PauseOwner::Operator), Advice, "PostgreSQL cluster db is paused", ""),
             (|c, _| { c.keys.clear(); c.patronis[0].api = Api::V2; c.patronis[1].api = Api::V2; }, Advice, "Patroni of PostgreSQL cluster db uses etcd's v2", "pgsql-etcd3.yml -i x"),
@@ -337,6 +342,14 @@ mod tests {
             assert!(command.ends_with(cure) && command.is_empty() == cure.is_empty(), "{worst}: {command}");
             assert_eq!(worst.severity(), *severity, "{worst}");
         }
+    }
+
+    #[test]
+    fn only_an_api_server_gets_time_for_its_kubelet() {
+        let server =
+            ApiServer { host: "k".into(), endpoints: Vec::new(), state: ApiState::NotReady("500".into()) };
+        assert_eq!(server.fault().map(|it| it.delay()), Some(Duration::from_mins(5)));
+        assert_eq!(Fault::AuthOff.delay(), Duration::ZERO);
     }
 
     #[test]

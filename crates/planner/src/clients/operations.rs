@@ -281,6 +281,11 @@ mod tests {
     fn reboot_needs_a_replica_that_replicates() {
         let mut clients = clients();
         assert_eq!(check_reboot(&clients, &names("p"), false, ""), Ok(()));
+        clients.patronis[1].starts_at_boot = false;
+        assert_eq!(check_reboot(&clients, &names("r"), false, ""), Err(Refusal::NotEnabled("r".into())));
+        let mut silent = clients.clone();
+        (silent.patronis[1].state, silent.patronis[1].replicates) = (UnitState::Unreachable, false);
+        assert_eq!(check_reboot(&silent, &names("r"), false, ""), Err(Refusal::Unreachable("r".into())));
         clients.patronis[1].replicates = false;
         assert!(matches!(check_reboot(&clients, &names("p"), false, ""), Err(Refusal::Fault(_))));
         clients.patronis.pop();
@@ -299,5 +304,18 @@ mod tests {
         assert_eq!(check_etcd3(&both[..1], &names("r"), &v3), Err(Refusal::NoPrimary("db".into())));
         v3.leader.as_mut().unwrap().name = "other".into();
         assert!(matches!(check_etcd3(&both, &names("p r"), &v3), Err(Refusal::PrefixTaken { .. })));
+    }
+
+    #[test]
+    fn move_to_etcd3_needs_clients_that_can_follow() {
+        let refusal = |change: fn(&mut Patroni)| {
+            let mut primary = clients().patronis.remove(0);
+            change(&mut primary);
+            check_etcd3(&[&primary], &names("p"), &ClusterKeys::default()).unwrap_err()
+        };
+        assert_eq!(refusal(|it| it.state = UnitState::Stopped), Refusal::NotRunning("p".into()));
+        assert_eq!(refusal(|it| it.unit = None), Refusal::NoUnit("p".into()));
+        assert!(matches!(refusal(|it| it.keeps_postgres = false), Refusal::KillsPostgres { .. }));
+        assert_eq!(refusal(|it| it.vip.as_mut().unwrap().uses_v2 = true), Refusal::OldVipManager("p".into()));
     }
 }

@@ -153,6 +153,16 @@ mod tests {
     }
 
     #[test]
+    fn a_missing_key_is_waited_for_only_after_a_restart() {
+        let (mut progress, none) = (Progress::new("p", true, true, None), ClusterKeys::default());
+        progress.observe(&none);
+        assert_eq!(progress.verdict, Verdict::Broken(NO_KEY));
+        progress.restarted(&none);
+        progress.observe(&none);
+        assert_eq!(progress.verdict, Verdict::Undecided(NO_KEY));
+    }
+
+    #[test]
     fn a_key_that_is_not_renewed_does_not_count() {
         let (start, mut all) = (Instant::now(), both(None));
         assert_eq!(next(&mut all, &keys(start, 0, (1, 0), (2, 0))), None);

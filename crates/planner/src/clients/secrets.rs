@@ -94,6 +94,7 @@ mod tests {
         let signs = Means { signs: true, ..Means::default() };
         let refusal = check(&lacking, signs).unwrap_err();
         assert!(refusal.contains("a.crt, a.key.") && refusal.contains("pki_new_keys=true"), "{refusal}");
+        assert!(check(&lacking, Means { vault: true, ..signs }).unwrap_err().contains(UNPACK));
         assert_eq!(check(&lacking[1..], signs), Ok(()));
         assert_eq!(check(&lacking, Means { new_keys: true, ..signs }), Ok(()));
         assert!(check(&[file("root", Content::Password)], Means { new_keys: true, ..signs }).is_err());

@@ -96,7 +96,7 @@ impl<'a> State<'a> {
                 _ if host.wanted.outside_run => return Err(Reason::OutsideRun(host.name())),
                 None => return Err(RestoreRefusal::NoAnswerFrom(host.name()).into()),
                 Some(HostFacts { unmounted: Some(_), other_directory: None, .. }) => {
-                    super::check_mounted(host)?
+                    super::check_mounted(host)?;
                 }
                 // it has passed before its data was staged, and its configuration may be new since then
                 Some(facts) if facts.staged.is_some() && facts.unmounted.is_none() => {}
@@ -320,6 +320,7 @@ impl<'a> State<'a> {
         if host.wanted.keeps_files {
             return Err(Reason::KeepsFiles(host.name()));
         }
+        self.check_quota(host)?;
         if !matches!(host.data, Data::Missing | Data::StoreOnly | Data::Blank | Data::Own) {
             return Err(self.data_problem(host));
         }

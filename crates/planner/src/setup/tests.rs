@@ -1,0 +1,117 @@
+//! One situation for each refusal. Random clusters (`tests/simulation/setup.rs`) do not miss a rule if another one
+//! refuses in its place, with the wrong advice.
+
+use super::*;
+use crate::id::{ClusterId, MemberId};
+
+type Change = fn(&mut SetupInput);
+
+/// The decision about `a`, the first of three empty hosts, after a change.
+fn decide(change: Change) -> Setup {
+    let (hosts, empty) = (
+        ["a", "b", "c"].map(String::from),
+        HostReport { verdict: Some(Liveness::Absent), ..HostReport::default() },
+    );
+    let mut input = SetupInput {
+        peer: "a".into(),
+        peers: hosts.to_vec(),
+        token: "ours".into(),
+        configures: true,
+        seen: empty.clone(),
+        here: hosts.map(|host| (host, empty.clone())).into(),
+        ..SetupInput::default()
+    };
+    change(&mut input);
+    input.here.insert("a".into(), input.seen.clone());
+    input.decide()
+}
+
+fn with_data(verdict: Liveness, cluster: u64) -> HostReport {
+    let log = LogEnd {
+        member: MemberId::new(0xa),
+        cluster: ClusterId::new(cluster),
+        term: 2,
+        index: 500,
+        commit: 500,
+    };
+    HostReport { verdict: Some(verdict), wal: true, log: Some(log), ..HostReport::default() }
+}
+
+fn configure(it: &mut SetupInput, text: &str) {
+    it.seen.files = Some([(CONFIGURATION.to_owned(), text.to_owned())].into());
+}
+
+/// The cluster with the ID 1 answers. Its members on these hosts have served.
+fn answer(it: &mut SetupInput, hosts: &[&str]) {
+    let member = |host: &&str| MemberReport {
+        id: (*host).to_owned(),
+        peer_urls: vec![(*host).to_owned()],
+        client_urls: vec![(*host).to_owned()],
+        started: true,
+        status: StatusReport { db_size: 100 },
+        ..MemberReport::default()
+    };
+    let members = hosts.iter().map(member).collect();
+    it.cluster =
+        ClusterReport { live: true, quorum: true, cluster_ids: vec!["1".into()], members, why: Vec::new() };
+}
+
+fn join(it: &mut SetupInput, hosts: &[&str]) {
+    it.existing = true;
+    answer(it, hosts);
+}
+
+#[test]
+fn each_obstacle_ends_the_run_with_its_own_refusal() {
+    #[rustfmt::skip] // read in columns
+    let cases: &[(&str, Change)] = &[
+        ("Runs", |it| it.seen = with_data(Liveness::Live, 1)),
+        ("OtherCluster", |it| it.neighbours = ["listed", "a", "x"].map(String::from).into()),
+        ("Splits", |it| { it.here.remove("c"); answer(it, &["c"]); }),
+        ("RebuildsPart", |it| drop(it.here.remove("c"))),
+        ("RebuildsPart", |it| { it.here.remove("c"); (it.seen, it.may_purge) = (with_data(Liveness::Dormant, 1), true); }),
+        ("OtherToken", |it| { it.seen = with_data(Liveness::Dormant, 1); configure(it, "initial-cluster-token: theirs"); }),
+        ("Forgot", |it| drop(it.here.insert("b".into(), with_data(Liveness::Dormant, 1)))),
+        ("AllGone", |it| configure(it, "initial-cluster-state: existing")),
+        ("AllGone", |it| configure(it, "initial-cluster-state: new # while /etc/etcd/joining exists")),
+        ("HalfRestored", |it| configure(it, "initial-cluster-token: theirs")),
+        ("TooFew", |it| { it.here.clear(); it.seen = with_data(Liveness::Dormant, 1); }),
+        ("TwoClusters", |it| { join(it, &["a", "b"]); it.cluster.cluster_ids.push("2".into()); }),
+        ("NothingToJoin", |it| it.existing = true),
+        ("NotAnnounced", |it| join(it, &["b"])),
+        ("DataGone", |it| join(it, &["a", "b"])),
+        ("OldData", |it| { join(it, &["a", "b"]); it.cluster.members[0].started = false; it.seen = with_data(Liveness::Dormant, 2); }),
+        ("OtherData", |it| { join(it, &["a", "b"]); it.seen = with_data(Liveness::Dormant, 2); }),
+    ];
+    assert_eq!(decide(|_| ()).refusal, None);
+    for (name, change) in cases {
+        let found = format!("{:?}", decide(*change).refusal);
+        assert!(found.starts_with(&format!("Some({name}")), "{found}, not {name}");
+    }
+}
+
+#[test]
+fn member_without_data_starts_only_as_a_new_one() {
+    let refusal = |change| decide(change).start_refusal;
+    assert_eq!(refusal(|_| ()), None);
+    assert_eq!(refusal(|it| it.configures = false), Some(SetupRefusal::NotSetUp));
+    assert_eq!(refusal(|it| answer(it, &["b"])), Some(SetupRefusal::Beside));
+    assert_eq!(
+        refusal(|it| join(it, &["a", "b"])),
+        Some(SetupRefusal::DataGone { id: "a".into(), quorum: true })
+    );
+}
+
+#[test]
+fn only_a_new_quota_has_to_hold_the_store() {
+    fn lower(it: &mut SetupInput) {
+        join(it, &["a"]);
+        it.quota = 99;
+    }
+    assert_eq!(decide(lower).configuration_refusal, Some(Reason::QuotaTooSmall { quota: 99, size: 100 }));
+    let unchanged = decide(|it| {
+        lower(it);
+        configure(it, "quota-backend-bytes: 99");
+    });
+    assert_eq!(unchanged.configuration_refusal, None);
+}
