@@ -139,7 +139,7 @@ impl PlayCompiler {
         }
         let handler_context = StepContext { handlers: true, ..base.clone() };
         let mut roles = Vec::new();
-        for entries in [&play.roles, &play.pre_tasks, &play.tasks, &play.post_tasks] {
+        for entries in play.importing_sections() {
             roles_in_context(entries, &handler_context, &mut roles);
         }
         let (imported, mut listed): (Vec<_>, Vec<_>) =

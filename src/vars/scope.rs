@@ -118,7 +118,7 @@ impl PlayVars {
             _ => None,
         };
         let mut names: Vec<String> = play.roles.iter().filter_map(named).collect();
-        for entries in [&play.pre_tasks, &play.tasks, &play.post_tasks] {
+        for entries in &play.importing_sections()[1..] {
             imported_names(entries, &mut names);
         }
         *self.role_vars.write().unwrap_or_else(std::sync::PoisonError::into_inner) = Arc::new(vars);
@@ -259,7 +259,7 @@ fn with_imports_first(
 pub fn roles_of(play: &Play) -> Vec<Arc<RoleUse>> {
     let mut roles = Vec::new();
     with_dependencies(&play.roles, &mut roles);
-    for entries in [&play.roles, &play.pre_tasks, &play.tasks, &play.post_tasks, &play.handlers] {
+    for entries in play.importing_sections().into_iter().chain([&*play.handlers]) {
         collect_imported(entries, &mut roles);
     }
     roles

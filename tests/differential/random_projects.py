@@ -289,8 +289,8 @@ def listed(project: Project, lines: list[str]) -> str | None:
     changed = [line for line in lines[2:] if line[0] in "+-"]
     if changed == ["-status 0", "+status 2"] and re.search("end_play|end_batch", text) and re.search("force_handlers|include_", text):
         return "the status after end_play or end_batch"
-    if changed == ["-status 2", "+status 0"] and re.search(r"(?s)rescue:.*block:.*meta: end_(play|batch)", text):
-        return "end_play or end_batch in a block inside a rescue"
+    if changed == ["-status 2", "+status 0"] and re.search(r"(?s)rescue:.*block:.*meta: end_(play|batch|host)", text):
+        return "a play or a host ends in a block inside a rescue"
     if "max_fail_percentage" in text and re.search("run_once|any_errors_fatal", text) and re.search("rescue|always:", text):
         return "max_fail_percentage is exceeded by a failure for all hosts"
     if "failed_when" in text and "flush_handlers" in text and "rescue" in text:

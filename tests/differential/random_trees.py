@@ -139,7 +139,14 @@ class Generator:
 def is_listed(case: Case) -> bool:
     """Whether the case has an intended difference."""
     (module, args), *check_mode = case.tasks[0].items()
+    is_link = args.get("path") == "@/t/l" and any(line.startswith("ln -s") for line in case.tree)
     match module:
+        case "blockinfile":
+            return is_link and bool(check_mode) and "mode" in args
+        case "file":
+            targets = {"ln -s f t/l": ">t/f;", "ln -s d t/l": "mkdir"}
+            is_broken = not any(link in case.tree and made in line for link, made in targets.items() for line in case.tree)
+            return is_link and is_broken and args.get("state") == "touch" and args.get("follow") is False
         case "unarchive":
             return bool(check_mode) or "keep_newer" in args and (len(case.tasks) > 1 or "include" in args)
         case "lineinfile":

@@ -61,6 +61,10 @@ impl Module for Assemble {
             if let Some(template) = args.str("validate").filter(|template| !template.contains("%s")) {
                 return Err(Failure::new(format!("validate must contain %s: {template}")));
             }
+            // also a link to one, which would be replaced
+            if Path::new(dest).is_dir() {
+                return Err(Failure::new(format!("Destination {dest} is a directory")));
+            }
             if !ctx.check {
                 let mut replacement = Replacement::of(dest, &wanted)?;
                 replacement

@@ -11,6 +11,9 @@ use crate::system::files;
 use quorate_value::{Value, str_of};
 use std::path::Path;
 
+/// A change even if the section had no lines, as that before the first heading may have.
+const SECTION_REMOVED: &str = "section removed";
+
 /// The `ini_file` module.
 pub struct IniFile;
 
@@ -88,7 +91,7 @@ impl Module for IniFile {
         let mut lines = edit::lines(&before);
         let msg = change.apply(&mut lines)?;
         let after = lines.concat();
-        let changed = after != before || msg == "section removed";
+        let changed = after != before || msg == SECTION_REMOVED;
         let msg = if changed { msg } else { "OK" };
         let diff = text.diff(path, if changed { &after } else { &text.text }, ctx);
         let target = if args.bool("follow") { files::real_path(path) } else { path.to_owned() };
@@ -190,7 +193,7 @@ impl Change {
             (None, true) => "OK",
             (None, false) => {
                 lines.drain(start - usize::from(self.section.is_some())..end);
-                "section removed"
+                SECTION_REMOVED
             }
         })
     }

@@ -177,6 +177,10 @@ impl Schedule {
         }
         for other in 0..self.hosts.len() {
             let host = &mut self.hosts[other];
+            // with `force_handlers`, a host that has failed earlier runs no handler after this one
+            if is_lost(host) && host.ends_section {
+                host.notified.retain(|handler| self.handler_of.get(&step.id) == Some(handler));
+            }
             if is_lost(host) || self.failure_shared.contains(&(step.id, other)) {
                 continue;
             }

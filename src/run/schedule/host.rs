@@ -4,7 +4,7 @@
 //!
 //! Source: "Blocks" and "Error handling in playbooks" of Ansible's documentation.
 
-use crate::program::{BlockId, BlockSection, Program, SlotContent, Step, StepId};
+use crate::program::{BlockId, BlockSection, Program, Slot, SlotContent, Step, StepId};
 use quorate_value::Value;
 use std::collections::{HashSet, VecDeque};
 
@@ -172,10 +172,14 @@ impl HostState {
     /// Whether a failure has moved it out of the block that lists its last step. Until its next step, the failures of
     /// other hosts do not move it further, since ansible-core applies them to that block.
     pub(super) fn has_failed_out_of_block(&self, program: &Program) -> bool {
-        let own_block = || self.last_step(program).and_then(|(_, step)| step.context.own_block);
-        self.last.is_some()
-            && self.failed_after == self.last
-            && own_block().is_none_or(|block| self.open.iter().all(|open| open.block != block))
+        if self.last.is_none() || self.failed_after != self.last {
+            return false;
+        }
+        let Some((at, step)) = self.last_step(program) else { return true };
+        // it has skipped the steps of a role that it has run before, and is in one of their blocks
+        let is_entered = |slot: &Slot| matches!(slot.node, SlotContent::Open(block) if self.open.iter().any(|open| open.block == block));
+        step.context.own_block.is_none_or(|block| self.open.iter().all(|open| open.block != block))
+            && !program.get(at..self.at).unwrap_or_default().iter().any(is_entered)
     }
 
     pub(super) fn enter_block(&mut self, block: BlockId) {

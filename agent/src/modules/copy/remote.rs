@@ -39,11 +39,11 @@ pub(super) fn copy_file(args: &Args, ctx: &Ctx, src: &str, metadata: &Metadata) 
     if Path::new(&dest).is_dir() {
         dest = format!("{}/{name}", dest.trim_end_matches('/'));
     }
-    if !settings.force && Path::new(&dest).exists() {
-        return Ok(Outcome::ok().msg("file already exists").with("src", src).with("dest", dest));
-    }
     if settings.follow && FileKind::at(&dest) == FileKind::Link && Path::new(&dest).exists() {
         dest = files::real_path(&dest);
+    }
+    if !settings.force && Path::new(&dest).exists() {
+        return Ok(Outcome::ok().msg("file already exists").with("src", src).with("dest", dest));
     }
     if let Some(parent) =
         Path::new(&dest).parent().filter(|parent| !parent.as_os_str().is_empty() && !parent.is_dir())
@@ -94,10 +94,14 @@ pub(super) fn copy_file(args: &Args, ctx: &Ctx, src: &str, metadata: &Metadata) 
 pub(super) fn copy_directory(args: &Args, ctx: &Ctx, src: &str) -> Result<Outcome, Failure> {
     let dest = args.text("dest");
     let settings = CopyDestination::of(args);
-    let existed = Path::new(dest).is_dir();
-    if ctx.check && !existed && dest.ends_with('/') {
-        return Ok(would_create(dest, src));
+    if dest.ends_with('/') && !Path::new(dest).is_dir() {
+        if ctx.check {
+            return Ok(would_create(dest, src));
+        }
+        let directory = dest.trim_end_matches('/');
+        super::single::make_directories(directory, &settings.wanted, settings.directory_mode.as_ref(), ctx)?;
     }
+    let existed = Path::new(dest).is_dir();
     if Path::new(dest).exists() && !existed {
         return Err(Failure::new(format!("cannot overwrite non-directory '{dest}' with directory '{src}'")));
     }
@@ -111,9 +115,7 @@ pub(super) fn copy_directory(args: &Args, ctx: &Ctx, src: &str) -> Result<Outcom
     if !settings.force && Path::new(&target_dir).exists() {
         return Ok(Outcome::ok().msg("file already exists").with("src", src).with("dest", shown));
     }
-    if let Some(parent) = Path::new(dest).parent().filter(|it| it.is_absolute() && !it.exists())
-        && !dest.ends_with('/')
-    {
+    if let Some(parent) = Path::new(dest).parent().filter(|it| it.is_absolute() && !it.exists()) {
         return Err(Failure::new(format!("Destination directory {} does not exist", parent.display())));
     }
     let from = Path::new(src);
@@ -124,8 +126,7 @@ pub(super) fn copy_directory(args: &Args, ctx: &Ctx, src: &str) -> Result<Outcom
     let mut tree_copy = TreeCopy { ctx, follow: args.bool("local_follow"), changed: false };
     if !existed && !ctx.check {
         let parent = Path::new(&target_dir).parent().unwrap_or(Path::new("/")).to_string_lossy().into_owned();
-        let mode = settings.directory_mode.as_ref().filter(|_| dest.ends_with('/'));
-        super::single::make_directories(&parent, &settings.wanted, mode, ctx)?;
+        super::single::make_directories(&parent, &settings.wanted, None, ctx)?;
     }
     tree_copy
         .directory(from, Path::new(&target_dir))
@@ -136,8 +137,7 @@ pub(super) fn copy_directory(args: &Args, ctx: &Ctx, src: &str) -> Result<Outcom
         let owners = WantedAttributes { owner, group, ..WantedAttributes::default() };
         changed |= apply_to_tree(&owners, Path::new(&target_dir), ctx)?;
     }
-    let attributes_path =
-        if existed || src.ends_with('/') { target_dir.as_str() } else { dest.trim_end_matches('/') };
+    let attributes_path = if existed || src.ends_with('/') { target_dir.as_str() } else { dest };
     if Path::new(attributes_path).exists() {
         changed |= settings.wanted.apply(attributes_path, ctx, None)?;
     }

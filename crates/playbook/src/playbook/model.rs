@@ -502,6 +502,11 @@ pub struct Play {
 }
 
 impl Play {
+    /// Its sections in the order in which their imported roles count. As in ansible-core, `tasks` come last.
+    pub fn importing_sections(&self) -> [&[TaskEntry]; 4] {
+        [&self.roles, &self.pre_tasks, &self.post_tasks, &self.tasks]
+    }
+
     /// Creates a play that has only `hosts`.
     pub fn of(span: Span, file: PathBuf, hosts: Value) -> Self {
         Self {
