@@ -6,7 +6,7 @@
 use std::fmt;
 
 use crate::state::{Data, Host, State};
-use crate::{Facts, Hazard, Inventory, MigrateRefusal, Reason, Request, Restore, findings, operations};
+use crate::{Facts, Hazard, Inventory, MigrateRefusal, Reason, Request, Restore, Step, findings, operations};
 
 /// Something that is wrong, and what to run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -176,6 +176,22 @@ pub(crate) fn cure(
     first_accepted(state, reason, candidates)
 }
 
+/// If one problem needs `sync`, it also restarts and replaces members for the others. Not if it would remove a member
+/// that the inventory lacks: that has to remain a decision of its own.
+pub(crate) fn unite(state: &State<'_>, problems: &mut [Problem]) {
+    let sync = Advice { condition: None, cure: Cure::Request(Request::SYNC) };
+    let is_needed = problems.iter().any(|it| it.advice.as_ref() == Some(&sync));
+    if is_needed && state.members.iter().all(|it| it.host.is_some()) {
+        for advice in problems.iter_mut().filter_map(|it| it.advice.as_mut()) {
+            if let (None, Cure::Request(Request::Restart { .. } | Request::Replace { .. })) =
+                (advice.condition, &advice.cure)
+            {
+                advice.clone_from(&sync);
+            }
+        }
+    }
+}
+
 /// The first of these cures that the planner accepts, or else the first new reason for which it refuses one.
 fn first_accepted(
     state: &State<'_>,
@@ -220,7 +236,8 @@ fn accepted(state: &State<'_>, advice: Advice) -> Result<Advice, Option<Reason>>
         accepted(state, Advice { condition: Some(condition), cure: Cure::Request(request) })
     };
     match operations::plan(state.clone(), request) {
-        Ok(plan) if plan.steps.is_empty() => Err(None),
+        // a stop alone cures nothing
+        Ok(plan) if plan.steps.iter().all(|step| matches!(step, Step::Stop(_))) => Err(None),
         Ok(_) => Ok(advice),
         Err(Reason::TooManyRemovals { members, .. }) => {
             instead("to remove or replace several members", Request::Sync { destroy: members.len() })

@@ -19,7 +19,9 @@ pub fn findings(facts: &Facts, inventory: &Inventory) -> Vec<Problem> {
         reasons.extend(cure.clone().err().flatten().filter(is_new));
         problems.push(Problem { reason: Box::new(reason), advice: cure.ok() });
     }
-    problems.sort_by_key(|problem| !problem.reason.is_acute());
+    // the cures of the others need the members that expired certificates keep out
+    problems.sort_by_key(|it| (!matches!(*it.reason, Reason::CertificatesExpired(_)), !it.reason.is_acute()));
+    advice::unite(&state, &mut problems);
     problems
 }
 

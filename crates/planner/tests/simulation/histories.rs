@@ -181,15 +181,13 @@ impl Operator {
 
     /// Follows `quorate status` until it is content. Returns false if it names a loss.
     fn follow_advice(&mut self) -> bool {
-        // after a repair by hand, each earlier command may have to run again
-        let (mut commands, mut turns, mut obeyed, mut repeatable) = ([0, 0], 0, Vec::new(), Vec::new());
+        let (mut commands, mut turns) = ([0, 0], 0);
         while self.world.violations.is_empty() {
             let problems: Vec<Problem> = self.status();
             if problems.is_empty() {
                 return true;
             }
             if problems.iter().any(|problem| self.repair(&problem.reason)) {
-                repeatable.clone_from(&obeyed);
                 continue;
             }
             let Some(advice) = problems.iter().find_map(|problem| problem.advice.clone()) else {
@@ -219,9 +217,7 @@ impl Operator {
                 Cure::Request(Request::Remove { .. } | Request::Replace { discard_data: true, .. })
             );
             let commands = &mut commands[usize::from(problems.iter().any(|it| it.reason.is_acute()))];
-            *commands += usize::from(!is_loss && !repeatable.contains(&advice.cure));
-            repeatable.retain(|cure| *cure != advice.cure);
-            obeyed.push(advice.cure.clone());
+            *commands += usize::from(!is_loss);
             turns += 1;
             if *commands > MAX_COMMANDS || turns > 20 {
                 self.world.violations.push("the advice takes too many commands".into());
@@ -229,8 +225,8 @@ impl Operator {
             }
             let Some(end) = self.obey(&advice) else { return false };
             // a cut to a new member shows only once it runs, in its log
-            if matches!(&end, End::Failed | End::Refused(..)) && self.repair(&Reason::Cut(Vec::new())) {
-                repeatable.clone_from(&obeyed);
+            if matches!(&end, End::Failed | End::Refused(..)) {
+                self.repair(&Reason::Cut(Vec::new()));
             }
         }
         false
