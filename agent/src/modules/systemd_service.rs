@@ -107,27 +107,31 @@ pub(super) fn run_unit(
     no_block: bool,
 ) -> Result<Outcome, Failure> {
     let manager = Systemctl::of(ctx, "system", no_block, false)?;
-    let mut before = Dict::new();
-    if !ctx.check {
-        let shown = manager.call_on(
-            "show",
-            unit,
-            &["-p", "NeedDaemonReload", "-p", "MainPID", "-p", "ActiveState"],
-        )?;
-        before = systemd::properties(&shown.stdout_text());
+    let before = systemd::properties(&manager.call_on("show", unit, &[])?.stdout_text());
+    let is = |name, value| property(&before, name) == value;
+    let runs = is("ActiveState", "active") && is("NeedDaemonReload", "no");
+    if state == Some("started") && runs && enabled == Some(true) && is("UnitFileState", "enabled") {
+        return Ok(Outcome::ok()
+            .with("name", unit)
+            .with("status", before)
+            .with("enabled", true)
+            .with("state", "started"));
     }
+    // otherwise `enable` also updates the links of the package's SysV script, and reloads systemd twice for that
+    let manager =
+        if enabled == Some(true) && is("SourcePath", "") { manager.without_scripts() } else { manager };
     if matches!(state, Some("started" | "restarted")) && !ctx.check {
         // The task that wrote the unit file may have been interrupted before systemd read it.
-        if property(&before, "NeedDaemonReload") == "yes" {
+        if is("NeedDaemonReload", "yes") {
             manager.call(&["daemon-reload"])?;
         }
-        if no_block && (state == Some("restarted") || property(&before, "ActiveState") != "active") {
+        if no_block && (state == Some("restarted") || !is("ActiveState", "active")) {
             // A unit that failed too often is not started again, and a task that does not wait would not notice.
             manager.call_on("reset-failed", unit, &[])?;
         }
     }
     let outcome = manage(&manager, ctx, unit, Request { state, enabled, masked: None })?;
-    if no_block && matches!(state, Some("restarted" | "stopped")) {
+    if no_block && matches!(state, Some("restarted" | "stopped")) && !ctx.check {
         wait_for_end(&manager, ctx, unit, property(&before, "MainPID"))?;
     }
     Ok(outcome)

@@ -137,7 +137,7 @@ impl<'a> Wait<'a> {
         // The first checks follow each other quickly, so that a service that starts immediately does not delay the task
         // by a second.
         let longest = seconds(self.args, "sleep");
-        let mut pause = Duration::from_millis(50);
+        let mut pause = Duration::from_millis(10);
         loop {
             self.ctx.check_cancelled()?;
             match check()? {

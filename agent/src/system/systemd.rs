@@ -17,6 +17,7 @@ pub struct Systemctl<'a> {
     ctx: &'a Ctx,
     program: String,
     options: Vec<&'static str>,
+    skips_scripts: bool,
 }
 
 impl<'a> Systemctl<'a> {
@@ -30,7 +31,12 @@ impl<'a> Systemctl<'a> {
         });
         options.extend(no_block.then_some("--no-block"));
         options.extend(force.then_some("--force"));
-        Ok(Systemctl { ctx, program: ctx.program("systemctl")?, options })
+        Ok(Systemctl { ctx, program: ctx.program("systemctl")?, options, skips_scripts: false })
+    }
+
+    /// The same, but it leaves SysV scripts alone.
+    pub fn without_scripts(self) -> Self {
+        Systemctl { skips_scripts: true, ..self }
     }
 
     /// The program and its options, for messages.
@@ -44,6 +50,9 @@ impl<'a> Systemctl<'a> {
     pub fn call(&self, arguments: &[&str]) -> Result<Output, Failure> {
         let mut command = self.ctx.command([&self.program]).args(self.options.iter().copied());
         command = command.args(arguments.iter().copied()).env("LC_ALL", "C").env("SYSTEMD_COLORS", "0");
+        if self.skips_scripts {
+            command = command.env("SYSTEMCTL_SKIP_SYSV", "1");
+        }
         if self.ctx.env("XDG_RUNTIME_DIR").is_none() {
             let uid = rustix::process::geteuid().as_raw();
             command = command.env("XDG_RUNTIME_DIR", format!("/run/user/{uid}"));

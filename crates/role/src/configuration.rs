@@ -6,6 +6,10 @@ use crate::vars::{Result, Vars, is_made_of, unique};
 use quorate_value::quote::shell;
 use serde::Serialize;
 
+/// The trial of a configuration does not use the lists of members, so a change of them alone needs none.
+const UNLESS_SAME: &str =
+    r#"[ "$(grep -v ^initial- "$1")" != "$(grep -sv ^initial- /etc/etcd/etcd.conf)" ] || exit 0"#;
+
 /// The comment in `etcd.conf` above the lines of [`CHECKS`].
 const CHECKS_TITLE: &str = "# Corruption checks";
 /// A member compares its data with the others when it starts, and the leader does so every 12 hours. The first two lines
@@ -116,7 +120,7 @@ pub(crate) fn conf(vars: &Vars<'_>) -> Result<Conf> {
     let validate = if is_unit && !script.is_empty() {
         Some(format!(
             "sh -c {} sh %s {} {}",
-            shell(&script),
+            shell(&format!("{UNLESS_SAME}\n{script}")),
             vars.text("etcd_program")?,
             vars.text("etcd_owner")?
         ))

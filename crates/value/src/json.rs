@@ -110,7 +110,12 @@ impl JsonStyle {
 
     fn text(&self, out: &mut String, text: &str) {
         out.push('"');
-        for c in text.chars() {
+        let mut rest = text;
+        while let Some(at) = rest.bytes().position(|it| matches!(it, ..0x20 | b'"' | b'\\' | 0x80..)) {
+            out.push_str(&rest[..at]);
+            let mut chars = rest[at..].chars();
+            let Some(c) = chars.next() else { break };
+            rest = chars.as_str();
             match c {
                 '"' => out.push_str("\\\""),
                 '\\' => out.push_str("\\\\"),
@@ -131,6 +136,7 @@ impl JsonStyle {
                 c => out.push(c),
             }
         }
+        out.push_str(rest);
         out.push('"');
     }
 }

@@ -4,6 +4,8 @@
   ansible.builtin.stat:
     path: "{{ etcd_data | dirname }}"
     get_checksum: false
+    get_mime: false
+    get_attributes: false
     follow: true
   register: etcd_data_parent
 

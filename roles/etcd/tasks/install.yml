@@ -9,6 +9,8 @@
       ansible.builtin.stat:
         path: "/usr/bin/{{ item }}"
         get_checksum: false
+        get_mime: false
+        get_attributes: false
       loop: [etcd, etcdctl]
       register: etcd_programs
 

@@ -26,6 +26,8 @@
       ansible.builtin.stat:
         path: "{{ pki_dir }}/{{ item }}"
         get_checksum: false
+        get_mime: false
+        get_attributes: false
       loop: [ca.crt, ca.key]
       register: pki_there
 

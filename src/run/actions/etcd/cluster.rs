@@ -176,7 +176,8 @@ pub(super) async fn health(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
                 format!("{}: waiting for etcd, {} s: {}", call.host, elapsed.as_secs(), missing.join("; "));
             call.run.emit(Event::Verbose(1, text));
         }
-        tokio::time::sleep(PAUSE).await;
+        // most starts take less than a second
+        tokio::time::sleep((elapsed / 16).clamp(PAUSE / 5, PAUSE)).await;
     }
 }
 

@@ -198,7 +198,10 @@ async fn promoted(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
             }
         }
     }
-    wait_for_member(session, &ExpectedState::voter(target, id), timeout)
+    // a promotion does not restart the process, which has just been seen to keep running
+    let voter = ExpectedState::voter(target, id);
+    let voter = ExpectedState { polls: if changed { 1 } else { voter.polls }, ..voter };
+    wait_for_member(session, &voter, timeout)
         .await
         .map_err(|why| TaskFailure::action(format!("{named} is not a healthy voter: {why}")))?;
     let seen = session.look().await;
