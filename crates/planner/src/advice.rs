@@ -168,7 +168,7 @@ pub(crate) fn cure(
                 .hosts
                 .iter()
                 .all(|host| !host.keeps_files && host.quota > Some(size / 10 * 11));
-            let is_accepted = is_raised && operations::plan(state.clone(), &Request::SYNC).is_ok();
+            let is_accepted = is_raised && state.clone().sync(1) == Ok(None);
             return Ok(if is_accepted { sync } else { Advice { condition: None, cure: Cure::FreeSpace } });
         }
         _ => Vec::new(),

@@ -1,15 +1,18 @@
 //! What is wrong with a cluster: for `quorate status`, and for the check at the end of an operation.
 
 use crate::facts::{Health, Member, Process};
-use crate::state::{Data, State};
+use crate::state::{Data, Host, State};
 use crate::{Facts, Inventory, Problem, Reason, Runtime, advice};
 
-/// Returns the problems of a cluster, the most urgent first. Without a quorum, there is only that one.
+/// Returns the problems of a cluster, the most urgent first. Without a quorum, there is only that one, and
+/// what the user has to repair before `sync`.
 pub fn findings(facts: &Facts, inventory: &Inventory) -> Vec<Problem> {
     let state = State::new(facts, inventory, &[]);
     let blocking =
         state.check_identities().and_then(|()| state.check_quorum()).and_then(|()| state.check_one_cluster());
     let mut reasons = blocking.map_or_else(|reason| vec![reason], |()| state.problems());
+    let obstacles = state.obstacles_of_sync(&reasons);
+    reasons.extend(obstacles.into_iter().filter(|it| !reasons.contains(it)).collect::<Vec<_>>());
     reasons.sort_by_key(|reason| !reason.is_acute());
     let mut problems: Vec<Problem> = Vec::new();
     // what prevents the cure of a problem is a problem, too
@@ -26,6 +29,22 @@ pub fn findings(facts: &Facts, inventory: &Inventory) -> Vec<Problem> {
 }
 
 impl State<'_> {
+    /// What would end `sync` after it has started the stopped members, and needs a repair by hand.
+    fn obstacles_of_sync(&self, known: &[Reason]) -> Vec<Reason> {
+        if !known.iter().any(|it| matches!(it, Reason::OnlyStopped(_) | Reason::Stopped { .. })) {
+            return Vec::new();
+        }
+        let of_host = |host: &Host<'_>| match host.data {
+            Data::Unknown if self.entry(&host.wanted.name).is_some_and(Member::is_healthy) => None,
+            Data::Unknown => Some(Reason::Unreachable(host.name())),
+            _ => self.check_directory(host).and_then(|()| self.check_quota(host)).err(),
+        };
+        let hosts = self.hosts.iter().filter(|host| host.wanted.runtime != Runtime::StatefulSet);
+        let mut reasons: Vec<Reason> = hosts.filter_map(of_host).collect();
+        reasons.dedup();
+        reasons
+    }
+
     /// The problems of a cluster that has a quorum.
     fn problems(&self) -> Vec<Reason> {
         let mut reasons: Vec<Reason> = self.members.iter().filter_map(|it| self.member_problem(it)).collect();

@@ -37,7 +37,7 @@ pub(crate) fn plan(mut state: State<'_>, request: &Request) -> Result<Plan, Reas
         Request::Replace { hosts, discard_data } => state.replace(hosts, *discard_data)?,
         Request::Remove { hosts } => state.remove(hosts)?,
         Request::Restart { hosts, since } => state.restart(hosts, *since)?,
-        Request::Sync { destroy } => state.sync(*destroy)?,
+        Request::Sync { destroy } => drop(state.sync(*destroy)?),
         Request::Recover { confirmed, fenced, copy } => confirm = state.recover(*confirmed, fenced, *copy)?,
         Request::Restore(restore) => confirm = state.restore(restore)?,
         Request::Upgrade { hosts, to, downgrade } => state.upgrade(hosts, *to, *downgrade)?,

@@ -156,7 +156,9 @@ impl<'a> State<'a> {
     /// ahead of the survivor's.
     fn keeps_all_writes(&self, survivor: &Host<'_>) -> bool {
         let rank = |host: &Host<'_>| host.log().map(|log| log.rank());
-        let known = self.voters_with_data().count();
+        // the original of a clone may have more
+        let is_known = |host: &&Host<'_>| host.wanted == survivor.wanted || !self.may_be_clone(host);
+        let known = self.voters_with_data().filter(is_known).count();
         let is_ahead = |host: &Host<'_>| host.data != Data::Foreign && rank(host) > rank(survivor);
         self.voters().count() - known < self.need() && !self.hosts.iter().any(is_ahead)
     }

@@ -68,7 +68,7 @@ impl State<'_> {
 
     /// Checks that the store fits into the quota that the inventory gives this host. One member beyond its quota stops
     /// the writes of all. If that has happened already, a member may keep its present quota.
-    pub(super) fn check_quota(&self, host: &Host<'_>) -> Planned {
+    pub(crate) fn check_quota(&self, host: &Host<'_>) -> Planned {
         let size = self.store_size();
         let may_be_full = self.facts.cluster.no_space || !self.facts.cluster.commits();
         let present =

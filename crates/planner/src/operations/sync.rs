@@ -10,7 +10,8 @@ use crate::state::{Data, Host, State};
 use crate::{Reason, Removal, Step};
 
 impl State<'_> {
-    pub(super) fn sync(&mut self, destroy: usize) -> Planned {
+    /// Returns why only the repairs are planned, if the rest is refused.
+    pub(crate) fn sync(&mut self, destroy: usize) -> Result<Option<Reason>, Reason> {
         if let Some(host) = self.hosts.iter().find(|host| host.wanted.outside_run) {
             return Err(Reason::OutsideRun(host.name()));
         }
@@ -33,10 +34,12 @@ impl State<'_> {
         });
         // Bringing members back loses nothing, and may be what clients wait for. So a refusal of the rest comes afterwards.
         match moved.into_iter().chain([started]).find(State::only_repairs).filter(|_| rest.is_err()) {
-            Some(repaired) => *self = repaired,
-            None => rest?,
+            Some(repaired) => {
+                *self = repaired;
+                Ok(rest.err())
+            }
+            None => rest.map(|()| None),
         }
-        Ok(())
     }
 
     /// Whether there are steps, and all of them bring back members that are down.

@@ -214,7 +214,11 @@ impl Operator {
             // the user confirms the loss of a host, or of its data, with a command of its own
             let is_loss = matches!(
                 advice.cure,
-                Cure::Request(Request::Remove { .. } | Request::Replace { discard_data: true, .. })
+                Cure::Request(
+                    Request::Remove { .. }
+                        | Request::Replace { discard_data: true, .. }
+                        | Request::Sync { destroy: 2.. }
+                )
             );
             let commands = &mut commands[usize::from(problems.iter().any(|it| it.reason.is_acute()))];
             *commands += usize::from(!is_loss);
