@@ -9,6 +9,9 @@ const BASE: u32 = 0x10_FF00;
 
 /// Converts bytes to a string, whether they are valid UTF-8 or not.
 pub fn decode(bytes: &[u8]) -> String {
+    if let Some(text) = str::from_utf8(bytes).ok().filter(|text| !has_invalid_bytes(text)) {
+        return text.to_owned();
+    }
     let mut out = String::with_capacity(bytes.len());
     for chunk in bytes.utf8_chunks() {
         for c in chunk.valid().chars() {
@@ -40,8 +43,8 @@ pub fn encode(text: &str) -> Vec<u8> {
 
 /// Whether the string contains bytes of invalid UTF-8.
 pub fn has_invalid_bytes(text: &str) -> bool {
-    // the UTF-8 encoding of all these characters begins with these two bytes
-    text.as_bytes().windows(2).any(|pair| pair == [0xf4, 0x8f]) && text.chars().any(|c| byte_of(c).is_some())
+    // the UTF-8 encoding of all these characters begins with this byte
+    text.as_bytes().contains(&0xf4) && text.chars().any(|c| byte_of(c).is_some())
 }
 
 /// The byte that a character represents; `None` for an ordinary character.

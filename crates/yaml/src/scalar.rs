@@ -157,7 +157,11 @@ pub(crate) fn construct(kind: ScalarTag, text: &str) -> Result<Value, ScalarErro
             "no" | "false" | "off" => Ok(Value::Bool(false)),
             _ => Err(ScalarError::Bool),
         },
-        ScalarTag::Int => integer(text).map(Value::integer).ok_or(ScalarError::Int),
+        ScalarTag::Int => match text.parse() {
+            // after a zero, the digits are octal
+            Ok(small) if text.starts_with(|c| matches!(c, '1'..='9')) => Ok(Value::Int(small)),
+            _ => integer(text).map(Value::integer).ok_or(ScalarError::Int),
+        },
         ScalarTag::Float => float(text).map(Value::Float).ok_or(ScalarError::Float),
         ScalarTag::Timestamp => {
             let date = timestamp::python_text(text).ok_or(ScalarError::Timestamp)?;
