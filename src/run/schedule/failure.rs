@@ -216,7 +216,9 @@ impl Schedule {
             if self.hosts[host].status == HostStatus::Active {
                 self.hosts[host].leave_blocks();
                 self.share_failure(host, at);
-            } else if self.hosts[host].ends_section {
+            }
+            // ansible-core ends the play before the handlers that `force_handlers` would run
+            if self.hosts[host].ends_section || self.rules.ansible_compat {
                 self.hosts[host].notified.clear();
             }
         }
