@@ -238,6 +238,32 @@ fn attempts_and_detached_jobs_are_done_again() {
     assert_eq!((count("tried"), count("quite-hidden-2")), (4, 1), "{:?}", log(at));
 }
 
+#[test]
+fn delegated_facts_stay_with_their_host() {
+    const DELEGATES: &str = r"
+- hosts: all
+  gather_facts: false
+  tasks:
+    - {set_fact: {mark: set}, run_once: true, delegate_to: a, delegate_facts: true}
+    - shell: touch reached; until [ -e go ]; do sleep 0.02; done
+    - shell: echo {{ inventory_hostname }}-{{ mark | default('unset') }} >>log
+";
+    let dir = tempfile::tempdir().unwrap();
+    let at = dir.path();
+    stage(at);
+    std::fs::write(at.join("p.yml"), DELEGATES).unwrap();
+    let mut child = quorate(at, ARGS).stdout(Stdio::null()).spawn().unwrap();
+    while !at.join("reached").exists() {
+        assert!(child.try_wait().unwrap().is_none(), "the run has ended early");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    child.kill().unwrap();
+    child.wait().unwrap();
+    std::fs::write(at.join("go"), "").unwrap();
+    let ended = quorate(at, &["play", "--resume", "last"]).output().unwrap();
+    assert_eq!(log(at), ["a-set", "b-unset", "c-unset"], "{}", printed(&ended));
+}
+
 /// How much has been done so far.
 fn lines(at: &Path) -> usize {
     std::fs::read_to_string(at.join("log")).map_or(0, |log| log.lines().count())
