@@ -287,7 +287,7 @@ def listed(project: Project, lines: list[str]) -> str | None:
     """The intended difference that a shrunk project shows: all that is left of the project is needed for it."""
     text = "".join(files(project).values())
     changed = [line for line in lines[2:] if line[0] in "+-"]
-    if changed == ["-status 0", "+status 2"] and re.search("end_play|end_batch", text) and re.search("force_handlers|include_", text):
+    if changed == ["-status 0", "+status 2"] and re.search("end_play|end_batch", text) and re.search("force_handlers|include_|import_|block:", text):
         return "the status after end_play or end_batch"
     if changed == ["-status 2", "+status 0"] and re.search(r"(?s)rescue:.*block:.*meta: end_(play|batch|host)", text):
         return "a play or a host ends in a block inside a rescue"
