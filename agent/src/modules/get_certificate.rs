@@ -136,7 +136,7 @@ fn facts(certificate: &Certificate, base64: bool) -> Result<Dict, PkiError> {
         "version" => certificate.version as i64 - 1,
         "not_before" => times::show(certificate.not_before),
         "not_after" => times::show(certificate.not_after),
-        "expired" => certificate.not_after < times::now(),
+        "expired" => certificate.not_after <= times::now(),
         "extensions" => extensions,
     })
 }

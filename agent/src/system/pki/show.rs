@@ -209,7 +209,8 @@ pub fn certificate(
     public_key(&certificate.public, which, &mut out);
     out.insert("not_before", times::show(certificate.not_before));
     out.insert("not_after", times::show(certificate.not_after));
-    out.insert("expired", certificate.not_after < times::now());
+    // `now` has whole seconds, and etcd rejects the certificate as soon as its last one has begun
+    out.insert("expired", certificate.not_after <= times::now());
     out.insert("fingerprints", fingerprints(&certificate.signed.der, which));
     out.insert("serial_number", signed_number(&certificate.serial));
     let access = ext::find(&certificate.extensions, ext::ACCESS);
