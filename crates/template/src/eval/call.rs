@@ -65,51 +65,56 @@ impl ArgValues {
             }
             bound[at] = Some(value);
         }
+        if bound[..required].iter().all(Option::is_some) {
+            return Ok(bound);
+        }
         let missing: Vec<String> = names[..required]
             .iter()
             .zip(&bound)
             .filter(|(_, value)| value.is_none())
             .map(|(name, _)| format!("'{name}'"))
             .collect();
-        if let Some((last, rest)) = missing.split_last() {
-            let list = match rest.len() {
-                0 => last.clone(),
-                1 => format!("{} and {last}", rest[0]),
-                _ => format!("{}, and {last}", rest.join(", ")),
-            };
-            let plural = if rest.is_empty() { "" } else { "s" };
-            return Err(Error::runtime(format!(
-                "{function}() missing {} required positional argument{plural}: {list}",
-                missing.len()
-            )));
-        }
-        Ok(bound)
+        let list = match missing.as_slice() {
+            [first, last] => format!("{first} and {last}"),
+            [rest @ .., last] if !rest.is_empty() => format!("{}, and {last}", rest.join(", ")),
+            one => one.concat(),
+        };
+        let plural = if missing.len() == 1 { "" } else { "s" };
+        Err(Error::runtime(format!(
+            "{function}() missing {} required positional argument{plural}: {list}",
+            missing.len()
+        )))
     }
 }
 
 /// Filters that convert a whole text to another form. The other form of a secret is a secret, too.
-const RECODING_FILTERS: [&str; 12] = [
-    "b64decode",
-    "b64encode",
-    "checksum",
-    "hash",
-    "lower",
-    "md5",
-    "password_hash",
-    "reverse",
-    "sha1",
-    "to_uuid",
-    "upper",
-    "urlencode",
-];
+fn recodes(filter: &str) -> bool {
+    matches!(
+        filter,
+        "b64decode"
+            | "b64encode"
+            | "checksum"
+            | "hash"
+            | "lower"
+            | "md5"
+            | "password_hash"
+            | "reverse"
+            | "sha1"
+            | "to_uuid"
+            | "upper"
+            | "urlencode"
+    )
+}
 
 /// Filters and methods that change parts of a text. What they make from a secret is a secret, too.
-const ALTERING_FILTERS: [&str; 7] =
-    ["capitalize", "lower", "regex_replace", "replace", "swapcase", "title", "upper"];
+fn alters(filter: &str) -> bool {
+    matches!(filter, "capitalize" | "lower" | "regex_replace" | "replace" | "swapcase" | "title" | "upper")
+}
 
 /// Filters that parse text as data.
-const PARSING_FILTERS: [&str; 6] =
-    ["from_csv", "from_ini", "from_json", "from_toml", "from_yaml", "from_yaml_all"];
+fn parses(filter: &str) -> bool {
+    matches!(filter, "from_csv" | "from_ini" | "from_json" | "from_toml" | "from_yaml" | "from_yaml_all")
+}
 
 impl Vm<'_> {
     /// Reports what a filter or a method makes from each secret in a text, so that it is masked in the output of hosts,
@@ -188,7 +193,7 @@ impl Vm<'_> {
         }
         let secret = self.is_secret(object) || args.values().any(|value| self.is_secret(value));
         if let V::Str(text) = object
-            && ALTERING_FILTERS.contains(&name)
+            && alters(name)
         {
             self.altered(text, &args, |secret, args| crate::methods::call(self, &secret, name, args));
         }
@@ -336,15 +341,15 @@ impl Vm<'_> {
         let tainted = self.has_read_secret();
         let secret = args.values().any(|value| self.is_secret(value));
         let recoded = match args.pos.first() {
-            Some(V::Str(text)) if !secret && RECODING_FILTERS.contains(&filter.name) => Some(text.clone()),
+            Some(V::Str(text)) if !secret && recodes(filter.name) => Some(text.clone()),
             // a number cannot be marked as secret
-            Some(V::Int(number)) if RECODING_FILTERS.contains(&filter.name) => {
+            Some(V::Int(number)) if recodes(filter.name) => {
                 Some(quorate_value::Str::from(number.to_string()))
             }
             _ => None,
         };
         if let (Some(V::Str(text)), Some(run)) = (args.pos.first(), filter.run)
-            && ALTERING_FILTERS.contains(&filter.name)
+            && alters(filter.name)
         {
             self.altered(text, &args, |secret, mut args| {
                 args.pos[0] = secret;
@@ -356,7 +361,7 @@ impl Vm<'_> {
             None => crate::foreign::run(self, "filter", filter.name, args),
         };
         let found = self.raising_undefined(!filter.accepts_undefined, work);
-        if PARSING_FILTERS.contains(&filter.name)
+        if parses(filter.name)
             && let Ok(parsed) = found.as_ref().map_err(Clone::clone).and_then(|value| self.finalize(value))
         {
             self.ctx.world.parsed(&parsed);
@@ -364,7 +369,7 @@ impl Vm<'_> {
         match found {
             Ok(value) if secret || (!tainted && self.has_read_secret()) => {
                 if let V::Str(text) = &value
-                    && RECODING_FILTERS.contains(&filter.name)
+                    && recodes(filter.name)
                 {
                     self.ctx.world.recoded(text);
                 }
