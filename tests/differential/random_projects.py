@@ -291,6 +291,9 @@ def listed(project: Project, lines: list[str]) -> str | None:
         return "the status after end_play or end_batch"
     if changed == ["-status 2", "+status 0"] and re.search(r"(?s)rescue:.*block:.*meta: end_(play|batch|host)", text):
         return "a play or a host ends in a block inside a rescue"
+    recaps = [line for line in changed if "PLAY RECAP" in line]
+    if " status 0" in lines and any("failed=1" in line for line in recaps) and re.search(r"(?s)include_.*rescue:.*meta: end_", text):
+        return "the rescue of an include ends its host"
     if "max_fail_percentage" in text and re.search("run_once|any_errors_fatal", text) and re.search("rescue|always:", text):
         return "max_fail_percentage is exceeded by a failure for all hosts"
     if "failed_when" in text and "flush_handlers" in text and "rescue" in text:
