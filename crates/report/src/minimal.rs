@@ -134,8 +134,8 @@ impl MinimalCallback {
             display::warning(&str_of(warning));
         }
         let (word, tone) = match outcome.status {
-            Status::Ok => ("SUCCESS", Tone::Ok),
-            Status::Changed => ("CHANGED", Tone::Changed),
+            Status::Changed if result.contains_key("changed") => ("CHANGED", Tone::Changed),
+            Status::Ok | Status::Changed => ("SUCCESS", Tone::Ok),
             Status::Skipped => ("SKIPPED", Tone::Skipped),
             Status::Failed => ("FAILED!", Tone::Error),
             Status::Unreachable => ("UNREACHABLE!", Tone::Error),
