@@ -121,7 +121,7 @@ pub(crate) fn cure(
             vec![
                 request(None, replace(host, false)),
                 sync,
-                request(Some("to go on without it"), remove(host)),
+                request(Some("to continue without it"), remove(host)),
             ]
         }
         Reason::LogMissing(host) | Reason::ForeignData { host, .. } | Reason::Clone { host, .. }
@@ -162,13 +162,8 @@ pub(crate) fn cure(
             state.check_start(host, true).map_err(|other| Some(other).filter(|other| other != reason))?;
             return operations::plan(state.clone(), &Request::SYNC).map(|_| sync).map_err(Some);
         }
-        Reason::NoSpace { size } => {
-            let is_raised = state
-                .inventory
-                .hosts
-                .iter()
-                .all(|host| !host.keeps_files && host.quota > Some(size / 10 * 11));
-            let is_accepted = is_raised && state.clone().sync(1) == Ok(None);
+        Reason::NoSpace { .. } => {
+            let is_accepted = state.is_quota_raised() && state.clone().sync(1) == Ok(None);
             return Ok(if is_accepted { sync } else { Advice { condition: None, cure: Cure::FreeSpace } });
         }
         _ => Vec::new(),

@@ -5,13 +5,13 @@ use crate::state::{Data, Host, State};
 use crate::{Facts, Inventory, Problem, Reason, Runtime, advice};
 
 /// Returns the problems of a cluster, the most urgent first. Without a quorum, there is only that one, and
-/// what the user has to repair before `sync`.
+/// what the user has to repair before its cure.
 pub fn findings(facts: &Facts, inventory: &Inventory) -> Vec<Problem> {
     let state = State::new(facts, inventory, &[]);
     let blocking =
         state.check_identities().and_then(|()| state.check_quorum()).and_then(|()| state.check_one_cluster());
     let mut reasons = blocking.map_or_else(|reason| vec![reason], |()| state.problems());
-    let obstacles = state.obstacles_of_sync(&reasons);
+    let obstacles = state.obstacles(&reasons);
     reasons.extend(obstacles.into_iter().filter(|it| !reasons.contains(it)).collect::<Vec<_>>());
     reasons.sort_by_key(|reason| !reason.is_acute());
     let mut problems: Vec<Problem> = Vec::new();
@@ -29,8 +29,13 @@ pub fn findings(facts: &Facts, inventory: &Inventory) -> Vec<Problem> {
 }
 
 impl State<'_> {
-    /// What would end `sync` after it has started the stopped members, and needs a repair by hand.
-    fn obstacles_of_sync(&self, known: &[Reason]) -> Vec<Reason> {
+    /// What needs a repair by hand, or else `sync` ends after it has started the stopped members, and a renewal leaves
+    /// hosts out.
+    fn obstacles(&self, known: &[Reason]) -> Vec<Reason> {
+        if let [Reason::CertificatesExpired(_)] = known {
+            let silent = self.hosts.iter().filter(|host| host.data == Data::Unknown);
+            return silent.map(|host| Reason::Unreachable(host.name())).collect();
+        }
         if !known.iter().any(|it| matches!(it, Reason::OnlyStopped(_) | Reason::Stopped { .. })) {
             return Vec::new();
         }

@@ -1,7 +1,8 @@
 //! The loop of an operation: plan, carry out the first step, plan again.
 //!
-//! **Invariant:** an operation remembers only the steps that it has carried out, and needs them only to avoid repeating
-//! steps whose effect cannot be observed, such as a restart. A new operation with the same request is as safe.
+//! **Invariant:** each step that changes a member is planned on new facts. An operation needs the steps that it has
+//! carried out only to avoid repeating those whose effect cannot be observed, such as a restart. A new operation with the
+//! same request is as safe.
 
 use crate::state::State;
 use crate::{Facts, Inventory, Plan, Problem, Reason, Request, Step, advice, operations};
@@ -14,12 +15,14 @@ const MAX_REPEATS: usize = 4;
 pub struct Operation {
     request: Request,
     done: Vec<Step>,
+    /// The steps of the last plan that follow the one which was handed out.
+    rest: Vec<Step>,
 }
 
 impl Operation {
     /// Begins an operation.
     pub fn new(request: Request) -> Self {
-        Self { request, done: Vec::new() }
+        Self { request, done: Vec::new(), rest: Vec::new() }
     }
 
     /// Returns the remaining steps. The caller carries out the first one before it calls this again, unless the plan
@@ -34,9 +37,26 @@ impl Operation {
         });
         let plan = plan.map_err(|reason| advice::for_refusal(facts, inventory, &self.request, reason))?;
         if plan.confirm.is_none() {
-            self.done.extend(plan.steps.first().cloned());
+            self.hand_out(&plan);
         }
         Ok(plan)
+    }
+
+    /// The same without planning again, if neither the last step nor the next one changes a member.
+    pub fn next_without_facts(&mut self) -> Option<Plan> {
+        let prepares =
+            |step: &Step| matches!(step, Step::Prepare(_) | Step::Snapshot | Step::UpdateClients(_));
+        if !(self.done.last().is_some_and(prepares) && self.rest.first().is_some_and(prepares)) {
+            return None;
+        }
+        let plan = Plan { steps: self.rest.clone(), ..Plan::default() };
+        self.hand_out(&plan);
+        Some(plan)
+    }
+
+    fn hand_out(&mut self, plan: &Plan) {
+        self.done.extend(plan.steps.first().cloned());
+        self.rest = plan.steps.iter().skip(1).cloned().collect();
     }
 
     /// Its request.

@@ -86,6 +86,7 @@ pub enum Reason {
     NoSpace {
         size: u64,
     },
+    JoinsFull(String),
     Corrupt(Vec<String>),
     Cut(Vec<(String, String)>),
     // the request
@@ -361,6 +362,10 @@ impl fmt::Display for Reason {
                 "the cluster refuses writes: the store has reached its quota, at {}. If compacting it does not free \
                  enough, delete keys, or raise etcd_quota and sync",
                 mib(*size)
+            ),
+            Self::JoinsFull(host) => format!(
+                "{host} cannot join a full store, and the members do not have the larger etcd_quota yet: run sync once \
+                 without {host} in the inventory"
             ),
             Self::Corrupt(members) if members.is_empty() => {
                 "the cluster refuses writes: the alarm CORRUPT is raised".to_owned()

@@ -225,7 +225,9 @@ impl State<'_> {
         }
         let size = self.store_size();
         if self.facts.cluster.no_space {
-            return Err(Reason::NoSpace { size });
+            let waits =
+                self.is_quota_raised() && !self.has_raised_quota() && self.entry(&host.wanted.name).is_none();
+            return Err(if waits { Reason::JoinsFull(host.name()) } else { Reason::NoSpace { size } });
         }
         if let Some(quota) = host.wanted.quota.filter(|quota| (1..size).contains(quota)) {
             return Err(Reason::QuotaTooSmall { quota, size });

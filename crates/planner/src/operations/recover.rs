@@ -22,7 +22,7 @@ impl<'a> State<'a> {
         fenced: &[String],
         copy: bool,
     ) -> Result<Option<Request>, Reason> {
-        let silent = if self.quorum { Vec::new() } else { self.to_fence() };
+        let silent = self.to_fence();
         if self.quorum && !confirmed {
             self.notes.push("the cluster has a quorum, so it needs no recovery".to_owned());
             return Ok(None);

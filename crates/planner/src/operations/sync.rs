@@ -125,11 +125,7 @@ impl State<'_> {
             self.push_once(Step::UpdateClients(Vec::new()));
             self.remove_members(alive, why)?;
         }
-        let has_room = |host: &Host<'_>| {
-            let quota = host.facts.and_then(|it| it.next_start.quota);
-            quota.is_some_and(|quota| quota > self.store_size() / 10 * 11) && quota == host.wanted.quota
-        };
-        if self.facts.cluster.no_space && self.hosts.iter().all(has_room) {
+        if self.facts.cluster.no_space && self.has_raised_quota() {
             self.push_once(Step::ClearNoSpace);
         }
         let destroyed = |step: &Step| match step {
@@ -143,6 +139,23 @@ impl State<'_> {
         } else {
             Ok(())
         }
+    }
+
+    /// Whether the inventory gives all members a quota with room for the store.
+    pub(crate) fn is_quota_raised(&self) -> bool {
+        self.inventory
+            .hosts
+            .iter()
+            .all(|host| !host.keeps_files && host.quota > Some(self.store_size() / 10 * 11))
+    }
+
+    /// Whether all members are configured with such a quota.
+    pub(super) fn has_raised_quota(&self) -> bool {
+        let has_room = |host: &Host<'_>| {
+            let quota = host.facts.and_then(|it| it.next_start.quota);
+            quota.is_some_and(|quota| quota > self.store_size() / 10 * 11) && quota == host.wanted.quota
+        };
+        self.hosts.iter().filter(|host| self.entry(&host.wanted.name).is_some()).all(has_room)
     }
 
     /// Checks that the others have a quorum while the member is stopped.

@@ -118,10 +118,11 @@ impl State<'_> {
         self.push_once(Step::Snapshot);
         for host in &due {
             self.check_restart(host)?;
-            // 3.7 cannot read what 3.5 has written to the log, and does not have to after a restart on 3.6
+            // 3.7 cannot read what 3.5 has written to the log, and does not have to after a restart on 3.6;
+            // once 3.7 is installed, it is too late for that
             if to.minor == 7
                 && self.release_of(host).is_some_and(|it| it.minor == 6)
-                && !self.is_installed(host, to)
+                && offer(host).installed.is_none_or(|it| it.minor != to.minor)
             {
                 self.push_once(Step::Restart(host.name()));
             }
@@ -134,12 +135,6 @@ impl State<'_> {
 
     fn release_of(&self, host: &Host<'_>) -> Option<Release> {
         self.facts.cluster.releases.get(&self.entry(&host.wanted.name)?.id).copied()
-    }
-
-    /// Whether a restart of the host's unit would start the new release.
-    fn is_installed(&self, host: &Host<'_>, to: Release) -> bool {
-        self.done.iter().any(|step| matches!(step, Step::Install { host: it, .. } if *it == host.wanted.name))
-            || offer(host).installed.is_some_and(|it| it.minor == to.minor)
     }
 
     /// Checks that the cluster is in a state, and on releases, from which etcd supports this change.

@@ -106,6 +106,8 @@ impl World {
             "freeze" => host.frozen = host.runs && !host.loops,
             "cut" => host.cut = true,
             "hide" => host.hidden = true,
+            "by-hand" => host.by_hand = true,
+            "strange-learner" => host.has_strange_learner = true,
             "no-ssh" => host.no_ssh = true,
             "next-address" => host.has_next_address = true,
             "heal" => {
@@ -124,6 +126,8 @@ impl World {
                 host.loops = host.disk.is_some() && !host.off;
             }
             "unmount" => host.unmounted = host.unmounted.take().or_else(|| host.disk.take()),
+            // the data is on the root disk, and /etc/fstab has a disk for its directory
+            "shadow" => host.unmounted = host.disk.clone(),
             "mount" => {
                 if let Some(disk) = host.unmounted.take() {
                     (host.disk, host.runs, host.loops) = (Some(disk), false, false);
@@ -182,6 +186,7 @@ impl World {
             "official" => host.official = true,
             "pin" => host.pinned = true,
             "container" => host.runtime = Runtime::Podman,
+            "pod" => (host.runtime, host.no_ssh) = (Runtime::StatefulSet, true),
             "image" => host.image = true,
             "kubeadm" => (host.keeps_files, host.pod) = (true, Some(Definition::Present)),
             "no-kubelet" => (host.configured, host.pod) = (false, Some(Definition::NoKubelet)),

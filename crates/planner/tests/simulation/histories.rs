@@ -120,7 +120,9 @@ impl Operator {
         match reason {
             Reason::Unreachable(host) => on(&[machines[index(host)]], &["on", "heal"]),
             Reason::NotMember(host) if gone[index(host)] => self.fault(&format!("unlist {host}")),
-            Reason::SameMachine { host, .. } => self.fault(&format!("unlist {host}")),
+            Reason::SameMachine { host, .. } | Reason::JoinsFull(host) => {
+                self.fault(&format!("unlist {host}"))
+            }
             Reason::Hazard { host, hazard: Hazard::Denied(_) } => self.fault(&format!("chown-back {host}")),
             Reason::FoundsAlone(host) => self.fault(&format!("joins-others {host}")),
             Reason::DataElsewhere { host, .. } => self.fault(&format!("same-directory {host}")),

@@ -59,7 +59,9 @@ impl World {
         let (wrong, right): (Vec<MemberId>, Vec<MemberId>) = answering.partition(differs);
         // each store that differs has a hash of its own
         let differing = if right.len() > 1 || wrong.is_empty() { wrong } else { [wrong, right].concat() };
-        let cluster = quorate_etcd::facts::cluster_facts(&seen, 1000, self.corrupt.then_some(differing));
+        let mut cluster = quorate_etcd::facts::cluster_facts(&seen, 1000, self.corrupt.then_some(differing));
+        let strangers = self.listed().into_iter().filter(|at| self.hosts[*at].has_strange_learner);
+        cluster.ports.extend(strangers.map(|at| (name(at), quorate_planner::facts::Health::Healthy)));
         let is_healthy = |host: &str| {
             cluster.members.iter().any(|it| {
                 it.host.as_deref() == Some(host) && it.health == quorate_planner::facts::Health::Healthy
@@ -108,6 +110,7 @@ impl World {
         (!host.off && !host.hidden && !host.no_ssh).then(|| HostFacts {
             machine: name(machine),
             process: match host {
+                Host { by_hand: true, .. } => Process::Stopped,
                 Host { loops: true, .. } => Process::Looping,
                 Host { runs: true, frozen: true, .. } => Process::Frozen,
                 Host { runs: true, .. } => Process::Running,
@@ -179,8 +182,11 @@ impl World {
             Observation::assemble(&spec, &probes, &others, Instant::now())
         };
         let healthy: Vec<MemberId> = seen
-            .voters()
-            .filter(|it| it.condition == MemberCondition::Healthy)
+            .members
+            .iter()
+            .filter(|it| {
+                it.role != quorate_etcd::MemberRole::Unlisted && it.condition == MemberCondition::Healthy
+            })
             .filter_map(|it| it.id)
             .collect();
         let id = |at: usize| {

@@ -73,7 +73,11 @@ fn parse(line: &str, world: &mut World) -> (Request, Vec<String>) {
             let (token, release) =
                 (variable("etcd_restore_token"), variable("etcd_version").and_then(Release::parse));
             let request = world.restore_request(words.contains(&"--yes"), token, release);
-            Request::Restore(Box::new(Restore { fenced: split(after("--fenced")), ..request }))
+            Request::Restore(Box::new(Restore {
+                fenced: split(after("--fenced")),
+                raises: variable("etcd_restore_bump").is_none(),
+                ..request
+            }))
         }
         "upgrade" => Request::Upgrade {
             hosts: if run.is_empty() { hosts } else { run.clone() },
@@ -153,7 +157,12 @@ impl Operator {
         let (mut first, mut notes): (Option<Plan>, Vec<String>) = (None, Vec::new());
         loop {
             let count = operation.done().len();
-            let plan = match operation.next(&self.world.facts(), &self.world.inventory(&run)) {
+            // whether the facts are still fresh depends on the hosts' speed
+            let quick =
+                self.transcript.len().is_multiple_of(2).then(|| operation.next_without_facts()).flatten();
+            let plan = match quick
+                .map_or_else(|| operation.next(&self.world.facts(), &self.world.inventory(&run)), Ok)
+            {
                 Ok(plan) => plan,
                 Err(problem) => {
                     // the first plan may end with starts, and a recovery with its survivor
@@ -185,10 +194,8 @@ impl Operator {
                 self.print(format!("note: {note}"));
                 notes.push(note);
             }
-            if let Some(confirm) = plan.confirm {
-                plan.steps.iter().for_each(|step| self.print(format!("would {step}")));
-                self.print(format!("  next: {confirm}"));
-                return End::Shown(confirm);
+            if plan.confirm.is_some() || command.ends_with("--check") {
+                return self.show(plan, command);
             }
             let Some(step) = plan.steps.first().cloned() else { return End::Done };
             if cut == Some(count) {
@@ -236,6 +243,18 @@ impl Operator {
             }
             self.world.write();
         }
+    }
+
+    /// Prints a plan that is not carried out.
+    fn show(&mut self, plan: Plan, command: &str) -> End {
+        for step in &plan.steps {
+            self.print(format!("would {step}"));
+            if let (Step::Stage { revision: Some(revision), .. }, true) = (step, command.ends_with("--check"))
+            {
+                self.print(format!("  at revision {revision}"));
+            }
+        }
+        plan.confirm.inspect(|confirm| self.print(format!("  next: {confirm}"))).map_or(End::Done, End::Shown)
     }
 
     /// The user keeps the fenced hosts off, and accepts the loss that the plan names: what no whole disk of a member has.

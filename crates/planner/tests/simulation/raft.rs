@@ -108,6 +108,10 @@ pub(crate) struct Host {
     pub(crate) hidden: bool,
     /// The controller reaches its member, but not its sshd.
     pub(crate) no_ssh: bool,
+    /// etcd was started by hand, so the host does not find its process.
+    pub(crate) by_hand: bool,
+    /// A learner of a cluster that the controller cannot reach answers at its port.
+    pub(crate) has_strange_learner: bool,
     pub(crate) runs: bool,
     pub(crate) frozen: bool,
     /// systemd restarts its unit in a loop.

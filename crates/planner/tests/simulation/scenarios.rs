@@ -1,7 +1,8 @@
 //! Replays the files in `tests/scenarios`. `QUORATE_RECORD=self` writes the present answers into them.
 //!
 //! A scenario begins with `=== its name` and `cluster VOTERS`. Then come faults (`faults.rs`) and commands, one a line.
-//! Indented lines are the recorded answer of the command above them. `kill after 3: COMMAND` ends it after three steps.
+//! Indented lines are the recorded answer of the command above them. `kill after 3: COMMAND` ends it after three steps,
+//! and `--check` at its end only shows the plan.
 
 use crate::operator::Operator;
 use crate::raft::World;
