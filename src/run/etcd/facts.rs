@@ -19,6 +19,9 @@ use std::time::{Duration, Instant};
 
 /// Time between two attempts while the facts are unsettled.
 const PAUSE: Duration = Duration::from_millis(300);
+/// How many times longer pods get to connect. A restarted pod has a new address, and the DNS of Kubernetes keeps the old
+/// one for 30 s.
+const POD_FACTOR: u32 = 6;
 
 /// How long to wait for facts.
 #[derive(Debug, Clone, Copy)]
@@ -47,6 +50,7 @@ pub(crate) async fn collect(
     let is_pod = |host: &&str| inventory::runtime(&context.scope(host)) == Runtime::StatefulSet;
     let (pods, hosts): (Vec<&str>, Vec<&str>) =
         cluster.spec.members.iter().map(|it| it.host.as_str()).partition(is_pod);
+    let has_pods = !pods.is_empty();
     // only pods may be able to resolve the names of pods
     reach::start_helpers(context, pods).await;
     let began = Instant::now();
@@ -54,8 +58,8 @@ pub(crate) async fn collect(
         let answers =
             join_all(hosts.iter().map(|host| query(context, cluster, host, "settings", patience.host)));
         let (answers, seen) = tokio::join!(answers, reach.observe_with_cuts());
-        let is_late =
-            began.elapsed() >= cluster.election_timeout(patience.settle) || context.run.is_interrupted();
+        let settle = patience.settle * if has_pods && !seen.cuts.is_empty() { POD_FACTOR } else { 1 };
+        let is_late = began.elapsed() >= cluster.election_timeout(settle) || context.run.is_interrupted();
         if patience.settle.is_zero() || is_late || !assemble(cluster, &seen, &hosts, &answers).is_unsettled()
         {
             break (answers, seen);
