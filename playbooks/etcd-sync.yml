@@ -35,8 +35,10 @@
         name: etcd_sync
         tasks_from: steps
 
-# before healthy members are removed, so that no client loses its last endpoint
+# Before healthy members are removed, so that no client loses its last endpoint. If the only clients are etcdctl and
+# Prometheus, the role etcd below is enough.
 - ansible.builtin.import_playbook: etcd-clients.yml
+  when: groups.etcd_clients_due is defined or groups.pgsql is defined or groups.etcd_clients is defined or etcd_client_rke_out | default('') != ''
 
 - name: etcd-sync remove healthy members
   hosts: etcd_clients_due
@@ -72,6 +74,7 @@
     - ansible.builtin.import_role:
         name: etcd_sync
         tasks_from: steps
+      when: etcd_next.is_full | default(false)
 
 - name: etcd-sync update monitoring
   hosts: infra

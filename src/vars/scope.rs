@@ -458,6 +458,22 @@ impl TaskScope {
     }
 }
 
+impl TaskScope {
+    /// `hostvars[host][name]` if it is a single value that needs no rendering, and may be read now. Null if it is undefined.
+    pub(super) fn plain_of_host(&self, host: &str, name: &str) -> Option<Value> {
+        let is_known = self.shared.inventory().host_id(host).is_some();
+        if !is_known || self.hides("hostvars") || self.shared.check_readable(host).is_err() {
+            return None;
+        }
+        match HostScope::new(&self.shared, host, self.position()).get(name) {
+            None => Some(Value::Null),
+            Some(Var::Lazy(Value::Str(text))) if !text.is_template() => Some(Value::Str(text)),
+            Some(Var::Lazy(value @ (Value::Bool(_) | Value::Int(_)))) => Some(value),
+            Some(_) => None,
+        }
+    }
+}
+
 impl Scope for TaskScope {
     fn get(&self, name: &str) -> Option<Var> {
         if let Some(value) = self.locals.get(name) {

@@ -10,6 +10,9 @@ use serde_json::{Map, Value as Json, json};
 
 /// The file in which each start records the [`fingerprint`] of its settings.
 const STARTED: &str = "/run/etcd/started";
+/// The role's unit, and the link that starts it when the host boots.
+const UNIT: &str = "/etc/systemd/system/etcd.service";
+const ENABLED: &str = "/etc/systemd/system/multi-user.target.wants/etcd.service";
 /// The hash leaves out the member lists: they change with the inventory, and a member that has data never reads them.
 const HASH: &str = "grep -Ev '^(initial-|#)' | sha256sum";
 
@@ -173,7 +176,8 @@ pub(crate) fn fingerprint(vars: &Vars<'_>) -> Result<String> {
     Ok(format!("{{ {image}cat {} /dev/null; }} | {HASH}", read_at_start(vars)?))
 }
 
-/// The command that prints `stale` if the member runs with older settings than those on its host.
+/// The command that prints `stale` if the member runs with older settings than those on its host, and `settled` if its
+/// unit needs neither a start nor a reload.
 pub(crate) fn unchanged_test(vars: &Vars<'_>) -> Result<String> {
     let now = if vars.is_check_mode()? && vars.is_unit()? {
         // the files as they would be written, so that a plan also shows the restarts that would follow
@@ -196,5 +200,10 @@ pub(crate) fn unchanged_test(vars: &Vars<'_>) -> Result<String> {
     } else {
         String::new()
     };
-    Ok(format!("{now} | cmp -s - {STARTED}{unmarked} || echo stale"))
+    let settled = if vars.is_unit()? {
+        format!("[ ! -e {ENABLED} ] || [ -n \"$(find {UNIT}* -newer {STARTED} 2>&1)\" ] || echo settled")
+    } else {
+        ":".to_owned()
+    };
+    Ok(format!("if {now} | cmp -s - {STARTED}{unmarked}; then {settled}; else echo stale; fi"))
 }

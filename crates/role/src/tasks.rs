@@ -5,6 +5,7 @@
 //!
 //! Not here: whether a member is purged, joins or creates a cluster ([`quorate_planner::setup`]).
 
+use crate::reports::Output;
 use crate::vars::{Result, Vars, flag, text};
 use quorate_planner::Runtime;
 use serde::Serialize;
@@ -94,6 +95,8 @@ pub(crate) fn dir(vars: &Vars<'_>) -> Result<Dir> {
 pub(crate) struct Launch {
     /// The member runs, so it may run with an older configuration.
     compares: bool,
+    /// False for a healthy member whose unit is enabled, and runs with its present files.
+    starts: bool,
     leads: bool,
     /// This host makes the first member the leader of a new cluster.
     elects: bool,
@@ -113,6 +116,8 @@ pub(crate) fn launch(vars: &Vars<'_>) -> Result<Launch> {
     let resumes = is_speaker && !vars.texts("etcd_postgres")?.is_empty();
     Ok(Launch {
         compares: vars.seen()?.is_live() && setup.has_data,
+        starts: vars.read::<Output>("etcd_same")?.stdout != "settled"
+            || !vars.entry()?.is_some_and(|it| it.healthy),
         leads: leads(vars)?,
         elects: is_speaker && setup.founds,
         resumes_postgres: resumes && !setup.founds,

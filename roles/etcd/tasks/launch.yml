@@ -21,6 +21,7 @@
     etcd_leads: "{{ etcd_do.launch.leads }}"
 
 - ansible.builtin.import_tasks: wake.yml
+  when: etcd_do.launch.starts
 
 # The first leader is elected at random. With this step, each run ends in the same state.
 - name: Make the first member the leader of a new cluster

@@ -8,7 +8,7 @@
       - |
         set -e; umask 077; mkdir -p "$1"; cd "$1"
         [ -e ca.expired.crt ] && exit
-        if [ -e ca.crt ]; then cp ca.crt ca.expired.part; else : >ca.expired.part; fi
+        : >ca.expired.part; [ ! -e ca.crt ] || cp ca.crt ca.expired.part
         if [ -e ca.key ]; then mv ca.key ca.expired.key; fi
         mv ca.expired.part ca.expired.crt; rm -f ca.crt ca.next.* ca.old.*
       - sh

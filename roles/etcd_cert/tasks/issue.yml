@@ -1,5 +1,5 @@
 # Issues new certificates, without a restart: for a renewal, and as stage 2 of a new CA.
-# A member that has not restarted since stage 1 trusts only the old CA, and would reject the new certificates of the others.
+# A member that has not restarted since stage 1 trusts only the old CA, and would not accept the new certificates of the others.
 - name: Finish stage 1 if it was interrupted
   ansible.builtin.include_tasks: roll.yml
   when: etcd_cert_stages.catches_up

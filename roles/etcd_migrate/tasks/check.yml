@@ -20,19 +20,19 @@
     fail_msg: "{{ etcd_from }} and {{ etcd_to }} belong to different clusters. Nothing was changed"
     quiet: true
 
-- ansible.builtin.include_role:
-    name: etcd_bound
-  when: etcd_from in etcd_hosts
+- when: etcd_from in etcd_hosts
+  block:
+    - ansible.builtin.include_role:
+        name: etcd_bound
 
-- ansible.builtin.import_role:
-    name: etcd
-    tasks_from: converge
-  vars:
-    etcd_request:
-      request: migrate
-      hosts: "{{ etcd_here }}"
-      from: "{{ etcd_from }}"
-      to: "{{ etcd_to }}"
-      by: "{{ etcd_by | default('learner') }}"
-      pause: true
-  when: etcd_from in etcd_hosts
+    - ansible.builtin.import_role:
+        name: etcd
+        tasks_from: converge
+      vars:
+        etcd_request:
+          request: migrate
+          hosts: "{{ etcd_here }}"
+          from: "{{ etcd_from }}"
+          to: "{{ etcd_to }}"
+          by: "{{ etcd_by | default('learner') }}"
+          pause: true

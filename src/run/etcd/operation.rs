@@ -16,7 +16,10 @@ use quorate_planner::{Facts, Inventory, Operation, Plan, Problem, Removal, Reque
 use quorate_value::{Dict, Value, dict};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
+
+/// Facts of at most this age are enough for a step that changes no member.
+const FRESH: Duration = Duration::from_secs(1);
 
 /// The operations of a run, by the name of the request and its hosts.
 #[derive(Default)]
@@ -28,8 +31,9 @@ struct Progress {
     operation: Option<Operation>,
     /// In check mode, the steps that have not been handed out yet, last first.
     remaining: Vec<Step>,
-    /// The latest facts, and the members that no step can stop.
+    /// The latest facts, their time, and the members that no step can stop.
     facts: Facts,
+    collected: Option<Instant>,
     lost: Vec<String>,
     /// The notes of all plans so far.
     notes: Vec<String>,
@@ -107,7 +111,7 @@ impl Progress {
         let pauses = session.args.bool("pause") && matches!(step, Some(Step::UpdateClients(_)));
         let mut shared = dict! {
             "changed" => false, "continues" => step.is_some() && !pauses, "ends" => step.is_none(), "confirm" => "",
-            "title" => "none",
+            "title" => "none", "is_full" => self.facts.cluster.no_space,
             "fenced" => list(&self.lost), "reachable" => list(on.iter().filter(|host| !self.lost.contains(host))),
         };
         let Some(step) = step else {
@@ -157,6 +161,11 @@ impl Progress {
             let first = context.scope(on.first().map_or(session.call.host, String::as_str));
             self.operation.insert(Operation::new(request::of(&session.args, &inventory.cluster, on, &first)?))
         };
+        if self.collected.is_some_and(|at| at.elapsed() < FRESH)
+            && let Some(plan) = operation.next_without_facts()
+        {
+            return Ok(plan);
+        }
         // clients wait meanwhile, and the state of data that is being replaced does not matter
         let is_outage =
             matches!(operation.done().last(), Some(Step::StopForRestore(_) | Step::PutInPlace(_)));
@@ -173,7 +182,7 @@ impl Progress {
             .map_err(|problem| refusal(session, operation.request(), &problem, is_untouched))?;
         check_extra_init(session, &plan)?;
         self.remaining = plan.steps.iter().rev().cloned().collect();
-        self.facts = facts;
+        (self.facts, self.collected) = (facts, Some(Instant::now()));
         Ok(plan)
     }
 }

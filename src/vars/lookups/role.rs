@@ -39,8 +39,9 @@ impl Variables for Task<'_> {
     }
 
     fn of_hosts(&self, hosts: &[String], path: &str) -> std::result::Result<Vec<Value>, quorate_role::Error> {
-        if hosts.is_empty() {
-            return Ok(Vec::new());
+        let plain = |host: &String| self.scope.plain_of_host(host, path).filter(|_| !path.contains('.'));
+        if let Some(values) = hosts.iter().map(plain).collect() {
+            return Ok(values);
         }
         let names: Value = hosts.iter().map(Value::from).collect();
         let scope = self.scope.fork().with("quorate_hosts", names).with("quorate_path", path);
