@@ -138,7 +138,10 @@ fn waits_for_restart(ctx: &Ctx, unit: &str) -> bool {
 }
 
 /// Properties of a unit, as `systemctl show` prints them.
-fn unit_properties(ctx: &Ctx, unit: &str, properties: &[&str]) -> Option<String> {
+pub(crate) fn unit_properties(ctx: &Ctx, unit: &str, properties: &[&str]) -> Option<String> {
+    if let Some(lines) = crate::system::bus::properties(unit, properties) {
+        return Some(lines);
+    }
     let systemctl = ctx.which("systemctl")?;
     let properties = format!("--property={}", properties.join(","));
     let words = [systemctl.as_str(), "show", properties.as_str(), "--", unit];

@@ -1,6 +1,7 @@
-//! Queries the state of a unit over systemd's private socket, in a tenth of the time that starting `systemctl` takes.
+//! Queries properties of a unit over systemd's private socket, in a tenth of the time that starting `systemctl` takes.
 //!
-//! In: a unit's name. Out: its `ActiveState`, or `None`, in which case the caller runs `systemctl`.
+//! In: the names of a unit and of properties. Out: the lines that `systemctl show` would print, or `None`, in which case
+//! the caller runs `systemctl`.
 //!
 //! The socket uses the [D-Bus protocol](https://dbus.freedesktop.org/doc/dbus-specification.html) without a bus daemon,
 //! and accepts only root. **Invariant:** a reply that does not have exactly the expected form is an error.
@@ -26,17 +27,17 @@ const UNIT_SUFFIXES: [&str; 11] = [
     ".slice",
     ".scope",
 ];
-/// Maximum size of the header fields and of the body of a message, in bytes. Replies to this request are far smaller.
+/// Maximum size of the header fields and of the body of a message, in bytes. Replies to these requests are far smaller.
 const MAX_LENGTH: usize = 1 << 20;
-/// Serial number of the only request on a connection.
-const SERIAL: u32 = 1;
+/// The properties that all kinds of units have. Others are taken to be those of a service.
+const OF_UNITS: [&str; 5] = ["ActiveState", "SubState", "NeedDaemonReload", "FragmentPath", "DropInPaths"];
 
 const METHOD_CALL: u8 = 1;
 const METHOD_RETURN: u8 = 2;
 const ERROR: u8 = 3;
 
-/// The `ActiveState` of a unit. `None` if systemd did not return it, or if this process does not run as root.
-pub fn active_state(unit: &str) -> Option<String> {
+/// Properties of a unit. `None` if systemd did not return all of them, or if this process does not run as root.
+pub fn properties(unit: &str, names: &[&str]) -> Option<String> {
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, ':' | '-' | '_' | '.' | '@');
     if unit.is_empty() || !unit.chars().all(plain) || !rustix::process::geteuid().is_root() {
         return None;
@@ -45,11 +46,11 @@ pub fn active_state(unit: &str) -> Option<String> {
     let timeout = Some(Duration::from_secs(2));
     stream.set_read_timeout(timeout).ok()?;
     stream.set_write_timeout(timeout).ok()?;
-    request_state(&stream, &stream, unit).ok()
+    request(&stream, &stream, unit, names).ok()
 }
 
-/// Authenticates, requests the `ActiveState` of a unit, and returns it.
-fn request_state(from: impl Read, mut to: impl Write, unit: &str) -> io::Result<String> {
+/// Authenticates, and requests one property after another.
+fn request(from: impl Read, mut to: impl Write, unit: &str, names: &[&str]) -> io::Result<String> {
     let mut from = BufReader::new(from);
     // The user ID as hexadecimal text: 30 is `0`, which is root.
     to.write_all(b"\0AUTH EXTERNAL 30\r\nBEGIN\r\n")?;
@@ -58,7 +59,19 @@ fn request_state(from: impl Read, mut to: impl Write, unit: &str) -> io::Result<
     if !line.starts_with(b"OK ") {
         return Err(invalid_reply());
     }
-    to.write_all(&request_message(unit))?;
+    let mut lines = String::new();
+    for (name, serial) in names.iter().zip(1..) {
+        to.write_all(&request_message(unit, name, serial))?;
+        let body = read_reply(&mut from)?;
+        for value in (Body { bytes: &body, at: 0 }).values().ok_or_else(invalid_reply)? {
+            lines.push_str(&format!("{name}={value}\n"));
+        }
+    }
+    Ok(lines)
+}
+
+/// The body of the next reply.
+fn read_reply(from: &mut impl Read) -> io::Result<Vec<u8>> {
     // systemd sends signals about other events to each client, so the reply may not be the first message.
     for _ in 0..1000 {
         let mut head = [0; 16];
@@ -72,7 +85,7 @@ fn request_state(from: impl Read, mut to: impl Write, unit: &str) -> io::Result<
         let mut rest = vec![0; fields + body];
         from.read_exact(&mut rest)?;
         match head[1] {
-            METHOD_RETURN => return parse_string(&rest[fields..]).ok_or_else(invalid_reply),
+            METHOD_RETURN => return Ok(rest.split_off(fields)),
             ERROR => return Err(invalid_reply()),
             _ => {}
         }
@@ -84,24 +97,81 @@ fn invalid_reply() -> io::Error {
     io::Error::from(io::ErrorKind::InvalidData)
 }
 
-/// Parses the body of a reply: a variant that holds a string.
-fn parse_string(body: &[u8]) -> Option<String> {
-    let rest = body.strip_prefix(b"\x01s\0\0")?;
-    let (length, rest) = rest.split_first_chunk::<4>()?;
-    let text = rest.get(..u32::from_le_bytes(*length) as usize)?;
-    String::from_utf8(text.to_vec()).ok().filter(|text| !text.is_empty())
+/// The body of a reply, and how much of it was read.
+struct Body<'a> {
+    bytes: &'a [u8],
+    at: usize,
 }
 
-/// The message that calls `org.freedesktop.DBus.Properties.Get(org.freedesktop.systemd1.Unit, ActiveState)` for a unit.
-fn request_message(unit: &str) -> Vec<u8> {
+impl<'a> Body<'a> {
+    /// The variant that the body holds, as the values of lines.
+    fn values(mut self) -> Option<Vec<String>> {
+        let length = self.take(1, 1)?[0];
+        let values = match self.take(1, usize::from(length) + 1)? {
+            b"s\0" => vec![self.text()?],
+            b"b\0" => vec![if self.number()? == 0 { "no" } else { "yes" }.to_owned()],
+            b"as\0" => {
+                let words = self.array(4, Self::text)?;
+                // `systemctl` would quote them
+                let is_plain = |word: &String| !word.contains([' ', '\t', '"', '\'', '\\', '#']);
+                vec![words.iter().all(is_plain).then(|| words.join(" "))?]
+            }
+            // files of variables
+            b"a(sb)\0" => self.array(8, |body| {
+                let path = body.text()?;
+                Some(format!("{path} (ignore_errors={})", if body.number()? == 0 { "no" } else { "yes" }))
+            })?,
+            // commands, each with the times and the result of its last run
+            b"a(sasbttttuii)\0" => self.array(8, |body| {
+                let (path, words) = (body.text()?, body.array(4, Self::text)?);
+                body.number()?;
+                body.take(8, 4 * 8 + 3 * 4)?;
+                Some(format!("{{ path={path} ; argv[]={} ; }}", words.join(" ")))
+            })?,
+            _ => return None,
+        };
+        (self.at == self.bytes.len()).then_some(values)
+    }
+
+    fn take(&mut self, alignment: usize, length: usize) -> Option<&'a [u8]> {
+        let start = self.at.next_multiple_of(alignment);
+        self.at = start.checked_add(length)?;
+        self.bytes.get(start..self.at)
+    }
+
+    fn number(&mut self) -> Option<usize> {
+        Some(u32::from_le_bytes(self.take(4, 4)?.try_into().ok()?) as usize)
+    }
+
+    fn text(&mut self) -> Option<String> {
+        let length = self.number()?;
+        let bytes = self.take(1, length.checked_add(1)?)?.strip_suffix(b"\0")?;
+        String::from_utf8(bytes.to_vec()).ok().filter(|text| !text.contains('\n'))
+    }
+
+    fn array(&mut self, alignment: usize, item: impl Fn(&mut Self) -> Option<String>) -> Option<Vec<String>> {
+        let length = self.number()?;
+        self.take(alignment, 0)?;
+        let (end, mut items) = (self.at.checked_add(length)?, Vec::new());
+        while self.at < end {
+            self.take(alignment, 0)?;
+            items.push(item(self)?);
+        }
+        Some(items)
+    }
+}
+
+/// The message that calls `org.freedesktop.DBus.Properties.Get` for a unit.
+fn request_message(unit: &str, name: &str, serial: u32) -> Vec<u8> {
     let mut body = Vec::new();
-    put_string(&mut body, "org.freedesktop.systemd1.Unit");
+    let interface = if OF_UNITS.contains(&name) { "Unit" } else { "Service" };
+    put_string(&mut body, &format!("org.freedesktop.systemd1.{interface}"));
     align(&mut body, 4);
-    put_string(&mut body, "ActiveState");
+    put_string(&mut body, name);
 
     let mut out = vec![b'l', METHOD_CALL, 0, 1];
     out.extend((body.len() as u32).to_le_bytes());
-    out.extend(SERIAL.to_le_bytes());
+    out.extend(serial.to_le_bytes());
     out.extend([0; 4]); // length of the header fields, filled in below
     let fields = [
         (1, 'o', object_path(unit)),
@@ -163,7 +233,8 @@ mod tests {
     }
 
     fn state_from(reply: &[&[u8]]) -> Option<String> {
-        request_state(&*reply.concat(), io::sink(), "etcd").ok()
+        let line = request(&*reply.concat(), io::sink(), "etcd", &["ActiveState"]).ok()?;
+        Some(line.strip_prefix("ActiveState=")?.trim_end().to_owned())
     }
 
     #[test]
@@ -176,13 +247,27 @@ mod tests {
         for invalid_reply in [
             [b"REJECTED\r\n".as_slice(), &active],
             [ok, &message(ERROR, "active")],
-            [ok, &message(METHOD_RETURN, "")],
+            [ok, &message(METHOD_RETURN, "active\nUser=root")],
             [ok, &active[..active.len() - 4]],
             [ok, &active[1..]],
             [ok, b""],
         ] {
             assert_eq!(state_from(&invalid_reply), None);
         }
+    }
+
+    #[test]
+    fn lists_are_printed_as_by_systemctl() {
+        let values = |bytes: &[u8]| Body { bytes, at: 0 }.values();
+        assert_eq!(values(b"\x02as\0\x0e\0\0\0\x03\0\0\0A=1\0\x01\0\0\0B\0").unwrap(), ["A=1 B"]);
+        assert_eq!(values(b"\x02as\0\x08\0\0\0\x03\0\0\0A B\0"), None, "it needs quotes");
+        let file = b"\x05a(sb)\0\0\x0c\0\0\0\0\0\0\0\x02\0\0\0/e\0\0\x01\0\0\0";
+        assert_eq!(values(file).unwrap(), ["/e (ignore_errors=yes)"]);
+        let command =
+            b"\x0ea(sasbttttuii)\0\x4c\0\0\0\0\0\0\0\x02\0\0\0/e\0\0\x0e\0\0\0\x02\0\0\0/e\0\0\x01\0\0\0x\0";
+        let command = [command.as_slice(), &[0; 2 + 4 + 44]].concat();
+        assert_eq!(values(&command).unwrap(), ["{ path=/e ; argv[]=/e x ; }"]);
+        assert!((0..command.len()).all(|length| values(&command[..length]).is_none()));
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use super::runtime::{Change, Runtime};
 use crate::module::{Ctx, Failure, Outcome};
+use crate::modules::etcd_facts::unit_properties;
 use crate::modules::systemd_service::run_unit;
 use crate::system::process::Output;
 use quorate_value::{Dict, Value, dict};
@@ -15,10 +16,8 @@ pub(super) struct Unit<'a> {
 impl Unit<'_> {
     /// A property of the unit; `None` if it is empty, or if systemd does not answer.
     fn property(&self, name: &str) -> Option<String> {
-        let systemctl = self.ctx.which("systemctl")?;
-        let words = [systemctl.as_str(), "show", "-p", name, "--value", "--", self.name];
-        let output = self.ctx.run(&self.ctx.command(words).env("LC_ALL", "C")).ok().filter(Output::ok)?;
-        Some(output.stdout_text().trim().to_owned()).filter(|value| !value.is_empty())
+        let line = unit_properties(self.ctx, self.name, &[name])?;
+        Some(line.split_once('=')?.1.trim().to_owned()).filter(|value| !value.is_empty())
     }
 
     /// Kills the unit's processes, and stops it before systemd starts it again. Returns whether it had a process.
@@ -32,8 +31,7 @@ impl Unit<'_> {
 impl Runtime for Unit<'_> {
     fn inspect(&self) -> Result<(Value, Dict), Failure> {
         let state = if Path::new("/run/systemd/system").is_dir() {
-            let by_bus = crate::system::bus::active_state(self.name).map(Value::from);
-            by_bus.unwrap_or_else(|| self.property("ActiveState").into())
+            self.property("ActiveState").into()
         } else {
             Value::from("inactive")
         };
