@@ -177,7 +177,7 @@ impl<'a> EtcdSession<'a> {
         to: Option<MemberId>,
         away_from: &[MemberId],
     ) -> Result<String, TaskFailure> {
-        let began = Instant::now();
+        let (began, mut pause) = (Instant::now(), PAUSE / 16);
         let patience = self.cluster.election_timeout(Duration::from_secs(15));
         loop {
             let seen = self.look().await;
@@ -217,7 +217,8 @@ impl<'a> EtcdSession<'a> {
             if began.elapsed() >= patience || self.call.run.is_interrupted() {
                 return Err(TaskFailure::action(format!("cannot move the leadership: {why}")));
             }
-            tokio::time::sleep(PAUSE / 2).await;
+            tokio::time::sleep(pause).await;
+            pause = PAUSE / 2;
         }
     }
 
