@@ -8,19 +8,18 @@ use futures::future::join_all;
 
 use crate::client::Access;
 use crate::id::MemberId;
-use crate::observation::{MemberCondition, MemberRole, Observation, SeenMember};
+use crate::observation::{MemberCondition, Observation, SeenMember};
 use crate::observe::ClusterSpec;
 use crate::peer_http;
 
 const METRIC: &str = "etcd_network_active_peers{";
 
-/// Sets the `cuts` of an observation. Learners are included, since a plan may promote them.
+/// Sets the `cuts` of an observation.
 pub async fn add_cuts(seen: &mut Observation, spec: &ClusterSpec, access: &Access) {
-    let is_healthy =
-        |it: &&SeenMember| it.role != MemberRole::Unlisted && it.condition == MemberCondition::Healthy;
-    let healthy: Vec<&SeenMember> = seen.members.iter().filter(is_healthy).collect();
+    let healthy: Vec<&SeenMember> =
+        seen.voters().filter(|it| it.condition == MemberCondition::Healthy).collect();
     let ids: Vec<MemberId> = healthy.iter().filter_map(|it| it.id).collect();
-    // two healthy members are a leader and its follower
+    // two healthy voters are a leader and its follower
     if ids.len() < 3 {
         return;
     }

@@ -303,7 +303,7 @@ pub struct Observation {
     pub raft_term: u64,
     /// Raised alarms of each member.
     pub alarms: BTreeMap<MemberId, Vec<Alarm>>,
-    /// Pairs of healthy members that have no connection to each other. Empty unless [`links`](crate::links) was asked.
+    /// Pairs of healthy voters that have no connection to each other. Empty unless [`links`](crate::links) was asked.
     pub cuts: Vec<(MemberId, MemberId)>,
 }
 

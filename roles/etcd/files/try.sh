@@ -9,7 +9,11 @@ sed -n 's/^log-outputs: *//p' "$1" | grep -o '"/[^"]*' | cut -c 2- | while read 
     { echo "the user $3 cannot write to $log, which is in log-outputs" >&2; exit 1; }
 done || exit 1
 scheme=http tls='^(client|peer)-transport-security:|^ '
-! grep -q '^client-transport-security:' "$1" || [ ! -e /etc/etcd/server.key ] || scheme=https tls='^$'
+# an interrupted run may have copied the key, but not yet its certificate or the CA
+if grep -q '^client-transport-security:' "$1" && [ -e /etc/etcd/server.key ] && [ -e /etc/etcd/ca.crt ] &&
+  [ -z "$(find /etc/etcd/server.key -newer /etc/etcd/server.crt 2>&1)" ]; then
+  scheme=https tls='^$'
+fi
 {
   grep -Ev "^(name|data-dir|wal-dir|listen-|advertise-|initial-|discovery|force-new-cluster|heartbeat-interval|election-timeout|log-level|log-output|enable-log-rotation|log-rotation)|$tls" "$1"
   # port 0 selects any free port; the role has checked the two times, and short ones end the election at once

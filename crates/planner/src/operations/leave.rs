@@ -101,9 +101,9 @@ impl State<'_> {
         Reason::WouldLoseQuorum { member: member.label(), restart, after, broken, cuts: self.cuts() }
     }
 
-    /// The pairs of voters that have no connection.
+    /// The pairs of members that have no connection.
     pub(crate) fn cuts(&self) -> Vec<(String, String)> {
-        let label = |id| self.voters().find(|it| it.id == id).map(Member::label);
+        let label = |id| self.members.iter().find(|it| it.id == id).map(Member::label);
         let pairs = self.facts.cluster.cuts.iter().filter_map(|(one, other)| label(*one).zip(label(*other)));
         let mut pairs: Vec<_> =
             pairs.map(|(one, other)| if one < other { (one, other) } else { (other, one) }).collect();
