@@ -182,11 +182,8 @@ impl World {
             Observation::assemble(&spec, &probes, &others, Instant::now())
         };
         let healthy: Vec<MemberId> = seen
-            .members
-            .iter()
-            .filter(|it| {
-                it.role != quorate_etcd::MemberRole::Unlisted && it.condition == MemberCondition::Healthy
-            })
+            .voters()
+            .filter(|it| it.condition == MemberCondition::Healthy)
             .filter_map(|it| it.id)
             .collect();
         let id = |at: usize| {

@@ -166,14 +166,16 @@ impl Operator {
                 Ok(plan) => plan,
                 Err(problem) => {
                     // the first plan may end with starts, and a recovery with its survivor
-                    // and alarms, hashes and connections are only known of members that run
+                    // and alarms, hashes and connections are only known of voters that run
                     let is_full = matches!(
                         (&*problem.reason, operation.done().last()),
                         (Reason::NoSpace { .. }, Some(Step::ForceNew { .. }))
                     );
-                    let is_cut = cuts_of(&problem.reason)
-                        .iter()
-                        .any(|(one, other)| !healthy.contains(one) || !healthy.contains(other));
+                    let is_new = |host: &String| {
+                        !healthy.contains(host) || operation.done().contains(&Step::Promote(host.clone()))
+                    };
+                    let is_cut =
+                        cuts_of(&problem.reason).iter().any(|(one, other)| is_new(one) || is_new(other));
                     // the release of a package is known once it is installed, that of a member once it has restarted
                     let is_release =
                         matches!(operation.done().last(), Some(Step::Install { .. } | Step::Upgrade(_)))

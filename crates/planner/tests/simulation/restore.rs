@@ -112,9 +112,15 @@ impl World {
         let disk = self.hosts[host].staged.take().ok_or("there is no restored data")?;
         let mut restored =
             self.hosts.iter().filter_map(|it| it.disk.as_ref()).filter(|it| it.cluster == disk.cluster);
+        // votes matter only while a disk has an entry of a leader that they have elected
+        let has_served = self
+            .hosts
+            .iter()
+            .flat_map(|it| it.disk.iter().chain(&it.unmounted))
+            .any(|it| it.cluster == disk.cluster && it.last().0 > 1);
         let wrong = [
             (self.hosts[host].runs, "runs while its data is replaced"),
-            (self.served.contains(&disk.member), "gets data without its votes"),
+            (has_served && self.served.contains(&disk.member), "gets data without its votes"),
             (
                 restored.any(|it| it.restored.is_some() && it.raised != disk.raised),
                 "gets another revision than the others",
