@@ -37,6 +37,7 @@ impl State<'_> {
         let host =
             |name: &str| self.host(name).cloned().ok_or_else(|| Reason::NotInInventory(name.to_owned()));
         let (old, new) = (host(from)?, host(to)?);
+        self.check_directory(&new)?;
         match (self.entry(from).cloned(), self.entry(to)) {
             _ if !with_data => self.add(&[new.name()])?,
             (Some(member), None) => self.move_data(&member, &old, &new)?,
@@ -102,7 +103,6 @@ impl State<'_> {
         if new.data != Data::Own && !is_unpacked {
             return Err(self.data_problem(new));
         }
-        self.check_directory(new)?;
         // the old host is purged only once the other members have reached the new one
         if is_unpacked || old.data == Data::CopyOf(new.name()) {
             if !is_unpacked {

@@ -1,7 +1,6 @@
 //! Restarting members: those that are not healthy first, the leader last, so that the leadership changes only once.
 
 use super::Planned;
-use crate::facts::Process;
 use crate::state::{Data, Host, State};
 use crate::{Reason, Step};
 
@@ -36,7 +35,7 @@ impl State<'_> {
             return Err(self.data_problem(host));
         }
         self.check_start(host, false)?;
-        if host.process == Process::Running && !self.inventory.override_guard {
+        if !self.inventory.override_guard {
             self.check_visible()?;
         }
         let voter = self.entry(&host.wanted.name).filter(|it| it.is_healthy() && !it.learner);

@@ -120,8 +120,12 @@ impl Operator {
         match reason {
             Reason::Unreachable(host) => on(&[machines[index(host)]], &["on", "heal"]),
             Reason::NotMember(host) if gone[index(host)] => self.fault(&format!("unlist {host}")),
+            // the model cannot keep a machine under its second name alone
+            Reason::SameMachine { host, other } if machines[index(host)] == index(host) => {
+                self.fault(&format!("unlist {other}"))
+            }
             Reason::SameMachine { host, .. } | Reason::JoinsFull(host) => {
-                self.fault(&format!("unlist {host}"))
+                self.fault(&format!("unlist {host}"));
             }
             Reason::Hazard { host, hazard: Hazard::Denied(_) } => self.fault(&format!("chown-back {host}")),
             Reason::FoundsAlone(host) => self.fault(&format!("joins-others {host}")),

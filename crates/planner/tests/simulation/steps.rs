@@ -250,7 +250,10 @@ impl World {
             (self.leader().is_some(), self.leader().map(|leader| self.disk(leader).vote_term));
         if configures {
             let it = &self.hosts[host];
-            if it.other_directory && it.disk.is_some() && !it.keeps_files {
+            if it.other_directory
+                && it.disk.as_ref().is_some_and(|disk| !disk.log.is_empty())
+                && !it.keeps_files
+            {
                 self.violations.push(format!("h{host} starts in a directory without its data"));
             }
             self.configure(host);
