@@ -14,6 +14,9 @@ if grep -q '^client-transport-security:' "$1" && [ -e /etc/etcd/server.key ] && 
   [ -z "$(find /etc/etcd/server.key -newer /etc/etcd/server.crt 2>&1)" ]; then
   scheme=https tls='^$'
 fi
+# a run tests the configuration of a new cluster before it changes anything, and again when it writes the file
+tried=/run/etcd-tried trial=$({ grep . "$1"; ls -lL --full-time "$2"; echo "$3 $scheme"; } | sha256sum)
+[ -z "$(find $tried -mmin -1 2>/dev/null)" ] || [ "$(cat $tried)" != "$trial" ] || exit 0
 {
   grep -Ev "^(name|data-dir|wal-dir|listen-|advertise-|initial-|discovery|force-new-cluster|heartbeat-interval|election-timeout|log-level|log-output|enable-log-rotation|log-rotation)|$tls" "$1"
   # port 0 selects any free port; the role has checked the two times, and short ones end the election at once
@@ -41,7 +44,7 @@ for _ in $(seq 400); do
     echo "${why:-$(tail -n 1 "$dir/log")}" >&2
     exit 1
   fi
-  grep -q 'serving client traffic' "$dir/log" && break
+  grep -q 'serving client traffic' "$dir/log" && { echo "$trial" >$tried; break; }
   sleep 0.025
 done
 kill -9 "$pid"; wait "$pid" 2>/dev/null

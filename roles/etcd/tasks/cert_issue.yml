@@ -1,6 +1,8 @@
 # Runs on the controller only: it creates the keys and certificates of the hosts, and cert_copy.yml copies them.
 # With etcd_keep, the member has its own, and the CA's key is not needed.
-- when: etcd_tls | bool and not etcd_keep | bool
+#
+#   etcd_prepared   true: steps/prepare.yml has just issued them
+- when: etcd_tls | bool and not etcd_keep | bool and etcd_prepared is not defined
   block:
     - ansible.builtin.import_tasks: trust.yml
 

@@ -76,7 +76,10 @@ impl Guard {
         let seen = request.look().await;
         let Some(step) = wanted(&seen) else { return Ok(None) };
         request.step = step;
-        let (verdict, seen) = self.decide(&mut request).await.map_err(refused)?;
+        let (verdict, seen) = match request.may(&self.claims(&request.cluster_lock), &seen) {
+            Ok(verdict) => (verdict, seen),
+            Err(_) => self.decide(&mut request).await.map_err(refused)?,
+        };
         let Some(step) = wanted(&seen) else { return Ok(None) };
         let what = step.describe(&seen);
         for note in &verdict.notes {

@@ -7,5 +7,6 @@
   vars:
     etcd_init: existing
     etcd_checked: true
+    etcd_prepared: true
     etcd_ca_anew: true
     etcd_admins: []   # clients get the new endpoint after the promotion, since a learner rejects them

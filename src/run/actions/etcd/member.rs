@@ -201,10 +201,9 @@ async fn promoted(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     // a promotion does not restart the process, which has just been seen to keep running
     let voter = ExpectedState::voter(target, id);
     let voter = ExpectedState { polls: if changed { 1 } else { voter.polls }, ..voter };
-    wait_for_member(session, &voter, timeout)
+    let seen = wait_for_member(session, &voter, timeout)
         .await
         .map_err(|why| TaskFailure::action(format!("{named} is not a healthy voter: {why}")))?;
-    let seen = session.look().await;
     Ok(result(session, &seen, named.find(&seen), changed))
 }
 
@@ -220,11 +219,12 @@ async fn wait_for_member(
     session: &EtcdSession<'_>,
     expected: &ExpectedState,
     deadline: Duration,
-) -> Result<(), NotReady> {
+) -> Result<Observation, NotReady> {
     let timing = SettleTiming { poll: Duration::from_millis(300), deadline };
     let mut last = 0;
     let began = std::time::Instant::now();
-    let progress = |_: &Observation, missing: Option<&quorate_etcd::settle::UnmetCondition>| {
+    let progress = |seen: &Observation, missing: Option<&quorate_etcd::settle::UnmetCondition>| {
+        session.call.run.record_cluster(session.cluster.name(), seen, session.cluster.policy.max_lag);
         let elapsed = began.elapsed().as_secs();
         if let Some(missing) = missing.filter(|_| elapsed >= last + 5) {
             last = elapsed;
@@ -233,7 +233,6 @@ async fn wait_for_member(
     };
     wait_settled(&session.reach.spec, &session.reach.access, expected, timing, progress)
         .await
-        .map(drop)
         .map_err(|missing| NotReady { missing, waited: began.elapsed() })
 }
 
