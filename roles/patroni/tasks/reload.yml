@@ -7,6 +7,8 @@
       - -c
       - |
         systemctl -q is-active patroni || { echo stopped; exit; }
+        started=$(systemctl show --timestamp=us+utc -p ExecMainStartTimestamp --value patroni)
+        [ -z "$(find /run/patroni-had-login -newermt "$started" 2>/dev/null)" ] || { echo keeps its login; exit; }
         since=$(systemctl show --timestamp=us+utc -p StateChangeTimestamp --value patroni) && [ -n "$since" ] || exit 0
         find /etc/patroni/config.yml /etc/patroni/tls -type f -newermt "$since"
   register: pg_unread
@@ -19,7 +21,7 @@
     name: patroni
     state: reloaded
   when:
-    - pg_unread.stdout != 'stopped'
+    - pg_unread.stdout not in ['stopped', 'keeps its login']
     - pg_unread.stdout != '' or pg_conf | default({}) is changed or pg_certs | default({}) is changed
     - pg_start_primary | default({}) is not changed
     - pg_start_replica | default({}) is not changed
