@@ -122,7 +122,7 @@ impl Operator {
             Reason::NotMember(host) if gone[index(host)] => self.fault(&format!("unlist {host}")),
             // the model cannot keep a machine under its second name alone
             Reason::SameMachine { host, other } if machines[index(host)] == index(host) => {
-                self.fault(&format!("unlist {other}"))
+                self.fault(&format!("unlist {other}"));
             }
             Reason::SameMachine { host, .. } | Reason::JoinsFull(host) => {
                 self.fault(&format!("unlist {host}"));
