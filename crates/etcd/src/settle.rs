@@ -193,7 +193,10 @@ pub async fn wait_settled(
     let mut polls: VecDeque<Observation> = VecDeque::new();
     let mut without_quorum_since: Option<Instant> = None;
     loop {
+        let began = Instant::now();
         let seen = observe(spec, access).await;
+        // the time of a quick observation is part of the interval
+        let pause = timing.poll.saturating_sub(began.elapsed().min(timing.poll / 5));
         let seen = match polls.back() {
             Some(before) => seen.with_earlier_answers(before),
             None => seen,
@@ -214,7 +217,7 @@ pub async fn wait_settled(
         match state {
             Ok(()) => return Ok(last.clone()),
             Err(missing) if started.elapsed() >= timing.deadline => return Err(missing),
-            Err(UnmetCondition::MorePolls(..)) => tokio::time::sleep(timing.poll).await,
+            Err(UnmetCondition::MorePolls(..)) => tokio::time::sleep(pause).await,
             Err(_) => tokio::time::sleep(timing.poll / 5).await,
         }
     }
