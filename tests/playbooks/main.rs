@@ -37,9 +37,15 @@ fn main() -> ExitCode {
     files.retain(|path| path.extension().is_some_and(|e| e == "txt"));
     files.sort();
     let record = std::env::var_os("QUORATE_RECORD").map(PathBuf::from);
+    let arguments = Arguments::from_args();
+    // nextest starts this program for each test, which needs only its own file
+    let own = arguments.filter.as_ref().filter(|_| arguments.exact).and_then(|test| test.split("::").nth(1));
     let mut trials = Vec::new();
     for file in files {
         let name = file.file_stem().unwrap().to_string_lossy().into_owned();
+        if own.is_some_and(|own| own != name) {
+            continue;
+        }
         let cases = read(&std::fs::read_to_string(&file).unwrap());
         if let Some(programs) = record.clone() {
             // only a later ansible-core can record these cases
@@ -60,8 +66,8 @@ fn main() -> ExitCode {
             trials.push(Trial::test(format!("order::{title}"), move || same_in_any_order(&case)));
         }
     }
-    assert!(record.is_some() || trials.len() >= 600, "only {} tests", trials.len());
-    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
+    assert!(record.is_some() || own.is_some() || trials.len() >= 600, "only {} tests", trials.len());
+    libtest_mimic::run(&arguments, trials).exit_code()
 }
 
 fn difference(before: &str, after: &str) -> Failed {
