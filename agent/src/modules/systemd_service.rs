@@ -109,13 +109,22 @@ pub(super) fn run_unit(
     let manager = Systemctl::of(ctx, "system", no_block, false)?;
     let before = systemd::properties(&manager.call_on("show", unit, &[])?.stdout_text());
     let is = |name, value| property(&before, name) == value;
-    let runs = is("ActiveState", "active") && is("NeedDaemonReload", "no");
-    if state == Some("started") && runs && enabled == Some(true) && is("UnitFileState", "enabled") {
-        return Ok(Outcome::ok()
-            .with("name", unit)
-            .with("status", before)
-            .with("enabled", true)
-            .with("state", "started"));
+    // The usual case needs no second look at the unit, and each call of `systemctl` keeps a member down for longer.
+    let is_ready =
+        is("LoadState", "loaded") && is("NeedDaemonReload", "no") && is("UnitFileState", "enabled");
+    let starts = no_block && (is("ActiveState", "inactive") || is("ActiveState", "failed"));
+    if state == Some("started")
+        && enabled == Some(true)
+        && is_ready
+        && (starts || is("ActiveState", "active"))
+    {
+        if starts && !ctx.check {
+            forget_failures(&manager, unit)?;
+            apply(&manager, unit, Change::Do("start"))?;
+        }
+        let mut outcome = Outcome::ok().with("name", unit).with("status", before);
+        outcome.set_changed(starts);
+        return Ok(outcome.with("enabled", true).with("state", "started"));
     }
     // otherwise `enable` also updates the links of the package's SysV script, and reloads systemd twice for that
     let manager =
@@ -126,8 +135,7 @@ pub(super) fn run_unit(
             manager.call(&["daemon-reload"])?;
         }
         if no_block && (state == Some("restarted") || !is("ActiveState", "active")) {
-            // A unit that failed too often is not started again, and a task that does not wait would not notice.
-            manager.call_on("reset-failed", unit, &[])?;
+            forget_failures(&manager, unit)?;
         }
     }
     let outcome = manage(&manager, ctx, unit, Request { state, enabled, masked: None })?;
@@ -135,6 +143,11 @@ pub(super) fn run_unit(
         wait_for_end(&manager, ctx, unit, property(&before, "MainPID"))?;
     }
     Ok(outcome)
+}
+
+/// A unit that failed too often is not started again, and a task that does not wait would not notice.
+fn forget_failures(manager: &Systemctl<'_>, unit: &str) -> Result<(), Failure> {
+    manager.call_on("reset-failed", unit, &[]).map(drop)
 }
 
 /// Waits until a unit's old process has ended. A busy host may begin to stop it many seconds after the request, and

@@ -136,8 +136,8 @@ impl<'a> Wait<'a> {
     fn until(&self, check: impl Fn() -> Result<CheckResult, Failure>) -> Result<Option<RegexMatch>, Failure> {
         // The first checks follow each other quickly, so that a service that starts immediately does not delay the task
         // by a second.
-        let longest = seconds(self.args, "sleep");
-        let mut pause = Duration::from_millis(10);
+        let longest = seconds(self.args, "sleep").max(Duration::from_millis(50));
+        let began = Instant::now();
         loop {
             self.ctx.check_cancelled()?;
             match check()? {
@@ -150,8 +150,7 @@ impl<'a> Wait<'a> {
                 let msg = self.args.str("msg").map_or_else(|| self.timeout_message(), str::to_owned);
                 return Err(Failure::new(msg).with("elapsed", self.elapsed()));
             }
-            self.ctx.sleep(pause.min(left))?;
-            pause = (pause * 2).min(longest.max(Duration::from_millis(50)));
+            self.ctx.sleep((began.elapsed() / 4).clamp(Duration::from_millis(10), longest).min(left))?;
         }
     }
 

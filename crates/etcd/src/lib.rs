@@ -56,5 +56,5 @@ pub use observe::{ClusterSpec, SpecMember, observe};
 pub use presence::IdleConnection;
 pub use quorum::{Voter, VoterCount, quorum};
 pub use refusal::{Refusal, RefusalReason};
-pub use settle::{ExpectedState, SettleTiming, settled, wait_settled};
+pub use settle::{ExpectedState, SettleTiming, settled, wait_settled, wait_settled_after};
 pub use tls::ClientIdentity;

@@ -187,10 +187,29 @@ pub async fn wait_settled(
     access: &Access,
     expected: &ExpectedState,
     timing: SettleTiming,
+    progress: impl FnMut(&Observation, Option<&UnmetCondition>),
+) -> Result<Observation, UnmetCondition> {
+    wait_settled_after(None, spec, access, expected, timing, progress).await
+}
+
+/// Like [`wait_settled`]. An `earlier` observation is the first one if it has the expected state, and is younger than the
+/// time between two observations.
+pub async fn wait_settled_after(
+    earlier: Option<Observation>,
+    spec: &ClusterSpec,
+    access: &Access,
+    expected: &ExpectedState,
+    timing: SettleTiming,
     mut progress: impl FnMut(&Observation, Option<&UnmetCondition>),
 ) -> Result<Observation, UnmetCondition> {
     let started = Instant::now();
     let mut polls: VecDeque<Observation> = VecDeque::new();
+    if let Some(seen) = earlier.filter(|seen| check_observation(expected, seen).is_ok())
+        && let Some(pause) = timing.poll.checked_sub(seen.taken.elapsed())
+    {
+        tokio::time::sleep(pause).await;
+        polls.push_back(seen);
+    }
     let mut without_quorum_since: Option<Instant> = None;
     loop {
         let began = Instant::now();

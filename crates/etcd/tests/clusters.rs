@@ -19,10 +19,12 @@ use quorate_etcd::lock::{EtcdLock, LockError};
 use quorate_etcd::observation::Alarm;
 use quorate_etcd::ops::{JoinAs, OperationResult};
 use quorate_etcd::rbac::{AuthState, Permission};
+use quorate_etcd::settle::UnmetCondition;
 use quorate_etcd::{
     Access, Address, BoxStream, Claims, ClientIdentity, ClusterChange, Dialer, DirectDialer, EtcdError,
     EtcdLogin, ExpectedState, GuardPolicy, ListAgreement, MemberClient, MemberCondition, MemberRole,
-    SettleTiming, TargetMember, check_step, observe, peer_http, snapshot, wait_settled,
+    Observation, SettleTiming, TargetMember, check_step, observe, peer_http, snapshot, wait_settled,
+    wait_settled_after,
 };
 use rustix::process::Signal;
 use zeroize::Zeroizing;
@@ -84,6 +86,17 @@ async fn three_members_live_die_and_freeze() {
     .await;
     assert!(back.is_ok(), "{back:?} after {heard:?}");
     assert!(heard.len() >= 3 && heard.last() == Some(&None), "{heard:?}");
+
+    // An earlier observation is the first of the three, unless it is old or lacks the state.
+    let (spec, access, back) = (cluster.spec(), cluster.access(), back.unwrap());
+    let recent = || Observation { taken: Instant::now() + Duration::from_hours(1), ..back.clone() };
+    let old = Observation { taken: Instant::now().checked_sub(QUICK.poll * 2).unwrap(), ..back.clone() };
+    for (earlier, first) in [(recent(), 2), (old, 1), (Observation { leader_known_by: 0, ..recent() }, 1)] {
+        let mut heard = Vec::new();
+        let listen = |_: &Observation, missing: Option<&UnmetCondition>| heard.push(missing.cloned());
+        wait_settled_after(Some(earlier), &spec, &access, &expected, QUICK, listen).await.unwrap();
+        assert_eq!(heard.first(), Some(&Some(UnmetCondition::MorePolls(first, 3))));
+    }
 
     // One member freezes: its port still accepts connections. The observation of the others is recent nevertheless.
     cluster.nodes[killed].signal(Signal::STOP);

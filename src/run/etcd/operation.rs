@@ -11,6 +11,7 @@ use crate::run::actions::etcd::session::EtcdSession;
 use crate::run::guard::RefusedStep;
 use crate::run::guard::cluster::{GuardContext, inventories};
 use crate::run::task::TaskFailure;
+use quorate_etcd::{Observation, SeenMember};
 use quorate_planner::facts::{Health, Member};
 use quorate_planner::{Facts, Inventory, Operation, Plan, Problem, Removal, Request, Step};
 use quorate_value::{Dict, Value, dict};
@@ -21,9 +22,21 @@ use std::time::{Duration, Instant};
 /// Facts of at most this age are enough for a step that changes no member.
 const FRESH: Duration = Duration::from_secs(1);
 
-/// The operations of a run, by the name of the request and its hosts.
+/// The operations of a run.
 #[derive(Default)]
-pub(crate) struct Operations(Mutex<HashMap<(String, Vec<String>), Arc<tokio::sync::Mutex<Progress>>>>);
+pub(crate) struct Operations {
+    /// By the name of the request and its hosts.
+    progress: Mutex<HashMap<(String, Vec<String>), Arc<tokio::sync::Mutex<Progress>>>>,
+    /// By the name of the cluster.
+    seen: Mutex<HashMap<String, Observation>>,
+}
+
+impl Operations {
+    /// Takes the observation on which the latest step in this cluster was planned.
+    pub(crate) fn take_observation(&self, cluster: &str) -> Option<Observation> {
+        self.seen.lock().unwrap_or_else(PoisonError::into_inner).remove(cluster)
+    }
+}
 
 #[derive(Default)]
 struct Progress {
@@ -59,8 +72,15 @@ pub(super) async fn next_step(session: &mut EtcdSession<'_>) -> Result<Dict, Tas
     let all = session.cluster.spec.members.iter().map(|member| member.host.clone());
     let on: Vec<String> = all.filter(|host| named.is_empty() || named.contains(host)).collect();
     let key = (session.args.text("request").to_owned(), on.clone());
-    let progress =
-        call.run.operations.0.lock().unwrap_or_else(PoisonError::into_inner).entry(key).or_default().clone();
+    let progress = call
+        .run
+        .operations
+        .progress
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .entry(key)
+        .or_default()
+        .clone();
     let mut progress = progress.lock().await;
     let answer = match progress.last.as_ref().filter(|(step, _)| Arc::ptr_eq(step, call.step)) {
         Some((_, answer)) => answer.clone(),
@@ -172,10 +192,11 @@ impl Progress {
         let hurried = Patience { data: Duration::ZERO, settle: Duration::ZERO, ..Patience::OPERATION };
         let patience = if is_outage { hurried } else { Patience::OPERATION };
         let (facts, seen) = facts::collect(&context, &session.cluster, &mut session.reach, patience).await;
-        let is_lost = |member: &&quorate_etcd::SeenMember| {
-            member.host.as_ref().is_none_or(|host| !facts.hosts.contains_key(host))
-        };
-        self.lost = seen.members.iter().filter(is_lost).map(quorate_etcd::SeenMember::label).collect();
+        let is_lost =
+            |member: &&SeenMember| member.host.as_ref().is_none_or(|host| !facts.hosts.contains_key(host));
+        self.lost = seen.members.iter().filter(is_lost).map(SeenMember::label).collect();
+        let observations = &context.run.operations.seen;
+        observations.lock().unwrap_or_else(PoisonError::into_inner).insert(inventory.cluster.clone(), seen);
         let is_untouched = operation.done().iter().all(Step::only_looks);
         let plan = operation
             .next(&facts, inventory)

@@ -16,7 +16,7 @@ use quorate_etcd::ops::JoinAs;
 use quorate_etcd::settle::ExpectedState;
 use quorate_etcd::{
     ClusterChange, Endpoint, MemberCondition, MemberId, MemberRole, Observation, SeenMember, SettleTiming,
-    wait_settled,
+    wait_settled_after,
 };
 use quorate_value::{Dict, Value, dict};
 use std::time::Duration;
@@ -231,7 +231,8 @@ async fn wait_for_member(
             session.emit(format!("{}: waiting for etcd, {elapsed} s: {missing}", session.call.host));
         }
     };
-    wait_settled(&session.reach.spec, &session.reach.access, expected, timing, progress)
+    let planned = session.call.run.operations.take_observation(session.cluster.name());
+    wait_settled_after(planned, &session.reach.spec, &session.reach.access, expected, timing, progress)
         .await
         .map_err(|missing| NotReady { missing, waited: began.elapsed() })
 }
