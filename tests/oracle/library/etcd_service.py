@@ -4,13 +4,16 @@
 
 Members that systemd runs only: nothing else is compared.
 """
+import os
 import subprocess
 
 from ansible.module_utils.basic import AnsibleModule
 
 
 def ask(*words):
-    return subprocess.run(['systemctl', *words], capture_output=True, text=True)
+    # like the real module, it enables the unit without the package's SysV script, which systemd does not use
+    skip = {'SYSTEMCTL_SKIP_SYSV': '1'} if words[0] == 'enable' else {}
+    return subprocess.run(['systemctl', *words], capture_output=True, text=True, env=os.environ | skip)
 
 
 def main():
