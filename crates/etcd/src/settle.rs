@@ -165,7 +165,7 @@ pub const DEAD_AFTER: Duration = Duration::from_secs(20);
 /// Intervals and timeouts of [`wait_settled`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SettleTiming {
-    /// Time between two observations of a member that has the expected state. Until then, they are five times as frequent.
+    /// Time between two observations of a member that has the expected state. Until then, they are more frequent.
     pub poll: Duration,
     /// Total time.
     pub deadline: Duration,
@@ -237,7 +237,7 @@ pub async fn wait_settled_after(
             Ok(()) => return Ok(last.clone()),
             Err(missing) if started.elapsed() >= timing.deadline => return Err(missing),
             Err(UnmetCondition::MorePolls(..)) => tokio::time::sleep(pause).await,
-            Err(_) => tokio::time::sleep(timing.poll / 5).await,
+            Err(_) => tokio::time::sleep(started.elapsed().min(timing.poll / 5)).await,
         }
     }
 }

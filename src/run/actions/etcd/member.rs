@@ -105,7 +105,7 @@ async fn present(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     } else {
         ClusterChange::AddVoter { peer: peer.clone() }
     };
-    let seen = session.look().await;
+    let seen = session.first_look().await;
     if let Some(member) = named.find(&seen) {
         return Ok(result(session, &seen, Some(member), false));
     }
@@ -152,7 +152,7 @@ async fn present(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
 async fn promoted(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     let named = session.member_ref();
     let timeout = Duration::from_secs(session.args.int("timeout").unwrap_or(300).max(1) as u64);
-    let seen = session.look().await;
+    let seen = session.first_look().await;
     let Some(member) = named.find(&seen) else {
         if !seen.commits() {
             return Err(session.without_quorum(&seen));
@@ -176,13 +176,13 @@ async fn promoted(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     }
     let mut changed = false;
     if member.role == MemberRole::Learner {
-        wait_for_member(session, &ExpectedState::learner(target.clone(), id), timeout).await.map_err(
-            |why| {
+        wait_for_member(session, Some(seen.clone()), &ExpectedState::learner(target.clone(), id), timeout)
+            .await
+            .map_err(|why| {
                 TaskFailure::action(format!(
                     "{named} was not promoted: {why}. It stays a learner; run the same command again"
                 ))
-            },
-        )?;
+            })?;
         let wanted = |seen: &Observation| {
             let member = named.find(seen)?;
             (member.role == MemberRole::Learner).then(|| ClusterChange::Promote(MemberRef::target(member)))
@@ -201,7 +201,7 @@ async fn promoted(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     // a promotion does not restart the process, which has just been seen to keep running
     let voter = ExpectedState::voter(target, id);
     let voter = ExpectedState { polls: if changed { 1 } else { voter.polls }, ..voter };
-    let seen = wait_for_member(session, &voter, timeout)
+    let seen = wait_for_member(session, None, &voter, timeout)
         .await
         .map_err(|why| TaskFailure::action(format!("{named} is not a healthy voter: {why}")))?;
     Ok(result(session, &seen, named.find(&seen), changed))
@@ -217,6 +217,7 @@ struct NotReady {
 
 async fn wait_for_member(
     session: &EtcdSession<'_>,
+    earlier: Option<Observation>,
     expected: &ExpectedState,
     deadline: Duration,
 ) -> Result<Observation, NotReady> {
@@ -231,15 +232,14 @@ async fn wait_for_member(
             session.emit(format!("{}: waiting for etcd, {elapsed} s: {missing}", session.call.host));
         }
     };
-    let planned = session.call.run.operations.take_observation(session.cluster.name());
-    wait_settled_after(planned, &session.reach.spec, &session.reach.access, expected, timing, progress)
+    wait_settled_after(earlier, &session.reach.spec, &session.reach.access, expected, timing, progress)
         .await
         .map_err(|missing| NotReady { missing, waited: began.elapsed() })
 }
 
 async fn absent(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     let named = session.member_ref();
-    let seen = session.look().await;
+    let seen = session.first_look().await;
     let Some(member) = named.find(&seen) else {
         if !seen.commits() {
             return Err(session.without_quorum(&seen));

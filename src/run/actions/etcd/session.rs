@@ -91,6 +91,15 @@ impl<'a> EtcdSession<'a> {
         }
     }
 
+    /// Like [`look`](Self::look), but a step that the planner has just handed out begins with the planner's observation.
+    /// The guard makes its own before a change.
+    pub(super) async fn first_look(&mut self) -> Observation {
+        match self.call.run.operations.take_observation(self.cluster.name()) {
+            Some(seen) if !self.call.check && seen.taken.elapsed() < PAUSE / 3 => seen,
+            _ => self.look().await,
+        }
+    }
+
     /// The member that is given by `host`, `id`, `name` or `peer`. Default: the member on the task's host.
     pub(super) fn member_ref(&self) -> MemberRef {
         let args = &self.args;
@@ -242,7 +251,8 @@ impl<'a> EtcdSession<'a> {
                 next = elapsed + Duration::from_secs(5);
                 self.emit(format!("{}: waiting for etcd, {} s: {why}", self.call.host, elapsed.as_secs()));
             }
-            tokio::time::sleep(PAUSE).await;
+            // most changes reach all members within milliseconds
+            tokio::time::sleep(elapsed.min(PAUSE)).await;
         }
     }
 
