@@ -33,8 +33,8 @@ pub(super) async fn plan(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     match session.args.nonempty("request") {
         None => released::plan(&mut session).await,
         Some("verify") => verify::verify(&mut session).await,
-        Some("move") => staged::decide(&session.args, MoveInput::decide),
-        Some("certificates") => staged::decide(&session.args, CertificateInput::decide),
+        Some("move") => staged::decide(&session, MoveInput::decide).await,
+        Some("certificates") => staged::decide(&session, CertificateInput::decide).await,
         Some(_) => operation::next_step(&mut session).await,
     }
 }

@@ -13,6 +13,7 @@ pub(crate) const CASES: &[crate::Case] = crate::cases![
     member_that_lost_its_disk_never_votes_again,
     member_without_data_founds_no_cluster,
     playbook_of_others_starts_no_member_without_data,
+    refusals_name_only_commands_that_are_accepted,
     standing_learner_is_all_that_is_left,
     standing_learner_beside_a_dead_voter_and_a_lost_site,
     standing_learner_and_one_voter_are_left,
@@ -55,6 +56,8 @@ fn restore_a_snapshot() {
     site.changes_nothing("etcd-restore -e etcd_snapshot=s.db");
     site.refuses("etcd-restore -e etcd_snapshot=cut.db -e etcd_restore=etcd", "no hash at its end");
     site.refuses("etcd-restore -e etcd_snapshot=flipped.db -e etcd_restore=etcd", "is damaged");
+    site.try_here("cp s.db 'my backup.db'; quorate restore 'my backup.db' -i inventory.yml")
+        .says("quorate restore 'my backup.db' .*--yes");
     site.has("/late/", 1);
     site.play_twice("etcd-restore -e etcd_snapshot=s.db -e etcd_restore=etcd")
         .says("WRITES SINCE THEN ARE KEPT");
@@ -111,10 +114,7 @@ fn member_that_lost_its_disk_never_votes_again() {
     site.power_off("$A");
     site.on("$B", "systemctl stop etcd; mv /data/etcd /unmounted; systemctl start --no-block etcd");
     site.heal();
-    site.refuses(
-        "etcd -e etcd_init=existing -l $B",
-        "its data is gone.*quorate recover shows which data is left",
-    );
+    site.refuses("etcd -e etcd_init=existing -l $B", "its data is gone.*Next, .*: quorate recover");
     site.power_on();
     site.wait_for_quorum();
     site.has("/paid/", 20);
@@ -155,6 +155,23 @@ fn playbook_of_others_starts_no_member_without_data() {
     site.try_here("quorate play wipe.yml -i inventory.yml -l $C").fails().says(r"refused\[G0122\]");
     site.on("$C", "! systemctl is-active etcd");
     site.play("etcd-replace -l $C");
+    site.is_whole("$A $B $C");
+}
+
+/// `etcd.yml` and the guard see too little to know whether `replace` or `recover` would work.
+fn refusals_name_only_commands_that_are_accepted() {
+    let site = Site::with_cluster(3, SAFE);
+    site.refuses("etcd", "would destroy the member.*Next, .*: quorate sync -i inventory.yml");
+    site.on("$C", "systemctl stop etcd; rm -r /data/etcd/member");
+    let join = "etcd -e etcd_init=existing -l $C";
+    let start = "quorate run $C -b -i inventory.yml -m service -a 'name=etcd state=started'";
+    site.refuses(join, "Next, if the data is lost: quorate replace $C -i inventory.yml");
+    site.try_here(start).fails().says("G0122").says("quorate replace $C -i inventory.yml");
+    site.on("$B", "systemctl stop etcd");
+    for refused in [site.try_play(join), site.try_here(start)] {
+        refused.fails().says("Next: quorate sync -i inventory.yml").lacks("quorate (replace|recover)");
+    }
+    site.play("etcd-sync");
     site.is_whole("$A $B $C");
 }
 

@@ -106,7 +106,7 @@ impl fmt::Display for CertificateRefusal {
                 "a CA is replaced for all members together, but {} is not in this run: run it without -l",
                 hosts.join(", ")
             ),
-            Self::NoMember(host) => format!("{host} has no etcd. `quorate sync` creates its member, with certificates"),
+            Self::NoMember(host) => format!("{host} has no etcd. Next, to create its member, with certificates: quorate sync"),
             Self::CaOfOthers { host, users } => format!(
                 "{host}: Quorate does not replace the CA of this cluster, since {}. Replace it with the tool that set \
                  the cluster up (RKE: `rke cert rotate --rotate-ca`; kubeadm: \"Manual Rotation of CA Certificates\" in \

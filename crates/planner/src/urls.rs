@@ -151,8 +151,8 @@ impl fmt::Display for MoveRefusal {
                  its URLs in its own configuration"
             ),
             Self::NoMember(host) => format!(
-                "{host}: /etc/etcd/etcd.conf does not exist or has no URLs, so there is no member to move. To create a \
-                 cluster: quorate sync"
+                "{host}: /etc/etcd/etcd.conf does not exist or has no URLs, so there is no member to move. Next, to \
+                 create it: quorate sync"
             ),
             Self::TurnsTlsOff => "the cluster uses TLS, but the inventory has `etcd_tls: false`. TLS cannot be turned \
                                   off in a running cluster: delete that line"

@@ -24,6 +24,8 @@
     that: etcd_setup.refusal == ''
     fail_msg: "{{ etcd_setup.refusal }}"
     quiet: true
+  vars:
+    quorate_advice: true
 
 # Before a running cluster is purged: if the release could not be downloaded or did not support a setting, there would be no new cluster.
 - when: etcd_do.check.builds

@@ -4,6 +4,8 @@
     that: etcd_setup.start_refusal == ''
     fail_msg: "{{ etcd_setup.start_refusal }}"
     quiet: true
+  vars:
+    quorate_advice: true
 
 # At each start, the unit records a hash of its configuration (see etcd.service.j2). The hash does not cover the member lists:
 # they change with the inventory, and a member that has data never reads them.

@@ -4,6 +4,8 @@
     that: etcd_setup.start_refusal == ''
     fail_msg: "{{ etcd_setup.start_refusal }}"
     quiet: true
+  vars:
+    quorate_advice: true
 
 - ansible.builtin.import_tasks: dir.yml
 

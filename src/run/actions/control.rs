@@ -186,7 +186,7 @@ pub(super) fn fail(call: &ActionCall<'_>) -> ActionResult {
     Err(failure)
 }
 
-pub(super) fn assert(call: &ActionCall<'_>) -> ActionResult {
+pub(super) async fn assert(call: &ActionCall<'_>) -> ActionResult {
     check_parameters(call, &["fail_msg", "msg", "quiet", "success_msg", "that"])?;
     let Some(that) = call.args.get("that") else {
         let failure = invalid(call, "missing required arguments: that");
@@ -237,9 +237,15 @@ pub(super) fn assert(call: &ActionCall<'_>) -> ActionResult {
             }
         };
         if !met {
+            let mut msg = message(["fail_msg", "msg"], "Assertion failed");
+            if call.scope.lookup("quorate_advice").and_then(|it| it.to_bool_loose()) == Some(true) {
+                let refusal = str_of(&msg);
+                let (cause, next) = Box::pin(crate::run::etcd::advice::checked(call, &refusal)).await;
+                msg = Value::from(format!("{cause}{next}"));
+            }
             let mut result = dict! {
                 "changed" => false, "failed" => true, "evaluated_to" => evaluated, "assertion" => condition.clone(),
-                "msg" => message(["fail_msg", "msg"], "Assertion failed"),
+                "msg" => msg,
             };
             if !quiet {
                 result.insert("_ansible_verbose_always", true);

@@ -168,7 +168,7 @@ const FUNCTIONS: &[(&str, Function)] = &[
     ("ansible.posix.patch", |call| Box::pin(files::patch(call))),
     ("ansible.posix.synchronize", |call| Box::pin(synchronize::synchronize(call))),
     ("assemble", |call| Box::pin(files::assemble(call))),
-    ("assert", |call| Box::pin(std::future::ready(control::assert(call)))),
+    ("assert", |call| Box::pin(control::assert(call))),
     ("community.general.shutdown", |call| Box::pin(remote::shutdown(call))),
     ("copy", |call| Box::pin(files::copy(call))),
     ("debug", |call| Box::pin(std::future::ready(control::debug(call)))),

@@ -1,19 +1,65 @@
-//! The planner's advice for a step that the guard has refused because of the cluster's state.
+//! The planner's advice for refusals that were decided without the facts of all hosts: those of the guard, of `etcd.yml`,
+//! of a move and of a change of certificates.
 
 use super::facts::{self, Patience};
 use super::{inventory, next_command};
+use crate::run::actions::ActionCall;
 use crate::run::guard::cluster::{Cluster, GuardContext, inventories};
 use crate::run::guard::reach::ClusterConnections;
 use quorate_etcd::{Refusal, RefusalReason};
-use quorate_planner::Reason;
+use quorate_planner::{Reason, Request};
 use std::time::Duration;
 
 /// The guard has waited already, and a host that is off must not delay the refusal much.
 const PATIENCE: Patience =
     Patience { host: Duration::from_secs(3), data: Duration::from_secs(30), settle: Duration::ZERO };
 
-/// Adds the acute problems of the cluster to the refusal, each with the command that the planner accepts for it. These
-/// commands need the playbooks of a project, so elsewhere the refusal stays as it is.
+/// The planner's commands need the playbooks of a project, so elsewhere a refusal stays as it is.
+fn may_ask(context: &GuardContext) -> bool {
+    !context.run.is_interrupted() && std::path::Path::new("playbooks/etcd-sync.yml").is_file()
+}
+
+/// Why the planner would refuse a request now, with the command that leads on; `None` if it accepts the request.
+pub(crate) async fn objection(
+    request: &Request,
+    context: &GuardContext,
+    cluster: &Cluster,
+) -> Option<String> {
+    if !may_ask(context) {
+        return None;
+    }
+    let mut reach = ClusterConnections::new(context, cluster, None);
+    let (facts, _) = Box::pin(facts::collect(context, cluster, &mut reach, PATIENCE)).await;
+    let problem = quorate_planner::plan(&facts, &inventory::of(context, cluster), request).err()?;
+    Some(format!("{}{}", problem.reason, next_command(&problem, &inventories(context))))
+}
+
+/// Splits a refusal into its cause, and its last sentence if that is `. Next: COMMAND` or `. Next, CONDITION: COMMAND`.
+/// If the planner would refuse that command, its objection replaces the sentence.
+pub(crate) async fn checked<'a>(call: &ActionCall<'_>, refusal: &'a str) -> (&'a str, String) {
+    let (cause, next) = refusal.split_at(refusal.rfind(". Next").unwrap_or(refusal.len()));
+    let hosts = || vec![call.host.to_string()];
+    let requests = [
+        Request::SYNC,
+        Request::SHOW_RECOVERY,
+        Request::Add { hosts: hosts() },
+        Request::Replace { hosts: hosts(), discard_data: false },
+    ];
+    let Some(request) = requests.iter().find(|request| next.ends_with(&format!(": {request}"))) else {
+        return (refusal, String::new());
+    };
+    let context = GuardContext::of(call);
+    let objection = match Cluster::of(&context, call.host) {
+        Some(cluster) => objection(request, &context, &cluster).await,
+        None => None,
+    };
+    (
+        cause,
+        objection.map_or_else(|| format!("{next}{}", inventories(&context)), |it| format!(". Also, {it}")),
+    )
+}
+
+/// Adds the acute problems of the cluster to the refusal, each with the command that the planner accepts for it.
 pub(crate) async fn add(
     refusal: &mut Refusal,
     context: &GuardContext,
@@ -27,10 +73,7 @@ pub(crate) async fn add(
             | RefusalReason::NoQuorumNow { .. }
             | RefusalReason::AlarmRaised { .. }
     );
-    if !is_about_state
-        || context.run.is_interrupted()
-        || !std::path::Path::new("playbooks/etcd-sync.yml").is_file()
-    {
+    if !is_about_state || !may_ask(context) {
         return;
     }
     let (facts, _) = Box::pin(facts::collect(context, cluster, reach, PATIENCE)).await;

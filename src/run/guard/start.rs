@@ -14,10 +14,11 @@ use super::shell::DetectedAction;
 use super::{Observation, RefusedStep};
 use crate::run::actions::ActionCall;
 use crate::run::actions::etcd::host;
+use crate::run::etcd::advice;
 use quorate_etcd::observation::Alarm;
 use quorate_etcd::{MemberRole, TargetMember};
 use quorate_planner::facts::{NextStart, Process};
-use quorate_planner::{Hazard, Reason};
+use quorate_planner::{Hazard, Reason, Request};
 use quorate_value::{Value, dict};
 
 /// Returns the reason why the member on this host must not start with its current data.
@@ -76,8 +77,12 @@ pub(super) async fn refusal(
         "starting etcd on {name}: {data} has no data, and member {id} of cluster \"{}\" would vote without knowing its earlier votes",
         cluster.name()
     );
+    let replace = Request::Replace { hosts: vec![name.to_owned()], discard_data: false };
+    if let Some(objection) = advice::objection(&replace, context, cluster).await {
+        return Some(RefusedStep::of("G0122", message, vec![objection]));
+    }
     let facts = vec![
-        format!("replace the member:  quorate replace {name}{}", super::cluster::inventories(context)),
+        format!("replace the member:  {replace}{}", super::cluster::inventories(context)),
         format!(
             "or manually:  etcdctl member remove {id}, then etcdctl member add, then start etcd with \
              initial-cluster-state: existing"

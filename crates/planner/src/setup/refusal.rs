@@ -63,7 +63,8 @@ pub enum SetupRefusal {
 }
 
 impl SetupRefusal {
-    /// Returns the reason and the advice as one message.
+    /// Returns the reason and the advice as one message. If an operation leads out, the message ends with `. Next` and
+    /// its command, which the run has checked with the facts of all hosts before it is printed.
     #[expect(clippy::too_many_lines, reason = "a table with one message for each variant")]
     pub fn message(&self, input: &SetupInput) -> String {
         let SetupInput { host, cluster_name: name, peer, data, protection, .. } = input;
@@ -72,13 +73,13 @@ impl SetupRefusal {
         match self {
             Self::Runs => format!(
                 "this run would destroy the member on {host} ({found}), but {protection}, which forbids it. Nothing \
-                 was changed. To apply the inventory to the running cluster, run quorate sync: it restarts only the \
-                 members that need it. To destroy the cluster anyway, run etcd.yml -t etcd_purge"
+                 was changed. Only etcd.yml -t etcd_purge destroys the cluster anyway. Next, to apply the inventory to \
+                 the running cluster: quorate sync"
             ),
             Self::OtherCluster { members, strangers } => format!(
                 "the etcd on {host} is a member of another cluster, whose members are {}; {} {} not in this \
                  inventory. Nothing was changed. First remove {host} from that cluster: run quorate remove with that \
-                 cluster's inventory. If it is the same cluster, and only the inventory has changed, run \
+                 cluster's inventory. Next, if it is the same cluster, and only the inventory has changed: \
                  quorate sync",
                 members.join(", "),
                 strangers.join(", "),
@@ -86,7 +87,7 @@ impl SetupRefusal {
             ),
             Self::Splits => format!(
                 "this run would create a second cluster on {host}, because cluster {name} already runs without it \
-                 ({answers}). Nothing was changed. To add {host} to the running cluster, run quorate add {host}"
+                 ({answers}). Nothing was changed. Next, to add it to the running cluster: quorate add {host}"
             ),
             Self::RebuildsPart => format!(
                 "this run would create cluster {name} on only some of its hosts. The new cluster would have the same \
@@ -101,8 +102,8 @@ impl SetupRefusal {
             ),
             Self::Forgot(keepers) => format!(
                 "cannot create a cluster: other hosts still have data of an existing one ({}), but {host} has none. \
-                 Nothing was changed. If a disk is missing on {host}, mount it. Otherwise run quorate sync: it \
-                 starts the members that have their data, and adds a new member on {host}",
+                 Nothing was changed. If a disk is missing on {host}, mount it. Next, if its data is lost: \
+                 quorate sync",
                 keepers.join(", ")
             ),
             Self::AllGone => format!(
@@ -134,13 +135,13 @@ impl SetupRefusal {
             }
             Self::NotAnnounced => format!(
                 "{host} cannot join cluster {name}: the member list has no member at {peer}. Nothing was changed. \
-                 Run quorate add {host}, or add it by hand first: {announce}"
+                 By hand, this adds it: {announce}. Next: quorate add {host}"
             ),
             Self::DataGone { id, quorum } => {
                 let cure = if *quorum {
-                    format!("Otherwise replace the member: quorate replace {host}")
+                    format!("Next, if the data is lost: quorate replace {host}")
                 } else {
-                    "Without this member, the cluster has no quorum: quorate recover shows which data is left"
+                    "Without this member, the cluster has no quorum. Next, to see which data is left: quorate recover"
                         .to_owned()
                 };
                 format!(
@@ -161,11 +162,11 @@ impl SetupRefusal {
             ),
             Self::NotSetUp => format!(
                 "there is no member to start on {host}: it has neither data nor a configuration of etcd. Nothing was \
-                 changed. To create the cluster, run quorate sync"
+                 changed. Next, to create it: quorate sync"
             ),
             Self::Beside => format!(
                 "{host} would start a second cluster: it has no data, and cluster {name} already runs ({answers}). \
-                 To add {host} to the running cluster, run quorate add {host}"
+                 Next, to add it to the running cluster: quorate add {host}"
             ),
         }
     }
