@@ -9,7 +9,6 @@
 //!
 //! **Invariant:** nothing is written on the hosts except the helper, and no existing file on the controller is changed.
 
-mod config;
 mod found;
 mod patroni;
 mod stopped;
@@ -69,11 +68,6 @@ struct Args {
 
 pub(super) fn command() -> clap::Command {
     <Args as clap::CommandFactory>::command()
-}
-
-/// The settings in a configuration file of etcd, or why it has none.
-pub(super) fn configuration(bytes: &[u8]) -> Result<BTreeMap<String, String>, String> {
-    config::settings(bytes).map_err(|error| error.to_string())
 }
 
 /// Runs the command and returns its exit status.

@@ -1,6 +1,6 @@
 //! `etcd_host_facts`: returns what decides whether a host can run a member. `crates/role` judges it.
 
-use super::etcd_facts::{free_bytes, settings::config_value};
+use super::etcd_facts::free_bytes;
 use super::etcd_survey::{access, listening_ports};
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
@@ -97,7 +97,7 @@ fn closed(user: &str, data: &Path) -> Option<String> {
 }
 
 fn elsewhere(configuration: &str, data: &Path) -> Option<String> {
-    let there = config_value(&std::fs::read_to_string(configuration).ok()?, "data-dir")?;
+    let there = quorate_settings::readable_part(&std::fs::read(configuration).ok()?).remove("data-dir")?;
     let is_same = std::fs::canonicalize(&there).ok() == std::fs::canonicalize(data).ok();
     (Path::new(&there).join("member").is_dir() && !is_same).then_some(there)
 }

@@ -53,7 +53,7 @@ impl Module for EtcdReleaseFacts {
 
 /// etcd checks its flags before it prints its version.
 fn refusal(runtime: &dyn Runtime, settings: &StartSettings, program: &str) -> Option<String> {
-    let is_etcd = |word: &String| word.rsplit('/').next() == Some("etcd");
+    let is_etcd = |word: &String| quorate_settings::is_server(word);
     let (words, _) = settings.commands.iter().rev().find(|(words, _)| words.first().is_some_and(is_etcd))?;
     let flags = words[1..].iter().map(String::as_str).filter(|word| !word.starts_with('$'));
     let tried = runtime.run_once(program, &flags.chain(["--version"]).collect::<Vec<_>>())?;

@@ -6,15 +6,12 @@
 mod edit;
 mod manifest;
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use quorate_planner::endpoint::{Endpoint, Scheme};
+use quorate_settings::{Settings, from_command, server_command};
 
 use crate::survey::{Directory, Launcher, Runtime};
-
-/// Settings by the names of their flags.
-pub type Settings = BTreeMap<String, String>;
 
 /// The settings with the files of a certificate, its key and its CA: for clients, then for peers.
 pub(crate) const TLS: [[&str; 3]; 2] = [
@@ -61,9 +58,9 @@ impl Setup {
         }
         let command =
             launcher.commands.iter().rev().find_map(|words| server_command(words)).unwrap_or_default();
-        let running = launcher.running.as_ref().map(|it| settings(&it.words, &it.variables));
+        let running = launcher.running.as_ref().map(|it| from_command(&it.words, &it.variables));
         Self {
-            next: settings(&command, &launcher.variables),
+            next: from_command(&command, &launcher.variables),
             running: running.filter(|it| !it.contains_key("config-file")),
             launcher,
             command,
@@ -310,49 +307,4 @@ pub(crate) fn is_set_aside(path: &str) -> bool {
     let marks =
         ["purged", "aside", "replaced", "before", "backup", "bak", "old", "copy", "scratch", "tmp", "orig"];
     path.split(|c: char| !c.is_ascii_alphabetic()).any(|word| marks.contains(&word))
-}
-
-/// The program and its flags among the words of a command line or a script.
-fn server_command(words: &[String]) -> Option<Vec<String>> {
-    let is_script = words.iter().take(3).any(|word| word == "-c");
-    let split = words.iter().flat_map(|word| word.split(move |c: char| is_script && c.is_whitespace()));
-    let words: Vec<&str> = split.filter(|word| !word.is_empty() && *word != "\\").collect();
-    let is_server = |at: &usize| {
-        let rest = words[*at].rsplit('/').next().and_then(|name| name.strip_prefix("etcd"));
-        let is_value = *at > 0
-            && words[at - 1].starts_with("--")
-            && !words[at - 1].contains('=')
-            && words[at - 1] != "--";
-        let has_flags = words.get(at + 1).is_none_or(|next| next.starts_with(['-', '$']));
-        rest.is_some_and(|rest| rest.chars().all(|c| c.is_ascii_digit() || "-_.v".contains(c)))
-            && has_flags
-            && !is_value
-    };
-    let start = (0..words.len()).find(is_server)?;
-    let is_part = |at: &usize| {
-        words[*at].starts_with(['-', '$']) || words[at - 1].starts_with('-') && !words[at - 1].contains('=')
-    };
-    let flags = (start + 1..words.len()).take_while(is_part);
-    Some([start].into_iter().chain(flags).map(|at| words[at].to_owned()).collect())
-}
-
-fn settings(command: &[String], variables: &[(String, String)]) -> Settings {
-    let variable = |(name, value): &(String, String)| {
-        Some((name.strip_prefix("ETCD_")?.to_lowercase().replace('_', "-"), value.clone()))
-    };
-    let mut settings: Settings = variables.iter().filter_map(variable).collect();
-    settings.extend(flags(command));
-    settings
-}
-
-pub(crate) fn flags(command: &[String]) -> Settings {
-    let (mut words, mut flags) = (command.iter().skip(1).peekable(), Settings::new());
-    while let Some(word) = words.next() {
-        let Some(flag) = word.strip_prefix('-').map(|flag| flag.trim_start_matches('-')) else { continue };
-        let (name, value) = flag.split_once('=').unwrap_or_else(|| {
-            (flag, words.next_if(|it| !it.starts_with('-')).map_or("true", String::as_str))
-        });
-        flags.insert(name.to_owned(), value.to_owned());
-    }
-    flags
 }

@@ -207,10 +207,14 @@ fn unique<T: PartialEq>(items: impl IntoIterator<Item = T>) -> Vec<T> {
 impl Urls {
     /// The URLs in a configuration file that Quorate has written.
     fn read(configuration: &str) -> Option<Self> {
+        let settings = quorate_settings::readable_part(configuration.as_bytes());
         let urls = |name: &str| -> Vec<Endpoint> {
-            let value = configuration.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
-            let word = value.and_then(|value| value.split_whitespace().next()).unwrap_or_default();
-            word.trim_matches(['"', '\'']).split(',').filter_map(|url| url.parse().ok()).collect()
+            settings
+                .get(name)
+                .into_iter()
+                .flat_map(|list| list.split(','))
+                .filter_map(|url| url.parse().ok())
+                .collect()
         };
         Some(Self {
             listen: Listen { client: urls("listen-client-urls"), peer: urls("listen-peer-urls") },

@@ -3,7 +3,6 @@
 //! Each refusal is a message for the user, which is empty if the run may continue.
 
 use crate::cluster::{Listen, is_any};
-use crate::configuration::values;
 use crate::reports::{Cluster, Output};
 use crate::vars::{Result, Vars, is_name, text, unique, without};
 use quorate_planner::Runtime;
@@ -243,8 +242,9 @@ pub(crate) fn data_refusal(vars: &Vars<'_>) -> Result<String> {
 /// With other URLs in its configuration, a running member would be lost to clients and members after its next start.
 pub(crate) fn urls_refusal(vars: &Vars<'_>) -> Result<String> {
     let seen = vars.seen()?;
+    let settings = quorate_settings::readable_part(seen.file("etcd.conf").unwrap_or_default().as_bytes());
     let urls = |keys: [&str; 2]| -> Vec<String> {
-        let lists = keys.iter().flat_map(|key| values(seen.file("etcd.conf").unwrap_or_default(), key));
+        let lists = keys.iter().filter_map(|key| settings.get(*key));
         lists.flat_map(|list| list.split(',')).map(str::to_owned).collect()
     };
     let listens = urls(["listen-client-urls", "listen-peer-urls"]);

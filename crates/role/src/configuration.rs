@@ -21,13 +21,6 @@ const CHECKS: [&str; 4] = [
     "corrupt-check-time: 43200000000000",
 ];
 
-/// The first word after each `key:` at the beginning of a line.
-pub(crate) fn values<'a>(conf: &'a str, key: &str) -> Vec<&'a str> {
-    conf.lines()
-        .filter_map(|line| line.strip_prefix(key)?.strip_prefix(':')?.split_whitespace().next())
-        .collect()
-}
-
 /// `initial-cluster` for a member that joins. etcd compares the number of members and their addresses, but only its own
 /// name. Names and URLs come from the other members, so none may end a line or an entry.
 pub(crate) fn listed(vars: &Vars<'_>) -> Result<String> {

@@ -165,7 +165,8 @@ pub(super) async fn members_on(context: &GuardContext, host: &Arc<Host>) -> Vec<
         setup.configure(Configuration {
             path,
             text,
-            settings: bytes.and_then(|bytes| crate::cli::import::configuration(&bytes)),
+            settings: bytes
+                .and_then(|bytes| quorate_settings::from_file(&bytes).map_err(|error| error.to_string())),
         });
     }
     let operator = crate::run::guard::reach::identity(&cluster::pki(&context.scope(&host.name))).0;

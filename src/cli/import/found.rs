@@ -81,10 +81,8 @@ pub(super) enum ProcessError {
     Nothing,
     #[error("{0} etcd processes are running on this host, and only one is supported")]
     Several(usize),
-    #[error("the configuration file of etcd is not valid YAML: {0}")]
-    Yaml(String),
-    #[error("the configuration file of etcd is not a mapping")]
-    Shape,
+    #[error(transparent)]
+    File(#[from] quorate_settings::FileError),
     #[error("etcd was started with the configuration file {0}, which cannot be read now: put it back")]
     Unreadable(String),
     #[error("{0} manages its etcd itself, and Quorate does not support that: use `{tool} etcd-snapshot`", tool = .0.to_lowercase())]
@@ -164,7 +162,7 @@ impl EtcdProcess {
         // with a configuration file, etcd ignores flags and environment variables
         match (file, conf) {
             (_, Some(conf)) => {
-                process.settings = super::config::settings(&decode(&conf).unwrap_or_default())?;
+                process.settings = quorate_settings::from_file(&decode(&conf).unwrap_or_default())?;
             }
             (Some(file), None) => return Err(ProcessError::Unreadable(file.to_owned())),
             (None, None) => process.flags(&flags),

@@ -5,7 +5,8 @@
 
 use super::unit_properties;
 use crate::module::Ctx;
-use crate::modules::etcd_service::container::{self, ContainerSpec};
+use crate::modules::etcd_service::container::ContainerSpec;
+use quorate_settings::{Settings, flags, readable_part};
 use quorate_value::{Dict, Value, str_of};
 
 /// The value of a setting, and where it is written.
@@ -21,8 +22,8 @@ pub(crate) struct StartSettings {
     pub(crate) commands: Vec<(Vec<String>, String)>,
     /// Environment variables; a later one replaces an earlier one.
     pub(crate) variables: Vec<(String, Setting)>,
-    /// The path of the configuration file on the host, and its text.
-    config: Option<(String, String)>,
+    /// The path of the configuration file on the host, and its settings.
+    config: Option<(String, Settings)>,
     /// The container, whose paths differ from those of the host.
     container: Option<ContainerSpec>,
     /// The user of a unit, unless systemd chooses it, and the groups that the unit names.
@@ -57,7 +58,8 @@ impl StartSettings {
             ];
             settings.add_unit(&unit_properties(ctx, unit, &names).unwrap_or_default(), unit, read);
         }
-        settings.config = settings.path("config-file").and_then(|path| Some((path.clone(), read(&path)?)));
+        settings.config =
+            settings.path("config-file").and_then(|path| Some((path.clone(), readable_part(&bytes(&path)?))));
         settings
     }
 
@@ -139,22 +141,15 @@ impl StartSettings {
             .collect()
     }
 
-    /// A setting by the name of its flag. In a configuration file, the first key with this name counts.
+    /// A setting by the name of its flag.
     pub(super) fn get(&self, name: &str) -> Option<Setting> {
-        if let Some((path, text)) = &self.config {
-            return config_value(text, name).map(|value| Setting { value, source: path.clone() });
+        if let Some((path, settings)) = &self.config {
+            return Some(Setting { value: settings.get(name)?.clone(), source: path.clone() });
         }
         let flag = self.commands.iter().find_map(|(words, source)| {
-            let is_bare =
-                words.iter().any(|word| word.trim_start_matches('-') == name && word.starts_with('-'));
-            let value = container::flag(words, name)?;
-            // a boolean flag takes no separate value
-            Some(Setting {
-                value: if is_bare && name == "force-new-cluster" { "true".into() } else { value },
-                source: source.clone(),
-            })
+            Some(Setting { value: flags(words).remove(name)?, source: source.clone() })
         });
-        let variable = format!("ETCD_{}", name.to_uppercase().replace('-', "_"));
+        let variable = quorate_settings::variable(name);
         flag.or_else(|| {
             self.variables
                 .iter()
@@ -196,10 +191,15 @@ impl StartSettings {
     }
 }
 
-/// The text of a small file, without the marks that editors of other systems add.
-fn read(path: &str) -> Option<String> {
+/// The content of a small file.
+fn bytes(path: &str) -> Option<Vec<u8>> {
     std::fs::metadata(path).ok().filter(|file| file.is_file() && file.len() < 1 << 20)?;
-    let text = String::from_utf8_lossy(&std::fs::read(path).ok()?).replace("\r\n", "\n");
+    std::fs::read(path).ok()
+}
+
+/// Its text, without the marks that editors of other systems add.
+fn read(path: &str) -> Option<String> {
+    let text = String::from_utf8_lossy(&bytes(path)?).replace("\r\n", "\n");
     Some(text.trim_start_matches('\u{feff}').to_owned())
 }
 
@@ -212,35 +212,6 @@ fn assignments(line: &str) -> Vec<String> {
     crate::system::shlex::split(line).unwrap_or_default()
 }
 
-/// The scalar after `name:` in YAML or JSON.
-pub(crate) fn config_value(text: &str, name: &str) -> Option<String> {
-    let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
-    let mut lines = lines.map(|line| line.split(" #").next().unwrap_or(line)).peekable();
-    while let Some(line) = lines.next() {
-        for (at, _) in line.match_indices(name) {
-            let before = line[..at].trim_end_matches(['"', '\'']).trim_end();
-            let Some(rest) =
-                line[at + name.len()..].trim_start_matches(['"', '\'', ' ', '\t']).strip_prefix(':')
-            else {
-                continue;
-            };
-            if !(before.is_empty() || before.ends_with(['{', ','])) {
-                continue;
-            }
-            let is_continued =
-                |next: &&str| rest.trim().is_empty() && next.starts_with([' ', '\t']) && !next.contains(": ");
-            let rest = lines.peek().copied().filter(is_continued).unwrap_or(rest).trim();
-            let value = match rest.chars().next() {
-                Some(quote @ ('"' | '\'')) => rest[1..].split(quote).next().unwrap_or_default(),
-                _ if before.is_empty() => rest.trim_end_matches([',', '}']),
-                _ => rest.split([',', '}']).next().unwrap_or_default(),
-            };
-            return Some(value.trim().to_owned());
-        }
-    }
-    None
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -251,7 +222,9 @@ mod tests {
         let read =
             |path: &str| files.iter().find(|(name, _)| *name == path).map(|(_, text)| (*text).to_owned());
         settings.add_unit(properties, "etcd", read);
-        settings.config = settings.path("config-file").and_then(|path| Some((path.clone(), read(&path)?)));
+        settings.config = settings
+            .path("config-file")
+            .and_then(|path| Some((path.clone(), readable_part(read(&path)?.as_bytes()))));
         settings
     }
 

@@ -7,6 +7,7 @@
 //! **Invariant:** a container that is recreated keeps everything that was not requested to change: name, image,
 //! command, environment, mounts, network, published ports, log settings, labels and limits.
 
+use quorate_settings::variable;
 use quorate_value::{Dict, Value, dict, from_json_str, str_of};
 
 /// The configuration file of etcd in containers that the role `etcd` creates.
@@ -403,28 +404,14 @@ pub(crate) fn same_image(one: &str, other: &str) -> bool {
     one == other || one.ends_with(&format!("/{other}")) || other.ends_with(&format!("/{one}"))
 }
 
-/// The environment variable for a flag of etcd.
-fn variable(flag: &str) -> String {
-    format!("ETCD_{}", flag.to_uppercase().replace('-', "_"))
-}
-
 /// The value of a flag: `--name=value` or `--name value`, with one or two dashes.
 pub(crate) fn flag(argv: &[String], name: &str) -> Option<String> {
-    for (at, word) in argv.iter().enumerate() {
-        let Some(bare) = word.strip_prefix("--").or_else(|| word.strip_prefix('-')) else { continue };
-        if let Some(value) = bare.strip_prefix(name).and_then(|rest| rest.strip_prefix('=')) {
-            return Some(value.to_owned());
-        }
-        if bare == name {
-            return Some(argv.get(at + 1).filter(|next| !next.starts_with('-')).cloned().unwrap_or_default());
-        }
-    }
-    None
+    quorate_settings::flags(argv).remove(name)
 }
 
 /// Sets a flag. If it is not among the arguments, it is appended.
 pub(crate) fn set_flag(argv: &mut Vec<String>, name: &str, value: &str) {
-    for at in 0..argv.len() {
+    for at in (0..argv.len()).rev() {
         let Some(bare) = argv[at].strip_prefix("--").or_else(|| argv[at].strip_prefix('-')) else { continue };
         if bare.starts_with(&format!("{name}=")) {
             argv[at] = format!("--{name}={value}");

@@ -4,6 +4,7 @@ use super::{Process, entries, file_name, now, output, text};
 use crate::module::Ctx;
 use crate::modules::etcd_facts::settings::StartSettings;
 use crate::system::{bolt, wal};
+use quorate_settings::is_server;
 use quorate_value::dict;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -72,12 +73,6 @@ pub(super) fn find(ctx: &Ctx) -> Json {
 
 fn words(process: Process, file: &str) -> Vec<String> {
     process.read(file).split_terminator('\0').map(str::to_owned).collect()
-}
-
-/// Whether a file has the name of etcd's server, such as `etcd` or `etcd-3.5.9`.
-fn is_server(program: &str) -> bool {
-    let rest = program.rsplit('/').next().and_then(|name| name.strip_prefix("etcd"));
-    rest.is_some_and(|rest| rest.chars().all(|c| c.is_ascii_digit() || "-_.v".contains(c)))
 }
 
 fn is_member(process: Process) -> bool {
@@ -253,15 +248,4 @@ fn directory(at: &Path, path: &Path) -> Option<Json> {
         "index": end.map_or(0, |end| end.index),
         "age": store.and_then(|store| store.metadata().ok()).map(|store| now() - store.mtime() as f64),
     }))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn tools_of_etcd_are_not_its_server() {
-        assert!(["etcd", "/opt/bin/etcd", "/usr/bin/etcd-v3.5.9"].into_iter().all(is_server));
-        assert!(!["/usr/bin/etcdctl", "etcd-backup", "/etcd/run", "etcd.conf"].into_iter().any(is_server));
-    }
 }

@@ -9,9 +9,10 @@ use quorate_planner::{Hazard, endpoint::Endpoint};
 use super::{certificates, describe, is_acute, space, stop};
 use crate::cluster::{Cluster, Member};
 use crate::finding::{Finding, Kind, word};
-use crate::setup::{TLS, flags, is_loopback, urls};
+use crate::setup::{TLS, is_loopback, urls};
 use crate::survey::{Listener, Problem, Refusal, Runtime};
 use crate::units::{size, span};
+use quorate_settings::flags;
 
 /// Something that a start would fail on.
 pub(super) struct Obstacle {

@@ -5,26 +5,53 @@
 //! etcd converts the first YAML document to JSON, and matches its keys without regard to case. It accepts UTF-16, a
 //! byte-order mark, any line ends, and keys that it does not know.
 
-use super::found::ProcessError;
+use crate::Settings;
 use quorate_value::{FileId, encoding, str_of};
 use quorate_yaml::{Node, ParseOptions};
 use std::collections::BTreeMap;
-use std::path::Path;
 
 /// Settings that etcd reads only in the sections for TLS.
-const TLS: [&str; 4] = ["cert-file", "key-file", "trusted-ca-file", "client-cert-auth"];
+const TLS: [&str; 7] = [
+    "auto-tls",
+    "client-cert-file",
+    "client-key-file",
+    "cert-file",
+    "key-file",
+    "trusted-ca-file",
+    "client-cert-auth",
+];
 /// Settings that are whole numbers. etcd also accepts them in a form such as `8e9`.
 const NUMBERS: [&str; 3] = ["quota-backend-bytes", "heartbeat-interval", "election-timeout"];
 
-pub(super) fn settings(bytes: &[u8]) -> Result<BTreeMap<String, String>, ProcessError> {
-    let bytes = encoding::to_utf8(bytes).map_err(|why| ProcessError::Yaml(why.to_string()))?;
+/// Why etcd cannot start with a configuration file.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum FileError {
+    /// The message of the parser.
+    #[error("the configuration file of etcd is not valid YAML: {0}")]
+    Yaml(String),
+    /// It is a list or a scalar.
+    #[error("the configuration file of etcd is not a mapping")]
+    Shape,
+}
+
+/// The settings in a file that may have a mistake. It still shows where its member has its data and its ports.
+pub fn readable_part(bytes: &[u8]) -> Settings {
+    from_file(bytes).unwrap_or_else(|_| {
+        let top = bytes.split(|byte| *byte == b'\n').filter(|line| !line.starts_with(b" "));
+        top.filter_map(|line| from_file(line).ok()).flatten().collect()
+    })
+}
+
+/// The settings in a configuration file.
+pub fn from_file(bytes: &[u8]) -> Result<Settings, FileError> {
+    let bytes = encoding::to_utf8(bytes).map_err(|why| FileError::Yaml(why.to_string()))?;
     let text = first_document(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}'));
-    let file = FileId::register(Path::new("<etcd.conf>"), text.as_str().into());
     let options = ParseOptions { trusted: false, local_tags: false };
-    let root =
-        quorate_yaml::parse_with(&text, file, options).map_err(|e| ProcessError::Yaml(e.to_string()))?.root;
+    let root = quorate_yaml::parse_with(&text, FileId::default(), options)
+        .map_err(|e| FileError::Yaml(e.to_string()))?
+        .root;
     if root.as_mapping().is_none() && !root.is_null() {
-        return Err(ProcessError::Shape);
+        return Err(FileError::Shape);
     }
     let mut settings = BTreeMap::new();
     for (name, node) in entries(&root) {
@@ -79,7 +106,7 @@ mod tests {
     #[test]
     fn every_form_gives_the_same_settings() {
         let plain = "name: a\nquota-backend-bytes: 8000000000\nclient-transport-security:\n  cert-file: /c\n";
-        let expected = settings(plain.as_bytes()).unwrap();
+        let expected = from_file(plain.as_bytes()).unwrap();
         assert_eq!(expected.values().collect::<Vec<_>>(), ["/c", "a", "8000000000"]);
         let marked = format!("\u{feff}{plain}");
         let texts = [
@@ -98,8 +125,23 @@ mod tests {
         let wide =
             [u16::to_le_bytes, u16::to_be_bytes].map(|order| marked.encode_utf16().flat_map(order).collect());
         for bytes in texts.map(String::into_bytes).iter().chain(&wide) {
-            assert_eq!(settings(bytes).as_ref(), Ok(&expected), "{}", String::from_utf8_lossy(bytes));
+            assert_eq!(from_file(bytes).as_ref(), Ok(&expected), "{}", String::from_utf8_lossy(bytes));
         }
-        assert_eq!(settings(b"# nothing\n"), Ok(BTreeMap::new()));
+        assert_eq!(from_file(b"# nothing\n"), Ok(BTreeMap::new()));
+    }
+
+    #[test]
+    fn peers_have_their_own_section() {
+        let text =
+            b"client-transport-security: {cert-file: /c}\npeer-transport-security:\n  cert-file: '/p'\n";
+        let settings = from_file(text).unwrap();
+        assert_eq!([&settings["cert-file"], &settings["peer-cert-file"]], ["/c", "/p"]);
+    }
+
+    #[test]
+    fn one_mistake_hides_no_other_setting() {
+        let text = b"name: [a\ndata-dir: \"/data\"\nother:\n  wal-dir: /no\n";
+        assert!(from_file(text).is_err());
+        assert_eq!(readable_part(text), Settings::from([("data-dir".into(), "/data".into())]));
     }
 }

@@ -1,0 +1,15 @@
+//! Reads the settings of etcd as etcd does, for the helper and the controller.
+//!
+//! In: a command line with its environment, or a configuration file. Out: [`Settings`], which are the same whatever the
+//! form. A configuration file replaces all flags and variables.
+//!
+//! Not here: finding the units, containers and files that have these.
+
+mod command;
+mod file;
+
+pub use command::{flags, from_command, is_server, server_command, variable};
+pub use file::{FileError, from_file, readable_part};
+
+/// Settings by the names of their flags.
+pub type Settings = std::collections::BTreeMap<String, String>;
