@@ -8,14 +8,13 @@
 //! Not here: any judgement (`quorate_doctor`).
 
 mod examine;
-mod host;
-mod search;
 
 use super::clusters::{self, ConfiguredCluster};
 use super::common::{self, CommonArgs, Project};
 use super::error::CommandError;
 use super::{operations, status};
 use crate::report::display::{self, Tone};
+use crate::run::etcd::discovery::{self, Group, NothingFound};
 use crate::run::guard::cluster::GuardContext;
 use clap::Parser;
 use futures::future::join_all;
@@ -23,9 +22,6 @@ use quorate_agent::system::shlex::quote;
 use quorate_doctor::{Cluster, Diagnosis, Emphasis};
 use std::path::Path;
 use std::time::Duration;
-
-/// Seconds to wait for a connection to a host.
-const CONNECT_TIMEOUT: u64 = 5;
 
 /// Find out why an etcd cluster is slow, full or down, and what will fail later. Needs only ssh, and changes nothing.
 #[derive(Debug, Parser)]
@@ -67,7 +63,7 @@ fn doctor(mut args: Args) -> Result<u8, CommandError> {
         if let Some((user, name)) = host.clone().rsplit_once('@') {
             (args.shape.user, *host) = (Some(user.to_owned()), name.to_owned());
         }
-        if !search::is_host_name(host) {
+        if !discovery::is_host_name(host) {
             return Err(CommandError::usage(format!("`{host}` is neither an address nor a host name")));
         }
     }
@@ -79,12 +75,7 @@ fn doctor(mut args: Args) -> Result<u8, CommandError> {
             "no host was given, and this folder has no project: quorate doctor HOST [-u USER]",
         ));
     }
-    let mut shape = CommonArgs {
-        become_: true,
-        report: None,
-        timeout: args.shape.timeout.or(Some(CONNECT_TIMEOUT)),
-        ..args.shape.clone()
-    };
+    let mut shape = CommonArgs { become_: true, report: None, ..args.shape.clone() };
     if !has_inventory && !args.hosts.is_empty() {
         shape.inventory.push(format!("{},", args.hosts.join(",")));
     }
@@ -111,11 +102,16 @@ async fn examine_all(
     let work = async {
         let configured = configured(args, project, context)?;
         if configured.is_empty() {
-            let groups = search::from_hosts(context, &without_ports(&args.hosts)).await?;
+            let groups = discovery::from_hosts(context, &args.hosts).await.map_err(|why| match why {
+                NothingFound::NoHost(_) => CommandError::new(status::UNREACHABLE, why.to_string()),
+                NothingFound::NoMember(_) => CommandError::start(why),
+            })?;
+            for host in groups.iter().flat_map(|it| &it.idle) {
+                display::warning(&format!("{host} has no member of etcd"));
+            }
             return Ok(join_all(groups.into_iter().map(|group| async {
-                let mut cluster = examine::found(group, window).await;
-                cluster.project = new_project(&args.shape, &cluster);
-                cluster
+                let project = new_project(args, &group);
+                Cluster { project, ..examine::found(group, window).await }
             }))
             .await);
         }
@@ -162,16 +158,6 @@ fn configured(
     Ok(all)
 }
 
-/// The names that an inventory gives to hosts such as `db1:2222`.
-fn without_ports(hosts: &[String]) -> Vec<String> {
-    let name = |host: &String| {
-        host.split_once(':')
-            .filter(|(_, port)| !port.contains(':'))
-            .map_or(host.clone(), |(name, _)| name.to_owned())
-    };
-    hosts.iter().map(name).collect()
-}
-
 fn connection_options(shape: &CommonArgs) -> String {
     let key =
         shape.private_key.as_ref().and_then(|key| Some(std::path::absolute(key).ok()?.display().to_string()));
@@ -184,18 +170,34 @@ fn connection_options(shape: &CommonArgs) -> String {
 }
 
 /// The commands that create a project for a cluster, so that operations can run.
-fn new_project(shape: &CommonArgs, cluster: &Cluster) -> quorate_doctor::Project {
-    let id = cluster.members.iter().find_map(|it| it.setup.stored.as_ref()?.cluster);
-    let folder =
-        format!("etcd-{:.6}", cluster.facts.cluster.id.or(id).map_or("new".to_owned(), |id| id.to_string()));
-    let hosts: Vec<&str> = cluster.members.iter().filter_map(|it| it.label.split('/').next()).collect();
-    let options = connection_options(shape);
+fn new_project(args: &Args, group: &Group) -> quorate_doctor::Project {
+    let (first, peer) = (&group.members[0], group.members[0].setup.peer());
+    // not the cluster's ID: all clusters that a package has started with its defaults have the same one
+    let (mut folder, mut choice) = (format!("etcd-{}", first.host.name), String::new());
+    if group.members.iter().any(|it| it.has_neighbours) {
+        let address = peer.address();
+        folder += &if address.host == first.host.name {
+            format!("-{}", address.port)
+        } else {
+            format!("-{address}")
+        };
+        choice = format!(" --peer-url {}", quote(&peer.to_string()));
+    }
+    let folder = folder.replace([':', '[', ']'], "-");
+    let as_typed = |name: &String| {
+        args.hosts.iter().find(|it| it.starts_with(&format!("{name}:"))).unwrap_or(name).clone()
+    };
+    let hosts: Vec<String> = group.members.iter().map(|it| as_typed(&it.host.name)).collect();
+    let options = connection_options(&args.shape);
     let mut entry = vec![format!("cd {folder}")];
     if !Path::new(&folder).join("playbooks").exists() {
         entry.insert(0, format!("quorate init {folder}"));
     }
     if !Path::new(&folder).join("inventory.yml").exists() {
-        entry.insert(0, format!("quorate import {}{options} -o {folder}/inventory.yml", hosts.join(" ")));
+        entry.insert(
+            0,
+            format!("quorate import {}{choice}{options} -o {folder}/inventory.yml", hosts.join(" ")),
+        );
     }
     quorate_doctor::Project { entry, options, ..Default::default() }
 }

@@ -26,7 +26,7 @@ use crate::run::etcd::clients::certificates;
 use crate::run::etcd::facts::{self, Patience};
 use crate::run::etcd::{self, inventory};
 use crate::run::guard::cluster::{Cluster, GuardContext};
-use crate::run::guard::reach::ClusterConnections;
+use crate::run::guard::reach::{ClusterConnections, Fallback};
 use clap::Parser;
 use judge::{Backup, ClusterStatus};
 use quorate_etcd::Observation;
@@ -237,7 +237,7 @@ fn watched_clusters(
 ) -> Result<Vec<Watched>, CommandError> {
     let found = clusters::selected(project, guard, &args.clusters)?;
     let one = |ConfiguredCluster { cluster, backups, days }| {
-        let reach = ClusterConnections::new(guard, &cluster, None);
+        let reach = ClusterConnections::new(guard, &cluster, None).or(Fallback::Hosts);
         let scope = guard.scope(cluster.spec.members.first().map_or("localhost", |it| it.host.as_str()));
         let has_vault = certificates::project(&scope).join(secrets::VAULT).is_file();
         Watched { reach, cluster, seen: None, problems: None, clients: None, backups, has_vault, days }

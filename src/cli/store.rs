@@ -9,7 +9,7 @@ use super::{operations, status};
 use crate::report::display;
 use crate::run::actions::etcd::backup::{Sender, s3_settings};
 use crate::run::guard::cluster::{self, GuardContext};
-use crate::run::guard::reach::ClusterConnections;
+use crate::run::guard::reach::{ClusterConnections, Fallback};
 use quorate_etcd::snapshot::SnapshotInfo;
 use quorate_store::database::Database;
 use quorate_store::file;
@@ -115,7 +115,7 @@ impl Session {
 
     /// The members of a cluster that answer, the best one for a snapshot first.
     pub(super) async fn members(&self, of: &ConfiguredCluster) -> Result<Vec<Sender>, CommandError> {
-        let mut reach = ClusterConnections::new(&self.context, &of.cluster, None);
+        let mut reach = ClusterConnections::new(&self.context, &of.cluster, None).or(Fallback::Hosts);
         let seen = reach.observe().await;
         Sender::all(&reach, &seen, None).await.map_err(|why| {
             CommandError::new(status::UNREACHABLE, format!("{why}\n`quorate status` shows what to do next"))

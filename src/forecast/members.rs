@@ -264,6 +264,7 @@ mod tests {
             ],
             leader: Some(MemberId::new(MAX_PLANNED_ID + 1)),
             leader_known_by: 3,
+            is_denied: false,
             raft_term: 2,
             alarms: BTreeMap::new(),
             cuts: Vec::new(),

@@ -7,6 +7,7 @@
 
 pub(crate) mod advice;
 pub(crate) mod clients;
+pub(crate) mod discovery;
 pub(crate) mod facts;
 pub(crate) mod inventory;
 mod operation;

@@ -23,6 +23,7 @@ mod pods;
 mod question;
 pub(crate) mod reach;
 mod recognise;
+pub(crate) mod routes;
 mod runtime;
 mod settle;
 pub(crate) mod shell;
@@ -43,8 +44,9 @@ use quorate_etcd::{
     Observation, RefusalReason, SeenMember, TargetMember, check_step,
 };
 use quorate_value::{Dict, Value, dict};
-use reach::{ClusterConnections, FailedAttempts, HelperRoute};
+use reach::ClusterConnections;
 use recognise::{DetectedEffect, Subject};
+use routes::{FailedAttempts, HelperRoute};
 pub use settle::Permit;
 use settle::{SettleCondition, StoppedMember};
 use shell::DetectedAction;
@@ -74,6 +76,7 @@ pub struct Guard {
     refused: AtomicBool,
     shared: Arc<GuardState>,
     memory: Arc<FailedAttempts>,
+    credentials: crate::run::etcd::discovery::credentials::HostCredentials,
     locks: lease::Locks,
     groups: group::HostGroups,
 }
@@ -120,8 +123,6 @@ struct State {
     last_release: Option<Instant>,
     /// The last observation. It shows since when a member has not answered.
     seen: Option<Observation>,
-    /// Client credentials from a member's host, used if the members reject the controller's.
-    credentials: Option<host::Credentials>,
 }
 
 /// Why a step is refused.
@@ -287,10 +288,8 @@ impl Guard {
             cluster,
             cluster_lock,
             preapproved: allowed.is_some(),
-            may_use_host_credentials: pod.is_none(),
             is_identified: pod.is_some(),
         };
-        request.use_known_credentials();
         // if the member is down, deleting its files stops no member
         if matches!(action.subject, Subject::Path(_)) && !call.check && !request.member_runs().await {
             return Ok(None);
@@ -340,7 +339,7 @@ impl Guard {
         };
         if pod.is_some() {
             let hosts = request.reach.spec.members.iter().map(|member| member.host.as_str());
-            reach::start_helpers(&context, hosts).await;
+            routes::start_helpers(&context, hosts).await;
         }
         request.acquire_run_lock(self).await.map_err(refused)?;
         if let Some(pod) = pod.as_ref().filter(|pod| pod.hosts.len() > 1) {
@@ -562,8 +561,6 @@ struct GuardRequest<'a> {
     cluster_lock: Arc<ClusterLock>,
     /// `etcd_guard` was run before, or the whole group of hosts was checked together.
     preapproved: bool,
-    /// The task runs on the member's host, which may have credentials that the controller lacks.
-    may_use_host_credentials: bool,
     /// It is known which member the host has.
     is_identified: bool,
 }
@@ -602,34 +599,9 @@ impl GuardRequest<'_> {
         Ok(held_lock)
     }
 
-    /// Uses the credentials that were found on another host of this cluster.
-    fn use_known_credentials(&mut self) {
-        let known = self.cluster_lock.state().credentials.clone();
-        if let Some(known) = known {
-            self.reach.use_credentials(known);
-        }
-    }
-
-    /// Observes the cluster. If the members reject the controller's credentials, those on the host are tried.
+    /// Observes the cluster.
     async fn look(&mut self) -> Observation {
         let mut seen = self.reach.observe().await;
-        if std::mem::take(&mut self.may_use_host_credentials) && self.reach.lacks_credentials(&seen) {
-            for found in Box::pin(host::credentials(self.call)).await {
-                let mut reach = self.reach.clone();
-                reach.use_credentials(found.clone());
-                let better = Box::pin(reach.observe()).await;
-                if !reach.lacks_credentials(&better) {
-                    self.reach = reach;
-                    self.emit(
-                        1,
-                        format!("{}: connects to etcd with the credentials of this host", self.host),
-                    );
-                    self.cluster_lock.state().credentials = Some(found);
-                    seen = better;
-                    break;
-                }
-            }
-        }
         if !std::mem::replace(&mut self.is_identified, true) {
             let context = GuardContext::of(self.call);
             match Box::pin(identity::identify(

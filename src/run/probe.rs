@@ -71,7 +71,8 @@ impl ClusterProbes {
             {
                 continue;
             }
-            let mut access = reach::access_apart(context, &cluster.spec, reach::identity(&cluster.pki).0);
+            let mut access =
+                super::guard::routes::access_apart(context, &cluster.spec, reach::identity(&cluster.pki).0);
             access.deadlines = Deadlines {
                 connect: ANSWER_TIMEOUT,
                 status: ANSWER_TIMEOUT,

@@ -556,6 +556,21 @@ impl Pool {
         live.find_map(|(_, slot)| slot.get()?.as_ref().ok().filter(|link| !link.is_dead()).cloned())
     }
 
+    /// The same, but waits for helpers that are being started.
+    pub async fn started(&self, host: &str) -> Option<Arc<Link>> {
+        let is_starting = || {
+            let links = self.links.lock().expect("no panic while connecting");
+            // the caller that starts a helper holds its slot
+            links
+                .iter()
+                .any(|((at, _), slot)| at.host == host && !slot.initialized() && Arc::strong_count(slot) > 1)
+        };
+        while self.running(host).is_none() && is_starting() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        self.running(host)
+    }
+
     fn forget(&self, key: &(Target, Option<Become>)) {
         let mut links = self.links.lock().expect("no panic while connecting");
         let dead =

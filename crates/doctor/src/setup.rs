@@ -37,7 +37,8 @@ pub struct Setup {
     pub launcher: Launcher,
     /// The program of the next start, and its flags.
     pub command: Vec<String>,
-    pub(crate) configuration: Option<Configuration>,
+    /// Its configuration file.
+    pub configuration: Option<Configuration>,
     /// The settings of the next start.
     next: Settings,
     /// Those of its process, unless they were in a file, which may have changed since.
@@ -145,6 +146,16 @@ impl Setup {
         !is_loopback(&self.peer())
     }
 
+    /// Its runtime in an inventory.
+    pub fn runtime(&self) -> quorate_planner::Runtime {
+        match self.launcher.runtime {
+            Runtime::Systemd | Runtime::Process => quorate_planner::Runtime::Systemd,
+            Runtime::Docker => quorate_planner::Runtime::Docker,
+            Runtime::Podman => quorate_planner::Runtime::Podman,
+            Runtime::StaticPod => quorate_planner::Runtime::StaticPod,
+        }
+    }
+
     /// Its process.
     pub fn pid(&self) -> Option<i64> {
         self.launcher.running.as_ref().map(|it| it.pid)
@@ -188,7 +199,8 @@ impl Setup {
             .or_else(|| Some(format!("{}{path}", self.launcher.running.as_ref()?.root.as_ref()?)))
     }
 
-    fn on_host(&self, path: &str) -> Option<String> {
+    /// The path on the host of a path in its settings.
+    pub fn on_host(&self, path: &str) -> Option<String> {
         let running = self.launcher.running.as_ref();
         let directory = running
             .map_or(self.property("WorkingDirectory").trim_start_matches(['!', '-']), |it| &it.directory);
@@ -279,7 +291,7 @@ impl Setup {
     }
 
     /// Such as `unit etcd`.
-    pub(crate) fn launcher_name(&self) -> String {
+    pub fn launcher_name(&self) -> String {
         let name = &self.launcher.name;
         match self.launcher.runtime {
             Runtime::Systemd => format!("unit {name}"),
@@ -297,9 +309,7 @@ pub fn urls(setting: Option<&str>) -> Vec<Endpoint> {
 
 /// Whether a URL leads to the host that uses it.
 pub fn is_loopback(url: &Endpoint) -> bool {
-    let host = &url.address().host;
-    host == "localhost"
-        || host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback() || ip.is_unspecified())
+    url.address().is_loopback()
 }
 
 /// Whether a path says that its data was put out of use.

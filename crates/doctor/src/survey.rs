@@ -66,6 +66,9 @@ pub struct Running {
     pub words: Vec<String>,
     pub variables: Vec<(String, String)>,
     pub directory: String,
+    /// The service that it belongs to.
+    pub unit: Option<String>,
+    pub is_in_pod: bool,
     /// Its root directory, unless it is that of the host.
     pub root: Option<String>,
     /// The data that it has open.

@@ -299,6 +299,8 @@ pub struct Observation {
     pub leader: Option<MemberId>,
     /// Number of voters that report this leader.
     pub leader_known_by: usize,
+    /// A member has denied the read, for lack of a login or of a permission.
+    pub is_denied: bool,
     /// The highest term that any member reported.
     pub raft_term: u64,
     /// Raised alarms of each member.

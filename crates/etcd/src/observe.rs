@@ -13,7 +13,7 @@ use futures::future::{Either, join_all, select};
 use serde::{Deserialize, Serialize};
 
 use crate::client::{Access, MemberClient};
-use crate::endpoint::{Endpoint, Scheme, same_place};
+use crate::endpoint::{Endpoint, Scheme, place, same_place};
 use crate::error::EtcdError;
 use crate::id::MemberId;
 use crate::observation::{
@@ -148,7 +148,7 @@ async fn query_member(
         tokio::join!(client.status(), client.member_list(), client.linearizable_read());
     let list = match list {
         Err(error) if error.denies_access() => Box::pin(list_of_peer(peer, access)).await.ok_or(error),
-        list => list.map(|list| (list.responder, list.members)),
+        list => list.map(|list| (list.responder, placed(list.members, peer))),
     };
     match (&status, &list, &read) {
         // The connection works, but no call was answered: the process is frozen, or still starting.
@@ -189,5 +189,14 @@ async fn list_of_peer(peer: Option<&Endpoint>, access: &Access) -> Option<(Membe
 }
 
 async fn query_peer(peer: Option<&Endpoint>, access: &Access) -> Option<PeerMembers> {
-    peer_http::members(peer?, access).await.ok()
+    let answer = peer_http::members(peer?, access).await.ok()?;
+    Some(PeerMembers { members: placed(answer.members, peer), ..answer })
+}
+
+/// A member list from the host with this peer URL. The loopback URL of an only member means that host.
+pub fn placed(mut list: Vec<ListedMember>, peer: Option<&Endpoint>) -> Vec<ListedMember> {
+    if let ([only], Some(peer)) = (list.as_mut_slice(), peer) {
+        place(&mut only.peer_urls, peer);
+    }
+    list
 }

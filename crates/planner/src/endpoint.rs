@@ -36,6 +36,29 @@ pub struct Address {
     pub port: u16,
 }
 
+impl Address {
+    /// Whether it leads to the host that uses it.
+    pub fn is_loopback(&self) -> bool {
+        self.host == "localhost"
+            || self.host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback() || ip.is_unspecified())
+    }
+}
+
+/// Whether all these URLs lead to the host that uses them, and there is one. A package starts etcd before it is
+/// configured, and the member keeps such a peer URL whatever its settings say later.
+pub fn are_loopback(urls: &[String]) -> bool {
+    !urls.is_empty()
+        && urls.iter().all(|url| url.parse::<Endpoint>().is_ok_and(|url| url.address.is_loopback()))
+}
+
+/// Replaces the loopback URLs of an only member with the peer URL of the host that has reported them.
+pub fn place(urls: &mut Vec<String>, peer: &Endpoint) {
+    let has_port = || urls.iter().any(|url| url.ends_with(&format!(":{}", peer.address.port)));
+    if are_loopback(urls) && (!peer.address.is_loopback() || has_port()) {
+        *urls = vec![peer.to_string()];
+    }
+}
+
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.host.contains(':') {

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::Release;
+use crate::endpoint::{Endpoint, place};
 use crate::id::{ClusterId, MemberId};
 
 /// Main configuration file of the members that Quorate sets up.
@@ -330,6 +331,15 @@ impl LogEnd {
 }
 
 impl HostFacts {
+    /// The same facts of the host with this peer URL. The loopback URL of an only member in its log means that host.
+    #[must_use]
+    pub fn placed(mut self, peer: &Endpoint) -> Self {
+        if let Some([only]) = self.data.as_mut().map(|data| data.members.as_mut_slice()) {
+            place(&mut only.peer_urls, peer);
+        }
+        self
+    }
+
     /// The end of the log, if it has any entry.
     pub(crate) fn log(&self) -> Option<LogEnd> {
         self.data.as_ref()?.log.filter(|log| !log.is_blank())

@@ -1,16 +1,16 @@
 //! Examines one cluster: the planner's facts, and at the same time the measurements of all its members.
 
-use super::host::{Host, PATIENCE, Routes};
-use super::search::{self, Found, Group};
 use crate::cli::clusters::ConfiguredCluster;
 use crate::cli::store::{self, Progress};
 use crate::run::actions::etcd::backup::Sender;
 use crate::run::actions::etcd::cluster::differing_voters;
 use crate::run::actions::etcd::snapshot;
+use crate::run::etcd::discovery::host::{Host, PATIENCE, Routes};
+use crate::run::etcd::discovery::{self, Found, Group};
 use crate::run::etcd::facts::{self, Patience};
 use crate::run::etcd::inventory;
 use crate::run::guard::cluster::GuardContext;
-use crate::run::guard::reach::ClusterConnections;
+use crate::run::guard::reach::{ClusterConnections, Fallback};
 use futures::future::join_all;
 use quorate_doctor::metrics::{Metrics, Window};
 use quorate_doctor::setup::{is_loopback, urls};
@@ -23,7 +23,6 @@ use quorate_etcd::{
 use quorate_planner::facts::HostFacts;
 use quorate_planner::{Facts, Inventory, WantedHost};
 use quorate_value::{Dict, Value, dict};
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// Larger stores are not compared, since that slows the members down.
@@ -32,9 +31,7 @@ const LARGEST_COMPARED: u64 = 256 << 20;
 /// A cluster of the project.
 pub(super) async fn configured(context: &GuardContext, of: &ConfiguredCluster, window: Duration) -> Cluster {
     let visit = async |wanted: &SpecMember| {
-        let mut all = search::members_on(context, &Arc::new(Host::open(context, &wanted.host).await?)).await;
-        all.sort_by_key(|it| it.setup.peer().address() != wanted.peer.address());
-        Ok(all.into_iter().next())
+        Ok(discovery::member_at(context, Host::open(context, &wanted.host).await?, &wanted.peer).await)
     };
     let mut group = Group::default();
     for visited in join_all(of.cluster.spec.members.iter().map(visit)).await {
@@ -43,10 +40,7 @@ pub(super) async fn configured(context: &GuardContext, of: &ConfiguredCluster, w
             Err(why) => group.unexamined.push(why),
         }
     }
-    let mut reach = ClusterConnections::new(context, &of.cluster, None);
-    for found in &mut group.members {
-        found.identity = reach.access.identity.clone().or(found.identity.take());
-    }
+    let mut reach = ClusterConnections::new(context, &of.cluster, None).or(Fallback::Hosts);
     let patience = Patience {
         host: Duration::from_secs(if group.unexamined.is_empty() { 12 } else { 5 }),
         data: PATIENCE,
@@ -125,7 +119,7 @@ fn describe(group: &Group) -> Inventory {
     let own = group.members.iter().map(|it| WantedHost {
         member: it.setup.name().to_owned(),
         data: it.setup.data().unwrap_or_default(),
-        runtime: it.runtime(),
+        runtime: it.setup.runtime(),
         ..host(&it.label, &it.setup.peer())
     });
     let mut ids: Vec<_> = group.members.iter().filter_map(|it| it.setup.stored.as_ref()?.cluster).collect();
@@ -275,7 +269,7 @@ fn state_arguments(group: &Group, found: &Found, window: Duration) -> Dict {
     let groups =
         ["Group", "SupplementaryGroups"].iter().flat_map(|name| setup.property(name).split_whitespace());
     dict! {
-        "runtime" => if setup.launcher.runtime == Runtime::Process { "process" } else { found.runtime().name() },
+        "runtime" => if setup.launcher.runtime == Runtime::Process { "process" } else { setup.runtime().name() },
         "name" => &setup.launcher.name, "pid" => setup.pid(), "seconds" => window.as_secs(),
         "user" => if setup.property("DynamicUser") == "yes" { "" } else { setup.property("User") },
         "groups" => groups.collect::<Value>(), "data" => list(setup.data().into_iter().chain(setup.path("wal-dir")).collect()),

@@ -1,296 +1,121 @@
-//! Converts the etcd processes that were found on hosts to an inventory.
-//!
-//! In: the output of the script `FIND_ETCD`. Out: the settings of each member, and the text of an inventory.
+//! Converts the members that were found on hosts to the text of an inventory.
 
-use crate::cli::error::CommandError;
-use base64::Engine as _;
+pub(super) use crate::run::etcd::discovery::is_host_name as is_address;
+use crate::run::etcd::discovery::{Found, Group};
+use quorate_doctor::setup::{Setup, is_loopback, urls};
+use quorate_doctor::survey::Runtime;
+use quorate_etcd::observation::ListedMember;
+use quorate_etcd::{Endpoint, Scheme};
 use quorate_value::Value;
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
-use zeroize::Zeroizing;
+use std::collections::BTreeSet;
+use std::path::Path;
 
-/// A CA certificate, and the certificate and key of a client.
-pub(super) struct ClientKeys {
-    pub(super) ca: Vec<u8>,
-    pub(super) cert: Vec<u8>,
-    pub(super) key: Zeroizing<Vec<u8>>,
+/// Checks that an inventory can describe a member.
+pub(super) fn check(setup: &Setup) -> Result<(), String> {
+    let Some(file) = &setup.configuration else { return Ok(()) };
+    if file.path.ends_with("/server/db/etcd/config") {
+        return Err(
+            "RKE2 manages its etcd itself, and Quorate does not support that: use `rke2 etcd-snapshot`"
+                .into(),
+        );
+    }
+    file.settings
+        .as_ref()
+        .map(drop)
+        .map_err(|why| format!("cannot read the settings of etcd in {}: {why}", file.path))
 }
 
-/// An etcd process on a host.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct EtcdProcess {
-    pub(super) pid: u32,
-    /// Settings of etcd by flag name, from its flags, environment or configuration file.
-    settings: BTreeMap<String, String>,
-    /// Options of `etcdctl` on this host.
-    ctl: BTreeMap<String, String>,
-    /// The name of its systemd unit without `.service`; `None` in a container.
-    unit: Option<String>,
-    /// Its container, if it is known.
-    container: Option<Container>,
-    /// Whether the roles of Quorate set it up.
-    set_up_by_quorate: bool,
-    /// Whether its host has the static pod of a Kubernetes API server.
-    has_api_server: bool,
+/// The URL for clients: one that other hosts can use, and with HTTPS, if there is one.
+pub(super) fn client_url(setup: &Setup) -> Endpoint {
+    let all = urls(setup.current("advertise-client-urls")).into_iter();
+    all.min_by_key(|url| (is_loopback(url), url.scheme() == Scheme::Http)).unwrap_or_else(|| setup.client())
 }
 
-/// A container, or the pod of a manifest.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Container {
-    /// `podman`, `docker` or `staticpod`.
-    runtime: String,
-    name: String,
-    image: String,
-    /// Directories of the host, and their mount points in the container.
-    mounts: Vec<(String, String)>,
+/// Whether the roles of Quorate have set a member up.
+fn is_quorates(setup: &Setup) -> bool {
+    let has_mark = |text: &str| text.to_lowercase().contains("written by etcd.yml");
+    setup.configuration.as_ref().is_some_and(|it| has_mark(&it.text))
+        && match setup.launcher.runtime {
+            Runtime::Systemd => setup.launcher.files.iter().any(|it| has_mark(&it.text)),
+            Runtime::Docker | Runtime::Podman => true,
+            Runtime::StaticPod | Runtime::Process => false,
+        }
 }
 
-impl Container {
-    /// `RUNTIME NAME [IMAGE [SOURCE:DESTINATION…]]`.
-    fn read(line: &str) -> Option<Self> {
-        let mut words = line.split_whitespace().map(str::to_owned);
-        Some(Container {
-            runtime: words.next()?,
-            name: words.next()?,
-            image: words.next().unwrap_or_default(),
-            mounts: words
-                .filter_map(|pair| {
-                    let (source, at) = pair.split_once(':')?;
-                    Some((source.to_owned(), at.trim_end_matches('/').to_owned()))
-                })
-                .collect(),
-        })
-    }
-
-    /// The path on the host of a path in the container.
-    fn on_host(&self, path: &str) -> String {
-        let path = path.trim_end_matches('/');
-        let below_mount =
-            |at: &str| path.strip_prefix(at).filter(|rest| rest.is_empty() || rest.starts_with('/'));
-        let mounts = self.mounts.iter().filter_map(|(source, at)| Some((at.len(), source, below_mount(at)?)));
-        mounts
-            .max_by_key(|(length, ..)| *length)
-            .map_or_else(|| path.to_owned(), |(_, source, rest)| format!("{source}{rest}"))
-    }
+/// The data directory on the host, as the settings name it: the open files do not show symbolic links.
+fn data_directory(setup: &Setup) -> Option<String> {
+    let named = setup.current("data-dir").map(|path| setup.on_host(path).unwrap_or_else(|| path.to_owned()));
+    named.or_else(|| setup.data()).map(|path| path.trim_end_matches('/').to_owned())
 }
 
-/// Why a host has no member that can be imported.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum ProcessError {
-    #[error("etcd is not running on this host")]
-    Nothing,
-    #[error("{0} etcd processes are running on this host, and only one is supported")]
-    Several(usize),
-    #[error(transparent)]
-    File(#[from] quorate_settings::FileError),
-    #[error("etcd was started with the configuration file {0}, which cannot be read now: put it back")]
-    Unreadable(String),
-    #[error("{0} manages its etcd itself, and Quorate does not support that: use `{tool} etcd-snapshot`", tool = .0.to_lowercase())]
-    Embedded(String),
-}
-
-impl EtcdProcess {
-    /// Parses the output of the script.
-    pub(super) fn read(text: &str) -> Result<EtcdProcess, ProcessError> {
-        let mut process = EtcdProcess::default();
-        let (mut flags, mut env, mut conf) = (Vec::new(), BTreeMap::new(), None::<String>);
-        let (mut file, mut cwd, mut distribution) = (None, "/", None);
-        let (mut processes, mut configured, mut manifest) = (0, false, String::new());
-        for line in text.lines().map(|line| line.trim_end_matches('\r')) {
-            let (word, rest) = line.split_once(' ').unwrap_or((line, ""));
-            match word {
-                "process" => {
-                    processes += 1;
-                    process.pid = rest.parse().unwrap_or_default();
-                }
-                "arg" => flags.push(rest.to_owned()),
-                "env" => {
-                    if let Some((name, value)) = rest.split_once('=') {
-                        env.insert(name.to_owned(), value.to_owned());
-                    }
-                }
-                "file" => file = Some(rest),
-                "conf" => conf.get_or_insert_default().push_str(rest),
-                "manifest" => manifest.push_str(rest),
-                "cwd" => cwd = rest,
-                "distribution" => distribution = Some(rest),
-                "apiserver" => process.has_api_server = true,
-                "cgroup" => {
-                    let unit = rest.rsplit('/').next().and_then(|last| last.strip_suffix(".service"));
-                    if let Some(unit) = unit.filter(|_| !rest.contains("kubepods")) {
-                        process.unit = Some(unit.to_owned());
-                    }
-                }
-                "ctl" => {
-                    if let Some((name, value)) = rest.split_once('=') {
-                        process.ctl.insert(name.to_owned(), value.to_owned());
-                    }
-                }
-                "container" => process.container = process.container.take().or_else(|| Container::read(rest)),
-                "ours" => process.set_up_by_quorate = true,
-                "configured" => configured = true,
-                _ => {}
-            }
-        }
-        // k3s has etcd in its own process. Both may also use a separate etcd on the same host.
-        let is_embedded = processes == 0 || file.is_some_and(|file| file.ends_with("/server/db/etcd/config"));
-        if let Some(name) = distribution.filter(|_| is_embedded) {
-            return Err(ProcessError::Embedded(name.to_owned()));
-        }
-        match processes {
-            0 => return Err(ProcessError::Nothing),
-            1 => {}
-            n => return Err(ProcessError::Several(n)),
-        }
-        if let Some((pod, text)) =
-            process.container.as_mut().filter(|it| it.runtime == "staticpod").zip(decode(&manifest))
-        {
-            pod.mounts =
-                quorate_agent::modules::etcd_service::manifest::mounts(&String::from_utf8_lossy(&text));
-        }
-        let in_container =
-            process.container.as_ref().is_some_and(|container| container.runtime != "staticpod");
-        process.set_up_by_quorate |=
-            in_container && configured && flags.iter().any(|flag| flag == "/etc/etcd/etcd.conf");
-        for (name, value) in &env {
-            if name.starts_with("ETCDCTL_") {
-                process.ctl.insert(name.clone(), value.clone());
-            } else if let Some(name) = name.strip_prefix("ETCD_") {
-                process.settings.insert(name.to_lowercase().replace('_', "-"), value.clone());
-            }
-        }
-        // with a configuration file, etcd ignores flags and environment variables
-        match (file, conf) {
-            (_, Some(conf)) => {
-                process.settings = quorate_settings::from_file(&decode(&conf).unwrap_or_default())?;
-            }
-            (Some(file), None) => return Err(ProcessError::Unreadable(file.to_owned())),
-            (None, None) => process.flags(&flags),
-        }
-        process.resolve_paths(cwd);
-        Ok(process)
-    }
-
-    /// Makes the paths in the settings absolute, and adds the default of the data directory.
-    fn resolve_paths(&mut self, cwd: &str) {
-        if self.get("data-dir").is_none() {
-            self.settings
-                .insert("data-dir".into(), format!("{}.etcd", self.get("name").unwrap_or("default")));
-        }
-        for name in ["data-dir", "trusted-ca-file", "cert-file", "key-file"] {
-            if let Some(path) = self.settings.get_mut(name).filter(|path| !path.is_empty()) {
-                *path = Path::new(cwd).join(&*path).components().collect::<PathBuf>().display().to_string();
-            }
-        }
-    }
-
-    fn flags(&mut self, flags: &[String]) {
-        let mut flags = flags.iter().skip(1).peekable();
-        while let Some(flag) = flags.next() {
-            let Some(flag) = flag.strip_prefix('-') else { continue };
-            let flag = flag.trim_start_matches('-');
-            let (name, value) = if let Some((name, value)) = flag.split_once('=') {
-                (name, value.to_owned())
-            } else {
-                let value = flags.next_if(|next| !next.starts_with('-')).cloned();
-                (flag, value.unwrap_or_else(|| "true".into()))
-            };
-            self.settings.insert(name.to_owned(), value);
-        }
-    }
-
-    fn get(&self, name: &str) -> Option<&str> {
-        self.settings.get(name).map(String::as_str).filter(|value| !value.is_empty())
-    }
-
-    /// What runs it, and the name of its unit, container or manifest.
-    pub(super) fn definition(&self) -> Option<(&str, &str)> {
-        let container = self.container.as_ref().map(|it| (it.runtime.as_str(), it.name.as_str()));
-        container.or(self.unit.as_deref().map(|unit| ("systemd", unit)))
-    }
-
-    /// The URL for clients, with HTTPS if there is one.
-    pub(super) fn client_url(&self) -> String {
-        let urls = self.get("advertise-client-urls").unwrap_or("http://localhost:2379");
-        let mut urls = urls.split(',').map(str::trim);
-        let first = urls.clone().next().unwrap_or_default().to_owned();
-        urls.find(|url| url.starts_with("https://")).map_or(first, str::to_owned)
-    }
-
-    /// The paths of client certificates on the host (CA certificate, certificate and key), the most likely ones first.
-    pub(super) fn client_files(&self) -> Vec<(String, String, String)> {
-        let ctl = |new: &str, old: &str| self.ctl.get(new).or_else(|| self.ctl.get(old)).cloned();
-        let mut client_files = Vec::new();
-        if let (Some(ca), Some(cert), Some(key)) = (
-            ctl("ETCDCTL_CACERT", "ETCDCTL_CA_FILE"),
-            ctl("ETCDCTL_CERT", "ETCDCTL_CERT_FILE"),
-            ctl("ETCDCTL_KEY", "ETCDCTL_KEY_FILE"),
-        ) {
-            client_files.push((ca, cert, key));
-        }
-        if let (Some(ca), Some(cert), Some(key)) =
-            (self.get("trusted-ca-file"), self.get("cert-file"), self.get("key-file"))
-        {
-            // kubeadm and similar tools keep a client certificate in the same directory
-            if let Some((dir, _)) = ca.rsplit_once('/') {
-                let beside = |end: &str| format!("{dir}/healthcheck-client.{end}");
-                client_files.push((ca.to_owned(), cert.to_owned(), key.to_owned()));
-                client_files.push((ca.to_owned(), beside("crt"), beside("key")));
-            }
-        }
-        client_files
-    }
-}
-
-/// A member in the cluster's member list.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// A member of the cluster.
+#[derive(Debug, Clone)]
 pub(super) struct FoundMember {
-    pub(super) name: String,
-    /// The host of its peer URL.
+    name: String,
+    /// The host of its URLs.
     pub(super) address: String,
-    peer: String,
     peer_port: String,
     pub(super) client_port: String,
     learner: bool,
+    /// Its host and its setup there, or why these are unknown.
+    seen: Result<(String, Setup), String>,
 }
 
 impl FoundMember {
-    pub(super) fn new(name: &str, peers: &[String], clients: &[String], learner: bool) -> Self {
-        let (address, peer_port) = peers.first().map(|url| host_and_port(url)).unwrap_or_default();
-        let secure = clients.iter().find(|url| url.starts_with("https://")).or_else(|| clients.first());
-        let client_port = secure.map(|url| host_and_port(url).1).unwrap_or_default();
-        FoundMember {
+    fn new(name: &str, peer: &Endpoint, seen: Result<(String, Setup), String>) -> Self {
+        let client = seen.as_ref().ok().map(|(_, setup)| client_url(setup));
+        // an only member may have no peer URL that other hosts can use
+        let address = client.as_ref().filter(|_| is_loopback(peer)).unwrap_or(peer).address().host.clone();
+        let client_port = client.map(|url| url.address().port.to_string()).unwrap_or_default();
+        Self {
             name: name.to_owned(),
             address,
-            peer: peers.first().cloned().unwrap_or_default(),
-            peer_port,
+            peer_port: peer.address().port.to_string(),
             client_port,
-            learner,
+            learner: false,
+            seen,
         }
     }
 
-    /// Whether an etcd process on `host` is this member.
-    pub(super) fn is(&self, host: &str, process: &EtcdProcess) -> bool {
-        let advertised = process.get("initial-advertise-peer-urls").unwrap_or_default();
-        advertised.split(',').any(|url| url.trim() == self.peer)
-            || (advertised.is_empty() && host == self.address)
+    /// The members in the list of `best`. If no data has a list, those in the settings.
+    pub(super) fn all(group: &Group, best: &Found) -> Vec<Self> {
+        let at = |name: &str, peer: &Endpoint| {
+            let Some(found) = group.members.iter().find(|it| it.is_at(peer)) else {
+                let failure =
+                    group.missing.iter().find(|(url, _)| url == peer).and_then(|it| it.1.as_ref().err());
+                return Self::new(
+                    name,
+                    peer,
+                    Err(failure.map_or("no etcd was found there".into(), |it| it.1.clone())),
+                );
+            };
+            // a cluster may be down because its hosts have new addresses
+            let set = urls(found.setup.next("initial-advertise-peer-urls"));
+            let new = set
+                .first()
+                .filter(|url| !best.answers && !set.contains(peer) && url.address().host == found.host.name);
+            Self::new(name, new.unwrap_or(peer), Ok((found.host.name.clone(), found.setup.clone())))
+        };
+        let listed = |entry: &ListedMember| {
+            let mut member =
+                Self { learner: entry.learner, ..at(&entry.name, &entry.peer_urls.first()?.parse().ok()?) };
+            if let Some(url) =
+                urls(entry.client_urls.first().map(String::as_str)).first().filter(|_| member.seen.is_err())
+            {
+                member.client_port = url.address().port.to_string();
+            }
+            Some(member)
+        };
+        best.listed
+            .iter()
+            .map(listed)
+            .collect::<Option<Vec<_>>>()
+            .filter(|all| !all.is_empty())
+            .unwrap_or_else(|| {
+                let found = group.members.iter().map(|it| at(it.setup.name(), &it.setup.peer()));
+                found.chain(group.missing.iter().map(|(peer, _)| at("", peer))).collect()
+            })
     }
-}
-
-/// The host (without brackets) and the port of a URL.
-fn host_and_port(url: &str) -> (String, String) {
-    let rest = url.split("://").nth(1).unwrap_or(url).trim_end_matches('/');
-    match rest.rsplit_once(':') {
-        Some((host, port)) if !port.ends_with(']') => {
-            (host.trim_matches(['[', ']']).to_owned(), port.to_owned())
-        }
-        _ => (rest.trim_matches(['[', ']']).to_owned(), String::new()),
-    }
-}
-
-/// Decodes a line of base64.
-pub(super) fn decode(line: &str) -> Option<Vec<u8>> {
-    base64::engine::general_purpose::STANDARD.decode(line.trim()).ok().filter(|bytes| !bytes.is_empty())
 }
 
 /// A host in the inventory.
@@ -304,7 +129,6 @@ struct Row {
     /// Why the host was not checked.
     not_checked: Option<String>,
     location: String,
-    has_api_server: bool,
 }
 
 /// The cluster as the inventory will describe it.
@@ -312,7 +136,14 @@ struct Row {
 pub(super) struct FoundCluster {
     /// Hosts with a Patroni that uses the cluster.
     pub(super) patronis: Vec<String>,
-    pub(super) user: Option<String>,
+    /// Hosts with an API server of Kubernetes.
+    pub(super) api_servers: Vec<String>,
+    /// The variables with which ssh reaches the hosts.
+    pub(super) login: Vec<(&'static str, String)>,
+    /// No member answers.
+    pub(super) is_down: bool,
+    /// Authentication is on, and nothing on the hosts logs in.
+    pub(super) needs_password: bool,
     /// Whether another tool than Quorate set it up.
     pub(super) adopted: bool,
     cluster: String,
@@ -335,13 +166,8 @@ const SETTINGS: [(&str, &str, &str, &str); 9] = [
 ];
 
 impl FoundCluster {
-    /// Combines the member list with the processes on the hosts.
-    pub(super) fn new(
-        named: Option<&str>,
-        members: &[FoundMember],
-        processes: &BTreeMap<String, EtcdProcess>,
-        failures: &BTreeMap<String, String>,
-    ) -> Result<FoundCluster, CommandError> {
+    /// Numbers the members, and finds their variables.
+    pub(super) fn new(named: Option<&str>, members: &[FoundMember]) -> Result<FoundCluster, String> {
         let numbered: Option<Vec<(&str, u64)>> = members
             .iter()
             .map(|member| {
@@ -356,25 +182,24 @@ impl FoundCluster {
                 && numbers.len() == names.len()
                 && names.iter().all(|(prefix, _)| is_name(prefix))
         });
-        let token =
-            processes.values().find_map(|process| process.get("initial-cluster-token")).unwrap_or_default();
+        let token = members
+            .iter()
+            .find_map(|it| it.seen.as_ref().ok()?.1.current("initial-cluster-token"))
+            .unwrap_or_default();
         let cluster = match (named, &numbered) {
             (Some(name), _) if is_name(name) => name.to_owned(),
             (Some(name), _) => {
-                return Err(CommandError::start(format!(
+                return Err(format!(
                     "invalid cluster name `{name}`: use only letters, digits, `_`, `.` and `-`, and begin with a \
                      letter or a digit"
-                )));
+                ));
             }
             (None, Some(names)) => names.first().map(|(prefix, _)| (*prefix).to_owned()).unwrap_or_default(),
             (None, None) if is_name(token) && token.len() <= 32 => token.to_owned(),
             (None, None) => "etcd".into(),
         };
         if let Some(member) = members.iter().find(|it| !it.address.is_empty() && !is_address(&it.address)) {
-            return Err(CommandError::start(format!(
-                "the member list has an invalid address: `{}`",
-                member.address
-            )));
+            return Err(format!("the member list has an invalid address: `{}`", member.address));
         }
         let mut order: Vec<&FoundMember> = members.iter().collect();
         order.sort_by_key(|member| {
@@ -384,7 +209,7 @@ impl FoundCluster {
         let mut rows = Vec::new();
         let mut adopted = false;
         for (at, member) in order.iter().enumerate() {
-            let seen = processes.iter().find(|(host, process)| member.is(host, process));
+            let seen = member.seen.as_ref().ok();
             let host = seen.map_or_else(|| member.address.clone(), |(host, _)| host.clone());
             let seq = match (&numbered, member.name.rsplit_once('-')) {
                 (Some(_), Some((_, number))) => number.parse().unwrap_or(at as u64 + 1),
@@ -394,13 +219,8 @@ impl FoundCluster {
             if host != member.address {
                 vars.push(("etcd_address", member.address.clone()));
             }
-            // a log has no URLs for clients
-            let client_port = match seen.filter(|_| member.client_port.is_empty()) {
-                Some((_, process)) => host_and_port(&process.client_url()).1,
-                None => member.client_port.clone(),
-            };
             for (variable, port, default) in
-                [("etcd_port", &client_port, "2379"), ("etcd_peer_port", &member.peer_port, "2380")]
+                [("etcd_port", &member.client_port, "2379"), ("etcd_peer_port", &member.peer_port, "2380")]
             {
                 if !port.is_empty() && port != default {
                     vars.push((variable, port.clone()));
@@ -410,55 +230,47 @@ impl FoundCluster {
                 vars.push(("etcd_learner", "true".into()));
             }
             let mut location = String::new();
-            if let Some((_, process)) = seen {
-                adopted |= !process.set_up_by_quorate;
+            if let Some((_, setup)) = seen {
+                adopted |= !is_quorates(setup);
+                let data = data_directory(setup);
                 for (variable, flag, default, otherwise) in SETTINGS {
                     let default = if variable == "etcd_token" { cluster.as_str() } else { default };
-                    let value = process.get(flag).unwrap_or(otherwise);
-                    let there =
-                        process.container.as_ref().filter(|_| variable == "etcd_data" && !value.is_empty());
-                    let on_host = there.map(|container| container.on_host(value));
-                    let value = on_host.as_deref().unwrap_or(value);
+                    let value = if variable == "etcd_data" { data.as_deref() } else { setup.current(flag) };
+                    let value = value.unwrap_or(otherwise);
                     let value = if value == "0" && variable == "etcd_quota" { otherwise } else { value };
                     if !value.is_empty() && value != default {
                         vars.push((variable, value.to_owned()));
                     }
                 }
-                if process.client_url().starts_with("http://") {
+                if client_url(setup).scheme() == Scheme::Http {
                     vars.push(("etcd_tls", "false".into()));
                 }
-                match (&process.container, &process.unit) {
-                    (Some(container), _) => {
-                        vars.push(("etcd_runtime", container.runtime.clone()));
-                        if container.runtime != "staticpod" && container.name != "etcd" {
-                            vars.push(("etcd_container", container.name.clone()));
-                        }
-                        // Quorate needs the image for new members; in other clusters, it copies existing containers
-                        if process.set_up_by_quorate && !container.image.is_empty() {
-                            vars.push(("etcd_image", container.image.clone()));
-                        }
+                let launcher = &setup.launcher;
+                let (variable, name) = match launcher.runtime {
+                    Runtime::Systemd => ("etcd_unit", Some(&launcher.name)),
+                    Runtime::Process => {
+                        ("etcd_unit", launcher.running.as_ref().and_then(|it| it.unit.as_ref()))
                     }
-                    (None, Some(unit)) if unit == "etcd" => {}
-                    (None, Some(unit)) => vars.push(("etcd_unit", unit.clone())),
-                    (None, None) => "in a container with an unknown name".clone_into(&mut location),
+                    Runtime::Docker | Runtime::Podman => ("etcd_container", Some(&launcher.name)),
+                    Runtime::StaticPod => ("etcd_manifest", None),
+                };
+                if variable != "etcd_unit" {
+                    vars.push(("etcd_runtime", setup.runtime().name().to_owned()));
+                } else if name.is_none() {
+                    "in no known unit or container".clone_into(&mut location);
+                }
+                vars.extend(name.filter(|name| *name != "etcd").map(|name| (variable, name.clone())));
+                // Quorate needs the image for new members; in other clusters, it copies existing containers
+                if is_quorates(setup) && !setup.property("Image").is_empty() {
+                    vars.push(("etcd_image", setup.property("Image").to_owned()));
                 }
             }
-            rows.push(Row {
-                not_checked: seen.is_none().then(|| {
-                    failures.get(&member.address).cloned().unwrap_or_else(|| "no connection was tried".into())
-                }),
-                host,
-                seq,
-                name: member.name.clone(),
-                vars,
-                location,
-                has_api_server: seen.is_some_and(|(_, process)| process.has_api_server),
-            });
+            let not_checked = member.seen.as_ref().err().cloned();
+            rows.push(Row { not_checked, host, seq, name: member.name.clone(), vars, location });
         }
         rows.sort_by_key(|row| row.seq);
         let adopted = adopted || rows.iter().any(|row| row.not_checked.is_some());
-        let mut site =
-            FoundCluster { user: None, patronis: Vec::new(), adopted, cluster, rows, shared: Vec::new() };
+        let mut site = FoundCluster { adopted, cluster, rows, ..FoundCluster::default() };
         site.share();
         Ok(site)
     }
@@ -528,17 +340,19 @@ impl FoundCluster {
         if !self.shared.is_empty() {
             out.push('\n');
         }
-        for (name, value) in &self.shared {
+        for (name, value) in self.shared.iter().chain(&self.login) {
             out.push_str(&format!("        {name}: {}\n", scalar(value)));
         }
-        if let Some(user) = &self.user {
-            out.push_str(&format!("        ansible_user: {}\n", scalar(user)));
+        if self.needs_password {
+            out.push_str(
+                "        # etcd_root_password:    # needed; `quorate vault encrypt_string` encrypts it\n",
+            );
         }
         if let Some(pki) = pki {
             out.push_str(&format!("        pki_dir: {}\n", scalar(&pki.display().to_string())));
         }
-        let servers = self.rows.iter().filter(|row| row.has_api_server && !self.patronis.contains(&row.host));
-        for (nth, host) in servers.map(|row| &row.host).chain(&self.patronis).enumerate() {
+        let servers = self.api_servers.iter().filter(|host| !self.patronis.contains(host));
+        for (nth, host) in servers.chain(&self.patronis).enumerate() {
             if nth == 0 {
                 let what = if self.patronis.is_empty() {
                     "an API server of Kubernetes"
@@ -546,8 +360,10 @@ impl FoundCluster {
                     "clients, such as Patroni"
                 };
                 out.push_str(&format!("\n    # Hosts with {what}\n    etcd_clients:\n"));
-                if let Some(user) = &self.user {
-                    out.push_str(&format!("      vars: {{ ansible_user: {} }}\n", scalar(user)));
+                let login: Vec<String> =
+                    self.login.iter().map(|(name, value)| format!("{name}: {}", scalar(value))).collect();
+                if !login.is_empty() {
+                    out.push_str(&format!("      vars: {{ {} }}\n", login.join(", ")));
                 }
                 out.push_str("      hosts:\n");
             }
@@ -570,6 +386,11 @@ impl FoundCluster {
         if !self.patronis.is_empty() {
             text.push_str(&format!("\nPatroni on {} (group etcd_clients)", self.patronis.join(", ")));
         }
+        if self.needs_password {
+            text.push_str(
+                "\netcd demands a login: set root's password as etcd_root_password in the inventory",
+            );
+        }
         if !not_checked.is_empty() {
             text.push_str(&format!("\nnot checked: {}", not_checked.join(", ")));
         }
@@ -580,12 +401,6 @@ impl FoundCluster {
 fn is_name(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphanumeric())
         && text.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '.' | '-'))
-}
-
-/// Whether a text can be a host name or an address. Anything else in a member list could be an option or a pattern.
-pub(super) fn is_address(text: &str) -> bool {
-    text.starts_with(|c: char| c.is_ascii_alphanumeric() || c == ':')
-        && text.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '.' | '-' | ':' | '%'))
 }
 
 /// Text of a host for a YAML comment: without line ends, which would end the comment.
@@ -615,120 +430,140 @@ fn scalar(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use quorate_doctor::setup::Configuration;
+    use serde_json::json;
 
-    #[test]
-    fn data_of_a_static_pod_is_where_its_volume_is() {
-        let manifest = "spec:\n  containers: [{volumeMounts: [{name: a, mountPath: /var/lib/etcd}]}]\n  \
-                        volumes: [{name: a, hostPath: {path: /fast/etcd/}}]\n";
-        let manifest = base64::engine::general_purpose::STANDARD.encode(manifest);
-        let text = format!("process 7\narg etcd\ncontainer staticpod /m/etcd.yaml\nmanifest {manifest}\n");
-        assert_eq!(
-            EtcdProcess::read(&text).unwrap().container.unwrap().on_host("/var/lib/etcd/"),
-            "/fast/etcd"
+    const RKE: &str = "/usr/local/bin/etcd --name=etcd-node1 --data-dir=/var/lib/rancher/etcd/ --heartbeat-interval=500 \
+        --advertise-client-urls=https://10.0.0.1:2379 --initial-cluster-token=etcd-cluster-1 --election-timeout 5000";
+    const OURS: &str = "# written by etcd.yml\nname: etcd-1\ndata-dir: /data/etcd\ninitial-cluster-token: etcd\n\
+        advertise-client-urls: https://10.0.0.1:2379\nauto-compaction-retention: 24h\n";
+
+    fn setup(launcher: serde_json::Value, file: Option<&str>) -> Setup {
+        let mut setup = Setup::new(serde_json::from_value(launcher).unwrap());
+        if let Some(text) = file {
+            let settings = quorate_settings::from_file(text.as_bytes()).map_err(|why| why.to_string());
+            setup.configure(Configuration {
+                path: "/etc/etcd/etcd.conf".into(),
+                text: text.into(),
+                settings,
+            });
+        }
+        setup
+    }
+
+    fn unit(file: &str) -> Setup {
+        let (files, properties) =
+            (json!([{"path": "", "text": "Written by etcd.yml"}]), json!({"WorkingDirectory": "/srv"}));
+        setup(
+            json!({"runtime": "systemd", "name": "etcd", "files": files, "properties": properties}),
+            Some(file),
+        )
+    }
+
+    fn inventory_at(peer: &str, setup: Setup, name: &str) -> String {
+        let member = FoundMember::new(name, &peer.parse().unwrap(), Ok(("node1".into(), setup)));
+        FoundCluster::new(None, &[member]).unwrap().inventory(None)
+    }
+
+    fn inventory(setup: Setup, name: &str) -> String {
+        inventory_at("https://10.0.0.1:2380", setup, name)
+    }
+
+    fn assert_has(text: &str, present: &[&str], absent: &[&str]) {
+        assert!(
+            present.iter().all(|it| text.contains(it)) && !absent.iter().any(|it| text.contains(it)),
+            "{text}"
         );
     }
 
-    const RKE: &str = "process 812\narg /usr/local/bin/etcd\narg --name=etcd-node1\narg --data-dir=/var/lib/rancher/etcd/\narg --advertise-client-urls=https://10.0.0.1:2379\narg --initial-advertise-peer-urls=https://10.0.0.1:2380\narg --initial-cluster-token=etcd-cluster-1\narg --trusted-ca-file=/etc/kubernetes/ssl/kube-ca.pem\narg --cert-file=/etc/kubernetes/ssl/kube-etcd-10-0-0-1.pem\narg --key-file=/etc/kubernetes/ssl/kube-etcd-10-0-0-1-key.pem\narg --heartbeat-interval=500\narg --election-timeout\narg 5000\nenv ETCDCTL_CACERT=/etc/kubernetes/ssl/kube-ca.pem\nenv ETCDCTL_CERT=/etc/kubernetes/ssl/kube-etcd-10-0-0-1.pem\nenv ETCDCTL_KEY=/etc/kubernetes/ssl/kube-etcd-10-0-0-1-key.pem\ncgroup 0::/system.slice/docker-4f.scope\ndone\n";
-    const HAND: &str = "process 90\narg /usr/bin/etcd\narg --config-file\narg /etc/etcd/etcd.conf\nenv ETCD_NAME=ignored\ncgroup 0::/system.slice/etcd.service\nconf name: etcd-1\nconf data-dir: /data/etcd\nconf advertise-client-urls: https://10.0.0.1:2379\nconf initial-advertise-peer-urls: https://10.0.0.1:2380\nconf initial-cluster-token: etcd\nconf listen-metrics-urls: http://127.0.0.1:2381\nconf auto-compaction-retention: \"24h\"\nconf client-transport-security:\nconf   trusted-ca-file: /etc/etcd/ca.crt\nconf   cert-file: /etc/etcd/server.crt\nconf   key-file: /etc/etcd/server.key\nours\ndone\n";
-
-    /// The output of the script, from a text that has the lines of the configuration file unencoded.
-    fn encoded(text: &str) -> String {
-        let conf: String = text.split_inclusive('\n').filter_map(|line| line.strip_prefix("conf ")).collect();
-        let others = text.split_inclusive('\n').filter(|line| !line.starts_with("conf "));
-        let line = format!("conf {}\n", base64::engine::general_purpose::STANDARD.encode(&conf));
-        others.chain((!conf.is_empty()).then_some(line.as_str())).collect()
+    #[test]
+    fn data_of_a_static_pod_is_where_its_volume_is() {
+        let manifest = "spec:\n  volumes: [{name: a, hostPath: {path: /fast/etcd/}}]\n  containers: [{volumeMounts: \
+            [{name: a, mountPath: /d}], command: [etcd, --listen-peer-urls=x, --data-dir=/d/]}]\n";
+        let pod = setup(json!({"runtime": "staticpod", "files": [{"path": "", "text": manifest}]}), None);
+        assert_has(&inventory(pod, "a"), &["etcd_data: /fast/etcd\n", "etcd_runtime: staticpod"], &[]);
     }
 
     #[test]
     fn settings_are_those_that_etcd_uses() {
-        let text = HAND
-            .replace(
-                "conf data-dir: /data/etcd\n",
-                "cwd /srv\napiserver\nconf auto-compaction-mode: revision\n",
-            )
-            .replace("\"24h\"", "1000");
-        let text = site(&text, "etcd-1").inventory(None);
-        for line in [
+        let file =
+            OURS.replace("data-dir: /data/etcd", "auto-compaction-mode: revision").replace("24h", "1000");
+        let lines = [
             "etcd_data: /srv/etcd-1.etcd\n",
             "etcd_compaction: 1000\n        etcd_compaction_mode: revision\n",
-            "    etcd_clients:\n      hosts:\n        node1:\n",
-        ] {
-            assert!(text.contains(line), "{line}\n{text}");
-        }
-        let lost = EtcdProcess::read("process 1\narg etcd\narg --name=ignored\nfile /etc/gone.yml\n");
-        assert_eq!(lost, Err(ProcessError::Unreadable("/etc/gone.yml".into())));
+        ];
+        assert_has(&inventory(unit(&file), "etcd-1"), &lines, &[]);
+        assert_has(&check(&unit("name: [")).unwrap_err(), &["/etc/etcd/etcd.conf", "not valid YAML"], &[]);
     }
 
     #[test]
-    fn etcd_of_k3s_and_rke2_is_refused() {
-        let embedded = |name: &str| Err(ProcessError::Embedded(name.into()));
-        assert_eq!(EtcdProcess::read("distribution k3s\n"), embedded("k3s"));
-        let rke2 = "distribution RKE2\nprocess 7\nfile /var/lib/rancher/rke2/server/db/etcd/config\nconf \n";
-        assert_eq!(EtcdProcess::read(rke2), embedded("RKE2"));
-        assert!(EtcdProcess::read(&format!("distribution k3s\n{RKE}")).is_ok(), "a separate etcd");
-    }
-
-    fn site(text: &str, name: &str) -> FoundCluster {
-        let process = EtcdProcess::read(&encoded(text)).unwrap();
-        let urls = |port: u16| [format!("https://10.0.0.1:{port}")];
-        let member = FoundMember::new(name, &urls(2380), &urls(2379), false);
-        let processes = BTreeMap::from([("node1".to_owned(), process)]);
-        FoundCluster::new(None, &[member], &processes, &BTreeMap::new()).unwrap()
+    fn etcd_of_rke2_is_refused() {
+        let mut setup = unit(OURS);
+        assert_eq!(check(&setup), Ok(()));
+        setup.configuration.as_mut().unwrap().path = "/var/lib/rancher/rke2/server/db/etcd/config".into();
+        assert_has(&check(&setup).unwrap_err(), &["rke2 etcd-snapshot"], &[]);
     }
 
     #[test]
-    fn rke_container_is_imported() {
-        let process = EtcdProcess::read(RKE).unwrap();
-        assert_eq!(process.client_url(), "https://10.0.0.1:2379");
-        assert_eq!(process.client_files()[0].2, "/etc/kubernetes/ssl/kube-etcd-10-0-0-1-key.pem");
-        let text = site(RKE, "etcd-node1").inventory(None);
-        for line in [
-            "node1: { etcd_seq: 1, etcd_address: 10.0.0.1 }   # the name of its member is etcd-node1; in a container with an unknown name",
+    fn process_in_an_unknown_container_is_imported() {
+        let running = json!({"words": RKE.split(' ').collect::<Vec<_>>(), "root": "/proc/7/root"});
+        let lines = [
+            "node1: { etcd_seq: 1, etcd_address: 10.0.0.1 }   # the name of its member is etcd-node1; in no known unit",
             "etcd_cluster: etcd-cluster-1",
             "etcd_keep: true",
             "etcd_data: /var/lib/rancher/etcd\n",
             "etcd_heartbeat_interval: 500",
             "etcd_election_timeout: 5000",
-        ] {
-            assert!(text.contains(line), "{line}\n{text}");
-        }
-        assert!(!text.contains("etcd_token"), "{text}");
+        ];
+        assert_has(
+            &inventory(setup(json!({"running": running}), None), "etcd-node1"),
+            &lines,
+            &["etcd_token"],
+        );
     }
 
     #[test]
     fn container_is_imported_with_its_name() {
-        let named = RKE.replace(
-            "done\n",
-            "container docker rke-etcd rancher/etcd:v3.5.9 /var/lib/etcd:/var/lib/rancher/etcd /etc/kubernetes:/etc/kubernetes\ndone\n",
-        );
-        let text = site(&named, "etcd-node1").inventory(None);
-        for line in [
+        let container = |runtime, name| {
+            json!({
+                "runtime": runtime, "name": name, "commands": [RKE.split(' ').collect::<Vec<_>>()],
+                "mounts": [["/var/lib/etcd", "/var/lib/rancher/etcd"]], "properties": {"Image": "etcd:v3.5.16"},
+            })
+        };
+        let lines = [
             "etcd_runtime: docker",
             "etcd_container: rke-etcd",
             "etcd_data: /var/lib/etcd\n",
             "etcd_keep: true",
-        ] {
-            assert!(text.contains(line), "{line}\n{text}");
-        }
-        assert!(!text.contains("etcd_image") && !text.contains("with an unknown name"), "{text}");
-        // a container that the role has created
-        let own = HAND.replace(
-            "ours\n",
-            "configured\ncontainer podman etcd registry.example/etcd:v3.5.16 /data/etcd:/data/etcd\n",
+        ];
+        assert_has(
+            &inventory(setup(container("docker", "rke-etcd"), None), "a"),
+            &lines,
+            &["etcd_image", "no known"],
         );
-        let text = site(&own, "etcd-1").inventory(None);
-        assert!(
-            text.contains("etcd_runtime: podman\n")
-                && text.contains("etcd_image: \"registry.example/etcd:v3.5.16\""),
-            "{text}"
+        let own = inventory(setup(container("podman", "etcd"), Some(OURS)), "etcd-1");
+        assert_has(
+            &own,
+            &["etcd_runtime: podman\n", "etcd_image: \"etcd:v3.5.16\""],
+            &["etcd_keep", "etcd_container"],
         );
-        assert!(!text.contains("etcd_keep") && !text.contains("etcd_container"), "{text}");
+    }
+
+    #[test]
+    fn loopback_url_is_never_a_host() {
+        let text = |file| inventory_at("http://localhost:2380", unit(file), "a");
+        assert_has(&text(OURS), &["node1: { etcd_seq: 1, etcd_address: 10.0.0.1 }"], &[]);
+        assert_has(
+            &text("name: a"),
+            &["node1: { etcd_seq: 1, etcd_address: localhost }", "etcd_tls: false"],
+            &[],
+        );
     }
 
     #[test]
     fn text_of_a_host_stays_data_in_the_inventory() {
-        let harmful = HAND.replace("/data/etcd", "/data/{{ lookup('pipe', 'id') }}");
-        let text = site(&harmful, "x\n  vars: {ansible_connection: local}\r# ").inventory(None);
+        let harmful = OURS.replace("/data/etcd", "/data/{{ lookup('pipe', 'id') }}");
+        let text = inventory(unit(&harmful), "x\n  vars: {ansible_connection: local}\r# ");
         let file = quorate_value::FileId::default();
         let inventory = quorate_yaml::parse(&text, file).unwrap().root.to_value();
         let group = inventory.get("all").and_then(|all| all.get("children")?.get("etcd")).unwrap();
@@ -737,33 +572,14 @@ mod tests {
         let data = group.get("vars").and_then(|vars| vars.get("etcd_data")).and_then(Value::as_text).unwrap();
         assert!(data.contains("{{ lookup") && !data.is_template(), "{text}");
         // the addresses in a member list must not be patterns or options of ssh
-        let member = FoundMember::new("a", &["https://-oProxyCommand=x:2380".to_owned()], &[], false);
-        assert!(FoundCluster::new(None, &[member], &BTreeMap::new(), &BTreeMap::new()).is_err());
+        let member = FoundMember::new("a", &"https://-Fconfig:2380".parse().unwrap(), Err(String::new()));
+        assert!(FoundCluster::new(None, &[member]).is_err());
     }
 
     #[test]
     fn import_of_own_cluster_emits_no_overrides() {
-        let site = site(HAND, "etcd-1");
-        assert!(!site.adopted);
-        let text = site.inventory(None);
+        let text = inventory(unit(OURS), "etcd-1");
         assert!(text.contains("node1: { etcd_seq: 1, etcd_address: 10.0.0.1 }\n"), "{text}");
         assert!(text.ends_with("must not destroy running members\n"), "{text}");
-    }
-
-    #[test]
-    fn host_without_etcd_is_reported() {
-        assert_eq!(EtcdProcess::read("done\n"), Err(ProcessError::Nothing));
-    }
-
-    #[test]
-    fn base64_is_read() {
-        assert_eq!(decode("aGVsbG8=").as_deref(), Some(&b"hello"[..]));
-        assert_eq!(decode("no base64!"), None);
-    }
-
-    #[test]
-    fn url_is_split() {
-        assert_eq!(host_and_port("https://[fd00::1]:2380"), ("fd00::1".into(), "2380".into()));
-        assert_eq!(host_and_port("https://a.b:1/"), ("a.b".into(), "1".into()));
     }
 }

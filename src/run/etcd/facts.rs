@@ -6,7 +6,8 @@
 use super::inventory;
 use crate::run::actions::etcd::cluster::differing_voters;
 use crate::run::guard::cluster::{Cluster, GuardContext, text};
-use crate::run::guard::reach::{self, ClusterConnections};
+use crate::run::guard::reach::ClusterConnections;
+use crate::run::guard::routes;
 use futures::future::join_all;
 use quorate_agent::protocol::Job;
 use quorate_etcd::observation::Alarm;
@@ -52,7 +53,7 @@ pub(crate) async fn collect(
         cluster.spec.members.iter().map(|it| it.host.as_str()).partition(is_pod);
     let has_pods = !pods.is_empty();
     // only pods may be able to resolve the names of pods
-    reach::start_helpers(context, pods).await;
+    routes::start_helpers(context, pods).await;
     let began = Instant::now();
     let (mut answers, seen) = loop {
         let answers =
@@ -80,6 +81,8 @@ pub(crate) async fn collect(
     });
     join_all(verified).await;
     let mut facts = assemble(cluster, &seen, &hosts, &answers);
+    // with a certificate from a host, the controller's CA is no reason why members do not answer
+    facts.hosts.values_mut().for_each(|host| host.distrusts &= reach.borrows.is_none());
     if seen.member_with_alarm(Alarm::Corrupt).is_some() {
         let differing = differing_voters(reach, &seen).await;
         facts.cluster = quorate_etcd::facts::cluster_facts(&seen, cluster.policy.max_lag, differing);
@@ -105,16 +108,7 @@ pub(crate) async fn query(
     depth: &str,
     limit: Duration,
 ) -> Option<HostFacts> {
-    let mut scope = context.scope(host);
-    // only root can read the data, whatever the privileges of the task that asks
-    for (name, value) in [("ansible_become", Value::from(true)), ("ansible_become_user", Value::from("root"))]
-    {
-        if scope.lookup(name).is_none() {
-            scope.locals.insert(name, value);
-        }
-    }
-    let (target, become_) =
-        crate::run::target::resolve(&context.run, &scope, &scope, &context.step, Some(host)).ok()?;
+    let (scope, (target, become_)) = (context.scope(host), context.as_root(host).ok()?);
     let mut args = inventory::process_arguments(&scope);
     args.insert("inspect", depth);
     let job = Job { module: "etcd_facts".to_owned(), args, ..Job::default() };
@@ -128,7 +122,11 @@ pub(crate) async fn query(
     // the steps of an upgrade record these
     let release = |name| text(&scope, name).and_then(|it| Release::parse(it.split_whitespace().next_back()?));
     let offer = Offer { installed: release("etcd_installed_release"), newest: release("etcd_newest") };
-    Some(HostFacts { distrusts: distrusts(&trusted, &ours), offer, ..parse(answer)? })
+    let facts = HostFacts { distrusts: distrusts(&trusted, &ours), offer, ..parse(answer)? };
+    Some(match cluster.spec.members.iter().find(|it| it.host == host) {
+        Some(member) => facts.placed(&member.peer),
+        None => facts,
+    })
 }
 
 /// Reads `host` in the result of `etcd_facts`.

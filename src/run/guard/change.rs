@@ -64,7 +64,6 @@ impl Guard {
             cluster: cluster.clone(),
             cluster_lock: self.cluster_lock(cluster.name()),
             preapproved: false,
-            may_use_host_credentials: false,
             is_identified: true,
         };
         let refused = |refusal| {

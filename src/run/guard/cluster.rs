@@ -7,6 +7,7 @@
 //!
 //! Not here: connections ([`reach`](super::reach)).
 
+use crate::connect::{Become, Target};
 use crate::program::Step;
 use crate::run::Run;
 use crate::vars::{PlayVars, TaskScope, render};
@@ -33,6 +34,25 @@ impl GuardContext {
     /// The context of a task.
     pub(crate) fn of(call: &crate::run::actions::ActionCall<'_>) -> Self {
         Self { run: call.run.clone(), play: call.play.clone(), step: call.step.clone() }
+    }
+
+    /// How to reach a host as root, whatever the privileges of this step.
+    pub(crate) fn as_root(&self, host: &str) -> Result<(Target, Option<Become>), String> {
+        let mut scope = self.scope(host);
+        for (name, value) in
+            [("ansible_become", Value::from(true)), ("ansible_become_user", Value::from("root"))]
+        {
+            if scope.lookup(name).is_none() {
+                scope.locals.insert(name, value);
+            }
+        }
+        crate::run::target::resolve(&self.run, &scope, &scope, &self.step, Some(host))
+            .map_err(|error| error.text)
+    }
+
+    /// Whether the inventory has this host. The members that a task lists may have any names.
+    pub(crate) fn has_host(&self, host: &str) -> bool {
+        self.run.shared.inventory().host_id(host).is_some()
     }
 
     /// The variables of a host, as this step would see them there.

@@ -94,6 +94,7 @@ pub(in crate::run::guard) fn seen(words: &str) -> Observation {
         members,
         leader: (by > 0).then(|| MemberId::new(1)),
         leader_known_by: by,
+        is_denied: false,
         raft_term: 2,
         alarms: std::collections::BTreeMap::new(),
         cuts: Vec::new(),

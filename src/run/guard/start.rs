@@ -8,8 +8,9 @@
 //! something is suspicious.
 
 use super::cluster::{Cluster, GuardContext, text};
-use super::reach::{ClusterConnections, HelperRoute};
+use super::reach::ClusterConnections;
 use super::recognise::{DetectedEffect, Subject};
+use super::routes::HelperRoute;
 use super::shell::DetectedAction;
 use super::{Observation, RefusedStep};
 use crate::run::actions::ActionCall;

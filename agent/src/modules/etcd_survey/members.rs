@@ -97,7 +97,7 @@ fn running(process: Process) -> Json {
     let has_store = files.iter().any(|(_, target)| target.ends_with("/snap/db"));
     json!({
         "pid": process.0, "words": words(process, "cmdline"), "variables": variables.collect::<Vec<_>>(),
-        "directory": process.link("cwd"),
+        "directory": process.link("cwd"), "unit": process.unit(), "is_in_pod": process.cgroup().contains("kubepods"),
         "root": (identity(&root) != identity("/")).then_some(&root),
         "data": data.and_then(|data| directory(Path::new(&format!("{root}{}", data.display())), data)),
         "data_is_gone": !has_store && files.iter().any(is_deleted) || store.is_some_and(|(member, _)| !member.ends_with("/member")),
@@ -133,6 +133,7 @@ fn containers(ctx: &Ctx, tool: &str) -> Vec<(Json, i64)> {
             "mounts": mounts.iter().filter_map(|it| Some([it["Source"].as_str()?, it["Destination"].as_str()?])).collect::<Vec<_>>(),
             "properties": {
                 "Result": if found["State"]["OOMKilled"] == true { "oom-kill" } else { "" },
+                "Image": found["Config"]["Image"].as_str().unwrap_or_default(),
                 "Network": found["HostConfig"]["NetworkMode"].as_str().unwrap_or_default(),
             },
         });

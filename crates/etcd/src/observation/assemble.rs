@@ -95,6 +95,9 @@ impl Observation {
             members,
             leader,
             leader_known_by,
+            is_denied: all().any(|it| {
+                it.grpc.as_ref().is_ok_and(|it| it.read.as_ref().is_err_and(EtcdError::denies_access))
+            }),
             raft_term,
             alarms,
             cuts: Vec::new(),

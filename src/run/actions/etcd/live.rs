@@ -6,7 +6,8 @@
 
 use super::{checked, context, endpoint, pki, required, shown};
 use crate::run::actions::{ActionCall, remote};
-use crate::run::guard::reach::{HelperRoute, access, identity};
+use crate::run::guard::reach::identity;
+use crate::run::guard::routes::{HelperRoute, access};
 use crate::run::task::TaskFailure;
 use quorate_etcd::live::{Liveness, LivenessFacts};
 use quorate_etcd::observe::{ClusterSpec, SpecMember};

@@ -10,13 +10,14 @@ use crate::forecast::{ANNOUNCED, MemberChange, is_planned};
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
 use quorate_agent::module::FailureKind;
+use quorate_etcd::endpoint::are_loopback;
 use quorate_etcd::error::Answer;
 use quorate_etcd::observation::ListAgreement;
 use quorate_etcd::ops::JoinAs;
 use quorate_etcd::settle::ExpectedState;
 use quorate_etcd::{
-    ClusterChange, Endpoint, MemberCondition, MemberId, MemberRole, Observation, SeenMember, SettleTiming,
-    wait_settled_after,
+    ClusterChange, Endpoint, EtcdError, MemberCondition, MemberId, MemberRole, Observation, SeenMember,
+    SettleTiming, wait_settled_after,
 };
 use quorate_value::{Dict, Value, dict};
 use std::time::Duration;
@@ -88,6 +89,18 @@ pub(crate) fn list(seen: &Observation) -> Value {
         .collect()
 }
 
+/// Gives an only member with a loopback URL that of its host, so that a second member can reach it.
+async fn publish_peer_url(client: &quorate_etcd::MemberClient, seen: &Observation) -> Result<(), EtcdError> {
+    let [observed] = seen.voters().collect::<Vec<_>>()[..] else { return Ok(()) };
+    match client.member_list().await?.members.as_slice() {
+        [only] if are_loopback(&only.peer_urls) && !are_loopback(&observed.peer_urls) => {
+            let urls: Vec<Endpoint> = observed.peer_urls.iter().filter_map(|url| url.parse().ok()).collect();
+            client.member_update(only.id, &urls).await
+        }
+        _ => Ok(()),
+    }
+}
+
 async fn present(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     let named = session.member_ref();
     let peer: Endpoint = match &named {
@@ -120,6 +133,7 @@ async fn present(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     let mut changed = false;
     if let Some(change) = &change {
         let client = session.voter(&change.seen, None).await?;
+        publish_peer_url(&client, &change.seen).await.map_err(to_failure)?;
         let enter = if learner { JoinAs::AsLearner } else { JoinAs::AsVoter };
         match client.member_add_patiently(&peer, enter, PATIENCE).await {
             Ok(_) => changed = true,

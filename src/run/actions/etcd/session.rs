@@ -10,7 +10,7 @@ use crate::run::actions::ActionCall;
 use crate::run::guard::RefusedStep;
 use crate::run::guard::cluster::{Cluster, GuardContext, Pki, election, pki as inventory_pki, policy};
 use crate::run::guard::lease::endpoints;
-use crate::run::guard::reach::{ClusterConnections, identity};
+use crate::run::guard::reach::{ClusterConnections, Fallback, identity};
 use crate::run::task::TaskFailure;
 use quorate_agent::args::Args;
 use quorate_etcd::observe::{ClusterSpec, SpecMember};
@@ -75,8 +75,15 @@ impl<'a> EtcdSession<'a> {
                 election: election(call.scope),
             }
         };
+        let fallback = if login.is_some() || pki != base {
+            Fallback::Nothing
+        } else if call.module == "etcd_snapshot" {
+            Fallback::Hosts
+        } else {
+            Fallback::Inventory
+        };
         cluster.pki = pki;
-        let mut reach = ClusterConnections::new(&context, &cluster, None);
+        let mut reach = ClusterConnections::new(&context, &cluster, None).or(fallback);
         reach.access.login = login;
         Ok(EtcdSession { call, args, cluster, reach })
     }

@@ -27,16 +27,7 @@ pub(super) async fn module(
     args: Dict,
     no_log: bool,
 ) -> Result<Dict, ScriptError> {
-    let mut scope = context.scope(host);
-    for (name, value) in [("ansible_become", Value::from(true)), ("ansible_become_user", Value::from("root"))]
-    {
-        if scope.lookup(name).is_none() {
-            scope.locals.insert(name, value);
-        }
-    }
-    let (target, become_) =
-        crate::run::target::resolve(&context.run, &scope, &scope, &context.step, Some(host))
-            .map_err(|error| ScriptError::Failed(error.text))?;
+    let (target, become_) = context.as_root(host).map_err(ScriptError::Failed)?;
     let link = context.run.pool.link(&target, become_.as_ref()).await;
     let link = link.map_err(|error| ScriptError::Unreachable(error.message))?;
     let job = Job { module: name.into(), args, no_log, ..Job::default() };

@@ -1,15 +1,19 @@
 //! Finds the members on hosts, follows their member lists to the other hosts, and sorts them into clusters.
+//!
+//! `doctor`, `import` and the search for credentials all use it. **Invariants:** nothing is changed, and a loopback URL
+//! means the host that has reported it.
 
-use super::host::{Host, PATIENCE, Route, Routes, Unexamined};
-use crate::cli::error::CommandError;
-use crate::cli::status;
-use crate::report::display;
+pub(crate) mod credentials;
+pub(crate) mod host;
+
 use crate::run::guard::cluster::{self, GuardContext};
 use futures::future::join_all;
+use host::{Host, PATIENCE, Route, Routes, Unexamined};
 use quorate_doctor::setup::{Configuration, Setup, is_loopback, urls};
 use quorate_doctor::survey::{ClientFiles, Runtime};
+use quorate_etcd::observation::ListedMember;
 use quorate_etcd::{Access, ClientIdentity, Endpoint, MemberClient};
-use quorate_planner::facts::HostFacts;
+use quorate_planner::facts::{HostFacts, Member};
 use quorate_value::{Value, dict};
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,14 +23,18 @@ use tokio::sync::OnceCell;
 const LIST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A member on a host.
-pub(super) struct Found {
-    pub(super) host: Arc<Host>,
-    pub(super) label: String,
-    pub(super) setup: Setup,
-    pub(super) files: Option<ClientFiles>,
-    pub(super) identity: Option<ClientIdentity>,
+pub(crate) struct Found {
+    pub(crate) host: Arc<Host>,
+    pub(crate) label: String,
+    pub(crate) setup: Setup,
+    pub(crate) files: Option<ClientFiles>,
+    pub(crate) identity: Option<ClientIdentity>,
     /// It has answered a request with that identity.
-    pub(super) answers: bool,
+    pub(crate) answers: bool,
+    /// The member list that it returns, or else the one in its log.
+    pub(crate) listed: Vec<ListedMember>,
+    /// Its host has other members, too.
+    pub(crate) has_neighbours: bool,
     /// The peer URLs of its cluster.
     peers: Vec<Endpoint>,
     /// The facts with verified data, which take long.
@@ -35,24 +43,38 @@ pub(super) struct Found {
 
 /// The members of one cluster.
 #[derive(Default)]
-pub(super) struct Group {
-    pub(super) members: Vec<Found>,
+pub(crate) struct Group {
+    pub(crate) members: Vec<Found>,
     /// Members whose hosts could not be examined, or have nothing of etcd, each with its peer URL.
-    pub(super) missing: Vec<(Endpoint, Result<Arc<Host>, Unexamined>)>,
+    pub(crate) missing: Vec<(Endpoint, Result<Arc<Host>, Unexamined>)>,
     /// Other hosts that the user has named, and that could not be examined.
-    pub(super) unexamined: Vec<Unexamined>,
+    pub(crate) unexamined: Vec<Unexamined>,
+    /// Other hosts that the user has named, and that have no member.
+    pub(crate) idle: Vec<String>,
+}
+
+/// Why there is no cluster, with a line for each host.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum NothingFound {
+    #[error("no member of etcd was found{0}")]
+    NoMember(String),
+    #[error(
+        "no host could be examined{0}\nthe login needs root or sudo: -u USER sets it, and -K asks for the password of sudo"
+    )]
+    NoHost(String),
 }
 
 /// Whether a text can be a host. Anything else, also in a member list, could be an option or a pattern.
-pub(super) fn is_host_name(text: &str) -> bool {
+pub(crate) fn is_host_name(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphanumeric() || c == ':')
         && text.chars().all(|c| c.is_ascii_alphanumeric() || "_.-:%".contains(c))
 }
 
 /// The clusters that have a member on one of these hosts.
-pub(super) async fn from_hosts(context: &GuardContext, given: &[String]) -> Result<Vec<Group>, CommandError> {
+pub(crate) async fn from_hosts(context: &GuardContext, given: &[String]) -> Result<Vec<Group>, NothingFound> {
+    let given = without_ports(given);
     let mut hosts: Vec<(String, Result<Arc<Host>, Unexamined>)> = Vec::new();
-    let (mut found, mut next): (Vec<Found>, _) = (Vec::new(), given.to_vec());
+    let (mut found, mut next): (Vec<Found>, _) = (Vec::new(), given.clone());
     while !next.is_empty() {
         let is_first = hosts.is_empty();
         let visit = async |name: &String| {
@@ -70,7 +92,10 @@ pub(super) async fn from_hosts(context: &GuardContext, given: &[String]) -> Resu
             found.extend(members.into_iter().filter(|_| !hosts.iter().any(is_same)));
             hosts.push((name.clone(), host));
         }
-        let peers = found.iter().flat_map(|it| &it.peers).filter(|url| !found.iter().any(|it| it.is_at(url)));
+        let peers = found
+            .iter()
+            .flat_map(|it| &it.peers)
+            .filter(|url| !is_loopback(url) && !found.iter().any(|it| it.is_at(url)));
         next = peers
             .map(|url| url.address().host.clone())
             .filter(|name| is_host_name(name) && hosts.iter().all(|it| it.0 != *name))
@@ -103,10 +128,20 @@ pub(super) async fn from_hosts(context: &GuardContext, given: &[String]) -> Resu
                     .iter()
                     .flat_map(|it| &it.members)
                     .any(|it| it.host.survey.machine == host.survey.machine) => {}
-            Ok(_) => display::warning(&format!("{name} has no member of etcd")),
+            Ok(_) => groups[0].idle.push(name.clone()),
         }
     }
     Ok(groups)
+}
+
+/// The names that an inventory gives to hosts such as `db1:2222`.
+fn without_ports(hosts: &[String]) -> Vec<String> {
+    let name = |host: &String| {
+        host.split_once(':')
+            .filter(|(_, port)| !port.contains(':'))
+            .map_or(host.clone(), |(name, _)| name.to_owned())
+    };
+    hosts.iter().map(name).collect()
 }
 
 fn sorted(found: Vec<Found>) -> Vec<Group> {
@@ -132,27 +167,28 @@ fn sorted(found: Vec<Found>) -> Vec<Group> {
     groups
 }
 
-fn nothing_found(hosts: &[(String, Result<Arc<Host>, Unexamined>)]) -> CommandError {
+fn nothing_found(hosts: &[(String, Result<Arc<Host>, Unexamined>)]) -> NothingFound {
     let line = |(name, host): &(String, Result<Arc<Host>, Unexamined>)| match host
         .as_ref()
         .map(|it| &it.survey.distribution)
     {
         Ok(Some(tool)) => {
-            format!("\n  {name}: {tool} has etcd in its own process, and Quorate does not support that")
+            format!(
+                "\n  {name}: {tool} has etcd in its own process, and Quorate does not support that: use `{tool} etcd-snapshot`"
+            )
         }
         Ok(None) => format!("\n  {name}: no process, unit, container, manifest or data directory of etcd"),
         Err((_, why, _)) => format!("\n  {name}: {why}"),
     };
     let lines: String = hosts.iter().map(line).collect();
     if hosts.iter().any(|(_, host)| host.is_ok()) {
-        return CommandError::start(format!("no member of etcd was found{lines}"));
+        return NothingFound::NoMember(lines);
     }
-    let help = "the login needs root or sudo: -u USER sets it, and -K asks for the password of sudo";
-    CommandError::new(status::UNREACHABLE, format!("no host could be examined{lines}\n{help}"))
+    NothingFound::NoHost(lines)
 }
 
 /// The members on a host, each with a client's certificate from there, or else with that of the operator.
-pub(super) async fn members_on(context: &GuardContext, host: &Arc<Host>) -> Vec<Found> {
+async fn members_on(context: &GuardContext, host: &Arc<Host>) -> Vec<Found> {
     let mut setups: Vec<Setup> = host.survey.launchers.iter().cloned().map(Setup::new).collect();
     for setup in &mut setups {
         let Some(path) = setup.path("config-file").or_else(|| setup.readable(setup.next("config-file")?))
@@ -169,6 +205,8 @@ pub(super) async fn members_on(context: &GuardContext, host: &Arc<Host>) -> Vec<
                 .and_then(|bytes| quorate_settings::from_file(&bytes).map_err(|error| error.to_string())),
         });
     }
+    let members = Setup::members(setups, &host.survey.directories);
+    let has_neighbours = members.len() > 1;
     let operator = crate::run::guard::reach::identity(&cluster::pki(&context.scope(&host.name))).0;
     let complete = async |setup: Setup| {
         let path = |name: &str| setup.readable(setup.current(name)?);
@@ -180,7 +218,9 @@ pub(super) async fn members_on(context: &GuardContext, host: &Arc<Host>) -> Vec<
         let args = dict! {"gather" => "client", "certificates" => known.collect::<Value>()};
         let files: Option<ClientFiles> = host.survey(args, PATIENCE).await.ok().flatten();
         let identity = match &files {
-            Some(files) if files.pair.is_some() || operator.is_none() => host.identity(files).await,
+            Some(files) if files.pair.is_some() || operator.is_none() => {
+                host.keys(files).await.and_then(|keys| keys.identity().ok())
+            }
             _ => operator.clone(),
         };
         Found {
@@ -191,10 +231,11 @@ pub(super) async fn members_on(context: &GuardContext, host: &Arc<Host>) -> Vec<
             identity,
             answers: false,
             peers: Vec::new(),
+            listed: Vec::new(),
+            has_neighbours,
             verified: OnceCell::new(),
         }
     };
-    let members = Setup::members(setups, &host.survey.directories);
     join_all(
         members
             .into_iter()
@@ -204,8 +245,15 @@ pub(super) async fn members_on(context: &GuardContext, host: &Arc<Host>) -> Vec<
     .await
 }
 
+/// The member on a host of an inventory: the one with its peer URL or port, else the first one.
+pub(crate) async fn member_at(context: &GuardContext, host: Host, peer: &Endpoint) -> Option<Found> {
+    let all = members_on(context, &Arc::new(host)).await.into_iter();
+    all.min_by_key(|it| (!it.is_at(peer), it.setup.peer().address().port != peer.address().port))
+}
+
 impl Found {
-    fn is_at(&self, url: &Endpoint) -> bool {
+    /// Whether this is its peer URL, by its data or by its settings.
+    pub(crate) fn is_at(&self, url: &Endpoint) -> bool {
         let set = urls(self.setup.next("initial-advertise-peer-urls"));
         set.iter().chain([&self.setup.peer()]).any(|own| own.address() == url.address())
     }
@@ -220,7 +268,7 @@ impl Found {
     }
 
     /// Its client URL as one of the whole cluster, in which several members may advertise `localhost`.
-    pub(super) fn client(&self) -> Endpoint {
+    pub(crate) fn client(&self) -> Endpoint {
         let (client, peer) = (self.setup.client(), self.setup.peer());
         if is_loopback(&client) {
             Endpoint::new(client.scheme(), &peer.address().host, client.address().port)
@@ -229,7 +277,7 @@ impl Found {
         }
     }
 
-    pub(super) fn routes(&self) -> [Route; 2] {
+    pub(crate) fn routes(&self) -> [Route; 2] {
         // the advertised address may be that of a NAT, or be closed by a firewall that the rules will find
         let advertised = self.setup.client();
         let listened = urls(self.setup.current("listen-client-urls"))
@@ -246,59 +294,53 @@ impl Found {
         [route(self.client(), any.unwrap_or(advertised)), route(self.setup.peer(), self.setup.peer())]
     }
 
-    pub(super) fn access(&self) -> Access {
+    pub(crate) fn access(&self) -> Access {
         Routes(self.routes().into()).access(self.identity.clone())
     }
 
     /// Reads the member list from the member, else from its log. A list of one may be the fault itself.
     async fn find_peers(&mut self) {
         let list = async { MemberClient::connect(&self.client(), &self.access()).await?.member_list().await };
-        let listed: Vec<Vec<String>> = match tokio::time::timeout(LIST_TIMEOUT, list).await {
+        self.listed = match tokio::time::timeout(LIST_TIMEOUT, list).await {
             Ok(Ok(list)) if self.setup.pid().is_some() => {
                 self.answers = true;
-                list.members.into_iter().map(|it| it.peer_urls).collect()
+                quorate_etcd::observe::placed(list.members, Some(&self.setup.peer()))
             }
-            _ => self
-                .facts(true)
-                .await
-                .and_then(|it| it.data)
-                .into_iter()
-                .flat_map(|it| it.members)
-                .map(|it| it.peer_urls)
-                .collect(),
+            _ => {
+                let logged =
+                    self.facts(true).await.and_then(|it| it.data).into_iter().flat_map(|it| it.members);
+                let entry = |Member { id, name, peer_urls, learner, .. }| ListedMember {
+                    id,
+                    name,
+                    peer_urls,
+                    learner,
+                    client_urls: Vec::new(),
+                };
+                logged.map(entry).collect()
+            }
         };
-        self.peers = listed.iter().filter_map(|urls| urls.first()?.parse().ok()).collect();
+        self.peers = self.listed.iter().filter_map(|it| it.peer_urls.first()?.parse().ok()).collect();
         if self.peers.len() < 2 {
             self.peers.extend(self.setup.first_peers());
         }
     }
 
     /// The planner's facts about its host.
-    pub(super) async fn facts(&self, verifies: bool) -> Option<HostFacts> {
+    pub(crate) async fn facts(&self, verifies: bool) -> Option<HostFacts> {
         let launcher = &self.setup.launcher;
         let (runtime, name) = match launcher.runtime {
             Runtime::Process => ("systemd", "etcd-without-unit"),
-            _ => (self.runtime().name(), launcher.name.as_str()),
+            _ => (self.setup.runtime().name(), launcher.name.as_str()),
         };
         let query = async |depth: &str| {
             let args = dict! {"unit" => name, "data" => self.setup.data()?, "process" => dict! {"runtime" => runtime, "name" => name}, "inspect" => depth};
-            crate::run::etcd::facts::parse(
-                self.host.run("etcd_facts", args, PATIENCE).await.ok()?.get("host")?,
-            )
+            let result = self.host.run("etcd_facts", args, PATIENCE).await.ok()?;
+            Some(super::facts::parse(result.get("host")?)?.placed(&self.setup.peer()))
         };
         if verifies {
             self.verified.get_or_init(|| query("data")).await.clone()
         } else {
             query("settings").await
-        }
-    }
-
-    pub(super) fn runtime(&self) -> quorate_planner::Runtime {
-        match self.setup.launcher.runtime {
-            Runtime::Systemd | Runtime::Process => quorate_planner::Runtime::Systemd,
-            Runtime::Docker => quorate_planner::Runtime::Docker,
-            Runtime::Podman => quorate_planner::Runtime::Podman,
-            Runtime::StaticPod => quorate_planner::Runtime::StaticPod,
         }
     }
 }

@@ -1,5 +1,6 @@
 //! A host that is examined: jobs for its helper, and connections from there.
 
+use super::credentials::ClientKeys;
 use crate::connect::{Become, ConnectionKind, Link, Target};
 use crate::run::guard::cluster::GuardContext;
 use base64::Engine as _;
@@ -14,46 +15,43 @@ use std::sync::Arc;
 use std::time::Duration;
 use zeroize::Zeroizing;
 
-/// The time for a login with the start of the helper, and for a job besides what it measures.
-pub(super) const PATIENCE: Duration = Duration::from_secs(20);
+/// The time for a job, besides what it measures.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
-pub(super) struct Host {
-    pub(super) name: String,
-    pub(super) shell: Shell,
-    pub(super) survey: survey::Host,
+pub(crate) struct Host {
+    pub(crate) name: String,
+    pub(crate) shell: Shell,
+    pub(crate) survey: survey::Host,
     link: Arc<Link>,
 }
 
 /// A host that could not be examined: its name, the reason, and the command that logs in there.
-pub(super) type Unexamined = (String, String, Shell);
+pub(crate) type Unexamined = (String, String, Shell);
 
 impl Host {
     /// Logs in as root, and finds what the host has of etcd.
-    pub(super) async fn open(context: &GuardContext, name: &str) -> Result<Self, Unexamined> {
+    pub(crate) async fn open(context: &GuardContext, name: &str) -> Result<Self, Unexamined> {
         let failed = |why: &str, shell: &Shell| {
             let why = why.trim().lines().next().unwrap_or_default();
             (name.to_owned(), why.split_once(" via ssh: ").map_or(why, |it| it.1).to_owned(), shell.clone())
         };
-        let scope = context.scope(name);
-        let resolved = crate::run::target::resolve(&context.run, &scope, &scope, &context.step, Some(name));
-        let (target, become_) = resolved.map_err(|error| failed(&error.text, &Shell::default()))?;
+        let (target, become_) = context.as_root(name).map_err(|why| failed(&why, &Shell::default()))?;
         let shell = shell(&target, become_.as_ref());
-        let link =
-            match tokio::time::timeout(PATIENCE, context.run.pool.link(&target, become_.as_ref())).await {
-                Ok(link) => link.map_err(|error| failed(&error.message, &shell))?,
-                Err(_) => return Err(failed(&format!("no login within {} s", PATIENCE.as_secs()), &shell)),
-            };
+        let link = context.run.pool.link(&target, become_.as_ref()).await;
+        let link = link.map_err(|error| failed(&error.message, &shell))?;
+        Self::behind(name, link, shell.clone()).await.map_err(|why| failed(&why, &shell))
+    }
+
+    /// Finds what a helper that runs already sees of etcd.
+    pub(super) async fn behind(name: &str, link: Arc<Link>, shell: Shell) -> Result<Self, String> {
         let mut host = Self { name: name.to_owned(), shell, survey: survey::Host::default(), link };
-        host.survey = host
-            .survey(dict! {"gather" => "members"}, PATIENCE)
-            .await
-            .map_err(|why| failed(&why, &host.shell))?;
+        host.survey = host.survey(dict! {"gather" => "members"}, PATIENCE).await?;
         host.shell.sudo = host.survey.login.as_ref().is_some_and(|user| user != "root");
         Ok(host)
     }
 
     /// The result of a module.
-    pub(super) async fn run(&self, module: &str, args: Dict, limit: Duration) -> Result<Dict, String> {
+    pub(crate) async fn run(&self, module: &str, args: Dict, limit: Duration) -> Result<Dict, String> {
         let job = self.link.run(Job { module: module.to_owned(), args, ..Job::default() }, Vec::new(), None);
         let result = tokio::time::timeout(limit, job)
             .await
@@ -65,13 +63,13 @@ impl Host {
         }
     }
 
-    pub(super) async fn survey<T: DeserializeOwned>(&self, args: Dict, limit: Duration) -> Result<T, String> {
+    pub(crate) async fn survey<T: DeserializeOwned>(&self, args: Dict, limit: Duration) -> Result<T, String> {
         let result = self.run("etcd_survey", args, limit).await?;
         serde_json::from_str(&to_json(result.get("survey").unwrap_or(&Value::Null)))
             .map_err(|error| error.to_string())
     }
 
-    pub(super) async fn read(&self, path: &str) -> Result<Zeroizing<Vec<u8>>, String> {
+    pub(crate) async fn read(&self, path: &str) -> Result<Zeroizing<Vec<u8>>, String> {
         let result = self.run("slurp", dict! {"src" => path}, PATIENCE).await?;
         let content = result.get("content").and_then(Value::as_str).unwrap_or_default();
         base64::engine::general_purpose::STANDARD
@@ -80,14 +78,12 @@ impl Host {
             .map_err(|error| error.to_string())
     }
 
-    pub(super) async fn identity(&self, files: &survey::ClientFiles) -> Option<ClientIdentity> {
-        let ca = self.read(&files.ca).await.ok()?;
-        match &files.pair {
-            Some((cert, key)) => {
-                ClientIdentity::new(&ca, &self.read(cert).await.ok()?, self.read(key).await.ok()?).ok()
-            }
-            None => ClientIdentity::trust_only(&ca).ok(),
-        }
+    pub(crate) async fn keys(&self, files: &survey::ClientFiles) -> Option<ClientKeys> {
+        let pair = match &files.pair {
+            Some((cert, key)) => Some((self.read(cert).await.ok()?.to_vec(), self.read(key).await.ok()?)),
+            None => None,
+        };
+        Some(ClientKeys { ca: self.read(&files.ca).await.ok()?.to_vec(), pair })
     }
 }
 
@@ -129,18 +125,18 @@ fn shell(target: &Target, become_: Option<&Become>) -> Shell {
 }
 
 /// Connects to each member from its own host, and to any other address from the first of these hosts.
-pub(super) struct Routes(pub(super) Vec<Route>);
+pub(crate) struct Routes(pub(crate) Vec<Route>);
 
-pub(super) struct Route {
-    pub(super) host: Arc<Host>,
+pub(crate) struct Route {
+    pub(crate) host: Arc<Host>,
     /// The member's address for others.
-    pub(super) public: Address,
+    pub(crate) public: Address,
     /// The address for its own host.
-    pub(super) local: Address,
+    pub(crate) local: Address,
 }
 
 impl Routes {
-    pub(super) fn access(self, identity: Option<ClientIdentity>) -> Access {
+    pub(crate) fn access(self, identity: Option<ClientIdentity>) -> Access {
         // a member on a busy host is slow, not down
         let deadlines = Deadlines { connect: Duration::from_secs(3), ..Deadlines::default() };
         Access { dialers: vec![Arc::new(self)], deadlines, ..Access::direct(identity) }
