@@ -74,28 +74,15 @@ fn describe(program: &Program) -> String {
     format!("{} (process {}{unit})", program.name, program.pid)
 }
 
-/// The command that ends another program. `None` for those that a host or a database cannot do without.
+/// The command that ends another program, if it is a known tool that copies files or makes load. Any other one may have
+/// data or users.
 fn stop(program: &Program, pids: &[i64]) -> Option<String> {
-    let needed = [
-        "postgres",
-        "patroni",
-        "mysql",
-        "mariadb",
-        "kube",
-        "containerd",
-        "docker",
-        "systemd",
-        "jbd2",
-        "kworker",
-    ];
-    let is_needed = |name: &String| needed.iter().any(|start| name.starts_with(start));
-    if is_needed(&program.name) || program.unit.as_ref().is_some_and(is_needed) {
+    let tools = ["dd", "fio", "stress", "yes", "rsync", "updatedb", "du"];
+    if !tools.contains(&program.name.split(['-', '.']).next()?) {
         return None;
     }
-    Some(match program.unit.as_ref().filter(|unit| !["ssh", "cron"].iter().any(|it| unit.starts_with(it))) {
-        Some(unit) => format!("systemctl stop {}", crate::finding::word(unit)),
-        None => format!("kill {}", pids.iter().map(i64::to_string).collect::<Vec<_>>().join(" ")),
-    })
+    // the unit of such a tool may be a database, which has only started it
+    Some(format!("kill {}", pids.iter().map(i64::to_string).collect::<Vec<_>>().join(" ")))
 }
 
 /// Adds the cure that changes settings of all members, and restarts them one by one. Each setting has the name of its

@@ -193,7 +193,7 @@ fn slow_member_is_named_with_its_cause_only() {
 
 #[test]
 fn database_is_never_stopped_for_etcd() {
-    for (name, command) in [("tar", "systemctl stop tar"), ("postgres", "ionice -c 3 -p 5")] {
+    for (name, command) in [("dd", "kill 5"), ("mongod", "ionice -c 3 -p 5")] {
         expect(&[&format!("busy-disk h1: ssh h1 '{command}'")], |it| {
             it.members[0].metrics = Some(fsyncs(0.2));
             load(it).writers = from_value(

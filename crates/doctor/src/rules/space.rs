@@ -5,7 +5,6 @@ use super::start::Obstacle;
 use crate::cluster::{Cluster, Contents, Member, Status};
 use crate::finding::{Finding, Kind, word};
 use crate::limits::{Limits, is_fragmented};
-use crate::setup::is_set_aside;
 use crate::survey::Disk;
 use crate::units::{MIB, percent, size};
 
@@ -80,18 +79,22 @@ fn free_disk(disk: &Disk, obstacle: Obstacle) -> Obstacle {
     let Some((path, bytes)) = disk.largest.as_ref().filter(|(_, bytes)| *bytes >= 2 * LOG_FILE) else {
         return obstacle;
     };
-    let is_database =
-        ["/snap/db", "postgres", "/pg", "mysql", "/base/", "containers", "docker", "swap", ".img", ".qcow"]
-            .iter()
-            .any(|it| path.contains(it));
-    let is_spare = is_set_aside(path)
-        || ["log", "core", "dump"].iter().any(|it| path.contains(it))
-        || *bytes > disk.size / 4;
     let obstacle = obstacle.shown_by(format!("the largest file there is {path}, with {}", size(*bytes)));
     // deleting a file that a program has open would free nothing
     obstacle
         .provided("if the content of that file is not needed")
-        .fixed_by((is_spare && !is_database).then(|| vec![format!("truncate -s 0 {}", word(path))]))
+        .fixed_by(is_text_log(path).then(|| vec![format!("truncate -s 0 {}", word(path))]))
+}
+
+/// Whether a file is certainly a log for people. Databases and queues have data in files named `.log`, too, but not in
+/// `/var/log`; binary logs and the journal there have other names.
+fn is_text_log(path: &str) -> bool {
+    let name = path.rsplit('/').next().unwrap_or_default();
+    let name = name.trim_end_matches(|c: char| c.is_ascii_digit() || ".-".contains(c));
+    let is_log = name.strip_suffix(".log").is_some_and(|stem| stem.contains(char::is_alphabetic));
+    path.starts_with("/var/log/")
+        && !path.contains("audit")
+        && (is_log || ["syslog", "messages"].contains(&name))
 }
 
 fn store(cluster: &Cluster) -> Option<Finding> {
@@ -198,4 +201,25 @@ fn contents(contents: &Contents) -> Vec<String> {
             .map(|(key, changes)| format!("most rewritten: {key}, {changes} times")),
     );
     lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_text_log;
+
+    #[test]
+    fn only_logs_for_people_may_be_emptied() {
+        assert!(
+            ["/var/log/huge.log", "/var/log/syslog.1", "/var/log/a/b.log-20260101"]
+                .into_iter()
+                .all(is_text_log)
+        );
+        let data = [
+            "/data/mongodb/collection-7.wt",
+            "/var/log/mysql/binlog.000007",
+            "/var/log/kafka/t-0/0000.log",
+            "/backup/dump.log",
+        ];
+        assert!(!data.into_iter().any(is_text_log));
+    }
 }

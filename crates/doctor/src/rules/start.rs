@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use quorate_planner::facts::{Health, Process};
 use quorate_planner::{Hazard, endpoint::Endpoint};
 
-use super::{certificates, describe, is_acute, space, stop};
+use super::{certificates, describe, is_acute, space};
 use crate::cluster::{Cluster, Member};
 use crate::finding::{Finding, Kind, word};
 use crate::setup::{TLS, is_loopback, urls};
@@ -569,9 +569,10 @@ fn port(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
         .find_map(taken)
         .filter(|_| cluster.is_down(member) || member.setup.pid().is_some())?;
     let obstacle = Obstacle::new("port", format!("its port {port} is in use by {}", describe(program)));
-    let fix = stop(program, &[program.pid]).map(|command| vec![command]);
-    let obstacle = obstacle.provided(&format!("if that {} is not needed", program.name)).fixed_by(fix);
-    Some(obstacle.or_look("move that program to another port", format!("ss -ltnp sport = :{port}")))
+    Some(obstacle.or_look(
+        "stop that program, or move it to another port; to see it",
+        format!("ss -ltnp sport = :{port}"),
+    ))
 }
 
 /// The member does not listen where the others look for it.
