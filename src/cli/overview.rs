@@ -3,7 +3,7 @@
 //! In: an inventory. Out: a block of text for each cluster, or JSON. The exit status shows whether anything is wrong.
 //!
 //! Problems and their commands come from the planner, on the facts that operations use. At the same time, a script on
-//! each host reports the end of certificates, whether members run with an older configuration, and the endpoints in the
+//! each host reports whether members run with an older configuration, and the endpoints in the
 //! configuration of clients (`hosts`).
 //!
 //! **Invariant:** a host that does not answer delays the output by seconds, and never hides the answers of others.
@@ -23,16 +23,20 @@ use crate::report::display;
 use crate::run::Run;
 use crate::run::actions::etcd::snapshot;
 use crate::run::etcd::clients::certificates;
+use crate::run::etcd::discovery::{self, host::Host};
 use crate::run::etcd::facts::{self, Patience};
 use crate::run::etcd::{self, inventory};
-use crate::run::guard::cluster::{Cluster, GuardContext};
+use crate::run::guard::cluster::{Cluster, GuardContext, flag};
 use crate::run::guard::reach::{ClusterConnections, Fallback};
 use clap::Parser;
 use judge::{Backup, ClusterStatus};
-use quorate_etcd::Observation;
+use quorate_agent::system::pki::cert::Certificate;
+use quorate_etcd::{Observation, Scheme, SpecMember};
 use quorate_planner::Problem;
 use quorate_planner::clients::secrets;
 use quorate_planner::clients::{Clients, WantedClients};
+use quorate_planner::facts::HostFacts;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -42,9 +46,7 @@ const HOSTS_INTERVAL: Duration = Duration::from_mins(1);
 /// The maximum time to wait for the end of an election.
 const MAX_ELECTION: Duration = Duration::from_secs(3);
 /// The maximum time to wait for the facts of a host.
-const HOST_TIMEOUT: Duration = Duration::from_secs(12);
-/// Seconds to wait for a connection to a host.
-const CONNECT_TIMEOUT: u64 = 3;
+const HOST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Show the state of each etcd cluster: members, releases, alarms, certificates, backups, clients and next steps.
 #[derive(Debug, Parser)]
@@ -85,6 +87,7 @@ struct Watched {
     cluster: Cluster,
     reach: ClusterConnections,
     seen: Option<Observation>,
+    hosts: BTreeMap<String, HostFacts>,
     /// The planner's findings; `None` if the hosts were not asked.
     problems: Option<Vec<Problem>>,
     /// The clients, and what the inventory says about them; `None` if the hosts were not asked.
@@ -92,6 +95,8 @@ struct Watched {
     backups: PathBuf,
     /// The project has a vault with keys.
     has_vault: bool,
+    /// `etcd_keep`: the operator's certificate is only a copy of one on a host.
+    is_imported: bool,
     /// Certificates that expire within so many days are reported.
     days: i64,
 }
@@ -99,7 +104,6 @@ struct Watched {
 fn overview(args: &Args) -> Result<u8, CommandError> {
     let mut shape = args.shape.clone();
     shape.become_ = true;
-    shape.timeout = shape.timeout.or(Some(CONNECT_TIMEOUT));
     let playbook = operations::find_playbook(Path::new("."), "etcd-check.yml");
     let project = common::project(&shape, playbook.as_deref(), false, (&[], &[]))?;
     operations::print_update_note();
@@ -180,9 +184,28 @@ async fn examine(one: &mut Watched, guard: &GuardContext, settle: Duration) -> O
         etcd::clients::inspect(guard, one.cluster.name(), &[], HOST_TIMEOUT)
     );
     one.problems = Some(quorate_planner::findings(&facts, &inventory::of(guard, &one.cluster)));
+    one.hosts = facts.hosts;
+    for member in one.reach.spec.members.iter().filter(|it| it.client.scheme() == Scheme::Https) {
+        let answers =
+            seen.members.iter().any(|it| it.host.as_ref() == Some(&member.host) && it.via.is_some());
+        let is_unknown =
+            one.hosts.get(&member.host).is_none_or(|it| it.next_start.certificate_ends.is_none());
+        if answers && is_unknown && guard.run.pool.running(&member.host).is_some() {
+            let end = certificate_of_process(guard, member).await;
+            one.hosts.entry(member.host.clone()).or_default().next_start.certificate_ends = end;
+        }
+    }
     let clients = inspected.complete(guard, &one.cluster, &one.reach, &seen, HOST_TIMEOUT).await;
     one.clients = Some((clients, etcd::clients::wanted(guard, &one.cluster)));
     seen
+}
+
+/// When the certificate of a member expires whose next start is unknown, as in the pod of a StatefulSet.
+async fn certificate_of_process(guard: &GuardContext, member: &SpecMember) -> Option<i64> {
+    let found =
+        discovery::member_at(guard, Host::open(guard, &member.host).await.ok()?, &member.peer).await?;
+    let pem = found.host.read(&found.setup.readable(found.setup.current("cert-file")?)?).await.ok()?;
+    Some(Certificate::load(&pem).ok()?.not_after)
 }
 
 /// Queries only the members. If it `waits`, an election may end first.
@@ -217,6 +240,8 @@ fn cluster_states(watched: &[Watched], answers: &hosts::HostAnswers, inventory: 
             problems: one.problems.as_deref(),
             clients: one.clients.as_ref(),
             access_problem: one.reach.trouble.as_deref(),
+            lacks_keys: one.reach.borrows.as_deref().filter(|_| !one.is_imported),
+            hosts: &one.hosts,
             has_vault: one.has_vault,
             older_backup: backup.is_none()
                 && snapshot::newest(&one.backups, one.cluster.name(), &[]).is_some(),
@@ -239,8 +264,20 @@ fn watched_clusters(
     let one = |ConfiguredCluster { cluster, backups, days }| {
         let reach = ClusterConnections::new(guard, &cluster, None).or(Fallback::Hosts);
         let scope = guard.scope(cluster.spec.members.first().map_or("localhost", |it| it.host.as_str()));
+        let is_imported = flag(&scope, "etcd_keep");
         let has_vault = certificates::project(&scope).join(secrets::VAULT).is_file();
-        Watched { reach, cluster, seen: None, problems: None, clients: None, backups, has_vault, days }
+        Watched {
+            reach,
+            cluster,
+            seen: None,
+            hosts: BTreeMap::new(),
+            is_imported,
+            problems: None,
+            clients: None,
+            backups,
+            has_vault,
+            days,
+        }
     };
     Ok(found.into_iter().map(one).collect())
 }

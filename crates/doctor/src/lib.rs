@@ -31,4 +31,5 @@ pub use cluster::{Cluster, Contents, Member, Project, Shell, Status};
 pub use diagnosis::{Diagnosis, diagnose};
 pub use finding::{Finding, Kind};
 pub use html::page;
+pub use limits::Limits;
 pub use text::{Emphasis, text};

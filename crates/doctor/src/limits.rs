@@ -1,12 +1,13 @@
-//! The limits that `quorate doctor` and `etcd-check.yml` share, with the defaults of the role `etcd_check`.
+//! The limits that `doctor`, `status` and `etcd-check.yml` share, with the defaults of the role `etcd_check`.
 
 use serde::Deserialize;
 
 use crate::survey::{Certificate, Disk};
 use crate::units::{DAY, MIB};
 
+/// From which values on something is reported.
 #[derive(Debug, Clone, Copy, Deserialize)]
-pub(crate) struct Limits {
+pub struct Limits {
     /// Days that a certificate must still be valid.
     pub(crate) days: i64,
     /// The most of the quota that may be used, in percent.
@@ -25,11 +26,16 @@ impl Default for Limits {
 
 impl Limits {
     pub(crate) fn is_almost_full(&self, disk: &Disk) -> bool {
-        disk.size > 0 && disk.free < 2048 * MIB && disk.free * 100 / disk.size < self.free
+        self.is_little(disk.free, disk.size)
+    }
+
+    /// Whether so many free bytes are too few on a disk of this size.
+    pub fn is_little(&self, free: u64, size: u64) -> bool {
+        size > 0 && free < 2048 * MIB && free * 100 / size < self.free
     }
 
     /// The use of the quota in percent, if it is too high.
-    pub(crate) fn high_use(&self, size: u64, quota: u64) -> Option<f64> {
+    pub fn high_use(&self, size: u64, quota: u64) -> Option<f64> {
         Some(100.0 * size as f64 / quota as f64).filter(|used| quota > 0 && *used > self.space)
     }
 

@@ -153,6 +153,8 @@ pub struct HostFacts {
     pub unmounted: Option<String>,
     /// Free bytes on the disk of the data directory.
     pub free: Option<u64>,
+    /// The size of that disk.
+    pub disk: Option<u64>,
     /// Files of a member are left: a configuration of Quorate, a container or a manifest.
     pub configured: bool,
     /// Whether it has a container or a manifest for its member.
@@ -277,6 +279,8 @@ pub struct NextStart {
     pub quota: Option<u64>,
     /// The configuration file, if etcd reads one.
     pub config_file: Option<String>,
+    /// When the first of its certificates expires, in seconds since 1970.
+    pub certificate_ends: Option<i64>,
     /// A certificate that has expired, by the host's clock.
     pub expired_certificate: Option<String>,
     /// A part of the data that the member's user cannot write.

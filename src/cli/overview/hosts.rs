@@ -4,34 +4,27 @@
 //!
 //! The files in which clients have endpoints are those of the role `etcd_clients`.
 //!
-//! **Invariant:** the script changes nothing and prints no secret, only certificates, endpoints, paths, and whether two
+//! **Invariant:** the script changes nothing and prints no secret, only endpoints, paths, and whether two
 //! digests are equal.
 
 use super::super::error::CommandError;
 use super::super::host_script::{self, ScriptError};
 use super::super::init;
+use super::HOST_TIMEOUT;
 use crate::connect::quote;
 use crate::run::guard::cluster::GuardContext;
 use crate::vars::render;
-use quorate_agent::system::pki::cert::Certificate;
 use quorate_planner::clients::endpoints::{ClientEndpoint, pair};
 use quorate_value::{FileId, Value, str_of};
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
-/// The maximum time to wait for hosts.
-const TIMEOUT: Duration = Duration::from_secs(12);
 const HOSTS: &str = "etcd:pgsql:etcd_clients";
 
 /// The answer of a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct HostAnswer {
-    /// When the server certificate of its member expires, in seconds since 1970.
-    pub(super) certificate: Option<i64>,
     /// Its member was started with another configuration than the one that is on the host now.
     pub(super) outdated: bool,
-    /// The data directory and its free space in MiB, if that is less than 2048 MiB and less than 5 % of the disk.
-    pub(super) full: Option<(String, u64)>,
     pub(super) client_endpoints: Vec<ClientEndpoint>,
 }
 
@@ -40,27 +33,10 @@ pub(super) struct HostAnswer {
 pub(super) struct HostAnswers(pub(super) BTreeMap<String, Result<HostAnswer, ScriptError>>);
 
 /// Shell script that prints a line for each fact. `$1` has the patterns of the files that may contain endpoints.
-const HOST_FACTS: &str = r#"for p in /proc/[0-9]*; do
-  exe=$(readlink "$p/exe" 2>/dev/null) || continue
-  case "$exe" in */etcd|*"/etcd (deleted)") ;; *) continue ;; esac
-  said=$( { tr '\0' '\n' <"$p/cmdline"; tr '\0' '\n' <"$p/environ"; } 2>/dev/null)
-  cert=$(printf '%s\n' "$said" | sed -n -e 's/^--*cert-file=//p' -e '/^--*cert-file$/{n;p;}' -e 's/^ETCD_CERT_FILE=//p' | head -n 1)
-  conf=$(printf '%s\n' "$said" | sed -n -e 's/^--*config-file=//p' -e '/^--*config-file$/{n;p;}' -e 's/^ETCD_CONFIG_FILE=//p' | head -n 1)
-  if [ -z "$cert" ] && [ -n "$conf" ]; then
-    cert=$(sed -n 's/^ *cert-file: *["'"'"']*\([^"'"'"' ]*\).*/\1/p' "$p/root$conf" 2>/dev/null | head -n 1)
-  fi
-  [ -z "$cert" ] || sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/s/^/pem /p' "$p/root$cert" 2>/dev/null
-  break
-done
-if [ -f /run/etcd/started ] && [ -f /etc/etcd/etcd.conf ] && [ -f /etc/systemd/system/etcd.service ]; then
+const HOST_FACTS: &str = r#"if [ -f /run/etcd/started ] && [ -f /etc/etcd/etcd.conf ] && [ -f /etc/systemd/system/etcd.service ]; then
   now() { cat "$@" /dev/null 2>/dev/null | grep -Ev '^(initial-|#)' | sha256sum; }
   now /etc/etcd/ca.crt /etc/etcd/etcd.conf /etc/systemd/system/etcd.service | cmp -s - /run/etcd/started ||
     now /etc/etcd/etcd.conf /etc/systemd/system/etcd.service | cmp -s - /run/etcd/started || echo outdated
-fi
-data=$(sed -n 's/^data-dir: *//p' /etc/etcd/etcd.conf 2>/dev/null)
-if [ -n "$data" ]; then
-  free=$(df -Pk "$data" 2>/dev/null | awk 'NR == 2 { print int($4 / 1024) " " int($4 * 100 / ($2 + 1)) }')
-  [ -z "$free" ] || [ "${free#* }" -ge 5 ] || [ "${free% *}" -ge 2048 ] || echo "full ${free% *} $data"
 fi
 for file in $1; do
   [ -f "$file" ] || continue
@@ -74,7 +50,7 @@ for file in $1; do
 done
 echo done"#;
 
-/// Runs the script on every host of the groups, and waits for at most [`TIMEOUT`].
+/// Runs the script on every host of the groups, and waits for at most [`HOST_TIMEOUT`].
 pub(super) async fn run_on_hosts(guard: &GuardContext) -> Result<HostAnswers, CommandError> {
     let hosts: Vec<String> = {
         let inventory = guard.run.shared.inventory();
@@ -87,9 +63,9 @@ pub(super) async fn run_on_hosts(guard: &GuardContext) -> Result<HostAnswers, Co
     let files: Vec<String> = client_files(guard, &hosts).into_iter().collect();
     // the last argument of `sh -c` becomes `$1`
     let script = format!("sh -c {} sh {}", quote(HOST_FACTS), quote(&files.join(" ")));
-    let mut outputs = host_script::run(&guard.run, "status", HOSTS, &script, TIMEOUT).await?;
+    let mut outputs = host_script::run(&guard.run, "status", HOSTS, &script, HOST_TIMEOUT).await?;
     let answers = hosts.into_iter().map(|host| {
-        let output = outputs.remove(&host).unwrap_or(Err(ScriptError::Timeout(TIMEOUT)));
+        let output = outputs.remove(&host).unwrap_or(Err(ScriptError::Timeout(HOST_TIMEOUT)));
         (host, output.and_then(|text| read(&text).ok_or(ScriptError::NoAnswer)))
     });
     Ok(HostAnswers(answers.collect()))
@@ -98,13 +74,9 @@ pub(super) async fn run_on_hosts(guard: &GuardContext) -> Result<HostAnswers, Co
 /// Parses the output of the script; `None` if it is incomplete.
 fn read(text: &str) -> Option<HostAnswer> {
     let mut answer = HostAnswer::default();
-    let (mut pem, mut complete) = (String::new(), false);
+    let mut complete = false;
     for line in text.lines().map(str::trim_end) {
         match line.split_once(' ') {
-            Some(("pem", rest)) => {
-                pem.push_str(rest);
-                pem.push('\n');
-            }
             Some(("named", rest)) => {
                 let mut parts = rest.splitn(3, ' ');
                 if let (Some(Ok(line)), Some(endpoint), Some(file)) =
@@ -117,16 +89,11 @@ fn read(text: &str) -> Option<HostAnswer> {
                     });
                 }
             }
-            Some(("full", rest)) => {
-                answer.full =
-                    rest.split_once(' ').and_then(|(free, data)| Some((data.to_owned(), free.parse().ok()?)));
-            }
             _ if line == "outdated" => answer.outdated = true,
             _ if line == "done" => complete = true,
             _ => {}
         }
     }
-    answer.certificate = Certificate::load(pem.as_bytes()).ok().map(|certificate| certificate.not_after);
     complete.then_some(answer)
 }
 
@@ -171,7 +138,6 @@ mod tests {
         assert_eq!(read(text), None);
         let answer = read(&format!("{text}done\n")).unwrap();
         assert!(answer.outdated);
-        assert_eq!(answer.certificate, None);
         let expected = ClientEndpoint {
             file: "/etc/patroni/a b.yml".into(),
             line: 17,

@@ -6,20 +6,20 @@ use super::clients::ClientsStatus;
 use super::hosts::{HostAnswer, HostAnswers};
 use crate::cli::check::count;
 use crate::run::guard::cluster::Cluster;
+use quorate_doctor::Limits;
 use quorate_etcd::{MemberCondition, MemberRole, Observation, SeenMember};
 use quorate_planner::clients::endpoints::{pair, stale};
 use quorate_planner::clients::{Clients, Severity, WantedClients, faults};
+use quorate_planner::facts::HostFacts;
 use quorate_planner::{Problem, Reason};
 use serde::Serialize;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Seconds after which the newest backup is reported as old.
 const OLD_BACKUP: u64 = 7 * 86400;
 const DAY: i64 = 86400;
 /// A member is slow if it answers later than the fastest one by more than the election timeout divided by this number.
 const SLOW_DIVISOR: u128 = 10;
-/// A database that uses more than so many percent of its quota is reported.
-const FULL_DATABASE: u64 = 80;
 
 /// The state of a cluster. The states are in order, from best to worst: the worst one determines the exit status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -130,6 +130,10 @@ pub(super) struct ClusterFacts<'a> {
     pub(super) clients: Option<&'a (Clients, WantedClients)>,
     /// Why healthy members may not answer, such as a missing client certificate.
     pub(super) access_problem: Option<&'a str>,
+    /// Why a certificate from a host was needed, although operations need the project's keys.
+    pub(super) lacks_keys: Option<&'a str>,
+    /// The facts of the hosts that have answered.
+    pub(super) hosts: &'a BTreeMap<String, HostFacts>,
     /// The project has a vault with keys.
     pub(super) has_vault: bool,
     pub(super) backup: Option<Backup>,
@@ -174,14 +178,22 @@ pub(super) fn judge(facts: &ClusterFacts<'_>) -> ClusterStatus {
     let mut next = Vec::new();
     let quorum = seen.commits();
     let known = quorum || seen.members.iter().any(|member| is_known(&member.condition));
-    let access_problem = facts.access_problem.filter(|_| !known);
+    let access_problem = facts.access_problem.filter(|_| !known || seen.is_denied);
     next.extend(access_problem.map(|why| facts.problem(why.to_owned(), None)));
-    match facts.problems {
-        _ if access_problem.is_some() && facts.has_vault => next.push(NextStep {
+    next.extend(facts.lacks_keys.map(|why| {
+        facts.problem(
+            format!("{why}. Copy the project's keys into pki_dir, since changes of the cluster need them"),
+            None,
+        )
+    }));
+    if facts.has_vault && (facts.lacks_keys.is_some() || access_problem.is_some() && !known) {
+        next.push(NextStep {
             why: "the keys of this project are in a vault; to unpack them:".to_owned(),
             run: Some(quorate_planner::clients::secrets::UNPACK.to_owned()),
             advice: false,
-        }),
+        });
+    }
+    match facts.problems {
         Some(problems) => next.extend(problems.iter().map(|problem| facts.finding(problem))),
         None if quorum
             && seen.alarms.is_empty()
@@ -251,6 +263,12 @@ impl ClusterFacts<'_> {
         self.answers.0.get(host)?.as_ref().ok()
     }
 
+    /// The free bytes on a host's disk of data, if it is almost full.
+    fn little_room(&self, host: &str) -> Option<u64> {
+        let HostFacts { free, disk, .. } = self.hosts.get(host)?;
+        free.filter(|free| Limits::default().is_little(*free, disk.unwrap_or(0)))
+    }
+
     fn problem(&self, why: String, run: Option<&str>) -> NextStep {
         NextStep { why, run: run.map(|run| format!("{run}{}", self.inventory)), advice: false }
     }
@@ -311,8 +329,11 @@ fn status(facts: &ClusterFacts<'_>, member: &SeenMember) -> MemberStatus {
         db_size: member.status.as_ref().map(|status| status.db_size),
         answer_ms: member.status.as_ref().and_then(|status| u64::try_from(status.took.as_millis()).ok()),
         slow: false,
-        full: answer.is_some_and(|answer| answer.full.is_some()),
-        certificate_ends: answer.and_then(|answer| answer.certificate),
+        full: member.host.as_ref().is_some_and(|host| facts.little_room(host).is_some()),
+        certificate_ends: member
+            .host
+            .as_ref()
+            .and_then(|host| facts.hosts.get(host)?.next_start.certificate_ends),
         outdated: answer.is_some_and(|answer| answer.outdated),
     }
 }
@@ -320,9 +341,9 @@ fn status(facts: &ClusterFacts<'_>, member: &SeenMember) -> MemberStatus {
 /// Adds what the script on a member's host has found.
 fn host_problems(facts: &ClusterFacts<'_>, member: &MemberStatus, quorum: bool, next: &mut Vec<NextStep>) {
     let Some(host) = &member.host else { return };
-    if let Some((data, free)) = facts.answer(host).and_then(|answer| answer.full.as_ref()) {
+    if let Some(free) = facts.little_room(host).map(|bytes| bytes >> 20) {
         next.push(facts.problem(
-            format!("the disk of {host} is almost full, with {free} MiB left for {data}: free some space, or enlarge the disk"),
+            format!("the disk of {host} is almost full, with {free} MiB left for its data: free some space, or enlarge the disk"),
             None,
         ));
     }
@@ -348,19 +369,20 @@ fn due_and_advice(facts: &ClusterFacts<'_>, members: &[MemberStatus], next: &mut
         };
         next.push(facts.problem(why, Some("quorate renew")));
     }
-    let full = |member: &&SeenMember| {
-        member.status.as_ref().is_some_and(|status| {
-            status
-                .db_quota
-                .is_some_and(|quota| quota > 0 && status.db_size.saturating_mul(100) / quota > FULL_DATABASE)
-        })
+    let full = |member: &SeenMember| {
+        let status = member.status.as_ref().filter(|_| facts.seen.alarms.is_empty())?;
+        // members report their quota only from 3.6 on
+        let set = || Some(facts.hosts.get(member.host.as_ref()?)?.next_start.quota.unwrap_or(2 << 30));
+        let quota = status.db_quota.filter(|it| *it > 0).or_else(set)?;
+        let used = Limits::default().high_use(status.db_size, quota)?;
+        // only a look at the keys tells history from values
+        let command = if status.db_in_use < quota / 2 { "quorate defrag --all" } else { "quorate doctor" };
+        Some(facts.problem(
+            format!("the database of {} uses {used:.0} % of its quota", member.label()),
+            Some(command),
+        ))
     };
-    if let Some(member) = facts.seen.members.iter().find(full) {
-        next.push(facts.problem(
-            format!("the database of {} uses more than {FULL_DATABASE} % of its quota", member.label()),
-            Some("quorate defrag"),
-        ));
-    }
+    next.extend(facts.seen.members.iter().find_map(full));
     for member in members.iter().filter(|member| member.slow) {
         next.push(facts.advice(
             format!(

@@ -8,6 +8,7 @@ use quorate_etcd::observation::{EndpointProbe, ListedMember, StatusResponse};
 use quorate_etcd::{ClusterId, ClusterSpec, EtcdError, GuardPolicy, MemberId, Observation, SpecMember};
 use quorate_planner::clients::endpoints::ClientEndpoint;
 use quorate_planner::clients::{Clients, Patroni, UnitState, WantedClients};
+use quorate_planner::facts::{HostFacts, NextStart};
 use quorate_planner::{Advice, Cure, Problem, Reason, Request};
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -103,12 +104,23 @@ fn facts<'a>(cluster: &'a Cluster, seen: &'a Observation, answers: &'a HostAnswe
         problems: Some(&[]),
         clients: None,
         access_problem: None,
+        lacks_keys: None,
+        hosts: const { &BTreeMap::new() },
         has_vault: false,
         older_backup: false,
         backup: Some(Backup { file: "files/backup/etcd/x.db".into(), age: 7300 }),
         days: 30,
         inventory: " -i prod.yml",
     }
+}
+
+/// Three healthy members, of which `b` has these facts and this answer.
+fn with_host(host: HostFacts, answer: HostAnswer) -> ClusterStatus {
+    let (all, hosts) = (["a", "b", "c"], BTreeMap::from([("b".to_owned(), host)]));
+    judge(&ClusterFacts {
+        hosts: &hosts,
+        ..facts(&cluster(&all), &seen(&all, &[]), &answers(&[("b", answer)]))
+    })
 }
 
 fn answers(hosts: &[(&str, HostAnswer)]) -> HostAnswers {
@@ -160,8 +172,7 @@ fn a_host_that_is_no_member_is_not_to_be_started() {
 fn a_new_clone_is_told_to_unpack_its_keys() {
     let (cluster, mut seen, answers) = (cluster(&["a"]), seen(&["a"], &["a"]), HostAnswers::default());
     seen.members.clear();
-    let advice = Some(Advice { condition: None, cure: Cure::NewCa });
-    let problems = [Problem { reason: Box::new(Reason::Certificates(Vec::new())), advice }];
+    let problems = [Problem { reason: Box::new(Reason::Certificates(Vec::new())), advice: None }];
     let status = judge(&ClusterFacts {
         access_problem: Some("ca.crt: no such file"),
         has_vault: true,
@@ -197,11 +208,11 @@ fn dead_patroni_is_shown_and_has_to_be_started() {
 
 #[test]
 fn full_disk_is_reported() {
-    let answer = HostAnswer { full: Some(("/data/etcd".into(), 12)), ..HostAnswer::default() };
-    let status = judged(&["a", "b", "c"], &[], answers(&[("b", answer)]));
+    let host = HostFacts { free: Some(12 << 20), disk: Some(1 << 30), ..HostFacts::default() };
+    let status = with_host(host, HostAnswer::default());
     assert_eq!(
         status.next[0].why,
-        "the disk of b is almost full, with 12 MiB left for /data/etcd: free some space, or enlarge the disk"
+        "the disk of b is almost full, with 12 MiB left for its data: free some space, or enlarge the disk"
     );
     assert_eq!(show::code(&[status]), status::CHANGES_PENDING);
 }
@@ -263,9 +274,19 @@ fn only_former_endpoints_of_this_cluster_are_wrong() {
 
 #[test]
 fn expiring_certificate_and_older_configuration_are_reported() {
-    let answer =
-        HostAnswer { certificate: Some(now() + 10 * 86400 + 60), outdated: true, ..HostAnswer::default() };
-    let status = judged(&["a", "b", "c"], &[], answers(&[("b", answer)]));
+    let next_start = NextStart { certificate_ends: Some(now() + 10 * 86400 + 60), ..NextStart::default() };
+    let status = with_host(
+        HostFacts { next_start, ..HostFacts::default() },
+        HostAnswer { outdated: true, ..HostAnswer::default() },
+    );
     assert_eq!(runs(&status), ["quorate sync -i prod.yml", "quorate renew -i prod.yml"]);
     assert!(status.next.iter().any(|next| next.why == "a certificate expires in 10 days"), "{status:?}");
+}
+
+#[test]
+fn quota_of_older_releases_comes_from_the_settings() {
+    let size = seen(&["b"], &[]).members[0].status.as_ref().unwrap().db_size;
+    let next_start = NextStart { quota: Some(size * 10 / 9), ..NextStart::default() };
+    let status = with_host(HostFacts { next_start, ..HostFacts::default() }, HostAnswer::default());
+    assert_eq!(status.next[0].why, "the database of b uses 90 % of its quota");
 }

@@ -63,6 +63,7 @@ pub(super) fn describe(ctx: &Ctx, found: &Found<'_>, verifies: bool) -> Dict {
         "other_directory" => other_directory(&settings, found.data).map(Value::from),
         "unmounted" => unmounted(found.data, &read("/etc/fstab"), &read("/proc/self/mounts")),
         "free" => free_bytes(found.data),
+        "disk" => rustix::fs::statvfs(found.data).ok().map(|disk| disk.f_blocks.saturating_mul(disk.f_frsize) as i64),
         "configured" => Path::new("/etc/etcd").exists() || found.process.contains_key("started"),
         "definition" => found.process.get("definition").map_or_else(|| "missing".to_owned(), str_of),
         "settings" => settings.describe(),
@@ -281,12 +282,8 @@ fn denied(settings: &StartSettings, data: &Path) -> Option<Dict> {
 
 fn next_start(settings: &StartSettings, data: &Path) -> Dict {
     let value = |name: &str| settings.get(name).map(|it| it.value).unwrap_or_default();
-    let has_expired = |path: &String| {
-        let certificate = std::fs::read(path).ok().and_then(|pem| Certificate::load(&pem).ok());
-        certificate.is_some_and(|it| it.not_after <= now())
-    };
-    let expired =
-        ["cert-file", "peer-cert-file"].iter().filter_map(|name| settings.path(name)).find(has_expired);
+    let end = |path: String| Some((Certificate::load(&std::fs::read(&path).ok()?).ok()?.not_after, path));
+    let first = settings.certificates().into_iter().filter_map(end).min_by_key(|(end, _)| *end);
     let cluster = value("initial-cluster");
     let names: BTreeSet<&str> =
         cluster.split(',').filter_map(|entry| Some(entry.split_once('=')?.0.trim())).collect();
@@ -294,7 +291,8 @@ fn next_start(settings: &StartSettings, data: &Path) -> Dict {
         "force_new_cluster" => settings.enabled("force-new-cluster"),
         "quota" => value("quota-backend-bytes").parse::<i64>().ok().filter(|quota| *quota > 0),
         "config_file" => settings.config_file(),
-        "expired_certificate" => expired,
+        "certificate_ends" => first.as_ref().map(|(end, _)| *end),
+        "expired_certificate" => first.filter(|(end, _)| *end <= now()).map(|(_, path)| path),
         "denied" => denied(settings, data).map(Value::from),
         "founds_alone" => names.len() == 1 && value("initial-cluster-state") != "existing",
         "members" => names.iter().map(|name| Value::from(*name)).collect::<Vec<Value>>(),

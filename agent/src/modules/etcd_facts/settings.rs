@@ -172,7 +172,7 @@ impl StartSettings {
         self.container.as_ref().map_or_else(|| Some(path.clone()), |container| container.on_host(&path))
     }
 
-    /// The settings that describe a member, for `quorate import`, with paths as the host has them. None is a secret.
+    /// The settings that describe a member, with paths as the host has them. None is a secret.
     pub(super) fn describe(&self) -> Dict {
         let paths = "data-dir config-file trusted-ca-file cert-file key-file";
         let others = "name advertise-client-urls initial-advertise-peer-urls initial-cluster-token listen-metrics-urls \
@@ -184,6 +184,12 @@ impl StartSettings {
             found.insert(name, value);
         }
         found
+    }
+
+    /// The files of the certificates that the member presents.
+    pub(super) fn certificates(&self) -> Vec<String> {
+        let names = ["cert-file", "peer-cert-file", "client-cert-file", "peer-client-cert-file"];
+        names.iter().filter_map(|name| self.path(name)).collect()
     }
 
     pub(super) fn config_file(&self) -> Option<&str> {

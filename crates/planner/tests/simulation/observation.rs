@@ -136,6 +136,7 @@ impl World {
                 force_new_cluster: host.forces_new.then(|| CONFIGURATION.into()),
                 quota: Some(if host.low_quota { STORE / 2 } else { QUOTA }),
                 config_file: (host.configured && !host.keeps_files).then(|| CONFIGURATION.into()),
+                certificate_ends: None,
                 expired_certificate: host.expired.then(|| "/etc/etcd/server.crt".into()),
                 denied: (host.denied && host.disk.is_some()).then(|| Denied {
                     path: "/data/etcd/member/snap/db".into(),
@@ -150,6 +151,7 @@ impl World {
             distrusts: host.distrusts,
             restored: host.disk.as_ref().and_then(Disk::mark),
             staged: host.staged.as_ref().and_then(Disk::mark),
+            disk: None,
             is_unpacked: host.unpacked.is_some(),
             has_official_release: host.official,
             offer: host.offer,
