@@ -24,8 +24,6 @@ use super::actions::ActionCall;
 use super::actions::etcd::session::EtcdSession;
 use super::task::TaskFailure;
 use quorate_planner::Problem;
-use quorate_planner::certificates::CertificateInput;
-use quorate_planner::urls::MoveInput;
 use quorate_value::Dict;
 
 /// The module `etcd_plan`.
@@ -34,8 +32,8 @@ pub(super) async fn plan(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     match session.args.nonempty("request") {
         None => released::plan(&mut session).await,
         Some("verify") => verify::verify(&mut session).await,
-        Some("move") => staged::decide(&session, MoveInput::decide).await,
-        Some("certificates") => staged::decide(&session, CertificateInput::decide).await,
+        Some("move") => staged::urls(&session).await,
+        Some("certificates") => staged::certificates(&session).await,
         Some(_) => operation::next_step(&mut session).await,
     }
 }

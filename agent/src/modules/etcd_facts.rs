@@ -62,6 +62,8 @@ impl Module for EtcdFacts {
         let data = Path::new(&data);
         if !args.has("inspect") {
             etcd_service::add_owner(&*runtime, &mut process, data);
+            let certificates = StartSettings::of(ctx, &process, args.text("unit")).certificates();
+            process.insert("certificates", certificates.into_iter().collect::<Value>());
         }
         let member = std::fs::canonicalize(data).unwrap_or_else(|_| data.to_path_buf()).join("member");
         let db = exists(&member.join("snap/db"));

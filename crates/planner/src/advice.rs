@@ -33,8 +33,6 @@ pub enum Cure {
     Request(Request),
     /// Issue new certificates.
     Renew,
-    /// Replace the CA, and all certificates.
-    NewCa,
     /// Compact and defragment the store, and clear the alarm.
     FreeSpace,
     /// Restore a snapshot.
@@ -46,7 +44,6 @@ impl fmt::Display for Cure {
         match self {
             Self::Request(request) => request.fmt(f),
             Self::Renew => f.write_str("quorate renew"),
-            Self::NewCa => f.write_str("quorate renew --ca"),
             Self::FreeSpace => f.write_str("quorate defrag --clear-alarm"),
             Self::Restore => f.write_str("quorate restore SNAPSHOT"),
         }
@@ -153,7 +150,6 @@ pub(crate) fn cure(
         }
         Reason::Migrate(MigrateRefusal::BothMembers(old)) => vec![request(None, remove(old))],
         Reason::NothingLeft(_) => other(Some("if the data is lost"), Cure::Restore),
-        Reason::Certificates(_) => other(Some("if they are lost"), Cure::NewCa),
         Reason::CertificatesExpired(_) | Reason::Hazard { hazard: Hazard::Expired(_), .. } => {
             other(None, Cure::Renew)
         }

@@ -80,6 +80,26 @@ pub struct Stages {
     pub drops: bool,
 }
 
+impl Stages {
+    /// What the run stops, and whom it locks out, if the members stop trusting their present CA.
+    pub fn warning(&self, cluster: &str, hosts: &[&str]) -> Option<String> {
+        let hosts = hosts.join(", ");
+        let stops = match (self.at_once, self.drops) {
+            (true, _) => format!(
+                "all its members ({hosts}) stop at once, since the controller has no CA that works with them. If a \
+                 colleague or a vault has the keys of this project, copy these instead"
+            ),
+            (false, true) => format!("its members ({hosts}) restart one by one"),
+            (false, false) => return None,
+        };
+        Some(format!(
+            "cluster {cluster} gets a new CA, and {stops}. Patroni and Prometheus get new certificates if this project \
+             has set them up. Every other client, and every other copy of this project, is locked out until it has the \
+             new CA and a new certificate"
+        ))
+    }
+}
+
 /// Why no certificate is changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the sentence of each variant explains it and its fields")]

@@ -10,7 +10,7 @@ const CLIENT: &str = "/etc/etcd/client.crt";
 
 #[derive(Debug, Serialize)]
 pub(crate) struct Renewal {
-    /// The member's certificates. Those of a unit are known only if it has the configuration of the role `etcd`.
+    /// The member's certificates.
     needed: Vec<String>,
     /// Client certificates that are renewed if they exist: kubeadm's for the probes and the API server, and that of etcdctl.
     beside: Vec<String>,
@@ -22,7 +22,7 @@ pub(crate) fn renewal(vars: &Vars<'_>) -> Result<Renewal> {
     let (seen, is_foreign, mut used) =
         (vars.seen()?, vars.flag("etcd_foreign")?, vars.read::<Paths>("etcd_paths")?.cert);
     used.retain(|path| is_foreign || seen.file("etcd.conf").is_some_and(|conf| conf.contains(path)));
-    let needed = unique([used, vars.texts("etcd_cert_paths")?].concat());
+    let needed = unique([used, seen.process.certificates, vars.texts("etcd_cert_paths")?].concat());
     let mut beside = Vec::new();
     if let Some(folder) = needed.first().and_then(|path| std::path::Path::new(path).parent()) {
         let paths =

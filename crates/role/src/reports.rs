@@ -54,6 +54,8 @@ pub(crate) struct HostFacts {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Process {
+    /// The certificates in its settings.
+    pub(crate) certificates: Vec<String>,
     pub(crate) exists: bool,
     /// The role has created it.
     pub(crate) own: Option<bool>,

@@ -11,7 +11,11 @@ argument_specs:
         type: list
         elements: path
         default: []
-        description: With `etcd_keep`, certificates on the host to renew, besides those in the flags of a container or pod.
+        description: With `etcd_keep`, certificates on the host to renew, besides those in the member's settings.
+      etcd_cert_confirmed:
+        type: bool
+        default: false
+        description: Do not ask on a terminal before the CA is replaced.
   metric:
     short_description: Export the expiry dates of certificates for monitoring
     options:

@@ -165,7 +165,8 @@ pub(super) const OPERATIONS: &[Operation] = &[
         sets: &["etcd_cert=renew"],
         flags: &[
             flag("expiring", Effect::Sets("etcd_cert="), "Renew only those that expire within pki_renew_days"),
-            flag("ca", Effect::Sets("etcd_cert=ca"), "Replace the CA, too. This restarts every member twice, one by one"),
+            flag("ca", Effect::Sets("etcd_cert=ca"), "Replace the CA, too, which locks out clients that Quorate did not set up. Members restart twice, one by one; all at once if the CA has expired or is lost"),
+            flag("yes", Effect::Sets("etcd_cert_confirmed=true"), "With --ca: do not ask on a terminal"),
             flag("requests", Effect::Runs("etcd-csr.yml"), "Only write signing requests, for a company's CA"),
         ],
         details: "New certificates need no restart. If the run is interrupted, the same command finishes it.",
