@@ -15,6 +15,7 @@ pub mod files;
 pub mod folder;
 pub mod glob;
 pub mod http;
+pub mod kubeadm;
 pub mod mysql;
 pub mod netlink;
 pub mod patroni;

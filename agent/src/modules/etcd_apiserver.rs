@@ -26,7 +26,7 @@ static SPEC: Spec = Spec::new(
 )
 .collection("quorate.etcd")
 .params(&[
-    Param::str("state").required().choices(&["stopped", "started", "read"]).doc("`started` starts only what `stopped` has stopped. `read` changes nothing, and returns the `urls` of etcd, `is_container`, `state` (`ready`, `not_ready`, `stopped`, or `left_stopped` by this module) and `why`."),
+    Param::str("state").required().choices(&["stopped", "started", "renewed", "read"]).doc("`started` starts only what `stopped` has stopped. `renewed` runs `kubeadm certs renew all`, and restarts the three programs. `read` changes nothing, and returns the `urls` of etcd, `is_container`, `state` (`ready`, `not_ready`, `stopped`, or `left_stopped` by this module), `why`, and the `certificate` of kubeadm that expires first, with `certificate_ends`."),
     Param::list("endpoints", ParamType::Str).doc("Endpoints of the etcd cluster as `host:port`. If there are any, an API server that has none of them is not changed."),
     Param::list("urls", ParamType::Str).doc("For `started`: the URLs of etcd for an API server in a container. If it runs with others, it is created again, with all other settings as they are."),
     Param::bool("wait").default_bool(true).doc("Whether to wait until the processes have ended, or until a process of the API server with its present endpoints is ready."),
@@ -58,6 +58,7 @@ impl Module for EtcdApiserver {
         let changed = match args.text("state") {
             "read" => return Ok(plane.describe()),
             "stopped" => plane.stop(args.bool("wait"))?,
+            "renewed" => ctx.check || plane.renew()?,
             _ => plane.start(&args.strings("urls"))?,
         };
         let outcome = Outcome::changed_if(changed).with("found", true);
@@ -119,6 +120,16 @@ impl<'a> ControlPlane<'a> {
         self.is_on(API_SERVER) && (!self.has_pods || may_start())
     }
 
+    /// The controller manager and the scheduler read their certificates only when they start.
+    fn renew(&self) -> Result<bool, Failure> {
+        self.ctx.run_ok(
+            &self.ctx.command(["kubeadm", "certs", "renew", "all"]),
+            "kubeadm cannot renew the certificates",
+        )?;
+        let stopped = self.stop(true);
+        self.start(&[]).and(stopped).map(|_| true)
+    }
+
     fn describe(&self) -> Outcome {
         let (state, why) = if recorded().contains(&API_SERVER) {
             ("left_stopped", None)
@@ -130,6 +141,8 @@ impl<'a> ControlPlane<'a> {
         };
         let urls: Value = urls(&self.argv).iter().map(Value::from).collect();
         let found = Outcome::ok().with("found", true).with("is_container", !self.has_pods);
+        let (ends, certificate) = crate::system::kubeadm::first_end().filter(|_| self.has_pods).unzip();
+        let found = found.with("certificate", certificate).with("certificate_ends", ends);
         found.with("state", state).with("why", why).with("urls", urls)
     }
 

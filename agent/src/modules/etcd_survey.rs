@@ -95,6 +95,7 @@ fn state(args: &Args, ctx: &Ctx) -> Json {
             "certificates": args.dicts("certificates").iter().filter_map(certificates::describe).collect::<Json>(),
             "listeners": network::listeners(),
             "addresses": network::addresses(),
+            "control_plane": crate::system::kubeadm::first_end().filter(|_| args.text("runtime") == "staticpod"),
             "has_chrony": ctx.which("chronyc").is_some(),
             "load": load.join().unwrap_or_default(),
             "peers": peers.join().unwrap_or_default(),

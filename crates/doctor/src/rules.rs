@@ -27,6 +27,7 @@ pub(crate) fn findings(cluster: &Cluster) -> Vec<Finding> {
     all.extend(start::unexplained(cluster, &all));
     all.extend(load::changing_leaders(cluster, &all));
     all.extend(later::findings(cluster, &limits));
+    all.extend(cluster.members.iter().filter_map(|it| later::control_plane(cluster, it)));
     all.sort_by_key(|it| it.kind);
     let mut merged: Vec<Finding> = Vec::new();
     for finding in all.into_iter().map(printable) {

@@ -107,6 +107,8 @@ pub struct ClientFiles {
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub struct State {
+    /// When the first of kubeadm's other certificates expires, and its file.
+    pub control_plane: Option<(i64, String)>,
     pub log: Vec<Line>,
     pub access: Vec<Refusal>,
     pub disks: Vec<Disk>,

@@ -26,6 +26,8 @@ struct ApiStatus {
     /// `ready`, `not ready` or `stopped`.
     state: &'static str,
     endpoints: Vec<String>,
+    /// Days until the first certificate of kubeadm's control plane expires.
+    certificate_days: Option<i64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -90,7 +92,12 @@ impl ClientsStatus {
         for (at, server) in self.api_servers.iter().enumerate() {
             let line =
                 format!("{}  API server {}, uses {}", server.host, server.state, server.endpoints.join(", "));
-            lines.push((if at == 0 { "kube" } else { "" }, line));
+            let certificates = match server.certificate_days {
+                Some(..0) => "; certificates EXPIRED".to_owned(),
+                Some(days) => format!("; certificates: {days} days"),
+                None => String::new(),
+            };
+            lines.push((if at == 0 { "kube" } else { "" }, line + &certificates));
         }
         lines
     }
@@ -102,7 +109,12 @@ fn api_status(server: &ApiServer) -> ApiStatus {
         ApiState::NotReady(_) => "not ready",
         ApiState::LeftStopped | ApiState::Stopped => "stopped",
     };
-    ApiStatus { host: server.host.clone(), state, endpoints: server.endpoints.clone() }
+    ApiStatus {
+        host: server.host.clone(),
+        state,
+        endpoints: server.endpoints.clone(),
+        certificate_days: server.expiry.as_ref().map(|it| it.days),
+    }
 }
 
 fn instance(clients: &Clients, patroni: &Patroni) -> InstanceStatus {

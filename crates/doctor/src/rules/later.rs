@@ -139,3 +139,12 @@ fn backup(cluster: &Cluster) -> Option<Finding> {
         Finding::new(kind, "no-backup", "the cluster seems to have no recent backup").shown_by([evidence]);
     Some(finding.provided("to save one now; `--every 1h` repeats it").operate(cluster, "quorate backup"))
 }
+
+/// kubeadm's other certificates expire on the same day as those of etcd.
+pub(super) fn control_plane(cluster: &Cluster, member: &Member) -> Option<Finding> {
+    let (end, file) = member.state.control_plane.clone()?;
+    let fault =
+        quorate_planner::clients::kubernetes::Expiry::new(file, end, cluster.now).fault(&member.label)?;
+    let kind = if end < cluster.now { Kind::Down } else { Kind::Later };
+    Some(Finding::new(kind, "kubeadm-certificates", fault.to_string()).operate(cluster, &fault.cure()?))
+}

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::auth::Gateway;
-use super::kubernetes::ApiServer;
+use super::kubernetes::{ApiServer, Expiry};
 use super::{Api, Clients, ClusterKeys, Patroni, PauseOwner, UnitState, WantedClients};
 
 /// How much a fault counts, from worst to least.
@@ -53,6 +53,11 @@ pub enum Fault {
          command finishes it, or this one only starts the API server"
     )]
     ApiServerLeftStopped(String),
+    #[error(
+        "on {host}, {expiry}. Kubernetes needs `kubeadm certs renew all` and a restart of its control plane there; \
+         afterwards, replace your copies of admin.conf"
+    )]
+    ControlPlaneCertificate { host: String, expiry: Expiry },
     #[error("authentication is off, although etcd_auth is true")]
     AuthOff,
     #[error("authentication is on, although etcd_auth is false")]
@@ -101,11 +106,14 @@ impl Fault {
             | Self::LeftPaused(_)
             | Self::HalfMoved(_)
             | Self::ApiServer { .. }
+            | Self::ControlPlaneCertificate { expiry: Expiry { days: ..0, .. }, .. }
             | Self::ApiServerLeftStopped(_) => Severity::Broken,
             Self::AuthOff | Self::AuthOn | Self::MissingUsers(_) | Self::Gateway(_) => Severity::Unapplied,
-            Self::Outdated(_) | Self::Postgres { .. } | Self::TimerStopped(_) | Self::TimerFailed(_) => {
-                Severity::Attention
-            }
+            Self::ControlPlaneCertificate { .. }
+            | Self::Outdated(_)
+            | Self::Postgres { .. }
+            | Self::TimerStopped(_)
+            | Self::TimerFailed(_) => Severity::Attention,
             Self::NotSetUp(_) | Self::NoVipManager(_) | Self::Schedule { .. } | Self::Unread(_) => {
                 Severity::Omitted
             }
@@ -139,6 +147,9 @@ impl Fault {
             }
             Self::LostEtcd { .. } | Self::Address { .. } | Self::LeftPaused(_) | Self::Outdated(_) => {
                 Some("quorate sync --clients".into())
+            }
+            Self::ControlPlaneCertificate { host, .. } => {
+                Some(format!("quorate run {host} -b -m etcd_apiserver -a state=renewed"))
             }
             Self::ApiServerLeftStopped(host) => {
                 Some(format!("quorate run {host} -b -m etcd_apiserver -a state=started"))
@@ -300,7 +311,7 @@ mod tests {
             keys(clients).settings = Some(Settings { pause: Some(owner), ..Settings::default() });
         }
         fn api(clients: &mut Clients, state: ApiState) {
-            let server = |state| ApiServer { host: "k".into(), endpoints: Vec::new(), state };
+            let server = |state| ApiServer { host: "k".into(), endpoints: Vec::new(), expiry: None, state };
             clients.api_servers = [ApiState::Ready, ApiState::Stopped, state].map(server).into();
         }
         #[rustfmt::skip] // read in columns
@@ -346,8 +357,12 @@ mod tests {
 
     #[test]
     fn only_an_api_server_gets_time_for_its_kubelet() {
-        let server =
-            ApiServer { host: "k".into(), endpoints: Vec::new(), state: ApiState::NotReady("500".into()) };
+        let server = ApiServer {
+            host: "k".into(),
+            endpoints: Vec::new(),
+            expiry: None,
+            state: ApiState::NotReady("500".into()),
+        };
         assert_eq!(server.fault().map(|it| it.delay()), Some(Duration::from_mins(5)));
         assert_eq!(Fault::AuthOff.delay(), Duration::ZERO);
     }

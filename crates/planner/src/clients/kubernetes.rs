@@ -12,6 +12,40 @@ pub struct ApiServer {
     pub endpoints: Vec<String>,
     /// Whether it serves.
     pub state: ApiState,
+    /// The certificate of kubeadm's control plane that expires first.
+    pub expiry: Option<Expiry>,
+}
+
+/// The end of a certificate of the control plane.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Expiry {
+    /// Its file.
+    pub file: String,
+    /// Whole days until then; negative if it has expired.
+    pub days: i64,
+}
+
+impl Expiry {
+    /// Both times are in seconds since 1970.
+    pub fn new(file: String, end: i64, now: i64) -> Self {
+        Self { file, days: end.saturating_sub(now).div_euclid(86_400) }
+    }
+
+    /// The fault of its host, within the last 30 days and afterwards.
+    pub fn fault(&self, host: &str) -> Option<Fault> {
+        (self.days < 30)
+            .then(|| Fault::ControlPlaneCertificate { host: host.to_owned(), expiry: self.clone() })
+    }
+}
+
+impl std::fmt::Display for Expiry {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self.days {
+            ..0 => write!(f, "{} has expired", self.file),
+            0 | 1 => write!(f, "{} expires within two days", self.file),
+            days => write!(f, "{} expires in {days} days", self.file),
+        }
+    }
 }
 
 /// Whether an API server serves.
@@ -31,7 +65,11 @@ impl ApiServer {
     pub(super) fn fault(&self) -> Option<Fault> {
         let host = self.host.clone();
         match &self.state {
-            ApiState::Ready | ApiState::Stopped => None,
+            ApiState::Stopped => None,
+            ApiState::Ready => self.expiry.as_ref()?.fault(&host),
+            ApiState::NotReady(_) if self.expiry.as_ref().is_some_and(|it| it.days < 0) => {
+                self.expiry.as_ref()?.fault(&host)
+            }
             ApiState::NotReady(why) => Some(Fault::ApiServer { host, why: why.clone() }),
             ApiState::LeftStopped => Some(Fault::ApiServerLeftStopped(host)),
         }
@@ -118,5 +156,20 @@ mod tests {
         assert_eq!(change(&urls("c b a"), true, None, None, &voters), Change::Share(urls("a b")));
         assert_eq!(change(&urls("x"), false, None, None, &voters), Change::None);
         assert_eq!(change(&urls("127.0.0.1"), false, None, None, &voters), Change::None);
+    }
+
+    #[test]
+    fn ready_server_with_an_expired_certificate_is_broken() {
+        use crate::clients::Severity;
+        let severity = |end| {
+            let expiry = Some(Expiry::new("admin.conf".into(), end, 0));
+            ApiServer { host: "k".into(), endpoints: Vec::new(), state: ApiState::Ready, expiry }
+                .fault()
+                .map(|it| it.severity())
+        };
+        assert_eq!(
+            [-1, 1, 30 * 86_400].map(severity),
+            [Some(Severity::Broken), Some(Severity::Attention), None]
+        );
     }
 }

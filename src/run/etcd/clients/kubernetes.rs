@@ -3,7 +3,7 @@
 use super::script;
 use crate::run::guard::cluster::GuardContext;
 use quorate_planner::clients::endpoints::pair;
-use quorate_planner::clients::kubernetes::{ApiServer, ApiState};
+use quorate_planner::clients::kubernetes::{ApiServer, ApiState, Expiry};
 use quorate_value::{dict, str_of};
 
 /// The host's API server; `None` if it has none, or does not answer.
@@ -19,5 +19,8 @@ pub(super) async fn inspect(context: &GuardContext, host: &str) -> Option<ApiSer
         _ => ApiState::NotReady(result.get("why").map(str_of).unwrap_or_default()),
     };
     let endpoints = result.get("urls")?.as_list()?.iter().map(|url| pair(&str_of(url))).collect();
-    Some(ApiServer { host: host.to_owned(), endpoints, state })
+    let first =
+        result.get("certificate").zip(result.get("certificate_ends").and_then(quorate_value::Value::as_int));
+    let expiry = first.map(|(file, end)| Expiry::new(str_of(file), end, jiff::Timestamp::now().as_second()));
+    Some(ApiServer { host: host.to_owned(), endpoints, state, expiry })
 }
