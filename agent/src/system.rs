@@ -26,6 +26,7 @@ pub mod pty;
 pub mod regex;
 pub mod resolve;
 pub mod revision;
+pub mod salvage;
 pub mod scratch;
 pub mod shadow;
 pub mod shlex;

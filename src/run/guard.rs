@@ -78,6 +78,8 @@ pub struct Guard {
     memory: Arc<FailedAttempts>,
     credentials: crate::run::etcd::discovery::credentials::HostCredentials,
     locks: lease::Locks,
+    /// The clusters whose members answer reads, but skip writes.
+    skipping: Mutex<std::collections::HashSet<String>>,
     groups: group::HostGroups,
 }
 
@@ -361,6 +363,13 @@ impl Guard {
             self.allowed().remove(host);
         }
         Ok(self.grant(request, &action, held_lock, &verdict, &seen).await)
+    }
+
+    /// Records whether a cluster skips writes, which only the facts of its hosts show. It cannot be locked then.
+    pub(crate) fn record_skipping(&self, cluster: &str, skips: bool) {
+        let mut all = self.skipping.lock().unwrap_or_else(PoisonError::into_inner);
+        all.remove(cluster);
+        all.extend(skips.then(|| cluster.to_owned()));
     }
 
     /// The endpoints that have not answered recently.

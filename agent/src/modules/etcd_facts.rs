@@ -13,7 +13,7 @@ use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::modules::etcd_service::{self, PROCESS};
 use crate::spec::{Param, ParamType, Spec};
 use crate::system::wal;
-pub(crate) use host::free_bytes;
+pub(crate) use host::{free_bytes, with_salvage};
 use quorate_value::{Dict, Value, dict, str_of};
 use settings::StartSettings;
 use std::collections::BTreeSet;

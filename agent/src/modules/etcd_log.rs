@@ -3,10 +3,10 @@
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
-use crate::modules::etcd_facts;
+use crate::modules::etcd_facts::{self, settings::StartSettings};
 use crate::modules::etcd_service::{self, PROCESS};
 use crate::spec::{Param, ParamType, Spec};
-use crate::system::{patroni, revision, wal};
+use crate::system::{patroni, revision, salvage, wal};
 use quorate_value::{Dict, Value};
 use std::path::Path;
 
@@ -24,7 +24,8 @@ static SPEC: Spec = Spec::new(
         "`committed`: marks all log entries as committed and makes a learner a voting member. Use it only for the one member \
          that starts with `force-new-cluster`: etcd would drop the uncommitted entries, and cannot form a new cluster from a \
          learner. `alone`: the same, and removes all other members, so that the member starts as a cluster of one without \
-         that setting; it deletes the keys with Patroni's primary. `restored`: for data restored from a snapshot. Hides the keys in which Patroni recorded its primary, because a \
+         that setting; it deletes the keys with Patroni's primary. If the data is damaged, it is rebuilt from what can be read, and \
+         `damaged` is where the former files are. `restored`: for data restored from a snapshot. Hides the keys in which Patroni recorded its primary, because a \
          replica that finds its own name there becomes a second primary. `raised`: raises the data's revision to `revision`, and \
          marks all older ones as compacted, so that watchers read their keys again. All members need the same number. `read`: only \
          returns `revision`, that of the data, or 0 if there is none; the member may be running.",
@@ -71,6 +72,25 @@ impl Module for EtcdLog {
                 log_dir.display()
             ))
         };
+        let leave_alone = |member: &Path, log: &Path| {
+            let database = member.join("snap/db");
+            let keys = if database.exists() { patroni::outdated(&database)? } else { Vec::new() };
+            wal::history::remove_others(log, &member.join("snap"), args.nonempty("peer"), &keys)
+        };
+        if args.text("state") == "alone" && !salvage::is_sound(&member, &log_dir) {
+            let settings = StartSettings::of(ctx, &process, args.text("unit"));
+            let salvaged = etcd_facts::with_salvage(&settings, &member, |left| {
+                let outcome = Outcome::changed().with("salvage", left.describe());
+                if ctx.check {
+                    return Ok(outcome);
+                }
+                let ((_, end), kept) = left.carry_out(|new| leave_alone(new, &new.join("wal")))?;
+                Ok(outcome.with("log", etcd_facts::log_end(&end)).with("damaged", kept.display().to_string()))
+            });
+            return salvaged.unwrap_or_else(|| Err(std::io::Error::other("too little can be read"))).map_err(
+                |why| Failure::new(format!("cannot salvage the damaged data in {}: {why}", data.display())),
+            );
+        }
         if ctx.check {
             let end = wal::end(&log_dir)
                 .ok_or_else(|| Failure::new(format!("no etcd log found in {}", log_dir.display())))?;
@@ -78,12 +98,7 @@ impl Module for EtcdLog {
                 .with("log", etcd_facts::log_end(&end)));
         }
         let (before, after) = match args.text("state") {
-            "alone" => {
-                let keys = if database.exists() { patroni::outdated(&database) } else { Ok(Vec::new()) };
-                keys.and_then(|keys| {
-                    wal::history::remove_others(&log_dir, &member.join("snap"), args.nonempty("peer"), &keys)
-                })
-            }
+            "alone" => leave_alone(&member, &log_dir),
             _ => wal::commit(&log_dir),
         }
         .map_err(log_error)?;

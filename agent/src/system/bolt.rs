@@ -7,6 +7,9 @@
 //!
 //! Not here: the content of etcd's buckets.
 
+mod build;
+pub mod remains;
+
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -125,6 +128,7 @@ fn leaf(id: u64, entries: &[(Vec<u8>, Vec<u8>)], flags: u32) -> Vec<u8> {
 }
 
 /// A meta page, which describes one state of the file.
+#[derive(Clone)]
 struct Meta {
     /// The bytes that its checksum covers, and their offset in the file.
     fields: [u8; 56],
@@ -136,8 +140,8 @@ struct Meta {
     transaction: u64,
 }
 
-/// The newest valid state. The file has a meta page for each of the last two states.
-fn newest_meta(file: &File) -> Result<Meta> {
+/// The valid states, the newest first. The file has a meta page for each of the last two.
+fn metas(file: &File) -> Vec<Meta> {
     let read = |page: u64| -> Option<Meta> {
         let (mut bytes, offset) = ([0; 64], page + PAGE_HEADER as u64);
         file.read_exact_at(&mut bytes, offset).ok()?;
@@ -153,13 +157,10 @@ fn newest_meta(file: &File) -> Result<Meta> {
     };
     let first = read(0);
     let second = read(first.as_ref().map_or(4096, |meta| meta.page_size));
-    let newest = first.into_iter().chain(second).max_by_key(|meta| meta.transaction);
-    let meta = newest.ok_or_else(|| damaged("it has no valid header, or is not an etcd database"))?;
-    if meta.page_size.is_power_of_two() && (512..=1 << 20).contains(&meta.page_size) {
-        Ok(meta)
-    } else {
-        Err(damaged("invalid page size"))
-    }
+    let mut all: Vec<Meta> = second.into_iter().chain(first).collect();
+    all.retain(|meta| meta.page_size.is_power_of_two() && (512..=1 << 20).contains(&meta.page_size));
+    all.sort_by_key(|meta| std::cmp::Reverse(meta.transaction));
+    all
 }
 
 struct Tree<'a> {
@@ -174,7 +175,12 @@ struct Tree<'a> {
 
 impl<'a> Tree<'a> {
     fn open(file: &'a File) -> Result<Self> {
-        let (size, meta) = (file.metadata()?.len(), newest_meta(file)?);
+        let newest = metas(file).into_iter().next();
+        Self::at(file, newest.ok_or_else(|| damaged("it has no valid header, or is not an etcd database"))?)
+    }
+
+    fn at(file: &'a File, meta: Meta) -> Result<Self> {
+        let size = file.metadata()?.len();
         Ok(Tree { file, size, pages_left: Cell::new(size / meta.page_size), meta, last_only: false })
     }
 
@@ -206,6 +212,11 @@ impl<'a> Tree<'a> {
     fn page(&self, id: u64, depth: usize, visit: Visit<'_>) -> Result<()> {
         self.pages_left
             .set(self.pages_left.get().checked_sub(1).ok_or_else(|| damaged("the page tree has a loop"))?);
+        self.elements(&self.read(id)?, id * self.meta.page_size, depth, visit)
+    }
+
+    /// A page, with the pages into which it overflows.
+    fn read(&self, id: u64) -> Result<Vec<u8>> {
         let offset = id.checked_mul(self.meta.page_size).filter(|offset| *offset < self.size);
         let offset = offset.ok_or_else(|| damaged("a page is beyond the end of the file"))?;
         let mut header = [0; PAGE_HEADER];
@@ -220,7 +231,7 @@ impl<'a> Tree<'a> {
         }
         let mut bytes = vec![0; usize::try_from(length).map_err(|_| damaged("a page is too long"))?];
         self.file.read_exact_at(&mut bytes, offset)?;
-        self.elements(&bytes, offset, depth, visit)
+        Ok(bytes)
     }
 
     /// Visits the entries of a page that begins at `offset` of the file.

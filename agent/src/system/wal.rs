@@ -8,13 +8,14 @@
 //! them.
 
 pub mod history;
+pub mod rewrite;
 
-use crc::{CRC_32_ISCSI, Crc};
+use crc::{CRC_32_ISCSI, Crc, Table};
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
-const CASTAGNOLI: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
+static CASTAGNOLI: Crc<u32, Table<16>> = Crc::<u32, Table<16>>::new(&CRC_32_ISCSI);
 
 // Types of records.
 const METADATA: u64 = 1;
@@ -268,6 +269,11 @@ impl<'a> Record<'a> {
         }
     }
 
+    /// Whether it is sound, after a record with this checksum.
+    fn follows(&self, before: u32) -> bool {
+        (METADATA..=SNAPSHOT).contains(&self.kind) && self.checksum(before) == self.sum
+    }
+
     /// The checksum that this record must have if the previous record has `before`. A record of type `CHECKSUM` starts
     /// a new sum.
     fn checksum(&self, before: u32) -> u32 {
@@ -295,6 +301,15 @@ impl<R: Read> Records<R> {
     /// The record that [`next`](Self::next) returned last.
     fn last(&self) -> Option<Record<'_>> {
         (!self.frame.is_empty()).then(|| Record::parse(&self.frame))
+    }
+
+    /// Whether that record, whose frame begins at this offset, has a sector of zeros. Only then does etcd take a wrong
+    /// checksum for an interrupted write, and repair it.
+    fn is_torn(&self, offset: u64) -> bool {
+        const SECTOR: usize = 512;
+        let (first, rest) =
+            self.frame.split_at((SECTOR - (offset as usize + 8) % SECTOR).min(self.frame.len()));
+        rest.chunks(SECTOR).chain([first]).any(|sector| sector.iter().all(|byte| *byte == 0))
     }
 
     fn next(&mut self) -> Option<Record<'_>> {

@@ -48,7 +48,7 @@ pub fn diagnose(cluster: &Cluster) -> Diagnosis {
         voters.clone().filter(|it| matches!(it.health, Health::Healthy | Health::Behind(_))).count();
     Diagnosis {
         cluster: one_line(&cluster.inventory.cluster),
-        quorum: healthy > 0,
+        quorum: cluster.facts.has_quorum(),
         voters: voters.count(),
         healthy,
         members: cluster.members.iter().map(|it| row(cluster, it)).collect(),

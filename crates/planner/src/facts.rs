@@ -147,6 +147,10 @@ pub struct HostFacts {
     pub data: Option<DataFacts>,
     /// The data directory has a store.
     pub store: bool,
+    /// The index of the store, if the log ends before it. etcd skips all entries up to that index.
+    pub store_ahead: Option<u64>,
+    /// What can be rebuilt of data that is damaged.
+    pub salvage: Option<Salvage>,
     /// The directory that the member's settings name, if it has a log and is not the one of the inventory.
     pub other_directory: Option<OtherDirectory>,
     /// The mount point of the data directory, if `/etc/fstab` has it and nothing is mounted there.
@@ -181,6 +185,37 @@ pub struct HostFacts {
     /// What the steps of an upgrade have found out.
     #[serde(skip)]
     pub offer: Offer,
+}
+
+/// What can be rebuilt of damaged data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+pub struct Salvage {
+    /// What it begins with.
+    pub source: SalvageSource,
+    /// The revision of that.
+    pub revision: u64,
+    /// The entries of the log that are applied to it.
+    pub replayed: u64,
+    /// The last entry that it then has.
+    pub index: u64,
+    /// Later entries that are known to have existed.
+    pub lost: u64,
+    /// Bytes of the store.
+    pub size: u64,
+}
+
+/// What a salvage begins with.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum SalvageSource {
+    /// The store, which is whole.
+    Store,
+    /// The store as it was before its last transaction.
+    PreviousStore,
+    /// The pages of the store that can be read.
+    Pages,
+    /// An empty store, since the log has all entries.
+    Log,
 }
 
 /// What a restore leaves in the data that it creates.
@@ -363,6 +398,23 @@ impl ClusterFacts {
 }
 
 impl Facts {
+    /// The index of a host's store, if no log reaches it. Its member reads, but skips new writes until then.
+    pub fn skips_until(&self, host: &str) -> Option<u64> {
+        let own = self.hosts.get(host)?;
+        let is_of_cluster = |log: &LogEnd| own.log().is_none_or(|own| own.cluster == log.cluster);
+        let logs = self.hosts.values().filter_map(HostFacts::log).filter(is_of_cluster);
+        own.store_ahead.filter(|applied| logs.clone().all(|log| log.index < *applied))
+    }
+
+    /// Whether a quorum serves clients. Reads do not show that, if too many voters skip writes.
+    pub fn has_quorum(&self) -> bool {
+        let voters = self.cluster.members.iter().filter(|it| !it.learner);
+        let applies = |it: &&Member| it.host.as_deref().and_then(|host| self.skips_until(host)).is_none();
+        let working = voters.clone().filter(|it| it.health.answers()).filter(applies).count();
+        self.cluster.commits()
+            && (voters.clone().all(|it| applies(&it)) || working >= crate::quorum::quorum(voters.count()))
+    }
+
     /// Whether the facts may change within seconds by themselves: a running member is starting, catching up or
     /// electing a leader. A plan on such facts could be refused for no lasting reason.
     pub fn is_unsettled(&self) -> bool {

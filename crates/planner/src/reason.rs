@@ -297,6 +297,7 @@ impl fmt::Display for Reason {
                 "the cluster has no quorum, and there is no answer from {}: start these hosts, or repair ssh to them",
                 list(hosts)
             ),
+            Self::MajorityLost { left: 0, .. } => "the cluster takes no writes: no voter has intact data, but data is left to rebuild it from".to_owned(),
             Self::MajorityLost { left, voters } => {
                 format!("the cluster has no quorum, and only {left} of its {voters} voters can start with their data")
             }

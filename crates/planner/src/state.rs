@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::endpoint::same_place;
-use crate::facts::{Facts, Health, HostFacts, ListState, LogEnd, Member, Process};
+use crate::facts::{Facts, Health, HostFacts, ListState, LogEnd, Member, Process, Salvage};
 use crate::id::{ClusterId, MemberId};
 use crate::quorum::{VoterCount, largest_connected, quorum};
 use crate::{Inventory, Runtime, Step, WantedHost};
@@ -53,6 +53,11 @@ impl Host<'_> {
         self.facts?.log()
     }
 
+    /// What can be rebuilt of the data of its member, if that cannot start.
+    pub(crate) fn salvage(&self) -> Option<Salvage> {
+        self.facts?.salvage.filter(|_| matches!(self.data, Data::Damaged(_) | Data::StoreOnly))
+    }
+
     pub(crate) fn has_process(&self) -> bool {
         self.process != Process::Stopped
     }
@@ -88,7 +93,7 @@ pub(crate) struct State<'a> {
 impl<'a> State<'a> {
     pub(crate) fn new(facts: &'a Facts, inventory: &'a Inventory, done: &'a [Step]) -> Self {
         let seen = &facts.cluster;
-        let quorum = seen.commits() && seen.list == ListState::Agreed;
+        let quorum = facts.has_quorum() && seen.list == ListState::Agreed;
         let host = |wanted: &'a WantedHost| {
             let facts = facts.hosts.get(&wanted.name);
             // a member with this host's name may answer on another machine
@@ -164,6 +169,14 @@ impl<'a> State<'a> {
         let Some(facts) = host.facts else { return Data::Unknown };
         if self.corrupt && entry.is_some_and(differs) && self.is_outvoted() {
             return Data::Damaged("it differs from the data of the other members".to_owned());
+        }
+        let is_own = facts.log().is_none_or(|log| entry.is_some_and(|it| it.id == log.member));
+        if let Some(applied) = self.facts.skips_until(&host.wanted.name).filter(|_| is_own) {
+            let end = facts.log().map_or(0, |log| log.index);
+            let skips = format!(
+                "its log ends at entry {end}, before its store at entry {applied}, so it skips new writes"
+            );
+            return Data::Damaged(facts.data.as_ref().and_then(|it| it.damage.clone()).unwrap_or(skips));
         }
         if entry.is_some_and(|it| it.is_healthy() && host.has_process()) {
             return Data::Own;
@@ -298,6 +311,10 @@ impl<'a> State<'a> {
                 Step::UpdateAddress { .. } => self.arrive(host),
                 Step::ForceNew { .. } => {
                     self.members.retain(|it| it.host.as_ref() == Some(host));
+                    // damaged data may have no member list
+                    if self.members.is_empty() {
+                        self.members.push(self.new_member(host, true));
+                    }
                     self.change_entry(host, |it| it.learner = false);
                     self.arrive(host);
                 }

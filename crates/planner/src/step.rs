@@ -75,6 +75,8 @@ pub enum Step {
         host: String,
         /// Copy its data first.
         copy: bool,
+        /// Its data is damaged, and is rebuilt beside the present files.
+        salvages: bool,
     },
     /// Check that these hosts can run members with restored data, and issue the certificates that they lack.
     PrepareRestore(Vec<String>),
@@ -261,6 +263,9 @@ impl fmt::Display for Step {
             Self::ClearCorrupt => f.write_str("clear the alarm CORRUPT"),
             Self::ClearNoSpace => f.write_str("clear the alarm NOSPACE"),
             Self::Abandon(_) => write!(f, "stop {hosts}, and move its data aside"),
+            Self::ForceNew { salvages: true, .. } => {
+                write!(f, "salvage the data of {hosts}, and create a new cluster from it")
+            }
             Self::ForceNew { copy: true, .. } => write!(f, "create a new cluster from the data of {hosts}"),
             Self::ForceNew { copy: false, .. } => {
                 write!(f, "create a new cluster from the data of {hosts}, without keeping a copy")

@@ -176,7 +176,9 @@ pub(super) fn judge(facts: &ClusterFacts<'_>) -> ClusterStatus {
         })
         .collect();
     let mut next = Vec::new();
-    let quorum = seen.commits();
+    // members that skip writes still answer reads
+    let is_lost = |it: &Problem| matches!(*it.reason, Reason::MajorityLost { .. });
+    let quorum = seen.commits() && !facts.problems.unwrap_or_default().iter().any(is_lost);
     let known = quorum || seen.members.iter().any(|member| is_known(&member.condition));
     let access_problem = facts.access_problem.filter(|_| !known || seen.is_denied);
     next.extend(access_problem.map(|why| facts.problem(why.to_owned(), None)));

@@ -72,7 +72,7 @@ pub(crate) async fn collect(
         member.is_some_and(|it| it.role != MemberRole::Unlisted && it.condition == MemberCondition::Healthy)
     };
     let verified = hosts.iter().zip(&mut answers).map(async |(host, answer)| {
-        if answer.as_ref().is_some_and(|it| it.process != Process::Stopped || it.data.is_some())
+        if answer.as_ref().is_some_and(|it| it.process != Process::Stopped || it.data.is_some() || it.store)
             && !is_healthy(host)
             && !patience.data.is_zero()
         {
@@ -87,6 +87,7 @@ pub(crate) async fn collect(
         let differing = differing_voters(reach, &seen).await;
         facts.cluster = quorate_etcd::facts::cluster_facts(&seen, cluster.policy.max_lag, differing);
     }
+    context.run.guard.record_skipping(cluster.name(), facts.cluster.commits() && !facts.has_quorum());
     context.run.record_cluster(cluster.name(), &seen, cluster.policy.max_lag);
     (facts, seen)
 }

@@ -41,7 +41,8 @@ impl Guard {
         endpoints: &[Endpoint],
         seen: &Observation,
     ) -> Result<(), RefusedStep> {
-        if !seen.commits() || !seen.alarms.is_empty() {
+        let skips = self.skipping.lock().is_ok_and(|all| all.contains(cluster));
+        if skips || !seen.commits() || !seen.alarms.is_empty() {
             return Ok(()); // no lease can be created there
         }
         match self.take(call, cluster, KEY, access, endpoints, TRANSIENT_TIMEOUT).await {

@@ -7,12 +7,13 @@ use super::{former_data_path, log_end, unit_properties};
 use crate::module::Ctx;
 use crate::modules::etcd_survey::access;
 use crate::system::pki::cert::Certificate;
+use crate::system::salvage::{self, Salvage};
 use crate::system::wal::{self, history};
-use crate::system::{alarms, bolt, revision};
+use crate::system::{alarms, revision};
 use quorate_value::{Dict, Value, dict, from_json_str, str_of};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 /// Written when a member joins; it has the member's ID.
 const JOINED: &str = "/etc/etcd/joined";
@@ -53,11 +54,18 @@ pub(super) fn describe(ctx: &Ctx, found: &Found<'_>, verifies: bool) -> Dict {
     let is_recent = age(Path::new(JOINED)).is_some_and(|age| age < Duration::from_hours(1));
     let joined = read(JOINED).trim().to_owned();
     let beside = former_data_path(found.data, &read("/proc/self/mountinfo"));
+    let (end, ahead) = ends(found, !statuses.is_empty());
+    let verifies = verifies || ahead.is_some();
+    let (data, is_damaged) = found.has_log.then(|| data(found, end, verifies, last_error.as_deref())).unzip();
+    let salvage = (verifies && (is_damaged != Some(false) || ahead.is_some()))
+        .then(|| with_salvage(&settings, &found.data.join("member"), |it| Value::from(it.describe())));
     dict! {
         "machine" => if boot.is_empty() { String::new() } else { format!("{} {}", boot.trim(), network.display()) },
         "process" => process,
         "started" => statuses.iter().filter_map(|(_, started)| *started).min(),
-        "data" => found.has_log.then(|| Value::from(data(found, verifies, last_error.as_deref()))),
+        "data" => data.map(Value::from),
+        "store_ahead" => ahead.map(|index| index as i64),
+        "salvage" => salvage.flatten(),
         "last_error" => last_error,
         "store" => found.data.join("member/snap/db").exists(),
         "other_directory" => other_directory(&settings, found.data).map(Value::from),
@@ -118,27 +126,58 @@ fn process_status(pid: i64) -> Option<(bool, Option<i64>)> {
     (name.contains("etcd") || has_lock()).then(|| (is_frozen, started()))
 }
 
-fn data(found: &Found<'_>, verifies: bool, last_error: Option<&str>) -> Dict {
+/// [`Salvage::with`] for a member with these settings. A log in another directory may only be unmounted, and cannot be
+/// replaced together with the store.
+pub(crate) fn with_salvage<T>(
+    settings: &StartSettings,
+    member: &Path,
+    work: impl FnOnce(&Salvage<'_>) -> T,
+) -> Option<T> {
+    let log = member.join("wal");
+    if settings.path("wal-dir").is_some_and(|path| log != Path::new(&path)) || log.is_symlink() {
+        return None;
+    }
+    Salvage::with(member, &settings.get("name").map(|it| it.value).unwrap_or_default(), work)
+}
+
+/// The end of the log, and the index of the store if it is beyond that. A member that `runs` may apply an entry a moment
+/// before it has logged it.
+fn ends(found: &Found<'_>, runs: bool) -> (Option<wal::WalEnd>, Option<u64>) {
+    let (applied, began) = (salvage::applied(&found.data.join("member/snap/db")), Instant::now());
+    loop {
+        let end = wal::end(found.log);
+        let ahead = applied.filter(|applied| end.is_some_and(|end| end.index < *applied));
+        if ahead.is_none() || !runs || began.elapsed() > Duration::from_secs(1) {
+            return (end, ahead);
+        }
+        std::thread::sleep(Duration::from_millis(200));
+    }
+}
+
+/// Describes the data, and returns whether its files are damaged.
+fn data(
+    found: &Found<'_>,
+    mut end: Option<wal::WalEnd>,
+    verifies: bool,
+    last_error: Option<&str>,
+) -> (Dict, bool) {
     let snapshots = found.data.join("member/snap");
     let store = snapshots.join("db");
     let sizes = |directory: &Path| -> u64 {
         let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
         entries.filter_map(|entry| entry.metadata().ok()).map(|file| file.len()).sum()
     };
-    let (mut end, mut damage, mut members) = (wal::end(found.log), None, Vec::new());
+    let (mut is_damaged, mut damage, mut members) = (false, None, Vec::new());
     if verifies {
         match history::read(found.log, &snapshots) {
             Ok(history) => {
                 end = Some(history.end).filter(|end| end.member != 0);
-                damage = history.damage;
+                damage = salvage::damage(&history, &snapshots);
                 members = history.members.iter().map(|(id, member)| member_result(*id, member)).collect();
             }
             Err(error) => damage = Some(format!("cannot read {}: {error}", found.log.display())),
         }
-        // a running member writes to its store meanwhile, so a page may seem damaged once
-        let verified = || verify_store(&store);
-        damage = damage
-            .or_else(|| verified().and_then(|_| verified()).map(|why| format!("{}: {why}", store.display())));
+        is_damaged = damage.is_some();
         // the leader knows how far this member's log once was
         let is_behind = |error: &&str| {
             end.is_some_and(|end| {
@@ -161,7 +200,7 @@ fn data(found: &Found<'_>, verifies: bool, last_error: Option<&str>) -> Dict {
     if verifies && let Ok(raised) = std::fs::File::open(&store).and_then(|file| alarms::read(&file)) {
         result.insert("alarms", raised);
     }
-    result
+    (result, is_damaged)
 }
 
 fn member_result(id: u64, member: &history::LoggedMember) -> Value {
@@ -169,25 +208,6 @@ fn member_result(id: u64, member: &history::LoggedMember) -> Value {
         "id" => format!("{id:x}"), "name" => &member.name, "learner" => member.learner, "served" => member.served,
         "peer_urls" => member.peer_urls.iter().map(Value::from).collect::<Value>(),
     })
-}
-
-/// Why a store cannot be read. Without a store, etcd rebuilds it from a log that has all entries.
-fn verify_store(store: &Path) -> Option<String> {
-    let file = match std::fs::File::open(store) {
-        Ok(file) => file,
-        Err(error) => {
-            let snapshots = std::fs::read_dir(store.parent()?).ok()?.flatten();
-            let mut names = snapshots.map(|entry| entry.file_name().to_string_lossy().into_owned());
-            return names.any(|name| name.ends_with(".snap")).then(|| error.to_string());
-        }
-    };
-    match bolt::verify(&file) {
-        Ok(buckets) => ["meta", "members", "lease", "key"]
-            .iter()
-            .find(|name| !buckets.iter().any(|it| it == name.as_bytes()))
-            .map(|name| format!("the database is damaged: the bucket `{name}` is missing")),
-        Err(error) => Some(error.to_string()),
-    }
 }
 
 /// The last error that etcd has logged before it ended, unless it was stopped.

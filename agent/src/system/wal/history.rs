@@ -5,7 +5,7 @@
 //! The IDs of the members come from the newest snapshot and the changes after it, as in raft. The store only adds names
 //! and URLs: it may lag behind the log, and the restore of etcd 3.4 leaves the members of the old cluster in it.
 
-use super::{ENTRY, ProtobufField, Records, WalEnd, fields, message, number, segments};
+use super::{ENTRY, ProtobufField, Records, SNAPSHOT, WalEnd, fields, message, number, segments};
 use crate::system::bolt;
 use quorate_value::{Value, dict, from_json_str, str_of, to_json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +14,7 @@ use std::io::{self, BufReader};
 use std::path::Path;
 
 // Types of changes of the membership.
-const ADD_VOTER: u64 = 0;
+pub(super) const ADD_VOTER: u64 = 0;
 const REMOVE: u64 = 1;
 const UPDATE: u64 = 2;
 const ADD_LEARNER: u64 = 3;
@@ -41,10 +41,16 @@ pub struct History {
     pub damage: Option<String>,
     /// The members at the end of the log, by their IDs.
     pub members: BTreeMap<u64, LoggedMember>,
+    /// The index of the `.snap` file from which etcd would start; 0 for none.
+    pub start: u64,
+    /// The snapshots that the log records.
+    recorded: Vec<u64>,
+    /// Indexes up to which the log has no entries: its files were purged, or the leader has sent a snapshot.
+    skipped: Vec<u64>,
 }
 
 impl LoggedMember {
-    fn parse(json: &[u8]) -> Self {
+    pub(crate) fn parse(json: &[u8]) -> Self {
         let value = from_json_str(&String::from_utf8_lossy(json)).unwrap_or_default();
         let list = |name: &str| {
             value
@@ -64,18 +70,16 @@ impl LoggedMember {
     }
 }
 
-/// Reads the part of a log that etcd reads when it starts: from the newest snapshot on.
+/// Reads all files of a log, as etcd does when it starts.
 pub fn read(log: &Path, snapshots: &Path) -> io::Result<History> {
     let stored = stored_members(&snapshots.join("db"));
-    let mut files = segments(log)?;
+    let files = segments(log)?;
     let first_index = |file: &Path| WalEnd::before(file).map_or(0, |before| before.index);
-    let (from, ids) = newest_snapshot(snapshots).unwrap_or_else(|| {
+    let (from, ids) = SnapFile::all(snapshots).next().map(|it| (it.index, it.members)).unwrap_or_else(|| {
         let is_complete = files.first().is_some_and(|file| first_index(file) == 0);
         let ids = stored.iter().filter(|_| !is_complete).map(|(id, it)| (*id, it.learner));
         (0, ids.collect())
     });
-    let unread = files.iter().rposition(|file| first_index(file) < from).unwrap_or(0);
-    files.drain(..unread);
 
     let mut history = History::default();
     let mut changes: Vec<(u64, Vec<u8>)> = Vec::new();
@@ -83,13 +87,23 @@ pub fn read(log: &Path, snapshots: &Path) -> io::Result<History> {
     for (at, file) in files.iter().enumerate() {
         let follows = at == 0 || sequence(&files[at - 1]).and_then(|it| it.checked_add(1)) == sequence(file);
         history.damage = if follows {
-            read_segment(file, at == 0, &mut history.end, &mut changes)?
+            read_segment(file, at == 0, at + 1 == files.len(), &mut history, &mut changes)?
         } else {
             Some(format!("the file of the log before {} is missing", file.display()))
         };
         if history.damage.is_some() {
             break;
         }
+    }
+    let commit = history.end.commit;
+    let mut usable = SnapFile::all(snapshots).map(|it| it.index);
+    history.start = usable.find(|index| *index <= commit && history.recorded.contains(index)).unwrap_or(0);
+    if let Some(index) = history.skipped.iter().find(|index| history.start < **index && **index <= commit) {
+        let why = format!(
+            "the log begins after entry {index}, and {} has no snapshot of the ones before",
+            snapshots.display()
+        );
+        history.damage.get_or_insert(why);
     }
     let member =
         |(id, learner)| (id, LoggedMember { learner, ..stored.get(&id).cloned().unwrap_or_default() });
@@ -101,16 +115,18 @@ pub fn read(log: &Path, snapshots: &Path) -> io::Result<History> {
     Ok(history)
 }
 
-/// Reads one file of the log into `end` and `changes`. Returns where it is damaged.
+/// Reads one file of the log into `history` and `changes`. Returns where it is damaged.
 fn read_segment(
     file: &Path,
     is_first: bool,
-    end: &mut WalEnd,
+    is_last: bool,
+    History { end, recorded, skipped, .. }: &mut History,
     changes: &mut Vec<(u64, Vec<u8>)>,
 ) -> io::Result<Option<String>> {
     let before = WalEnd::before(file).unwrap_or_default();
     if is_first {
         *end = before;
+        skipped.push(before.index);
     } else if end.index < before.index {
         return Ok(Some(format!("the log lacks entries before {}", file.display())));
     }
@@ -118,12 +134,17 @@ fn read_segment(
     let (mut sum, mut at) = (0, 0);
     let mut is_intact = true;
     while let Some(record) = records.next() {
-        if record.checksum(sum) != record.sum {
+        if !record.follows(sum) {
             // only the last record can be incomplete after a power failure
-            is_intact = records.next().is_none();
+            is_intact = is_last && records.is_torn(at) && records.next().is_none();
             break;
         }
         sum = record.sum;
+        if record.kind == SNAPSHOT {
+            let index = number(&fields(record.data), 1).unwrap_or(0);
+            recorded.push(index);
+            skipped.extend((index > end.index).then_some(index));
+        }
         end.apply(&record);
         if record.kind == ENTRY {
             // an entry overwrites those from its index on
@@ -147,6 +168,12 @@ fn has_later_records(file: &Path, end: u64) -> io::Result<bool> {
     use std::io::{Read as _, Seek as _};
     const LARGEST_WRITE: u64 = 2 << 20;
     let mut file = File::open(file)?;
+    let mut head = [0; 8];
+    file.seek(io::SeekFrom::Start(end))?;
+    // etcd does not start with a length that no record can have
+    if file.read_exact(&mut head).is_ok() && head[4..7] != [0; 3] {
+        return Ok(true);
+    }
     file.seek(io::SeekFrom::Start(end + LARGEST_WRITE))?;
     let mut rest = Vec::new();
     file.take(1 << 16).read_to_end(&mut rest)?;
@@ -190,7 +217,7 @@ fn apply(
 }
 
 /// The first field with this tag that has bytes.
-fn bytes<'a>(fields: &[(u64, ProtobufField<'a>)], which: u64) -> &'a [u8] {
+pub(super) fn bytes<'a>(fields: &[(u64, ProtobufField<'a>)], which: u64) -> &'a [u8] {
     let found = fields.iter().find_map(|(tag, part)| match part {
         ProtobufField::Bytes(bytes) if *tag == which => Some(*bytes),
         _ => None,
@@ -198,12 +225,26 @@ fn bytes<'a>(fields: &[(u64, ProtobufField<'a>)], which: u64) -> &'a [u8] {
     found.unwrap_or_default()
 }
 
-/// The index of the newest readable snapshot, and its members: the ID, and whether it is a learner.
-fn newest_snapshot(directory: &Path) -> Option<(u64, Vec<(u64, bool)>)> {
-    let mut files: Vec<_> = std::fs::read_dir(directory).ok()?.flatten().map(|entry| entry.path()).collect();
-    files.retain(|path| path.extension().is_some_and(|end| end == "snap"));
-    files.sort();
-    files.iter().rev().find_map(|path| {
+/// A `.snap` file.
+pub(super) struct SnapFile {
+    pub(super) index: u64,
+    /// Each member's ID, and whether it is a learner.
+    members: Vec<(u64, bool)>,
+    /// The store of the v2 API, as JSON.
+    pub(super) v2: Vec<u8>,
+}
+
+impl SnapFile {
+    /// The readable ones, the newest first.
+    pub(super) fn all(directory: &Path) -> impl Iterator<Item = Self> {
+        let mut files: Vec<_> =
+            std::fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path()).collect();
+        files.retain(|path| path.extension().is_some_and(|end| end == "snap"));
+        files.sort();
+        files.into_iter().rev().filter_map(|path| Self::read(&path))
+    }
+
+    fn read(path: &Path) -> Option<Self> {
         let content = std::fs::read(path).ok()?;
         let outer = fields(&content);
         let snapshot = bytes(&outer, 2);
@@ -215,8 +256,9 @@ fn newest_snapshot(directory: &Path) -> Option<(u64, Vec<(u64, bool)>)> {
             ProtobufField::Number(id) if *tag <= 2 => Some((*id, *tag == 2)),
             _ => None,
         };
-        Some((number(&metadata, 2)?, fields(bytes(&metadata, 1)).iter().filter_map(id).collect()))
-    })
+        let members = fields(bytes(&metadata, 1)).iter().filter_map(id).collect();
+        Some(Self { index: number(&metadata, 2)?, members, v2: bytes(&fields(snapshot), 1).to_vec() })
+    }
 }
 
 /// The members in the store, as far as it can be read.
@@ -231,6 +273,12 @@ fn stored_members(store: &Path) -> BTreeMap<u64, LoggedMember> {
         })
     });
     members
+}
+
+/// A change of the membership, as an entry has it.
+pub(super) fn change(kind: u64, id: u64, context: &str) -> Vec<u8> {
+    use ProtobufField::{Bytes, Number};
+    message(&[(1, Number(0)), (2, Number(kind)), (3, Number(id)), (4, Bytes(context.as_bytes()))])
 }
 
 /// Commits the whole log, and appends the removal of every other member, as `--force-new-cluster` does. If `peer` is not
@@ -251,12 +299,6 @@ pub fn remove_others(
     let own = history.end.member;
     let Some(entry) = history.members.get(&own) else {
         return Err(io::Error::new(io::ErrorKind::InvalidData, "its member was removed from the cluster"));
-    };
-    let change = |kind, id, context: &str| {
-        let numbers = [(1, 0), (2, kind), (3, id)].map(|(tag, number)| (tag, ProtobufField::Number(number)));
-        message(
-            &numbers.into_iter().chain([(4, ProtobufField::Bytes(context.as_bytes()))]).collect::<Vec<_>>(),
-        )
     };
     // etcd ignores the removal of a member that it does not have
     let mut others: BTreeSet<u64> = history.members.keys().copied().collect();

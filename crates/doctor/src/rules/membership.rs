@@ -348,6 +348,12 @@ pub(super) fn data_evidence(cluster: &Cluster, member: &Member) -> String {
     let Some(facts) = cluster.host(member) else { return format!("{path} could not be read in time") };
     match (facts.data.as_ref().and_then(|it| it.damage.as_ref()), facts.data.as_ref().and_then(|it| it.log)) {
         (Some(damage), _) => damage.clone(),
+        (None, Some(log)) if cluster.facts.skips_until(&member.label).is_some() => {
+            format!(
+                "the log in {path} ends at entry {}, before the store, so etcd skips new writes",
+                log.index
+            )
+        }
         (None, Some(log)) if log.index > 0 => {
             let serving = cluster
                 .facts

@@ -2,11 +2,12 @@
 //!
 //! * The survivor has the latest entry of all hosts whose member can start: the higher term of the last entry, then the
 //!   higher index, as in raft's elections. A learner counts, too. A member that the alarm CORRUPT names comes last.
+//! * Damaged data is salvaged if that keeps more entries than any member that can start has.
 //! * If a majority has its data and can start, no data is given up.
 //! * Every other member of the cluster's own list is stopped, or confirmed to stay off.
 
 use super::join::Replaces;
-use crate::facts::{Definition, Member, Process};
+use crate::facts::{Definition, Member, Process, Salvage, SalvageSource};
 use crate::id::MemberId;
 use crate::state::{Data, Host, State};
 use crate::{Reason, Request, Runtime, Step};
@@ -102,15 +103,15 @@ impl<'a> State<'a> {
         self.hosts.iter().try_for_each(|host| self.check_directory(host))?;
         self.check_start(&survivor, true)?;
         let size = survivor.facts.and_then(|it| it.data.as_ref()).map_or(0, |data| data.size);
-        if let Some(free) =
-            survivor.facts.and_then(|it| it.free).filter(|free| copy && *free < size + ROOM_TO_START)
+        // a salvage keeps the damaged files, and needs room for new ones instead
+        let salvage = survivor.salvage();
+        let (copy, size) = salvage.map_or((copy, size), |it| (false, it.size));
+        if let Some(free) = survivor
+            .facts
+            .and_then(|it| it.free)
+            .filter(|free| (copy || salvage.is_some()) && *free < size + ROOM_TO_START)
         {
-            return Err(Reason::NoRoom {
-                host: survivor.name(),
-                free,
-                needed: size + ROOM_TO_START,
-                copy: true,
-            });
+            return Err(Reason::NoRoom { host: survivor.name(), free, needed: size + ROOM_TO_START, copy });
         }
         if self.done.is_empty() {
             self.notes.extend(survey(self));
@@ -122,7 +123,7 @@ impl<'a> State<'a> {
                 self.push(Step::Abandon(host.name()));
             }
         }
-        self.push(Step::ForceNew { host: survivor.name(), copy });
+        self.push(Step::ForceNew { host: survivor.name(), copy, salvages: salvage.is_some() });
         Ok(())
     }
 
@@ -136,12 +137,20 @@ impl<'a> State<'a> {
                 votes,
             )
         };
-        self.hosts
-            .iter()
-            .rev()
-            .filter(|host| host.data == Data::Own && host.log().is_some())
-            .max_by_key(weight)
-            .cloned()
+        let hosts = self.hosts.iter().rev();
+        let sound =
+            hosts.clone().filter(|host| host.data == Data::Own && host.log().is_some()).max_by_key(weight);
+        // scattered pages are no state that the cluster ever had
+        let keeps = |host: &&Host<'_>| {
+            host.salvage().map(|it| (weight(host).0, it.source != SalvageSource::Pages, it.index))
+        };
+        let kept = sound.and_then(|host| Some((weight(&host).0, true, host.log()?.index)));
+        // more entries of an older term were never committed
+        let term = |host: &Host<'_>| {
+            host.log().filter(|_| host.salvage().is_none_or(|it| it.replayed > 0)).map(|log| log.term)
+        };
+        let is_current = |host: &&Host<'_>| term(host).is_none_or(|own| Some(own) >= sound.and_then(term));
+        hosts.filter(is_current).filter(|host| keeps(host) > kept).max_by_key(keeps).or(sound).cloned()
     }
 
     /// The members that the alarm CORRUPT names in the stores.
@@ -185,6 +194,37 @@ fn way_back(host: &Host<'_>) -> Option<String> {
     }
 }
 
+/// From what a salvage rebuilds the data, and what it loses.
+fn salvage_lines(state: &State<'_>, host: &Host<'_>, salvage: Salvage) -> Vec<String> {
+    let Salvage { source, revision, replayed, lost, .. } = salvage;
+    let with_log =
+        |store: &str| format!("{store} at revision {revision}, and {replayed} later entries of its log");
+    let from = match source {
+        SalvageSource::Store => with_log("its store"),
+        SalvageSource::PreviousStore => with_log("the previous state of its store"),
+        SalvageSource::Pages => with_log("the readable pages of its store"),
+        SalvageSource::Log => format!("the first {replayed} entries of its log"),
+    };
+    let loss = match lost {
+        0 => "no later write is known; any that there was is lost".to_owned(),
+        _ => format!("WARNING: at least {lost} later entries are lost"),
+    };
+    let (name, data) = (host.name(), &host.wanted.data);
+    let mut lines = vec![
+        format!("a recovery salvages the data of {name} from {from}; the damaged files stay in {data}"),
+        loss,
+    ];
+    if source == SalvageSource::Pages {
+        lines.push(
+            "WARNING: keys may be missing, have older or damaged values, or be back after their deletion"
+                .to_owned(),
+        );
+    }
+    let snapshot = state.inventory.snapshot.as_ref().filter(|_| lost > 0 || source == SalvageSource::Pages);
+    lines.extend(snapshot.map(|file| format!("a restore of the snapshot {file} may be better")));
+    lines
+}
+
 /// Which data is left, and what a recovery would lose. One line for each host and for each other member.
 pub(crate) fn survey(state: &State<'_>) -> Vec<String> {
     let line = |host: &Host<'_>| {
@@ -194,6 +234,9 @@ pub(crate) fn survey(state: &State<'_>) -> Vec<String> {
             .unwrap_or_default();
         let what = match &host.data {
             Data::Unknown => "no answer".to_owned(),
+            Data::StoreOnly if host.salvage().is_some() => {
+                "a store, but no log; if a disk is missing, mount it first".to_owned()
+            }
             Data::Missing | Data::Blank | Data::StoreOnly => {
                 "no data; if a disk is missing on this host, mount it first".to_owned()
             }
@@ -222,7 +265,10 @@ pub(crate) fn survey(state: &State<'_>) -> Vec<String> {
             }
             (false, _) => "a recovery loses all writes that it has not received",
         };
-        lines.push(format!("host with the newest data: {}; {loss}", survivor.name()));
+        match survivor.salvage() {
+            Some(salvage) => lines.extend(salvage_lines(state, &survivor, salvage)),
+            None => lines.push(format!("host with the newest data: {}; {loss}", survivor.name())),
+        }
         // the ID 0 names no member, so it may mean any
         let means_survivor =
             |id: &MemberId| id.raw() == 0 || survivor.log().is_some_and(|log| log.member == *id);

@@ -152,6 +152,8 @@ impl World {
             restored: host.disk.as_ref().and_then(Disk::mark),
             staged: host.staged.as_ref().and_then(Disk::mark),
             disk: None,
+            store_ahead: None,
+            salvage: None,
             is_unpacked: host.unpacked.is_some(),
             has_official_release: host.official,
             offer: host.offer,

@@ -1,0 +1,171 @@
+//! A new log for a salvaged store: a snapshot at the store's index, and the later entries that are left.
+//!
+//! In: a log that may be damaged. Out: the log and the `.snap` file of a member that must run alone, since the entries
+//! get other indexes and terms. Members that join it get the store, because the log lacks the earlier entries.
+
+use super::ProtobufField::{Bytes, Number};
+use super::history::{ADD_VOTER, LoggedMember, SnapFile, bytes, change};
+use super::{
+    CHECKSUM, ENTRY, METADATA, Record, Records, SNAPSHOT, STATE, WalEnd, extend_checksum, fields, frame,
+    message, number, segments,
+};
+use crate::system::bolt::remains::Remains;
+use serde_json::{Value as Json, json};
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, BufReader, BufWriter, Write as _};
+use std::path::{Path, PathBuf};
+
+/// The field of a request with which a member publishes its name and its URLs.
+const PUBLISHES: u64 = 1301;
+
+/// The entries of a log that can be read.
+#[derive(Debug, Default)]
+pub struct Entries {
+    /// Whose log it is, and the highest index and term that any file shows.
+    pub seen: WalEnd,
+    files: Vec<PathBuf>,
+    /// For each index, the place of its entry among the records.
+    places: BTreeMap<u64, u64>,
+}
+
+impl Entries {
+    /// Reads each file up to its first damage.
+    pub fn read(log: &Path) -> Self {
+        let files = segments(log).unwrap_or_default();
+        let (mut end, mut places, mut index, mut term) = (WalEnd::default(), BTreeMap::new(), 0, 1);
+        let mut is_restored = false;
+        let _infallible = for_each_record(&files, |place, record| {
+            // only a restore makes a snapshot before the first election
+            is_restored |= record.kind == SNAPSHOT && end.term == 1 && end.index > 0;
+            end.apply(record);
+            (index, term) = (end.index.max(index), end.term.max(term));
+            if record.kind == ENTRY {
+                // an entry overwrites those from its index on
+                while places.last_key_value().is_some_and(|(last, _)| *last >= end.index) {
+                    places.pop_last();
+                }
+                places.insert(end.index, place);
+            }
+            Ok(())
+        });
+        if is_restored {
+            // its log begins at 1, but its store did not begin empty
+            places.remove(&1);
+        }
+        Self { seen: WalEnd { index, term, ..end }, files, places }
+    }
+
+    /// The last entry that follows this index without a gap.
+    pub fn reach(&self, from: u64) -> u64 {
+        (from..u64::MAX).find(|index| !self.places.contains_key(&(index + 1))).unwrap_or(from)
+    }
+
+    /// Writes the log and the snapshot for a store, or for none, into the directory `member`. `old` has the `.snap` files.
+    pub fn write(&self, store: Option<&Remains<'_>>, old: &Path, member: &Path) -> io::Result<()> {
+        let (applied, term) = store.map_or((0, 0), |it| (it.applied(), it.number("term")));
+        let (own, term, reach) = (self.seen.member, term.max(self.seen.term), self.reach(applied));
+        let mut file = BufWriter::new(File::create_new(member.join("wal").join(file_name(0, 0, "wal")))?);
+        let mut sum = 0;
+        let mut write = |kind, data: &[u8]| file.write_all(&frame(kind, data, &mut sum));
+        write(CHECKSUM, &[])?;
+        write(METADATA, &message(&[(1, Number(own)), (2, Number(self.seen.cluster))]))?;
+        write(SNAPSHOT, &message(&[(1, Number(0)), (2, Number(0))]))?;
+        let earlier = store.and_then(|_| SnapFile::all(old).next());
+        if let Some(store) = store {
+            write(SNAPSHOT, &write_snapshot(store, term, earlier.as_ref(), &member.join("snap"))?)?;
+        }
+        let mut last = applied;
+        let mut append = |kind, data: &[u8]| {
+            last += 1;
+            write(
+                ENTRY,
+                &message(&[(1, Number(kind)), (2, Number(term)), (3, Number(last)), (4, Bytes(data))]),
+            )
+        };
+        for_each_record(&self.files, |place, record| {
+            let entry = fields(record.data);
+            let (kind, index) = (number(&entry, 1).unwrap_or(0), number(&entry, 3).unwrap_or(0));
+            let request = if kind == 0 { fields(bytes(&entry, 4)) } else { Vec::new() };
+            // etcd panics if a member that it does not know publishes its name; each does so again when it starts
+            let is_wanted = match v2_path(&request) {
+                Some(path) => {
+                    !path.starts_with(b"/0/members") && earlier.as_ref().is_none_or(|it| index > it.index)
+                }
+                None => index > applied && request.iter().all(|(tag, _)| *tag != PUBLISHES),
+            };
+            let is_current = index <= reach && self.places.get(&index) == Some(&place);
+            if is_wanted && is_current { append(kind, bytes(&entry, 4)) } else { Ok(()) }
+        })?;
+        // the data may be older than this member; otherwise etcd ignores this
+        append(
+            1,
+            &change(ADD_VOTER, own, &json!({"id": own, "peerURLs": ["http://localhost:1"]}).to_string()),
+        )?;
+        write(STATE, &message(&[(1, Number(term)), (2, Number(own)), (3, Number(last))]))?;
+        file.into_inner()?.sync_all()
+    }
+}
+
+/// Visits the sound records at the beginning of each file, and numbers them.
+fn for_each_record(
+    files: &[PathBuf],
+    mut visit: impl FnMut(u64, &Record<'_>) -> io::Result<()>,
+) -> io::Result<()> {
+    let mut place = 0;
+    for file in files.iter().filter_map(|path| File::open(path).ok()) {
+        let (mut records, mut sum) = (Records::new(BufReader::new(file)), 0);
+        while let Some(record) = records.next().filter(|it| it.follows(sum)) {
+            (sum, place) = (record.sum, place + 1);
+            visit(place, &record)?;
+        }
+    }
+    Ok(())
+}
+
+fn file_name(first: u64, second: u64, extension: &str) -> String {
+    format!("{first:016x}-{second:016x}.{extension}")
+}
+
+/// The key of a request of the v2 API, which is in the log by itself or inside of another request. These keys are only
+/// in the `.snap` files and in the log.
+fn v2_path<'a>(request: &[(u64, super::ProtobufField<'a>)]) -> Option<&'a [u8]> {
+    let second = Some(bytes(request, 2)).filter(|it| !it.is_empty())?;
+    let is_method = second.iter().all(u8::is_ascii_uppercase);
+    Some(if is_method { bytes(request, 3) } else { bytes(&fields(second), 3) })
+}
+
+/// Writes a `.snap` file with the members of the store and the v2 keys of an earlier one. Returns its record for the log.
+fn write_snapshot(
+    store: &Remains<'_>,
+    term: u64,
+    earlier: Option<&SnapFile>,
+    directory: &Path,
+) -> io::Result<Vec<u8>> {
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    let (mut members, mut ids) = (serde_json::Map::new(), Vec::new());
+    for (id, member) in store.bucket("members").map(|(id, member)| (text(id), text(member))) {
+        let tag = if LoggedMember::parse(member.as_bytes()).learner { 2 } else { 1 };
+        ids.push((tag, Number(u64::from_str_radix(&id, 16).map_err(io::Error::other)?)));
+        let part = |name| json!({"Path": format!("/0/members/{id}/{name}"), "Value": member});
+        let parts = json!({"attributes": part("attributes"), "raftAttributes": part("raftAttributes")});
+        members.insert(id.clone(), json!({"Path": format!("/0/members/{id}"), "Children": parts}));
+    }
+    let mut cluster = json!({"members": {"Path": "/0/members", "Children": members}});
+    if let Some((_, version)) = store.bucket("cluster").find(|(key, _)| *key == b"clusterVersion") {
+        cluster["version"] = json!({"Path": "/0/version", "Value": text(version)});
+    }
+    let v2 = earlier
+        .and_then(|it| serde_json::from_slice::<Json>(&it.v2).ok())
+        .filter(|it| it["Root"]["Children"].is_object());
+    let mut v2 = v2
+        .unwrap_or_else(|| json!({"Root": {"Path": "/", "Children": {"1": {"Path": "/1", "Children": {}}}}}));
+    v2["Root"]["Children"]["0"] = json!({"Path": "/0", "Children": cluster});
+    let (ids, index) = (message(&ids), store.applied());
+    let metadata = message(&[(1, Bytes(&ids)), (2, Number(index)), (3, Number(term))]);
+    let snapshot = message(&[(1, Bytes(v2.to_string().as_bytes())), (2, Bytes(&metadata))]);
+    let mut file = File::create_new(directory.join(file_name(term, index, "snap")))?;
+    file.write_all(&message(&[(1, Number(extend_checksum(0, &snapshot).into())), (2, Bytes(&snapshot))]))?;
+    file.sync_all()?;
+    Ok(message(&[(1, Number(index)), (2, Number(term)), (3, Bytes(&ids))]))
+}

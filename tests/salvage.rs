@@ -1,0 +1,261 @@
+//! Seeded damage of data directories that a real etcd has written under a recording client.
+//!
+//! The modules that `quorate recover` runs judge and salvage each one. A real etcd must then start on it and take a
+//! write, also if no damage was reported, and its keys must be the client's at its revision.
+//!
+//! `QUORATE_ETCD` is a folder with another `etcd` and `etcdctl`, `QUORATE_SEED` the first seed of the long test.
+#![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic, as tests do")]
+
+use quorate_agent::module::{NoContent, run_local};
+use quorate_agent::protocol::Job;
+use quorate_agent::system::process::Cancel;
+use quorate_etcd::kv::ReadConsistency::Linearizable;
+use quorate_etcd::{Access, MemberClient};
+use quorate_value::{Dict, Value, dict, str_of};
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command};
+use std::sync::Arc;
+use std::time::Duration;
+
+const BLOCK: usize = 4096;
+const FILES: [&str; 3] = ["log", "store", "snap"];
+const KINDS: [&str; 5] = ["cut", "zeroed block", "stale block", "stale file", "missing"];
+
+type Keys = BTreeMap<Vec<u8>, Vec<u8>>;
+
+fn random(seed: impl std::hash::Hash, below: usize) -> usize {
+    let mut hasher = DefaultHasher::new();
+    (seed, below).hash(&mut hasher);
+    hasher.finish() as usize % below
+}
+
+fn program(name: &str) -> Command {
+    Command::new(Path::new(&std::env::var("QUORATE_ETCD").unwrap_or("/usr/bin".into())).join(name))
+}
+
+fn copy(from: &Path, to: &Path) {
+    assert!(Command::new("cp").arg("-a").args([from, to]).status().unwrap().success());
+}
+
+/// Each test has a loopback address of its own.
+fn url(port: u16) -> String {
+    let (owner, part) = ((std::process::id(), std::thread::current().id()), |it| random(it, 250) + 2);
+    format!("http://127.{}.{}.{}:{port}", part((owner, 0)), part((owner, 1)), part((owner, 2)))
+}
+
+struct Etcd(Child);
+
+impl Drop for Etcd {
+    fn drop(&mut self) {
+        self.0.kill().and_then(|()| self.0.wait()).unwrap();
+    }
+}
+
+/// Starts a member, or returns the end of its log.
+async fn start(data: &Path, entries_per_snapshot: usize) -> Result<(Etcd, MemberClient), String> {
+    let (client, peer, log) = (url(12379), url(12380), data.with_extension("log"));
+    let flags = format!(
+        "--listen-client-urls={client} --advertise-client-urls={client} --listen-peer-urls={peer} \
+         --initial-advertise-peer-urls={peer} --initial-cluster=default={peer} --heartbeat-interval=10 \
+         --election-timeout=50 --snapshot-count={entries_per_snapshot} --backend-batch-limit=15 --data-dir"
+    );
+    let output = std::fs::File::create(&log).unwrap();
+    let mut etcd = Etcd(
+        program("etcd")
+            .args(flags.split(' '))
+            .arg(data)
+            .stdout(output.try_clone().unwrap())
+            .stderr(output)
+            .spawn()
+            .unwrap(),
+    );
+    for _ in 0..1000 {
+        match MemberClient::connect(&client.parse().unwrap(), &Access::direct(None)).await {
+            Ok(client) if client.linearizable_read().await.is_ok() => return Ok((etcd, client)),
+            _ if etcd.0.try_wait().unwrap().is_some() => break,
+            _ => tokio::time::sleep(Duration::from_millis(20)).await,
+        }
+    }
+    let log = std::fs::read_to_string(log).unwrap();
+    Err(log
+        .lines()
+        .find(|it| it.contains("panic") || it.contains("fatal"))
+        .or(log.lines().last())
+        .unwrap_or_default()
+        .into())
+}
+
+/// The data of a killed member in `new`, an earlier copy in `old`, and the change at each revision.
+struct Original {
+    folder: tempfile::TempDir,
+    history: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+}
+
+impl Original {
+    /// After a restore, the log lacks the first writes, as that of any member does after some time.
+    async fn write(is_restored: bool) -> Self {
+        let mut original = Self { folder: tempfile::tempdir().unwrap(), history: Vec::new() };
+        let [new, old, saved] = ["new", "old", "saved"].map(|name| original.folder.path().join(name));
+        original.add(&new, 500).await;
+        if is_restored {
+            let etcdctl = |words: String| {
+                let output = program("etcdctl").args(words.split(' ')).arg(&saved).output().unwrap();
+                assert!(output.status.success(), "{output:?}");
+            };
+            let running = start(&new, 120).await.unwrap();
+            etcdctl(format!("--endpoints={} snapshot save", url(12379)));
+            drop(running);
+            std::fs::remove_dir_all(&new).unwrap();
+            etcdctl(format!("snapshot restore --data-dir={}", new.display()));
+        }
+        original.add(&new, 200).await;
+        copy(&new, &old);
+        original.add(&new, 300).await;
+        original
+    }
+
+    async fn add(&mut self, data: &Path, count: usize) {
+        let (etcd, client) = start(data, 120).await.unwrap();
+        for nth in self.history.len()..self.history.len() + count {
+            let key = format!("/app/{}", random(nth, 2000)).into_bytes();
+            let exists = self.history.iter().rfind(|it| it.0 == key).is_some_and(|it| it.1.is_some());
+            let value =
+                (!exists || nth % 2 == 0).then(|| format!("{nth} ").repeat(1 + random(nth, 50)).into_bytes());
+            match &value {
+                Some(value) => assert_eq!(client.put(&key, value, None).await.unwrap(), nth as i64 + 2),
+                None => drop(client.delete(&key).await.unwrap()),
+            }
+            self.history.push((key, value));
+            if nth == 800 {
+                client.compact(700).await.unwrap();
+            }
+        }
+        drop(etcd);
+        // most of a log is allocated in advance
+        std::fs::File::options().write(true).open(newest(data, "log")).unwrap().set_len(1 << 20).unwrap();
+        let _removed =
+            ["0.tmp", "1.tmp"].map(|name| std::fs::remove_file(data.join("member/wal").join(name)));
+    }
+
+    fn keys_at(&self, revision: i64) -> Keys {
+        let last: BTreeMap<_, _> = self.history.iter().take(revision as usize - 1).cloned().collect();
+        last.into_iter().filter_map(|(key, value)| Some((key, value?))).collect()
+    }
+
+    fn damage(&self, data: &Path, file: &str, kind: &str, seed: usize) {
+        copy(&self.folder.path().join("new"), data);
+        let path = newest(data, file);
+        let mut bytes = std::fs::read(&path).unwrap();
+        let old = std::fs::read(newest(&self.folder.path().join("old"), file)).unwrap();
+        let mut other = if kind == "stale block" { old.clone() } else { Vec::new() };
+        other.resize(bytes.len(), 0);
+        let blocks = (0..bytes.len()).step_by(BLOCK).map(|at| at..bytes.len().min(at + BLOCK));
+        let differing: Vec<_> = blocks.filter(|it| bytes[it.clone()] != other[it.clone()]).collect();
+        let block = differing[random(seed, differing.len())].clone();
+        match kind {
+            "missing" => return std::fs::remove_file(path).unwrap(),
+            "cut" => bytes.truncate(block.start + random(seed, block.len())),
+            "stale file" => bytes = old,
+            _ => bytes[block.clone()].copy_from_slice(&other[block]),
+        }
+        std::fs::write(path, bytes).unwrap();
+    }
+
+    /// Returns the share of the last keys that are there with their last values; `None` if there is no salvage.
+    async fn check(&self, data: &Path) -> Result<Option<f64>, String> {
+        let args = |name: &str, value: &str| dict! {"data" => data.display().to_string(), "unit" => "none", name => value};
+        let host = module("etcd_facts", args("inspect", "data"))?.get("host").cloned().unwrap();
+        let salvage = host.get("salvage").filter(|it| !it.is_null());
+        if salvage.is_some() {
+            let store = std::fs::read(data.join("member/snap/db")).ok();
+            let kept = module("etcd_log", args("state", "alone"))?.get("damaged").map(str_of).unwrap();
+            assert!(
+                std::fs::read(Path::new(&kept).join("snap/db")).ok() == store,
+                "the damaged store has changed"
+            );
+        } else if host.get("data").and_then(|it| it.get("damage")).is_none_or(|it| !it.is_null()) {
+            return Ok(None);
+        }
+        let failed = |why: &dyn std::fmt::Display| format!("{why}, after {:?}", salvage.map(str_of));
+        let (_etcd, client) = start(data, 100_000).await.map_err(|why| failed(&why))?;
+        let revision = client.put(b"/try", b"", None).await.map_err(|why| failed(&why))? - 1;
+        let keys = client.get_prefix(b"/app/", Linearizable).await.map_err(|why| failed(&why))?;
+        let keys: Keys = keys.into_iter().map(|it| (it.key, it.value)).collect();
+        let number = |name| salvage.and_then(|it| it.get(name)?.as_int());
+        let is_as_shown = number("revision")
+            .zip(number("replayed"))
+            .is_none_or(|(from, more)| (from..=from + more).contains(&revision));
+        let is_exact = salvage.is_none_or(|it| it.get("source") != Some(&Value::from("pages")));
+        if is_exact && (keys != self.keys_at(revision) || !is_as_shown) {
+            return Err(failed(&format!("wrong keys at revision {revision}")));
+        }
+        let last = self.keys_at(i64::MAX);
+        Ok(Some(
+            last.iter().filter(|(key, value)| keys.get(*key) == Some(value)).count() as f64
+                / last.len() as f64,
+        ))
+    }
+}
+
+fn newest(data: &Path, file: &str) -> PathBuf {
+    let (folder, end) = match file {
+        "log" => ("member/wal", ".wal"),
+        "snap" => ("member/snap", ".snap"),
+        _ => ("member/snap", "/db"),
+    };
+    let all = std::fs::read_dir(data.join(folder)).unwrap().map(|it| it.unwrap().path());
+    all.filter(|path| path.to_string_lossy().ends_with(end)).max().unwrap()
+}
+
+fn module(name: &str, args: Dict) -> Result<Dict, String> {
+    let job = Job { module: name.into(), args, ..Job::default() };
+    let result = run_local(&job, Arc::new(NoContent), &Cancel::default()).unwrap();
+    if result.get("failed").is_some_and(Value::is_truthy) { Err(format!("{result:?}")) } else { Ok(result) }
+}
+
+async fn run(seeds: std::ops::Range<usize>) {
+    let originals = [Original::write(false).await, Original::write(true).await];
+    let (mut shares, mut failures) = (BTreeMap::<_, Vec<f64>>::new(), Vec::new());
+    for seed in seeds {
+        let (file, kind, is_restored) = (FILES[seed % 3], KINDS[seed % 5], seed % 2 == 1);
+        let (original, folder) = (&originals[seed % 2], tempfile::tempdir().unwrap());
+        let data = folder.path().join("data");
+        original.damage(&data, file, kind, seed);
+        // only one file is damaged, and the other one has all but the last moments
+        let least = if file == "store" && is_restored { 0.0 } else { 0.95 };
+        match original.check(&data).await.map(Option::unwrap_or_default) {
+            Ok(share) if share >= least => {
+                shares.entry((file, kind, is_restored)).or_default().push(share * 100.0);
+            }
+            other => failures.push(format!("seed {seed}, {file}, {kind}: {other:?}")),
+        }
+    }
+    for (case, all) in shares {
+        let (mean, least) =
+            (all.iter().sum::<f64>() / all.len() as f64, all.iter().copied().fold(100.0, f64::min));
+        report(&format!("{case:?}: {mean:.1} % of the keys, at least {least:.1} %"));
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+#[expect(clippy::print_stderr, reason = "the figures are for the manual")]
+fn report(line: &str) {
+    eprintln!("{line}");
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn etcd_starts_on_salvaged_data_with_the_keys_of_its_client() {
+    run(0..30).await;
+}
+
+mod soak {
+    #[tokio::test]
+    #[ignore = "needs etcd, and takes minutes"]
+    async fn salvage_of_300_damaged_directories() {
+        let first = std::env::var("QUORATE_SEED").map_or(30, |seed| seed.parse().unwrap());
+        super::run(first..first + 300).await;
+    }
+}
