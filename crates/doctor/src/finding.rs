@@ -99,7 +99,14 @@ impl Finding {
         if !self.command.iter().any(|part| part.trim_start_matches("{ ").starts_with("quorate ")) {
             self.command.extend(cluster.project.entry.iter().cloned());
         }
-        self.run_here(format!("{command}{}", cluster.project.options))
+        let stops =
+            ["quorate restart", "quorate defrag", "quorate sync -e"].iter().any(|it| command.starts_with(it));
+        let voters = cluster.facts.cluster.members.iter().filter(|it| !it.learner).count();
+        let is_outage =
+            stops && !command.contains("--clear-alarm") && voters <= 2 && cluster.facts.cluster.commits();
+        let consent =
+            if is_outage && !cluster.inventory.allow_outage { " -e etcd_allow_outage=true" } else { "" };
+        self.run_here(format!("{command}{consent}{}", cluster.project.options))
     }
 
     /// Sets a command that only shows more. `purpose` says what the user does with that.

@@ -199,7 +199,10 @@ impl DecisionInput<'_> {
             return Ok(GrantedStep::with(during, vec![]));
         }
         if voters <= 2 && self.is_healthy_voter(member) {
-            if self.policy.allow_outage {
+            // a full cluster takes no writes anyway, and this is its cure
+            let frees_space = matches!(self.step, ClusterChange::Defragment(_))
+                && self.seen.member_with_alarm(Alarm::NoSpace).is_some();
+            if self.policy.allow_outage || frees_space {
                 return Ok(GrantedStep { during, notes: vec![GrantNote::Outage] });
             }
             return Err(RefusalReason::Outage { voters });

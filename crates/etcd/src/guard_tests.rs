@@ -99,6 +99,7 @@ const CASES: &[(&str, &str, &str, &str)] = &[
     ("h1=leader h2 h3",                      "restart h9",     "",         "G0118"),
     // Alarms.
     ("h1=leader h2 h3=full",                 "restart h2",     "",         "G0113"),
+    ("h1=leader h2=full",                    "defrag h2",      "",         "yes 1/2 need 2"),
     ("h1=leader h2 h3=full",                 "defrag h2",      "",         "yes 2/3 need 2"),
     ("h1=leader h2 h3 h4 h5=corrupt",        "defrag h2",      "",         "G0113"),
     ("h1=leader h2 h3=full",                 "learner h4",     "",         "G0113"),

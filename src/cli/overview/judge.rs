@@ -378,7 +378,11 @@ fn due_and_advice(facts: &ClusterFacts<'_>, members: &[MemberStatus], next: &mut
         let quota = status.db_quota.filter(|it| *it > 0).or_else(set)?;
         let used = Limits::default().high_use(status.db_size, quota)?;
         // only a look at the keys tells history from values
-        let command = if status.db_in_use < quota / 2 { "quorate defrag --all" } else { "quorate doctor" };
+        let command = if status.db_in_use < quota / 2 && facts.seen.voters().count() > 2 {
+            "quorate defrag --all"
+        } else {
+            "quorate doctor"
+        };
         Some(facts.problem(
             format!("the database of {} uses {used:.0} % of its quota", member.label()),
             Some(command),

@@ -119,7 +119,8 @@ fn store(cluster: &Cluster) -> Option<Finding> {
     let cure = |without_alarm| if has_alarm { "quorate defrag --clear-alarm" } else { without_alarm };
     // pages are not filled completely, so the values need more room than their bytes
     let needed = cluster.contents.as_ref().map(|it| {
-        (status.in_use as f64 * it.current as f64 / (it.current + it.history).max(1) as f64) as u64
+        (status.in_use.min(status.size.saturating_sub(it.free)) as f64 * it.current as f64
+            / (it.current + it.history).max(1) as f64) as u64
     });
     Some(match (&cluster.contents, needed) {
         _ if has_alarm && status.size < quota / 2 => {
