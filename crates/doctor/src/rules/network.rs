@@ -2,11 +2,13 @@
 
 use std::net::IpAddr;
 
+use quorate_planner::endpoint::Endpoint;
+
 use super::set_everywhere;
 use crate::cluster::{Cluster, Member};
 use crate::finding::{Finding, Kind, word};
 use crate::limits::{Limits, far_hosts, longest_round_trip};
-use crate::setup::Setup;
+use crate::setup::{Setup, urls};
 use crate::survey::Probe;
 use crate::units::{ms, span};
 
@@ -47,7 +49,7 @@ pub(super) fn findings(cluster: &Cluster, limits: &Limits) -> Vec<Finding> {
 
 fn ways<'a>(
     cluster: &'a Cluster,
-    url: fn(&Setup) -> quorate_planner::endpoint::Endpoint,
+    url: fn(&Setup) -> Endpoint,
     probes: fn(&Member) -> &Vec<Probe>,
 ) -> Vec<Way<'a>> {
     let mut all = Vec::new();
@@ -100,6 +102,9 @@ fn cut(cluster: &Cluster, dead: &[Way<'_>]) -> Option<Finding> {
             ),
         });
     }
+    if let Some(finding) = new_addresses(cluster).filter(|_| !dead.is_empty()) {
+        return Some(finding);
+    }
     let member = culprit(cluster, dead, |_| 1)?;
     let kind = if dead.iter().all(|it| cluster.is_healthy(it.from) && cluster.is_healthy(it.to)) {
         Kind::Slow
@@ -116,15 +121,41 @@ fn cut(cluster: &Cluster, dead: &[Way<'_>]) -> Option<Finding> {
         )
     });
     let finding = Finding::new(kind, "cut", "members cannot connect to each other").shown_by(evidence);
-    Some(filtered(dead, &finding, "blocks connections between members").unwrap_or_else(|| {
-        let way = dead.iter().find(|it| it.touches(member)).unwrap_or(&dead[0]);
-        let wrong = way.probe.address.filter(|it| !way.to.state.addresses.contains(it));
-        let why = wrong.map_or(
-            "no rule on these hosts explains it, so look at the network between them".to_owned(),
-            |ip| format!("{} does not have the address {ip}", way.to.label),
-        );
-        trace(finding.on(member).shown_by([why]), way)
-    }))
+    Some(
+        filtered(dead, &finding, "blocks connections between members")
+            .or_else(|| opened(cluster, dead, finding.clone()))
+            .unwrap_or_else(|| {
+                let way = dead.iter().find(|it| it.touches(member)).unwrap_or(&dead[0]);
+                let wrong = way.probe.address.filter(|it| !way.to.state.addresses.contains(it));
+                let why = wrong.map_or(
+                    "no rule on these hosts explains it, so look at the network between them".to_owned(),
+                    |ip| format!("{} does not have the address {ip}", way.to.label),
+                );
+                trace(finding.on(member).shown_by([why]), way)
+            }),
+    )
+}
+
+/// Most hosts have other addresses than the member list, and their settings have the new ones already.
+fn new_addresses(cluster: &Cluster) -> Option<Finding> {
+    let moved = |member: &Member| {
+        let has =
+            |url: &Endpoint| url.address().host.parse().ok().map(|ip| member.state.addresses.contains(&ip));
+        let (old, new) = (member.setup.peer(), urls(member.setup.next("initial-advertise-peer-urls")).pop()?);
+        (has(&new)? && !has(&old)?)
+            .then(|| format!("{} is {old} in the member list, and {new} in its settings", member.label))
+    };
+    let evidence: Vec<String> = cluster.members.iter().filter_map(moved).collect();
+    (evidence.len() * 2 >= cluster.members.len() && !cluster.facts.cluster.commits()).then(|| {
+        Finding::new(
+            Kind::Down,
+            "new-addresses",
+            "the hosts have new addresses, and the members look for each other at the old ones",
+        )
+        .shown_by(evidence)
+        .provided("unless the old addresses can come back; it asks before it changes anything")
+        .operate(cluster, "quorate recover")
+    })
 }
 
 fn trace(finding: Finding, way: &Way<'_>) -> Finding {
@@ -206,6 +237,17 @@ fn closed_client_port(cluster: &Cluster) -> Option<Finding> {
             && to.iter().all(|it| it.probe.ms.is_empty())
             && elsewhere.iter().all(|it| !it.probe.ms.is_empty())
     };
+    if all.iter().all(|it| it.probe.ms.is_empty()) {
+        let finding = Finding::new(
+            Kind::Advice,
+            "client-ports",
+            "clients on the hosts of members reach only their own",
+        );
+        return Some(
+            opened(cluster, &all, finding)?
+                .provided("unless that is meant; open it to the hosts of your clients, too"),
+        );
+    }
     let member = cluster.members.iter().find(is_closed)?;
     let dead: Vec<Way<'_>> = all.iter().copied().filter(|it| it.to.label == member.label).collect();
     let finding = Finding::new(Kind::Down, "client-port", "clients cannot connect to it");
@@ -213,6 +255,7 @@ fn closed_client_port(cluster: &Cluster) -> Option<Finding> {
         .shown_by([format!("the other hosts reach each other's client port, but not {}", dead[0].probe.url)]);
     Some(
         filtered(&dead, &finding, "blocks its client port")
+            .or_else(|| opened(cluster, &dead, finding.clone()))
             .unwrap_or_else(|| trace(finding.on(member), &dead[0])),
     )
 }
@@ -250,6 +293,55 @@ fn shaper(member: &Member) -> Option<Rule> {
         line.clone(),
         format!("tc qdisc del dev {} root", word(line.split(" dev ").nth(1)?.split(' ').next()?)),
     ))
+}
+
+/// A firewall that denies whatever it does not allow, and its command that opens a port to an address.
+fn default_denial(member: &Member, port: u16, from: IpAddr) -> Option<Rule> {
+    let filters = &member.state.filters;
+    let has = |text: &str| filters.nft.iter().chain(&filters.iptables).any(|line| line.contains(text));
+    let (family, program, field) =
+        if from.is_ipv4() { ("ipv4", "iptables", "ip") } else { ("ipv6", "ip6tables", "ip6") };
+    let policy =
+        filters.nft.iter().position(|line| line.contains("hook input") && line.contains("policy drop"));
+    let (name, command) = if has("table inet firewalld") {
+        let rule = format!("rule family={family} source address={from} port port={port} protocol=tcp accept");
+        ("firewalld", format!("firewall-cmd --add-rich-rule={}", word(&rule)))
+    } else if has("-P INPUT DROP") && has("ufw-") {
+        ("ufw", format!("ufw allow from {from} to any port {port} proto tcp"))
+    } else if has("-P INPUT DROP") || has("-A INPUT -j DROP") || has("-A INPUT -j REJECT") {
+        ("iptables", format!("{program} -I INPUT -s {from} -p tcp --dport {port} -j ACCEPT"))
+    } else {
+        let above = |kind| {
+            filters.nft[..policy?].iter().rev().find_map(|line| line.strip_prefix(kind)?.split(" {").next())
+        };
+        let chain: Vec<String> = above("table ")?.split(' ').chain([above("chain ")?]).map(word).collect();
+        (
+            "nftables",
+            format!("nft insert rule {} {field} saddr {from} tcp dport {port} accept", chain.join(" ")),
+        )
+    };
+    Some((name.to_owned(), command))
+}
+
+/// The finding that opens the port of these ways, on all hosts whose firewalls deny by default.
+fn opened(cluster: &Cluster, ways: &[Way<'_>], mut finding: Finding) -> Option<Finding> {
+    // the address at which the others look for a member is the one from which it connects
+    let address = |member: &Member| {
+        let mut probes = cluster.members.iter().flat_map(|it| &it.state.peers);
+        probes.find(|it| it.url == member.setup.peer().to_string())?.address
+    };
+    let effect = finding.cause.clone();
+    for member in &cluster.members {
+        let inbound = ways.iter().filter(|it| it.to.label == member.label);
+        let (names, commands): (Vec<_>, Vec<_>) =
+            inbound.filter_map(|it| default_denial(member, it.port, address(it.from)?)).unzip();
+        let Some(name) = names.first() else { continue };
+        finding.cause = format!("the firewall ({name}) does not allow port {}, so {effect}", ways[0].port);
+        finding.condition = (name != "ufw")
+            .then(|| "until the next boot; add the rule to the firewall's configuration, too".to_owned());
+        finding = finding.on(member).run(member, &commands);
+    }
+    Some(finding).filter(|it| it.cures)
 }
 
 /// The rules of a host that name the port, or no port and one of the addresses, or that drop a share of all packets.
@@ -296,10 +388,6 @@ fn rules(member: &Member, port: u16, addresses: &[String]) -> Vec<Rule> {
             .map(|line| (line.clone(), format!("ip route del {}", words(line)))),
     );
     all.extend(shaper(member).filter(|(line, _)| line.contains(" loss ")));
-    let has = |text: &str| filters.nft.iter().any(|line| line.contains(text));
-    if all.is_empty() && has("table inet firewalld") {
-        all.push(("firewalld is active".to_owned(), format!("firewall-cmd --add-port={port}/tcp")));
-    }
     all
 }
 
