@@ -170,7 +170,7 @@ async fn examine(
     let best = group.members.iter().max_by_key(rank).ok_or("no member of etcd was found")?;
     let has_keys = own_keys.is_some();
     let (access, keys, read) = log_in(best, own_keys).await?;
-    let members = FoundMember::all(&group, best);
+    let members = FoundMember::all(&group, best, &args.hosts);
     let mut site = FoundCluster::new(args.cluster.as_deref(), &members)?;
     site.needs_password = read.as_ref().is_err_and(EtcdError::denies_access);
     site.is_down = !best.answers && read.is_err() && !site.needs_password;

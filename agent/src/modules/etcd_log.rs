@@ -20,7 +20,7 @@ static SPEC: Spec = Spec::new(
 .collection("quorate.etcd")
 .params(&[
     Param::path("data").required().doc("The member's data directory."),
-    Param::str("state").choices(&["committed", "alone", "restored", "raised", "read"]).default_str("committed").doc(
+    Param::str("state").choices(&["committed", "alone", "restored", "raised", "read", "joining"]).default_str("committed").doc(
         "`committed`: marks all log entries as committed and makes a learner a voting member. Use it only for the one member \
          that starts with `force-new-cluster`: etcd would drop the uncommitted entries, and cannot form a new cluster from a \
          learner. `alone`: the same, and removes all other members, so that the member starts as a cluster of one without \
@@ -28,10 +28,13 @@ static SPEC: Spec = Spec::new(
          `damaged` is where the former files are. `restored`: for data restored from a snapshot. Hides the keys in which Patroni recorded its primary, because a \
          replica that finds its own name there becomes a second primary. `raised`: raises the data's revision to `revision`, and \
          marks all older ones as compacted, so that watchers read their keys again. All members need the same number. `read`: only \
-         returns `revision`, that of the data, or 0 if there is none; the member may be running.",
+         returns `revision`, that of the data, or 0 if there is none; the member may be running. `joining`: if there is no data, writes an \
+         empty log for a member that was just added, so that it joins whatever its settings `initial-…` say.",
     ),
     Param::str("peer").doc("For `alone`: the member's peer URL from now on."),
     Param::new("revision", ParamType::Int).doc("`raised`: the new revision. Data that has reached it is not changed."),
+    Param::str("member").doc("For `joining`: the ID of the member, which must never have run."),
+    Param::str("cluster").doc("For `joining`: the ID of its cluster."),
     Param::str("unit").default_str("etcd").doc("The systemd unit that runs the member."),
     Param::new("process", ParamType::Dict)
         .options(PROCESS)
@@ -51,6 +54,7 @@ impl Module for EtcdLog {
         match args.text("state") {
             "restored" => return hide_patroni_keys(ctx, data, &database),
             "raised" => return raise_revision(ctx, data, &database, args.int("revision")),
+            "joining" => return write_empty_log(args, ctx, data, &member),
             "read" if !database.exists() => return Ok(Outcome::ok().with("revision", 0_i64)),
             "read" => {
                 let found = revision::read(&database).map_err(|error| {
@@ -106,6 +110,23 @@ impl Module for EtcdLog {
             .with("before", etcd_facts::log_end(&before))
             .with("log", etcd_facts::log_end(&after)))
     }
+}
+
+fn write_empty_log(args: &Args, ctx: &Ctx, data: &Path, member: &Path) -> Result<Outcome, Failure> {
+    if member.join("wal").exists() || ctx.check {
+        return Ok(Outcome::changed_if(!member.join("wal").exists()));
+    }
+    let id = |name| {
+        u64::from_str_radix(args.str(name).unwrap_or_default(), 16)
+            .map_err(|_| Failure::new(format!("`{name}` must be a hexadecimal ID")))
+    };
+    let (own, cluster, new) = (id("member")?, id("cluster")?, member.with_extension("joining"));
+    // an interrupted run leaves the first one, and a start that has failed leaves the empty second one
+    let _removed = (std::fs::remove_dir_all(&new), std::fs::remove_dir(member.join("snap")));
+    salvage::fill(&new, data, || wal::rewrite::write_empty(&new.join("wal"), own, cluster))
+        .and_then(|()| std::fs::rename(&new, member))
+        .map_err(|error| Failure::new(format!("cannot create {}: {error}", member.display())))?;
+    Ok(Outcome::changed())
 }
 
 fn raise_revision(ctx: &Ctx, data: &Path, database: &Path, to: Option<i64>) -> Result<Outcome, Failure> {

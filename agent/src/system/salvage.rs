@@ -125,18 +125,25 @@ impl Salvage<'_> {
     }
 
     fn write(&self, new: &Path) -> io::Result<()> {
-        let directories = [new.join("wal"), new.join("snap"), new.to_owned()];
-        directories[..2].iter().try_for_each(|path| DirBuilder::new().mode(0o700).create(path))?;
-        if let Some(store) = &self.store {
-            store.copy(&File::create_new(new.join("snap/db"))?)?;
-        }
-        self.entries.write(self.store.as_ref(), &self.member.join("snap"), new)?;
-        let owner = std::fs::metadata(self.member)?;
-        let give = |path: &Path| chown(path, Some(owner.uid()), Some(owner.gid()));
-        for directory in &directories {
-            std::fs::read_dir(directory)?.try_for_each(|entry| give(&entry?.path()))?;
-            File::open(directory)?.sync_all()?;
-        }
-        give(new)
+        fill(new, self.member, || {
+            if let Some(store) = &self.store {
+                store.copy(&File::create_new(new.join("snap/db"))?)?;
+            }
+            self.entries.write(self.store.as_ref(), &self.member.join("snap"), new)
+        })
     }
+}
+
+/// Creates the directories of a member's data in `new`, lets `write` fill them, and gives all to the owner of `like`.
+pub(crate) fn fill(new: &Path, like: &Path, write: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+    let directories = [new.join("wal"), new.join("snap"), new.to_owned()];
+    directories.iter().try_for_each(|path| DirBuilder::new().recursive(true).mode(0o700).create(path))?;
+    write()?;
+    let owner = std::fs::metadata(like)?;
+    let give = |path: &Path| chown(path, Some(owner.uid()), Some(owner.gid()));
+    for directory in &directories {
+        std::fs::read_dir(directory)?.try_for_each(|entry| give(&entry?.path()))?;
+        File::open(directory)?.sync_all()?;
+    }
+    give(new)
 }

@@ -312,6 +312,8 @@ pub struct NextStart {
     pub force_new_cluster: Option<String>,
     /// `quota-backend-bytes`, if it is set.
     pub quota: Option<u64>,
+    /// Its peer URL, if its certificates exist, and it would have all its data in the directory of the inventory.
+    pub peer: Option<String>,
     /// The configuration file, if etcd reads one.
     pub config_file: Option<String>,
     /// When the first of its certificates expires, in seconds since 1970.

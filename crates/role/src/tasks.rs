@@ -53,7 +53,8 @@ pub(crate) fn main(vars: &Vars<'_>) -> Result<Main> {
 fn wakes_by(vars: &Vars<'_>) -> Result<Option<&'static str>> {
     let (setup, seen, entry) = (vars.setup()?, vars.seen()?, vars.entry()?);
     if setup.joins {
-        return Ok((seen.process.exists && entry.is_some() && !setup.has_served).then_some("rejoin.yml"));
+        let exists = seen.process.exists || vars.flag("etcd_keeps_unit")?;
+        return Ok((exists && entry.is_some() && !setup.has_served).then_some("rejoin.yml"));
     }
     // a manifest counts as live even while its container fails
     let may_fail = vars.runtime()? == Runtime::StaticPod && !entry.is_some_and(|it| it.healthy);

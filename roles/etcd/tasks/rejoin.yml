@@ -1,4 +1,5 @@
-# Starts a new member in a container or static pod that Quorate did not create. Only the flags of the join change.
+# Starts a new member in a unit, container or static pod that Quorate did not create. The files of a unit stay as they are; of the
+# others, only the flags of the join change.
 - name: Check that the member may start without data
   ansible.builtin.assert:
     that: etcd_setup.start_refusal == ''
@@ -15,4 +16,13 @@
     creates: /etc/etcd
 
 - ansible.builtin.import_tasks: joined.yml
+
+- name: Write the empty log with which the member joins
+  etcd_log:
+    data: "{{ etcd_data }}"
+    state: joining
+    member: "{{ etcd_entry.id }}"
+    cluster: "{{ etcd_known.cluster_id }}"
+  when: etcd_keeps_unit
+
 - ansible.builtin.import_tasks: wake.yml

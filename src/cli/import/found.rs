@@ -77,8 +77,9 @@ impl FoundMember {
         }
     }
 
-    /// The members in the list of `best`. If no data has a list, those in the settings.
-    pub(super) fn all(group: &Group, best: &Found) -> Vec<Self> {
+    /// The members in the list of `best`. If no data has a list, those in the settings. A host that was `named`
+    /// counts even if its member was removed.
+    pub(super) fn all(group: &Group, best: &Found, named: &[String]) -> Vec<Self> {
         let at = |name: &str, peer: &Endpoint| {
             let Some(found) = group.members.iter().find(|it| it.is_at(peer)) else {
                 let failure =
@@ -106,7 +107,8 @@ impl FoundMember {
             }
             Some(member)
         };
-        best.listed
+        let mut all = best
+            .listed
             .iter()
             .map(listed)
             .collect::<Option<Vec<_>>>()
@@ -114,7 +116,13 @@ impl FoundMember {
             .unwrap_or_else(|| {
                 let found = group.members.iter().map(|it| at(it.setup.name(), &it.setup.peer()));
                 found.chain(group.missing.iter().map(|(peer, _)| at("", peer))).collect()
-            })
+            });
+        for found in group.members.iter().filter(|it| named.contains(&it.host.name)) {
+            if !all.iter().any(|it| it.seen.as_ref().is_ok_and(|(host, _)| *host == found.host.name)) {
+                all.push(at(found.setup.name(), &found.setup.peer()));
+            }
+        }
+        all
     }
 }
 
@@ -332,7 +340,7 @@ impl FoundCluster {
         if self.adopted {
             out.push_str(
                 "\n        # Quorate did not set up these members: it keeps their units, files and certificates as \
-                 they are, and\n        # creates no members. Without this line, the role replaces the \
+                 they are.\n        # Without this line, the role replaces the \
                  configuration, which restarts the\n        # members one by one, and needs the CA's key in \
                  files/pki/ca.key.\n        etcd_keep: true\n",
             );

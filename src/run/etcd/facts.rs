@@ -123,7 +123,11 @@ pub(crate) async fn query(
     // the steps of an upgrade record these
     let release = |name| text(&scope, name).and_then(|it| Release::parse(it.split_whitespace().next_back()?));
     let offer = Offer { installed: release("etcd_installed_release"), newest: release("etcd_newest") };
-    let facts = HostFacts { distrusts: distrusts(&trusted, &ours), offer, ..parse(answer)? };
+    let mut facts = HostFacts { distrusts: distrusts(&trusted, &ours), offer, ..parse(answer)? };
+    // a copy of the roles of an earlier release cannot start a new member in a unit of others
+    if scope.lookup("etcd_operator").is_some() && scope.lookup("etcd_keeps_unit").is_none() {
+        facts.next_start.peer = None;
+    }
     Some(match cluster.spec.members.iter().find(|it| it.host == host) {
         Some(member) => facts.placed(&member.peer),
         None => facts,

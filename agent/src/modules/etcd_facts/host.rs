@@ -304,12 +304,16 @@ fn next_start(settings: &StartSettings, data: &Path) -> Dict {
     let value = |name: &str| settings.get(name).map(|it| it.value).unwrap_or_default();
     let end = |path: String| Some((Certificate::load(&std::fs::read(&path).ok()?).ok()?.not_after, path));
     let first = settings.certificates().into_iter().filter_map(end).min_by_key(|(end, _)| *end);
+    let is_here = settings.path("data-dir").is_some_and(|path| data == Path::new(&path))
+        && settings.path("wal-dir").is_none();
+    let has_files = settings.certificates().iter().all(|path| Path::new(path).is_file());
     let cluster = value("initial-cluster");
     let names: BTreeSet<&str> =
         cluster.split(',').filter_map(|entry| Some(entry.split_once('=')?.0.trim())).collect();
     dict! {
         "force_new_cluster" => settings.enabled("force-new-cluster"),
         "quota" => value("quota-backend-bytes").parse::<i64>().ok().filter(|quota| *quota > 0),
+        "peer" => (is_here && has_files).then(|| value("initial-advertise-peer-urls")),
         "config_file" => settings.config_file(),
         "certificate_ends" => first.as_ref().map(|(end, _)| *end),
         "expired_certificate" => first.filter(|(end, _)| *end <= now()).map(|(_, path)| path),

@@ -65,12 +65,8 @@ impl Entries {
     pub fn write(&self, store: Option<&Remains<'_>>, old: &Path, member: &Path) -> io::Result<()> {
         let (applied, term) = store.map_or((0, 0), |it| (it.applied(), it.number("term")));
         let (own, term, reach) = (self.seen.member, term.max(self.seen.term), self.reach(applied));
-        let mut file = BufWriter::new(File::create_new(member.join("wal").join(file_name(0, 0, "wal")))?);
-        let mut sum = 0;
+        let (mut file, mut sum) = create(&member.join("wal"), own, self.seen.cluster)?;
         let mut write = |kind, data: &[u8]| file.write_all(&frame(kind, data, &mut sum));
-        write(CHECKSUM, &[])?;
-        write(METADATA, &message(&[(1, Number(own)), (2, Number(self.seen.cluster))]))?;
-        write(SNAPSHOT, &message(&[(1, Number(0)), (2, Number(0))]))?;
         let earlier = store.and_then(|_| SnapFile::all(old).next());
         if let Some(store) = store {
             write(SNAPSHOT, &write_snapshot(store, term, earlier.as_ref(), &member.join("snap"))?)?;
@@ -105,6 +101,22 @@ impl Entries {
         write(STATE, &message(&[(1, Number(term)), (2, Number(own)), (3, Number(last))]))?;
         file.into_inner()?.sync_all()
     }
+}
+
+/// Begins a log without entries in an empty directory. Also returns its checksum so far.
+fn create(directory: &Path, member: u64, cluster: u64) -> io::Result<(BufWriter<File>, u32)> {
+    let (mut file, mut sum) = (BufWriter::new(File::create_new(directory.join(file_name(0, 0, "wal")))?), 0);
+    let pair = |first, second| message(&[(1, Number(first)), (2, Number(second))]);
+    for (kind, data) in [(CHECKSUM, Vec::new()), (METADATA, pair(member, cluster)), (SNAPSHOT, pair(0, 0))] {
+        file.write_all(&frame(kind, &data, &mut sum))?;
+    }
+    Ok((file, sum))
+}
+
+/// Writes the log of a member that has joined and has received nothing yet. With a log, etcd ignores all its settings
+/// `initial-…`, and waits for the leader.
+pub fn write_empty(directory: &Path, member: u64, cluster: u64) -> io::Result<()> {
+    create(directory, member, cluster)?.0.into_inner()?.sync_all()
 }
 
 /// Visits the sound records at the beginning of each file, and numbers them.

@@ -1,14 +1,13 @@
 //! The planner's findings: quorum, lost and damaged data, and who is a member.
 //!
-//! A project's own members get the planner's command. Quorate creates no members whose files others wrote, so these get
-//! the same steps for etcdctl.
+//! A new member is always the planner's work, also in a unit that others have written.
 
 use quorate_planner::facts::Health;
 use quorate_planner::{Cure, Problem, Reason, Request};
 
 use super::is_acute;
 use crate::cluster::{Cluster, Member};
-use crate::finding::{Finding, Kind, word};
+use crate::finding::{Finding, Kind};
 use crate::survey::Runtime;
 
 /// The codes of findings whose commands add or remove a member.
@@ -271,13 +270,12 @@ fn promote(cluster: &Cluster, host: &str) -> Option<Finding> {
 
 /// Adds the command that gives a host a new member, if the planner accepts that.
 fn replace(cluster: &Cluster, host: &str, finding: Finding) -> Finding {
-    let mut inventory = cluster.inventory.clone();
-    inventory.hosts.iter_mut().for_each(|it| (it.keeps_files, it.may_purge) = (false, true));
     let request = Request::Replace { hosts: vec![host.to_owned()], discard_data: true };
     let member = cluster.member(host);
-    match (quorate_planner::plan(&cluster.facts, &inventory, &request).map_err(|it| it.reason), member) {
-        (Ok(_), Some(member)) if !cluster.manages(host) => by_hand(cluster, member, finding.clone())
-            .unwrap_or_else(|| finding.operate(cluster, &request.to_string())),
+    match (
+        quorate_planner::plan(&cluster.facts, &cluster.inventory, &request).map_err(|it| it.reason),
+        member,
+    ) {
         (Ok(_), _) => finding.operate(cluster, &request.to_string()),
         (Err(reason), Some(member)) => {
             let purpose = format!("it cannot get a new member yet ({reason}); its log may say more");
@@ -290,56 +288,6 @@ fn replace(cluster: &Cluster, host: &str, finding: Finding) -> Finding {
                 .operate(cluster, "quorate status")
         },
     }
-}
-
-/// The steps of a replacement for a unit. The old member is removed before its data is moved, so that it never runs
-/// without its votes.
-fn by_hand(cluster: &Cluster, member: &Member, finding: Finding) -> Option<Finding> {
-    let setup = Some(&member.setup)
-        .filter(|it| it.launcher.runtime == Runtime::Systemd && it.next("wal-dir").is_none())?;
-    let ((healthy, etcdctl), old) = (helper(cluster, &member.label)?, cluster.entry(&member.label));
-    let (name, data, peer) =
-        (setup.next("name")?, setup.path("data-dir")?, setup.next("initial-advertise-peer-urls")?);
-    let staying: Vec<_> =
-        cluster.facts.cluster.members.iter().filter(|it| Some(it.id) != old.map(|old| old.id)).collect();
-    let (voters, healthy_voters) = (
-        staying.iter().filter(|it| !it.learner).count(),
-        staying.iter().filter(|it| !it.learner && it.health == Health::Healthy).count(),
-    );
-    let learner =
-        if healthy_voters < quorate_planner::quorum::quorum(voters + 1) { " --learner" } else { "" };
-    let mut list: Vec<String> =
-        staying.iter().flat_map(|it| it.peer_urls.iter().map(|url| format!("{}={url}", it.name))).collect();
-    list.extend(peer.split(',').map(|url| format!("{name}={url}")));
-    let mut change: Vec<String> =
-        old.map(|old| format!("{etcdctl} member remove {}", old.id)).into_iter().collect();
-    change.push(format!("{etcdctl} member add {} --peer-urls={}{learner}", word(name), word(peer)));
-    change.extend(cluster.facts.cluster.corrupt.then(|| format!("{etcdctl} alarm disarm")));
-    let has_data = cluster.host(member).is_some_and(|it| it.store || it.data.is_some());
-    let aside = format!(
-        "mv {} {}",
-        word(&format!("{data}/member")),
-        word(&format!("{data}.replaced-{}", cluster.now))
-    );
-    let mut join: Vec<String> = has_data.then_some(aside).into_iter().collect();
-    let listed: Vec<&str> = setup.next("initial-cluster").unwrap_or_default().split(',').collect();
-    if listed.len() != list.len() || !list.iter().all(|it| listed.contains(&it.as_str())) {
-        join.extend(setup.set("initial-cluster", Some(&list.join(",")))?);
-    }
-    if setup.next("initial-cluster-state") != Some("existing") {
-        join.extend(setup.set("initial-cluster-state", Some("existing"))?);
-    }
-    if cluster.host(member)?.next_start.force_new_cluster.is_some() {
-        join.extend(setup.set("force-new-cluster", None)?);
-    }
-    join.extend(setup.is_quorates().then(|| "touch /etc/etcd/joining".to_owned()));
-    join.extend(setup.start()?);
-    Some(
-        finding
-            .run(member, &[format!("systemctl stop {}", word(&setup.launcher.name))])
-            .run(healthy, &change)
-            .run(member, &join),
-    )
 }
 
 /// What a member's host has of data.

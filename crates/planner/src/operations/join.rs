@@ -4,9 +4,10 @@
 //! while a voter is down or an alarm is raised. So dead members are all removed first, and healthy ones in turn.
 
 use super::Planned;
-use crate::facts::{Definition, Member, Process};
+use crate::endpoint::same_place;
+use crate::facts::{Definition, Member, NextStart, Process};
 use crate::state::{Data, Host, State};
-use crate::{Reason, Removal, Step};
+use crate::{Hazard, Reason, Removal, Step};
 
 /// What may happen to the member that a host has already.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -215,11 +216,25 @@ impl State<'_> {
         self.check_new_member(host)
     }
 
+    /// A unit of others can run a new member as it is, if it is set up for the same address and directory.
+    fn check_kept_unit(&self, host: &Host<'_>) -> Planned {
+        let fits =
+            |next: &&NextStart| next.peer.as_ref().is_some_and(|url| same_place(url, &host.wanted.peer));
+        let next = host
+            .facts
+            .map(|it| &it.next_start)
+            .filter(fits)
+            .ok_or_else(|| Reason::KeepsFiles(host.name()))?;
+        // the data that it cannot write is moved aside
+        let hazard = Hazard::of(&NextStart { denied: None, ..next.clone() }, 2, Some(self.store_size()));
+        hazard.map_or(Ok(()), |hazard| Err(Reason::Hazard { host: host.name(), hazard }))
+    }
+
     /// Checks that a new member can be configured on the host.
     fn check_new_member(&self, host: &Host<'_>) -> Planned {
         match host.definition() {
             Definition::NoKubelet => return Err(Reason::NoKubelet(host.name())),
-            Definition::Missing if host.wanted.keeps_files => return Err(Reason::KeepsFiles(host.name())),
+            Definition::Missing if host.wanted.keeps_files => self.check_kept_unit(host)?,
             // a container or manifest of others needs only the flags of a join, and keeps its certificates
             Definition::Missing | Definition::Present => {}
         }

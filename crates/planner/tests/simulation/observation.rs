@@ -137,6 +137,7 @@ impl World {
                 quota: Some(if host.low_quota { STORE / 2 } else { QUOTA }),
                 config_file: (host.configured && !host.keeps_files).then(|| CONFIGURATION.into()),
                 certificate_ends: None,
+                peer: None,
                 expired_certificate: host.expired.then(|| "/etc/etcd/server.crt".into()),
                 denied: (host.denied && host.disk.is_some()).then(|| Denied {
                     path: "/data/etcd/member/snap/db".into(),

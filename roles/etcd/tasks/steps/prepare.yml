@@ -15,7 +15,9 @@
     - ansible.builtin.import_role:
         name: etcd_preflight
     - ansible.builtin.import_tasks: ../install.yml
+      when: not etcd_keeps_unit
     - ansible.builtin.import_tasks: ../release.yml
+      when: not etcd_keeps_unit
     - ansible.builtin.import_tasks: ../dir.yml
 
     - name: Delete the data of an interrupted migration
