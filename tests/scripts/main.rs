@@ -24,6 +24,11 @@ const SCRIPTS: &[(&str, &[&str])] = &[
     ("gate::hosts::killed_controller_finishes_the_second_time", &["lab/run", "controller killed"]),
     ("gate::hosts::writer_follows_a_move_of_etcd", &["lab/clients"]),
     ("gate::hosts::hostile_host_changes_no_connection_file_or_command", &["lab/hostile"]),
+    (
+        "gate::hosts::imported_member_is_salvaged_over_ssh",
+        &["worlds/run", "origin=yaml login=both access=rejects event=log-cut"],
+    ),
+    ("soak::worlds", &["worlds/run"]),
     ("soak::report_in_a_browser", &["browser/run"]),
     ("soak::chaos", &["chaos/run"]),
     ("soak::packages", &["packages"]),
