@@ -112,12 +112,14 @@ def by_quorate(site: Site) -> None:
 
 def restrict(site: Site) -> None:
     """Lets the controller reach only ssh. The rules are its own, since lab hosts have no packet filter."""
-    verdict = {"rejects": "reject with tcp reset", "drops": "drop", "slow": "drop"}.get(site.world.access)
+    verdict = {"rejects": "reject with tcp reset", "drops": "drop", "slow": "drop", "few-sessions": "reject with tcp reset"}.get(site.world.access)
     if verdict:
         rule = f"ip saddr {CONTROLLER} tcp dport 2379-2999 {verdict}"
         must(site.shell(f"nft 'table ip world {{ chain out {{ type filter hook output priority 0; {rule}; }}; }}'"))
     for host in site.hosts if site.world.access == "slow" else []:
         write(host, "/etc/ssh/sshrc", "sleep 3\n")
+    for host in site.hosts if site.world.access == "few-sessions" else []:
+        must(on(host, "sed -i '1i MaxSessions 2' /etc/ssh/sshd_config; systemctl reload ssh"))
 
 
 def build(site: Site) -> None:

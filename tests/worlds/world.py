@@ -9,7 +9,7 @@ CHOICES: dict[str, dict[str, int]] = {
     "size": {"1": 8, "2": 1, "3": 8, "5": 1},
     "beside": {"nothing": 6, "cluster": 1},
     "login": {"none": 4, "certificates": 4, "password": 1, "both": 2},
-    "access": {"root": 4, "sudo": 2, "rejects": 2, "drops": 2, "slow": 1},
+    "access": {"root": 4, "sudo": 2, "rejects": 2, "drops": 2, "slow": 1, "few-sessions": 1},
     "project": {"none": 4, "file": 4, "folder": 1, "clone": 1},
     "event": {
         "none": 2, "backup": 2, "restart": 2, "defrag": 1, "restore": 2, "stopped": 2, "frozen": 1, "lost": 3,

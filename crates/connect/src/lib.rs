@@ -581,15 +581,19 @@ impl Pool {
         }
     }
 
-    /// Starts a command over the session of a host. If the session turns out to be dead, connects again and tries once
-    /// more.
+    /// Starts a command over the session of a host. If the session turns out to be dead, or sshd allows no more
+    /// (`MaxSessions`), connects again and tries once more.
     async fn channel(&self, target: &Target, command: &str) -> Result<process::Channel, ConnectError> {
         let mut last = None;
         for _ in 0..2 {
             match self.session(target).await {
                 Ok(session) => match session.channel(command).await {
                     Ok(channel) => return Ok(channel),
-                    Err(error) => last = Some(error),
+                    Err(error) => {
+                        // the master keeps the sessions that it has, and another one takes its place
+                        std::fs::remove_file(ssh::socket_of(target, &self.control_dir)).ok();
+                        last = Some(error);
+                    }
                 },
                 Err(error) => {
                     self.sessions.lock().expect("no panic while connecting").remove(target);
@@ -634,11 +638,12 @@ impl Pool {
             (ConnectionKind::Ssh, _) => {
                 let session = self.session(target).await?;
                 self.make_room(target).await;
-                self.in_turn(async {
-                    let channel = session.channel(&bootstrap::ssh_command(escalation)).await?;
-                    bootstrap::start_link(channel, escalation, target).await
-                })
-                .await?
+                let command = bootstrap::ssh_command(escalation);
+                let link = |channel| bootstrap::start_link(channel, escalation, target);
+                match self.in_turn(async { Some(link(session.channel(&command).await.ok()?).await) }).await {
+                    Some(link) => link?,
+                    None => self.in_turn(link(self.channel(target, &command).await?)).await?,
+                }
             }
         };
         tracing::debug!(host = target.host, user, "the helper answers");
