@@ -38,6 +38,16 @@ impl State<'_> {
             |name: &str| self.host(name).cloned().ok_or_else(|| Reason::NotInInventory(name.to_owned()));
         let (old, new) = (host(from)?, host(to)?);
         self.check_directory(&new)?;
+        if new.wanted.learner
+            && !with_data
+            && self.done.is_empty()
+            && self.entry(from).is_some_and(|it| !it.learner)
+        {
+            let left = self.voters().count() - 1;
+            self.notes.push(format!(
+                "WARNING: {to} has etcd_learner, so it gets no vote, and the cluster keeps {left} voters"
+            ));
+        }
         match (self.entry(from).cloned(), self.entry(to)) {
             _ if !with_data => self.add(&[new.name()])?,
             (Some(member), None) => self.move_data(&member, &old, &new)?,
