@@ -196,7 +196,8 @@ impl Guard {
         if hosts.len() < 2 && request.cluster.spec.members.len() > 1 {
             return GroupDecision::Alone;
         }
-        let hosts: Vec<String> = hosts.iter().cloned().collect();
+        let mut hosts: Vec<String> = hosts.iter().cloned().collect();
+        let expected = expected_hosts(request.call, &request.cluster, &request.host);
         // wait for the end of a step that is already running
         let _held_lock = match request.lock_cluster().await {
             Ok(held_lock) => held_lock,
@@ -205,6 +206,13 @@ impl Guard {
         let began = Instant::now();
         let (answer, seen) = loop {
             let seen = request.look().await;
+            // a host that runs the step, too, does not ask if it has nothing left to stop
+            let down = seen.members.iter().filter(|it| it.condition == quorate_etcd::MemberCondition::Down);
+            for host in down.filter_map(|it| it.host.clone()).filter(|_| is_for_all(request.call.step)) {
+                if expected.contains(&host) && !hosts.contains(&host) {
+                    hosts.push(host);
+                }
+            }
             match question::decide(&request.cluster, Intent::Stop, &hosts, &Claims::default(), &seen) {
                 Err(why)
                     if began.elapsed() < question::patience(&request.cluster, &why.why, &hosts, &seen)
