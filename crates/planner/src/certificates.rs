@@ -50,6 +50,9 @@ pub struct CertificateInput {
     pub ca_users: Vec<String>,
     /// A member trusts none of the CAs on the controller.
     pub is_distrusted: bool,
+    /// The controller lacks the certificates of the members, as after an import.
+    #[serde(default)]
+    pub lacks_members: bool,
     /// The hosts of the run whose certificates Quorate has issued.
     pub own: Vec<String>,
     /// The cluster.
@@ -132,7 +135,7 @@ impl fmt::Display for CertificateRefusal {
                  the cluster up (RKE: `rke cert rotate --rotate-ca`; kubeadm: \"Manual Rotation of CA Certificates\" in \
                  the manual of Kubernetes). To renew only the certificates: quorate renew",
                 if users.is_empty() {
-                    "another tool has issued its certificates".to_owned()
+                    "another tool has issued its certificates (if it was Quorate, delete etcd_keep from the inventory)".to_owned()
                 } else {
                     format!("{} would not trust the new one", users.join(", "))
                 }
@@ -190,7 +193,9 @@ impl CertificateInput {
         let changes_ca = ["ca", "ca_trust", "ca_issue", "ca_drop"].contains(&mode);
         // an interrupted run leaves the expired CA beside the new one
         let is_old = self.has_expired || has("ca.expired.crt");
-        let at_once = is_old || mode == "ca" && (self.is_distrusted || !self.cluster.quorum);
+        // the first stage needs certificates of the old CA
+        let cannot_roll = self.lacks_members && !has("ca.key") && !self.is_external;
+        let at_once = is_old || mode == "ca" && (cannot_roll || self.is_distrusted || !self.cluster.quorum);
         let rolls = changes_ca && !at_once;
         let refusals = [
             (!self.tls).then_some(Refusal::NoTls),

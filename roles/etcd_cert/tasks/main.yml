@@ -61,6 +61,7 @@
       own: "{{ etcd_renewal.own }}"
       ca_users: "{{ etcd_trusts.ca_users }}"
       is_distrusted: "{{ etcd_here | map('extract', hostvars, 'etcd_ca_is_strange') is any }}"
+      lacks_members: "{{ (pki_dir ~ '/etcd/' ~ etcd_speaker ~ '.crt') is not file }}"
       cluster: "{{ hostvars[etcd_speaker].etcd_before }}"
   register: etcd_cert_stages
 
