@@ -10,9 +10,10 @@ use super::error::CommandError;
 use super::store::{self, Session};
 use super::units::{age, size};
 use crate::report::display;
-use crate::run::actions::etcd::snapshot::{self, StoredSnapshot};
+use crate::run::etcd::backups::FOR_DECISION;
 use clap::Parser;
 use quorate_agent::system::shlex::quote;
+use quorate_store::catalogue::{Entry, Origin};
 use serde::Serialize;
 
 /// List the backups of etcd clusters on this controller and in the second location, newest first.
@@ -43,7 +44,7 @@ pub(super) fn command() -> clap::Command {
 /// Runs the command and returns its exit status.
 pub(super) fn main(args: &[String]) -> u8 {
     super::run(super::parsed_read_only(command(), args), |args: Args| {
-        store::with_session(&args.shape, async |session| list(&args, session))
+        store::with_session(&args.shape, async |session| list(&args, session).await)
     })
 }
 
@@ -61,6 +62,15 @@ struct Cluster {
     /// The snapshots that only the second location has.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     copies: Vec<Backup>,
+    /// The second location and the reason, if it cannot be listed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unlisted: Option<String>,
+    /// The one to restore.
+    #[serde(skip)]
+    best: Option<Backup>,
+    /// The options that select the cluster.
+    #[serde(skip)]
+    options: String,
 }
 
 #[derive(Debug, Serialize)]
@@ -73,65 +83,96 @@ struct Backup {
     version: Option<String>,
     revision: Option<i64>,
     encrypted: bool,
+    /// Whether all its pages and keys were read when it was saved.
+    verified: bool,
+    origin: Origin,
+    /// Why it does not count as a backup.
+    flaw: Option<String>,
+    /// Whether the second location has it intact, if that is known.
+    copied: Option<bool>,
+    /// The peer addresses of its cluster.
+    peers: Vec<String>,
 }
 
-fn list(args: &Args, session: &Session) -> Result<String, CommandError> {
-    let found = clusters::selected(&session.project, &session.context, &args.clusters)?;
-    let one = |one| cluster(one, if args.local { Vec::new() } else { copies(session, one) });
-    let clusters: Vec<Cluster> = found.iter().map(one).collect();
+impl Backup {
+    /// Its name, and what is unusual about it.
+    fn described(&self) -> String {
+        let origin = match self.origin {
+            Origin::Other => Some(format!("of another cluster, at {}", self.peers.join(", "))),
+            Origin::Unknown if !self.peers.is_empty() => {
+                Some("saved with a CA or hosts that the project lacks".into())
+            }
+            _ => (self.copied == Some(false)).then(|| "not copied".into()),
+        };
+        let remarks: Vec<String> = self.flaw.iter().cloned().chain(origin).collect();
+        if remarks.is_empty() {
+            self.file.clone()
+        } else {
+            format!("{}  ({})", self.file, remarks.join("; "))
+        }
+    }
+}
+
+async fn list(args: &Args, session: &Session) -> Result<String, CommandError> {
+    let mut clusters = Vec::new();
+    for mut one in clusters::selected(&session.project, &session.context, &args.clusters)? {
+        if !args.local {
+            one.backups.list_copies(FOR_DECISION).await;
+        }
+        if let Some(why) = one.backups.unlisted() {
+            display::warning(&format!("cannot list the snapshots in {why}"));
+        }
+        clusters.push(cluster(session, &one));
+    }
     if args.json {
         return serde_json::to_string_pretty(&Document { format: 1, clusters }).map_err(CommandError::start);
     }
     Ok(clusters.iter().map(text).collect::<Vec<_>>().join("\n\n"))
 }
 
-/// The snapshots that only the second location has, the newest first.
-fn copies(session: &Session, configured: &ConfiguredCluster) -> Vec<Backup> {
-    let Some(location) = session.variable(configured, "etcd_backup_copy") else { return Vec::new() };
-    let files = session.location(configured, &location).list().unwrap_or_else(|error| {
-        display::warning(&format!("cannot list the snapshots in {location}: {error}"));
-        [].into()
-    });
-    // `HOST:` is the home folder
-    let folder =
-        if location.ends_with(':') { format!("{location}.") } else { location.trim_end_matches('/').into() };
-    let copy = |(name, bytes): (String, u64)| {
-        let time = quorate_store::file::time_in(&name, configured.cluster.name())?;
-        (!configured.backups.join(&name).exists()).then(|| Backup {
-            file: format!("{folder}/{name}"),
-            age: jiff::Timestamp::now().duration_since(time).as_secs().max(0) as u64,
-            bytes,
-            version: None,
-            revision: None,
-            encrypted: name.ends_with(".vault"),
-        })
+/// The commands that restore the five newest snapshots of each cluster on the controller.
+pub(super) fn restore_commands(session: &Session) -> Result<Vec<String>, CommandError> {
+    let commands = |one: &ConfiguredCluster| {
+        let Cluster { backups, options, .. } = cluster(session, one);
+        let usable = backups.into_iter().filter(|it| it.origin != Origin::Other && it.flaw.is_none());
+        usable.take(5).map(move |it| format!("quorate restore {}{options}", quote(&it.file)))
     };
-    files.into_iter().rev().filter_map(copy).collect()
+    Ok(clusters::selected(&session.project, &session.context, &[])?.iter().flat_map(commands).collect())
 }
 
-fn cluster(configured: &ConfiguredCluster, copies: Vec<Backup>) -> Cluster {
-    let name = configured.cluster.name();
-    let backup = |stored: StoredSnapshot| Backup {
-        file: clusters::relative(&stored.path),
-        age: stored.age.as_secs(),
-        bytes: stored.bytes,
-        version: stored.version,
-        revision: stored.revision,
-        encrypted: stored.path.extension().is_some_and(|end| end == "vault"),
+fn cluster(session: &Session, configured: &ConfiguredCluster) -> Cluster {
+    let (backups, all) = (&configured.backups, configured.backups.catalogue(None));
+    let intact_copy = |of: &Entry| all.copy_of(of).filter(|copy| copy.bytes == of.bytes);
+    let backup = |it: &Entry| Backup {
+        file: backups.name(it),
+        age: it.age().as_secs(),
+        bytes: it.bytes,
+        version: Some(it.facts.version.clone()).filter(|version| !version.is_empty()),
+        revision: Some(it.facts.revision).filter(|revision| *revision > 0),
+        encrypted: it.is_encrypted,
+        verified: it.facts.verified,
+        origin: it.origin,
+        flaw: it.flaw.map(|flaw| flaw.to_string()),
+        copied: (backups.knows_copies() && !it.is_copy).then(|| intact_copy(it).is_some()),
+        peers: it.facts.source.peers.clone(),
     };
+    let doubles: Vec<&String> = all.originals().filter_map(intact_copy).map(|copy| &copy.name).collect();
     Cluster {
-        cluster: name.to_owned(),
-        folder: clusters::relative(&configured.backups),
-        backups: snapshot::stored(&configured.backups, name).into_iter().map(backup).collect(),
-        copies,
+        cluster: configured.cluster.name().to_owned(),
+        folder: clusters::relative(&backups.folder),
+        backups: all.originals().map(backup).collect(),
+        copies: all.copies().filter(|it| !doubles.contains(&&it.name)).map(backup).collect(),
+        unlisted: backups.unlisted(),
+        best: all.best().map(backup),
+        options: session.selecting(configured),
     }
 }
 
 fn text(cluster: &Cluster) -> String {
-    let Cluster { cluster: name, folder, backups, copies } = cluster;
-    let Some(newest) = backups.iter().chain(copies).min_by_key(|backup| backup.age) else {
-        return format!("{name}: no backup in {folder}\n  to save one: quorate backup");
-    };
+    let Cluster { cluster: name, folder, backups, copies, best, options, .. } = cluster;
+    if backups.is_empty() && copies.is_empty() {
+        return format!("{name}: no backup in {folder}\n  to save one: quorate backup{options}");
+    }
     let more = if copies.is_empty() {
         String::new()
     } else {
@@ -147,10 +188,22 @@ fn text(cluster: &Cluster) -> String {
     lines.push(row(["age", "size", "release", "revision", "file"]));
     for backup in backups.iter().chain(copies) {
         let version = backup.version.as_deref().unwrap_or("-");
-        lines.push(row([&age(backup.age), &size(backup.bytes), version, &revision(backup), &backup.file]));
+        lines.push(row([
+            &age(backup.age),
+            &size(backup.bytes),
+            version,
+            &revision(backup),
+            &backup.described(),
+        ]));
     }
+    let Some(newest) = best else {
+        return format!(
+            "{}\n  none is an intact backup of these hosts; to save one: quorate backup{options}",
+            lines.join("\n")
+        );
+    };
     lines.push(format!(
-        "  to restore the newest one, which loses all later writes: quorate restore {}",
+        "  to restore the newest one, which loses all later writes: quorate restore {}{options}",
         quote(&newest.file)
     ));
     if newest.encrypted {

@@ -4,17 +4,17 @@ use super::common::{self, Project};
 use super::error::CommandError;
 use crate::playbook::Task;
 use crate::run::Run;
+use crate::run::etcd::backups::Backups;
+pub(super) use crate::run::etcd::backups::relative;
 use crate::run::guard::cluster::{self, Cluster, GuardContext};
 use quorate_value::{Dict, Span};
 use std::collections::HashSet;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// A cluster, and the variables that these commands need.
 pub(super) struct ConfiguredCluster {
     pub(super) cluster: Cluster,
-    /// The folder of its snapshots.
-    pub(super) backups: PathBuf,
+    pub(super) backups: Backups,
     /// `etcd_check_days`: certificates that expire within so many days are reported.
     pub(super) days: i64,
 }
@@ -86,16 +86,9 @@ fn all(project: &Project, guard: &GuardContext) -> Vec<ConfiguredCluster> {
             continue;
         }
         let scope = guard.scope(&host);
-        let backups = crate::run::etcd::inventory::backups(&scope, cluster.name());
+        let backups = Backups::of(guard, &cluster);
         let days = cluster::text(&scope, "etcd_check_days").and_then(|days| days.trim().parse().ok());
         found.push(ConfiguredCluster { cluster, backups, days: days.unwrap_or(30) });
     }
     found
-}
-
-/// A path relative to the working directory, if it is below it.
-pub(super) fn relative(path: &Path) -> String {
-    let here = std::env::current_dir().unwrap_or_default();
-    let full = std::path::absolute(path).unwrap_or_else(|_| path.to_path_buf());
-    full.strip_prefix(here).unwrap_or(&full).display().to_string()
 }

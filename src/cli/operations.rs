@@ -9,7 +9,6 @@ use super::common::CommonArgs;
 use super::error::CommandError;
 use super::{init, play, short, store};
 use crate::report::display;
-use crate::run::actions::etcd::snapshot;
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches as _};
 use std::path::{Path, PathBuf};
 pub(super) use table::duration;
@@ -183,10 +182,10 @@ impl Operation {
             (Argument::Value { variable, what, .. }, [])
                 if !shape.extra_vars.iter().any(|set| set.contains(variable) || set.starts_with('@')) =>
             {
-                let there = if *what == "FILE" { snapshots(Path::new(".")) } else { Vec::new() };
+                let list = || with_inventory(shape, super::backups::restore_commands).unwrap_or_default();
+                let there = if *what == "FILE" { list() } else { Vec::new() };
                 let heading = if there.is_empty() { "" } else { "; saved backups, newest first:" };
-                let there: String =
-                    there.iter().map(|path| format!("\n  quorate {name} {}", path.display())).collect();
+                let there: String = there.iter().map(|command| format!("\n  {command}")).collect();
                 wrong(format!("no {} given: {usage}{heading}{there}", what.to_lowercase()))
             }
             (_, []) => Ok(Vec::new()),
@@ -306,23 +305,6 @@ fn with_inventory<T>(
 ) -> Result<T, CommandError> {
     let shape = CommonArgs { ask_pass: false, ask_become_pass: false, ..shape.clone() };
     store::with_session(&shape, async |session| work(session))
-}
-
-/// The five newest snapshots that `quorate backup` has saved in a project, newest first.
-fn snapshots(dir: &Path) -> Vec<PathBuf> {
-    let entries = |dir: &Path| {
-        let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
-        entries.map(|entry| entry.path()).collect::<Vec<_>>()
-    };
-    let clusters = entries(&dir.join("files/backup"));
-    let mut found: Vec<PathBuf> = clusters.iter().flat_map(|cluster| entries(cluster)).collect();
-    found.retain(|path| {
-        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        name.trim_end_matches(".vault").trim_end_matches(".gz").ends_with(".db")
-    });
-    found.sort_by_cached_key(|path| std::cmp::Reverse(snapshot::saved_at(path)));
-    found.truncate(5);
-    found.into_iter().map(|path| path.strip_prefix(".").map_or(path.clone(), Into::into)).collect()
 }
 
 /// Tells the user if the project in the working directory has older playbooks and roles than the program.

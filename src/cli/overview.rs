@@ -21,7 +21,7 @@ use super::error::CommandError;
 use super::operations;
 use crate::report::display;
 use crate::run::Run;
-use crate::run::actions::etcd::snapshot;
+use crate::run::etcd::backups::{Backups, FOR_REPORT};
 use crate::run::etcd::clients::certificates;
 use crate::run::etcd::facts::{self, Patience};
 use crate::run::etcd::{self, inventory};
@@ -33,7 +33,7 @@ use quorate_etcd::Observation;
 use quorate_planner::Problem;
 use quorate_planner::clients::secrets;
 use quorate_planner::clients::{Clients, WantedClients};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -89,7 +89,7 @@ struct Watched {
     problems: Option<Vec<Problem>>,
     /// The clients, and what the inventory says about them; `None` if the hosts were not asked.
     clients: Option<(Clients, WantedClients)>,
-    backups: PathBuf,
+    backups: Backups,
     /// The project has a vault with keys.
     has_vault: bool,
     /// Certificates that expire within so many days are reported.
@@ -175,11 +175,13 @@ async fn show_states(args: &Args, project: &Project, run: &Arc<Run>) -> Result<u
 /// Queries members, hosts and clients. An election may take the time `settle`.
 async fn examine(one: &mut Watched, guard: &GuardContext, settle: Duration) -> Observation {
     let patience = Patience { host: HOST_TIMEOUT, data: HOST_TIMEOUT, settle };
-    let ((facts, seen), inspected) = tokio::join!(
+    let ((), (facts, seen), inspected) = tokio::join!(
+        one.backups.list_copies(FOR_REPORT),
         facts::collect(guard, &one.cluster, &mut one.reach, patience),
         etcd::clients::inspect(guard, one.cluster.name(), &[], HOST_TIMEOUT)
     );
-    one.problems = Some(quorate_planner::findings(&facts, &inventory::of(guard, &one.cluster)));
+    one.problems =
+        Some(quorate_planner::findings(&facts, &one.backups.inform(inventory::of(guard, &one.cluster))));
     let clients = inspected.complete(guard, &one.cluster, &one.reach, &seen, HOST_TIMEOUT).await;
     one.clients = Some((clients, etcd::clients::wanted(guard, &one.cluster)));
     seen
@@ -207,8 +209,8 @@ fn cluster_states(watched: &[Watched], answers: &hosts::HostAnswers, inventory: 
     let all_clusters: Vec<&Observation> = watched.iter().filter_map(|one| one.seen.as_ref()).collect();
     let one = |one: &Watched| {
         let seen = one.seen.as_ref()?;
-        let ids: Vec<String> = seen.cluster_ids.iter().map(ToString::to_string).collect();
-        let backup = snapshot::newest(&one.backups, one.cluster.name(), &ids);
+        let saved = one.backups.catalogue(Some(seen));
+        let backup = saved.of_this_life().next();
         let facts = judge::ClusterFacts {
             cluster: &one.cluster,
             seen,
@@ -218,9 +220,9 @@ fn cluster_states(watched: &[Watched], answers: &hosts::HostAnswers, inventory: 
             clients: one.clients.as_ref(),
             access_problem: one.reach.trouble.as_deref(),
             has_vault: one.has_vault,
-            older_backup: backup.is_none()
-                && snapshot::newest(&one.backups, one.cluster.name(), &[]).is_some(),
-            backup: backup.map(|(file, age)| Backup { file: clusters::relative(&file), age: age.as_secs() }),
+            older_backup: backup.is_none() && saved.best().is_some_and(|it| it.flaw.is_none()),
+            backup: backup.map(|it| Backup { file: one.backups.name(it), age: it.age().as_secs() }),
+            backup_trouble: one.backups.trouble(&saved),
             days: one.days,
             inventory,
         };

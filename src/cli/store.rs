@@ -7,13 +7,13 @@ use super::error::CommandError;
 use super::units::size;
 use super::{operations, status};
 use crate::report::display;
-use crate::run::actions::etcd::backup::{Sender, s3_settings};
+use crate::run::actions::etcd::backup::Sender;
+use crate::run::etcd::backups;
 use crate::run::guard::cluster::{self, GuardContext};
 use crate::run::guard::reach::ClusterConnections;
 use quorate_etcd::snapshot::SnapshotInfo;
 use quorate_store::database::Database;
 use quorate_store::file;
-use quorate_store::location::Location;
 use quorate_vault::VaultPassword;
 use std::io::IsTerminal as _;
 use std::os::unix::fs::DirBuilderExt as _;
@@ -62,26 +62,19 @@ impl Session {
         self.context.scope(of.cluster.spec.members.first().map_or("localhost", |member| &member.host))
     }
 
-    /// A variable of a cluster in the inventory, unless it is empty.
-    pub(super) fn variable(&self, of: &ConfiguredCluster, name: &str) -> Option<String> {
-        cluster::text(&self.scope(of), name).filter(|text| !text.is_empty())
-    }
-
-    /// A location with the cluster's settings for S3.
-    pub(super) fn location(&self, of: &ConfiguredCluster, text: &str) -> Location {
-        let s3 = s3_settings(|name| self.variable(of, &format!("etcd_backup_s3_{name}")).unwrap_or_default());
-        Location::new(text, &s3, Vec::new())
+    /// The options with which another command works on this cluster, each with a space in front.
+    pub(super) fn selecting(&self, of: &ConfiguredCluster) -> String {
+        let mut options = cluster::inventories(&self.context);
+        if self.project.limit.is_some() || self.cluster().is_err() {
+            let hosts: Vec<&str> = of.cluster.spec.members.iter().map(|it| it.host.as_str()).collect();
+            options.push_str(&format!(" -l {}", quorate_value::quote::shell(&hosts.join(","))));
+        }
+        options
     }
 
     /// The passphrase in the file `given`, or in that of `etcd_backup_passphrase`.
     pub(super) fn passphrase(&self, given: Option<&Path>) -> Result<Option<VaultPassword>, CommandError> {
-        let configured = || self.variable(&self.cluster().ok()?, "etcd_backup_passphrase");
-        let configured = || {
-            let file = configured()?;
-            Some(
-                file.strip_prefix("~/").map_or_else(|| PathBuf::from(&file), |rest| crate::home().join(rest)),
-            )
-        };
+        let configured = || backups::path(&self.scope(&self.cluster().ok()?), "etcd_backup_passphrase");
         let file = given.map(Path::to_owned).or_else(configured);
         file.map(|file| file::read_passphrase(&file)).transpose().map_err(CommandError::start)
     }
@@ -90,10 +83,11 @@ impl Session {
     pub(super) fn local_file(&self, name: &str) -> Result<PathBuf, CommandError> {
         let Some((folder, file)) = remote(name) else { return Ok(name.into()) };
         let cluster = self.cluster()?;
-        let to = cluster.backups.join("fetched");
+        let to = cluster.backups.folder.join("fetched");
         display::err(&format!("downloading {name} to {}", clusters::relative(&to)));
         let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&to);
-        let fetched = created.and_then(|()| self.location(&cluster, folder).fetch(file, &to));
+        let fetched =
+            created.and_then(|()| backups::location(&self.scope(&cluster), folder).fetch(file, &to));
         fetched.map_err(|error| CommandError::start(format!("cannot download {name}: {error}")))?;
         Ok(to.join(file))
     }

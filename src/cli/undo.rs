@@ -22,9 +22,10 @@ use clap::Parser;
 use earlier::{Earlier, Unfinished};
 use quorate_etcd::kv::ReadConsistency;
 use quorate_etcd::snapshot::SnapshotInfo;
-use quorate_etcd::{MemberClient, MemberCondition, MemberRole};
+use quorate_etcd::{MemberCondition, MemberRole};
+use quorate_store::catalogue::Catalogue;
 use quorate_store::database::Database;
-use quorate_store::file::{self, Format, Writer};
+use quorate_store::file::{Format, Writer};
 use quorate_store::history;
 use quorate_store::undo::{self, Plan, Request, Verdict};
 use quorate_value::{Str, Value};
@@ -63,6 +64,9 @@ struct Args {
     /// Also overwrite keys that a client has written after the mistake
     #[arg(long, requires = "earlier")]
     overwrite: bool,
+    /// Only show the plan if it has more keys or another earlier state than the one that printed this value
+    #[arg(long, value_name = "KEYS.CHECKSUM", requires = "earlier", value_parser = shown)]
+    shown: Option<(u64, u32)>,
     /// Save a snapshot, and carry out the plan
     #[arg(long, requires = "earlier", conflicts_with = "check")]
     yes: bool,
@@ -73,6 +77,11 @@ struct Args {
     shape: CommonArgs,
 }
 
+fn shown(text: &str) -> Result<(u64, u32), &'static str> {
+    let numbers = text.split_once('.').and_then(|(keys, sum)| keys.parse().ok().zip(sum.parse().ok()));
+    numbers.ok_or("expected the value that a plan has printed, such as 2.1234567890")
+}
+
 pub(super) fn command() -> clap::Command {
     store::without_run_options(<Args as clap::CommandFactory>::command())
 }
@@ -80,8 +89,9 @@ pub(super) fn command() -> clap::Command {
 /// Runs the command and returns its exit status.
 pub(super) fn main(words: &[String]) -> u8 {
     // commands that are printed as advice have the user's other options
-    let is_kept =
-        |arg: &clap::Arg| !matches!(arg.get_id().as_str(), "to" | "ago" | "until" | "yes" | "check");
+    let is_kept = |arg: &clap::Arg| {
+        !matches!(arg.get_id().as_str(), "to" | "ago" | "until" | "shown" | "yes" | "check")
+    };
     let options = short::options(&command(), &short::expand_options(&command(), words), is_kept);
     super::run(super::parsed_read_only(command(), words), |args: Args| {
         store::with_session(&args.shape, async |session| undo(&args, &options, session).await)
@@ -93,7 +103,8 @@ struct Now {
     cluster: ConfiguredCluster,
     database: Database,
     info: SnapshotInfo,
-    voters: Vec<MemberClient>,
+    voters: Vec<Sender>,
+    saved: Catalogue,
 }
 
 async fn undo(args: &Args, options: &[String], session: &Session) -> Result<u8, CommandError> {
@@ -116,17 +127,22 @@ async fn undo(args: &Args, options: &[String], session: &Session) -> Result<u8, 
     }
     let unfinished = Unfinished::of(args, &now);
     let begun = unfinished.read();
-    let earlier = Earlier::find(args, begun.map(|(to, _)| to), session, &now)?;
+    let earlier = Earlier::find(args, begun.as_ref(), session, &now)?;
     let request = Request {
         prefix: prefix.into(),
         to: earlier.revision.unwrap_or(i64::MAX),
-        until: args.until.or(begun.map(|(_, until)| until)).unwrap_or(i64::MAX),
+        until: args.until.or(begun.as_ref().map(|it| it.until)).unwrap_or(i64::MAX),
         deleted_only: args.deleted_only,
         overwrite: args.overwrite,
     };
     let database = earlier.database.as_ref().unwrap_or(&now.database);
-    let plan =
+    let mut plan =
         Plan::new(database, &now.database, &request, &|bytes| progress.bytes(bytes)).map_err(unreadable)?;
+    if request.until < now.database.compacted {
+        let other = earlier.with_state_at(request.until, args, session, &now)?;
+        plan.read_until_from(other.as_ref().unwrap_or(database), &|bytes| progress.bytes(bytes))
+            .map_err(unreadable)?;
+    }
     let (newest, revision) = plan.revisions();
     if let Some(to) = earlier.revision.filter(|to| *to > newest) {
         return Err(CommandError::start(format!(
@@ -145,16 +161,30 @@ async fn undo(args: &Args, options: &[String], session: &Session) -> Result<u8, 
         planned.add(&step.map_err(unreadable)?);
     }
     drop(progress);
-    let again = |more: &[&str]| show::command(prefix, (to, until), options, more);
-    let done = if planned.writes() == 0 {
+    let options: Vec<String> =
+        earlier.chosen.iter().map(|file| format!("--from={file}")).chain(options.iter().cloned()).collect();
+    let again = |more: &[&str]| show::command(prefix, (to, until), &options, more);
+    let (writes, checksum) = (planned.writes(), plan.checksum().map_err(unreadable)?);
+    let is_other = args.shown.is_some_and(|(keys, sum)| writes > keys || sum != checksum);
+    let done = if writes == 0 && !is_other {
         planned
-    } else if args.yes {
-        display::out(&format!("saved a snapshot: {}", save(args, session, &now)?));
-        unfinished.write(to, until)?;
-        apply(&plan, &now, quota(session, &now.cluster)?, planned.writes(), args.shape.verbose > 0).await?
+    } else if args.yes && !is_other {
+        let quota = quota(session, &now).await?;
+        display::out(&format!("saved a snapshot: {}", save(args, session, &now).await?));
+        unfinished.write(to, until, earlier.chosen.as_deref())?;
+        apply(&plan, &now, quota, writes, args.shape.verbose > 0).await?
     } else {
         display::out(&planned.text(false));
-        display::out(&format!("nothing was changed; to make these changes:\n  {}", again(&["--yes"])));
+        if is_other {
+            display::out(
+                "This is not the plan that was shown: the options differ, or the cluster was compacted or rebuilt since.",
+            );
+        }
+        let shown = format!("--shown={writes}.{checksum}");
+        display::out(&format!(
+            "nothing was changed; to make these changes:\n  {}",
+            again(&[&shown, "--yes"])
+        ));
         return Ok(status::CHANGES_PENDING);
     };
     display::out(&done.text(true));
@@ -170,7 +200,7 @@ async fn undo(args: &Args, options: &[String], session: &Session) -> Result<u8, 
 
 /// Gets a snapshot that has every acknowledged write, from a member whose data agrees with another one's.
 async fn look(session: &Session) -> Result<Now, CommandError> {
-    let cluster = session.cluster()?;
+    let mut cluster = session.cluster()?;
     let failed = |why: String| {
         CommandError::new(status::FAILED, format!("{why}\n`quorate status` shows what to do next"))
     };
@@ -195,51 +225,57 @@ async fn look(session: &Session) -> Result<Now, CommandError> {
         .await
         .map_err(|error| failed(error.to_string()))?;
     let (database, info) = store::download(&voters[0]).await?;
-    Ok(Now { cluster, database, info, voters: voters.into_iter().map(|voter| voter.client).collect() })
+    (cluster.backups.owner.ids, cluster.backups.owner.revision) =
+        (vec![info.cluster.to_string()], Some(info.revision));
+    Ok(Now { saved: cluster.backups.catalogue(None), cluster, database, info, voters })
 }
 
 /// Keeps the cluster's snapshot as a backup, and returns its path.
-fn save(args: &Args, session: &Session, now: &Now) -> Result<String, CommandError> {
-    let (folder, name) = (&now.cluster.backups, now.cluster.cluster.name());
+async fn save(args: &Args, session: &Session, now: &Now) -> Result<String, CommandError> {
+    let backups = &now.cluster.backups;
     let format = Format {
         compress: cluster::flag(&session.scope(&now.cluster), "etcd_backup_compress"),
         passphrase: session.passphrase(args.passphrase_file.as_deref())?,
     };
-    let newest = file::list(folder, name).into_iter().max();
-    if format.passphrase.is_none()
-        && newest.is_some_and(|(_, path)| file::is_encrypted(&path).unwrap_or(false))
-    {
+    let newest = now.saved.originals().find(|it| it.is_usable());
+    if format.passphrase.is_none() && newest.is_some_and(|it| it.is_encrypted) {
         return Err(CommandError::start(
             "the newest backup is encrypted, and the one before these changes would not be: add --passphrase-file \
              FILE. Nothing was changed",
         ));
     }
-    let path = loop {
-        let path = folder.join(format.name(name, jiff::Timestamp::now()));
-        if !path.exists() {
-            break path;
-        }
-        std::thread::sleep(Duration::from_millis(200));
+    let failed = |error| {
+        let folder = clusters::relative(&backups.folder);
+        CommandError::start(format!("cannot save a snapshot in {folder}: {error}. Nothing was changed"))
     };
+    let (path, _reserved) = format.reserve(&backups.folder, &backups.owner.name).await.map_err(failed)?;
     let write = || {
         let (mut from, mut writer) =
             (now.database.file(), Writer::create(&path, &format, now.database.bytes)?);
         from.rewind()?;
         std::io::copy(&mut from, &mut writer)?;
-        writer.finish(&now.info)
+        writer.finish(&now.info, backups.source(format.passphrase.as_ref(), |text| display::warning(&text)))
     };
-    let shown = clusters::relative(&path);
-    write()
-        .map_err(|error| CommandError::start(format!("cannot save {shown}: {error}. Nothing was changed")))?;
-    Ok(shown)
+    write().map(|_| clusters::relative(&path)).map_err(failed)
 }
 
-/// `etcd_quota` in bytes.
-fn quota(session: &Session, of: &ConfiguredCluster) -> Result<u64, CommandError> {
-    let template = Str::new("{{ etcd_quota | default('2G', true) | string | human_to_bytes }}").trusted();
-    let bytes = crate::vars::render::value(&session.scope(of), &Value::Str(template));
+/// The lowest quota in bytes: of the running voters, and of the inventory, which they may get next.
+async fn quota(session: &Session, now: &Now) -> Result<u64, CommandError> {
+    let template = Str::new("{{ etcd_quota | default('0', true) | string | human_to_bytes }}").trusted();
+    let bytes = crate::vars::render::value(&session.scope(&now.cluster), &Value::Str(template));
     let bytes = bytes.ok().and_then(|bytes| quorate_value::str_of(&bytes).parse().ok());
-    bytes.ok_or_else(|| CommandError::start("etcd_quota is not a size, such as 8G. Nothing was changed"))
+    let wanted = bytes
+        .ok_or_else(|| CommandError::start("etcd_quota is not a size, such as 8G. Nothing was changed"))?;
+    let running = futures::future::join_all(now.voters.iter().map(Sender::quota)).await;
+    if running.contains(&None) {
+        display::warning(
+            "not every member reports its quota, so etcd_quota has to be the one that they run with",
+        );
+    }
+    let lowest = running.into_iter().flatten().chain([wanted]).filter(|bytes| *bytes > 0).min();
+    lowest.ok_or_else(|| {
+        CommandError::start("the quota is unknown: add -e etcd_quota=SIZE. Nothing was changed")
+    })
 }
 
 async fn apply(
@@ -254,7 +290,8 @@ async fn apply(
         done.add(step);
         progress.show(|| format!("{} of {writes} keys", done.writes()));
     };
-    match undo::apply(plan, &now.voters, quota, report).await {
+    let voters: Vec<_> = now.voters.iter().map(|voter| voter.client.clone()).collect();
+    match undo::apply(plan, &voters, quota, report).await {
         Ok(()) => Ok(done),
         Err(error) => Err(CommandError::new(
             status::FAILED,

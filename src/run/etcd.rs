@@ -6,6 +6,7 @@
 //! Not here: any decision (`quorate_planner`), and the guard, which checks each step again (`run::guard`).
 
 pub(crate) mod advice;
+pub(crate) mod backups;
 pub(crate) mod clients;
 pub(crate) mod facts;
 pub(crate) mod inventory;
@@ -13,6 +14,7 @@ mod operation;
 mod released;
 mod removed_host;
 mod request;
+mod restore;
 mod staged;
 mod verify;
 

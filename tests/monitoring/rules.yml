@@ -73,6 +73,16 @@ tests:
       - expr: 'count by (cls) (ALERTS{alertname="EtcdNoQuorum", alertstate="firing"})'
         eval_time: 20m
         exp_samples: [{ labels: '{cls="lost"}', value: 1 }, { labels: '{cls="down"}', value: 1 }]
+  - name: a cluster whose backup has never succeeded
+    interval: 1m
+    input_series:
+      - { series: 'up{job="etcd", cls="saved", ins="1"}', values: "1x1680" }
+      - { series: 'up{job="etcd", cls="never", ins="1"}', values: "1x1680" }
+      - { series: 'etcd_backup_last_success_timestamp_seconds{cluster="saved"}', values: "0+60x1680" }
+    promql_expr_test:
+      - expr: 'count by (cls) (ALERTS{alertname="EtcdBackupIsMissing", alertstate="firing"})'
+        eval_time: 27h
+        exp_samples: [{ labels: '{cls="never"}', value: 1 }]
   - name: every other alert, with what it is for
     interval: 1m
     input_series:

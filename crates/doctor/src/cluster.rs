@@ -39,6 +39,8 @@ pub struct Project {
     pub options: String,
     /// The age of the project's newest snapshot, in seconds.
     pub backup: Option<u64>,
+    /// What is wrong with its snapshots or their copies, and whether a backup is known to have failed.
+    pub backup_trouble: Option<(String, bool)>,
     /// `etcd_check_days`.
     pub days: Option<i64>,
 }

@@ -37,8 +37,8 @@ pub enum Cure {
     NewCa,
     /// Compact and defragment the store, and clear the alarm.
     FreeSpace,
-    /// Restore a snapshot.
-    Restore,
+    /// Restore this snapshot, or one that the user chooses.
+    Restore(Option<String>),
 }
 
 impl fmt::Display for Cure {
@@ -48,7 +48,7 @@ impl fmt::Display for Cure {
             Self::Renew => f.write_str("quorate renew"),
             Self::NewCa => f.write_str("quorate renew --ca"),
             Self::FreeSpace => f.write_str("quorate defrag --clear-alarm"),
-            Self::Restore => f.write_str("quorate restore SNAPSHOT"),
+            Self::Restore(file) => write!(f, "quorate restore {}", file.as_deref().unwrap_or("SNAPSHOT")),
         }
     }
 }
@@ -152,7 +152,7 @@ pub(crate) fn cure(
             )]
         }
         Reason::Migrate(MigrateRefusal::BothMembers(old)) => vec![request(None, remove(old))],
-        Reason::NothingLeft(_) => other(Some("if the data is lost"), Cure::Restore),
+        Reason::NothingLeft(file) => other(Some("if the data is lost"), Cure::Restore(file.clone())),
         Reason::Certificates(_) => other(Some("if they are lost"), Cure::NewCa),
         Reason::CertificatesExpired(_) | Reason::Hazard { hazard: Hazard::Expired(_), .. } => {
             other(None, Cure::Renew)

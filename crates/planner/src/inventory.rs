@@ -15,8 +15,10 @@ pub struct Inventory {
     pub allow_shrink: bool,
     /// `--override-guard=quorum`: a restart may cost the quorum.
     pub override_guard: bool,
-    /// The newest snapshot of a cluster with this name, unless the cluster was purged on purpose.
+    /// The newest snapshot of the cluster as a word of a command, unless the cluster was purged on purpose.
     pub snapshot: Option<String>,
+    /// The second location of snapshots and the reason, if it cannot be listed.
+    pub unlisted: Option<String>,
 }
 
 /// A host of the cluster in the inventory.

@@ -50,7 +50,7 @@ pub use operation::Operation;
 pub use operations::{MigrateRefusal, RestoreRefusal, UpgradeRefusal};
 pub use reason::{Hazard, Reason};
 pub use release::Release;
-pub use request::{Request, Restore, Snapshot};
+pub use request::{Circumstances, ProjectKeys, Request, Restore, Snapshot};
 pub use step::{Plan, Removal, Step};
 
 /// Returns all steps that a request needs on these facts, or the reason why it is refused.

@@ -224,7 +224,8 @@ impl State<'_> {
         {
             let elsewhere =
                 |host: &Host<'_>| Some(data_elsewhere(host, host.facts?.other_directory.as_ref()?));
-            self.hosts.iter().find_map(elsewhere).unwrap_or(Reason::NotCreated)
+            let unknown = self.inventory.unlisted.clone().map(Reason::SnapshotsUnknown);
+            self.hosts.iter().find_map(elsewhere).or(unknown).unwrap_or(Reason::NotCreated)
         } else {
             Reason::NothingLeft(self.inventory.snapshot.clone())
         }

@@ -35,6 +35,7 @@ pub enum Reason {
         voters: usize,
     },
     NothingLeft(Option<String>),
+    SnapshotsUnknown(String),
     Certificates(Vec<String>),
     CertificatesExpired(Vec<String>),
     // one member
@@ -307,6 +308,10 @@ impl fmt::Display for Reason {
                 "no host of the inventory has data that a member can start with, but a snapshot of the cluster \
                  exists: {snapshot}. If the cluster runs on other hosts, add them to the inventory again. To create \
                  an empty cluster: -e etcd_sync_create=true"
+            ),
+            Self::SnapshotsUnknown(why) => format!(
+                "no host has data, and the second location may have snapshots of the cluster, but cannot be listed \
+                 ({why}). To create an empty cluster all the same: -e etcd_sync_create=true"
             ),
             Self::Certificates(why) => format!(
                 "the certificates are wrong, but the data may be intact ({}). Put the cluster's CA and the \

@@ -88,6 +88,39 @@ pub struct Restore {
     pub release: Option<Release>,
     /// The time, in seconds since 1970.
     pub now: i64,
+    /// What the project knows about the snapshot.
+    pub circumstances: Circumstances,
+}
+
+/// What a restore means besides the loss of later writes.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub struct Circumstances {
+    /// The peer addresses of the snapshot's cluster, if that is another one.
+    pub foreign: Vec<String>,
+    /// Where the CA comes from.
+    pub keys: ProjectKeys,
+    /// The number of keys of the v2 API, which no snapshot has.
+    pub v2_keys: u64,
+    /// The options that select the inventory, each with a space in front.
+    pub options: String,
+}
+
+/// Whether the project has the keys that the clients of a snapshot's cluster trust.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub enum ProjectKeys {
+    /// It has them, or needs none.
+    #[default]
+    Present,
+    /// It has another CA than at the time of the snapshot.
+    OtherCa,
+    /// They come from this archive.
+    Saved(String),
+    /// Their archive cannot be read: its name, and the reason.
+    Unreadable(String),
+    /// They are in the project's vault.
+    InVault,
+    /// They are lost.
+    NewCa,
 }
 
 /// A snapshot whose hash was verified.

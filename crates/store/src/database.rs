@@ -114,6 +114,41 @@ impl Database {
         Ok(Self { file, bytes: size - size % SECTOR, compacted, page_size })
     }
 
+    /// Reads all buckets and keys, and returns the newest revision. etcd computes the hash of a snapshot while it sends
+    /// it, so a damaged store has a right hash, too.
+    pub fn check(&self) -> io::Result<i64> {
+        bolt::verify(&self.file)?;
+        Ok(self.changes(&|_| {}, |_, _| Ok(()))?.revision)
+    }
+
+    /// Whether this can be a later state of the history that `earlier` has. A rebuilt cluster uses the same revisions for
+    /// other changes.
+    pub fn continues(&self, earlier: &Database) -> io::Result<bool> {
+        let newest_up_to = |database: &Database, revision: i64| {
+            let mut newest = None;
+            let extent = database.changes(&|_| {}, |key, change| {
+                if change.revision <= revision {
+                    newest = Some((key.to_vec(), change));
+                }
+                Ok(())
+            })?;
+            io::Result::Ok((extent.revision, newest))
+        };
+        let (end, _) = newest_up_to(earlier, 0)?;
+        let (revision, shared) = newest_up_to(self, end)?;
+        // members drop the marks of deletions at different times
+        let Some((key, change)) = shared.filter(|(_, it)| !it.deleted || it.revision > earlier.compacted)
+        else {
+            return Ok(revision >= end);
+        };
+        let (value, mut is_there) = (self.value(&change)?, false);
+        earlier.changes(&|_| {}, |other, it| {
+            is_there |= it.revision == change.revision && other == key && earlier.value(&it)? == value;
+            Ok(())
+        })?;
+        Ok(is_there && revision >= end)
+    }
+
     /// The snapshot's file.
     pub fn file(&self) -> &File {
         &self.file
@@ -208,7 +243,8 @@ impl Pages {
     }
 }
 
-fn page_size(file: &File) -> io::Result<u64> {
+/// The size of a database's pages. Fails for a file of another kind.
+pub fn page_size(file: &File) -> io::Result<u64> {
     let mut head = [[0; 4]; 3];
     let is_read = file.read_exact_at(head.as_flattened_mut(), MAGIC.0).is_ok();
     match u32::from_le_bytes(head[2]) {

@@ -6,6 +6,7 @@
 //! snapshot is never in a file with a name in plain text. The format of a file is recognised by its content.
 
 use crate::Progress;
+use crate::database::Database;
 use crate::scratch::Scratch;
 use flate2::{Compression, read::MultiGzDecoder, write::GzEncoder};
 use jiff::Timestamp;
@@ -15,15 +16,19 @@ use quorate_etcd::{EtcdError, MemberClient};
 use quorate_vault::{VaultPassword, VaultReader, VaultSecrets, VaultWriter};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufWriter, Read, Seek as _, Write};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 /// The most bytes that are read or written at once.
 pub(crate) const PIECE: usize = 256 << 10;
+/// A `.part` file that was not written to for this long belongs to no running backup.
+const ABANDONED: Duration = Duration::from_hours(1);
 const TIME: &str = "%Y%m%dT%H%M%SZ";
 const VAULT: &[u8] = b"$ANSIBLE_VAULT";
 const GZIP: &[u8] = b"\x1f\x8b";
@@ -44,6 +49,22 @@ impl Format {
         let vault = if self.passphrase.is_some() { ".vault" } else { "" };
         format!("{cluster}-{}.db{gzip}{vault}", time.strftime(TIME))
     }
+
+    /// The path for a snapshot of this moment, and the `.part` file that keeps other runs from taking it. Waits for a
+    /// second that is free.
+    pub async fn reserve(&self, folder: &Path, cluster: &str) -> io::Result<(PathBuf, tempfile::TempPath)> {
+        std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+        loop {
+            let path = folder.join(self.name(cluster, Timestamp::now()));
+            let part = with_suffix(&path, ".part");
+            match File::create_new(&part).and_then(|_| tempfile::TempPath::try_from_path(part)) {
+                Ok(part) if !path.exists() => return Ok((path, part)),
+                Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
+                _ => {}
+            }
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+    }
 }
 
 /// The time in a file's name; `None` if it is not the name of a snapshot of this cluster.
@@ -56,15 +77,37 @@ pub fn time_in(name: &str, cluster: &str) -> Option<Timestamp> {
         .filter(|_| matches!(format, "" | ".gz" | ".vault" | ".gz.vault"))
 }
 
-/// The snapshots of a cluster in a folder, with their times, in no order.
-pub fn list(folder: &Path, cluster: &str) -> Vec<(Timestamp, PathBuf)> {
-    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
-    entries.filter_map(|entry| Some((time_in(entry.file_name().to_str()?, cluster)?, entry.path()))).collect()
+/// A name that has this time, with a time that is so many seconds later.
+pub(crate) fn renamed(name: &str, time: Timestamp, seconds: i64) -> String {
+    let later = time.checked_add(jiff::SignedDuration::from_secs(seconds)).unwrap_or(time);
+    name.replace(&time.strftime(TIME).to_string(), &later.strftime(TIME).to_string())
 }
 
-/// The facts beside a snapshot.
+/// The names and sizes of the files in a folder.
+pub(crate) fn files_in(folder: &Path) -> io::Result<BTreeMap<String, u64>> {
+    let entry = |entry: io::Result<std::fs::DirEntry>| {
+        let entry = entry?;
+        let bytes = entry.path().metadata().map_or(0, |file| file.len());
+        Ok((entry.file_name().to_string_lossy().into_owned(), bytes))
+    };
+    std::fs::read_dir(folder)?.map(entry).collect()
+}
+
+/// The facts beside a snapshot. For a decrypted file, those of the encrypted one.
 pub fn facts(path: &Path) -> Option<Facts> {
-    serde_json::from_slice(&std::fs::read(with_suffix(path, ".json")).ok()?).ok()
+    let beside = |end| serde_json::from_slice::<Facts>(&std::fs::read(with_suffix(path, end)).ok()?).ok();
+    beside(".json").or_else(|| Some(Facts { file_bytes: None, ..beside(".vault.json")? }))
+}
+
+/// Deletes the incomplete snapshots of a cluster that killed runs have left in a folder.
+pub fn remove_parts(folder: &Path, cluster: &str) {
+    for name in files_in(folder).unwrap_or_default().keys() {
+        let whole = name.strip_suffix(".part").map(|name| name.trim_end_matches(".json"));
+        let idle = || folder.join(name).metadata().ok()?.modified().ok()?.elapsed().ok();
+        if whole.and_then(|name| time_in(name, cluster)).is_some() && idle() > Some(ABANDONED) {
+            std::fs::remove_file(folder.join(name)).ok();
+        }
+    }
 }
 
 /// Deletes a snapshot and its facts.
@@ -213,8 +256,9 @@ impl<W: Write> tokio::io::AsyncWrite for Limited<'_, W> {
     }
 }
 
-/// What the JSON file beside a snapshot contains.
-#[derive(Debug, Serialize, Deserialize)]
+/// What the JSON file beside a snapshot contains. In files of earlier releases, it ends with `db_sha256`.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Facts {
     /// The ID of the cluster.
     pub cluster: String,
@@ -230,6 +274,52 @@ pub struct Facts {
     pub sha256: String,
     /// The hash of the database.
     pub db_sha256: String,
+    /// The size of the file.
+    pub file_bytes: Option<u64>,
+    /// Whether all pages and keys of the database were read.
+    pub verified: bool,
+    /// Why they cannot be read.
+    pub damage: Option<String>,
+    /// The revision with which its history begins.
+    pub compacted: Option<i64>,
+    /// The cluster and the project that it comes from.
+    pub source: Source,
+    /// The last attempt to copy it.
+    pub copy: Option<CopyAttempt>,
+}
+
+/// What the project knows about the cluster of a snapshot.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Source {
+    /// The peer addresses in the inventory.
+    pub peers: Vec<String>,
+    /// The hash of the project's CA.
+    pub ca: Option<String>,
+    /// The name of the archive with the project's keys and passwords.
+    pub keys: Option<String>,
+    /// The number of keys of the v2 API, which no snapshot has.
+    pub v2_keys: u64,
+}
+
+/// The outcome of a copy to a second location.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct CopyAttempt {
+    /// The location.
+    pub to: String,
+    /// Why it has failed.
+    pub error: Option<String>,
+}
+
+impl Facts {
+    /// The name of the archive of keys, which is in the folder of the snapshot.
+    pub fn keys(&self) -> Option<&str> {
+        self.source.keys.as_deref().filter(|name| !name.contains('/'))
+    }
+
+    pub(crate) fn write(&self, snapshot: &Path) -> io::Result<()> {
+        write_whole(&with_suffix(snapshot, ".json"), (serde_json::to_string_pretty(self)? + "\n").as_bytes())
+    }
 }
 
 /// Writes a snapshot file. Without [`Writer::finish`], it leaves no file.
@@ -237,6 +327,8 @@ pub struct Writer {
     path: PathBuf,
     part: tempfile::TempPath,
     out: Layers,
+    /// The plain snapshot, if the file has another format, and there is room for it.
+    plain: Option<Scratch>,
 }
 
 enum Layers {
@@ -257,10 +349,7 @@ impl Writer {
         // a vault has four digits for each byte; how much compression saves is unknown, so a quarter has to fit
         let needed = bytes.saturating_mul(if format.passphrase.is_some() { 4 } else { 1 })
             / if format.compress { 4 } else { 1 };
-        let disk = rustix::fs::statvfs(folder_of(path)).ok().filter(|disk| disk.f_blocks > 0);
-        if let Some(free) =
-            disk.map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize)).filter(|free| *free < needed)
-        {
+        if let Some(free) = free_bytes(folder_of(path)).filter(|free| *free < needed) {
             return Err(io::Error::other(format!(
                 "it needs {needed} bytes, but only {free} bytes are free there"
             )));
@@ -278,11 +367,17 @@ impl Writer {
         } else {
             Layers::Plain(sink)
         };
-        Ok(Self { path: path.to_owned(), part, out })
+        let is_packed = format.compress || format.passphrase.is_some();
+        let plain = is_packed.then(|| Scratch::with_room(bytes.max(needed))).flatten();
+        Ok(Self { path: path.to_owned(), part, out, plain })
     }
 
-    /// Writes the facts beside the file, and gives the file its name.
-    pub fn finish(self, info: &SnapshotInfo) -> io::Result<Facts> {
+    /// Verifies the database, writes the facts beside the file, and gives the file its name.
+    pub fn finish(self, info: &SnapshotInfo, source: Source) -> io::Result<Facts> {
+        let plain = match self.out {
+            Layers::Plain(Sink::Plain(_)) => Some(File::open(&self.part)?),
+            _ => self.plain.map(Scratch::into_file),
+        };
         let sink = match self.out {
             Layers::Plain(sink) => sink,
             Layers::Compressed(encoder) => encoder.finish()?,
@@ -292,18 +387,25 @@ impl Writer {
             Sink::Encrypted(vault) => vault.finish()?,
         };
         file.into_inner()?.sync_all()?;
+        let check = |file| Database::new(file).and_then(|it| Ok((it.compacted, it.check()?)));
+        let checked = plain.map(check).transpose();
+        let (compacted, revision) = checked.as_ref().ok().copied().flatten().unzip();
         let facts = Facts {
             cluster: info.cluster.to_string(),
             member: info.member.to_string(),
             version: info.version.clone(),
-            revision: info.revision,
+            revision: revision.unwrap_or(info.revision),
             bytes: info.bytes,
             sha256: hex(&sha256(File::open(&self.part)?, &|_| {})?),
             db_sha256: info.sha256.clone(),
+            file_bytes: Some(self.part.metadata()?.len()),
+            verified: revision.is_some(),
+            damage: checked.err().map(|error| error.to_string()),
+            compacted,
+            source,
+            copy: None,
         };
-        let mut beside = create_private(&with_suffix(&self.path, ".json"))?;
-        writeln!(beside, "{}", serde_json::to_string_pretty(&facts)?)?;
-        beside.sync_all()?;
+        facts.write(&self.path)?;
         self.part.persist(&self.path)?;
         File::open(folder_of(&self.path))?.sync_all()?;
         Ok(facts)
@@ -312,10 +414,13 @@ impl Writer {
 
 impl Write for Writer {
     fn write(&mut self, data: &[u8]) -> io::Result<usize> {
-        match &mut self.out {
+        let count = match &mut self.out {
             Layers::Plain(sink) => sink.write(data),
             Layers::Compressed(encoder) => encoder.write(data),
-        }
+        }?;
+        // a snapshot that is not verified is better than none
+        self.plain.take_if(|plain| plain.write_all(&data[..count]).is_err());
+        Ok(count)
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -346,7 +451,21 @@ pub(crate) fn sha256(mut from: impl Read, progress: Progress<'_>) -> io::Result<
     Ok(hash.finalize().into())
 }
 
-fn folder_of(path: &Path) -> &Path {
+pub(crate) fn free_bytes(folder: &Path) -> Option<u64> {
+    let disk = rustix::fs::statvfs(folder).ok().filter(|disk| disk.f_blocks > 0)?;
+    Some(disk.f_bavail.saturating_mul(disk.f_frsize))
+}
+
+/// Writes a small file that only the user can read. It has its name only once it is complete.
+pub(crate) fn write_whole(path: &Path, content: &[u8]) -> io::Result<()> {
+    let part = with_suffix(path, ".part");
+    let mut file = create_private(&part)?;
+    file.write_all(content)?;
+    file.sync_all()?;
+    std::fs::rename(part, path)
+}
+
+pub(crate) fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 

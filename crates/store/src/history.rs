@@ -13,6 +13,8 @@ use std::io;
 const GAP: i64 = 20;
 /// The most keys that a series remembers, to notice that one is written again.
 const REMEMBERED: usize = 100_000;
+/// The most keys with a lease that are remembered at a time.
+const LEASED: usize = 1_500_000;
 /// How many deletions and how many changes are returned.
 const SHOWN: [usize; 2] = [10, 5];
 
@@ -80,15 +82,23 @@ impl Finder {
     }
 }
 
-/// The largest events among the keys with a prefix, the newest first, and the newest revision. Changes of keys with
+/// The largest events among the keys with a prefix, the newest first, and the newest revision. Keys with
 /// leases are left out, and so is what happened before the last compaction.
 pub fn events(database: &Database, prefix: &[u8], progress: Progress<'_>) -> io::Result<(Vec<Event>, i64)> {
     let mut finder = Finder { open: Vec::new(), found: SHOWN.map(Top::new), hasher: RandomState::new() };
     // what the current revision has deleted, and what it has changed
     let mut current: [Option<Event>; 2] = [None, None];
+    // the mark of a deletion does not say whether the key had a lease
+    let mut leased = HashSet::new();
     let extent = database.changes(progress, |key, change| {
-        let is_event = change.deleted || (change.created < change.revision && !change.leased);
-        if !is_event || change.revision <= database.compacted || !key.starts_with(prefix) {
+        if !key.starts_with(prefix) {
+            return Ok(());
+        }
+        let hash = finder.hasher.hash_one(key);
+        let was_leased = leased.remove(&hash);
+        leased.extend((change.leased && leased.len() < LEASED).then_some(hash));
+        let is_event = !was_leased && !change.leased && (change.deleted || change.created < change.revision);
+        if !is_event || change.revision <= database.compacted {
             return Ok(());
         }
         let (first, deleted) = (change.revision, change.deleted);

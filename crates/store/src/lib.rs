@@ -1,7 +1,7 @@
 //! The data of an etcd cluster, as snapshots have it: their files, what fills a store, and keys as they were.
 //!
-//! * [`mod@file`] writes and opens snapshot files, compressed and encrypted or not. [`retention`] decides which ones stay,
-//!   and [`location`] copies them to a second location.
+//! * [`mod@file`] writes and opens snapshot files, compressed and encrypted or not. [`catalogue`] knows whose they are, and
+//!   [`retention`] which ones stay. [`copies`] brings them to a second [`location`], with the project's [`keys`].
 //! * [`database`] reads the changes of keys from a snapshot, and [`index`] sorts them by key.
 //! * [`usage`] adds them up by prefix, [`history`] finds large deletions and changes, and [`undo`] reverts them.
 //!
@@ -10,10 +10,13 @@
 //!
 //! Not here: inventories, the choice of members, and output.
 
+pub mod catalogue;
+pub mod copies;
 pub mod database;
 pub mod file;
 pub mod history;
 pub mod index;
+pub mod keys;
 pub mod location;
 pub mod retention;
 mod scratch;

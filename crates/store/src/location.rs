@@ -1,16 +1,20 @@
 //! The second location of snapshots: a folder, another host (with rsync), or S3-compatible storage (with rclone).
 //!
-//! **Invariants:** a snapshot has its name there only once it is complete. Old ones are deleted only after the new ones
-//! have arrived, and never because the controller lacks them. Keys of the storage are in no argument list.
+//! **Invariants:** a snapshot has its name there only once it is complete. Keys of the storage are in no argument list.
+//!
+//! Not here: which files are copied and deleted ([`crate::copies`]).
 
-use crate::file::{self, with_suffix};
-use crate::retention::Retention;
+use crate::catalogue::Listing;
+use crate::file::{self, files_in, with_suffix};
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
+
+/// The exit status of rclone for a missing folder or bucket.
+const NOT_FOUND: Option<i32> = Some(3);
 
 /// How to connect to S3-compatible storage. Empty settings are not used.
 #[derive(Clone, Default)]
@@ -29,6 +33,8 @@ pub struct S3Settings {
 
 /// A place for snapshots.
 pub struct Location {
+    /// As the user has written it.
+    text: String,
     kind: Kind,
     /// The folder, as the program for this kind takes it.
     folder: String,
@@ -42,17 +48,10 @@ enum Kind {
     S3,
 }
 
-/// What [`Location::sync`] has done and found, as names of snapshots.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub struct Synced {
-    /// They were copied.
-    pub copied: Vec<String>,
-    /// They had expired there.
-    pub deleted: Vec<String>,
-    /// They were not copied, because they are not encrypted.
-    pub withheld: Vec<String>,
-    /// They are not encrypted, and were there already.
-    pub plain_there: Vec<String>,
+impl std::fmt::Display for Location {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.text)
+    }
 }
 
 impl Location {
@@ -65,9 +64,10 @@ impl Location {
                 Kind::Folder
             };
             if std::env::var_os("RSYNC_RSH").is_none() {
-                environment.insert(0, ("RSYNC_RSH".into(), "ssh -o BatchMode=yes".into()));
+                environment
+                    .insert(0, ("RSYNC_RSH".into(), "ssh -o BatchMode=yes -o ConnectTimeout=30".into()));
             }
-            return Self { kind, folder: text.to_owned(), environment };
+            return Self { text: text.to_owned(), kind, folder: text.to_owned(), environment };
         };
         let settings = [
             ("TYPE", "s3"),
@@ -82,15 +82,26 @@ impl Location {
         ];
         let settings =
             settings.map(|(name, value)| (format!("RCLONE_CONFIG_QUORATE_{name}"), value.to_owned()));
-        let settings = settings.into_iter().chain([("RCLONE_CA_CERT".into(), s3.ca_file.clone())]);
+        // rclone 1.60 fails if AWS_CA_BUNDLE is set, so it gets that file by its own setting
+        let bundle =
+            environment.iter().rfind(|(name, _)| name == "AWS_CA_BUNDLE").map(|(_, file)| file.clone());
+        let ca = Some(s3.ca_file.clone()).filter(|file| !file.is_empty()).or(bundle);
+        let ca = ca.or_else(|| std::env::var("AWS_CA_BUNDLE").ok()).unwrap_or_default();
+        environment.push(("AWS_CA_BUNDLE".into(), String::new()));
+        let settings = settings.into_iter().chain([("RCLONE_CA_CERT".into(), ca)]);
         environment.extend(settings.filter(|(_, value)| !value.is_empty()));
         // the user's configuration of rclone is not read
         environment.push(("RCLONE_CONFIG".into(), String::new()));
-        Self { kind: Kind::S3, folder: format!("quorate:{}", path.trim_end_matches('/')), environment }
+        Self {
+            text: text.to_owned(),
+            kind: Kind::S3,
+            folder: format!("quorate:{}", path.trim_end_matches('/')),
+            environment,
+        }
     }
 
     /// The names and sizes of all files there.
-    pub fn list(&self) -> io::Result<BTreeMap<String, u64>> {
+    fn list(&self) -> io::Result<BTreeMap<String, u64>> {
         let folder = self.path("");
         let output = match self.kind {
             Kind::Folder if Path::new(&folder).is_dir() => return files_in(Path::new(&folder)),
@@ -105,7 +116,10 @@ impl Location {
         };
         // the first copy creates the folder
         let is_new = match self.kind {
-            Kind::S3 => output.status.code() == Some(3),
+            Kind::S3 => {
+                let bucket = folder.split('/').next().unwrap_or_default();
+                output.status.code() == NOT_FOUND && self.output(&["lsf", bucket])?.status.code() != NOT_FOUND
+            }
             _ => String::from_utf8_lossy(&output.stderr).contains("No such file or directory (2)"),
         };
         let text = if is_new { String::new() } else { self.checked(&output)? };
@@ -119,54 +133,39 @@ impl Location {
         Ok(text.lines().filter_map(entry).collect())
     }
 
-    /// Copies the snapshots of a cluster that `retention` keeps from a folder, then deletes the expired ones there.
-    pub fn sync(
-        &self,
-        from: &Path,
-        cluster: &str,
-        retention: &Retention,
-        encrypted_only: bool,
-        check: bool,
-    ) -> io::Result<Synced> {
-        let (there, mut synced) = (self.list()?, Synced::default());
-        let is_snapshot = |name: &String| file::time_in(name, cluster).is_some();
-        let mut all: Vec<String> = there.keys().filter(|name| is_snapshot(name)).cloned().collect();
-        for name in files_in(from)?.into_keys().filter(|name| is_snapshot(name) && !there.contains_key(name))
-        {
-            let is_allowed = !encrypted_only || file::is_encrypted(&from.join(&name))?;
-            if is_allowed { &mut all } else { &mut synced.withheld }.push(name);
-        }
-        let timed = all.into_iter().filter_map(|name| Some((file::time_in(&name, cluster)?, name)));
-        let (kept, mut expired) = retention.split(timed.collect());
-        expired.retain(|name| there.contains_key(name));
-        let (old, new): (Vec<_>, Vec<_>) = kept.into_iter().partition(|name| there.contains_key(name));
-        let is_plain =
-            |name: &String| encrypted_only && Path::new(name).extension() != Some("vault".as_ref());
-        synced.plain_there = old.into_iter().filter(is_plain).collect();
-        // the encrypted keys of Kubernetes, without which its Secrets cannot be read; they never expire
-        let is_keys =
-            |name: &String| name.starts_with("kubernetes-") && name.rsplit('.').next() == Some("keys");
-        let keys = files_in(from)?.into_keys().filter(|name| is_keys(name) && !there.contains_key(name));
-        (synced.copied, synced.deleted) = (keys.chain(new).collect(), expired);
-        if check {
-            return Ok(synced);
-        }
-        for name in &synced.copied {
-            let facts = Some(format!("{name}.json")).filter(|facts| from.join(facts).exists());
-            for name in facts.iter().chain([name]) {
-                self.transfer(std::path::absolute(from.join(name))?.as_os_str(), &self.path(""), name)?;
+    /// The files there, with the facts of the snapshots that have this cluster's name.
+    pub fn read(&self, cluster: &str) -> io::Result<Listing> {
+        let files = self.list()?;
+        let has_facts = |name: &&String| {
+            file::time_in(name, cluster).is_some() && files.contains_key(&format!("{name}.json"))
+        };
+        let names: Vec<&String> = files.keys().filter(has_facts).collect();
+        let (fetched, from) = (tempfile::tempdir()?, self.path(""));
+        let folder = if matches!(self.kind, Kind::Folder) || names.is_empty() {
+            Path::new(&from)
+        } else {
+            let (only, to) = (format!("/{cluster}-*.json"), format!("{}/", fetched.path().display()));
+            let output = match self.kind {
+                Kind::S3 => {
+                    self.output(&["copy", "--transfers=16", "--max-depth=1", "--include", &only, &from, &to])
+                }
+                _ => self.output(&["--dirs", "--include", &only, "--exclude=*", "--", &from, &to]),
+            };
+            // the files of another project may be unreadable, or expire meanwhile
+            let output = output?;
+            if files_in(fetched.path())?.is_empty() && !matches!(output.status.code(), Some(23 | 24)) {
+                self.checked(&output)?;
             }
-        }
-        for name in &synced.deleted {
-            let facts = Some(format!("{name}.json")).filter(|facts| there.contains_key(facts));
-            for name in [name].into_iter().chain(&facts) {
-                self.delete(name)?;
-            }
-        }
-        Ok(synced)
+            fetched.path()
+        };
+        let facts = names
+            .into_iter()
+            .filter_map(|name| Some((name.clone(), file::facts(&folder.join(name))?)))
+            .collect();
+        Ok(Listing { files, facts })
     }
 
-    /// Copies a snapshot from there into a folder, with its facts if it has any.
+    /// Copies a snapshot from there into a folder, with its facts and its archive of keys if it has any.
     pub fn fetch(&self, name: &str, to: &Path) -> io::Result<()> {
         let there = self.list()?;
         if !there.contains_key(name) {
@@ -174,15 +173,27 @@ impl Location {
                 "there is no such file; `quorate backups` lists the saved snapshots",
             ));
         }
-        for name in [format!("{name}.json"), name.to_owned()].iter().filter(|name| there.contains_key(*name))
-        {
-            self.transfer(
-                self.path(name).as_ref(),
-                &format!("{}/", std::path::absolute(to)?.display()),
-                name,
-            )?;
+        let folder = format!("{}/", std::path::absolute(to)?.display());
+        let get = |name: &str| {
+            if there.contains_key(name) {
+                self.transfer(self.path(name).as_ref(), &folder, name)
+            } else {
+                Ok(())
+            }
+        };
+        get(&format!("{name}.json"))?;
+        file::facts(&to.join(name)).unwrap_or_default().keys().into_iter().chain([name]).try_for_each(get)
+    }
+
+    pub(crate) fn put(&self, file: &Path, name: &str) -> io::Result<()> {
+        self.transfer(std::path::absolute(file)?.as_os_str(), &self.path(""), name)
+    }
+
+    /// rsync and rclone remove their own incomplete files.
+    pub(crate) fn remove_parts(&self, cluster: &str) {
+        if matches!(self.kind, Kind::Folder) {
+            file::remove_parts(Path::new(&self.folder), cluster);
         }
-        Ok(())
     }
 
     /// Copies a file with this name into `folder`, which ends with a separator.
@@ -200,14 +211,16 @@ impl Location {
                 return Ok(part.persist(to)?);
             }
             // rsync creates a missing folder only if it is the destination
-            Kind::Rsync => (&["-t", "--chmod=F600", "--"], folder),
+            Kind::Rsync => {
+                (&["-t", "--chmod=F600", "--"], if Path::new(from).ends_with(name) { folder } else { &to })
+            }
             Kind::S3 => (&["copyto"], &to),
         };
         let words: Vec<&OsStr> = words.iter().map(OsStr::new).chain([from, to.as_ref()]).collect();
         self.checked(&self.output(&words)?).map(drop)
     }
 
-    fn delete(&self, name: &str) -> io::Result<()> {
+    pub(crate) fn delete(&self, name: &str) -> io::Result<()> {
         let output = match self.kind {
             Kind::Folder => return std::fs::remove_file(self.path(name)),
             // rsync deletes the included files that the source lacks
@@ -263,26 +276,32 @@ impl Location {
         };
         let bucket = path.split('/').next().unwrap_or_default();
         let has = |texts: &[&str]| texts.iter().any(|text| errors.contains(text));
-        let help = if has(&["NoSuchBucket"]) {
+        let help = if has(&["NoSuchBucket"]) || output.status.code() == NOT_FOUND {
             format!("Create the bucket {bucket}, or correct etcd_backup_copy")
         } else if has(&["ode: 401", "ode: 403", "redentials"]) {
             format!(
                 "Check that the bucket {bucket} exists, and that etcd_backup_s3_access_key and \
                  etcd_backup_s3_secret_key may list, read, write and delete in it"
             )
+        } else if has(&["x509:", "ca-cert"]) {
+            "Set etcd_backup_s3_ca_file to a file with the CA of the storage".into()
         } else {
             "Check etcd_backup_s3_endpoint, and that the storage is running".into()
         };
-        let last = errors.lines().last().unwrap_or_default();
-        let why = ["api error ", "request send failed, "].iter().find_map(|mark| last.rsplit_once(mark));
-        Err(io::Error::other(format!("{}. {help}", why.map_or(last, |(_, why)| why).trim())))
+        Err(io::Error::other(format!("{}. {help}", last_message(&errors))))
     }
 }
 
-fn files_in(folder: &Path) -> io::Result<BTreeMap<String, u64>> {
-    let entry = |entry: io::Result<std::fs::DirEntry>| {
-        let entry = entry?;
-        Ok((entry.file_name().to_string_lossy().into_owned(), entry.metadata().map_or(0, |file| file.len())))
-    };
-    std::fs::read_dir(folder)?.map(entry).collect()
+/// The cause in rclone's last message. A message begins with its date and time, and can have several lines.
+pub(crate) fn last_message(errors: &str) -> String {
+    let is_time = |word: &&str| word.bytes().all(|it| it.is_ascii_digit() || b"/:".contains(&it));
+    let lines: Vec<&str> = errors.lines().collect();
+    let first = lines.iter().rposition(|line| line.get(..10).as_ref().is_some_and(is_time)).unwrap_or(0);
+    let words = lines[first..].iter().flat_map(|line| line.split_whitespace()).skip_while(is_time);
+    let message = words.collect::<Vec<_>>().join(" ");
+    let why = ["api error ", "request send failed, ", "last error was: "]
+        .iter()
+        .find_map(|mark| message.rsplit_once(mark));
+    let why = why.map_or(message.as_str(), |(_, why)| why);
+    why.split(", request id:").next().unwrap_or(why).trim_end_matches('.').to_owned()
 }

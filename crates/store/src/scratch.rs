@@ -20,6 +20,13 @@ impl Scratch {
         Ok(Self { file, bytes: 0 })
     }
 
+    /// A file for so many bytes, if they leave half of the free space to others.
+    pub(crate) fn with_room(bytes: u64) -> Option<Self> {
+        let fits =
+            bytes <= IN_MEMORY || crate::file::free_bytes(&folder()).is_none_or(|free| bytes < free / 2);
+        Self::new().ok().filter(|_| fits)
+    }
+
     pub(crate) fn into_file(self) -> File {
         self.file
     }

@@ -1,11 +1,11 @@
 //! The readers against a model, on random histories, and on damaged files. The seeds are fixed.
 
+mod backups;
+
 use crate::database::{Database, KeyValue};
 use crate::file::{self, Format, Writer};
 use crate::history::{self, Event};
 use crate::index::Index;
-use crate::location::{Location, S3Settings};
-use crate::retention::Retention;
 use crate::undo::{Plan, Request, Verdict};
 use crate::{key_text, usage};
 use proptest::prelude::*;
@@ -43,6 +43,11 @@ fn leaf(entries: &Entries, flags: usize) -> Vec<u8> {
 
 /// A snapshot in which each write has its own revision, from 2 on. Its buckets are inside the root page.
 fn snapshot(writes: &[Write]) -> Vec<u8> {
+    compacted(writes, 0)
+}
+
+/// The same after a compaction of the first `count` writes.
+fn compacted(writes: &[Write], count: usize) -> Vec<u8> {
     let mut created: BTreeMap<&[u8], i64> = BTreeMap::new();
     let mut changes = Entries::new();
     for (revision, (key, value)) in (2_i64..).zip(writes) {
@@ -55,10 +60,21 @@ fn snapshot(writes: &[Write]) -> Vec<u8> {
             created.remove(key.as_slice());
             name.push(b't');
         }
-        changes.push((name, message.encode_to_vec()));
+        let later = writes.get(usize::try_from(revision - 1).unwrap()..count);
+        if later.is_none_or(|later| value.is_some() && later.iter().all(|(other, _)| other != key)) {
+            changes.push((name, message.encode_to_vec()));
+        }
     }
+    let at = [&(count as u64 + 1).to_be_bytes()[..], b"_", &[0; 8]].concat();
     let bucket = |name: &str, entries: &Entries| (name.into(), [vec![0; 16], leaf(entries, 0)].concat());
-    let mut root = leaf(&vec![bucket("key", &changes), bucket("lease", &vec![]), bucket("meta", &vec![])], 1);
+    let mut root = leaf(
+        &vec![
+            bucket("key", &changes),
+            bucket("lease", &vec![]),
+            bucket("meta", &vec![("finishedCompactRev".into(), at)]),
+        ],
+        1,
+    );
     root[0] = 2;
     let mut meta = [0xED0C_DAED, 2, u32::try_from(PAGE).unwrap(), 0].map(u32::to_le_bytes).concat();
     meta.extend([2, 0, 0, 9, 1].map(u64::to_le_bytes).concat());
@@ -154,6 +170,27 @@ proptest! {
     }
 
     #[test]
+    fn compaction_does_not_change_a_plan(writes in histories(), cuts in [0..80_usize, 0..80, 0..80]) {
+        let mut cuts = cuts.map(|cut| cut % (writes.len() + 1));
+        cuts.sort_unstable();
+        let [to, until, saved] = cuts;
+        let request = request(i64::try_from(to)? + 1, i64::try_from(until)? + 1);
+        let (backup, now) = (open(&snapshot(&writes[..saved]))?, open(&compacted(&writes, writes.len()))?);
+        prop_assert!(now.continues(&backup)?);
+        let shown: BTreeMap<_, _> = verdicts(&open(&snapshot(&writes))?, &request)?.into_iter().collect();
+        let mut plan = Plan::new(&backup, &now, &request, QUIET)?;
+        plan.read_until_from(&backup, QUIET)?;
+        prop_assert_eq!(plan.steps()?.count(), shown.len());
+        for step in plan.steps()? {
+            let step = step?;
+            // nothing has a trace of a key that came and went after the backup
+            let is_absent = |end| !state(&writes[..end]).contains_key(&*step.key);
+            let is_traceless = is_absent(saved) && is_absent(writes.len()) && writes[saved..].iter().any(|it| it.0 == step.key);
+            prop_assert!(is_traceless || shown[&key_text(&step.key)] == step.verdict);
+        }
+    }
+
+    #[test]
     fn damage_is_an_error_and_no_panic(writes in histories(), damage in prop::collection::vec(any::<(usize, u8)>(), 1..9), cut: usize) {
         let mut bytes = snapshot(&writes);
         let cut = cut % bytes.len();
@@ -209,13 +246,31 @@ fn a_loop_of_deletions_is_one_event() {
     assert!(events.len() == 4 && events[1..].iter().all(|event| event.keys == 1), "{events:?}");
 }
 
+#[test]
+fn ended_leases_are_no_events() {
+    let (events, _) =
+        history::events(&open(&snapshot(&writes("/a/x=1 /a/x /b/y=lease /b/y"))).unwrap(), b"/", QUIET)
+            .unwrap();
+    assert_eq!(events, [Event { first: 3, last: 3, deleted: true, keys: 1, prefix: "/a/x".into() }]);
+}
+
+#[test]
+fn rebuilt_cluster_does_not_continue_a_snapshot() {
+    let database = |text| open(&snapshot(&writes(text))).unwrap();
+    let continues = |now| database(now).continues(&database("a=1 b=1")).unwrap();
+    assert_eq!(
+        ["a=1 b=1 b", "a=1", "a=1 b=2 c=1", "c=1 c=1 c=1"].map(continues),
+        [true, false, false, false]
+    );
+}
+
 fn save(path: &std::path::Path, format: &Format, bytes: &[u8]) {
     let (cluster, member) = (ClusterId::new(1), MemberId::new(2));
     let info =
         SnapshotInfo { cluster, member, version: "3".into(), revision: 2, bytes: 0, sha256: String::new() };
     let mut writer = Writer::create(path, format, 0).unwrap();
     writer.write_all(bytes).unwrap();
-    writer.finish(&info).unwrap();
+    writer.finish(&info, file::Source::default()).unwrap();
 }
 
 #[test]
@@ -236,40 +291,7 @@ fn files_of_each_format_open_unless_they_are_cut() {
         let opened = file::open(&path, &secrets, QUIET).map(|plain| Database::verified(plain.file, QUIET));
         assert!(!matches!(opened, Ok(Ok(_))), "{}", path.display());
     }
-    assert_eq!(file::list(folder.path(), "etcd").len(), 4);
     drop(Writer::create(&folder.path().join("unfinished"), &Format::default(), 0).unwrap());
     assert!(Writer::create(&folder.path().join("huge"), &Format::default(), u64::MAX).is_err());
     assert_eq!(folder.path().read_dir().unwrap().count(), 8, "four snapshots with their facts");
-}
-
-#[test]
-fn second_location_keeps_its_days_and_gets_no_plain_snapshot() {
-    for host in ["", "host:"] {
-        let [here, there, back] = [(); 3].map(|()| tempfile::tempdir().unwrap());
-        let name = |day: u8, hour: u8, end: &str| format!("etcd-2026010{day}T0{hour}0000Z.db{end}");
-        // rsync's "other host" is this one
-        let shell = vec![("RSYNC_RSH".into(), r#"sh -c 'shift; eval "$@"' sh"#.into())];
-        let location =
-            Location::new(&format!("{host}{}", there.path().display()), &S3Settings::default(), shell);
-        for old in [name(1, 1, ""), name(1, 1, ".json"), name(2, 1, ""), "notes.txt".into()] {
-            std::fs::write(there.path().join(old), "from a controller that was lost").unwrap();
-        }
-        let encrypted = Format { compress: false, passphrase: VaultPassword::new(b"phrase").ok() };
-        save(&here.path().join(name(3, 1, ".vault")), &encrypted, b"expired before it is copied");
-        save(&here.path().join(name(3, 2, ".vault")), &encrypted, b"the last one of its day");
-        save(&here.path().join(name(3, 3, ".vault")), &Format::default(), b"decrypted in place");
-        save(&here.path().join(name(3, 4, "")), &Format::default(), b"plain");
-        let retention = Retention { newest: 1, daily: 2, ..Retention::default() };
-        let sync = || location.sync(here.path(), "etcd", &retention, true, false).unwrap();
-        let synced = sync();
-        assert_eq!(synced.withheld, [name(3, 3, ".vault"), name(3, 4, "")]);
-        assert_eq!(synced.plain_there, [name(2, 1, "")]);
-        let mut left: Vec<_> =
-            there.path().read_dir().unwrap().map(|file| file.unwrap().file_name()).collect();
-        left.sort();
-        assert_eq!(left, [&*name(2, 1, ""), &name(3, 2, ".vault"), &name(3, 2, ".vault.json"), "notes.txt"]);
-        assert!(sync().copied.is_empty());
-        location.fetch(&name(3, 2, ".vault"), back.path()).unwrap();
-        assert!(file::is_encrypted(&back.path().join(name(3, 2, ".vault"))).unwrap());
-    }
 }

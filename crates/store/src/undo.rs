@@ -62,6 +62,8 @@ pub struct Plan<'a> {
     request: &'a Request,
     earlier: (&'a Database, Index),
     now: (&'a Database, Index),
+    /// The state at [`Request::until`], if the cluster no longer has it.
+    at_until: Option<Index>,
 }
 
 /// A key that is not as it was.
@@ -98,7 +100,26 @@ impl<'a> Plan<'a> {
             request,
             earlier: (earlier, Index::build(earlier, &request.prefix, request.to, progress)?),
             now: (now, Index::build(now, &request.prefix, request.until, progress)?),
+            at_until: None,
         })
+    }
+
+    /// Takes the state at [`Request::until`] from a snapshot. This is needed after a later compaction, which leaves no
+    /// trace of when a key was deleted.
+    pub fn read_until_from(&mut self, database: &Database, progress: Progress<'_>) -> io::Result<()> {
+        self.at_until = Some(Index::build(database, &self.request.prefix, self.request.until, progress)?);
+        Ok(())
+    }
+
+    /// A checksum of the names, revisions and sizes of the earlier keys. A compaction does not change it.
+    pub fn checksum(&self) -> io::Result<u32> {
+        let (mut keys, mut sum) = (self.earlier.1.keys()?, flate2::Crc::new());
+        while let Some((key, summary)) = keys.next_key()? {
+            if let Some(change) = summary.then.filter(|change| !change.deleted) {
+                sum.update(&[&key[..], &change.revision.to_be_bytes(), &change.bytes.to_be_bytes()].concat());
+            }
+        }
+        Ok(sum.sum())
     }
 
     /// The newest revisions of the earlier database, and of the cluster's snapshot.
@@ -109,18 +130,28 @@ impl<'a> Plan<'a> {
     /// The keys that are not as they were, in their order.
     pub fn steps(&self) -> io::Result<impl Iterator<Item = io::Result<Step>>> {
         let (mut earlier, mut now) = (self.earlier.1.keys()?, self.now.1.keys()?);
-        Ok(std::iter::from_fn(move || self.next_step(&mut earlier, &mut now).transpose()))
+        let mut at_until = self.at_until.as_ref().map(Index::keys).transpose()?;
+        Ok(std::iter::from_fn(move || self.next_step(&mut earlier, at_until.as_mut(), &mut now).transpose()))
     }
 
-    fn next_step(&self, earlier: &mut Keys<'_>, now: &mut Keys<'_>) -> io::Result<Option<Step>> {
+    fn next_step(
+        &self,
+        earlier: &mut Keys<'_>,
+        mut at_until: Option<&mut Keys<'_>>,
+        now: &mut Keys<'_>,
+    ) -> io::Result<Option<Step>> {
         while let Some(key) = earlier.peek().into_iter().chain(now.peek()).min().map(<[u8]>::to_vec) {
             let take = |keys: &mut Keys<'_>| {
+                while keys.peek().is_some_and(|next| *next < *key) {
+                    keys.next_key()?;
+                }
                 let found = if keys.peek() == Some(&key) { keys.next_key()? } else { None };
                 io::Result::Ok(found.map(|(_, summary)| summary))
             };
             let earlier = take(earlier)?.and_then(|summary| summary.then).filter(|change| !change.deleted);
             let now = take(now)?;
-            if let Some(verdict) = self.verdict(&key, earlier, now)? {
+            let between = at_until.as_deref_mut().map_or(Ok(now), take)?;
+            if let Some(verdict) = self.verdict(&key, earlier, between, now)? {
                 let revision = now.filter(|now| !now.last.deleted).map_or(0, |now| now.last.revision);
                 return Ok(Some(Step { key, verdict, earlier, revision }));
             }
@@ -128,11 +159,12 @@ impl<'a> Plan<'a> {
         Ok(None)
     }
 
-    /// `None` if the key is as it was.
+    /// `None` if the key is as it was. `between` is from the database that has the state at [`Request::until`].
     fn verdict(
         &self,
         key: &[u8],
         earlier: Option<Change>,
+        between: Option<Summary>,
         now: Option<Summary>,
     ) -> io::Result<Option<Verdict>> {
         let current = now.map(|now| now.last).filter(|change| !change.deleted);
@@ -142,8 +174,9 @@ impl<'a> Plan<'a> {
         {
             return Ok(None);
         }
-        let is_later = now.is_some_and(|now| now.last.revision > self.request.until);
-        let at_until = now.and_then(|now| now.then);
+        let at_until = between.and_then(|it| it.then);
+        let is_later = now.iter().chain(&between).any(|it| it.last.revision > self.request.until)
+            || current.is_none() && at_until.is_some_and(|change| !change.deleted);
         let is_untouched = at_until.is_some_and(|change| change.revision == earlier.revision);
         let was_deleted = at_until.is_none_or(|change| change.deleted || change.created != earlier.created);
         let is_created_again = current.is_some_and(|current| current.created != earlier.created);
@@ -182,8 +215,8 @@ pub enum ApplyError {
     Etcd(#[from] EtcdError),
     /// More keys would raise the alarm NOSPACE, with which the cluster refuses all writes.
     #[error(
-        "the store uses {} of its {} MiB, and at this quota the cluster would refuse all writes. Raise etcd_quota, or \
-         free space: `quorate du` shows what fills it", .used >> 20, .quota >> 20
+        "the store uses {} of its {} MiB, and at this quota the cluster would refuse all writes. Raise etcd_quota and \
+         run `quorate sync`, or free space: `quorate du` shows what fills it", .used >> 20, .quota >> 20
     )]
     Quota {
         /// In bytes.
@@ -193,15 +226,15 @@ pub enum ApplyError {
     },
 }
 
-/// Carries out a plan through these voters, and reports what has happened to each key. `quota` is the store's limit in
-/// bytes, for releases that do not report it.
+/// Carries out a plan through these voters, and reports what has happened to each key. `quota` is the lowest limit of
+/// their stores, in bytes.
 pub async fn apply(
     plan: &Plan<'_>,
     voters: &[MemberClient],
     quota: u64,
     mut report: impl FnMut(&Step),
 ) -> Result<(), ApplyError> {
-    let mut cluster = Cluster { voters, current: 0, quota };
+    let mut cluster = Cluster { voters, current: 0, quota, expected: None };
     let (mut batch, mut bytes) = (Vec::new(), 0);
     for step in plan.steps()? {
         let step = step?;
@@ -223,6 +256,8 @@ struct Cluster<'a> {
     /// The voter that has answered last.
     current: usize,
     quota: u64,
+    /// The least that the store uses after the writes so far. A member reports only what it has committed.
+    expected: Option<u64>,
 }
 
 impl Cluster<'_> {
@@ -237,10 +272,14 @@ impl Cluster<'_> {
             return Ok(());
         }
         let status = self.ask(async |voter| voter.status().await).await?;
-        let (used, quota) = (status.db_in_use, status.db_quota.unwrap_or(self.quota));
-        // the size is that of the member's last commit, and clients need room, too
-        if used + 2 * bytes > quota - quota / 10 {
-            return Err(ApplyError::Quota { used, quota });
+        let expected = self.expected.get_or_insert(status.db_in_use);
+        let (used, quota) = (status.db_in_use.max(*expected), self.quota);
+        *expected += bytes;
+        // clients need room, too; and etcd adds a request to the size of the file, even if that has free pages
+        if used + 2 * bytes > quota - quota / 10
+            || status.db_size + 2 * bytes + 256 * batch.len() as u64 > quota
+        {
+            return Err(ApplyError::Quota { used: used.max(status.db_size), quota });
         }
         let mut left = vec![batch];
         while let Some(mut batch) = left.pop() {

@@ -3,6 +3,8 @@
 etcd_backup_copy: ""        # second location for snapshots: a folder on the controller, HOST:FOLDER (with rsync), or s3://BUCKET/FOLDER (with rclone)
 etcd_backup_copy_keep: "{{ etcd_backup_keep }}"   # number of snapshots to keep there
 etcd_backup_copy_retention: "{{ etcd_backup_retention }}"   # hours, days and weeks whose last snapshot is kept there, too
+etcd_backup_copy_plain: false # true: copy plain snapshots, although earlier ones are encrypted
+etcd_backup_keys: true      # true: each encrypted snapshot has an encrypted archive of the project's keys and passwords
 etcd_backup_test: false     # true: restore the newest snapshot into a temporary member, and read its keys
 etcd_backup_test_host: "{{ etcd_here | last }}"   # host of the cluster that runs the temporary member
 etcd_backup_test_port: 23790                      # its port, on the loopback address; it also uses the next port
@@ -17,6 +19,7 @@ etcd_backup_s3_ca_file: ""    # file on the controller with the endpoint's CA, i
 
 # ── The timer (etcd-timer.yml) ──────────────────────────────────────────────────────────────────────────────
 etcd_backup_schedule: hourly  # schedule, in the format of systemd's OnCalendar; empty: remove the timer
+etcd_backup_timeout: 7200   # s after which a run of the timer is ended
 etcd_backup_defrag: false     # true: after each backup, defragment the members that have many free pages (etcd-defrag.yml)
 etcd_backup_renew: false      # true: each run also renews the certificates that expire within pki_renew_days (etcd-cert.yml)
 etcd_backup_options: ""       # additional options for `quorate play`, such as --vault-password-file FILE

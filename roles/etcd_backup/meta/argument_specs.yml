@@ -14,6 +14,14 @@ argument_specs:
         type: dict
         default: "{{ etcd_backup_retention }}"
         description: Hours, days and weeks whose last snapshot is kept in the second location, too.
+      etcd_backup_copy_plain:
+        type: bool
+        default: false
+        description: Copy plain snapshots to the second location, although earlier ones are encrypted.
+      etcd_backup_keys:
+        type: bool
+        default: true
+        description: Save an encrypted archive of the project's keys and passwords with encrypted snapshots.
       etcd_backup_test:
         type: bool
         default: false
@@ -54,6 +62,10 @@ argument_specs:
         type: str
         default: hourly
         description: "Schedule of the timer, in the format of systemd's OnCalendar. Empty: remove the timer."
+      etcd_backup_timeout:
+        type: int
+        default: 7200
+        description: Seconds after which a run of the timer is ended.
       etcd_backup_defrag:
         type: bool
         default: false

@@ -3,10 +3,12 @@
   ansible.builtin.include_tasks: copy.yml
   when: etcd_backup_copy != ''
 
-- name: Test the newest snapshot
-  ansible.builtin.include_tasks: test.yml
-  when: etcd_backup_test | bool
-
-- name: Report the age of the newest snapshot
-  ansible.builtin.include_tasks: metric.yml
-  when: etcd_backup_textfile_dir != ''
+# A failed test has its own alert.
+- block:
+    - name: Test the newest snapshot
+      ansible.builtin.include_tasks: test.yml
+      when: etcd_backup_test | bool
+  always:
+    - name: Report the age of the newest snapshot
+      ansible.builtin.include_tasks: metric.yml
+      when: etcd_backup_textfile_dir != ''

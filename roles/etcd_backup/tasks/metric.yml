@@ -16,10 +16,10 @@
       # HELP etcd_backup_size_bytes Size of the newest snapshot.
       # TYPE etcd_backup_size_bytes gauge
       etcd_backup_size_bytes{cluster={{ etcd_cluster | to_json }}} {{ etcd_backup_file.stat.size }}
-      {% if tested %}
+      {% if tested or etcd_backup_test | bool %}
       # HELP etcd_backup_last_test_timestamp_seconds Time when a snapshot of the cluster was last restored as a test, in seconds since 1970.
       # TYPE etcd_backup_last_test_timestamp_seconds gauge
-      etcd_backup_last_test_timestamp_seconds{cluster={{ etcd_cluster | to_json }}} {{ tested }}
+      etcd_backup_last_test_timestamp_seconds{cluster={{ etcd_cluster | to_json }}} {{ tested or 0 }}
       {% endif %}
     dest: "{{ etcd_backup_metrics }}"
     mode: "0644"

@@ -33,6 +33,21 @@
   delegate_to: localhost
   run_once: true
   block:
+    - name: Check whether the last run of the timer has failed
+      ansible.builtin.command:
+        argv: [systemctl, is-failed, "{{ etcd_backup_unit }}.service"]
+      register: etcd_backup_failed
+      changed_when: false
+      failed_when: false
+      check_mode: false
+
+    - ansible.builtin.import_tasks: trial.yml
+      vars:
+        etcd_backup_service: "{{ lookup('ansible.builtin.template', 'etcd-backup.service.j2') | trim }}"
+        etcd_backup_installed: "/etc/systemd/system/{{ etcd_backup_unit }}.service"
+      when: >-
+        etcd_backup_failed.rc == 0 or etcd_backup_installed is not exists or lookup('ansible.builtin.file', etcd_backup_installed) != etcd_backup_service
+
     - name: Write the units of the timer
       ansible.builtin.template:
         src: "{{ item }}.j2"

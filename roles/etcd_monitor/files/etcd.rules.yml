@@ -128,8 +128,16 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "the newest snapshot of etcd cluster {{ $labels.cluster }} is {{ $value | humanizeDuration }} old"
-          description: Backups fail, or their timer does not run.
+          description: Backups or their copies fail, or their timer does not run.
           action: "quorate backup saves one now, and reports errors. To set up the timer again: quorate backup --every 1h"
+      - alert: EtcdBackupIsMissing
+        expr: count by (cls) (up{job="etcd"}) unless on (cls) label_replace(etcd_backup_last_success_timestamp_seconds, "cls", "$1", "cluster", "(.*)")
+        for: 26h
+        labels: { severity: warning }
+        annotations:
+          summary: "no backup of etcd cluster {{ $labels.cls }} is reported"
+          description: No backup has ever succeeded, or the controller's metrics are not collected.
+          action: "quorate backup --every 1h sets up backups, and reports errors. Their metrics need etcd_backup_textfile_dir"
       - alert: EtcdBackupIsNotTested
         expr: time() - etcd_backup_last_test_timestamp_seconds > 7 * 86400
         labels: { severity: warning }

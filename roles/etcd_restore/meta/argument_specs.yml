@@ -15,6 +15,10 @@ argument_specs:
         type: bool
         default: false
         description: The snapshot is a copy of a member's `member/snap/db`, which has no hash.
+      etcd_restore_new_ca:
+        type: bool
+        default: false
+        description: Create a new CA if the project has none, even if a vault has the old one. All clients need new certificates then.
       etcd_restore_bump:
         type: str
         default: auto

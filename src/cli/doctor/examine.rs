@@ -6,7 +6,7 @@ use crate::cli::clusters::ConfiguredCluster;
 use crate::cli::store::{self, Progress};
 use crate::run::actions::etcd::backup::Sender;
 use crate::run::actions::etcd::cluster::differing_voters;
-use crate::run::actions::etcd::snapshot;
+use crate::run::etcd::backups::FOR_REPORT;
 use crate::run::etcd::facts::{self, Patience};
 use crate::run::etcd::inventory;
 use crate::run::guard::cluster::GuardContext;
@@ -52,15 +52,22 @@ pub(super) async fn configured(context: &GuardContext, of: &ConfiguredCluster, w
         data: PATIENCE,
         settle: Duration::from_secs(3),
     };
-    let ((facts, seen), members) =
-        tokio::join!(facts::collect(context, &of.cluster, &mut reach, patience), measure(&group, window));
-    let backup = snapshot::newest(&of.backups, of.cluster.name(), &[]).map(|(_, age)| age.as_secs());
-    let project = quorate_doctor::Project { backup, days: Some(of.days), ..Default::default() };
+    let mut backups = of.backups.clone();
+    let ((facts, seen), members, ()) = tokio::join!(
+        facts::collect(context, &of.cluster, &mut reach, patience),
+        measure(&group, window),
+        backups.list_copies(FOR_REPORT)
+    );
+    let saved = backups.catalogue(Some(&seen));
+    let backup = saved.entries.iter().find(|it| it.is_usable()).map(|it| it.age().as_secs());
+    let backup_trouble = backups.trouble(&saved).map(|it| (it.to_string(), it.is_certain()));
+    let project =
+        quorate_doctor::Project { backup, backup_trouble, days: Some(of.days), ..Default::default() };
     let cluster = Cluster {
         members,
         unexamined: group.unexamined,
         facts,
-        inventory: inventory::of(context, &of.cluster),
+        inventory: backups.inform(inventory::of(context, &of.cluster)),
         project,
         ..Cluster::default()
     };

@@ -135,6 +135,7 @@ pub(super) struct ClusterFacts<'a> {
     pub(super) backup: Option<Backup>,
     /// There are backups of an earlier cluster of this name.
     pub(super) older_backup: bool,
+    pub(super) backup_trouble: Option<quorate_store::copies::Trouble>,
     /// Certificates that expire within so many days are reported.
     pub(super) days: i64,
     /// ` -i FILE`, if it was given.
@@ -379,6 +380,12 @@ fn due_and_advice(facts: &ClusterFacts<'_>, members: &[MemberStatus], next: &mut
             format!("the members run different releases of etcd: {}", versions.join(", ")),
             &format!("quorate upgrade {}", newest.rsplit_once('.').map_or(newest, |(minor, _)| minor)),
         ));
+    }
+    if let Some(trouble) = &facts.backup_trouble {
+        next.push(NextStep {
+            advice: !trouble.is_certain(),
+            ..facts.advice(trouble.to_string(), "quorate backup")
+        });
     }
     match &facts.backup {
         None if facts.older_backup => next.push(facts.advice(

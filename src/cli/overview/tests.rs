@@ -105,6 +105,7 @@ fn facts<'a>(cluster: &'a Cluster, seen: &'a Observation, answers: &'a HostAnswe
         access_problem: None,
         has_vault: false,
         older_backup: false,
+        backup_trouble: None,
         backup: Some(Backup { file: "files/backup/etcd/x.db".into(), age: 7300 }),
         days: 30,
         inventory: " -i prod.yml",

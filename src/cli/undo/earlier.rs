@@ -3,10 +3,10 @@
 use super::{Args, Now};
 use crate::cli::clusters::relative;
 use crate::cli::error::CommandError;
-use crate::cli::store::Session;
+use crate::cli::store::{Session, unreadable};
 use crate::cli::units::age;
 use crate::report::display;
-use jiff::Timestamp;
+use quorate_store::catalogue::{Entry, Origin};
 use quorate_store::database::Database;
 use quorate_store::file;
 use std::path::{Path, PathBuf};
@@ -23,76 +23,118 @@ pub(super) struct Earlier {
     pub(super) revision: Option<i64>,
     /// Where it comes from, for messages.
     pub(super) source: String,
-}
-
-/// A snapshot on the controller.
-struct Backup {
-    /// Its age in seconds.
-    age: u64,
-    revision: i64,
-    path: PathBuf,
+    /// The snapshot that `--ago` has chosen.
+    pub(super) chosen: Option<String>,
+    /// Whether its revisions are those of the cluster.
+    is_same_history: bool,
 }
 
 impl Earlier {
-    /// `begun` is the revision that an unfinished run of the same command has chosen.
     pub(super) fn find(
         args: &Args,
-        begun: Option<i64>,
+        begun: Option<&Begun>,
         session: &Session,
         now: &Now,
     ) -> Result<Self, CommandError> {
-        let open = |path: &Path, revision: Option<i64>| {
-            let database = session.open(path, args.passphrase_file.as_deref())?;
-            if let Some(to) = revision.filter(|to| *to < database.compacted) {
-                return Err(compacted(to, database.compacted, now));
-            }
-            Ok(Earlier { database: Some(database), revision, source: relative(path) })
+        let chosen = match begun {
+            Some(begun) => begun.from.clone(),
+            None => args.ago.map(|ago| backup_before(ago.as_secs(), now)).transpose()?,
         };
-        if let Some(name) = &args.from {
+        if let Some(name) = args.from.as_ref().or(chosen.as_ref()) {
             let path = session.local_file(name)?;
-            if file::facts(&path).is_some_and(|facts| facts.cluster != now.info.cluster.to_string()) {
+            let (database, is_same_history) = open(&path, args, session, now)?;
+            if !is_same_history {
                 display::warning(&format!(
-                    "{name} is from another cluster, or from before this one was restored"
+                    "{name} is from another cluster, or from before this one was restored or rebuilt"
                 ));
             }
-            return open(&path, args.to);
-        }
-        let to = match args.to.or(begun) {
-            Some(to) => to,
-            None => revision_before(args.ago.unwrap_or_default().as_secs(), now)?,
-        };
-        if to >= now.database.compacted {
-            return Ok(Earlier {
-                database: None,
-                revision: Some(to),
-                source: "the cluster's history".into(),
+            if let Some(to) = args.to.filter(|to| *to < database.compacted) {
+                return Err(compacted(to, database.compacted, now));
+            }
+            return Ok(Self {
+                database: Some(database),
+                revision: args.to,
+                source: relative(&path),
+                chosen,
+                is_same_history,
             });
         }
-        // later snapshots have no more history than the first one that has the revision
-        match backups(now).iter().find(|backup| backup.revision >= to) {
-            Some(backup) => open(&backup.path, Some(to)),
-            None => Err(compacted(to, now.database.compacted, now)),
+        let to = args.to.or(begun.map(|it| it.to)).unwrap_or_default();
+        let (database, source) = if to >= now.database.compacted {
+            (None, "the cluster's history".into())
+        } else {
+            let found = backup_with(to, args, session, now)?;
+            let (database, path) = found.ok_or_else(|| compacted(to, now.database.compacted, now))?;
+            (Some(database), relative(&path))
+        };
+        Ok(Self { database, revision: Some(to), source, chosen: None, is_same_history: true })
+    }
+
+    /// A snapshot with the state at `until`, which the cluster has compacted; `None` if this one's database is it.
+    pub(super) fn with_state_at(
+        &self,
+        until: i64,
+        args: &Args,
+        session: &Session,
+        now: &Now,
+    ) -> Result<Option<Database>, CommandError> {
+        let compacted = now.database.compacted;
+        let found = backup_with(until, args, session, now)?.map(|(database, _)| database);
+        let database = found
+            .as_ref()
+            .or(self.database.as_ref().filter(|it| self.is_same_history && it.compacted <= until));
+        let end =
+            database.map(Database::check).transpose().map_err(|error| unreadable("the snapshot", &error))?;
+        let Some(end) = end.filter(|end| *end >= until) else {
+            return Err(CommandError::start(format!(
+                "cannot determine which keys were deleted after revision {until}: the history was compacted at revision \
+                 {compacted}, and no snapshot has that state. Nothing was changed\nwithout --until, the plan also has \
+                 the keys that were deleted or changed later"
+            )));
+        };
+        if end < compacted {
+            display::warning(&format!(
+                "revisions {} to {compacted} are compacted, and in no snapshot: a key that a client created and deleted \
+                 again in that time comes back, too",
+                end + 1
+            ));
         }
+        Ok(found)
     }
 }
 
-/// The snapshots of this cluster, the oldest first. Those from before a restore have other revisions.
-fn backups(now: &Now) -> Vec<Backup> {
-    let mut files = file::list(&now.cluster.backups, now.cluster.cluster.name());
-    files.sort();
-    let backup = |(time, path): (Timestamp, PathBuf)| {
-        let facts = file::facts(&path).filter(|facts| facts.cluster == now.info.cluster.to_string())?;
-        let age = Timestamp::now().duration_since(time).as_secs().max(0) as u64;
-        Some(Backup { age, revision: facts.revision, path })
-    };
-    files.into_iter().filter_map(backup).collect()
+/// Opens a snapshot, and finds out whether the cluster continues its history.
+fn open(path: &Path, args: &Args, session: &Session, now: &Now) -> Result<(Database, bool), CommandError> {
+    let database = session.open(path, args.passphrase_file.as_deref())?;
+    let is_same = file::facts(path).is_none_or(|facts| facts.cluster == now.info.cluster.to_string())
+        && now.database.continues(&database).map_err(|error| unreadable(relative(path), &error))?;
+    Ok((database, is_same))
 }
 
-/// The revision of the last backup that is at least so many seconds old. Prints how exact that is.
-fn revision_before(ago: u64, now: &Now) -> Result<i64, CommandError> {
-    let backups = backups(now);
+/// The snapshot that has the cluster's state at a revision, and the most of the history after it.
+fn backup_with(
+    revision: i64,
+    args: &Args,
+    session: &Session,
+    now: &Now,
+) -> Result<Option<(Database, PathBuf)>, CommandError> {
+    let later: Vec<&Entry> = now.saved.of_this_life().filter(|it| it.facts.revision >= revision).collect();
+    // if the facts do not say where a history begins, that of the oldest snapshot begins first
+    let known = later.iter().find(|it| it.facts.compacted.is_some_and(|first| first <= revision));
+    let Some(entry) = known.or(later.last().filter(|it| it.facts.compacted.is_none())) else {
+        return Ok(None);
+    };
+    let path = now.saved.folder.join(&entry.name);
+    let (database, is_same_history) = open(&path, args, session, now)?;
+    Ok((is_same_history && database.compacted <= revision).then_some((database, path)))
+}
+
+/// The last backup that is at least so many seconds old. Prints how exact that is.
+fn backup_before(ago: u64, now: &Now) -> Result<String, CommandError> {
+    let is_own = |it: &Entry| it.origin == Origin::Own || now.saved.owner.ids.contains(&it.facts.cluster);
     // the time in a name is cut to whole seconds
-    let Some(before) = backups.iter().rfind(|backup| backup.age > ago) else {
+    let is_before = |it: &&Entry| it.is_usable() && is_own(it) && it.age().as_secs() > ago;
+    let Some(before) = now.saved.originals().find(is_before) else {
         return Err(CommandError::start(format!(
             "etcd stores no times, and no backup shows which revision the cluster had {} ago\n`quorate undo PREFIX` \
              lists deletions and changes with their revisions",
@@ -101,20 +143,20 @@ fn revision_before(ago: u64, now: &Now) -> Result<i64, CommandError> {
     };
     display::out(&format!(
         "etcd stores no times. The last backup before that time is {} old, so changes of up to {} earlier are undone, too.",
-        age(before.age),
-        age(before.age - ago)
+        age(before.age().as_secs()),
+        age(before.age().as_secs() - ago)
     ));
-    Ok(before.revision)
+    Ok(now.cluster.backups.name(before))
 }
 
 fn compacted(to: i64, compacted: i64, now: &Now) -> CommandError {
-    let cure = backups(now).iter().rfind(|backup| backup.revision < to).map_or_else(
+    let cure = now.saved.of_this_life().find(|it| it.facts.revision < to).map_or_else(
         || "`quorate backups` lists the snapshots that --from can read".to_owned(),
         |older| {
             format!(
                 "the last backup before it has revision {}: --from {}",
-                older.revision,
-                relative(&older.path)
+                older.facts.revision,
+                now.cluster.backups.name(older)
             )
         },
     );
@@ -127,16 +169,30 @@ fn compacted(to: i64, compacted: i64, now: &Now) -> CommandError {
 /// does not take what clients have written meanwhile for a part of the mistake.
 pub(super) struct Unfinished(PathBuf);
 
+/// The content of that file: an array of these fields.
+#[derive(serde::Deserialize)]
+pub(super) struct Begun {
+    to: i64,
+    pub(super) until: i64,
+    /// The snapshot that `--ago` has chosen.
+    #[serde(default)]
+    from: Option<String>,
+}
+
 impl Unfinished {
     pub(super) fn of(args: &Args, now: &Now) -> Self {
         let request =
             format!("{:?}", (now.info.cluster.to_string(), &args.prefix, args.to, args.ago, &args.from));
         let hash = quorate_agent::protocol::hash_of(request.as_bytes());
-        Self(now.cluster.backups.join(format!("undo-{}.json", quorate_agent::protocol::hex(&hash[..8]))))
+        Self(
+            now.cluster
+                .backups
+                .folder
+                .join(format!("undo-{}.json", quorate_agent::protocol::hex(&hash[..8]))),
+        )
     }
 
-    /// The revisions of `--to` and `--until`.
-    pub(super) fn read(&self) -> Option<(i64, i64)> {
+    pub(super) fn read(&self) -> Option<Begun> {
         let since = std::fs::metadata(&self.0).ok()?.modified().ok()?.elapsed().unwrap_or_default();
         let revisions =
             serde_json::from_slice(&std::fs::read(&self.0).ok()?).ok().filter(|_| since < UNFINISHED_FOR)?;
@@ -147,10 +203,10 @@ impl Unfinished {
         Some(revisions)
     }
 
-    pub(super) fn write(&self, to: i64, until: i64) -> Result<(), CommandError> {
+    pub(super) fn write(&self, to: i64, until: i64, from: Option<&str>) -> Result<(), CommandError> {
         // the file of the first run is never empty or half written
         let part = self.0.with_extension("part");
-        let written = std::fs::write(&part, format!("[{to}, {until}]\n"))
+        let written = std::fs::write(&part, format!("{}\n", serde_json::json!([to, until, from])))
             .and_then(|()| std::fs::rename(&part, &self.0));
         written.map_err(|error| CommandError::start(format!("cannot write {}: {error}", relative(&self.0))))
     }

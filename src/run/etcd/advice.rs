@@ -1,6 +1,7 @@
 //! The planner's advice for refusals that were decided without the facts of all hosts: those of the guard, of `etcd.yml`,
 //! of a move and of a change of certificates.
 
+use super::backups::Backups;
 use super::facts::{self, Patience};
 use super::{inventory, next_command};
 use crate::run::actions::ActionCall;
@@ -30,7 +31,8 @@ pub(crate) async fn objection(
     }
     let mut reach = ClusterConnections::new(context, cluster, None);
     let (facts, _) = Box::pin(facts::collect(context, cluster, &mut reach, PATIENCE)).await;
-    let problem = quorate_planner::plan(&facts, &inventory::of(context, cluster), request).err()?;
+    let inventory = Backups::of(context, cluster).complete(inventory::of(context, cluster), &facts).await;
+    let problem = quorate_planner::plan(&facts, &inventory, request).err()?;
     Some(format!("{}{}", problem.reason, next_command(&problem, &inventories(context))))
 }
 

@@ -2,11 +2,11 @@
 //!
 //! `quorate status` runs no role, so the role's defaults are repeated here; a test compares them.
 
+use super::backups::Backups;
 use crate::run::guard::cluster::{Cluster, GuardContext, expression, flag, text, value};
 use crate::vars::TaskScope;
 use quorate_planner::{Inventory, Runtime, WantedHost};
 use quorate_value::{Dict, dict};
-use std::path::{Path, PathBuf};
 
 const DATA: &str = "/data/etcd";
 const QUOTA: u64 = 2 << 30;
@@ -38,39 +38,19 @@ pub(crate) fn of(context: &GuardContext, cluster: &Cluster) -> Inventory {
         }
     };
     let first = cluster.spec.members.first().map(|member| context.scope(&member.host));
-    let snapshot = first.as_ref().filter(|scope| !flag(scope, "etcd_sync_create")).and_then(|scope| {
-        crate::run::actions::etcd::snapshot::newest_unless_purged(
-            &backups(scope, cluster.name()),
-            cluster.name(),
-        )
-    });
-    Inventory {
+    Backups::of(context, cluster).inform(Inventory {
         cluster: cluster.name().to_owned(),
         hosts: cluster.spec.members.iter().map(host).collect(),
         allow_outage: cluster.policy.allow_outage,
         allow_degraded: cluster.policy.allow_degraded,
         allow_shrink: first.is_some_and(|scope| unless_off(&scope, "etcd_allow_shrink")),
         override_guard: cluster.policy.override_quorum,
-        snapshot,
-    }
-}
-
-/// The folder of the cluster's snapshots on the controller.
-pub(crate) fn backups(scope: &TaskScope, cluster: &str) -> PathBuf {
-    text(scope, "etcd_backup_dir").map_or_else(
-        || {
-            Path::new(
-                &expression(scope, "{{ inventory_dir | default('.', true) }}").unwrap_or_else(|| ".".into()),
-            )
-            .join("files/backup")
-            .join(cluster)
-        },
-        PathBuf::from,
-    )
+        ..Inventory::default()
+    })
 }
 
 /// A boolean whose default is true.
-fn unless_off(scope: &TaskScope, name: &str) -> bool {
+pub(super) fn unless_off(scope: &TaskScope, name: &str) -> bool {
     value(scope, name).and_then(|value| value.to_bool_loose()).unwrap_or(true)
 }
 

@@ -3,8 +3,9 @@
 //! All hosts of the operation run the task; the first one to arrive asks the planner, and all get that answer. In check
 //! mode the cluster does not change, so the steps of one plan are handed out one after another.
 
+use super::backups::Backups;
 use super::facts::{self, Patience};
-use super::{inventory, next_command, removed_host, request};
+use super::{inventory, next_command, removed_host, request, restore};
 use crate::program;
 use crate::report::Event;
 use crate::run::actions::etcd::session::EtcdSession;
@@ -175,35 +176,52 @@ impl Progress {
         on: &[String],
     ) -> Result<Plan, TaskFailure> {
         let context = GuardContext::of(session.call);
-        let operation = if let Some(operation) = &mut self.operation {
-            operation
-        } else {
-            let first = context.scope(on.first().map_or(session.call.host, String::as_str));
-            self.operation.insert(Operation::new(request::of(&session.args, &inventory.cluster, on, &first)?))
-        };
         if self.collected.is_some_and(|at| at.elapsed() < FRESH)
-            && let Some(plan) = operation.next_without_facts()
+            && let Some(plan) = self.operation.as_mut().and_then(Operation::next_without_facts)
         {
             return Ok(plan);
         }
+        let first = context.scope(on.first().map_or(session.call.host, String::as_str));
+        let mut request = match &self.operation {
+            Some(operation) => operation.request().clone(),
+            None => request::of(&session.args, &inventory.cluster, on, &first)?,
+        };
         // clients wait meanwhile, and the state of data that is being replaced does not matter
-        let is_outage =
-            matches!(operation.done().last(), Some(Step::StopForRestore(_) | Step::PutInPlace(_)));
+        let last = self.operation.as_ref().and_then(|it| it.done().last());
+        let is_outage = matches!(last, Some(Step::StopForRestore(_) | Step::PutInPlace(_)));
         let hurried = Patience { data: Duration::ZERO, settle: Duration::ZERO, ..Patience::OPERATION };
         let patience = if is_outage { hurried } else { Patience::OPERATION };
         let (facts, seen) = facts::collect(&context, &session.cluster, &mut session.reach, patience).await;
         let is_lost =
             |member: &&SeenMember| member.host.as_ref().is_none_or(|host| !facts.hosts.contains_key(host));
         self.lost = seen.members.iter().filter(is_lost).map(SeenMember::label).collect();
+        let (mut inventory, mut keys, mut namesake) = (inventory.clone(), None, None);
+        match &mut request {
+            _ if self.operation.is_some() => {}
+            Request::Restore(it) => (it.circumstances, keys) = restore::circumstances(session, &seen).await,
+            _ => {
+                let mut backups = Backups::of(&context, &session.cluster);
+                inventory = backups.complete(inventory, &facts).await;
+                namesake = backups.namesake();
+            }
+        }
+        let operation = self.operation.get_or_insert_with(|| Operation::new(request));
         let observations = &context.run.operations.seen;
         observations.lock().unwrap_or_else(PoisonError::into_inner).insert(inventory.cluster.clone(), seen);
         let is_untouched = operation.done().iter().all(Step::only_looks);
-        let plan = operation
-            .next(&facts, inventory)
+        let mut plan = operation
+            .next(&facts, &inventory)
             .map_err(|problem| refusal(session, operation.request(), &problem, is_untouched))?;
         check_extra_init(session, &plan)?;
+        plan.notes.extend(namesake.filter(|_| matches!(plan.steps.first(), Some(Step::Create(_)))));
         self.remaining = plan.steps.iter().rev().cloned().collect();
         (self.facts, self.collected) = (facts, Some(Instant::now()));
+        let is_dry = session.call.check && context.run.saved_plan.get().is_none();
+        if let Some(keys) = keys.filter(|_| plan.confirm.is_none() && !plan.steps.is_empty() && !is_dry) {
+            keys.unpack()?;
+            // with the keys, members may answer that did not
+            self.collected = None;
+        }
         Ok(plan)
     }
 }

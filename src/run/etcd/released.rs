@@ -18,10 +18,9 @@ use std::time::{Duration, Instant};
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) async fn plan(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
-    let mut inventory = inventory::of(&GuardContext::of(session.call), &session.cluster);
-    let snapshots = session.args.nonempty("snapshots").map(Path::new);
-    inventory.snapshot = snapshots
-        .and_then(|dir| crate::run::actions::etcd::snapshot::newest_unless_purged(dir, &inventory.cluster));
+    let context = GuardContext::of(session.call);
+    let mut inventory = inventory::of(&context, &session.cluster);
+    inventory.snapshot = None;
     let began = Instant::now();
     let (facts, seen) = loop {
         let seen = session.look().await;
@@ -31,6 +30,11 @@ pub(super) async fn plan(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFail
         }
         tokio::time::sleep(PAUSE).await;
     };
+    if let Some(folder) = session.args.nonempty("snapshots").map(Path::new) {
+        let mut backups = super::backups::Backups::of(&context, &session.cluster);
+        backups.folder = folder.to_owned();
+        inventory = backups.complete(backups.inform(inventory), &facts).await;
+    }
     let mut result = if let Some(operation) = session.args.nonempty("operation") {
         operation_steps(session, operation, facts, &inventory)?
     } else {

@@ -103,6 +103,7 @@ fn restore(args: &Args, cluster: &str, release: Option<Release>) -> Result<Resto
         raises: args.bool("raise_revision"),
         release,
         now: now.as_second(),
+        ..Restore::default()
     })
 }
 

@@ -116,6 +116,11 @@ fn compaction(cluster: &Cluster) -> Option<Finding> {
 
 fn backup(cluster: &Cluster) -> Option<Finding> {
     const SNAPSHOTS: &str = "grpc_server_started_total{grpc_method=\"Snapshot\"";
+    if let Some((trouble, is_certain)) = &cluster.project.backup_trouble {
+        let is_old = cluster.project.backup.is_some_and(|age| age.cast_signed() >= 7 * DAY);
+        let kind = if *is_certain || is_old { Kind::Later } else { Kind::Advice };
+        return Some(Finding::new(kind, "no-backup", trouble).operate(cluster, "quorate backup"));
+    }
     let sent = |it: &Member| {
         it.metrics.as_ref().map(|it| it.after.below(SNAPSHOTS).map(|(_, count)| count).sum::<f64>())
     };

@@ -10,9 +10,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use super::{Planned, ROOM_FOR_LOG};
+use crate::clients::secrets::{UNPACK, VAULT};
 use crate::facts::{CONFIGURATION, Health, HostFacts, Mark, Process};
 use crate::state::{Data, Host, State};
-use crate::{Hazard, Reason, Release, Request, Restore, Runtime, Step};
+use crate::{Circumstances, Hazard, ProjectKeys, Reason, Release, Request, Restore, Runtime, Step};
 
 /// 2020-01-01, in seconds since 1970.
 const EPOCH: i64 = 1_577_836_800;
@@ -21,11 +22,16 @@ const REVISIONS_PER_SECOND: i64 = 100_000;
 /// A revision this much higher is not reached by writes, but by a restore.
 const JUMP: i64 = 1_000_000_000;
 
+const NEW_CA: &str =
+    "To create a new CA instead, which locks all present clients out: -e etcd_restore_new_ca=true";
+
 /// Why a snapshot is not restored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the sentence of each variant explains it and its fields")]
 pub enum RestoreRefusal {
     NoAnswerFrom(String),
+    KeysInVault,
+    KeysUnreadable(String),
     NotWhole(Vec<String>),
     RestoredBefore { changed: Vec<String>, token: String },
     OlderRelease { saved_by: Release, wanted: Release },
@@ -38,6 +44,13 @@ impl fmt::Display for RestoreRefusal {
             Self::NoAnswerFrom(host) => format!(
                 "{host} does not answer, and all members are restored together: start the host, or repair ssh to it. \
                  If it is off and stays off, delete it from the inventory"
+            ),
+            Self::KeysInVault => {
+                format!("the cluster's CA is still in {VAULT}. Unpack it first: {UNPACK}. {NEW_CA}")
+            }
+            Self::KeysUnreadable(why) => format!(
+                "the project lacks the cluster's CA, and cannot read the keys that were saved with the snapshot \
+                 ({why}). Put that file beside the snapshot, and add --passphrase-file FILE. {NEW_CA}"
             ),
             Self::NotWhole(members) => format!(
                 "the inventory lacks members that run ({}), and they would be a second cluster: add them to the \
@@ -102,6 +115,11 @@ impl<'a> State<'a> {
                 Some(facts) if facts.staged.is_some() && facts.unmounted.is_none() => {}
                 Some(_) => self.check_directory(host)?,
             }
+        }
+        match &request.circumstances.keys {
+            ProjectKeys::InVault => return Err(RestoreRefusal::KeysInVault.into()),
+            ProjectKeys::Unreadable(why) => return Err(RestoreRefusal::KeysUnreadable(why.clone()).into()),
+            _ => {}
         }
         let progress = self.restore_progress(request)?;
         if !progress.due.is_empty() {
@@ -338,19 +356,32 @@ impl<'a> State<'a> {
                 request.new_token
             )];
         }
-        let is_of_this_cluster = self.members.iter().any(|it| snapshot.members.contains(&it.id));
+        let Circumstances { foreign, options, .. } = &request.circumstances;
+        let is_of_this_cluster =
+            foreign.is_empty() && self.members.iter().any(|it| snapshot.members.contains(&it.id));
         let writes = self.known_revision().zip(snapshot.revision).map(|(now, then)| now - then);
         let loss = match writes.filter(|writes| is_of_this_cluster && (0..JUMP).contains(writes)) {
             Some(0) if self.quorum => "the cluster has taken no write since".to_owned(),
             Some(1) if self.quorum => "the one later write is lost".to_owned(),
             Some(writes) if self.quorum => format!("the {writes} later writes are lost"),
             Some(writes @ 2..) => format!("at least {writes} later writes are lost"),
+            _ if !foreign.is_empty() => "all present keys are lost".to_owned(),
             _ => "every later write is lost".to_owned(),
         };
-        let mut notes = vec![format!("the snapshot was saved at {}; {loss}", snapshot.saved)];
+        let directories: Vec<String> =
+            self.hosts.iter().map(|host| format!("{}:{}", host.name(), host.wanted.data)).collect();
+        let mut notes = vec![
+            format!(
+                "this replaces the data of cluster {} in {}",
+                self.inventory.cluster,
+                directories.join(", ")
+            ),
+            format!("the snapshot was saved at {}; {loss}", snapshot.saved),
+        ];
+        notes.extend(request.circumstances.notes());
         if self.quorum && !request.confirmed {
             notes.push(format!(
-                "to bring back only some keys, and keep all other writes: quorate undo PREFIX --from {}",
+                "to bring back only some keys, and keep all other writes: quorate undo PREFIX --from {}{options}",
                 snapshot.file
             ));
         }
@@ -375,6 +406,40 @@ impl<'a> State<'a> {
             );
         }
         notes
+    }
+}
+
+impl Circumstances {
+    fn notes(&self) -> impl Iterator<Item = String> {
+        let foreign = (!self.foreign.is_empty()).then(|| {
+            format!(
+                "WARNING: the snapshot is from ANOTHER CLUSTER, or from other hosts: its members were at {}. Check \
+                 the file and the inventory (-i)",
+                self.foreign.join(", ")
+            )
+        });
+        let keys = match &self.keys {
+            ProjectKeys::Saved(archive) => Some(format!("the keys and passwords that the project lacks come from {archive}")),
+            ProjectKeys::OtherCa => Some(
+                "WARNING: the snapshot was saved with another CA than the project has: it is from another project, or \
+                 from before a change of the CA. The members keep the project's CA"
+                    .to_owned(),
+            ),
+            ProjectKeys::NewCa => Some(
+                "WARNING: the project has no CA, so the cluster gets a NEW CA, and every client needs a new \
+                 certificate. Users keep their passwords. If a copy of files/pki and files/secrets exists, put it back \
+                 first"
+                    .to_owned(),
+            ),
+            _ => None,
+        };
+        let v2 = (self.v2_keys > 0).then(|| {
+            format!(
+                "WARNING: all keys of the v2 API are lost (at least {}), since no snapshot has them",
+                self.v2_keys
+            )
+        });
+        [foreign, keys, v2].into_iter().flatten()
     }
 }
 

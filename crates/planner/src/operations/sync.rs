@@ -73,6 +73,7 @@ impl State<'_> {
             && !is_restored
             && (is_begun || is_absent)
             && self.inventory.snapshot.is_none()
+            && self.inventory.unlisted.is_none()
     }
 
     /// A healthy member that the cluster cannot do without now waits for the `last` turn, after the others are repaired.

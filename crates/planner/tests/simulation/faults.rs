@@ -1,6 +1,7 @@
 //! What can happen to a cluster and to its inventory, in the words of the scenarios.
 
 use crate::raft::{Disk, FIRST_CLUSTER, Host, Payload, Peer, World, index};
+use quorate_planner::ProjectKeys;
 use quorate_planner::facts::Definition;
 use quorate_planner::{Release, Runtime};
 use std::rc::Rc;
@@ -20,6 +21,15 @@ impl World {
         match (what, hosts.as_slice()) {
             ("write", []) => return self.write(),
             ("backup", []) => self.save(),
+            ("copy-backup", []) => self.copy = Some(Ok("s3://far/last.db".into())),
+            ("hide-copies", []) => self.copy = Some(Err("s3://far: no answer".into())),
+            ("foreign-backup", []) => self.circumstances.foreign = vec!["staging:2380".into()],
+            ("write-v2", []) => self.circumstances.v2_keys = 2,
+            ("pack-keys", []) => self.circumstances.keys = ProjectKeys::InVault,
+            ("damage-keys", []) => {
+                self.circumstances.keys = ProjectKeys::Unreadable("etcd.keys: damaged".into());
+            }
+            ("lose-keys", []) => self.circumstances.keys = ProjectKeys::NewCa,
             ("lower-quota", []) => self.low_quota = true,
             ("raise-quota", []) => self.low_quota = false,
             ("forbid-shrinking", []) => self.keeps_size = true,

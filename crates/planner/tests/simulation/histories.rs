@@ -155,7 +155,7 @@ impl Operator {
     /// Runs an advised command, unless it gives up the data.
     fn obey(&mut self, advice: &Advice) -> Option<End> {
         let request = match &advice.cure {
-            Cure::Restore | Cure::NewCa | Cure::FreeSpace => return None,
+            Cure::Restore(_) | Cure::NewCa | Cure::FreeSpace => return None,
             Cure::Renew => {
                 self.transcript.push("# quorate renew".into());
                 let reached = self.world.hosts.iter_mut().filter(|host| !host.off && !host.hidden);

@@ -44,7 +44,14 @@ impl World {
             ..WantedHost::default()
         };
         let hosts = self.listed().into_iter().map(host).collect();
-        Inventory { cluster: "etcd".into(), hosts, allow_shrink: !self.keeps_size, ..Inventory::default() }
+        Inventory {
+            cluster: "etcd".into(),
+            hosts,
+            allow_shrink: !self.keeps_size,
+            snapshot: self.copy.clone().and_then(Result::ok),
+            unlisted: self.copy.clone().and_then(Result::err),
+            ..Inventory::default()
+        }
     }
 
     pub(crate) fn facts(&self) -> Facts {

@@ -196,6 +196,9 @@ pub(crate) struct World {
     pub(crate) liar: Option<usize>,
     pub(crate) violations: Vec<String>,
     pub(crate) snapshot: Option<crate::restore::Saved>,
+    pub(crate) circumstances: quorate_planner::Circumstances,
+    /// The snapshot in the second location, or why that cannot be listed.
+    pub(crate) copy: Option<Result<String, String>>,
     /// The tokens of all restores.
     pub(crate) tokens: Vec<String>,
     pub(crate) seconds: i64,
@@ -235,6 +238,8 @@ impl World {
             liar: None,
             violations: Vec::new(),
             snapshot: None,
+            circumstances: quorate_planner::Circumstances::default(),
+            copy: None,
             tokens: Vec::new(),
             seconds: 0,
             archive: None,

@@ -67,6 +67,7 @@ impl World {
             token: token.map(str::to_owned),
             new_token: format!("etcd-r{}", self.seconds),
             raises: true,
+            circumstances: self.circumstances.clone(),
             release,
             // the clock may be wrong
             now: if self.seconds % 3 == 0 { 0 } else { 1_800_000_000 + 100 * self.seconds },

@@ -3,12 +3,13 @@
 //! **Invariant:** the hash is verified before the snapshot is copied, and an encrypted snapshot is decrypted only into a
 //! file without a name.
 
-use super::snapshot::{passphrase, saved_at, stamp, stored_facts};
+use super::snapshot::{passphrase, saved_at, stamp};
 use crate::run::actions::{ActionCall, files};
 use crate::run::task::TaskFailure;
 use quorate_agent::protocol::hex;
 use quorate_agent::system::{alarms, bolt, revision};
-use quorate_value::{Dict, Value, dict, str_of};
+use quorate_store::database::{self, Database};
+use quorate_value::{Dict, Value, dict};
 use sha2::Digest as _;
 use std::os::fd::AsRawFd as _;
 use std::path::{Path, PathBuf};
@@ -34,6 +35,7 @@ pub(super) async fn copy(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let from = if plain.is_copy { &unnamed } else { path };
     let (meta, size) = (std::fs::metadata(path).map_err(io)?, plain.file.metadata().map_err(io)?.len());
     let bare = args.bool("bare");
+    database::page_size(&plain.file).map_err(io)?;
     let digests = tokio::task::block_in_place(|| digests(std::fs::File::open(from)?, size)).map_err(io)?;
     if !bare && size % SECTOR != HASH as u64 {
         return Err(wrong(
@@ -44,13 +46,17 @@ pub(super) async fn copy(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     if !bare && !digests.hash_matches {
         return Err(wrong("is damaged: the hash at its end does not match its content"));
     }
-    let release = stored_facts(path).and_then(|facts| facts.as_dict()?.get("version").map(str_of));
+    if args.nonempty("dest").is_none() {
+        tokio::task::block_in_place(|| Database::new(plain.file.try_clone()?)?.check()).map_err(io)?;
+    }
+    let release = quorate_store::file::facts(path).map(|facts| facts.version);
+    let (members, peers) = members(&plain.file);
     let saved = saved_at(path).map(std::time::SystemTime::from).or_else(|| meta.modified().ok()).map(stamp);
     let mut result = dict! {
         "changed" => false, "src" => path.display().to_string(), "size" => size as i64, "sha256" => digests.whole,
         "encrypted" => plain.encrypted, "saved" => saved.unwrap_or_default(), "release" => release.unwrap_or_default(),
         "revision" => revision::read(from).ok(), "alarms" => alarms::read(&plain.file).ok().map(Value::from),
-        "members" => member_ids(&plain.file),
+        "members" => members, "peers" => peers,
     };
     let Some(dest) = args.nonempty("dest") else { return Ok(result) };
     let to = dict! {"dest" => dest, "mode" => "0600"};
@@ -64,14 +70,16 @@ pub(super) async fn copy(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     Ok(result)
 }
 
-/// The IDs of the members in a database, as far as it can be read.
-fn member_ids(database: &std::fs::File) -> Value {
-    let mut ids = Vec::new();
+/// The IDs and the peer URLs of the members in a database, as far as it can be read.
+fn members(database: &std::fs::File) -> (Value, Value) {
+    let (mut ids, mut peers) = (Vec::new(), std::collections::BTreeSet::new());
     let _read = bolt::for_each_entry(database, "members", |entry| {
         ids.extend(u64::from_str_radix(&String::from_utf8_lossy(entry.key), 16).map(|id| format!("{id:x}")));
+        let member: serde_json::Value = serde_json::from_slice(entry.value)?;
+        peers.extend(member["peerURLs"][0].as_str().map(str::to_owned));
         Ok(())
     });
-    ids.into_iter().map(Value::from).collect()
+    (ids.into_iter().map(Value::from).collect(), peers.into_iter().map(Value::from).collect())
 }
 
 struct Digests {

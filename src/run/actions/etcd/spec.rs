@@ -96,7 +96,7 @@ pub static SPECS: &[Spec] = &[
         Param::list("away_from", ParamType::Str).doc("Hosts that must not lead. Default: the host of the task."),
     ])
     .rules(ParamRules { mutually_exclusive: &[&["to", "away_from"]], ..ParamRules::NONE }),
-    module("etcd_snapshot", "Save a snapshot of an etcd cluster on the controller, and verify its hash").params(cluster![
+    module("etcd_snapshot", "Save a snapshot of an etcd cluster on the controller, and verify it").params(cluster![
         Param::path("dest").required().doc("File on the controller, or a directory (an existing one, or a path that ends with `/`). In a directory, the file name has the cluster's name and the time."),
         HOST.doc("Host of the member that sends the snapshot. Default: the follower with the newest data, among the members whose data is the same as that of another one."),
         Param::int("max_age").default_int(0).doc("Age in seconds. If the directory has a snapshot that is not older, no new one is saved."),
@@ -118,7 +118,7 @@ pub static SPECS: &[Spec] = &[
         Param::str("cluster").required().doc("Name of the cluster, with which the names of its snapshots begin."),
         Param::int("keep").required().doc("Number of the newest snapshots to keep there."),
         RETENTION,
-        Param::bool("encrypted_only").default_bool(false).doc("Whether to copy only encrypted snapshots. The result `withheld` lists the others."),
+        Param::bool("encrypted_only").default_bool(false).doc("Whether to copy only encrypted snapshots. The result `withheld` lists the others. Otherwise a plain snapshot after encrypted ones is an error, unless `etcd_backup_copy_plain` is true."),
         Param::str("s3_endpoint").doc("URL of S3-compatible storage. Default: AWS."),
         Param::str("s3_region").doc("Region of the bucket."),
         Param::str("s3_access_key").no_log_false().doc("Access key. Default: the controller's AWS credentials."),
