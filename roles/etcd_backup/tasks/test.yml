@@ -36,6 +36,7 @@
           - "{{ noted.bytes }}"
           - "{{ etcd_backup_test_host }}"
           - "{{ etcd_backup_member.holders | default([], true) | join(' ') }}"
+        expand_argument_vars: false
       register: etcd_backup_path
       changed_when: false
       delegate_to: "{{ etcd_backup_test_host }}"

@@ -518,8 +518,8 @@ impl FoundCluster {
             out.push_str(&format!("        {:<width$} {{ {vars} }}{note}\n", scalar(&row.host) + ":"));
         }
         out.push_str(&format!("      vars:\n        etcd_cluster: {}\n", scalar(&self.cluster)));
-        out.push_str("        etcd_safeguard: true       # etcd.yml must not destroy running members\n");
         out.push_str("        etcd_backup_retention: { hourly: 24, daily: 14, weekly: 8 }\n");
+        out.push_str("        etcd_safeguard: true       # etcd.yml must not destroy running members\n");
         if self.adopted {
             out.push_str(
                 "\n        # Quorate did not set up these members: it keeps their units, files and certificates as \

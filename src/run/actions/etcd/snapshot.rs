@@ -44,10 +44,7 @@ pub(super) async fn restore(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> 
     if bump != "auto" && (bump.is_empty() || !bump.bytes().all(|byte| byte.is_ascii_digit())) {
         return Err(TaskFailure::action(format!("bump must be `auto` or a whole number, not `{bump}`")));
     }
-    // the task's `environment` can say where etcd's tools are
-    let path = call.environment.iter().filter(|(name, _)| name == "PATH");
-    let mut words: Vec<String> = path.flat_map(|(_, path)| ["env".into(), format!("PATH={path}")]).collect();
-    words.extend(["sh", "-c", RESTORE, "restore"].map(str::to_owned));
+    let mut words: Vec<String> = vec!["sh".into(), "-c".into(), RESTORE.into(), "restore".into()];
     words.extend(
         [
             data,
