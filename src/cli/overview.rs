@@ -21,7 +21,7 @@ use super::error::CommandError;
 use super::operations;
 use crate::report::display;
 use crate::run::Run;
-use crate::run::actions::etcd::snapshot;
+use crate::run::etcd::backups::{Backups, FOR_REPORT};
 use crate::run::etcd::clients::certificates;
 use crate::run::etcd::discovery::{self, host::Host};
 use crate::run::etcd::facts::{self, Patience};
@@ -37,7 +37,7 @@ use quorate_planner::clients::secrets;
 use quorate_planner::clients::{Clients, WantedClients};
 use quorate_planner::facts::HostFacts;
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -92,7 +92,7 @@ struct Watched {
     problems: Option<Vec<Problem>>,
     /// The clients, and what the inventory says about them; `None` if the hosts were not asked.
     clients: Option<(Clients, WantedClients)>,
-    backups: PathBuf,
+    backups: Backups,
     /// The project has a vault with keys.
     has_vault: bool,
     /// `etcd_keep`: the operator's certificate is only a copy of one on a host.
@@ -179,11 +179,13 @@ async fn show_states(args: &Args, project: &Project, run: &Arc<Run>) -> Result<u
 /// Queries members, hosts and clients. An election may take the time `settle`.
 async fn examine(one: &mut Watched, guard: &GuardContext, settle: Duration) -> Observation {
     let patience = Patience { host: HOST_TIMEOUT, data: HOST_TIMEOUT, settle };
-    let ((facts, seen), inspected) = tokio::join!(
+    let ((), (facts, seen), inspected) = tokio::join!(
+        one.backups.list_copies(FOR_REPORT),
         facts::collect(guard, &one.cluster, &mut one.reach, patience),
         etcd::clients::inspect(guard, one.cluster.name(), &[], HOST_TIMEOUT)
     );
-    one.problems = Some(quorate_planner::findings(&facts, &inventory::of(guard, &one.cluster)));
+    one.problems =
+        Some(quorate_planner::findings(&facts, &one.backups.inform(inventory::of(guard, &one.cluster))));
     one.hosts = facts.hosts;
     for member in one.reach.spec.members.iter().filter(|it| it.client.scheme() == Scheme::Https) {
         let answers =
@@ -230,8 +232,8 @@ fn cluster_states(watched: &[Watched], answers: &hosts::HostAnswers, inventory: 
     let all_clusters: Vec<&Observation> = watched.iter().filter_map(|one| one.seen.as_ref()).collect();
     let one = |one: &Watched| {
         let seen = one.seen.as_ref()?;
-        let ids: Vec<String> = seen.cluster_ids.iter().map(ToString::to_string).collect();
-        let backup = snapshot::newest(&one.backups, one.cluster.name(), &ids);
+        let saved = one.backups.catalogue(Some(seen));
+        let backup = saved.of_this_life().next();
         let facts = judge::ClusterFacts {
             cluster: &one.cluster,
             seen,
@@ -243,9 +245,9 @@ fn cluster_states(watched: &[Watched], answers: &hosts::HostAnswers, inventory: 
             lacks_keys: one.reach.borrows.as_deref().filter(|_| !one.is_imported),
             hosts: &one.hosts,
             has_vault: one.has_vault,
-            older_backup: backup.is_none()
-                && snapshot::newest(&one.backups, one.cluster.name(), &[]).is_some(),
-            backup: backup.map(|(file, age)| Backup { file: clusters::relative(&file), age: age.as_secs() }),
+            older_backup: backup.is_none() && saved.best().is_some_and(|it| it.flaw.is_none()),
+            backup: backup.map(|it| Backup { file: one.backups.name(it), age: it.age().as_secs() }),
+            backup_trouble: one.backups.trouble(&saved),
             days: one.days,
             inventory,
         };

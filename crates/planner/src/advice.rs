@@ -35,8 +35,8 @@ pub enum Cure {
     Renew,
     /// Compact and defragment the store, and clear the alarm.
     FreeSpace,
-    /// Restore a snapshot.
-    Restore,
+    /// Restore this snapshot, or one that the user chooses.
+    Restore(Option<String>),
 }
 
 impl fmt::Display for Cure {
@@ -45,7 +45,7 @@ impl fmt::Display for Cure {
             Self::Request(request) => request.fmt(f),
             Self::Renew => f.write_str("quorate renew"),
             Self::FreeSpace => f.write_str("quorate defrag --clear-alarm"),
-            Self::Restore => f.write_str("quorate restore SNAPSHOT"),
+            Self::Restore(file) => write!(f, "quorate restore {}", file.as_deref().unwrap_or("SNAPSHOT")),
         }
     }
 }
@@ -149,7 +149,7 @@ pub(crate) fn cure(
             )]
         }
         Reason::Migrate(MigrateRefusal::BothMembers(old)) => vec![request(None, remove(old))],
-        Reason::NothingLeft(_) => other(Some("if the data is lost"), Cure::Restore),
+        Reason::NothingLeft(file) => other(Some("if the data is lost"), Cure::Restore(file.clone())),
         Reason::CertificatesExpired(_) | Reason::Hazard { hazard: Hazard::Expired(_), .. } => {
             other(None, Cure::Renew)
         }

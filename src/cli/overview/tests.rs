@@ -108,6 +108,7 @@ fn facts<'a>(cluster: &'a Cluster, seen: &'a Observation, answers: &'a HostAnswe
         hosts: const { &BTreeMap::new() },
         has_vault: false,
         older_backup: false,
+        backup_trouble: None,
         backup: Some(Backup { file: "files/backup/etcd/x.db".into(), age: 7300 }),
         days: 30,
         inventory: " -i prod.yml",
