@@ -202,6 +202,12 @@ fn import(args: &Args) -> Result<(), CommandError> {
         ] {
             written.push(create(&pki.join(name), bytes, mode)?);
         }
+        if let Err(error) = quorate_inventory::keep_out_of_git(dir, &pki) {
+            display::warning(&format!(
+                "cannot make git ignore {}: {error}. Add its keys to .gitignore",
+                pki.display()
+            ));
+        }
     }
     let named = args.pki.as_ref().map(|dir| std::path::absolute(dir).unwrap_or_else(|_| dir.clone()));
     written.push(create(&args.output, site.inventory(named.as_deref()).as_bytes(), 0o600)?);

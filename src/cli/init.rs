@@ -86,6 +86,7 @@ fn init(args: Args) -> Result<(), CommandError> {
         site.cluster = "etcd".into();
     }
     validate(&site)?;
+    update::refuse_own_roles(&args.folder)?;
     let files = files((!has_inventory).then(|| inventory(&site)));
     let existing: Vec<String> = files
         .iter()

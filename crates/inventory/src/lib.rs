@@ -16,6 +16,7 @@ mod merge;
 mod model;
 mod options;
 mod pattern;
+mod private;
 mod range;
 mod runtime;
 mod show;
@@ -32,6 +33,7 @@ pub use options::{
     CallerError, Decrypt, GroupNames, InventoryOptions, InventoryPlugin, SourcePlugins, Templates, VarsSource,
 };
 pub use pattern::{HostSelection, InvalidRegex, Limit, LimitError, PatternError, regex, split_pattern};
+pub use private::keep_out_of_git;
 pub use range::{MOST_NAMES, RangeError, expand_host, expand_range};
 pub use show::{SecretDisplay, ShowError, ShowFormat, ShowOptions};
 pub use source::LoadedInventory;

@@ -169,6 +169,32 @@ pub(in crate::cli) fn note(playbook: &Path) -> Option<String> {
     })
 }
 
+/// Fails if a role in the folder has the name of a shipped one, but nothing shows that it came from a release.
+pub(super) fn refuse_own_roles(folder: &Path) -> Result<(), CommandError> {
+    fn role_of(path: &str) -> Option<&str> {
+        Some(path.strip_prefix("roles/")?.split_once('/')?.0)
+    }
+    let (project, current) = (ProjectFiles::open(folder), manifest());
+    let mut roles: BTreeSet<&str> = entries(&current).filter_map(|(path, _)| role_of(path)).collect();
+    roles.retain(|role| folder.join("roles").join(role).read_dir().is_ok_and(|mut it| it.next().is_some()));
+    let is_there =
+        |(path, known): &(&str, &str)| std::fs::read(folder.join(path)).is_ok_and(|it| digest(&it) == *known);
+    let copied =
+        entries(RELEASED).chain(entries(&current)).filter(is_there).chain(entries(&project.manifest));
+    for role in copied.filter_map(|(path, _)| role_of(path)) {
+        roles.remove(role);
+    }
+    if roles.is_empty() {
+        return Ok(());
+    }
+    Err(CommandError::start(format!(
+        "Quorate has roles with the same names as your own (roles/{}); nothing was written. Rename yours, or create the \
+         project in a folder of its own: quorate init {}",
+        Vec::from_iter(roles).join(", roles/"),
+        folder.join("etcd").display()
+    )))
+}
+
 /// Updates the project in a folder, and returns the report.
 pub(super) fn update(folder: &Path) -> Result<String, CommandError> {
     let project = ProjectFiles::open(folder);
@@ -184,6 +210,7 @@ pub(super) fn update(folder: &Path) -> Result<String, CommandError> {
             "this project has the files of quorate {release}, and this is {VERSION}; nothing was written. Upgrade the program"
         )));
     }
+    refuse_own_roles(folder)?;
     let mut actions = project.actions();
     project.keep_what_is_used(&mut actions);
     let with =

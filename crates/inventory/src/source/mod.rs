@@ -206,6 +206,7 @@ impl Loader {
         names.retain(|name| {
             let ignored = name.starts_with('.')
                 || matches!(name.as_str(), "host_vars" | "group_vars" | "vars_plugins")
+                || crate::private::is_private(path, name)
                 || options.ignored_extensions.iter().any(|extension| name.ends_with(extension.as_str()))
                 || patterns.iter().any(|pattern| pattern.is_match(name).unwrap_or(false));
             !ignored
