@@ -149,8 +149,9 @@ pub struct Project {
 impl Project {
     /// Fails if hosts or variables are missing because a source could not be read. Called before tasks run.
     pub(super) fn require_whole_inventory(&self) -> Result<(), CommandError> {
-        let counts = |failure: &&_| !self.shared.options.lenient && !self.shared.is_only_missing(failure);
-        let Some(failure) = self.unread.iter().find(counts) else { return Ok(()) };
+        let Some(failure) = self.unread.iter().find(|failure| self.shared.ends_run(failure)) else {
+            return Ok(());
+        };
         Err(CommandError::start(format!(
             "cannot read the inventory source {}, so nothing was run; correct it, or pass --lenient to run without it",
             failure.source

@@ -592,10 +592,8 @@ pub(super) fn filter_words(words: &[String]) -> Vec<String> {
 /// The playbook `namespace.collection.name` of an installed collection.
 fn playbook_of_collection(name: &str) -> Option<PathBuf> {
     let here = crate::whole_folder(Path::new(""));
-    let collections =
-        crate::settings::Settings::load(&crate::environment, &here).ok()?.paths("COLLECTIONS_PATHS");
-    let paths = crate::playbook::SearchPaths { playbook_dir: here, collections, ..Default::default() };
-    paths.collection_file(name, "playbooks").filter(|_| !name.contains('/'))
+    let settings = crate::settings::Settings::load(&crate::environment, &here).ok()?;
+    crate::vars::collections(&here, &settings, None).file(name, "playbooks").filter(|_| !name.contains('/'))
 }
 
 /// The path of a playbook. If it does not exist, the error suggests similar names there and in `playbooks/`.

@@ -99,6 +99,8 @@ pub(super) fn check(project: &Project, books: &[Playbook], selection: &RunSelect
 struct Corpus {
     words: HashSet<String>,
     text: String,
+    /// The folders that were read, without links.
+    folders: HashSet<PathBuf>,
     /// Files and folders that are skipped. If there are any, `group_vars` and `host_vars` are skipped, too.
     excluded: Vec<PathBuf>,
 }
@@ -124,13 +126,17 @@ impl Corpus {
 
     fn folder(&mut self, path: &Path, budget: &mut usize, depth: usize) {
         let Ok(entries) = std::fs::read_dir(path) else { return };
+        if !path.canonicalize().is_ok_and(|real| self.folders.insert(real)) {
+            return;
+        }
         for entry in entries.flatten() {
             if *budget == 0 || depth > 12 {
                 return;
             }
             *budget -= 1;
             let name = entry.file_name();
-            let kind = entry.file_type();
+            // a role may be a link
+            let kind = entry.path().metadata();
             if name.to_string_lossy().starts_with('.') {
                 continue;
             }
@@ -299,6 +305,7 @@ impl<'a> KnownNames<'a> {
                     text.file(place);
                 }
             }
+            self.add_included_roles(&mut text);
             let inventory = self.project.shared.inventory();
             let of_hosts = inventory.hosts().map(|id| inventory.host(id).vars());
             let of_groups = inventory.groups().map(|id| inventory.group(id).vars());
@@ -310,6 +317,34 @@ impl<'a> KnownNames<'a> {
             }
             text
         })
+    }
+
+    /// Adds the roles that the text names, wherever the loader finds them, and then those that these name.
+    fn add_included_roles(&self, text: &mut Corpus) {
+        if !self.loads_files {
+            return;
+        }
+        let loader = self.project.shared.loader();
+        let (mut seen, mut budget) = (HashSet::new(), MAX_FILES);
+        let mut unread = format!("{}{}", self.loaded().text, text.text);
+        while !unread.is_empty() {
+            let end = text.text.len();
+            let words = unread.split(|c: char| !(c.is_alphanumeric() || "_./-".contains(c)));
+            for word in words.filter(|word| word.contains(['.', '/']) && seen.insert((*word).to_owned())) {
+                let folder = if word.contains('/') {
+                    let role = loader.find_role(word, &crate::playbook::LoadContext::default());
+                    role.map(|(folder, _)| folder).filter(|folder| folder.join("tasks").is_dir())
+                } else {
+                    // all roles of a collection, since they include each other by their short names
+                    let collection: String = word.split('.').take(2).flat_map(|part| [part, "."]).collect();
+                    loader.paths().collections.file(&collection, "roles")
+                };
+                if let Some(folder) = folder {
+                    text.folder(&folder, &mut budget, 0);
+                }
+            }
+            text.text[end..].clone_into(&mut unread);
+        }
     }
 
     /// The text of all playbooks and roles of the project, without the files that define variables of hosts and groups.

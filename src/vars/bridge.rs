@@ -2,6 +2,8 @@
 //!
 //! Not here: what the lines mean (`plugins`, `source_plugins`).
 
+use crate::playbook::Collections;
+use crate::settings::Settings;
 use quorate_value::{Dict, Value, from_json_str, to_json};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
@@ -55,9 +57,37 @@ impl Bridge {
 }
 
 /// The folders of collections. Those beside the playbook have precedence, as with Ansible.
-pub(crate) fn collection_paths(playbook_dir: &Path, settings: &crate::settings::Settings) -> Value {
-    let dirs = std::iter::once(playbook_dir.join("collections")).chain(settings.paths("COLLECTIONS_PATHS"));
-    dirs.map(|dir| Value::from(dir.display().to_string())).collect()
+fn collection_roots(playbook_dir: &Path, settings: &Settings) -> impl Iterator<Item = PathBuf> {
+    std::iter::once(playbook_dir.join("collections")).chain(settings.paths("COLLECTIONS_PATHS"))
+}
+
+/// The same for a script.
+pub(crate) fn collection_paths(playbook_dir: &Path, settings: &Settings) -> Value {
+    collection_roots(playbook_dir, settings).map(|dir| Value::from(dir.display().to_string())).collect()
+}
+
+/// The collections that ansible-core finds for a playbook.
+pub(crate) fn collections(
+    playbook_dir: &Path,
+    settings: &Settings,
+    source_tree: Option<(String, PathBuf)>,
+) -> Collections {
+    let in_python: fn() -> &'static [PathBuf] = python_packages;
+    let in_python = settings.flag("COLLECTIONS_SCAN_SYS_PATH").then_some(in_python);
+    Collections::new(collection_roots(playbook_dir, settings).collect(), in_python, source_tree)
+}
+
+/// The folders with the packages of ansible-core's Python. The package `ansible` installs its collections there.
+fn python_packages() -> &'static [PathBuf] {
+    static FOLDERS: std::sync::OnceLock<Vec<PathBuf>> = std::sync::OnceLock::new();
+    FOLDERS.get_or_init(|| {
+        let script = r"import sys; print(*filter(None, sys.path), sep='\n')";
+        let output = python().and_then(|python| Command::new(python).args(["-c", script]).output().ok());
+        String::from_utf8_lossy(&output.map(|it| it.stdout).unwrap_or_default())
+            .lines()
+            .map(PathBuf::from)
+            .collect()
+    })
 }
 
 /// The Python of the controller's ansible-core, found in the first line of the script `ansible-playbook` in `PATH`.

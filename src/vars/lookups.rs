@@ -48,6 +48,7 @@ pub(super) fn run(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller) -> 
         "password" => each(call, |term| {
             let base = &scope.shared.options.playbook_dir;
             super::password::lookup(call, term, base, |path| read(scope, path))
+                .inspect(|_| super::keep_out_of_git(scope))
         }),
         "ini" => ini::ini(scope, call),
         "csvfile" => csvfile(scope, call),

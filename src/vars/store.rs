@@ -452,11 +452,26 @@ impl SharedVars {
         inventory.host_vars(id).unwrap_or_default()
     }
 
-    /// Whether this is the only source, and does not exist. Under Ansible's names, plays on localhost run then.
-    pub fn is_only_missing(&self, failure: &SourceFailure) -> bool {
-        self.options.ansible_mode
-            && self.options.sources.len() == 1
-            && matches!(failure.errors(), [InventoryError::Missing { .. }])
+    /// Whether a run ends because of a source that was not read. Under Ansible's names, it ends only if ansible-core
+    /// might read that source: the run would otherwise succeed with fewer hosts than it has there.
+    pub fn ends_run(&self, failure: &SourceFailure) -> bool {
+        let lacks_plugins = !self.plugins.can_run();
+        let has_external =
+            self.inventory().options().enabled.contains(&quorate_inventory::InventoryPlugin::External);
+        let is_ours = |error: &InventoryError| match error {
+            InventoryError::Missing { .. } => false,
+            InventoryError::UnknownPlugin { .. } => lacks_plugins,
+            InventoryError::External { problem, .. } => lacks_plugins || problem.contains("` cannot run: "),
+            // the templates of an inventory have only the built-in filters and tests
+            InventoryError::Template { .. } => {
+                ["No filter named", "No test named", "lookup"].iter().any(|it| error.to_string().contains(it))
+            }
+            _ => lacks_plugins && has_external,
+        };
+        !self.options.lenient
+            && (!self.options.ansible_mode
+                || self.settings.flag("INVENTORY_ANY_UNPARSED_IS_FAILED")
+                || failure.errors().iter().any(is_ours))
     }
 
     /// Reads the sources of the inventory again (`meta: refresh_inventory`).
@@ -464,11 +479,14 @@ impl SharedVars {
         let options = self.inventory().options().clone();
         let loaded = Inventory::load(&self.options.sources, options);
         for warning in &loaded.warnings {
-            display::warning(&warning.to_string());
+            let is_empty = matches!(warning, quorate_inventory::InventoryWarning::NothingParsed);
+            if !is_empty || self.settings.flag("INVENTORY_UNPARSED_WARNING") {
+                display::warning(&warning.to_string());
+            }
         }
-        // Ansible would continue without the hosts of an unreadable source. Quorate fails, so that no host is missing
-        // unnoticed
-        let counts = |failure: &&SourceFailure| !self.options.lenient && !self.is_only_missing(failure);
+        let counts = |failure: &&SourceFailure| {
+            self.ends_run(failure) || (!self.options.lenient && super::contains_etcd_cluster(&failure.source))
+        };
         if let Some(failure) = loaded.failures.iter().find(counts) {
             let why = failure.attempts.iter().flat_map(|attempt| &attempt.errors).next();
             let why = why.map(|error| format!(": {error}")).unwrap_or_default();

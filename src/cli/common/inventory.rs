@@ -7,7 +7,7 @@ use crate::cli::error::CommandError;
 use crate::diag::{Diag, Severity};
 use crate::report::display;
 use crate::settings::{SettingSource, Settings};
-use crate::vars::{OwnPlugins, PythonSources, unreadable, whole_file};
+use crate::vars::{OwnPlugins, PythonSources, contains_etcd_cluster, unreadable, whole_file};
 use quorate_inventory::{
     GroupNames, HashBehaviour, Inventory, InventoryError, InventoryOptions, InventoryWarning, LoadedInventory,
 };
@@ -291,13 +291,6 @@ fn source_diags(loaded: &LoadedInventory, found: &mut Vec<Diag>) {
         let diag = Diag::warning("W0303", text);
         found.push(with_place_and_help(diag, warning.span(), None, warning.nearest()));
     }
-}
-
-/// Whether a file contains `etcd_cluster`, also in UTF-16 or UTF-32.
-fn contains_etcd_cluster(source: &str) -> bool {
-    let mut bytes = std::fs::read(source).unwrap_or_default();
-    bytes.retain(|byte| *byte != 0);
-    String::from_utf8_lossy(&bytes).contains("etcd_cluster")
 }
 
 /// Whether an inventory is a script, or a folder that contains one.

@@ -3,26 +3,28 @@
 use crate::cli::error::CommandError;
 use crate::diag::Diag;
 use crate::playbook::actions::Executor;
-use crate::playbook::{Loader, LoaderEnv, SearchPaths, elsewhere, short_name};
+use crate::playbook::{Collections, Loader, LoaderEnv, SearchPaths, elsewhere, short_name};
 use crate::report::display;
 use crate::settings::Settings;
 use crate::vars::SharedVars;
 use quorate_value::{Dict, FileId, Value};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// The loader of a project.
 pub(super) fn loader(shared: &Arc<SharedVars>, paths: SearchPaths) -> Result<Loader, CommandError> {
-    let (source_tree, rejected) = (paths.source_tree.clone(), rejected(&shared.settings)?);
-    let env = ProjectEnv { shared: Arc::downgrade(shared), source_tree, rejected };
+    let (installed, rejected) = (paths.collections.clone(), rejected(&shared.settings)?);
+    let env = ProjectEnv { shared: Arc::downgrade(shared), installed, rejected, hidden: Mutex::default() };
     Ok(Loader::new(Arc::new(env), paths))
 }
 
 /// What the loader of playbooks needs from the project: vaults, templates in names of imports, modules and lookups.
 struct ProjectEnv {
     shared: std::sync::Weak<SharedVars>,
-    /// The collection whose source tree has the project, with its folder.
-    source_tree: Option<(String, PathBuf)>,
+    installed: Arc<Collections>,
+    /// Short names of built-in modules that mean a module of a collection in some task.
+    hidden: Mutex<BTreeSet<String>>,
     /// Modules that the file of `plugin_filters_cfg` forbids.
     rejected: Vec<String>,
 }
@@ -99,17 +101,24 @@ impl LoaderEnv for ProjectEnv {
         if self.rejected.iter().any(|word| crate::playbook::short_name(name) == word) {
             return None;
         }
-        resolve(name).or_else(|| {
-            let shared = self.shared.upgrade()?;
-            self.is_own_action(name)
-                .then(|| name.to_owned())
-                .or_else(|| elsewhere::find(name, collections))
-                .or_else(|| {
-                    let mut roots = vec![shared.options.playbook_dir.join("collections")];
-                    roots.extend(shared.settings.paths("COLLECTIONS_PATHS"));
-                    in_collection(&roots, self.source_tree.as_ref(), name, collections)
-                })
-        })
+        let built_in = resolve(name);
+        // the collections that a play or a role lists come first
+        let mut listed =
+            collections.iter().take_while(|it| !matches!(it.as_str(), "ansible.builtin" | "ansible.legacy"));
+        let in_collection = |collection: &String| self.installed.module(&format!("{collection}.{name}"));
+        if !name.contains('.')
+            && let Some(full) = listed.find_map(in_collection)
+        {
+            if built_in.is_some() && resolve(&full).is_none() {
+                self.hidden.lock().unwrap_or_else(PoisonError::into_inner).insert(name.to_owned());
+            }
+            return Some(full);
+        }
+        built_in
+            .or_else(|| self.shared.upgrade()?.plugins.own.action(name).map(|_| name.to_owned()))
+            .or_else(|| self.installed.module(name))
+            .or_else(|| collections.iter().find_map(in_collection))
+            .or_else(|| elsewhere::find(name, collections))
     }
 
     fn action_names(&self) -> Vec<String> {
@@ -147,30 +156,8 @@ impl LoaderEnv for ProjectEnv {
 
     fn is_own_action(&self, name: &str) -> bool {
         self.shared.upgrade().is_some_and(|shared| shared.plugins.own.action(name).is_some())
+            || self.hidden.lock().unwrap_or_else(PoisonError::into_inner).contains(name)
     }
-}
-
-/// The full name of a module that an installed collection has as a Python file.
-fn in_collection(
-    roots: &[PathBuf],
-    source_tree: Option<&(String, PathBuf)>,
-    name: &str,
-    collections: &[String],
-) -> Option<String> {
-    let full = |name: String| {
-        let mut parts = name.splitn(3, '.');
-        let (namespace, collection, module) = (parts.next()?, parts.next()?, parts.next()?);
-        let file = format!("{}.py", module.replace('.', "/"));
-        let installed =
-            roots.iter().map(|root| root.join("ansible_collections").join(namespace).join(collection));
-        let own = source_tree.filter(|(own, _)| own.split_once('.') == Some((namespace, collection)));
-        let has = installed.chain(own.map(|(_, folder)| folder.clone())).any(|folder| {
-            ["modules", "action"].iter().any(|kind| folder.join("plugins").join(kind).join(&file).is_file())
-        });
-        has.then_some(name)
-    };
-    full(name.to_owned())
-        .or_else(|| collections.iter().find_map(|collection| full(format!("{collection}.{name}"))))
 }
 
 /// The full name of a module or action of Quorate; `None` if there is no such module.

@@ -145,11 +145,11 @@ fn search_paths(settings: &Settings, playbook_dir: PathBuf, caller: Caller) -> S
     let inspects = caller == Caller::Inspection;
     let mut roles = settings.paths("DEFAULT_ROLES_PATH");
     roles.extend(roles_before_installation(settings).filter(|_| inspects));
+    let source_tree = playbook_dir.ancestors().filter(|_| inspects).find_map(collection_in);
     SearchPaths {
-        source_tree: playbook_dir.ancestors().filter(|_| inspects).find_map(collection_in),
+        collections: Arc::new(crate::vars::collections(&playbook_dir, settings, source_tree)),
         playbook_dir,
         roles,
-        collections: settings.paths("COLLECTIONS_PATHS"),
         private_roles: settings.flag("DEFAULT_PRIVATE_ROLE_VARS"),
     }
 }

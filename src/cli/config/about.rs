@@ -35,6 +35,7 @@ pub(super) const ABOUT: &[(&str, SettingEffect, &str)] = &[
     ("CALLBACK_RESULT_FORMAT", Works, "Format of results: json or yaml."),
     ("CHECK_MODE_MARKERS", Works, "Mark plays and tasks that run in check mode."),
     ("COLLECTIONS_PATHS", Works, "Directories to search for collections."),
+    ("COLLECTIONS_SCAN_SYS_PATH", Works, "Also use the collections that are installed in the Python of ansible-core."),
     ("COMMAND_WARNINGS", Moot, "An old setting for warnings, which ansible-core 2.19 ignores, too."),
     ("CONNECTION_PASSWORD_FILE", Works, "File (or script) with the password for connections."),
     ("DEFAULT_ACTION_PLUGIN_PATH", Works, "Directories with action plug-ins in Python. A task that needs one is refused."),

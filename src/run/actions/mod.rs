@@ -113,18 +113,14 @@ pub fn written_name(step: &Step) -> String {
     written.unwrap_or_else(|| step.module().to_owned())
 }
 
-/// The groups of a module in `module_defaults`.
-pub fn groups_of(full: &str) -> Vec<String> {
-    match full {
-        _ if full.starts_with("community.crypto.acme") => vec!["acme".into(), "community.crypto.acme".into()],
-        _ if full.starts_with("community.docker.") => vec!["docker".into(), "community.docker.docker".into()],
-        _ => Vec::new(),
-    }
-}
-
 /// Runs the action, and reports the deprecations in its result.
 pub async fn run(call: &ActionCall<'_>) -> ActionResult {
     let outcome = dispatch(call).await;
+    let is_local = call.target.kind == crate::connect::ConnectionKind::Local;
+    let module = call.module.as_str();
+    if !call.check && (module.starts_with("etcd_") || module == "fetch" || (is_local && module == "file")) {
+        crate::vars::keep_out_of_git(call.scope);
+    }
     if let Ok((result, _)) = &outcome
         && let Some(deprecations) = result.get("deprecations").and_then(Value::as_list)
         && call.run.shared.settings.flag("DEPRECATION_WARNINGS")

@@ -196,12 +196,9 @@ impl TaskExecution<'_> {
         let fail = |value: &Value, e: &TemplateError| {
             TaskFailure::template(self.step, "", e, span_of(value, self.step.task.span))
         };
-        let short = short_name(full);
-        let names = [short.to_owned(), format!("ansible.legacy.{short}"), full.to_owned()];
-        let groups: Vec<String> =
-            actions::groups_of(full).iter().map(|group| format!("group/{group}")).collect();
-        let mut of_groups: Vec<Option<Value>> = vec![None; groups.len()];
-        let mut own = None;
+        let (loader, task) = (self.run.shared.loader(), &self.step.task);
+        let identity = |name: &str| loader.paths().collections.identity(name);
+        let (mut of_groups, mut own) = (Dict::new(), None);
         for set in &self.step.keywords.module_defaults {
             let set = match set {
                 Value::Dict(entries) => entries.clone(),
@@ -210,14 +207,24 @@ impl TaskExecution<'_> {
                     _ => continue,
                 },
             };
-            for (group, inner) in groups.iter().zip(&mut of_groups) {
-                *inner = set.get(group).cloned().or(inner.take());
+            let module = identity(full);
+            for (key, values) in set.iter() {
+                let name = key.json_text();
+                if let Some(group) = name.strip_prefix("group/") {
+                    let members = loader
+                        .group(group, task.span)
+                        .map_err(|e| TaskFailure::task(self.step, vec![(e.one_line(), task.span)]))?;
+                    of_groups.extend(members.contains(&module).then(|| (key.clone(), values.clone())));
+                } else if name == task.action.written.as_str()
+                    || loader.resolve_action(&name, &[]).is_some_and(|name| identity(&name) == module)
+                {
+                    own = Some(values.clone());
+                }
             }
-            own = names.iter().rev().find_map(|name| set.get(name)).cloned().or(own);
         }
         let mut out = Dict::new();
-        for written in of_groups.into_iter().chain([own]).flatten() {
-            if let Value::Dict(values) = render::value(scope, &written).map_err(|e| fail(&written, &e))? {
+        for written in of_groups.values().chain(&own) {
+            if let Value::Dict(values) = render::value(scope, written).map_err(|e| fail(written, &e))? {
                 out.update(&values);
             }
         }

@@ -34,6 +34,11 @@ pub fn find(name: &str, collections: &[String]) -> Option<String> {
     collections.iter().find_map(|c| has(c, name)).or_else(short)
 }
 
+/// Whether the list has a collection.
+pub(super) fn has_collection(name: &str) -> bool {
+    NAMES.lines().any(|line| line.split(' ').next() == Some(name))
+}
+
 /// The current full name of a module, if this word of the list is about it.
 fn named(word: &str, collection: &str, module: &str) -> Option<String> {
     match word.strip_prefix(module)? {

@@ -54,33 +54,10 @@ pub struct SearchPaths {
     pub playbook_dir: PathBuf,
     /// `roles_path` of the configuration.
     pub roles: Vec<PathBuf>,
-    /// `collections_path` of the configuration.
-    pub collections: Vec<PathBuf>,
-    /// The name and the folder of a collection whose source tree is checked, without being installed.
-    pub source_tree: Option<(String, PathBuf)>,
+    /// The installed collections.
+    pub collections: Arc<super::Collections>,
     /// `private_role_vars`: whether only the role itself can use its variables, unless the role is used as public.
     pub private_roles: bool,
-}
-
-impl SearchPaths {
-    /// Finds `namespace.collection.name` in a folder of that collection, such as `roles` or `playbooks`.
-    pub fn collection_file(&self, name: &str, below: &str) -> Option<PathBuf> {
-        let mut parts = name.splitn(3, '.');
-        let (ns, coll, rest) = (parts.next()?, parts.next()?, parts.next()?);
-        // As in Ansible, collections next to the playbook come first.
-        let beside = self.playbook_dir.join("collections");
-        let roots = std::iter::once(&beside).chain(&self.collections);
-        let installed = roots.map(|root| root.join("ansible_collections").join(ns).join(coll));
-        let source = self.source_tree.iter().filter(|(name, _)| name.split_once('.') == Some((ns, coll)));
-        let rest = rest.strip_suffix(".yml").or(rest.strip_suffix(".yaml")).unwrap_or(rest).replace('.', "/");
-        source.map(|(_, folder)| folder.clone()).chain(installed).find_map(|collection| {
-            let base = collection.join(below).join(&rest);
-            ["", ".yml", ".yaml"]
-                .iter()
-                .map(|ext| PathBuf::from(format!("{}{ext}", base.display())))
-                .find(|p| p.exists())
-        })
-    }
 }
 
 /// The name of the installed collection that contains a file.
@@ -526,7 +503,7 @@ impl Loader {
             return Err(Diag::error("E0105", "playbook import parameter must be a string").at(name.span));
         };
         let path = if text.matches('.').count() >= 2 && !text.contains('/') {
-            self.paths.collection_file(text, "playbooks").unwrap_or_else(|| dir.join(text))
+            self.paths.collections.file(text, "playbooks").unwrap_or_else(|| dir.join(text))
         } else {
             dir.join(text)
         };
@@ -658,7 +635,7 @@ impl Loader {
                 }
                 other => {
                     let known = !matches!(other, "when" | "notify" | "delegate_to" | "delegate_facts");
-                    let read = match known.then(|| read_keyword(&mut keywords, other, &entry.value)) {
+                    let read = match known.then(|| self.keyword(&mut keywords, other, &entry.value)) {
                         Some(Ok(true)) => Ok(()),
                         Some(Err(diag)) => Err(diag),
                         _ => Err(unknown_key(other, "a Play", &entry.key, &play_keys())),
@@ -721,7 +698,7 @@ impl Loader {
                     "vars" => given.vars = vars_of(&entry.value)?,
                     "delegate_facts" => keywords.set(InheritedKeyword::DelegateFacts, entry.value.to_value()),
                     other => {
-                        if !read_keyword(&mut keywords, other, &entry.value)? {
+                        if !self.keyword(&mut keywords, other, &entry.value)? {
                             given.params.insert(other, entry.value.to_value());
                         }
                     }
@@ -777,16 +754,16 @@ impl Loader {
 
     /// Finds the folder of a role. For a role of a collection, also returns its full name: `ns.coll.role`, without the
     /// folders that contain it in the collection.
-    fn find_role(&self, name: &str, around: &LoadContext) -> Option<(PathBuf, Option<String>)> {
+    pub fn find_role(&self, name: &str, around: &LoadContext) -> Option<(PathBuf, Option<String>)> {
         let last = name.rsplit('.').next().unwrap_or(name);
         let of = |collection: &str| {
-            let path = self.paths.collection_file(&format!("{collection}.{name}"), "roles")?;
+            let path = self.paths.collections.file(&format!("{collection}.{name}"), "roles")?;
             Some((path, Some(format!("{collection}.{last}"))))
         };
         // The name of a folder can have dots, too.
         if !name.contains('/')
             && let Some((second, _)) = name.match_indices('.').nth(1)
-            && let Some(path) = self.paths.collection_file(name, "roles")
+            && let Some(path) = self.paths.collections.file(name, "roles")
         {
             return Some((path, Some(format!("{}.{last}", &name[..second]))));
         }
@@ -1054,6 +1031,30 @@ impl Loader {
         }
     }
 
+    /// Reads one of the shared keywords, and checks the groups of `module_defaults`; false if the key is not one.
+    fn keyword(&self, keywords: &mut Keywords, key: &str, node: &Node) -> Loaded<bool> {
+        let is_keyword = read_keyword(keywords, key, node)?;
+        if key == "module_defaults" {
+            let names = keywords.module_defaults.iter().filter_map(Value::as_dict).flat_map(Dict::keys);
+            for group in names.filter_map(|name| name.as_str()?.strip_prefix("group/")) {
+                self.group(group, node.span)?;
+            }
+        }
+        Ok(is_keyword)
+    }
+
+    /// The modules in a group of `module_defaults`.
+    pub fn group(&self, name: &str, span: Span) -> Loaded<Arc<std::collections::BTreeSet<String>>> {
+        self.paths.collections.group(name).ok_or_else(|| {
+            let owner = if name.contains('.') { "" } else { "ansible.builtin." };
+            let text = format!("could not resolve the module_defaults group {owner}{name}");
+            Diag::error("E0140", text.clone())
+                .at(span)
+                .help("install the collection, and use a name from `action_groups` in its meta/runtime.yml")
+                .as_ansible(format!("Error loading module_defaults: {text}"), Span::default())
+        })
+    }
+
     /// Loads a file of tasks, for `include_tasks` and `import_tasks`.
     pub fn task_file(&self, path: &Path, around: &LoadContext) -> Loaded<Vec<TaskEntry>> {
         let node = self.yaml(path)?;
@@ -1294,7 +1295,7 @@ impl Loader {
                 "vars" => {}
                 "rollback_after" => rollback = Some((entry.value.to_value(), entry.key.span)),
                 other => {
-                    if !read_keyword(&mut block.keywords, other, &entry.value)? {
+                    if !self.keyword(&mut block.keywords, other, &entry.value)? {
                         return Err(unknown_key(other, "a Block", &entry.key, &KEYS));
                     }
                 }
@@ -1400,7 +1401,7 @@ impl Loader {
                         Some(Loop { lookup, items: value(), span: entry.key.span, place: entry.value.span });
                 }
                 _ => {
-                    if !read_keyword(&mut task.keywords, key, &entry.value)? {
+                    if !self.keyword(&mut task.keywords, key, &entry.value)? {
                         candidates.push((key, entry));
                     }
                 }

@@ -56,6 +56,7 @@ macro_rules! keys {
 pub const KEYS: &[SettingKey] = keys! {
     "DEFAULT_HOST_LIST"          [("defaults", "inventory")] ["ANSIBLE_INVENTORY"] PathList "/etc/ansible/hosts";
     "DEFAULT_ROLES_PATH"         [("defaults", "roles_path")] ["ANSIBLE_ROLES_PATH"] PathSpec "~/.ansible/roles:/usr/share/ansible/roles:/etc/ansible/roles";
+    "COLLECTIONS_SCAN_SYS_PATH"  [("defaults", "collections_scan_sys_path")] ["ANSIBLE_COLLECTIONS_SCAN_SYS_PATH"] Flag "true";
     "COLLECTIONS_PATHS"          [("defaults", "collections_path"), ("defaults", "collections_paths")] ["ANSIBLE_COLLECTIONS_PATH", "ANSIBLE_COLLECTIONS_PATHS"] PathSpec "~/.ansible/collections:/usr/share/ansible/collections";
     "DEFAULT_MODULE_PATH"        [("defaults", "library")] ["ANSIBLE_LIBRARY"] PathSpec "~/.ansible/plugins/modules:/usr/share/ansible/plugins/modules";
     "DEFAULT_ACTION_PLUGIN_PATH" [("defaults", "action_plugins")] ["ANSIBLE_ACTION_PLUGINS"] PathSpec "~/.ansible/plugins/action:/usr/share/ansible/plugins/action";
