@@ -135,10 +135,7 @@ fn python_modules_are_packed_by_the_controller() {
 mod soak {
     use super::*;
 
-    /// The same with the real ansible-core.
-    #[test]
-    #[ignore = "needs ansible-core, which ./test --soak installs"]
-    fn ansible_core_packs_python_modules() {
+    fn oracle() -> PathBuf {
         let built = std::env::var_os("CARGO_TARGET_DIR")
             .map_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join("target"), PathBuf::from);
         let oracle =
@@ -147,10 +144,44 @@ mod soak {
             oracle.join("ansible-playbook").exists(),
             "no ansible-core: tests/oracle/install installs it"
         );
+        oracle
+    }
+
+    /// With `QUORATE_RECORD`, the cases are recorded with ansible-core first.
+    #[test]
+    #[ignore = "needs ansible-core, which ./test --soak installs"]
+    fn plug_ins_in_python_give_the_results_of_ansible_core() {
+        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/differential/python.txt");
+        let mut cases = case::read(&std::fs::read_to_string(file).unwrap());
+        if std::env::var_os("QUORATE_RECORD").is_some() {
+            for case in &mut cases {
+                case.expected = perform(case, &oracle(), HOSTS, &[]);
+            }
+            std::fs::write(file, cases.iter().map(Case::written).collect::<String>()).unwrap();
+        }
+        let programs = common::programs();
+        let path = format!("{}:{}:/usr/bin:/bin", programs.path().display(), oracle().display());
+        for hosts in [HOSTS, &case::with_a_helper(programs.path())] {
+            for case in &cases {
+                assert_eq!(
+                    perform(case, programs.path(), hosts, &[("PATH", &path)]),
+                    case.expected,
+                    "{}",
+                    case.title
+                );
+            }
+        }
+    }
+
+    /// The same with the real ansible-core.
+    #[test]
+    #[ignore = "needs ansible-core, which ./test --soak installs"]
+    fn ansible_core_packs_python_modules() {
+        let oracle = oracle();
         let programs = common::programs();
         let collection = "collections/ansible_collections/my/own/plugins";
         let module = "from ansible.module_utils.basic import AnsibleModule\nfrom ansible.module_utils.ours_too import word\n\n\ndef main():\n    module = AnsibleModule(argument_spec=dict(name=dict(type='str', required=True), n=dict(type='int', default=1)), supports_check_mode=True)\n    module.exit_json(changed=not module.check_mode, greeting=word + ' ' + module.params['name'], n=module.params['n'])\n\n\nif __name__ == '__main__':\n    main()\n";
-        let play = "- hosts: h1\n  gather_facts: false\n  tasks:\n  - ours: {name: \"\u{fc} 'you' \\\\\", n: '3'}\n    register: r\n  - debug: {msg: '{{ r.greeting }} {{ r.n + 1 }} {{ r.changed }}'}\n  - ours:\n    ignore_errors: true\n  - my.own.theirs: {name: you}\n    register: r\n  - debug: {msg: 'from a collection {{ r.n }}'}\n  - my.own.acts: {}\n    when: true\n";
+        let play = "- hosts: h1\n  gather_facts: false\n  tasks:\n  - ours: {name: \"\u{fc} 'you' \\\\\", n: '3'}\n    register: r\n  - debug: {msg: '{{ r.greeting }} {{ r.n + 1 }} {{ r.changed }}'}\n  - ours:\n    ignore_errors: true\n  - my.own.theirs: {name: you}\n    register: r\n  - debug: {msg: 'from a collection {{ r.n }}'}\n";
         let case = Case {
             title: String::new(),
             files: vec![
@@ -165,8 +196,6 @@ mod soak {
                     ),
                 ),
                 (format!("{collection}/module_utils/more.py"), "word = 'good day'\n".into()),
-                (format!("{collection}/modules/acts.py"), module.into()),
-                (format!("{collection}/action/acts.py"), "# the controller's part\n".into()),
             ],
             args: String::new(),
             expected: String::new(),
@@ -175,7 +204,6 @@ mod soak {
         let path = format!("{}:{}:/usr/bin:/bin", programs.path().display(), oracle.display());
         let printed = perform(&case, programs.path(), HOSTS, &[("PATH", &path)]);
         assert!(printed.contains("\"msg\": \"from a collection 1\""), "{printed}");
-        assert!(printed.contains("a plug-in on the controller does its work (my.own.acts)"), "{printed}");
         assert!(printed.contains("\"msg\": \"hello \u{fc} 'you' \\\\ 4 True\""), "{printed}");
         assert!(printed.contains("\"msg\": \"missing required arguments: name\""), "{printed}");
     }

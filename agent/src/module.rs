@@ -64,6 +64,7 @@ pub struct Ctx {
     resolved: Mutex<Dict>,
     revealed: Mutex<Dict>,
     temporary: Option<String>,
+    python: Option<String>,
     provider: Arc<dyn ContentProvider>,
     inline: Vec<crate::protocol::Content>,
 }
@@ -114,12 +115,31 @@ impl Ctx {
         self.revealed.lock().unwrap_or_else(PoisonError::into_inner).insert(name, value);
     }
 
+    /// The command line of the Python that ansible-core would use: the configured one, or else the newest that it
+    /// supports. The task's `PATH` has no part in the search.
+    pub fn python(&self) -> Option<Vec<String>> {
+        if let Some(line) = &self.python {
+            let mut words = crate::system::shlex::split(line).ok()?;
+            let program = words.first_mut()?;
+            *program = self.checked_on().expand_path(program);
+            return Some(words);
+        }
+        let numbered = (8..=13).rev().map(|minor| format!("python3.{minor}"));
+        let mut names = numbered.chain(["/usr/bin/python3", "python3", "python"].map(str::to_owned));
+        names.find_map(|name| crate::system::process::which(&name, &[])).map(|path| vec![path])
+    }
+
     /// The directory for temporary files. If it does not exist, it is created with mode 0700.
     pub fn temporary_directory(&self) -> Result<PathBuf, Failure> {
-        let path = match &self.temporary {
-            Some(path) => PathBuf::from(self.checked_on().expand_path(path)),
-            None => std::env::temp_dir(),
+        // `remote_tmp` may be meant for another user of the host
+        let configured =
+            self.temporary.as_ref().map(|path| PathBuf::from(self.checked_on().expand_path(path)));
+        let is_usable = |path: &PathBuf| {
+            use std::os::unix::fs::MetadataExt as _;
+            path.metadata().is_ok_and(|it| it.uid() == 0 || it.uid() == rustix::process::geteuid().as_raw())
+                && rustix::fs::access(path, rustix::fs::Access::WRITE_OK).is_ok()
         };
+        let path = configured.filter(is_usable).unwrap_or_else(std::env::temp_dir);
         if !path.is_dir() {
             use std::os::unix::fs::DirBuilderExt as _;
             std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&path).map_err(|error| {
@@ -349,6 +369,7 @@ fn run_job(job: Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel) -> Dic
             resolved: Mutex::default(),
             revealed: Mutex::default(),
             temporary: job.tmp,
+            python: job.python,
             provider,
             inline: job.content,
         };

@@ -172,6 +172,8 @@ pub struct Job {
     pub cwd: Option<String>,
     /// The directory for temporary files (`remote_tmp`); the system's temporary directory if absent.
     pub tmp: Option<String>,
+    /// The command line of the host's Python (`ansible_python_interpreter`); it is searched for if absent.
+    pub python: Option<String>,
     /// Small content that the job needs.
     pub content: Vec<Content>,
     /// Run only after the job with this ID has succeeded. If that job has failed, the answer is `skipped`.

@@ -33,6 +33,7 @@ fuzz_target!(|text: &str| {
         host_key_checking: None,
         timeout: Duration::from_secs(10),
         retries: 0,
+        remote_tmp: None,
     };
     let _settings = ssh_config::SshConfigFiles::named(config_file.as_deref()).options_for(&target);
 });

@@ -54,6 +54,9 @@ struct Args {
     /// Print the version
     #[arg(long)]
     version: bool,
+    /// Let `debug` print secrets, such as the values of vaults. Logs and reports still mask them
+    #[arg(long, help_heading = "Output")]
+    show_secrets: bool,
     #[command(flatten)]
     shape: CommonArgs,
 }
@@ -81,6 +84,7 @@ pub fn main(args: &[String], ansible: bool) -> u8 {
 fn adhoc(args: &Args, ansible: bool) -> Result<u8, CommandError> {
     let pattern = args.pattern.clone().unwrap_or_default();
     let dir = args.playbook_dir.as_ref().map(|dir| Path::new(dir).join("adhoc.yml"));
+    crate::secrets::set_debug_shows(args.show_secrets);
     let mut project = common::project(&args.shape, dir.as_deref(), ansible, (&[], &[]))?;
     project.output.verbosity = project.shared.options.verbosity;
     let strict = !ansible && !args.shape.lenient;

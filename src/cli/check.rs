@@ -53,6 +53,9 @@ struct Args {
     /// Inventory: a file, a directory, or `host1,host2,`. Repeatable
     #[arg(short, long, value_name = "INVENTORY")]
     inventory: Vec<String>,
+    /// Variables for the names of imports and roles: name=value, YAML or JSON, or @FILE. Repeatable
+    #[arg(short, long, value_name = "VARS")]
+    extra_vars: Vec<String>,
     /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: Format,
@@ -103,6 +106,7 @@ fn check(args: &Args) -> Result<u8, CommandError> {
     }
     let shape = CommonArgs {
         inventory,
+        extra_vars: args.extra_vars.clone(),
         vault_password_file: args.vault_password_file.clone(),
         ..CommonArgs::default()
     };
@@ -380,8 +384,11 @@ pub(super) fn errors_before_run(project: &Project, books: &[Playbook], tags: &Ta
         }
     }
     let mut found = lint.found;
-    found.retain(|diag| diag.severity == Severity::Error);
     sort_and_dedup(&mut found);
+    for unknown in found.iter().filter(|diag| diag.code == "W0145") {
+        display::err(&unknown.render(project.look.colour));
+    }
+    found.retain(|diag| diag.severity == Severity::Error);
     found
 }
 

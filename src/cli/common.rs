@@ -407,7 +407,8 @@ fn print_config_file(project: &Project) {
     }
 }
 
-/// The output of `--version` of Ansible's programs, without the lines about Python.
+/// The output of `--version` of Ansible's programs, without the lines about Python. Roles read the version of Jinja2,
+/// so it has the one whose language the template engine implements.
 pub(super) fn about(name: &str, settings: &Settings) -> String {
     let file =
         settings.config_file.as_ref().map_or_else(|| "None".to_owned(), |file| file.display().to_string());
@@ -415,7 +416,7 @@ pub(super) fn about(name: &str, settings: &Settings) -> String {
     let modules: Vec<String> = modules.iter().map(|path| format!("'{}'", path.display())).collect();
     let program = std::env::current_exe().unwrap_or_default();
     format!(
-        "{}\n  config file = {file}\n  configured module search path = [{}]\n  ansible collection location = {}\n  executable location = {}\n  quorate version = {}",
+        "{}\n  config file = {file}\n  configured module search path = [{}]\n  ansible collection location = {}\n  executable location = {}\n  jinja version = 3.1.6\n  quorate version = {}",
         super::core_version(name),
         modules.join(", "),
         settings.text("COLLECTIONS_PATHS"),
@@ -458,6 +459,7 @@ fn new_run(project: &Project, reader: Box<dyn FnMut(Event) + Send>) -> Arc<Run> 
         stopping: tokio::sync::Notify::new(),
         contents: crate::run::actions::ContentCache::default(),
         payloads: crate::run::actions::python_modules::Payloads::default(),
+        action_plugins: crate::run::actions::action_plugins::Workers::default(),
         clock: std::sync::OnceLock::new(),
         members: Mutex::default(),
         running: std::sync::OnceLock::new(),

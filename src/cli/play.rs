@@ -77,6 +77,9 @@ pub(super) struct PlayArgs {
     /// Print the version
     #[arg(long)]
     version: bool,
+    /// Let `debug` print secrets, such as the values of vaults. Logs and reports still mask them
+    #[arg(long, help_heading = "Output")]
+    show_secrets: bool,
     #[command(flatten)]
     shape: CommonArgs,
     /// Set after the run: the variables (`NAME=VALUE`) that confirm changes which the run has only shown
@@ -219,6 +222,7 @@ fn play(
     if !args.no_journal {
         crate::secrets::collect_plain();
     }
+    crate::secrets::set_debug_shows(args.show_secrets);
     let project = common::project(
         &CommonArgs { force_handlers: args.force_handlers, ..args.shape.clone() },
         Some(&first),

@@ -89,6 +89,7 @@ pub(crate) fn load(
     }
     let around = LoadContext {
         dir: step.dir(),
+        via: step.task.via.clone(),
         beside: loader.foreign_playbook_dir(&vars.dir),
         role_dir: role.map(|role| role.role.path.clone()),
         parents: role
@@ -104,7 +105,7 @@ pub(crate) fn load(
     };
     if step.module() == "include_tasks" {
         let wanted = include.name.trim();
-        let Some(path) = loader.find_tasks(wanted, &around) else {
+        let Some(path) = loader.find_tasks(wanted, &around, false) else {
             let base =
                 std::path::absolute(around.dir.join(wanted)).unwrap_or_else(|_| around.dir.join(wanted));
             let base = base.display();
@@ -118,7 +119,7 @@ pub(crate) fn load(
             .ansible_at(quorate_value::Span::default())
             .did_you_mean(wanted, yaml_names(&around.dir)));
         };
-        let entries = loader.task_file(&path, &around).map_err(|diag| {
+        let entries = loader.task_file(&path, &around.through(wanted)).map_err(|diag| {
             // ansible-core only fails the task for this error, and prints no position in the file
             if compiler.shared.options.ansible_mode && diag.ansible.as_deref() == Some(NO_TASKS) {
                 Diag::error("E0230", NO_TASKS).ansible_at(quorate_value::Span::default())

@@ -14,7 +14,7 @@ use crate::playbook::{
     InheritedKeyword, Keywords, LoadContext, Loader, Play, RoleArguments, RoleFrom, Task, TaskEntry,
     short_name,
 };
-use crate::vars::{InstalledModule, OwnAction, PlayVars, Plugins, TaskScope, render};
+use crate::vars::{OwnAction, PlayVars, Plugins, TaskScope, render};
 use quorate_value::{Span, source_of, str_of};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -99,12 +99,14 @@ impl PlayCompiler {
             ("lookup", "lookup_plugins"),
         ];
         let plugins = &self.shared.plugins;
-        let kinds = if plugins.can_run() { &KINDS[..1] } else { &KINDS[..] };
+        if plugins.can_run() {
+            return false;
+        }
         let paths = self.shared.loader().paths();
         let folders = std::iter::once(paths.playbook_dir.join("roles")).chain(paths.roles.iter().cloned());
         let mut roles = folders.filter_map(|folder| folder.read_dir().ok()).flatten().flatten();
-        kinds.iter().any(|(kind, _)| plugins.own.has_any(kind))
-            || roles.any(|role| kinds.iter().any(|(_, folder)| role.path().join(folder).is_dir()))
+        KINDS.iter().any(|(kind, _)| plugins.own.has_any(kind))
+            || roles.any(|role| KINDS.iter().any(|(_, folder)| role.path().join(folder).is_dir()))
     }
 }
 
@@ -153,7 +155,7 @@ struct Search<'a> {
     /// The includes that were followed; one may include itself.
     followed: HashSet<Span>,
     /// The answers of ansible-core.
-    modules: HashMap<String, InstalledModule>,
+    modules: HashMap<String, bool>,
     found: UnusablePlugins,
 }
 
@@ -203,6 +205,12 @@ impl Search<'_> {
                 let help = "replace the task by tasks with modules, or run this playbook with ansible-core";
                 self.found.own.push(error(why, help, span));
             }
+            Some(OwnAction::Plugin(file)) => {
+                if !self.plugins.can_run() {
+                    let why = format!("`{written}` is an action plug-in in Python ({})", file.display());
+                    self.found.own.push(error(why, INSTALL, span));
+                }
+            }
             Some(OwnAction::Module(file)) => {
                 let needs_python =
                     || std::fs::read_to_string(&file).is_ok_and(|text| uses_ansible_libraries(&text));
@@ -225,19 +233,12 @@ impl Search<'_> {
 
     /// Checks a module that Quorate does not have.
     fn installed(&mut self, name: &str, span: Span) {
-        let found =
-            self.modules.entry(name.to_owned()).or_insert_with(|| self.plugins.installed_module(name));
-        let (why, help) = match found {
-            InstalledModule::Runs => return,
-            InstalledModule::NeedsAction => (
-                format!("`{name}` needs an action plug-in in Python, which Quorate cannot run"),
-                "use a module that `quorate doc -l` lists, or run this playbook with ansible-core",
-            ),
-            InstalledModule::Missing => (
-                format!("Quorate does not have the module `{name}`"),
-                "use a module that `quorate doc -l` lists, or install ansible-core and the module's collection on this controller",
-            ),
-        };
+        let is_installed = || self.plugins.has("module", name) || self.plugins.has("action", name);
+        if *self.modules.entry(name.to_owned()).or_insert_with(is_installed) {
+            return;
+        }
+        let why = format!("Quorate does not have the module `{name}`");
+        let help = "use a module that `quorate doc -l` lists, or install ansible-core and the module's collection on this controller";
         self.found.installed.push(error(why, help, span));
     }
 
@@ -246,16 +247,16 @@ impl Search<'_> {
         let Some(loader) = self.includes.clone().filter(|_| self.followed.insert(task.span)) else { return };
         let text = |keys: &[&str]| keys.iter().find_map(|key| task.action.args.get(key)).map(str_of);
         let dir = source_of(task.span.file).and_then(|source| source.path.parent().map(PathBuf::from));
-        let around = LoadContext { dir: dir.unwrap_or_default(), ..around.clone() };
+        let around = LoadContext { dir: dir.unwrap_or_default(), via: task.via.clone(), ..around.clone() };
         let entries = if let Some(role) = text(&["name", "role"]) {
             let from = RoleFrom { tasks: text(&["tasks_from"]), ..RoleFrom::default() };
             let (keywords, given) = (Keywords::default(), RoleArguments::default());
             let role = loader.role(&role, task.span, keywords, given, from, &around, false, true);
             role.ok().map(|role| vec![TaskEntry::Role(role)])
         } else {
-            let path =
-                text(&["_raw_params", "file"]).and_then(|name| loader.find_tasks(name.trim(), &around));
-            path.and_then(|path| loader.task_file(&path, &around).ok())
+            let name = text(&["_raw_params", "file"]).unwrap_or_default();
+            let path = loader.find_tasks(name.trim(), &around, false);
+            path.and_then(|path| loader.task_file(&path, &around.through(name.trim())).ok())
         };
         self.entries(&entries.unwrap_or_default(), outer, &around, uses);
     }
@@ -328,7 +329,8 @@ fn error(why: String, help: &str, span: Span) -> Diag {
     Diag::error("E0208", why).at(span).help(help).as_ansible(ansible, span)
 }
 
-fn is_built_in(name: &str) -> bool {
+/// Whether Quorate has the module or action with this full name.
+pub(crate) fn is_built_in(name: &str) -> bool {
     crate::playbook::actions::is_action(short_name(name)) || quorate_agent::modules::find(name).is_some()
 }
 

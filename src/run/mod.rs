@@ -50,6 +50,8 @@ pub struct Run {
     pub contents: actions::ContentCache,
     /// Python modules, packed by ansible-core.
     pub(crate) payloads: actions::python_modules::Payloads,
+    /// The processes that run action plug-ins.
+    pub(crate) action_plugins: actions::action_plugins::Workers,
     /// Records when steps begin and end, if a report needs that.
     pub clock: std::sync::OnceLock<Arc<crate::report::record::StepClock>>,
     /// The hosts of etcd members that were seen, by member ID. An observation of a single member has only the names of
@@ -77,9 +79,15 @@ pub struct Run {
     pub events: std::sync::Mutex<Box<dyn FnMut(Event) + Send>>,
 }
 
+/// The level of an [`Event::Verbose`] for `--show-secrets`. It is printed as it is, and no reader of events gets it.
+const UNMASKED: u8 = u8::MAX;
+
 impl Run {
     /// Emits an event to all readers.
     pub fn emit(&self, event: Event) {
+        if let Event::Verbose(UNMASKED, text) = &event {
+            return crate::report::display::out_with_secrets(text);
+        }
         (self.events.lock().unwrap_or_else(std::sync::PoisonError::into_inner))(event);
     }
 

@@ -190,8 +190,11 @@ impl Sources<'_> {
                 "DEFAULT_REMOTE_USER",
             )?,
         };
+        let is_set = *self.settings.source("DEFAULT_REMOTE_TMP") != SettingSource::Default;
+        let configured = || is_set.then(|| self.settings.text("DEFAULT_REMOTE_TMP").to_owned());
+        let remote_tmp = self.text(&["ansible_remote_tmp"])?.or_else(configured);
         if kind == ConnectionKind::Local {
-            return Ok(Target { address, ..Target::local(host) });
+            return Ok(Target { address, remote_tmp, ..Target::local(host) });
         }
         let replaced = replaced_by_lab(user.as_deref());
         let has_own_login = replaced < ReplacedByLab::Login;
@@ -200,6 +203,7 @@ impl Sources<'_> {
             kind,
             address,
             user,
+            remote_tmp,
             port: self.port()?,
             private_key: self.private_key()?.filter(|_| has_own_login),
             ssh_args: match replaced {

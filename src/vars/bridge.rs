@@ -4,7 +4,7 @@
 
 use crate::playbook::Collections;
 use crate::settings::Settings;
-use quorate_value::{Dict, Value, from_json_str, to_json};
+use quorate_value::{Dict, Key, Value, dict, from_json_str, to_json};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
@@ -29,7 +29,7 @@ impl Bridge {
     /// Starts a script, and sends its first line.
     pub(super) fn start(python: &Path, script: &str, first: Dict) -> std::io::Result<Self> {
         let mut child = Command::new(python)
-            .args(["-c", script])
+            .args(["-c", &with_values(script)])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
@@ -44,16 +44,84 @@ impl Bridge {
 
     /// Sends a line, and returns the next line of the script.
     pub(super) fn exchange(&mut self, line: Dict) -> std::io::Result<Dict> {
-        writeln!(self.stdin, "{}", to_json(&Value::dict(line)))?;
+        writeln!(self.stdin, "{}", to_line(line))?;
         let mut line = String::new();
-        if self.stdout.read_line(&mut line)? == 0 {
-            return Err(std::io::Error::other("the process ended"));
-        }
-        match from_json_str(&line) {
-            Ok(Value::Dict(answer)) => Ok(std::sync::Arc::unwrap_or_clone(answer)),
-            _ => Err(std::io::Error::other("the answer is not valid JSON")),
-        }
+        self.stdout.read_line(&mut line)?;
+        from_line(&line)
     }
+}
+
+/// The text of a script that has a line `from values import …`, with `values.py` in the place of that import.
+pub(crate) fn with_values(script: &str) -> String {
+    let lines = script
+        .lines()
+        .map(|line| if line.starts_with("from values import ") { include_str!("values.py") } else { line });
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+/// The line for a message to a script.
+pub(crate) fn to_line(message: Dict) -> String {
+    to_json(&to_wire(&Value::dict(message)))
+}
+
+/// The message in a line of a script. None of its text is trusted.
+pub(crate) fn from_line(line: &str) -> std::io::Result<Dict> {
+    match from_json_str(line).as_ref().map(from_wire) {
+        Ok(Value::Dict(answer)) => Ok(std::sync::Arc::unwrap_or_clone(answer)),
+        _ if line.is_empty() => Err(std::io::Error::other("the process ended")),
+        _ => Err(std::io::Error::other("the answer is not valid JSON")),
+    }
+}
+
+/// Marks what JSON would lose: dates, keys that are not text, and text that a plug-in may evaluate. A mapping that looks
+/// like such a mark is sent as pairs, so that data from a host cannot claim to be trusted.
+fn to_wire(value: &Value) -> Value {
+    let is_plain = |key: &Key| key.as_str().is_some_and(|key| !key.starts_with("__quorate_"));
+    match value {
+        Value::Str(text) if text.is_date() => Value::dict(dict! {"__quorate_date" => text.as_str()}),
+        Value::Str(text) if text.is_trusted() => Value::dict(dict! {"__quorate_trusted" => value.clone()}),
+        Value::List(items) => items.iter().map(to_wire).collect(),
+        Value::Dict(entries) if entries.keys().all(is_plain) => {
+            Value::dict(entries.iter().map(|(key, item)| (key.clone(), to_wire(item))).collect())
+        }
+        Value::Dict(entries) => {
+            let pairs = entries.iter().map(|(key, item)| Value::list([key.to_value(), to_wire(item)]));
+            Value::dict(dict! {"__quorate_pairs" => pairs.collect::<Value>()})
+        }
+        other => other.clone(),
+    }
+}
+
+fn from_wire(value: &Value) -> Value {
+    let entry = |pair: &Value| {
+        let [key, item] = pair.as_list()? else { return None };
+        let key = match from_wire(key) {
+            Value::Int(number) => Key::Int(number),
+            Value::Float(number) => Key::Float(number),
+            Value::Bool(flag) => Key::Bool(flag),
+            Value::Null => Key::Null,
+            other => Key::from(quorate_value::str_of(&other)),
+        };
+        Some((key, from_wire(item)))
+    };
+    match (value, value.get("__quorate_date"), value.get("__quorate_pairs")) {
+        (_, Some(Value::Str(text)), _) => Value::Str(text.clone().dated()),
+        (_, _, Some(Value::List(pairs))) => Value::dict(pairs.iter().filter_map(entry).collect()),
+        (Value::List(items), ..) => items.iter().map(from_wire).collect(),
+        (Value::Dict(entries), ..) => {
+            Value::dict(entries.iter().map(|(key, item)| (key.clone(), from_wire(item))).collect())
+        }
+        _ => value.clone(),
+    }
+}
+
+/// The label and the bytes of each vault password, for a script.
+pub(crate) fn vault_passwords(vault: &quorate_vault::VaultSecrets) -> Value {
+    let secret = |(id, password): (&str, &quorate_vault::VaultPassword)| {
+        let bytes = password.expose().iter().map(|byte| Value::Int(i64::from(*byte)));
+        Value::list([Value::from(id), bytes.collect()])
+    };
+    vault.ids().zip(vault.all()).map(secret).collect()
 }
 
 /// The folders of collections. Those beside the playbook have precedence, as with Ansible.
@@ -106,6 +174,18 @@ pub(crate) fn python() -> Option<PathBuf> {
         let first = std::str::from_utf8(head[..length].split(|byte| *byte == b'\n').next()?).ok()?;
         let program = first.strip_prefix("#!")?.split_whitespace().next()?;
         let python = Path::new(program).file_name()?.to_str()?.starts_with("python");
-        python.then(|| PathBuf::from(program))
+        if python {
+            return Some(PathBuf::from(program));
+        }
+        // in a virtual environment with a long path, the script begins as one for the shell
+        let beside = dir.join("ansible-playbook").canonicalize().ok()?.with_file_name("python3");
+        beside.parent()?.with_file_name("pyvenv.cfg").is_file().then_some(beside)
     })
+}
+
+/// `ansible_playbook_python`, which is also the interpreter of the implicit localhost.
+pub(crate) fn playbook_python() -> String {
+    static PATH: std::sync::OnceLock<String> = std::sync::OnceLock::new();
+    PATH.get_or_init(|| python().map_or_else(|| "/usr/bin/python3".into(), |path| path.display().to_string()))
+        .clone()
 }

@@ -15,7 +15,7 @@ pub use url::proxy_variables;
 
 use super::{TaskScope, render};
 use crate::os::plain_io;
-use quorate_template::{Caller, Error, LookupCall, Result, TemplateErrorKind, TemplateSyntax, encoding};
+use quorate_template::{Caller, Error, LookupCall, Result, TemplateErrorKind, encoding};
 use quorate_value::{Dict, Str, Value, dict, raw, str_of};
 use std::path::{Path, PathBuf};
 
@@ -190,7 +190,7 @@ fn template(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller, term: &st
     let path = render::find_file(scope, "templates", term)
         .map_err(|_| failed(call, format!("the template file '{term}' could not be found for the lookup")))?;
     let source = render::source(scope, &path)?;
-    let mut style = TemplateSyntax::file();
+    let mut style = scope.shared.engine.file_syntax();
     for (name, slot) in [
         ("variable_start_string", &mut style.variable_start),
         ("variable_end_string", &mut style.variable_end),

@@ -223,7 +223,7 @@ fn of_host(shared: &Arc<SharedVars>, host: &str, name: &str) -> Option<Value> {
         "ansible_limit" => return shared.options.limit.as_ref().map(Value::from),
         "ansible_inventory_sources" => strings(&shared.options.sources),
         "ansible_config_file" => shared.settings.config_file.as_ref().map_or(Value::Null, |file| path(file)),
-        "ansible_playbook_python" => Value::from("/usr/bin/python3"),
+        "ansible_playbook_python" => Value::from(super::playbook_python()),
         _ => return None,
     })
 }

@@ -1,6 +1,6 @@
 //! Variables: their definitions, and which definition a task on a host sees.
 
-mod bridge;
+pub(crate) mod bridge;
 mod facts;
 mod levels;
 mod lookups;
@@ -19,10 +19,10 @@ mod stacked;
 mod store;
 mod view;
 
-pub(crate) use bridge::{collection_paths, collections, python};
+pub(crate) use bridge::{collection_paths, collections, playbook_python, python};
 pub use levels::Level;
 pub use own_plugins::{OwnAction, OwnPlugins};
-pub use plugins::{InstalledModule, Plugins};
+pub use plugins::Plugins;
 pub(crate) use private::keep_out_of_git;
 pub use scope::{PlayVars, TaskScope, collect_roles, roles_in_context, roles_of};
 pub use source_plugins::PythonSources;

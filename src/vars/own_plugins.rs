@@ -59,6 +59,8 @@ struct Folder {
 pub enum OwnAction {
     /// A module, which runs on the host.
     Module(PathBuf),
+    /// An action plug-in, which runs on the controller.
+    Plugin(PathBuf),
     /// Something that Quorate cannot run, with the reason.
     Unsupported(String),
 }
@@ -129,7 +131,7 @@ impl OwnPlugins {
     }
 
     /// The kind and the path of each folder that ansible-core does not know from the settings.
-    pub(super) fn folders_to_add(&self) -> Value {
+    pub(crate) fn folders_to_add(&self) -> Value {
         let pair =
             |it: &Folder| Value::list([Value::from(it.kind), Value::from(it.path.display().to_string())]);
         self.folders().iter().filter(|folder| !folder.is_configured).map(pair).collect()
@@ -142,10 +144,7 @@ impl OwnPlugins {
             return None;
         }
         if let Some(file) = self.file("action", written) {
-            let file = file.display();
-            return Some(OwnAction::Unsupported(format!(
-                "`{written}` is an action plug-in in Python ({file}), which Quorate cannot run"
-            )));
+            return Some(OwnAction::Plugin(file));
         }
         let short = crate::playbook::short_name(written);
         if let Some((module, _)) = NEED_BUILT_IN.iter().find(|(_, action)| *action == short) {

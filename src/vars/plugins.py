@@ -4,12 +4,13 @@
 # the next line on standard input is the answer.
 # Exit status 3: this ansible-core does not support it.
 import contextlib
-import datetime
 import json
 import os
 import sys
 from collections.abc import Iterator
 from typing import Any
+
+from values import from_wire, to_wire
 
 answers = os.fdopen(os.dup(1), "w", encoding="utf-8")
 os.dup2(2, 1)  # the output of plug-ins must not get between the answers
@@ -25,31 +26,18 @@ if hasattr(loader, "init_plugin_loader"):
     loader.init_plugin_loader(asked["collections"])
 LOADERS = {"filter": loader.filter_loader, "test": loader.test_loader, "lookup": loader.lookup_loader}
 # before ansible-core 2.19, text has no mark of trust, and nothing is rendered
-trust = getattr(template, "trust_as_template", lambda text: text)
 is_trusted = getattr(template, "is_trusted_as_template", lambda _: False)
 files = DataLoader()
 files.set_basedir(asked["basedir"])
 
 
-def plain(value):
-    if isinstance(value, dict):
-        return dict(value)
-    if isinstance(value, (bytes, bytearray)):
-        return value.decode("utf-8", "surrogateescape")
-    if isinstance(value, (datetime.date, datetime.time)):
-        return value.isoformat()
-    if hasattr(value, "__iter__"):
-        return list(value)
-    return str(value)
-
-
 def say(answer):
-    print(json.dumps(answer, default=plain), file=answers, flush=True)
+    print(json.dumps(to_wire(answer)), file=answers, flush=True)
 
 
 def ask(question):
     say(question)
-    answer = json.loads(sys.stdin.readline())
+    answer = json.loads(sys.stdin.readline(), object_hook=from_wire)
     if "failed" in answer:
         raise RuntimeError(answer["failed"])
     return answer
@@ -205,10 +193,6 @@ class Templar:
     is_possibly_template = is_template
 
 
-def with_trust(entries: dict[str, Any]) -> Any:
-    return trust(entries["__quorate_trusted"]) if "__quorate_trusted" in entries else entries
-
-
 def load_plugin(question):
     for kind, folder in question["folders"]:
         if kind in LOADERS:
@@ -235,7 +219,7 @@ def run(question):
 
 
 for line in sys.stdin:
-    question = json.loads(line, object_hook=with_trust)
+    question = json.loads(line, object_hook=from_wire)
     try:
         if question["do"] == "find":
             say({"value": load_plugin(question) is not None})

@@ -44,17 +44,6 @@ struct Pool {
     busy: usize,
 }
 
-/// What ansible-core has for a module of a collection.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum InstalledModule {
-    /// A module that can be packed for hosts.
-    Runs,
-    /// An action plug-in does its work, or a part of it.
-    NeedsAction,
-    /// Nothing, or the controller has no ansible-core.
-    Missing,
-}
-
 impl Plugins {
     /// Creates the list of plug-ins, and registers it with the template engine.
     pub fn new(playbook_dir: &Path, settings: &Settings, own: Arc<OwnPlugins>) -> Arc<Self> {
@@ -96,23 +85,11 @@ impl Plugins {
         self.own.file(kind, name).is_some() || self.has(kind, name)
     }
 
-    /// Searches the installed collections for a module.
-    pub fn installed_module(&self, name: &str) -> InstalledModule {
-        if self.has("action", name) {
-            InstalledModule::NeedsAction
-        } else if self.has("module", name) {
-            InstalledModule::Runs
-        } else {
-            InstalledModule::Missing
-        }
-    }
-
     /// Runs a plug-in. `None` if the controller has no ansible-core.
     pub fn run(&self, kind: &str, call: &LookupCall, caller: &dyn Caller) -> Option<Result<Value>> {
-        let term = |term: &Value| if kind == "lookup" { with_trust(term) } else { term.clone() };
         let request = dict! {
             "do" => "run", "kind" => kind, "name" => &*call.name,
-            "terms" => call.terms.iter().map(term).collect::<Value>(), "options" => Value::dict(call.options.clone()),
+            "terms" => call.terms.iter().cloned().collect::<Value>(), "options" => Value::dict(call.options.clone()),
         };
         let secret = call.terms.iter().chain(call.options.values()).any(Value::holds_secret);
         let found = self.send_request(request, Some(caller))?;
@@ -175,18 +152,6 @@ fn call(process: &mut Bridge, mut line: Dict, caller: Option<&dyn Caller>) -> st
         };
         line = answer_for(&answer, caller)
             .unwrap_or_else(|error| dict! { "failed" => error.detail().to_owned() });
-    }
-}
-
-/// Marks the text in a term that a playbook has, and that a lookup may therefore evaluate. Text from hosts is not marked.
-fn with_trust(value: &Value) -> Value {
-    match value {
-        Value::Str(text) if text.is_trusted() => Value::dict(dict! { "__quorate_trusted" => value.clone() }),
-        Value::List(items) => items.iter().map(with_trust).collect(),
-        Value::Dict(entries) => {
-            Value::dict(entries.iter().map(|(key, item)| (key.clone(), with_trust(item))).collect())
-        }
-        other => other.clone(),
     }
 }
 

@@ -264,6 +264,11 @@ pub fn expression(scope: &TaskScope, text: &Str) -> Result<Value> {
     with_context(scope, |engine, context| engine.eval_expression(text, context))
 }
 
+/// The same, with each undefined part replaced by what `marker` returns for it.
+pub fn with_markers(scope: &TaskScope, text: &Str, marker: &mut dyn FnMut(Error) -> Value) -> Result<Value> {
+    with_context(scope, |engine, context| engine.eval_with_markers(text, context, marker))
+}
+
 /// The items of `with_NAME: terms`.
 pub fn with_lookup(scope: &TaskScope, name: &str, terms: &Value) -> Result<Vec<Value>> {
     // remove blanks around a template, since they would turn a list into text
@@ -361,7 +366,7 @@ pub fn source(scope: &TaskScope, path: &Path) -> Result<TemplateSource> {
 /// A template file rendered with the options of the `template` module.
 pub fn template_file(scope: &TaskScope, path: &Path, options: &Dict) -> Result<Str> {
     let source = source(scope, path)?;
-    let mut style = TemplateSyntax::file();
+    let mut style = scope.shared.engine.file_syntax();
     apply_options(&mut style, options);
     let mut here = scope.fork();
     here.locals.update(&template_vars(scope, path, options));

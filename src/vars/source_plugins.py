@@ -17,6 +17,7 @@ from ansible.inventory.host import Host
 from ansible.parsing import vault
 from ansible.parsing.dataloader import DataLoader
 from ansible.plugins import loader
+from values import from_wire, to_wire
 
 FILES = ("host_group_vars", "ansible.builtin.host_group_vars", "ansible.legacy.host_group_vars")
 Request = dict[str, Any]
@@ -138,7 +139,7 @@ def main() -> None:
     if hasattr(vault, "VaultSecretsContext"):
         vault.VaultSecretsContext.initialize(vault.VaultSecretsContext(secrets))
     for line in requests:
-        request = json.loads(line)
+        request = json.loads(line, object_hook=from_wire)
         printed = io.StringIO()
         answer: Request
         try:
@@ -149,7 +150,7 @@ def main() -> None:
                 answer = {"value": (variables if request["do"] == "vars" else inventory)(request, files)}
         except Exception as problem:  # noqa: BLE001 (plug-ins can raise any exception)
             answer = {"failed": str(problem)}
-        print(json.dumps({**answer, "printed": printed.getvalue()}), file=answers, flush=True)
+        print(json.dumps(to_wire({**answer, "printed": printed.getvalue()})), file=answers, flush=True)
 
 
 main()

@@ -94,14 +94,10 @@ impl PythonSources {
 
     /// The first line for a new process.
     fn setup(&self) -> Dict {
-        let secret = |(id, password): (&str, &quorate_vault::VaultPassword)| {
-            let bytes = password.expose().iter().map(|byte| Value::Int(i64::from(*byte)));
-            Value::list([Value::from(id), bytes.collect()])
-        };
         dict! {
             "collections" => collection_paths(&self.playbook_dir, &self.settings),
             "basedir" => self.playbook_dir.display().to_string(),
-            "vault" => self.vault.ids().zip(self.vault.all()).map(secret).collect::<Value>(),
+            "vault" => super::bridge::vault_passwords(&self.vault),
         }
     }
 }

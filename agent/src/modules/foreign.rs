@@ -84,6 +84,10 @@ impl Module for Foreign {
         let program = scratch.path().join(name.rsplit('/').next().unwrap_or("module"));
         write_program(&program, &mut bytes).map_err(|e| copy_failure(&e))?;
         let mut argv = vec![program.clone().into_os_string()];
+        if is_packed {
+            let python = ctx.python().unwrap_or_else(|| vec!["/usr/bin/env".into(), "python3".into()]);
+            argv.splice(0..0, python.into_iter().map(Into::into));
+        }
         if let Some(arguments) = arguments {
             let file = scratch.write("args", arguments.as_bytes()).map_err(|e| copy_failure(&e))?;
             argv.push(file.into());
@@ -91,7 +95,9 @@ impl Module for Foreign {
         let output = ctx.command(argv).run(&ctx.cancel).map_err(|error| match error {
             CommandFailure::Cancelled => Failure::new("cancelled"),
             CommandFailure::Start(error) if error.kind() == std::io::ErrorKind::NotFound => {
-                let interpreter = text.and_then(interpreter).unwrap_or_else(|| name.clone());
+                let python = ctx.python().filter(|_| is_packed).map(|words| words.join(" "));
+                let interpreter =
+                    python.or_else(|| text.and_then(interpreter)).unwrap_or_else(|| name.clone());
                 Failure::new(format!("The module interpreter '{interpreter}' was not found."))
                     .with("rc", 127i64)
             }

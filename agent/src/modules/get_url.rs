@@ -260,6 +260,7 @@ fn local_file(url: &Url) -> io::Result<HttpResponse> {
         headers: vec![("Content-Length".into(), length.to_string())],
         url: url.clone(),
         endless: false,
+        cookies: crate::system::http::CookieJar::default(),
         body: http::ResponseBody::of(file),
     })
 }

@@ -225,10 +225,6 @@ impl Task<'_> {
         command
     }
 
-    fn python(&self) -> Option<String> {
-        ["python3", "python"].iter().find_map(|name| self.ctx.which(name))
-    }
-
     fn find_pip(&self) -> Result<Vec<String>, Failure> {
         let named = self.args.str("executable");
         if let Some(path) = named.filter(|path| path.starts_with('/')) {
@@ -252,8 +248,8 @@ impl Task<'_> {
         if let Some(name) = named {
             return self.ctx.which(name).map(|path| vec![path]).ok_or_else(|| missing(name));
         }
-        if let Some(python) = self.python() {
-            let argv = vec![python, "-m".into(), "pip".into()];
+        if let Some(mut argv) = self.ctx.python() {
+            argv.extend(["-m".into(), "pip".into()]);
             let asked: Vec<String> = argv.iter().cloned().chain(["--version".into()]).collect();
             if self.ctx.run(&self.command(&asked))?.ok() {
                 return Ok(argv);
@@ -289,7 +285,12 @@ impl Task<'_> {
                 ));
             }
             (Some(python), false) => argv.push(format!("-p{python}")),
-            (None, false) => argv.extend(self.python().map(|python| format!("-p{python}"))),
+            (None, false) => argv.extend(
+                self.ctx
+                    .python()
+                    .and_then(|words| words.into_iter().rfind(|word| !word.starts_with('-')))
+                    .map(|python| format!("-p{python}")),
+            ),
             (None, true) => {}
         }
         argv.push(env.to_owned());

@@ -115,7 +115,7 @@ impl Module for Setup {
         let requested = args.strings("gather_subset");
         let chosen = choose(&requested)?;
         let timeout = Duration::from_secs(args.int("gather_timeout").unwrap_or(10).try_into().unwrap_or(10));
-        let host = FactSource::here(&ctx.environment, timeout);
+        let host = FactSource::here(&ctx.environment, timeout).with_python(ctx.python().unwrap_or_default());
         let gathered: Vec<Dict> = std::thread::scope(|scope| {
             let host = &host;
             let families = COLLECTORS.iter().filter(|collector| chosen.contains(collector.name));

@@ -140,11 +140,11 @@ impl<'a> Job<'a> {
         let mut unpacked = Unpacked::default();
         let mut report = compare::ItemizedChanges::default();
         self.each(&mut |member, path, content| {
-            unpacked.add(member, path);
+            unpacked.paths.insert(path.components().collect());
             unpacked.add_top_directory(&self.dest, path);
             report.compare(&self, member, path, content)
         })?;
-        if !self.args.strings("include").is_empty() && unpacked.names.is_empty() {
+        if !self.args.strings("include").is_empty() && unpacked.paths.is_empty() {
             return Err(Failure::new(format!(
                 "Failed to find handler for \"{}\". Make sure the required command to extract the file is installed.\nNothing in the archive matches `include`",
                 self.src
@@ -171,9 +171,21 @@ impl<'a> Job<'a> {
         let attributes = self.apply_attributes(&unpacked)?;
         outcome.set_changed(report.differs() || attributes);
         if self.args.bool("list_files") {
-            outcome.set("files", unpacked.names.iter().map(String::as_str).collect::<Value>());
+            outcome.set("files", self.listed()?);
         }
         Ok(outcome)
+    }
+
+    /// The result `files`.
+    fn listed(&self) -> Result<Value, Failure> {
+        let reader = self.body.open().map_err(|error| self.failure(&error))?;
+        let mut names = Vec::new();
+        archive::for_each_entry(self.format, reader, &mut |member, _| {
+            names.extend(self.options.listed_name(&member.name).map(Value::from));
+            Ok(())
+        })
+        .map_err(|error| self.failure(&error))?;
+        Ok(Value::list(names))
     }
 
     /// Calls `visit` for each member that the task selects, with the member's path on the host.
@@ -213,10 +225,9 @@ impl<'a> Job<'a> {
     }
 }
 
-/// Names and paths of the selected members.
+/// Paths of the selected members.
 #[derive(Default)]
 struct Unpacked {
-    names: Vec<String>,
     paths: BTreeSet<PathBuf>,
 }
 
@@ -227,10 +238,5 @@ impl Unpacked {
         if let (Some(top), true) = (below.components().next(), below.components().count() > 1) {
             self.paths.insert(Path::new(dest).join(top));
         }
-    }
-
-    fn add(&mut self, member: &ArchiveEntry, path: &Path) {
-        self.names.push(member.name.clone());
-        self.paths.insert(path.components().collect());
     }
 }

@@ -254,10 +254,8 @@ fn decode(bytes: &[u8], kind: &str) -> String {
 
 fn cookies(response: &HttpResponse) -> (Dict, String) {
     let mut found = Dict::new();
-    for (_, value) in response.headers.iter().filter(|(name, _)| name.eq_ignore_ascii_case("set-cookie")) {
-        if let Some((name, value)) = value.split(';').next().and_then(|pair| pair.split_once('=')) {
-            found.insert(name.trim(), value.trim());
-        }
+    for (name, value) in response.cookies.pairs() {
+        found.insert(name, value);
     }
     let line = found
         .iter()

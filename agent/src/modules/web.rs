@@ -163,6 +163,7 @@ mod tests {
                 headers: vec![("Content-Disposition".into(), header.into())],
                 url: Url::parse("http://h/x").unwrap(),
                 endless: false,
+                cookies: crate::system::http::CookieJar::default(),
                 body: ResponseBody::of(std::io::empty()),
             };
             assert_eq!(suggested_name(&response).as_deref(), expected, "{header}");

@@ -29,17 +29,29 @@ pub struct FactSource {
     root: PathBuf,
     environment: Vec<(String, String)>,
     timeout: Duration,
+    python: Vec<String>,
 }
 
 impl FactSource {
     /// This host. Programs run with `environment` and are ended after `timeout`.
     pub fn here(environment: &[(String, String)], timeout: Duration) -> Self {
-        FactSource { root: "/".into(), environment: environment.to_vec(), timeout }
+        FactSource { root: "/".into(), environment: environment.to_vec(), timeout, python: Vec::new() }
+    }
+
+    /// Sets the command line of the Python that the facts describe.
+    #[must_use]
+    pub fn with_python(self, python: Vec<String>) -> Self {
+        FactSource { python, ..self }
     }
 
     /// A directory tree with files of a host. No programs are run.
     pub fn at(root: impl Into<PathBuf>) -> Self {
-        FactSource { root: root.into(), environment: Vec::new(), timeout: Duration::from_secs(1) }
+        FactSource {
+            root: root.into(),
+            environment: Vec::new(),
+            timeout: Duration::from_secs(1),
+            python: Vec::new(),
+        }
     }
 
     /// Whether this is the current host, so that system calls and programs describe it.

@@ -11,6 +11,9 @@
 
 mod auth;
 mod body;
+mod cookies;
+#[cfg(feature = "https")]
+mod plain_certificate;
 mod proxy;
 mod stream;
 #[cfg(feature = "https")]
@@ -19,6 +22,7 @@ mod url;
 
 pub use auth::credentials_from_netrc;
 pub use body::ResponseBody;
+pub use cookies::CookieJar;
 pub use url::Url;
 
 use crate::system::process::Cancel;
@@ -132,6 +136,8 @@ pub struct HttpResponse {
     pub url: Url,
     /// Whether too many redirects were followed, so that this one was not.
     pub endless: bool,
+    /// The cookies of this response, and of the redirects before it.
+    pub cookies: CookieJar,
     /// Body, which is read on demand.
     pub body: ResponseBody,
 }
@@ -212,8 +218,17 @@ pub fn fetch(request: &HttpRequest) -> Result<HttpResponse, HttpError> {
         request.force_basic_auth = true;
     }
     let mut seen: HashMap<String, u32> = HashMap::new();
+    let mut cookies = CookieJar::default();
     for hop in 0.. {
+        let own_headers = request.headers.len();
+        let stored = cookies.header(&url).filter(|_| !request.has_header("cookie"));
+        request.headers.extend(stored.map(|line| ("Cookie".to_owned(), line)));
         let mut response = send_with_credentials(&request, &url)?;
+        request.headers.truncate(own_headers);
+        for (_, line) in response.headers.iter().filter(|(name, _)| name.eq_ignore_ascii_case("set-cookie")) {
+            cookies.set(line, &url);
+        }
+        response.cookies = cookies.clone();
         let Some(target) = redirect_target(&request, &response, &url) else { return Ok(response) };
         let visits = seen.entry(target.text()).or_default();
         *visits += 1;

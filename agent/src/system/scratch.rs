@@ -85,6 +85,11 @@ fn folders(size: u64) -> Vec<PathBuf> {
     let mut found = Vec::new();
     found.extend((size <= MAX_IN_MEMORY && has_room).then(|| memory.join(&own)));
     found.extend(runs_programs(&temporary).map(|_| temporary.join(&own)));
+    let is_helper =
+        |path: &PathBuf| path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"agent-"));
+    found.extend(
+        std::env::current_exe().ok().filter(is_helper).and_then(|path| path.parent().map(PathBuf::from)),
+    );
     found.extend(cache.map(|cache| cache.join("quorate")));
     found.push(temporary.join(&own));
     found

@@ -15,14 +15,24 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 /// Shell function: whether a directory belongs to the user, and no other user can replace it. In a directory that all
 /// users can write to, another user could replace a symbolic link by a directory between two checks. So the function
 /// enters it there and compares the real path: only the owner can rename or delete an entry, since such directories are
-/// sticky.
-const SAFE: &str = r#"safe() { case "$1" in
-/var/tmp/*|/tmp/*|/dev/shm/*) (q=$(cd "${1%/*}" && pwd -P) && cd "$1" && [ -O . ] && [ "$(pwd -P)" = "${q%/}/${1##*/}" ]) 2>/dev/null;;
+/// sticky. `remote_tmp` (`$r`) must belong to the user or to root, and be sticky if others can write to it.
+const SAFE: &str = r#"safe() { [ "${1%/*}" != "$r" ] || [ -n "$(find "$r/." -prune \( -user "$u" -o -user 0 \) \( ! -perm -002 ! -perm -020 -o -perm -1000 \))" ] || return 1
+case "$1" in
+/var/tmp/*|/tmp/*|/dev/shm/*|"$r/quorate-$u") (q=$(cd "${1%/*}" && pwd -P) && cd "$1" && [ -O . ] && [ "$(pwd -P)" = "${q%/}/${1##*/}" ]) 2>/dev/null;;
 *) [ -O "$1" ] && [ ! -L "$1" ];;
 esac; }"#;
 
-fn script() -> String {
-    script_for(&HELPERS)
+fn script(remote_tmp: Option<&str>) -> String {
+    script_for(&HELPERS, remote_tmp)
+}
+
+/// A path as a word for the shell. Only `~`, `$HOME` and `$USER` are expanded.
+fn expanding(path: &str) -> String {
+    let path = path.strip_prefix("~/").map_or_else(|| path.to_owned(), |rest| format!("$HOME/{rest}"));
+    ["HOME", "USER"].iter().fold(quote(&path), |word, name| {
+        let plain = format!("${name}");
+        word.replace(&format!("${{{name}}}"), &plain).replace(&plain, &format!("'\"{plain}\"'"))
+    })
 }
 
 /// Shell code that sets the name, the size and the needed space of the host's helper. With only one, it starts no program.
@@ -40,18 +50,20 @@ fn choice(helpers: &[Helper]) -> String {
     }
 }
 
-fn script_for(helpers: &[Helper]) -> String {
+fn script_for(helpers: &[Helper], remote_tmp: Option<&str>) -> String {
     // The first directory is tried without starting any other program. Directories that are read-only or mounted noexec
     // are skipped. `-O` refuses files of other users. Helpers of other releases are deleted only after a day, since
     // another controller may be using them.
     format!(
-        r#"{choice}
+        r#"{choice}; r=
 {SAFE}
 try() {{ [ -x "$1/agent-$h" ] && safe "$1" && [ -x "$1/agent-$h" ] && [ -O "$1/agent-$h" ] && [ ! -L "$1/agent-$h" ]; }}
 d="${{XDG_CACHE_HOME:-${{HOME:-/nonexistent}}/.cache}}/quorate"; try "$d" && {{ echo QUORATE-HAVE; exec "$d/agent-$h"; }}
 m=$(umask); umask 077; u=$(id -u)
 room() {{ set -- $(df -Pk "$1" 2>/dev/null | tail -n 1); case "${{4:-x}}" in *[!0-9]*) return 0;; esac; [ "$4" -ge "$k" ]; }}
 set -- "$d" "/var/tmp/quorate-$u" "/tmp/quorate-$u" "/dev/shm/quorate-$u"
+r={remote_tmp}; [ -z "$r" ] || set -- "$@" "$r/quorate-$u"
+[ ! -O "/run/user/$u" ] || set -- "$@" "/run/user/$u/quorate"
 for d; do try "$d" && {{ echo QUORATE-HAVE; umask "$m"; exec "$d/agent-$h"; }}; done
 echo "QUORATE-NEED $(uname -m)"
 g=; tried=
@@ -70,6 +82,7 @@ done
 [ -z "$g" ] || rm -f "$g"
 echo "QUORATE-FAIL$tried"; exit 96"#,
         choice = choice(helpers),
+        remote_tmp = remote_tmp.map(expanding).unwrap_or_default(),
     )
 }
 
@@ -188,8 +201,8 @@ pub(crate) async fn until_started(
 }
 
 /// The command line that copies and starts the helper; the login shell of the host reads it.
-pub(crate) fn command(escalation: Option<&Become>) -> String {
-    command_for(&script(), escalation)
+pub(crate) fn command(target: &Target, escalation: Option<&Become>) -> String {
+    command_for(&script(target.remote_tmp.as_deref()), escalation)
 }
 
 /// The same for any script.
@@ -203,8 +216,8 @@ pub(crate) fn command_for(script: &str, escalation: Option<&Become>) -> String {
 /// Like [`command`], but for SSH, where the login user often is root already. Then `sudo` to root would change only the
 /// environment, but take as long as everything else. Ansible also skips it if it knows the login user
 /// (`become_allow_same_user`).
-pub(super) fn ssh_command(escalation: Option<&Become>) -> String {
-    ssh_command_for(&script(), escalation)
+pub(super) fn ssh_command(target: &Target, escalation: Option<&Become>) -> String {
+    ssh_command_for(&script(target.remote_tmp.as_deref()), escalation)
 }
 
 /// The same for any script.
@@ -355,7 +368,7 @@ fn no_directory(tried: &str, target: &Target) -> ConnectError {
             target.host
         )
     } else {
-        "one of these directories must belong to the user, have free space, and not be mounted noexec"
+        "one of these directories must belong to the user, have free space, and not be mounted noexec; or name such a directory in `ansible_remote_tmp`"
             .to_owned()
     };
     ConnectError::new(
@@ -505,7 +518,8 @@ mod tests {
             "sudo",
             "#!/bin/sh\necho SUDO \"$1 $2 $3 $4 $5 $6 $7\"; [ \"$8\" = \"$(cat \"${0%/*}/script\")\" ] && echo SAME\n",
         );
-        std::fs::write(dir.path().join("script"), script()).unwrap();
+        std::fs::write(dir.path().join("script"), script(None)).unwrap();
+        let target = crate::ssh::tests::target(&[]);
         let plain = Become {
             method: "sudo".into(),
             user: "root".into(),
@@ -516,7 +530,7 @@ mod tests {
             patience: None,
         };
         let run = std::process::Command::new("sh")
-            .args(["-c", &ssh_command(Some(&plain))])
+            .args(["-c", &ssh_command(&target, Some(&plain))])
             .env_clear()
             .env("PATH", format!("{}:/usr/bin:/bin", dir.path().display()))
             .env("HOME", dir.path())
@@ -530,9 +544,9 @@ mod tests {
             assert_eq!(output, "SUDO -H -S -n -u root sh -c\nSAME\n");
         }
         let other = Become { user: "postgres".into(), ..plain.clone() };
-        assert_eq!(ssh_command(Some(&other)), command(Some(&other)));
+        assert_eq!(ssh_command(&target, Some(&other)), command(&target, Some(&other)));
         let with_flags = Become { flags: Some("-E".into()), ..plain };
-        assert_eq!(ssh_command(Some(&with_flags)), command(Some(&with_flags)));
+        assert_eq!(ssh_command(&target, Some(&with_flags)), command(&target, Some(&with_flags)));
     }
 
     /// The helper is a script here, and `uname` claims another architecture.
@@ -551,13 +565,35 @@ mod tests {
             command
         };
         assert!(sh(&prepare).status().unwrap().success());
-        let script = script_for(&helpers::in_folders(&[dir.path().to_path_buf()]));
+        let script = script_for(&helpers::in_folders(&[dir.path().to_path_buf()]), None);
         for printed in ["QUORATE-NEED s390x\nQUORATE-HAVE\nOTHER\n", "QUORATE-HAVE\nOTHER\n"] {
             let file = std::fs::File::open(dir.path().join(helpers::file_name("s390x"))).unwrap();
             assert_eq!(String::from_utf8_lossy(&sh(&script).stdin(file).output().unwrap().stdout), printed);
         }
         let missing = helpers::find("s390x", "db1").err().unwrap();
         assert!(missing.help.unwrap().contains("packaging/helper s390x /"));
+    }
+
+    /// The helper is a script that starts only in one folder, as if all others were mounted noexec.
+    #[test]
+    fn helper_goes_to_remote_tmp_if_it_cannot_run_elsewhere() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = helpers::file_name("s390x");
+        let sh = |script: &str| {
+            let mut command = std::process::Command::new("sh");
+            command.args(["-c", script]).current_dir(&dir).env_clear().env("HOME", dir.path());
+            command.env("PATH", format!("{}:/usr/bin:/bin", dir.path().display()));
+            String::from_utf8(command.output().unwrap().stdout).unwrap()
+        };
+        sh(&format!(
+            r#"printf '#!/bin/sh\necho s390x\n' >uname; chmod +x uname; mkdir -m 777 'open(ok)'
+            printf '#!/bin/sh\necho "$0" | grep -o "(ok)"\n' | gzip >{file}"#
+        ));
+        let helpers = helpers::in_folders(&[dir.path().to_path_buf()]);
+        let start = |folder| sh(&format!("exec <{file}\n{}", script_for(&helpers, folder)));
+        assert_eq!(start(Some("~/it's $(ok)")), "QUORATE-NEED s390x\nQUORATE-HAVE\n(ok)\n");
+        assert_eq!(start(Some("${HOME}/it's $(ok)/")), "QUORATE-HAVE\n(ok)\n");
+        assert!(start(Some("~/open(ok)")).contains("QUORATE-FAIL") && start(None).contains("QUORATE-FAIL"));
     }
 
     /// Another user of the host has created the helper's directory in `/tmp` as a symbolic link to a directory that has
@@ -575,7 +611,7 @@ mod tests {
         let link = format!("/tmp/quorate-{user}");
         symlink(dir.path(), &link).unwrap();
         let run = std::process::Command::new("sh")
-            .args(["-c", &script()])
+            .args(["-c", &script(None)])
             .env_clear()
             .env("PATH", format!("{}:/usr/bin:/bin", dir.path().display()))
             .env("HOME", "/dev/null")

@@ -82,6 +82,7 @@ impl Target {
             host_key_checking: None,
             timeout: Duration::from_secs(10),
             retries: 0,
+            remote_tmp: None,
         }
     }
 
@@ -189,6 +190,8 @@ pub struct Target {
     pub timeout: Duration,
     /// How many more times to try if the first attempt fails.
     pub retries: u32,
+    /// `remote_tmp`, if it is set. The helper is stored there if no usual directory can run it.
+    pub remote_tmp: Option<String>,
 }
 
 /// The stage at which a connection failed.
@@ -593,7 +596,7 @@ impl Pool {
         target: &Target,
         escalation: Option<&Become>,
     ) -> Result<process::Channel, ConnectError> {
-        let channel = self.channel(target, &bootstrap::ssh_command(escalation)).await?;
+        let channel = self.channel(target, &bootstrap::ssh_command(target, escalation)).await?;
         self.in_turn(bootstrap::start_helper(channel, escalation, target)).await
     }
 
@@ -607,12 +610,14 @@ impl Pool {
         let link = match (&target.kind, escalation) {
             (ConnectionKind::Local, None) => Link::in_process(),
             (ConnectionKind::Local, Some(become_)) => {
-                let channel =
-                    process::spawn(&["sh".into(), "-c".into(), bootstrap::command(Some(become_))], &[])?;
+                let channel = process::spawn(
+                    &["sh".into(), "-c".into(), bootstrap::command(target, Some(become_))],
+                    &[],
+                )?;
                 bootstrap::start_link(channel, Some(become_), target).await?
             }
             (ConnectionKind::Container(_) | ConnectionKind::Pod(_), _) => {
-                let words = target.exec_words(bootstrap::command(escalation)).unwrap_or_default();
+                let words = target.exec_words(bootstrap::command(target, escalation)).unwrap_or_default();
                 bootstrap::start_link(process::spawn(&words, target.kind.environment())?, escalation, target)
                     .await?
             }
@@ -620,7 +625,7 @@ impl Pool {
                 let session = self.session(target).await?;
                 self.make_room(target).await;
                 self.in_turn(async {
-                    let channel = session.channel(&bootstrap::ssh_command(escalation)).await?;
+                    let channel = session.channel(&bootstrap::ssh_command(target, escalation)).await?;
                     bootstrap::start_link(channel, escalation, target).await
                 })
                 .await?
@@ -844,6 +849,7 @@ mod tests {
             host_key_checking: None,
             timeout: Duration::from_secs(1),
             retries: 0,
+            remote_tmp: None,
         };
         assert!(check_names(&target).is_ok());
         target.address = "--privileged".into();

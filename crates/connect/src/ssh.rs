@@ -489,6 +489,7 @@ pub(crate) mod tests {
             host_key_checking: None,
             timeout: Duration::from_secs(10),
             retries: 0,
+            remote_tmp: None,
         }
     }
 

@@ -428,6 +428,7 @@ mod tests {
             host_key_checking: None,
             timeout: Duration::from_secs(10),
             retries: 0,
+            remote_tmp: None,
         }
     }
 

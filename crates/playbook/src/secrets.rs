@@ -50,6 +50,19 @@ static MASK_PLAIN: AtomicBool = AtomicBool::new(false);
 /// Whether this run has a journal. Plain secrets are never written to it, even if the output shows them.
 static HAS_JOURNAL: AtomicBool = AtomicBool::new(false);
 
+/// `--show-secrets`.
+static DEBUG_SHOWS: AtomicBool = AtomicBool::new(false);
+
+/// Sets whether `debug` prints secrets to standard output. They stay masked everywhere else.
+pub fn set_debug_shows(shows: bool) {
+    DEBUG_SHOWS.store(shows, Ordering::Release);
+}
+
+/// Whether `debug` prints secrets to standard output.
+pub fn debug_shows() -> bool {
+    DEBUG_SHOWS.load(Ordering::Acquire)
+}
+
 /// From now on, masks also what only looks like a secret: plain variables with names like passwords, results of tasks
 /// with `no_log`, and passwords in URLs.
 pub fn mask_plain() {

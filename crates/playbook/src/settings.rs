@@ -4,6 +4,7 @@
 //! Ansible's "Configuring Ansible" and "Ansible Configuration Settings". The same function converts every value,
 //! whether it is from a file, a variable or the default ([`Reader::read`]).
 
+mod ignored;
 mod ini;
 mod keys;
 

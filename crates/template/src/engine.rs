@@ -368,6 +368,49 @@ impl Engine {
         result.map_err(|error| self.explain(as_expression_error(error), ctx))
     }
 
+    /// As [`Engine::eval_expression`], but each undefined part of the result is replaced by what `marker` returns for it.
+    pub fn eval_with_markers(
+        &self,
+        text: &Str,
+        ctx: &RenderContext,
+        marker: &mut dyn FnMut(Error) -> Value,
+    ) -> Result<Value> {
+        fn finish(vm: &Vm, value: &V, depth: usize, marker: &mut dyn FnMut(Error) -> Value) -> Result<Value> {
+            match (vm.finalize(value), value) {
+                (Err(error), _) if !error.is_undefined() || depth > 100 => Err(error),
+                (Err(_), V::List(list)) => {
+                    list.items(vm)?.iter().map(|it| finish(vm, it, depth + 1, marker)).collect()
+                }
+                (Err(_), V::Dict(map)) => {
+                    let entries = map
+                        .entries(vm)?
+                        .into_iter()
+                        .map(|(key, it)| Ok((key, finish(vm, &it, depth + 1, marker)?)));
+                    entries.collect::<Result<_>>().map(Value::dict)
+                }
+                (finished, _) => Ok(finished.unwrap_or_else(marker)),
+            }
+        }
+        let whole = match self.eval_expression(text, ctx) {
+            Err(error) if error.is_undefined() => error,
+            other => return other,
+        };
+        let vm = Vm::new(self, *ctx);
+        match self.expression(&vm, &self.compile_expression(text)?, text.span()) {
+            Ok((value @ (V::List(_) | V::Dict(_)), secret)) => {
+                let value = finish(&vm, &value, 0, marker).unwrap_or_else(|_| marker(whole));
+                Ok(if secret { value.secret() } else { value })
+            }
+            _ => Ok(marker(whole)),
+        }
+    }
+
+    /// The syntax of template files, with the extensions of this engine.
+    pub fn file_syntax(&self) -> TemplateSyntax {
+        let TemplateSyntax { loop_controls, do_statement, .. } = self.options.style;
+        TemplateSyntax { loop_controls, do_statement, ..TemplateSyntax::file() }
+    }
+
     fn expression(&self, vm: &Vm, template: &Arc<Template>, origin: Span) -> Result<(V, bool)> {
         let top = Rc::new(Env::default());
         let frame = Frame::new(template, RenderScope::Root, Rc::clone(&top), origin);

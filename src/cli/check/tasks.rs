@@ -189,6 +189,13 @@ impl<'a> Lint<'a> {
                 let ignores_unknown = matches!(short_name(called), "fetch");
                 let diag = if ignores_unknown {
                     Diag::warning("W0145", format!("`{called}` has no argument `{name}`, and ignores it"))
+                } else if value.as_text().is_some_and(Self::may_be_omitted) {
+                    Diag::warning(
+                        "W0145",
+                        format!(
+                            "`{called}` has no argument `{name}`: the task fails unless its value is `omit`"
+                        ),
+                    )
                 } else {
                     Diag::error("E0145", format!("`{called}` takes no argument `{name}`"))
                 };
@@ -233,6 +240,18 @@ impl<'a> Lint<'a> {
                     .help(format!("`quorate doc {called}` lists the arguments")),
             );
         }
+    }
+
+    /// Whether a template may give `omit`: it has that word, or uses a variable whose line has it.
+    fn may_be_omitted(text: &Str) -> bool {
+        fn words(text: &str) -> impl Iterator<Item = &str> {
+            text.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| !word.is_empty())
+        }
+        let has_omit = |text: &str| words(text).any(|word| word == "omit");
+        let defines =
+            |line: &str| has_omit(line) && words(text).any(|word| line.contains(&format!("{word}:")));
+        text.is_template()
+            && (has_omit(text) || quorate_value::sources().iter().any(|file| file.text.lines().any(defines)))
     }
 
     fn value(&mut self, param: &Param, called: &str, span: Span, value: &Value) {
@@ -324,7 +343,7 @@ impl<'a> Lint<'a> {
             name: full.display().to_string().into(),
             text: Str::written(&text, span),
         };
-        let compiled = self.engine.compile_source(&source, &quorate_template::TemplateSyntax::file());
+        let compiled = self.engine.compile_source(&source, &self.engine.file_syntax());
         self.syntax(compiled.err(), span);
     }
 

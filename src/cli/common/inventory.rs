@@ -70,6 +70,7 @@ fn configured(settings: &Settings, own: &OwnPlugins) -> InventoryOptions {
             "silently" => GroupNames::Silently,
             _ => GroupNames::Never,
         },
+        implicit_python: crate::vars::playbook_python(),
         enabled: enabled_plugins(settings, own),
         ignored_extensions: settings.list("INVENTORY_IGNORE_EXTS"),
         ignored_patterns: settings.list("INVENTORY_IGNORE_PATTERNS"),

@@ -100,7 +100,9 @@ impl Resolved {
 /// Reads the settings, prints their warnings, and opens the log that they name.
 fn read_settings(cwd: &Path) -> Result<Settings, CommandError> {
     let settings = Settings::load(&crate::environment, cwd)?;
-    for warning in settings.warnings.iter().chain(&settings.slips) {
+    for warning in
+        settings.warnings.iter().chain(&settings.slips).chain(&settings.without_effect(&crate::environment))
+    {
         display::warning(warning);
     }
     if let Some(path) = settings.some("DEFAULT_LOG_PATH")

@@ -72,6 +72,28 @@ fn flag(call: &ActionCall<'_>, name: &str, otherwise: bool) -> Result<bool, Task
     }
 }
 
+/// The value of `debug`'s `var`. Undefined parts become numbered markers, with a warning in `result`.
+fn shown_expression(
+    call: &ActionCall<'_>,
+    text: &quorate_value::Str,
+    result: &mut Dict,
+) -> quorate_template::Result<Value> {
+    let mut errors = Vec::new();
+    let value = render::with_markers(call.scope, text, &mut |error| {
+        let place = error.place().map(|place| place.origin).filter(|_| call.run.shared.options.ansible_mode);
+        let text = error.to_string();
+        let line = format!("error {} - {}", errors.len() + 1, text.rsplit(": ").next().unwrap_or_default());
+        errors.push(format!("\n{line}{}", place.map(crate::report::origin_below).unwrap_or_default()));
+        Value::from(format!("<< {line} >>"))
+    });
+    if !errors.is_empty() {
+        let plural = if errors.len() == 1 { "" } else { "s" };
+        let warning = format!("Encountered {} template error{plural}.{}", errors.len(), errors.concat());
+        result.insert("warnings", Value::list([Value::from(warning)]));
+    }
+    value
+}
+
 pub(super) fn debug(call: &ActionCall<'_>) -> ActionResult {
     check_parameters(call, &["msg", "var", "verbosity"])?;
     if call.args.contains_key("msg") && call.args.contains_key("var") {
@@ -131,7 +153,7 @@ pub(super) fn debug(call: &ActionCall<'_>) -> ActionResult {
             };
             let name = str_of(var);
             let value = match var {
-                Value::Str(text) => render::expression(call.scope, text),
+                Value::Str(text) => shown_expression(call, text, &mut result),
                 other => render::value(call.scope, other),
             };
             let value = match value {
@@ -141,18 +163,6 @@ pub(super) fn debug(call: &ActionCall<'_>) -> ActionResult {
                     Value::from("<<Omit>>")
                 }
                 Ok(value) => value,
-                Err(error) if error.is_undefined() => {
-                    let place = error
-                        .place()
-                        .map(|place| place.origin)
-                        .filter(|_| call.run.shared.options.ansible_mode);
-                    let text = error.to_string();
-                    let text = text.rsplit(": ").next().unwrap_or_default();
-                    let origin = place.map(crate::report::origin_below).unwrap_or_default();
-                    let warning = format!("Encountered 1 template error.\nerror 1 - {text}{origin}");
-                    result.insert("warnings", Value::list([Value::from(warning)]));
-                    Value::from(format!("<< error 1 - {text} >>"))
-                }
                 Err(error) => {
                     return Err(TaskFailure::task(call.step, vec![(error.to_string(), call.step.task.span)]));
                 }
@@ -492,8 +502,12 @@ pub(super) fn include_vars(call: &ActionCall<'_>) -> ActionResult {
 /// A failure of `include_vars`, which has its text in `message` instead of `msg`.
 fn include_vars_failure(call: &ActionCall<'_>, files: &[PathBuf], message: String) -> TaskFailure {
     let listed: Value = files.iter().map(|f| f.display().to_string()).collect();
+    let mut facts = Dict::new();
+    if let Some(name) = call.args.get("name").and_then(Value::as_str) {
+        facts.insert(name, Dict::new());
+    }
     TaskFailure {
-        result: dict! {"ansible_facts" => Dict::new(), "ansible_included_var_files" => listed, "changed" => false, "failed" => true, "message" => message},
+        result: dict! {"ansible_facts" => facts, "ansible_included_var_files" => listed, "changed" => false, "failed" => true, "message" => message},
         links: vec![("Task failed: Action failed: Unknown error.".into(), call.step.task.span)],
         ..TaskFailure::default()
     }

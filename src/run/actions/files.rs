@@ -327,7 +327,7 @@ async fn copy_tree(call: &ActionCall<'_>, mut args: Dict, src: &str, path: &Path
         if src.ends_with('/') { PathBuf::new() } else { PathBuf::from(path.file_name().unwrap_or_default()) };
     if !prefix.as_os_str().is_empty() {
         manifest.push(Value::from(
-            dict! {"path" => prefix.display().to_string(), "kind" => "directory", "mode" => mode_of(path)},
+            dict! {"path" => prefix.display().to_string(), "kind" => "directory", "mode" => mode_of(path), "top" => true},
         ));
     }
     let follow = call.args.get("local_follow").and_then(Value::to_bool_loose).unwrap_or(true);

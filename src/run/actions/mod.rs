@@ -2,6 +2,7 @@
 //!
 //! Each action has a row in `playbook::actions`, and its function in [`FUNCTIONS`]; a test compares both.
 
+pub(crate) mod action_plugins;
 mod control;
 pub mod etcd;
 mod files;
@@ -25,6 +26,7 @@ use quorate_value::{Dict, Value, str_of};
 use std::sync::Arc;
 
 /// A call of an action, with everything rendered.
+#[derive(Clone)]
 pub struct ActionCall<'a> {
     /// The run.
     pub run: &'a Arc<Run>,
@@ -113,6 +115,18 @@ pub fn written_name(step: &Step) -> String {
     written.unwrap_or_else(|| step.module().to_owned())
 }
 
+/// Saves what `rollback_after` needs of a call, and asks the guard whether it may run.
+pub(super) async fn permit(call: &ActionCall<'_>) -> Result<Option<super::guard::Permit>, TaskFailure> {
+    rollback::before(call).await?;
+    call.run.guard.check_step(call).await.map_err(|refusal| {
+        if let Some(journal) = call.run.journal.get() {
+            journal.refused(&refusal.text);
+        }
+        call.run.emit(Event::Refused { text: refusal.text.clone() });
+        refusal.into_failure()
+    })
+}
+
 /// Runs the action, and reports the deprecations in its result.
 pub async fn run(call: &ActionCall<'_>) -> ActionResult {
     let outcome = dispatch(call).await;
@@ -194,9 +208,12 @@ const FUNCTIONS: &[(&str, Function)] = &[
 /// Calls the function of an action, or runs a module on the host.
 async fn dispatch(call: &ActionCall<'_>) -> ActionResult {
     let module = call.module.as_str();
+    if let Some(plugin) = action_plugins::of(call) {
+        return Box::pin(action_plugins::run(call, plugin)).await;
+    }
     let function = match call.run.shared.plugins.own.action(&call.step.task.action.written) {
         Some(OwnAction::Unsupported(why)) => return Err(TaskFailure::action(why)),
-        Some(OwnAction::Module(_)) => None,
+        Some(OwnAction::Module(_) | OwnAction::Plugin(_)) => None,
         None => FUNCTIONS.iter().chain(etcd::FUNCTIONS).find(|(name, _)| *name == module),
     };
     if let Some((_, function)) = function {

@@ -27,10 +27,6 @@ if not path:
     if not path or not path.endswith(".py"):
         sys.exit(4)
     name = getattr(found, "resolved_fqcn", None) or name
-    action = loader.action_loader.find_plugin_with_context(name)
-    if action.resolved:
-        print("a plug-in on the controller does its work (" + str(action.resolved_fqcn) + ")", file=sys.stderr)
-        sys.exit(3)
 values = {"ansible_python_interpreter": "/usr/bin/python3"}
 templar = Templar(loader=DataLoader(), variables=values)
 built = modify_module(

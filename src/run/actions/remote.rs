@@ -47,6 +47,7 @@ fn job_at(call: &ActionCall<'_>, target: &crate::connect::Target, name: &str, ar
         module: name.to_owned(),
         args,
         check: call.check,
+        tmp: target.remote_tmp.clone(),
         diff: call.diff || for_journal,
         largest_diff: for_journal.then_some(crate::journal::changes::LARGEST).or_else(|| {
             call.run.shared.settings.number("MAX_FILE_SIZE_FOR_DIFF").and_then(|it| it.try_into().ok())
@@ -72,7 +73,17 @@ pub(super) async fn module(
     args: Dict,
     blobs: Vec<Blob>,
 ) -> Result<Dict, TaskFailure> {
-    let own = own_module(call, name);
+    module_from(call, name, own_module(call, name), args, blobs).await
+}
+
+/// The same, with the file of the module if the built-in one must not run.
+pub(super) async fn module_from(
+    call: &ActionCall<'_>,
+    name: &str,
+    own: Option<std::path::PathBuf>,
+    args: Dict,
+    blobs: Vec<Blob>,
+) -> Result<Dict, TaskFailure> {
     let is_foreign = own.is_some() || quorate_agent::modules::find(name).is_none();
     let mut result = run_module(call, name, own, args, blobs).await?;
     remove_internals(&mut result, is_foreign);
@@ -123,19 +134,32 @@ async fn run_module(
     args: Dict,
     blobs: Vec<Blob>,
 ) -> Result<Dict, TaskFailure> {
+    let short = crate::playbook::short_name(name);
+    let (mut job, mut blobs) = (job(call, name, args), blobs);
+    let is_foreign = own.is_some() || quorate_agent::modules::find(name).is_none();
+    match short {
+        _ if is_foreign || short == "pip" => job.python = interpreter(call, "python")?,
+        // facts need no Python, and the variable may depend on them
+        "setup" => job.python = interpreter(call, "python").unwrap_or_default(),
+        "shell" if job.args.get("executable").is_none_or(Value::is_null) => {
+            let configured = || call.run.shared.settings.text("DEFAULT_EXECUTABLE").to_owned();
+            let shell = host_variable(call, "ansible_shell_executable")?.unwrap_or_else(configured);
+            if shell != "/bin/sh" && !shell.is_empty() && !shell.contains(' ') {
+                job.args.insert("executable", shell);
+            }
+        }
+        _ => {}
+    }
     // the arguments were rendered without other hosts' state: begin again
     if call.scope.view.as_ref().is_some_and(|view| view.needs_others()) {
         return Err(TaskFailure::default());
     }
-    let short = crate::playbook::short_name(name);
-    let (mut job, mut blobs) = (job(call, name, args), blobs);
-    if own.is_some() || quorate_agent::modules::find(name).is_none() {
+    if is_foreign {
         let found = match own {
             Some(path) => Some(foreign(call, short, &path).await?),
-            None => match super::python_modules::pack_installed(call, name).await? {
-                Some(payload) => Some(program(call, short, packed_text(&payload), true)?),
-                None => None,
-            },
+            None => super::python_modules::pack_installed(call, name)
+                .await?
+                .map(|payload| program(short, payload.as_bytes())),
         };
         let Some((program, blob)) = found else {
             let mut failure = TaskFailure::action(format!("Quorate does not have the module {short}."));
@@ -446,7 +470,7 @@ async fn foreign(
         _ => None,
     };
     if let Some(payload) = packed {
-        return program(call, name, packed_text(&payload), true);
+        return Ok(program(name, payload.as_bytes()));
     }
     if std::str::from_utf8(&bytes).is_ok_and(uses_ansible_libraries) {
         let mut failure = TaskFailure::action(format!(
@@ -459,24 +483,31 @@ async fn foreign(
         );
         return Err(failure);
     }
-    program(call, name, bytes, false)
+    Ok(program(name, &with_interpreter(call, bytes)?))
 }
 
-/// The text of a packed module. Its first line selects the host's `python3`, which a variable can override.
-fn packed_text(payload: &str) -> Vec<u8> {
-    match payload.split_once('\n') {
-        Some((_, rest)) => format!("#!/usr/bin/env python3\n{rest}").into_bytes(),
-        None => payload.as_bytes().to_vec(),
-    }
+/// A variable of the host on which the task runs, rendered.
+fn host_variable(call: &ActionCall<'_>, name: &str) -> Result<Option<String>, TaskFailure> {
+    let of_delegate = call.delegated.map(|host| call.scope.of_delegate(host));
+    let scope = of_delegate.as_ref().unwrap_or(call.scope);
+    let Some(raw) = scope.locals.get(name).cloned().or_else(|| scope.lookup(name)) else { return Ok(None) };
+    let value = render::value(scope, &raw).map_err(|e| {
+        let text = format!("Error while resolving value for '{name}': {e}");
+        TaskFailure::task(call.step, vec![(text, call.step.task.span)]).because(&e)
+    })?;
+    Ok((!matches!(value, Value::Null | Value::Omit)).then(|| str_of(&value)))
 }
 
-/// Prepares a program to run as a module. The host's variables can select its interpreter.
-fn program(
-    call: &ActionCall<'_>,
-    name: &str,
-    mut bytes: Vec<u8>,
-    is_packed: bool,
-) -> Result<(Dict, Blob), TaskFailure> {
+/// The interpreter that is set for a language. `None` if the host chooses it.
+fn interpreter(call: &ActionCall<'_>, language: &str) -> Result<Option<String>, TaskFailure> {
+    let configured = call.run.shared.settings.some("INTERPRETER_PYTHON").filter(|_| language == "python");
+    let line =
+        host_variable(call, &format!("ansible_{language}_interpreter"))?.or(configured.map(str::to_owned));
+    Ok(line.filter(|line| !line.is_empty() && line != "auto" && !line.starts_with("auto_")))
+}
+
+/// A script with the host's interpreter in its first line.
+fn with_interpreter(call: &ActionCall<'_>, mut bytes: Vec<u8>) -> Result<Vec<u8>, TaskFailure> {
     if let Ok(text) = std::str::from_utf8(&bytes) {
         // `ansible_bash_interpreter` replaces the program of the first line
         if let Some(line) = text.lines().next().filter(|line| line.starts_with("#!")) {
@@ -488,16 +519,8 @@ fn program(
                 [] => (String::new(), &[][..]),
             };
             let family = if program.starts_with("python") { "python" } else { program.as_str() };
-            let variable = format!("ansible_{family}_interpreter");
-            let raw = call.scope.locals.get(&variable).cloned().or_else(|| call.scope.lookup(&variable));
-            // with `auto`, Ansible would search for an interpreter; the first line of the packed module has one
-            let raw = raw.filter(|raw| !(is_packed && str_of(raw).starts_with("auto")));
-            if let Some(raw) = raw {
-                let wanted = crate::vars::render::value(call.scope, &raw).map_err(|e| {
-                    let text = format!("Error while resolving value for '{variable}': {e}");
-                    TaskFailure::task(call.step, vec![(text, call.step.task.span)]).because(&e)
-                })?;
-                let mut first = format!("#!{}", str_of(&wanted));
+            if let Some(wanted) = interpreter(call, family)? {
+                let mut first = format!("#!{wanted}");
                 for word in rest {
                     first.push_str(&format!(" {word}"));
                 }
@@ -505,9 +528,14 @@ fn program(
             }
         }
     }
-    let hash = quorate_agent::protocol::hash_of(&bytes);
-    let blob = Blob { hash, source: crate::connect::BlobSource::Bytes(bytes.into()) };
-    Ok((dict! {"_content" => hex(&hash), "_name" => name}, blob))
+    Ok(bytes)
+}
+
+/// The arguments and the content with which the helper runs a program as a module.
+fn program(name: &str, bytes: &[u8]) -> (Dict, Blob) {
+    let hash = quorate_agent::protocol::hash_of(bytes);
+    let blob = Blob { hash, source: crate::connect::BlobSource::Bytes(bytes.to_vec().into()) };
+    (dict! {"_content" => hex(&hash), "_name" => name}, blob)
 }
 
 fn rand_digits() -> u64 {

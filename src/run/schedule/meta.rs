@@ -162,6 +162,14 @@ impl Schedule {
                     host.behind = !self.rules.free;
                     host.clear_errors();
                 }
+                // it continues with the handlers at the end of the section in which it has failed
+                HostStatus::Failed if self.rules.force_handlers && !host.ends_section => {
+                    let is_end = |slot: &Slot| matches!(slot, Slot { node: SlotContent::Flush, only: None });
+                    let rest = self.program.get(host.at..).unwrap_or_default();
+                    host.at += rest.iter().position(is_end).unwrap_or(rest.len());
+                    host.leave_blocks();
+                    host.clear_errors();
+                }
                 // the host takes part in later plays, but not in the rest of this one
                 HostStatus::Failed => host.status = HostStatus::Ended,
                 // it continues; failures that are pending until an `always` ends are dropped

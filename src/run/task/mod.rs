@@ -621,6 +621,11 @@ impl TaskExecution<'_> {
         mut result: Dict,
         mut effects: Vec<PlayEffect>,
     ) -> Attempt {
+        if call.module == "debug" && !call.no_log && crate::secrets::debug_shows() {
+            for line in result::masked_entries(&result) {
+                (self.emit)(Event::Verbose(super::UNMASKED, format!("secret: [{}] {line}", self.host)));
+            }
+        }
         result::hide_if_secret(&mut result, call.no_log);
         result::complete(&mut result, self.step, call.diff);
         if let Some(Value::Dict(facts)) = result.get("ansible_facts")
@@ -660,8 +665,9 @@ impl TaskExecution<'_> {
         if self.needs_others() {
             return Err(TaskFailure::default());
         }
+        let is_plugin = actions::action_plugins::of(call).is_some();
         if let Some(pipelined) = self.pipelined
-            && (super::Guard::is_interested(call) || actions::rollback::is_armed(call))
+            && (is_plugin || super::Guard::is_interested(call) || actions::rollback::is_armed(call))
         {
             pipelined.forbid_next();
             if pipelined.defer() {
@@ -671,17 +677,8 @@ impl TaskExecution<'_> {
         if let Some(forecast) = self.run.forecast.get() {
             forecast.calls(&call.outline());
         }
-        actions::rollback::before(call).await?;
-        let permit = match self.run.guard.check_step(call).await {
-            Ok(permit) => permit,
-            Err(refusal) => {
-                if let Some(journal) = self.run.journal.get() {
-                    journal.refused(&refusal.text);
-                }
-                self.run.emit(Event::Refused { text: refusal.text.clone() });
-                return Err(refusal.into_failure());
-            }
-        };
+        // the guard checks each module and command that a plug-in runs
+        let permit = if is_plugin { None } else { actions::permit(call).await? };
         let work = actions::run(call);
         let outcome = match timeout {
             None => work.await,

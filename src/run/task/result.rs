@@ -131,6 +131,21 @@ pub(super) fn masked(result: &Dict) -> Dict {
     result.iter().map(|(k, v)| (k.clone(), v.map_text(&hide))).collect()
 }
 
+/// The entries of a result that the output masks, in plain text.
+pub(super) fn masked_entries(result: &Dict) -> Vec<String> {
+    let lines = |entries: &Dict| -> Vec<String> {
+        entries
+            .iter()
+            .map(|(key, value)| format!("{}: {}", key.json_text(), quorate_value::to_json(value)))
+            .collect()
+    };
+    let shown = lines(&masked(result));
+    lines(result)
+        .into_iter()
+        .filter(|line| !shown.contains(line) || crate::secrets::scrub(line) != *line)
+        .collect()
+}
+
 /// Whether a result has a true value under this key.
 pub(super) fn is_set(result: &Dict, key: &str) -> bool {
     result.get(key).is_some_and(Value::is_truthy)

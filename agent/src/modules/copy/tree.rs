@@ -10,7 +10,7 @@ use quorate_value::{Dict, Value};
 use std::path::Path;
 
 /// Copies a tree to `dest`. The entries of the manifest have a relative `path` and a `kind`: a `file` also has `hash`,
-/// `size`, `mode` and `source`, a `link` has `target`, a `directory` has nothing else.
+/// `size`, `mode` and `source`, a `link` has `target`, the `directory` that the task names has `top`.
 pub(super) fn copy_tree(args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
     let root = args.text("dest").trim_end_matches('/').to_owned();
     let is_file = |entry: &&Value| entry.as_dict().and_then(|it| it.get("kind")?.as_str()) == Some("file");
@@ -146,6 +146,8 @@ impl Tree<'_> {
         let dest = if path.is_empty() { self.root.to_owned() } else { format!("{}/{path}", self.root) };
         match text("kind") {
             Some("file") => self.file(entry, dest, unchanged),
+            // the folder that the task names keeps its attributes if it exists
+            Some("directory") if entry.contains_key("top") && Path::new(&dest).is_dir() => Ok(()),
             Some("directory") => self.directory(&dest),
             Some("link") => self.link(&dest, text("target").unwrap_or_default()),
             other => Err(Failure::new(format!(

@@ -85,11 +85,7 @@ impl UnpackOptions {
 
     /// The path of a member below the destination; `None` if it is not selected. Names that lead outside are an error.
     pub(super) fn relative_path(&self, name: &str) -> io::Result<Option<PathBuf>> {
-        let plain = name.trim_start_matches("./").trim_matches('/');
-        if self.exclude.iter().any(|pattern| excludes(pattern, name, plain)) {
-            return Ok(None);
-        }
-        if !self.include.is_empty() && !self.include.iter().any(|pattern| includes(pattern, plain)) {
+        if !self.selects(name) {
             return Ok(None);
         }
         let mut parts = Vec::new();
@@ -116,6 +112,18 @@ impl UnpackOptions {
             parts.drain(..dropped);
         }
         Ok(Some(parts.iter().collect()))
+    }
+
+    /// The name of a selected member as `tar` lists it: empty if all of its components are stripped.
+    pub(super) fn listed_name<'a>(&self, name: &'a str) -> Option<&'a str> {
+        self.selects(name)
+            .then(|| name.splitn(self.strip.saturating_add(1), '/').nth(self.strip).unwrap_or_default())
+    }
+
+    fn selects(&self, name: &str) -> bool {
+        let plain = name.trim_start_matches("./").trim_matches('/');
+        !self.exclude.iter().any(|pattern| excludes(pattern, name, plain))
+            && (self.include.is_empty() || self.include.iter().any(|pattern| includes(pattern, plain)))
     }
 }
 

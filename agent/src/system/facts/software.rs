@@ -7,9 +7,13 @@ use quorate_value::{Dict, Key, Value, dict, from_json_str};
 pub fn python_version(host: &FactSource) -> Option<(String, String)> {
     let candidates =
         ["/usr/bin/python3", "/usr/libexec/platform-python", "/usr/bin/python", "/usr/local/bin/python3"];
-    let path = candidates.into_iter().find(|path| host.exists(path))?;
-    let stdout = host.output_of(path, &["-V"])?;
-    Some((path.to_owned(), stdout.trim().strip_prefix("Python ")?.to_owned()))
+    let chosen = host.python.iter().rfind(|word| !word.starts_with('-'));
+    let chosen = chosen.and_then(|name| crate::system::process::which(name, &[]));
+    chosen.as_deref().into_iter().chain(candidates.into_iter().filter(|path| host.exists(path))).find_map(
+        |path| {
+            Some((path.to_owned(), host.output_of(path, &["-V"])?.trim().strip_prefix("Python ")?.to_owned()))
+        },
+    )
 }
 
 /// The fact `python`; nothing if the host has no Python.

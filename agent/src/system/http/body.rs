@@ -136,7 +136,15 @@ pub(super) fn read_response(
         Some("gzip" | "x-gzip") => ResponseBody::of(flate2::read::MultiGzDecoder::new(framed)),
         _ => ResponseBody::of(framed),
     };
-    Ok(HttpResponse { status, reason, headers, url, endless: false, body })
+    Ok(HttpResponse {
+        status,
+        reason,
+        headers,
+        url,
+        endless: false,
+        cookies: super::CookieJar::default(),
+        body,
+    })
 }
 
 type Head = (u16, String, Vec<(String, String)>);

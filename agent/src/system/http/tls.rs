@@ -1,7 +1,8 @@
 //! TLS: trusted certificates, the client's certificate, and errors with OpenSSL's messages.
 
 use super::stream::Socket;
-use super::{HttpError, TlsOptions};
+use super::{HttpError, TlsOptions, plain_certificate as plain};
+use crate::system::pki::cert::Certificate;
 use crate::system::process::Cancel;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -68,6 +69,7 @@ fn openssl_message(error: &io::Error, host: &str) -> String {
             }
             other => failed(&other.to_string()),
         },
+        Some(Error::General(why)) => failed(why),
         Some(Error::AlertReceived(alert)) => format!("[SSL] the server refused the connection: {alert:?}"),
         Some(other) => format!("[SSL] {other}"),
         None if error.kind() == io::ErrorKind::UnexpectedEof => {
@@ -165,7 +167,8 @@ fn read_directory(path: &str) -> Result<Vec<CertificateDer<'static>>, ConfigErro
     if found.is_empty() { Err(ConfigError::EmptyDirectory(path.to_owned())) } else { Ok(found) }
 }
 
-/// Checks certificates by the usual rules and one of OpenSSL's: a certificate that is itself trusted needs no issuer.
+/// Checks certificates by the usual rules and some of OpenSSL's: a certificate that is itself trusted needs no issuer,
+/// and [`plain`] ones are accepted.
 #[derive(Debug)]
 struct TrustingVerifier {
     inner: Arc<WebPkiServerVerifier>,
@@ -185,22 +188,33 @@ impl ServerCertVerifier for TrustingVerifier {
     ) -> Result<ServerCertVerified, Error> {
         let usual = self.inner.verify_server_cert(end_entity, intermediates, server_name, ocsp, now);
         let itself = || self.trusted.iter().any(|known| known.as_ref() == end_entity.as_ref());
-        match usual {
-            Err(Error::InvalidCertificate(CertificateError::Other(_) | CertificateError::UnknownIssuer))
-                if itself() =>
-            {
-                if !self.any_name {
-                    let parsed = ParsedCertificate::try_from(end_entity)?;
-                    rustls::client::verify_server_name(&parsed, server_name)?;
-                }
-                Ok(ServerCertVerified::assertion())
+        let checked = match (usual, plain::of_version_1(end_entity)) {
+            (_, Some(leaf)) => plain::verify_version_1(&leaf, &self.trusted, now, &self.algorithms)
+                .and(Err(CertificateError::NotValidForName.into())),
+            (
+                Err(Error::InvalidCertificate(CertificateError::Other(_) | CertificateError::UnknownIssuer)),
+                _,
+            ) if itself() => {
+                rustls::client::verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)
             }
+            (usual, _) => usual.map(drop),
+        };
+        match checked {
             // The name is checked last, so everything else about the certificate is valid.
             Err(Error::InvalidCertificate(
-                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) if self.any_name => Ok(ServerCertVerified::assertion()),
-            usual => usual,
+                mismatch @ (CertificateError::NotValidForName
+                | CertificateError::NotValidForNameContext { .. }),
+            )) => {
+                if !self.any_name {
+                    let leaf = Certificate::read(end_entity)
+                        .ok()
+                        .filter(|it| plain::has_common_name(it, server_name));
+                    plain::unconstrained_chain(&leaf.ok_or(mismatch)?, intermediates, &self.trusted, now)?;
+                }
+            }
+            other => other?,
         }
+        Ok(ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
@@ -209,6 +223,9 @@ impl ServerCertVerifier for TrustingVerifier {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
+        if let Some(leaf) = plain::of_version_1(cert) {
+            return plain::verify_tls12_signature(message, &leaf, dss, &self.algorithms);
+        }
         rustls::crypto::verify_tls12_signature(message, cert, dss, &self.algorithms)
     }
 
@@ -218,6 +235,10 @@ impl ServerCertVerifier for TrustingVerifier {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
+        if let Some(leaf) = plain::of_version_1(cert) {
+            let key = leaf.public.der.into();
+            return rustls::crypto::verify_tls13_signature_with_raw_key(message, &key, dss, &self.algorithms);
+        }
         rustls::crypto::verify_tls13_signature(message, cert, dss, &self.algorithms)
     }
 

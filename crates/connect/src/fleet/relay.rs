@@ -111,6 +111,7 @@ impl SentTarget {
             host_key_checking: self.host_key_checking,
             timeout: self.timeout,
             retries: self.retries,
+            remote_tmp: None,
         }
     }
 }

@@ -87,6 +87,8 @@ pub struct Loader {
 pub struct LoadContext {
     /// The folder of the file being read.
     pub dir: PathBuf,
+    /// The folder in the name by which that file was included or imported, if the name has one.
+    pub via: Option<Arc<Path>>,
     /// The folder of the playbook that has the play; empty for that of the first playbook.
     pub beside: PathBuf,
     /// The folder of the role that contains the tasks.
@@ -99,6 +101,15 @@ pub struct LoadContext {
     pub handlers: bool,
     /// The `collections` that apply.
     pub collections: Vec<String>,
+}
+
+impl LoadContext {
+    /// The context of the file that a task includes or imports by this name.
+    #[must_use]
+    pub fn through(&self, name: &str) -> Self {
+        let via = Path::new(name).parent().filter(|folder| !folder.as_os_str().is_empty()).map(Arc::from);
+        LoadContext { via, ..self.clone() }
+    }
 }
 
 /// The files of a role that replace its `main` files.
@@ -905,6 +916,7 @@ impl Loader {
         }
         let inner = LoadContext {
             dir: path.join("tasks"),
+            via: None,
             beside: around.beside.clone(),
             role_dir: Some(path.clone()),
             parents,
@@ -1068,9 +1080,20 @@ impl Loader {
         self.entries(&node, &LoadContext { dir, ..around.clone() }, "tasks")
     }
 
-    /// Finds the file of `include_tasks: name` for tasks in this context.
-    pub fn find_tasks(&self, name: &str, around: &LoadContext) -> Option<PathBuf> {
-        let mut dirs = vec![around.dir.clone()];
+    /// Finds the file that a task in this context includes or imports. If several folders have the name, the choice is
+    /// ansible-core's, which is not always the file beside the task.
+    pub fn find_tasks(&self, name: &str, around: &LoadContext, is_import: bool) -> Option<PathBuf> {
+        let top = self.beside(around);
+        let mut dirs = match &around.role_dir {
+            None => around.via.iter().map(|via| top.join(via)).chain([top.to_path_buf()]).collect(),
+            Some(_) if is_import && around.via.is_some() => Vec::new(),
+            Some(role) => vec![role.join(if around.handlers { "handlers" } else { "tasks" })],
+        };
+        // a task in the first of these folders keeps the form of its path
+        if dirs.first().is_some_and(|first| crate::whole_folder(first) == crate::whole_folder(&around.dir)) {
+            dirs.clear();
+        }
+        dirs.push(around.dir.clone());
         if let Some(role) = &around.role_dir {
             if around.handlers {
                 dirs.push(role.join("handlers"));
@@ -1078,9 +1101,7 @@ impl Loader {
             dirs.push(role.join("tasks"));
             dirs.push(role.clone());
         }
-        let beside = self.beside(around);
-        dirs.push(beside.join("tasks"));
-        dirs.push(beside.to_path_buf());
+        dirs.extend([top.join("tasks"), top.to_path_buf()]);
         let name = Path::new(name);
         if name.is_absolute() {
             return name.is_file().then(|| name.to_path_buf());
@@ -1155,7 +1176,7 @@ impl Loader {
         let Some(name) = name.as_str().filter(|name| !name.is_empty()) else {
             return Err(Diag::error("E0133", "No file specified for import_tasks").at(task.span));
         };
-        let Some(path) = self.find_tasks(name.trim(), around) else {
+        let Some(path) = self.find_tasks(name.trim(), around, true) else {
             return Err(missing_file(&around.dir.join(name), task.action.name.span(), "tasks"));
         };
         if around.vars.len() > 200 {
@@ -1165,7 +1186,7 @@ impl Loader {
             )
             .at(task.span));
         }
-        self.task_file(&path, &LoadContext { vars, ..around.clone() })
+        self.task_file(&path, &LoadContext { vars, ..around.through(name.trim()) })
     }
 
     fn import_role(&self, task: &Task, around: &LoadContext) -> Loaded<Arc<RoleUse>> {
@@ -1356,6 +1377,7 @@ impl Loader {
         // Created inside the `Arc`: a task is large, and moving it there later would be slow.
         let mut made = Arc::new(Task::plain("", "", Dict::new(), node.span));
         let task = Arc::get_mut(&mut made).expect("nobody else has it yet");
+        task.via.clone_from(&around.via);
         let mut candidates: Vec<(&str, &quorate_yaml::MappingEntry)> = Vec::new();
         let (mut extra_args, mut no_lookup) = (None, None);
         for (key, entry) in mapping.iter() {

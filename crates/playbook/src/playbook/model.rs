@@ -243,6 +243,8 @@ impl OwnResultUse {
 /// A task or a handler.
 #[derive(Debug, Clone)]
 pub struct Task {
+    /// The folder in the name by which its file was included or imported, if the name has one.
+    pub via: Option<Arc<std::path::Path>>,
     /// The start of the task.
     pub span: Span,
     /// The name, as written.
@@ -308,6 +310,7 @@ impl Task {
     /// Creates a task that has only a name, a module and arguments.
     pub fn plain(name: &str, module: &str, args: Dict, span: Span) -> Self {
         Task {
+            via: None,
             span,
             name: (!name.is_empty()).then(|| Str::new(name)),
             action: TaskAction {
