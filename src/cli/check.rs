@@ -112,7 +112,7 @@ fn check(args: &Args) -> Result<u8, CommandError> {
     };
     let mut found = all(&paths, &shape)?;
     let settings = crate::settings::Settings::load(&crate::environment, &crate::whole_folder(Path::new("")))?;
-    names::check(&paths, &crate::vars::render::engine(&settings), &mut found.diags);
+    names::check(&paths, &shape.extra_vars, &crate::vars::render::engine(&settings), &mut found.diags);
     if let Some(own) = common::roles_before_installation(&settings).filter(|_| found.playbooks > 0) {
         let text =
             format!("no folder of `roles_path` exists, so the roles in {} were checked", own.display());

@@ -337,7 +337,9 @@ pub fn start_silent(project: &Project) -> Arc<Run> {
 
 /// As [`start`], for ad-hoc commands, which print a block (or a line) for each host.
 pub fn start_minimal(project: &Project, one_line: bool, tree: Option<&str>) -> Arc<Run> {
-    if !one_line && tree.is_none() && project.shared.settings.flag("DEFAULT_LOAD_CALLBACK_PLUGINS") {
+    let settings = &project.shared.settings;
+    let is_chosen = settings.text("DEFAULT_STDOUT_CALLBACK") != "default";
+    if !one_line && tree.is_none() && is_chosen && settings.flag("DEFAULT_LOAD_CALLBACK_PLUGINS") {
         return start(project);
     }
     start_with_minimal_output(project, one_line, tree)

@@ -205,11 +205,10 @@ impl Search<'_> {
                 let help = "replace the task by tasks with modules, or run this playbook with ansible-core";
                 self.found.own.push(error(why, help, span));
             }
+            Some(OwnAction::Plugin(_)) if self.plugins.can_run() => {}
             Some(OwnAction::Plugin(file)) => {
-                if !self.plugins.can_run() {
-                    let why = format!("`{written}` is an action plug-in in Python ({})", file.display());
-                    self.found.own.push(error(why, INSTALL, span));
-                }
+                let why = format!("`{written}` is an action plug-in in Python ({})", file.display());
+                self.found.own.push(error(why, INSTALL, span));
             }
             Some(OwnAction::Module(file)) => {
                 let needs_python =

@@ -906,9 +906,6 @@ impl Runner {
         };
         let reason = format!("{word} conditional evaluated to False{rest}");
         self.emit(batch, step.id, Event::Verbose(2, format!("META: {reason}")));
-        if action == MetaAction::ClearHostErrors {
-            return;
-        }
         let outcome = crate::report::ReportedResult {
             host: name.clone(),
             delegate: None,

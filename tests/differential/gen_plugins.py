@@ -55,7 +55,7 @@ CASES: dict[str, tuple[dict[str, str], list[str]]] = {
     ),
     "an action fails": (
         {"action/own.py": action("if self._task.args: raise AnsibleActionFail('no')\nreturn {'failed': True, 'msg': 'never'}")},
-        ["{OWN.own: {a: 1}, register: a, failed_when: false}", "{OWN.own: {}, register: b, failed_when: false}", "debug: msg={{ [a.msg, b.msg] }}"],
+        ["{OWN.own: {a: 1}, register: a, failed_when: false, ignore_errors: true}", "{OWN.own: {}, register: b, failed_when: false}", "debug: msg={{ [a.msg, b.msg] }}"],
     ),
     "a module hides a built-in one": (
         {"modules/ping.py": MODULE},

@@ -130,7 +130,7 @@ class Generator:
                 args["apply"] = self.keywords({}, "apply")
             return self.keywords(include, how)
         if self.wants("meta", 0.15):
-            action = self.dice.choice(["flush_handlers"] * 4 + ["end_host", "end_host", "end_play", "end_batch", "noop"])
+            action = self.dice.choice(["flush_handlers"] * 4 + ["end_host", "end_host", "end_play", "end_batch", "noop", "clear_host_errors", "clear_host_errors"])
             meta: Entry = {"name": self.label("m"), "meta": action}
             return meta | ({"when": self.condition()} if self.dice.random() < 0.6 else {})
         return self.task()

@@ -407,8 +407,8 @@ impl Engine {
 
     /// The syntax of template files, with the extensions of this engine.
     pub fn file_syntax(&self) -> TemplateSyntax {
-        let TemplateSyntax { loop_controls, do_statement, .. } = self.options.style;
-        TemplateSyntax { loop_controls, do_statement, ..TemplateSyntax::file() }
+        let TemplateSyntax { do_statement, loop_controls, .. } = self.options.style;
+        TemplateSyntax { do_statement, loop_controls, ..TemplateSyntax::file() }
     }
 
     fn expression(&self, vm: &Vm, template: &Arc<Template>, origin: Span) -> Result<(V, bool)> {

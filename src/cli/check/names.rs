@@ -22,7 +22,7 @@ const BUILT_IN: [&str; 9] = ["item", "_task", "lookup", "query", "q", "now", "un
 const CONDITIONS: [&str; 6] = ["when", "changed_when", "failed_when", "until", "that", "var"];
 
 /// Adds a warning for each variable that playbooks and tasks read and that nothing defines.
-pub(super) fn check(paths: &[PathBuf], engine: &Engine, found: &mut Vec<Diag>) {
+pub(super) fn check(paths: &[PathBuf], extra: &[String], engine: &Engine, found: &mut Vec<Diag>) {
     let mut all = Vec::new();
     files::walk(Path::new("."), &mut all, 0);
     all.extend(paths.iter().cloned());
@@ -35,8 +35,9 @@ pub(super) fn check(paths: &[PathBuf], engine: &Engine, found: &mut Vec<Diag>) {
         r"([A-Za-z_]\w*)\s+is\s+(?:not\s+)?(?:un)?defined",
     ];
     let patterns: Vec<Regex> = patterns.iter().filter_map(|pattern| Regex::new(pattern).ok()).collect();
-    for path in &all {
-        let Ok(bytes) = quorate_value::read(path) else { continue };
+    all.extend(extra.iter().filter_map(|text| text.strip_prefix('@')).map(PathBuf::from));
+    let of_files = all.iter().filter_map(|path| quorate_value::read(path).ok());
+    for bytes in of_files.chain(extra.iter().map(|text| text.clone().into_bytes())) {
         if bytes.starts_with(b"$ANSIBLE_VAULT") {
             return;
         }

@@ -1,7 +1,7 @@
 //! The description of each setting, and whether it has an effect in Quorate.
 //!
 //! **Invariant:** every key of [`crate::settings::KEYS`] is in this table once, and has the effect `Works` only if the
-//! program uses it. The tests below check this: they search for its name in the sources.
+//! program uses it, and a test of a command sets it. The tests below search the sources and `tests/` for both.
 
 /// The effect of a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -153,6 +153,31 @@ mod tests {
         described.sort_unstable();
         known.sort_unstable();
         assert_eq!(described, known);
+    }
+
+    /// `tests/cli/ansible-settings.txt` is the usual place for such a test.
+    #[test]
+    fn working_settings_are_set_in_a_test_of_their_effect() {
+        let top = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
+        let folders = ["", "cli", "lab", "hosts", "playbooks", "differential/playbooks"];
+        let files = folders
+            .iter()
+            .flat_map(|folder| top.join(folder).read_dir().unwrap())
+            .map(|it| it.unwrap().path());
+        // these only show settings
+        let files = files.filter(|path| !path.ends_with("ansible-config.txt") && !path.ends_with("help.txt"));
+        let text = files
+            .filter_map(|path| std::fs::read_to_string(path).ok())
+            .collect::<String>()
+            .replace("\\n", "\n");
+        let words: std::collections::HashSet<&str> =
+            text.split(|c: char| !c.is_ascii_uppercase() && !c.is_ascii_digit() && c != '_').collect();
+        let untested = crate::settings::KEYS.iter().filter(|key| {
+            matches!(about(key.name), Some((Works, _)))
+                && !key.env.iter().any(|name| words.contains(name))
+                && !key.ini.iter().any(|(_, name)| text.contains(&format!("\n{name} =")))
+        });
+        assert_eq!(untested.map(|key| key.name).collect::<Vec<_>>(), [""; 0]);
     }
 
     #[test]

@@ -123,7 +123,7 @@ class OnHost(ActionBase):
     """Replaces the methods of all plug-ins that reach a host, also of those that another plug-in loads."""
 
     def _execute_module(
-        self, module_name: Any = None, module_args: Any = None, *_: Any, wrap_async: bool = False, **__: Any
+        self, module_name: Any = None, module_args: Any = None, *_: Any, wrap_async: bool = False, **options: Any
     ) -> Entries:
         task = self._task
         name, args = module_name or task.action, dict(task.args if module_args is None else module_args)
@@ -136,7 +136,7 @@ class OnHost(ActionBase):
             if is_own or (name.startswith(("ansible.builtin.", "ansible.posix.")) and (has_hidden or name.split(".")[-1] in IN_PYTHON)):
                 file = found.plugin_resolved_path
         modes = {"check": task.check_mode, "diff": task.diff, "background": wrap_async, "become": True}
-        return ask("module", name=name, file=file, args=args, **modes)
+        return ask("module", name=name, file=file, args=args, ignores_unknown=options.get("ignore_unknown_opts"), **modes)
 
     def _low_level_execute_command(
         self, cmd: str, sudoable: bool = True, in_data: Any = None, executable: Any = None, *_: Any, chdir: Any = None, **__: Any
@@ -209,7 +209,7 @@ def run(asked: Entries) -> Any:
     variables["vars"] = dict(variables)
     try:
         return load(asked, files, variables).run(task_vars=variables)
-    except (errors.AnsibleActionFail, errors.AnsibleActionSkip) as ended:
+    except errors.AnsibleActionSkip as ended:
         return {"msg": str(ended), **ended.result}
     finally:
         files.cleanup_all_tmp_files()
@@ -222,6 +222,9 @@ def serve(asked: Entries) -> None:
     try:
         with contextlib.redirect_stdout(printed), contextlib.redirect_stderr(printed):
             answer = {"value": to_wire(run(asked))}
+    except errors.AnsibleActionFail as problem:
+        result = {key: value for key, value in problem.result.items() if key != "exception"}
+        answer = {"failed": str(problem), "result": {"msg": str(problem), **result}}
     except Exception as problem:  # noqa: BLE001 (plug-ins can raise any exception)
         answer = {"failed": str(problem) or type(problem).__name__}
     say({**answer, "printed": printed.getvalue()})

@@ -138,7 +138,11 @@ pub(super) async fn run(call: &ActionCall<'_>, plugin: String) -> ActionResult {
         (None, Some(result)) => Ok((result.clone(), Vec::new())),
         (None, None) => {
             let why = end.get("failed").map_or_else(|| format!("`{plugin}` returned no mapping"), str_of);
-            Err(TaskFailure::task(call.step, vec![(why, call.step.task.span)]))
+            let mut failure = TaskFailure::task(call.step, vec![(why, call.step.task.span)]);
+            if let Some(Value::Dict(result)) = end.get("result") {
+                failure.result.update(result);
+            }
+            Err(failure)
         }
     }
 }
@@ -214,10 +218,16 @@ fn evaluate(scope: &TaskScope, request: &Dict) -> Dict {
 async fn on_host(task: &ActionCall<'_>, kind: &str, request: &Dict) -> ActionResult {
     let flag = |name: &str| request.get(name).is_some_and(Value::is_truthy);
     let name = request.get("name").map(str_of).unwrap_or_default();
+    let mut args = request.get("args").and_then(Value::as_dict).cloned().unwrap_or_default();
+    if let Some(module) = quorate_agent::modules::find(&name).filter(|_| flag("ignores_unknown")) {
+        let is_known =
+            |key: &str| module.spec().all_params().any(|it| it.name == key || it.aliases.contains(&key));
+        args.retain(|key, _| key.as_str().is_some_and(is_known));
+    }
     let call = &ActionCall {
         module: short_name(&name).to_owned(),
         module_as_written: name.clone(),
-        args: request.get("args").and_then(Value::as_dict).cloned().unwrap_or_default(),
+        args,
         check: flag("check"),
         diff: flag("diff"),
         become_: task.become_.filter(|_| flag("become")),

@@ -548,7 +548,9 @@ impl TaskExecution<'_> {
                     failure.links = vec![(format!("Task failed: Action failed: {message}"), task.span)];
                 }
                 let attempt = self.failed(scope, failure);
-                if attempt.status != Status::Failed || attempt.never_began() {
+                // `failed_when` judges what a plug-in returns, not what it raises
+                let is_raised = actions::action_plugins::of(&call).is_some();
+                if attempt.status != Status::Failed || attempt.never_began() || is_raised {
                     return Ok(Attempt { delegate, ..attempt });
                 }
                 attempt

@@ -198,7 +198,7 @@ impl Collections {
         };
         let built_in = BUILT_IN_GROUPS.iter().find(|(name, _)| *name == owner);
         if let Some((_, first)) = built_in.filter(|_| short == "all") {
-            let specs = modules::names().filter_map(modules::find).map(|module| module.spec());
+            let specs = modules::names().filter_map(modules::find).map(quorate_agent::module::Module::spec);
             members.extend(specs.filter(|spec| spec.collection == *first).map(|spec| spec.name.to_owned()));
         }
         let Some((collection, _)) = self.of(group) else {
