@@ -149,8 +149,9 @@ pub struct Project {
 impl Project {
     /// Fails if hosts or variables are missing because a source could not be read. Called before tasks run.
     pub(super) fn require_whole_inventory(&self) -> Result<(), CommandError> {
-        let counts = |failure: &&_| !self.shared.options.lenient && !self.shared.is_only_missing(failure);
-        let Some(failure) = self.unread.iter().find(counts) else { return Ok(()) };
+        let Some(failure) = self.unread.iter().find(|failure| self.shared.ends_run(failure)) else {
+            return Ok(());
+        };
         Err(CommandError::start(format!(
             "cannot read the inventory source {}, so nothing was run; correct it, or pass --lenient to run without it",
             failure.source
@@ -336,7 +337,9 @@ pub fn start_silent(project: &Project) -> Arc<Run> {
 
 /// As [`start`], for ad-hoc commands, which print a block (or a line) for each host.
 pub fn start_minimal(project: &Project, one_line: bool, tree: Option<&str>) -> Arc<Run> {
-    if !one_line && tree.is_none() && project.shared.settings.flag("DEFAULT_LOAD_CALLBACK_PLUGINS") {
+    let settings = &project.shared.settings;
+    let is_chosen = settings.text("DEFAULT_STDOUT_CALLBACK") != "default";
+    if !one_line && tree.is_none() && is_chosen && settings.flag("DEFAULT_LOAD_CALLBACK_PLUGINS") {
         return start(project);
     }
     start_with_minimal_output(project, one_line, tree)
@@ -406,7 +409,8 @@ fn print_config_file(project: &Project) {
     }
 }
 
-/// The output of `--version` of Ansible's programs, without the lines about Python.
+/// The output of `--version` of Ansible's programs, without the lines about Python. Roles read the version of Jinja2,
+/// so it has the one whose language the template engine implements.
 pub(super) fn about(name: &str, settings: &Settings) -> String {
     let file =
         settings.config_file.as_ref().map_or_else(|| "None".to_owned(), |file| file.display().to_string());
@@ -414,7 +418,7 @@ pub(super) fn about(name: &str, settings: &Settings) -> String {
     let modules: Vec<String> = modules.iter().map(|path| format!("'{}'", path.display())).collect();
     let program = std::env::current_exe().unwrap_or_default();
     format!(
-        "{}\n  config file = {file}\n  configured module search path = [{}]\n  ansible collection location = {}\n  executable location = {}\n  quorate version = {}",
+        "{}\n  config file = {file}\n  configured module search path = [{}]\n  ansible collection location = {}\n  executable location = {}\n  jinja version = 3.1.6\n  quorate version = {}",
         super::core_version(name),
         modules.join(", "),
         settings.text("COLLECTIONS_PATHS"),
@@ -457,6 +461,7 @@ fn new_run(project: &Project, reader: Box<dyn FnMut(Event) + Send>) -> Arc<Run> 
         stopping: tokio::sync::Notify::new(),
         contents: crate::run::actions::ContentCache::default(),
         payloads: crate::run::actions::python_modules::Payloads::default(),
+        action_plugins: crate::run::actions::action_plugins::Workers::default(),
         clock: std::sync::OnceLock::new(),
         members: Mutex::default(),
         running: std::sync::OnceLock::new(),

@@ -77,6 +77,9 @@ pub(super) struct PlayArgs {
     /// Print the version
     #[arg(long)]
     version: bool,
+    /// Let `debug` print secrets, such as the values of vaults. Logs and reports still mask them
+    #[arg(long, help_heading = "Output")]
+    show_secrets: bool,
     #[command(flatten)]
     shape: CommonArgs,
     /// Set after the run: the variables (`NAME=VALUE`) that confirm changes which the run has only shown
@@ -219,6 +222,7 @@ fn play(
     if !args.no_journal {
         crate::secrets::collect_plain();
     }
+    crate::secrets::set_debug_shows(args.show_secrets);
     let project = common::project(
         &CommonArgs { force_handlers: args.force_handlers, ..args.shape.clone() },
         Some(&first),
@@ -592,10 +596,8 @@ pub(super) fn filter_words(words: &[String]) -> Vec<String> {
 /// The playbook `namespace.collection.name` of an installed collection.
 fn playbook_of_collection(name: &str) -> Option<PathBuf> {
     let here = crate::whole_folder(Path::new(""));
-    let collections =
-        crate::settings::Settings::load(&crate::environment, &here).ok()?.paths("COLLECTIONS_PATHS");
-    let paths = crate::playbook::SearchPaths { playbook_dir: here, collections, ..Default::default() };
-    paths.collection_file(name, "playbooks").filter(|_| !name.contains('/'))
+    let settings = crate::settings::Settings::load(&crate::environment, &here).ok()?;
+    crate::vars::collections(&here, &settings, None).file(name, "playbooks").filter(|_| !name.contains('/'))
 }
 
 /// The path of a playbook. If it does not exist, the error suggests similar names there and in `playbooks/`.

@@ -1,6 +1,6 @@
 //! Variables: their definitions, and which definition a task on a host sees.
 
-mod bridge;
+pub(crate) mod bridge;
 mod facts;
 mod levels;
 mod lookups;
@@ -8,6 +8,7 @@ mod magic;
 mod own_plugins;
 mod password;
 mod plugins;
+mod private;
 pub mod render;
 pub use lookups::proxy_variables;
 pub use magic::{ANSIBLE_VERSION, GUARD_VARIABLES, aliases, magic_names};
@@ -18,13 +19,14 @@ mod stacked;
 mod store;
 mod view;
 
-pub(crate) use bridge::{collection_paths, python};
+pub(crate) use bridge::{collection_paths, collections, playbook_python, python};
 pub use levels::Level;
 pub use own_plugins::{OwnAction, OwnPlugins};
-pub use plugins::{InstalledModule, Plugins};
+pub use plugins::Plugins;
+pub(crate) use private::keep_out_of_git;
 pub use scope::{PlayVars, TaskScope, collect_roles, roles_in_context, roles_of};
 pub use source_plugins::PythonSources;
-pub use sources::{find_vars_file, unreadable, whole_file};
+pub use sources::{contains_etcd_cluster, find_vars_file, unreadable, whole_file};
 pub use stacked::StackedVars;
 pub use store::{CommandLine, HostVars, InventoryAddition, RunOptions, SharedVars, VarsSnapshot};
 pub use view::{BatchProgress, Position, TaskView};

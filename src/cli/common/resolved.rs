@@ -100,7 +100,9 @@ impl Resolved {
 /// Reads the settings, prints their warnings, and opens the log that they name.
 fn read_settings(cwd: &Path) -> Result<Settings, CommandError> {
     let settings = Settings::load(&crate::environment, cwd)?;
-    for warning in settings.warnings.iter().chain(&settings.slips) {
+    for warning in
+        settings.warnings.iter().chain(&settings.slips).chain(&settings.without_effect(&crate::environment))
+    {
         display::warning(warning);
     }
     if let Some(path) = settings.some("DEFAULT_LOG_PATH")
@@ -145,11 +147,11 @@ fn search_paths(settings: &Settings, playbook_dir: PathBuf, caller: Caller) -> S
     let inspects = caller == Caller::Inspection;
     let mut roles = settings.paths("DEFAULT_ROLES_PATH");
     roles.extend(roles_before_installation(settings).filter(|_| inspects));
+    let source_tree = playbook_dir.ancestors().filter(|_| inspects).find_map(collection_in);
     SearchPaths {
-        source_tree: playbook_dir.ancestors().filter(|_| inspects).find_map(collection_in),
+        collections: Arc::new(crate::vars::collections(&playbook_dir, settings, source_tree)),
         playbook_dir,
         roles,
-        collections: settings.paths("COLLECTIONS_PATHS"),
         private_roles: settings.flag("DEFAULT_PRIVATE_ROLE_VARS"),
     }
 }

@@ -1,7 +1,7 @@
 //! The description of each setting, and whether it has an effect in Quorate.
 //!
 //! **Invariant:** every key of [`crate::settings::KEYS`] is in this table once, and has the effect `Works` only if the
-//! program uses it. The tests below check this: they search for its name in the sources.
+//! program uses it, and a test of a command sets it. The tests below search the sources and `tests/` for both.
 
 /// The effect of a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,9 +35,10 @@ pub(super) const ABOUT: &[(&str, SettingEffect, &str)] = &[
     ("CALLBACK_RESULT_FORMAT", Works, "Format of results: json or yaml."),
     ("CHECK_MODE_MARKERS", Works, "Mark plays and tasks that run in check mode."),
     ("COLLECTIONS_PATHS", Works, "Directories to search for collections."),
+    ("COLLECTIONS_SCAN_SYS_PATH", Works, "Also use the collections that are installed in the Python of ansible-core."),
     ("COMMAND_WARNINGS", Moot, "An old setting for warnings, which ansible-core 2.19 ignores, too."),
     ("CONNECTION_PASSWORD_FILE", Works, "File (or script) with the password for connections."),
-    ("DEFAULT_ACTION_PLUGIN_PATH", Works, "Directories with action plug-ins in Python. A task that needs one is refused."),
+    ("DEFAULT_ACTION_PLUGIN_PATH", Works, "Directories with action plug-ins in Python."),
     ("DEFAULT_ASK_PASS", Works, "Prompt for the connection password."),
     ("DEFAULT_ASK_VAULT_PASS", Works, "Prompt for the vault password."),
     ("DEFAULT_BECOME", Works, "Run tasks as another user."),
@@ -49,7 +50,7 @@ pub(super) const ABOUT: &[(&str, SettingEffect, &str)] = &[
     ("DEFAULT_CALLBACK_PLUGIN_PATH", Works, "Directories with callback plug-ins in Python. They are not loaded, with a warning."),
     ("DEFAULT_CONNECTION_PLUGIN_PATH", Works, "Directories with connection plug-ins in Python. A play that needs one is refused."),
     ("DEFAULT_DEBUG", Works, "Print debug messages. Only a few exist, such as when handlers are flushed."),
-    ("DEFAULT_EXECUTABLE", Moot, "Shell for Ansible's own commands on the hosts. Quorate needs none."),
+    ("DEFAULT_EXECUTABLE", Works, "Shell that runs the commands of the module `shell`."),
     ("DEFAULT_FILTER_PLUGIN_PATH", Works, "Directories with filter plug-ins in Python."),
     ("DEFAULT_FORCE_HANDLERS", Works, "Run handlers even on hosts that failed."),
     ("DEFAULT_FORKS", Works, "Number of hosts to work on in parallel. If not set, up to 500."),
@@ -72,7 +73,7 @@ pub(super) const ABOUT: &[(&str, SettingEffect, &str)] = &[
     ("DEFAULT_PRIVATE_KEY_FILE", Works, "Private key for ssh."),
     ("DEFAULT_PRIVATE_ROLE_VARS", Works, "Hide the variables of a role from the rest of the play."),
     ("DEFAULT_REMOTE_PORT", Works, "Port for ssh."),
-    ("DEFAULT_REMOTE_TMP", Moot, "Directory for temporary files on the hosts. Quorate creates a private directory instead."),
+    ("DEFAULT_REMOTE_TMP", Works, "Directory on the hosts for downloads, if it exists, and for the helper, if no usual directory can run programs."),
     ("DEFAULT_REMOTE_USER", Works, "User to log in as."),
     ("DEFAULT_ROLES_PATH", Works, "Directories to search for roles."),
     ("DEFAULT_STDOUT_CALLBACK", Works, "Format of the terminal output: default, minimal, oneline, json, yaml (default, with results as YAML), dense (the live view)."),
@@ -101,7 +102,7 @@ pub(super) const ABOUT: &[(&str, SettingEffect, &str)] = &[
     ("HOST_KEY_CHECKING", Works, "Refuse hosts with an unknown key. If not set, new keys are accepted and changed keys refused."),
     ("HOST_PATTERN_MISMATCH", Works, "Treat a host pattern without a match as a warning (warning), an error (error), or ignore it (ignore)."),
     ("INJECT_FACTS_AS_VARS", Works, "Also set facts as `ansible_*` variables."),
-    ("INTERPRETER_PYTHON", Moot, "Python interpreter on the hosts. Quorate needs none."),
+    ("INTERPRETER_PYTHON", Works, "Python on the hosts, for modules in Python, `pip` and the facts about Python."),
     ("INVALID_TASK_ATTRIBUTE_FAILED", Works, "Treat `with_NAME` as an error, not as a warning, if there is no lookup NAME."),
     ("INVENTORY_ANY_UNPARSED_IS_FAILED", Works, "Stop if any inventory source cannot be read."),
     ("INVENTORY_ENABLED", Works, "Inventory formats to try."),
@@ -152,6 +153,31 @@ mod tests {
         described.sort_unstable();
         known.sort_unstable();
         assert_eq!(described, known);
+    }
+
+    /// `tests/cli/ansible-settings.txt` is the usual place for such a test.
+    #[test]
+    fn working_settings_are_set_in_a_test_of_their_effect() {
+        let top = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
+        let folders = ["", "cli", "lab", "hosts", "playbooks", "differential/playbooks"];
+        let files = folders
+            .iter()
+            .flat_map(|folder| top.join(folder).read_dir().unwrap())
+            .map(|it| it.unwrap().path());
+        // these only show settings
+        let files = files.filter(|path| !path.ends_with("ansible-config.txt") && !path.ends_with("help.txt"));
+        let text = files
+            .filter_map(|path| std::fs::read_to_string(path).ok())
+            .collect::<String>()
+            .replace("\\n", "\n");
+        let words: std::collections::HashSet<&str> =
+            text.split(|c: char| !c.is_ascii_uppercase() && !c.is_ascii_digit() && c != '_').collect();
+        let untested = crate::settings::KEYS.iter().filter(|key| {
+            matches!(about(key.name), Some((Works, _)))
+                && !key.env.iter().any(|name| words.contains(name))
+                && !key.ini.iter().any(|(_, name)| text.contains(&format!("\n{name} =")))
+        });
+        assert_eq!(untested.map(|key| key.name).collect::<Vec<_>>(), [""; 0]);
     }
 
     #[test]

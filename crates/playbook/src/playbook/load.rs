@@ -54,33 +54,10 @@ pub struct SearchPaths {
     pub playbook_dir: PathBuf,
     /// `roles_path` of the configuration.
     pub roles: Vec<PathBuf>,
-    /// `collections_path` of the configuration.
-    pub collections: Vec<PathBuf>,
-    /// The name and the folder of a collection whose source tree is checked, without being installed.
-    pub source_tree: Option<(String, PathBuf)>,
+    /// The installed collections.
+    pub collections: Arc<super::Collections>,
     /// `private_role_vars`: whether only the role itself can use its variables, unless the role is used as public.
     pub private_roles: bool,
-}
-
-impl SearchPaths {
-    /// Finds `namespace.collection.name` in a folder of that collection, such as `roles` or `playbooks`.
-    pub fn collection_file(&self, name: &str, below: &str) -> Option<PathBuf> {
-        let mut parts = name.splitn(3, '.');
-        let (ns, coll, rest) = (parts.next()?, parts.next()?, parts.next()?);
-        // As in Ansible, collections next to the playbook come first.
-        let beside = self.playbook_dir.join("collections");
-        let roots = std::iter::once(&beside).chain(&self.collections);
-        let installed = roots.map(|root| root.join("ansible_collections").join(ns).join(coll));
-        let source = self.source_tree.iter().filter(|(name, _)| name.split_once('.') == Some((ns, coll)));
-        let rest = rest.strip_suffix(".yml").or(rest.strip_suffix(".yaml")).unwrap_or(rest).replace('.', "/");
-        source.map(|(_, folder)| folder.clone()).chain(installed).find_map(|collection| {
-            let base = collection.join(below).join(&rest);
-            ["", ".yml", ".yaml"]
-                .iter()
-                .map(|ext| PathBuf::from(format!("{}{ext}", base.display())))
-                .find(|p| p.exists())
-        })
-    }
 }
 
 /// The name of the installed collection that contains a file.
@@ -110,6 +87,8 @@ pub struct Loader {
 pub struct LoadContext {
     /// The folder of the file being read.
     pub dir: PathBuf,
+    /// The folder in the name by which that file was included or imported, if the name has one.
+    pub via: Option<Arc<Path>>,
     /// The folder of the playbook that has the play; empty for that of the first playbook.
     pub beside: PathBuf,
     /// The folder of the role that contains the tasks.
@@ -122,6 +101,15 @@ pub struct LoadContext {
     pub handlers: bool,
     /// The `collections` that apply.
     pub collections: Vec<String>,
+}
+
+impl LoadContext {
+    /// The context of the file that a task includes or imports by this name.
+    #[must_use]
+    pub fn through(&self, name: &str) -> Self {
+        let via = Path::new(name).parent().filter(|folder| !folder.as_os_str().is_empty()).map(Arc::from);
+        LoadContext { via, ..self.clone() }
+    }
 }
 
 /// The files of a role that replace its `main` files.
@@ -526,7 +514,7 @@ impl Loader {
             return Err(Diag::error("E0105", "playbook import parameter must be a string").at(name.span));
         };
         let path = if text.matches('.').count() >= 2 && !text.contains('/') {
-            self.paths.collection_file(text, "playbooks").unwrap_or_else(|| dir.join(text))
+            self.paths.collections.file(text, "playbooks").unwrap_or_else(|| dir.join(text))
         } else {
             dir.join(text)
         };
@@ -658,7 +646,7 @@ impl Loader {
                 }
                 other => {
                     let known = !matches!(other, "when" | "notify" | "delegate_to" | "delegate_facts");
-                    let read = match known.then(|| read_keyword(&mut keywords, other, &entry.value)) {
+                    let read = match known.then(|| self.keyword(&mut keywords, other, &entry.value)) {
                         Some(Ok(true)) => Ok(()),
                         Some(Err(diag)) => Err(diag),
                         _ => Err(unknown_key(other, "a Play", &entry.key, &play_keys())),
@@ -721,7 +709,7 @@ impl Loader {
                     "vars" => given.vars = vars_of(&entry.value)?,
                     "delegate_facts" => keywords.set(InheritedKeyword::DelegateFacts, entry.value.to_value()),
                     other => {
-                        if !read_keyword(&mut keywords, other, &entry.value)? {
+                        if !self.keyword(&mut keywords, other, &entry.value)? {
                             given.params.insert(other, entry.value.to_value());
                         }
                     }
@@ -777,16 +765,16 @@ impl Loader {
 
     /// Finds the folder of a role. For a role of a collection, also returns its full name: `ns.coll.role`, without the
     /// folders that contain it in the collection.
-    fn find_role(&self, name: &str, around: &LoadContext) -> Option<(PathBuf, Option<String>)> {
+    pub fn find_role(&self, name: &str, around: &LoadContext) -> Option<(PathBuf, Option<String>)> {
         let last = name.rsplit('.').next().unwrap_or(name);
         let of = |collection: &str| {
-            let path = self.paths.collection_file(&format!("{collection}.{name}"), "roles")?;
+            let path = self.paths.collections.file(&format!("{collection}.{name}"), "roles")?;
             Some((path, Some(format!("{collection}.{last}"))))
         };
         // The name of a folder can have dots, too.
         if !name.contains('/')
             && let Some((second, _)) = name.match_indices('.').nth(1)
-            && let Some(path) = self.paths.collection_file(name, "roles")
+            && let Some(path) = self.paths.collections.file(name, "roles")
         {
             return Some((path, Some(format!("{}.{last}", &name[..second]))));
         }
@@ -928,6 +916,7 @@ impl Loader {
         }
         let inner = LoadContext {
             dir: path.join("tasks"),
+            via: None,
             beside: around.beside.clone(),
             role_dir: Some(path.clone()),
             parents,
@@ -1054,6 +1043,30 @@ impl Loader {
         }
     }
 
+    /// Reads one of the shared keywords, and checks the groups of `module_defaults`; false if the key is not one.
+    fn keyword(&self, keywords: &mut Keywords, key: &str, node: &Node) -> Loaded<bool> {
+        let is_keyword = read_keyword(keywords, key, node)?;
+        if key == "module_defaults" {
+            let names = keywords.module_defaults.iter().filter_map(Value::as_dict).flat_map(Dict::keys);
+            for group in names.filter_map(|name| name.as_str()?.strip_prefix("group/")) {
+                self.group(group, node.span)?;
+            }
+        }
+        Ok(is_keyword)
+    }
+
+    /// The modules in a group of `module_defaults`.
+    pub fn group(&self, name: &str, span: Span) -> Loaded<Arc<std::collections::BTreeSet<String>>> {
+        self.paths.collections.group(name).ok_or_else(|| {
+            let owner = if name.contains('.') { "" } else { "ansible.builtin." };
+            let text = format!("could not resolve the module_defaults group {owner}{name}");
+            Diag::error("E0140", text.clone())
+                .at(span)
+                .help("install the collection, and use a name from `action_groups` in its meta/runtime.yml")
+                .as_ansible(format!("Error loading module_defaults: {text}"), Span::default())
+        })
+    }
+
     /// Loads a file of tasks, for `include_tasks` and `import_tasks`.
     pub fn task_file(&self, path: &Path, around: &LoadContext) -> Loaded<Vec<TaskEntry>> {
         let node = self.yaml(path)?;
@@ -1067,9 +1080,20 @@ impl Loader {
         self.entries(&node, &LoadContext { dir, ..around.clone() }, "tasks")
     }
 
-    /// Finds the file of `include_tasks: name` for tasks in this context.
-    pub fn find_tasks(&self, name: &str, around: &LoadContext) -> Option<PathBuf> {
-        let mut dirs = vec![around.dir.clone()];
+    /// Finds the file that a task in this context includes or imports. If several folders have the name, the choice is
+    /// ansible-core's, which is not always the file beside the task.
+    pub fn find_tasks(&self, name: &str, around: &LoadContext, is_import: bool) -> Option<PathBuf> {
+        let top = self.beside(around);
+        let mut dirs = match &around.role_dir {
+            None => around.via.iter().map(|via| top.join(via)).chain([top.to_path_buf()]).collect(),
+            Some(_) if is_import && around.via.is_some() => Vec::new(),
+            Some(role) => vec![role.join(if around.handlers { "handlers" } else { "tasks" })],
+        };
+        // a task in the first of these folders keeps the form of its path
+        if dirs.first().is_some_and(|first| crate::whole_folder(first) == crate::whole_folder(&around.dir)) {
+            dirs.clear();
+        }
+        dirs.push(around.dir.clone());
         if let Some(role) = &around.role_dir {
             if around.handlers {
                 dirs.push(role.join("handlers"));
@@ -1077,9 +1101,7 @@ impl Loader {
             dirs.push(role.join("tasks"));
             dirs.push(role.clone());
         }
-        let beside = self.beside(around);
-        dirs.push(beside.join("tasks"));
-        dirs.push(beside.to_path_buf());
+        dirs.extend([top.join("tasks"), top.to_path_buf()]);
         let name = Path::new(name);
         if name.is_absolute() {
             return name.is_file().then(|| name.to_path_buf());
@@ -1154,7 +1176,7 @@ impl Loader {
         let Some(name) = name.as_str().filter(|name| !name.is_empty()) else {
             return Err(Diag::error("E0133", "No file specified for import_tasks").at(task.span));
         };
-        let Some(path) = self.find_tasks(name.trim(), around) else {
+        let Some(path) = self.find_tasks(name.trim(), around, true) else {
             return Err(missing_file(&around.dir.join(name), task.action.name.span(), "tasks"));
         };
         if around.vars.len() > 200 {
@@ -1164,7 +1186,7 @@ impl Loader {
             )
             .at(task.span));
         }
-        self.task_file(&path, &LoadContext { vars, ..around.clone() })
+        self.task_file(&path, &LoadContext { vars, ..around.through(name.trim()) })
     }
 
     fn import_role(&self, task: &Task, around: &LoadContext) -> Loaded<Arc<RoleUse>> {
@@ -1294,7 +1316,7 @@ impl Loader {
                 "vars" => {}
                 "rollback_after" => rollback = Some((entry.value.to_value(), entry.key.span)),
                 other => {
-                    if !read_keyword(&mut block.keywords, other, &entry.value)? {
+                    if !self.keyword(&mut block.keywords, other, &entry.value)? {
                         return Err(unknown_key(other, "a Block", &entry.key, &KEYS));
                     }
                 }
@@ -1355,6 +1377,7 @@ impl Loader {
         // Created inside the `Arc`: a task is large, and moving it there later would be slow.
         let mut made = Arc::new(Task::plain("", "", Dict::new(), node.span));
         let task = Arc::get_mut(&mut made).expect("nobody else has it yet");
+        task.via.clone_from(&around.via);
         let mut candidates: Vec<(&str, &quorate_yaml::MappingEntry)> = Vec::new();
         let (mut extra_args, mut no_lookup) = (None, None);
         for (key, entry) in mapping.iter() {
@@ -1400,7 +1423,7 @@ impl Loader {
                         Some(Loop { lookup, items: value(), span: entry.key.span, place: entry.value.span });
                 }
                 _ => {
-                    if !read_keyword(&mut task.keywords, key, &entry.value)? {
+                    if !self.keyword(&mut task.keywords, key, &entry.value)? {
                         candidates.push((key, entry));
                     }
                 }
