@@ -20,12 +20,13 @@ static SPEC: Spec = Spec::new(
 .collection("quorate.etcd")
 .params(&[
     Param::path("data").required().doc("The member's data directory."),
-    Param::str("state").choices(&["committed", "alone", "restored", "raised", "read"]).default_str("committed").doc(
+    Param::str("state").choices(&["committed", "alone", "restored", "emptied", "raised", "read"]).default_str("committed").doc(
         "`committed`: marks all log entries as committed and makes a learner a voting member. Use it only for the one member \
          that starts with `force-new-cluster`: etcd would drop the uncommitted entries, and cannot form a new cluster from a \
          learner. `alone`: the same, and removes all other members, so that the member starts as a cluster of one without \
          that setting; it deletes the keys with Patroni's primary. `restored`: for data restored from a snapshot. Hides the keys in which Patroni recorded its primary, because a \
-         replica that finds its own name there becomes a second primary. `raised`: raises the data's revision to `revision`, and \
+         replica that finds its own name there becomes a second primary. `emptied`: empties the keys with Patroni's settings and \
+         system identifier, so that running Patronis keep theirs; `etcd_patroni` with `state: restored` fills them. `raised`: raises the data's revision to `revision`, and \
          marks all older ones as compacted, so that watchers read their keys again. All members need the same number. `read`: only \
          returns `revision`, that of the data, or 0 if there is none; the member may be running.",
     ),
@@ -49,6 +50,7 @@ impl Module for EtcdLog {
         let database = member.join("snap/db");
         match args.text("state") {
             "restored" => return hide_patroni_keys(ctx, data, &database),
+            "emptied" => return empty_patroni_settings(ctx, data, &database),
             "raised" => return raise_revision(ctx, data, &database, args.int("revision")),
             "read" if !database.exists() => return Ok(Outcome::ok().with("revision", 0_i64)),
             "read" => {
@@ -61,9 +63,7 @@ impl Module for EtcdLog {
         }
         let process = args.sub("process").unwrap_or_else(|| Args::new(Dict::new(), &SPEC));
         let (_, process) = etcd_service::inspect(ctx, &process, args.text("unit"))?;
-        if etcd_facts::is_held(data) {
-            return Err(Failure::new(format!("a process still uses {}: stop etcd first", data.display())));
-        }
+        check_unused(data)?;
         let log_dir = etcd_facts::log_directory(ctx, &member, &process, args.text("unit"));
         let log_error = |error: std::io::Error| {
             Failure::new(format!(
@@ -100,9 +100,7 @@ fn raise_revision(ctx: &Ctx, data: &Path, database: &Path, to: Option<i64>) -> R
     if ctx.check && !database.exists() {
         return Ok(Outcome::changed_if(true));
     }
-    if etcd_facts::is_held(data) {
-        return Err(Failure::new(format!("a process still uses {}: stop etcd first", data.display())));
-    }
+    check_unused(data)?;
     let failed =
         |error| Failure::new(format!("cannot raise the revision of {}: {error}", database.display()));
     let before = revision::read(database).map_err(failed)?;
@@ -114,9 +112,7 @@ fn raise_revision(ctx: &Ctx, data: &Path, database: &Path, to: Option<i64>) -> R
 
 /// Hides the keys in which Patroni has recorded its former primary from restored data.
 fn hide_patroni_keys(ctx: &Ctx, data: &Path, database: &Path) -> Result<Outcome, Failure> {
-    if etcd_facts::is_held(data) {
-        return Err(Failure::new(format!("a process still uses {}: stop etcd first", data.display())));
-    }
+    check_unused(data)?;
     let hidden = patroni::hide_outdated(database, ctx.check).map_err(|error| {
         Failure::new(format!(
             "cannot hide the keys with Patroni's former primary in {}: {error}",
@@ -125,4 +121,25 @@ fn hide_patroni_keys(ctx: &Ctx, data: &Path, database: &Path) -> Result<Outcome,
     })?;
     let names: Value = hidden.iter().map(Value::from).collect();
     Ok(Outcome::changed_if(!hidden.is_empty()).with("hidden", names))
+}
+
+fn empty_patroni_settings(ctx: &Ctx, data: &Path, database: &Path) -> Result<Outcome, Failure> {
+    if ctx.check && !database.exists() {
+        return Ok(Outcome::changed_if(true));
+    }
+    check_unused(data)?;
+    let emptied = patroni::empty_settings(database, ctx.check).map_err(|error| {
+        Failure::new(format!(
+            "cannot empty the keys with Patroni's settings in {}: {error}",
+            database.display()
+        ))
+    })?;
+    Ok(Outcome::changed_if(!emptied.is_empty()))
+}
+
+fn check_unused(data: &Path) -> Result<(), Failure> {
+    if etcd_facts::is_held(data) {
+        return Err(Failure::new(format!("a process still uses {}: stop etcd first", data.display())));
+    }
+    Ok(())
 }

@@ -5,12 +5,16 @@
 //! promoted next to the real primary, and the data written since would be lost. Without the key, Patroni finds the
 //! primary by querying all instances.
 //!
-//! In: `member/snap/db`, created from a snapshot. Out: the same file, in which those keys have other names of the same
-//! length, so that no data moves. All members of a cluster get the same change.
+//! The keys `config` and `initialize` describe the database, which is not restored: with an older system identifier,
+//! Patroni stops PostgreSQL. If they are empty, it keeps what it has, and writes that back. They must not be missing,
+//! since an instance without data would create a new database then.
+//!
+//! In: `member/snap/db`, created from a snapshot. Out: the same file with single bytes changed, so that no data moves.
+//! All members of a cluster get the same change.
 
 use crate::system::bolt::{self, BucketEntry};
 use crate::system::wal::{self, ProtobufField};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::Result;
 use std::os::unix::fs::FileExt as _;
@@ -22,6 +26,69 @@ const OUTDATED: [&str; 3] = ["leader", "failover", "sync"];
 const MARK: &str = "initialize";
 /// Replaces the first letter of an outdated key.
 const HIDDEN: &[u8] = b"-";
+/// Replaces the tag of a value in a `mvccpb.KeyValue`: field 15, which etcd skips.
+const UNKNOWN_FIELD: u8 = 0x7A;
+
+/// The value of a key, and the offset of its tag in the file.
+type Stored = (String, u64);
+
+/// The keys `config` and `initialize` of each Patroni cluster, with their values.
+pub fn settings(database: &File) -> Result<BTreeMap<String, String>> {
+    Ok(find_settings(database)?.into_iter().map(|(key, (value, _))| (key, value)).collect())
+}
+
+/// Empties the keys of [`settings`], and returns their names. With `check`, only returns the names.
+pub fn empty_settings(database: &Path, check: bool) -> Result<Vec<String>> {
+    let file = File::options().read(true).write(!check).open(database)?;
+    let found = find_settings(&file)?;
+    if !check {
+        for (_, offset) in found.values() {
+            file.write_all_at(&[UNKNOWN_FIELD], *offset)?;
+        }
+        file.sync_all()?;
+    }
+    Ok(found.into_keys().collect())
+}
+
+fn find_settings(file: &File) -> Result<BTreeMap<String, Stored>> {
+    let mut folders = BTreeSet::new();
+    let identifiers = latest(file, |key| key.rsplit_once('/').is_some_and(|(_, name)| name == MARK))?;
+    let mut found = BTreeMap::new();
+    for (key, stored) in identifiers {
+        // other programs may have a key of this name, but not with a system identifier
+        if stored.0.len() >= 18 && stored.0.bytes().all(|byte| byte.is_ascii_digit()) {
+            folders.extend(key.strip_suffix(MARK).map(str::to_owned));
+            found.insert(key, stored);
+        }
+    }
+    if !folders.is_empty() {
+        found.extend(latest(file, |key| key.strip_suffix("config").is_some_and(|it| folders.contains(it)))?);
+    }
+    Ok(found)
+}
+
+/// The wanted keys that exist at the last revision, and have a text.
+fn latest(file: &File, is_wanted: impl Fn(&str) -> bool) -> Result<BTreeMap<String, Stored>> {
+    let mut found = BTreeMap::new();
+    bolt::for_each_entry(file, "key", |entry| {
+        if let Some((key, _)) = key_of(entry).filter(|(key, _)| is_wanted(key)) {
+            found.remove(key);
+            found.extend(value_of(entry).map(|stored| (key.to_owned(), stored)));
+        }
+        Ok(())
+    })?;
+    Ok(found)
+}
+
+fn value_of(entry: &BucketEntry<'_>) -> Option<Stored> {
+    let (_, ProtobufField::Bytes(value)) = wal::fields(entry.value).into_iter().find(|it| it.0 == 5)? else {
+        return None;
+    };
+    // the tag has one byte, and the length seven bits in each
+    let header = 2 + value.len().checked_ilog2()? as usize / 7;
+    let before = (value.as_ptr().addr() - entry.value.as_ptr().addr()).checked_sub(header)?;
+    Some((std::str::from_utf8(value).ok()?.to_owned(), entry.offset + before as u64))
+}
 
 /// Hides the outdated keys of each Patroni cluster, and returns their new names. With `check`, only returns the names.
 pub fn hide_outdated(database: &Path, check: bool) -> Result<Vec<String>> {
@@ -127,5 +194,36 @@ mod tests {
             assert_eq!(keys(&database), after);
             assert!(hide_outdated(&database, false).unwrap().is_empty(), "the second time");
         }
+    }
+
+    #[test]
+    fn only_the_present_settings_of_patroni_are_emptied() {
+        let put = |key: &str, value: &str| {
+            let length = match value.len() {
+                0 => vec![],
+                short @ 1..128 => vec![0x2A, short as u8],
+                long => vec![0x2A, long as u8 | 0x80, (long >> 7) as u8],
+            };
+            [&[0x0A, key.len() as u8], key.as_bytes(), &length, value.as_bytes()].concat()
+        };
+        let (identifier, long) = ("7000000000000000001", "x".repeat(128));
+        let values = [
+            put("/pg/a/config", "older"),
+            put("/pg/a/initialize", identifier),
+            put("/pg/a/config", &long),
+            put("/app/initialize", "1700000000"),
+            put("/app/config", "kept"),
+            put("/pg/deleted/initialize", identifier),
+            put("/pg/deleted/initialize", ""),
+        ];
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, fixture::database("key", &values, 1)).unwrap();
+        let before = keys(file.path());
+        assert_eq!(empty_settings(file.path(), true).unwrap(), ["/pg/a/config", "/pg/a/initialize"]);
+        assert_eq!(settings(file.as_file()).unwrap().into_values().collect::<Vec<_>>(), [&long, identifier]);
+        empty_settings(file.path(), false).unwrap();
+        let left: Vec<String> = latest(file.as_file(), |_| true).unwrap().into_keys().collect();
+        assert_eq!(left, ["/app/config", "/app/initialize"]);
+        assert_eq!(keys(file.path()), before);
     }
 }
