@@ -69,6 +69,16 @@
         pki_renew_days: "{{ lookup('quorate.etcd', 'client_renew_days') }}"
       when: etcd_cert | default('') != 'ca_trust'   # with ca_drop: for clients that an earlier run missed
 
+- name: etcd-cert renew the certificates of other Patronis
+  hosts: etcd
+  gather_facts: false
+  become: true
+  tasks:
+    - ansible.builtin.include_role:
+        name: etcd_clients
+        tasks_from: certificates
+      when: groups['etcd_clients'] is defined and etcd_cert | default('') in ['', 'renew']
+
 - name: etcd-cert remove the old CA
   hosts: etcd
   gather_facts: false

@@ -76,6 +76,8 @@ pub struct Guard {
     memory: Arc<FailedAttempts>,
     locks: lease::Locks,
     groups: group::HostGroups,
+    /// The PostgreSQL clusters that depend on the run.
+    pub(crate) postgres: crate::run::actions::etcd::patroni::watch::Watched,
 }
 
 /// State that all permits of a run share.
@@ -347,11 +349,7 @@ impl Guard {
             pods::decide_for_all(self, &mut request, pod).await.map_err(refused)?;
         }
         let mut decided = self.decide(&mut request).await.map_err(refused)?;
-        let rest = request
-            .cluster_lock
-            .state()
-            .last_release
-            .map_or(Duration::ZERO, |at| COOLDOWN.saturating_sub(at.elapsed()));
+        let rest = self.cooldown(request.cluster.name());
         if !rest.is_zero() {
             tokio::time::sleep(rest).await;
             decided = self.decide(&mut request).await.map_err(refused)?;
@@ -362,6 +360,12 @@ impl Guard {
             self.allowed().remove(host);
         }
         Ok(self.grant(request, &action, held_lock, &verdict, &seen).await)
+    }
+
+    /// The time until the next member of a cluster may stop.
+    pub(crate) fn cooldown(&self, cluster: &str) -> Duration {
+        let released = self.cluster_lock(cluster).state().last_release;
+        released.map_or(Duration::ZERO, |at| COOLDOWN.saturating_sub(at.elapsed()))
     }
 
     /// The endpoints that have not answered recently.

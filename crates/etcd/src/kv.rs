@@ -93,6 +93,13 @@ impl MemberClient {
         Ok(u64::try_from(answer.count()).unwrap_or(0))
     }
 
+    /// Returns the names of the first `limit` keys from `from` to before `to`. No value is transferred.
+    pub async fn key_names(&self, from: &[u8], to: &[u8], limit: u16) -> Result<Vec<Vec<u8>>, EtcdError> {
+        let options = etcd_client::GetOptions::new().with_range(to).with_keys_only().with_limit(limit.into());
+        let found = self.range(from, ReadConsistency::Serializable, Some(options)).await?;
+        Ok(found.into_iter().map(|it| it.key).collect())
+    }
+
     async fn range(
         &self,
         key: &[u8],

@@ -10,6 +10,7 @@
 
 pub mod auth;
 pub mod configuration;
+pub mod departure;
 pub mod endpoints;
 mod faults;
 #[cfg(test)]
@@ -17,6 +18,7 @@ mod fixture;
 mod keys;
 pub mod kubernetes;
 pub mod operations;
+pub mod pause;
 pub mod progress;
 pub mod secrets;
 
@@ -32,6 +34,8 @@ pub struct Clients {
     pub patronis: Vec<Patroni>,
     /// Hosts whose Patroni could not be inspected, each with the reason.
     pub uninspected: Vec<(String, String)>,
+    /// Patronis that have a key in the cluster, and were found on no host.
+    pub unlisted: Vec<Unlisted>,
     /// The keys of each PostgreSQL cluster, by their prefix. A cluster whose keys could not be read is missing.
     pub keys: BTreeMap<String, ClusterKeys>,
     /// The API servers of Kubernetes that use the cluster, and whose hosts answer.
@@ -42,6 +46,15 @@ pub struct Clients {
     pub has_new_errors: bool,
     /// The timer on the controller that saves snapshots.
     pub timer: Option<Timer>,
+}
+
+/// A Patroni of which only its key is known.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Unlisted {
+    /// The name of the key.
+    pub key: String,
+    /// The host of its REST API.
+    pub address: String,
 }
 
 /// What the inventory says about the clients.
@@ -101,9 +114,11 @@ pub struct Patroni {
     pub host: String,
     /// The prefix of its cluster's keys, with `/` at the end.
     pub prefix: String,
+    /// The prefix ends with the number of a group of Citus.
+    pub has_group: bool,
     /// Its name in these keys.
     pub name: String,
-    /// The path of its configuration.
+    /// The path of its configuration; empty if it has only environment variables.
     pub config: String,
     /// Its unit; `None` if it is not the main process of one.
     pub unit: Option<String>,
@@ -119,6 +134,18 @@ pub struct Patroni {
     pub api: Api,
     /// The members in its configuration, as `host:port`.
     pub endpoints: Vec<String>,
+    /// Whether it connects to them with TLS.
+    pub has_tls: bool,
+    /// They are in a list that [`configuration::with_hosts`] can replace, and no other setting overrides it.
+    pub has_list: bool,
+    /// The names in its endpoints and those of vip-manager, with each address that its host finds for them.
+    pub addresses: Vec<(String, String)>,
+    /// What the process is connected to, as `address:port`.
+    pub connections: Vec<String>,
+    /// The address of its REST API, as `host:port`.
+    pub api_address: String,
+    /// The certificates with which it and vip-manager connect, unless `pgsql.yml` has issued them: path and days left.
+    pub certificates: Vec<(String, i64)>,
     /// The process has the API, the endpoints and the login that are in the file now.
     pub knows_config: bool,
     /// Its user in etcd.
@@ -138,6 +165,10 @@ pub struct Patroni {
 /// vip-manager on a host.
 #[derive(Debug, Clone, Default)]
 pub struct VipManager {
+    /// Its unit.
+    pub unit: String,
+    /// The path of its certificate.
+    pub certificate: Option<String>,
     /// Whether it runs.
     pub state: UnitState,
     /// `pgsql.yml` has written its configuration.
@@ -156,9 +187,31 @@ impl Patroni {
         self.state == UnitState::Running
     }
 
+    /// The endpoints of a cluster to which these endpoints lead from its host.
+    pub fn reached(&self, known: &endpoints::Known, endpoints: &[String]) -> Vec<String> {
+        let all = endpoints.iter().flat_map(|it| endpoints::spellings(it, &self.addresses));
+        all.filter_map(|it| known.resolve(&self.host, &it).map(str::to_owned)).collect()
+    }
+
+    /// Whether one of these endpoints leads from its host to one of `members`.
+    pub fn reaches(&self, known: &endpoints::Known, endpoints: &[String], members: &[String]) -> bool {
+        self.reached(known, endpoints).iter().chain(endpoints).any(|it| members.contains(it))
+    }
+
+    /// The name of its key.
+    pub fn key(&self) -> String {
+        format!("{}members/{}", self.prefix, self.name)
+    }
+
+    /// Whether it runs, and has written one of these keys. A Patroni of another etcd cluster may have the same name.
+    pub fn has_key_in(&self, keys: &ClusterKeys) -> bool {
+        self.runs() && keys.members.get(&self.name).is_some_and(|key| key.api_address == self.api_address)
+    }
+
     /// The name of its PostgreSQL cluster.
     pub fn scope(&self) -> &str {
-        self.prefix.trim_end_matches('/').rsplit('/').next().unwrap_or_default()
+        let mut parts = self.prefix.trim_end_matches('/').rsplit('/');
+        parts.nth(usize::from(self.has_group)).unwrap_or_default()
     }
 }
 

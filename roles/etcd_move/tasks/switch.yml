@@ -5,6 +5,13 @@
     name: etcd
     tasks_from: assert
 
+- name: Check that no Patroni needs the old URLs
+  etcd_client_plan:
+    request: move
+  vars:
+    quorate_summary: true
+  when: inventory_hostname == etcd_speaker
+
 # This run holds the lock by the old URLs, which are closed soon. The next step acquires it again by the new ones.
 - name: Release the lock of the cluster
   etcd_lock:

@@ -3,6 +3,8 @@
     request: reboot
     hosts: "{{ ansible_play_hosts_all }}"
   register: etcd_reboots
+  vars:
+    quorate_summary: true
   run_once: true
 
 - name: Report the order

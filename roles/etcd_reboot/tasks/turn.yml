@@ -24,6 +24,7 @@
         cluster: "{{ item.name }}"
         hosts: "{{ item.held }}"
         state: paused
+        member: "{{ inventory_hostname }}"
         optional: true
         resume_after: "{{ etcd_reboot_timeout | int + 300 }}"
       changed_when: false

@@ -6,16 +6,10 @@ use super::super::host_script::ScriptOutputs;
 use super::found::{FoundMember, is_address};
 use crate::connect::quote;
 use crate::run::actions::etcd::patroni::host::{INSPECT, Instance};
-use quorate_etcd::kv::ReadConsistency::Serializable;
-use quorate_etcd::{Access, Endpoint, MemberClient};
+use crate::run::actions::etcd::patroni::keys;
+use quorate_etcd::{Access, MemberClient};
 use quorate_planner::clients::endpoints::{Known, pair};
-use quorate_value::from_json_str;
 use std::collections::BTreeSet;
-
-/// The values of `namespace` in Patroni's defaults, in Debian's package, and in widely used playbooks.
-const NAMESPACES: [&str; 5] = ["/service/", "/postgresql-common/", "/pg/", "/db/", "/patroni/"];
-/// A prefix with more keys belongs to another application.
-const MAX_KEYS: u64 = 10_000;
 
 /// The script for the hosts of the members.
 pub(super) fn script() -> String {
@@ -36,52 +30,29 @@ pub(super) async fn hosts(
     let known = Known(members.iter().map(endpoint).collect());
     let instances =
         outputs.iter().filter_map(|(host, output)| Instance::parse(host, output.as_ref().ok()?).ok());
-    let found: Vec<Instance> = instances.flatten().filter(|it| it.uses(&known, false)).collect();
-    let mut hosts: BTreeSet<String> = found.iter().map(|it| it.host.clone()).collect();
-    let own: BTreeSet<String> = found.iter().map(|it| format!("{}members/{}", it.prefix, it.name)).collect();
-    let prefixes = found.iter().map(|it| it.prefix.as_str()).chain(NAMESPACES).collect();
-    let in_keys = addresses(url, access, prefixes).await.unwrap_or_default();
-    hosts.extend(in_keys.into_iter().filter(|(key, _)| !own.contains(key)).map(|(_, address)| address));
+    let live =
+        async { keys::live(&MemberClient::connect(&url.parse().ok()?, access).await.ok()?).await.ok() };
+    let (mut live, mut hosts) = (live.await.unwrap_or_default(), BTreeSet::new());
+    for instance in instances.flatten() {
+        let key = live.iter().position(|it| it.key == instance.key());
+        if key.map(|at| live.remove(at)).is_some() || instance.uses(&known, false) {
+            hosts.insert(instance.facts.host);
+        }
+    }
+    hosts.extend(live.into_iter().map(|it| it.address).filter(|it| is_other_machine(it)));
     hosts.into_iter().collect()
 }
 
-/// The key of each Patroni below the prefixes, with the address of its REST API.
-async fn addresses(url: &str, access: &Access, prefixes: Vec<&str>) -> Option<Vec<(String, String)>> {
-    let client = MemberClient::connect(&url.parse().ok()?, access).await.ok()?;
-    let mut found = Vec::new();
-    for prefix in prefixes {
-        if !client.count_prefix(prefix.as_bytes()).await.is_ok_and(|count| count <= MAX_KEYS) {
-            continue;
-        }
-        for key in client.get_prefix(prefix.as_bytes(), Serializable).await.unwrap_or_default() {
-            let name = String::from_utf8_lossy(&key.key).into_owned();
-            let address =
-                api_address(&String::from_utf8_lossy(&key.value)).filter(|_| name.contains("/members/"));
-            found.extend(address.map(|address| (name, address)));
-        }
-    }
-    Some(found)
-}
-
-fn api_address(value: &str) -> Option<String> {
-    let url: Endpoint =
-        from_json_str(value).ok()?.get("api_url")?.as_str()?.strip_suffix("/patroni")?.parse().ok()?;
-    let host = url.address().host.clone();
-    let is_local = host == "localhost" || host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback());
-    (is_address(&host) && !is_local).then_some(host)
+fn is_other_machine(host: &str) -> bool {
+    let is_local = |ip: std::net::IpAddr| ip.is_loopback() || ip.is_unspecified();
+    is_address(host) && host != "localhost" && !host.parse().is_ok_and(is_local)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::api_address;
-
     #[test]
     fn only_addresses_of_other_machines_become_hosts() {
-        let of = |url: &str| api_address(&format!(r#"{{"api_url": "{url}"}}"#));
-        assert_eq!(of("https://10.0.0.5:8008/patroni").as_deref(), Some("10.0.0.5"));
-        assert_eq!(
-            [of("http://127.0.0.1:8008/patroni"), of("http://-oX:1/patroni"), of("x")],
-            [None, None, None]
-        );
+        let hosts = ["10.0.0.5", "127.0.0.1", "0.0.0.0", "-ox", "a {{ b }}"];
+        assert_eq!(hosts.map(super::is_other_machine), [true, false, false, false, false]);
     }
 }

@@ -9,11 +9,13 @@ pub(crate) mod certificates;
 mod kubernetes;
 mod plan;
 mod reboot;
+mod review;
 pub(crate) mod script;
 mod secrets;
 mod verify;
 
 pub(crate) use plan::plan;
+pub(super) use review::review;
 
 use crate::run::actions::etcd::patroni::host::Instance;
 use crate::run::actions::etcd::patroni::keys;
@@ -22,10 +24,10 @@ use crate::run::guard::lease::endpoints;
 use crate::run::guard::reach::ClusterConnections;
 use futures::future::join_all;
 use quorate_etcd::rbac::AuthState;
-use quorate_etcd::{MemberClient, Observation};
+use quorate_etcd::{EtcdError, MemberClient, Observation};
 use quorate_planner::clients::auth::AuthFacts;
 use quorate_planner::clients::kubernetes::ApiServer;
-use quorate_planner::clients::{Clients, Timer, WantedClients};
+use quorate_planner::clients::{Clients, Patroni, Timer, WantedClients};
 use quorate_value::{Value, str_of};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -63,6 +65,11 @@ pub(crate) fn postgres_hosts(context: &GuardContext, cluster: &str) -> Vec<Strin
 /// The hosts of the group `etcd_clients` that use this cluster.
 fn other_hosts(context: &GuardContext, cluster: &str) -> Vec<String> {
     hosts_using(context, cluster, "etcd_clients", "etcd_client_of")
+}
+
+/// The hosts that the inventory has as clients of this cluster.
+pub(crate) fn hosts(context: &GuardContext, cluster: &str) -> Vec<String> {
+    [postgres_hosts(context, cluster), other_hosts(context, cluster)].concat()
 }
 
 /// All clusters of the inventory.
@@ -146,9 +153,7 @@ impl Inspected {
     /// Adds what etcd has: Patroni's keys, and the state of authentication.
     async fn with_keys(&self, reach: &ClusterConnections, seen: &Observation) -> Clients {
         let known = keys::known(&reach.spec, Some(seen));
-        let ours = self.instances.iter().filter(|(it, is_listed)| it.uses(&known, *is_listed));
         let mut clients = Clients {
-            patronis: ours.map(|(it, _)| it.facts.clone()).collect(),
             uninspected: self.failures.clone(),
             api_servers: self
                 .api_servers
@@ -159,15 +164,54 @@ impl Inspected {
             has_new_errors: keys::has_new_errors(seen),
             ..Clients::default()
         };
-        let Some(client) = voter(reach, seen).await else { return clients };
-        let prefixes: BTreeSet<String> = clients.patronis.iter().map(|it| it.prefix.clone()).collect();
-        for prefix in prefixes {
-            if let Ok(found) = keys::read(&client, &prefix).await {
-                clients.keys.insert(prefix, found);
+        if let Some(client) = voter(reach, seen).await {
+            let prefixes: BTreeSet<String> = self.instances.iter().map(|(it, _)| it.prefix.clone()).collect();
+            for prefix in prefixes {
+                if let Ok(found) = keys::read(&client, &prefix).await {
+                    clients.keys.insert(prefix, found);
+                }
+            }
+            clients.auth = auth_state(&client).await;
+        }
+        for (it, is_listed) in &self.instances {
+            if it.uses(&known, *is_listed)
+                || clients.keys.get(&it.prefix).is_some_and(|keys| it.has_key_in(keys))
+            {
+                clients.patronis.push(it.facts.clone());
             }
         }
-        clients.auth = auth_state(&client).await;
         clients
+    }
+
+    /// The same, and the Patronis of which only their keys are known.
+    async fn with_unlisted(
+        &self,
+        reach: &ClusterConnections,
+        seen: &Observation,
+    ) -> (Clients, Option<EtcdError>) {
+        let live = async {
+            match voter(reach, seen).await {
+                Some(client) => keys::live(&client).await,
+                None => Ok(Vec::new()),
+            }
+        };
+        let (mut clients, live) = tokio::join!(Box::pin(self.with_keys(reach, seen)), Box::pin(live));
+        let others =
+            live.iter().flatten().filter(|live| clients.patronis.iter().all(|it| it.key() != live.key));
+        clients.unlisted = others.cloned().collect();
+        (clients, live.err())
+    }
+
+    /// The instances of these Patronis.
+    fn instances_of(&self, patronis: &[&Patroni]) -> Vec<Instance> {
+        let is_named =
+            |it: &&Instance| patronis.iter().any(|one| one.host == it.host && one.key() == it.key());
+        self.instances.iter().map(|(it, _)| it).filter(is_named).cloned().collect()
+    }
+
+    /// Whether the PostgreSQL of one of these Patronis takes writes.
+    async fn takes_writes(&self, context: &GuardContext, patronis: &[&Patroni]) -> bool {
+        join_all(self.instances_of(patronis).iter().map(|it| it.takes_writes(context))).await.contains(&true)
     }
 
     /// All facts. If authentication is on, the hosts of the members are asked for their certificates.
@@ -179,7 +223,7 @@ impl Inspected {
         seen: &Observation,
         limit: Duration,
     ) -> Clients {
-        let mut clients = self.with_keys(reach, seen).await;
+        let (mut clients, _) = self.with_unlisted(reach, seen).await;
         if let Some(auth) = clients.auth.as_mut().filter(|auth| auth.enabled) {
             auth.members = certificates::member_names(context, cluster, limit).await;
         }

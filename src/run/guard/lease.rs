@@ -140,6 +140,7 @@ impl Guard {
 
     /// Releases all locks at the end of the run.
     pub async fn close(&self) {
+        Box::pin(self.postgres.close()).await;
         let locks = std::mem::take(&mut *self.locks.lock().await);
         let all = futures::future::join_all(locks.into_values().map(EtcdLock::release));
         // this fails for a cluster that was purged; in other cases, the lease expires

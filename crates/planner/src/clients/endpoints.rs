@@ -16,7 +16,22 @@ pub fn pair(text: &str) -> String {
 
 /// Whether an endpoint is on the machine of the client.
 pub(super) fn is_loopback(endpoint: &str) -> bool {
-    LOCAL.contains(&parts(endpoint).0)
+    let name = parts(endpoint).0;
+    LOCAL.contains(&name) || name.parse::<std::net::Ipv4Addr>().is_ok_and(|it| it.is_loopback())
+}
+
+/// The host of an endpoint, unless it is an address.
+pub fn name(endpoint: &str) -> Option<&str> {
+    Some(parts(endpoint).0).filter(|it| !it.starts_with('[') && it.parse::<std::net::IpAddr>().is_err())
+}
+
+/// An endpoint as it is written, and with each address of its name.
+pub(super) fn spellings(endpoint: &str, addresses: &[(String, String)]) -> Vec<String> {
+    let (name, port) = parts(endpoint);
+    let with_port = |(_, it): &(String, String)| {
+        if it.contains(':') { format!("[{it}]:{port}") } else { format!("{it}:{port}") }
+    };
+    addresses.iter().filter(|it| it.0 == name).map(with_port).chain([endpoint.to_owned()]).collect()
 }
 
 fn parts(endpoint: &str) -> (&str, &str) {
@@ -32,7 +47,7 @@ impl Known {
     /// or the loopback address.
     pub fn resolve(&self, host: &str, endpoint: &str) -> Option<&str> {
         let (name, port) = parts(endpoint);
-        let meant = if LOCAL.contains(&name) { host } else { name };
+        let meant = if is_loopback(endpoint) { host } else { name };
         let by_host =
             || self.0.iter().find(|(known, of)| of.as_deref() == Some(meant) && parts(known).1 == port);
         self.0.get_key_value(endpoint).or_else(by_host).map(|(known, _)| known.as_str())
@@ -41,12 +56,6 @@ impl Known {
     /// Whether a client on `host` with these endpoints uses the cluster.
     pub fn is_used(&self, host: &str, endpoints: &[String]) -> bool {
         endpoints.iter().any(|endpoint| self.resolve(host, endpoint).is_some())
-    }
-
-    /// How many of a client's endpoints lead to one of `members`.
-    pub fn count(&self, host: &str, endpoints: &[String], members: &[String]) -> usize {
-        let resolved = endpoints.iter().map(|it| self.resolve(host, it).unwrap_or(it));
-        resolved.filter(|it| members.iter().any(|member| member == it)).count()
     }
 }
 

@@ -6,6 +6,9 @@ use super::auth::Gateway;
 use super::kubernetes::ApiServer;
 use super::{Api, Clients, ClusterKeys, Patroni, PauseOwner, UnitState, WantedClients};
 
+/// A certificate with fewer days left is a fault.
+const CERTIFICATE_DAYS: i64 = 30;
+
 /// How much a fault counts, from worst to least.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
@@ -39,7 +42,20 @@ pub enum Fault {
     #[error("PostgreSQL cluster {0} has no primary; `patronictl list` and Patroni's log show why")]
     NoPrimary(String),
     #[error("vip-manager on {host} does not work: {why}")]
-    Address { host: String, why: &'static str, managed: bool },
+    Address { host: String, why: &'static str, managed: bool, unit: String },
+    #[error(
+        "PostgreSQL cluster {0} took writes before, and takes none now; `patronictl list` and Patroni's log show why"
+    )]
+    ReadOnly(String),
+    #[error("PostgreSQL cluster {0} has no primary, and gets none until `patronictl resume`")]
+    PausedWithoutPrimary(String),
+    #[error("the certificate {path}, with which a client on {host} connects to etcd, {}", if *.days < 0 { "has expired".to_owned() } else { format!("expires in {} days", .days) })]
+    Certificate { host: String, path: String, days: i64 },
+    #[error(
+        "Patroni at {} ({}) was not checked: its host does not answer or is not in the group etcd_clients, or no systemd \
+         unit runs it", .0.address, .0.key
+    )]
+    Unlisted(super::Unlisted),
     #[error(
         "PostgreSQL cluster {0} has no failover: a run has paused it, and is still under way or was killed"
     )]
@@ -97,18 +113,24 @@ impl Fault {
             | Self::Uninspected { .. }
             | Self::LostEtcd { .. }
             | Self::NoPrimary(_)
+            | Self::ReadOnly(_)
             | Self::Address { .. }
             | Self::LeftPaused(_)
             | Self::HalfMoved(_)
             | Self::ApiServer { .. }
             | Self::ApiServerLeftStopped(_) => Severity::Broken,
             Self::AuthOff | Self::AuthOn | Self::MissingUsers(_) | Self::Gateway(_) => Severity::Unapplied,
-            Self::Outdated(_) | Self::Postgres { .. } | Self::TimerStopped(_) | Self::TimerFailed(_) => {
-                Severity::Attention
-            }
-            Self::NotSetUp(_) | Self::NoVipManager(_) | Self::Schedule { .. } | Self::Unread(_) => {
-                Severity::Omitted
-            }
+            Self::PausedWithoutPrimary(_)
+            | Self::Certificate { .. }
+            | Self::Outdated(_)
+            | Self::Postgres { .. }
+            | Self::TimerStopped(_)
+            | Self::TimerFailed(_) => Severity::Attention,
+            Self::NotSetUp(_)
+            | Self::NoVipManager(_)
+            | Self::Schedule { .. }
+            | Self::Unread(_)
+            | Self::Unlisted(_) => Severity::Omitted,
             Self::Paused(_) | Self::OldApi(_) | Self::OldPatroni(_) => Severity::Advice,
         }
     }
@@ -117,7 +139,11 @@ impl Fault {
     pub fn may_pass(&self) -> bool {
         matches!(
             self,
-            Self::LostEtcd { .. } | Self::NoPrimary(_) | Self::Address { .. } | Self::ApiServer { .. }
+            Self::LostEtcd { .. }
+                | Self::NoPrimary(_)
+                | Self::ReadOnly(_)
+                | Self::Address { .. }
+                | Self::ApiServer { .. }
         )
     }
 
@@ -134,8 +160,8 @@ impl Fault {
             Self::Stopped { host, unit } => {
                 Some(format!("quorate run {host} -b -a 'systemctl start {unit}'"))
             }
-            Self::Address { host, managed: false, .. } => {
-                Some(format!("quorate run {host} -b -a 'systemctl restart vip-manager'"))
+            Self::Address { host, managed: false, unit, .. } => {
+                Some(format!("quorate run {host} -b -a 'systemctl restart {unit}'"))
             }
             Self::LostEtcd { .. } | Self::Address { .. } | Self::LeftPaused(_) | Self::Outdated(_) => {
                 Some("quorate sync --clients".into())
@@ -143,6 +169,7 @@ impl Fault {
             Self::ApiServerLeftStopped(host) => {
                 Some(format!("quorate run {host} -b -m etcd_apiserver -a state=started"))
             }
+            Self::Certificate { .. } => Some("quorate renew".into()),
             Self::HalfMoved(_) | Self::OldApi(_) => play("pgsql-etcd3"),
             Self::Gateway(gateway) if !gateway.is_fixed_by_sync() => None,
             Self::AuthOff | Self::AuthOn | Self::MissingUsers(_) | Self::Gateway(_) => {
@@ -178,8 +205,15 @@ pub fn faults(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
         faults.extend(of_cluster(clients, &patronis).into_iter().flatten());
         for patroni in patronis {
             faults.extend(of_patroni(clients, patroni).into_iter().chain(of_vip_manager(clients, patroni)));
+            let expiring = patroni.certificates.iter().filter(|(_, days)| *days < CERTIFICATE_DAYS).cloned();
+            faults.extend(expiring.map(|(path, days)| Fault::Certificate {
+                host: patroni.host.clone(),
+                path,
+                days,
+            }));
         }
     }
+    faults.extend(clients.unlisted.iter().cloned().map(Fault::Unlisted));
     faults.extend(clients.api_servers.iter().filter_map(ApiServer::fault));
     faults.extend(of_auth(clients, wanted));
     faults.extend(not_set_up(clients, wanted).into_iter().chain(of_timer(clients, wanted)).flatten());
@@ -200,7 +234,13 @@ fn of_cluster(clients: &Clients, patronis: &[&Patroni]) -> [Option<Fault>; 4] {
             (_, true) => Some(Fault::HalfMoved(scope())),
             (_, false) => Some(Fault::OldApi(scope())),
         },
-        keys.filter(|keys| keys.leader.is_none()).map(|_| Fault::NoPrimary(scope())),
+        keys.filter(|keys| keys.leader.is_none()).map(|_| {
+            if pause == Some(PauseOwner::Operator) {
+                Fault::PausedWithoutPrimary(scope())
+            } else {
+                Fault::NoPrimary(scope())
+            }
+        }),
         pause.and_then(|owner| match owner {
             PauseOwner::Operator => Some(Fault::Paused(scope())),
             PauseOwner::Quorate if v2 == 0 => Some(Fault::LeftPaused(scope())),
@@ -237,9 +277,14 @@ fn of_patroni(clients: &Clients, patroni: &Patroni) -> Option<Fault> {
 fn of_vip_manager(clients: &Clients, patroni: &Patroni) -> Option<Fault> {
     let (vip, host) = (patroni.vip.as_ref()?, patroni.host.clone());
     if vip.state != UnitState::Running {
-        return Some(Fault::Stopped { host, unit: "vip-manager".into() });
+        return Some(Fault::Stopped { host, unit: vip.unit.clone() });
     }
-    vip.fault(clients.leads(patroni)).map(|why| Fault::Address { host, why, managed: vip.managed })
+    vip.fault(clients.leads(patroni)).map(|why| Fault::Address {
+        host,
+        why,
+        managed: vip.managed,
+        unit: vip.unit.clone(),
+    })
 }
 
 fn of_auth(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
@@ -327,6 +372,9 @@ mod tests {
             (|_, w| w.schedule = Some("daily".into()), Omitted, "etcd_backup_schedule is `daily`, but this controller has no", "backup --every 'daily' -i x"),
             (|c, w| { w.postgres.push(("r".into(), true)); c.patronis[1].vip = None; }, Omitted, "vip-manager is not set up on r", "pgsql.yml -i x"),
             (|c, w| { w.schedule = Some(String::new()); c.timer = Some(Timer { unit: "b".into(), schedule: "daily".into(), active: true, failed: false }); }, Omitted, "etcd_backup_schedule is ``", "backup --every 'never' -i x"),
+            (|c, _| { pause(c, PauseOwner::Operator); keys(c).leader = None; c.patronis[0].vip = None; }, Attention, "PostgreSQL cluster db has no primary, and gets none", ""),
+            (|c, _| c.patronis[1].certificates = vec![("/a".into(), 30), ("/b".into(), 9)], Attention, "the certificate /b, with which a client on r connects to etcd, expires in 9", "renew -i x"),
+            (|c, _| c.unlisted.push(super::super::Unlisted { key: "/k".into(), address: "x".into() }), Omitted, "Patroni at x (/k) was not checked", ""),
             (|c, _| c.keys.clear(), Omitted, "PostgreSQL cluster db was not checked", ""),
             (|c, _| pause(c, PauseOwner::Operator), Advice, "PostgreSQL cluster db is paused", ""),
             (|c, _| { c.keys.clear(); c.patronis[0].api = Api::V2; c.patronis[1].api = Api::V2; }, Advice, "Patroni of PostgreSQL cluster db uses etcd's v2", "pgsql-etcd3.yml -i x"),

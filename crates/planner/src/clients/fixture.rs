@@ -17,6 +17,10 @@ pub(super) fn key(primary: bool) -> MemberKey {
         state: "running".into(),
         paused: false,
         release: vec![3, 0, 2],
+        api_address: String::new(),
+        position: Some(0),
+        no_failover: false,
+        no_sync: false,
     }
 }
 
@@ -35,7 +39,12 @@ pub(super) fn clients() -> Clients {
         knows_config: true,
         primary,
         replicates: !primary,
-        vip: Some(VipManager { state: UnitState::Running, has_address: primary, ..VipManager::default() }),
+        vip: Some(VipManager {
+            unit: "vip-manager".into(),
+            state: UnitState::Running,
+            has_address: primary,
+            ..VipManager::default()
+        }),
         ..Patroni::default()
     };
     let keys = ClusterKeys {
@@ -53,4 +62,13 @@ pub(super) fn clients() -> Clients {
 
 pub(super) fn keys(clients: &mut Clients) -> &mut ClusterKeys {
     clients.keys.get_mut(PREFIX).expect("the fixture has them")
+}
+
+pub(super) fn names(text: &str) -> Vec<String> {
+    text.split_whitespace().map(str::to_owned).collect()
+}
+
+/// Members on the hosts `a`, `b` and `c`, at the port 1.
+pub(super) fn known() -> super::endpoints::Known {
+    super::endpoints::Known(["a", "b", "c"].map(|host| (format!("{host}:1"), Some(host.to_owned()))).into())
 }

@@ -26,6 +26,10 @@ pub struct Settings {
     pub retry_timeout: Duration,
     /// Without etcd, a primary that reaches all its replicas keeps its role.
     pub failsafe: bool,
+    /// A replica that is more bytes behind does not take over.
+    pub max_lag: u64,
+    /// Only a synchronous replica takes over.
+    pub synchronous: bool,
     /// Whether the cluster is paused.
     pub pause: Option<PauseOwner>,
     /// It has the mark of a playbook's pause, which stays if an operator ends the pause.
@@ -36,7 +40,16 @@ pub struct Settings {
 impl Default for Settings {
     fn default() -> Self {
         let (ttl, ten) = (Duration::from_secs(30), Duration::from_secs(10));
-        Self { ttl, loop_wait: ten, retry_timeout: ten, failsafe: false, pause: None, is_marked: false }
+        Self {
+            ttl,
+            loop_wait: ten,
+            retry_timeout: ten,
+            failsafe: false,
+            max_lag: 1 << 20,
+            synchronous: false,
+            pause: None,
+            is_marked: false,
+        }
     }
 }
 
@@ -59,6 +72,14 @@ pub struct MemberKey {
     pub paused: bool,
     /// The release of Patroni.
     pub release: Vec<u32>,
+    /// The address of its REST API, as `host:port`.
+    pub api_address: String,
+    /// Its position in PostgreSQL's log, in bytes.
+    pub position: Option<u64>,
+    /// Its tags keep it from becoming the primary.
+    pub no_failover: bool,
+    /// Its tags keep it from becoming a synchronous replica.
+    pub no_sync: bool,
 }
 
 /// The key `leader`.
@@ -105,6 +126,38 @@ impl ClusterKeys {
     pub fn is_overdue(&self, name: &str) -> bool {
         let loops = if self.leader.as_ref().is_some_and(|leader| leader.name == name) { 1 } else { 2 };
         self.members.get(name).is_some_and(|key| key.age > loops * self.loop_wait() + SLACK)
+    }
+
+    /// Whether the leader key is gone, or is no longer renewed.
+    pub fn lacks_leader(&self) -> bool {
+        self.leader.as_ref().is_none_or(|leader| self.is_overdue(&leader.name))
+    }
+
+    /// The leader's position in PostgreSQL's log.
+    pub fn position(&self) -> Option<u64> {
+        self.members.get(&self.leader.as_ref()?.name)?.position
+    }
+
+    /// Why no replica can take over from a primary at this position; `None` if one can.
+    pub fn obstacle(&self, position: Option<u64>) -> Option<String> {
+        let settings = self.settings.unwrap_or_default();
+        let why = |(name, key): (&String, &MemberKey)| {
+            let lag = position.zip(key.position).map_or(0, |(primary, own)| primary.saturating_sub(own));
+            match () {
+                () if key.no_failover => {
+                    Some(format!("{name} has the tag nofailover, or failover_priority 0"))
+                }
+                () if key.no_sync && settings.synchronous => Some(format!("{name} has the tag nosync")),
+                () if lag > settings.max_lag => {
+                    Some(format!("{name} is {lag} bytes behind, more than maximum_lag_on_failover"))
+                }
+                () => None,
+            }
+        };
+        let replicas =
+            self.members.iter().filter(|(name, _)| self.leader.as_ref().is_none_or(|it| it.name != **name));
+        let reasons: Vec<String> = replicas.map(why).collect::<Option<_>>()?;
+        Some(if reasons.is_empty() { "it has only one instance".to_owned() } else { reasons.join("; ") })
     }
 
     /// Whether a Patroni does not recognize the errors of etcd 3.6 and later.

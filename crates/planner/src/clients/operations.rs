@@ -38,10 +38,10 @@ pub enum Refusal {
     #[error("Patroni on {0} would not start after a reboot: enable its unit")]
     NotEnabled(String),
     #[error(
-        "PostgreSQL cluster {0} has no replica to take over, so it is unavailable during the reboot. To accept that: -e \
-         etcd_allow_outage=true"
+        "PostgreSQL cluster {scope} has no replica to take over ({why}), so it is unavailable during the reboot. To \
+         accept that: -e etcd_allow_outage=true"
     )]
-    NoReplica(String),
+    NoReplica { scope: String, why: String },
     #[error("Patroni on {0} is not running: start it")]
     NotRunning(String),
     #[error(
@@ -159,9 +159,9 @@ pub fn check_reboot(
         if !patroni.starts_at_boot {
             return Err(Refusal::NotEnabled(patroni.host.clone()));
         }
-        let is_alone = clients.keys.get(&patroni.prefix).is_some_and(|keys| keys.members.len() < 2);
-        if is_alone && !allow_outage {
-            return Err(Refusal::NoReplica(patroni.scope().to_owned()));
+        let keys = clients.keys.get(&patroni.prefix).filter(|_| clients.leads(patroni) && !allow_outage);
+        if let Some(why) = keys.and_then(|keys| keys.obstacle(keys.position())) {
+            return Err(Refusal::NoReplica { scope: patroni.scope().to_owned(), why });
         }
     }
     Ok(())
@@ -231,12 +231,8 @@ pub fn is_own_pause(keys: &ClusterKeys, has_pause_file: bool) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::{clients, keys};
+    use super::super::fixture::{clients, keys, names};
     use super::*;
-
-    fn names(text: &str) -> Vec<String> {
-        text.split(' ').map(str::to_owned).collect()
-    }
 
     #[test]
     fn election_has_to_be_shorter_than_the_timeouts() {
@@ -290,7 +286,7 @@ mod tests {
         assert!(matches!(check_reboot(&clients, &names("p"), false, ""), Err(Refusal::Fault(_))));
         clients.patronis.pop();
         keys(&mut clients).members.remove("r");
-        assert_eq!(check_reboot(&clients, &names("p"), false, ""), Err(Refusal::NoReplica("db".into())));
+        assert!(matches!(check_reboot(&clients, &names("p"), false, ""), Err(Refusal::NoReplica { .. })));
         assert_eq!(check_reboot(&clients, &names("p"), true, ""), Ok(()));
     }
 
@@ -317,5 +313,18 @@ mod tests {
         assert_eq!(refusal(|it| it.unit = None), Refusal::NoUnit("p".into()));
         assert!(matches!(refusal(|it| it.keeps_postgres = false), Refusal::KillsPostgres { .. }));
         assert_eq!(refusal(|it| it.vip.as_mut().unwrap().uses_v2 = true), Refusal::OldVipManager("p".into()));
+    }
+
+    #[test]
+    fn reboot_of_a_primary_needs_a_replica_that_may_take_over() {
+        let refusal = |host, position, no_failover| {
+            let mut clients = clients();
+            keys(&mut clients).members.get_mut("p").unwrap().position = Some(position);
+            keys(&mut clients).members.get_mut("r").unwrap().no_failover = no_failover;
+            check_reboot(&clients, &names(host), false, "").err().map(|it| it.to_string())
+        };
+        assert_eq!([refusal("p", 1 << 20, false), refusal("r", 1 << 30, true)], [None, None]);
+        assert!(refusal("p", 0, true).unwrap().contains("r has the tag nofailover"));
+        assert!(refusal("p", 25_000_000, false).unwrap().contains("r is 25000000 bytes behind"));
     }
 }

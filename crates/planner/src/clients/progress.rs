@@ -129,10 +129,7 @@ mod tests {
             revision: lease,
             age: Duration::from_secs(now - renewed),
             expires: (start + Duration::from_secs(renewed + 30), start + Duration::from_secs(renewed + 31)),
-            primary,
-            state: "running".into(),
-            paused: false,
-            release: vec![3, 0, 2],
+            ..super::super::fixture::key(primary)
         };
         ClusterKeys {
             members: [("p".to_owned(), key(p, true)), ("r".to_owned(), key(r, false))].into(),

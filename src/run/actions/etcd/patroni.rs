@@ -4,8 +4,8 @@
 //! In: hosts with Patroni. Out: what was restarted, and why.
 //!
 //! **Invariants:** PostgreSQL is never stopped. A Patroni restarts only while its cluster is paused, or has no settings in
-//! etcd yet. A pause by an operator is kept. Any other pause ends: here, in the next run, or by a timer on the hosts. Every
-//! wait has a deadline.
+//! etcd yet. A pause by an operator is kept. Any other pause ends: here ([`pause`], [`watch`]), in the next run, or by a timer
+//! on the hosts. Every wait has a deadline.
 //!
 //! Not here: the processes on hosts ([`host`]), Patroni's keys ([`keys`]), changes to configurations that Quorate did not
 //! write ([`adopted`]), and which Patroni restarts next (`quorate_planner::clients`). Roles write their own files.
@@ -13,17 +13,21 @@
 mod adopted;
 pub(crate) mod host;
 pub(crate) mod keys;
+mod pause;
+pub(crate) mod restored;
+mod sources;
+pub(crate) mod watch;
 
 use super::session::{EtcdSession, PAUSE, message};
 use crate::run::actions::ActionCall;
-use crate::run::guard::cluster::{GuardContext, text};
+use crate::run::guard::cluster::{GuardContext, flag, text};
 use crate::run::task::TaskFailure;
 use futures::future::join_all;
 use host::Instance;
 use keys::Store;
 use quorate_planner::clients::endpoints::pair;
 use quorate_planner::clients::progress::{Progress, Verdict, next_restart};
-use quorate_planner::clients::{Api, ClusterKeys, PauseOwner, UnitState, auth, operations};
+use quorate_planner::clients::{Api, UnitState, auth, operations};
 use quorate_value::{Dict, Value, dict};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -36,7 +40,9 @@ pub(super) async fn patroni(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> 
     let args = &session.args;
     let seconds = |name| Duration::from_secs(args.int(name).unwrap_or(0).clamp(1, 86_400) as u64);
     let (state, hosts) = (args.text("state").to_owned(), args.strings("hosts"));
-    if hosts.is_empty() {
+    let saved = restored::Saved::of(args.dict("snapshot"));
+    let member = args.nonempty("member").map(str::to_owned);
+    if hosts.is_empty() && saved.is_empty() {
         return Ok(dict! {"changed" => false, "changes" => Value::list(Vec::new())});
     }
     let (required, optional) = (args.bool("required"), args.bool("optional"));
@@ -69,14 +75,13 @@ pub(super) async fn patroni(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> 
         tokio::time::sleep(ours.map(host::Instance::repeats_with_login).max().unwrap_or_default()).await;
         return Ok(dict! {"changed" => false});
     }
-    let failure = if found.is_empty() { None } else { work.store.connect().await.err() };
-    let (known, mut clusters) = (work.store.known(), BTreeMap::<String, Vec<Instance>>::new());
-    let sees_v2 = matches!(state.as_str(), "working" | "etcd3");
-    for instance in
-        found.into_iter().filter(|it| it.uses(&known, !work.adopts) && (sees_v2 || it.api == Api::V3))
-    {
-        clusters.entry(instance.prefix.clone()).or_default().push(instance);
+    if member.is_some() && !found.is_empty() && !call.check {
+        // otherwise the guard would wait during the pause
+        tokio::time::sleep(call.run.guard.cooldown(work.store.session.cluster.name())).await;
     }
+    let failure = if found.is_empty() { None } else { work.store.connect().await.err() };
+    found.retain(|it| it.api == Api::V3 || matches!(state.as_str(), "working" | "etcd3"));
+    let mut clusters = work.clusters(found).await;
     if let Some(failure) = failure.filter(|_| !clusters.is_empty()) {
         let why = format!("cannot read Patroni's keys: {}", message(&failure));
         if call.check {
@@ -88,11 +93,14 @@ pub(super) async fn patroni(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> 
         work.warnings.push(why);
         clusters.clear();
     }
+    if state == "restored" {
+        Box::pin(work.fill_settings(&std::mem::take(&mut clusters), &saved)).await?;
+    }
     let mut problems = Vec::new();
     for instances in clusters.values() {
         work.armed = None;
         let done = match state.as_str() {
-            "paused" => work.hold(instances, optional).await,
+            "paused" => Box::pin(work.hold(instances, member.as_deref(), optional)).await,
             "resumed" => work.end_pause(instances).await,
             "logged_in" => Box::pin(work.log_in(instances)).await,
             "replica" => work.hand_over(instances).await,
@@ -142,6 +150,22 @@ struct Work<'a> {
 }
 
 impl Work<'_> {
+    /// The Patronis that use this etcd cluster, by their prefix. Their endpoints show that, or else their keys.
+    async fn clusters(&mut self, found: Vec<Instance>) -> BTreeMap<String, Vec<Instance>> {
+        let (known, mut clusters) = (self.store.known(), BTreeMap::<String, Vec<Instance>>::new());
+        // a snapshot of another cluster has the keys of that cluster's Patronis
+        let listed = crate::run::etcd::clients::hosts(&self.context, self.store.session.cluster.name());
+        for it in found {
+            let may_have_key = listed.contains(&it.host) && self.store.seen().is_some();
+            if it.uses(&known, !self.adopts)
+                || may_have_key && self.store.read(&it.prefix).await.is_ok_and(|keys| it.has_key_in(&keys))
+            {
+                clusters.entry(it.prefix.clone()).or_default().push(it);
+            }
+        }
+        clusters
+    }
+
     /// `state: working`.
     async fn follow(&mut self, all: &[Instance]) -> Result<(), TaskFailure> {
         let mut instances = Vec::new();
@@ -199,6 +223,20 @@ impl Work<'_> {
         let is_primary =
             |it: &&Instance| *it.host == **self.call.host && leader.is_some_and(|key| key.name == it.name);
         let Some(primary) = instances.iter().find(is_primary) else { return Ok(()) };
+        let timeout = self.timeout;
+        let keys = self
+            .store
+            .retry(|client| async move { keys::caught_up(&client, &primary.prefix, timeout).await })
+            .await?;
+        if let Some(why) = keys.obstacle(keys.position()) {
+            let scope = primary.scope().to_owned();
+            if !self.store.session.cluster.policy.allow_outage && !flag(self.call.scope, "etcd_allow_outage")
+            {
+                return Err(TaskFailure::action(operations::Refusal::NoReplica { scope, why }.to_string()));
+            }
+            self.warnings.push(format!("the primary of {scope} stays on {}: {why}", primary.host));
+            return Ok(());
+        }
         self.changes.push(format!("switch the primary of {} away from {}", primary.scope(), primary.host));
         if self.call.check {
             return Ok(());
@@ -228,9 +266,9 @@ impl Work<'_> {
             self.warnings
                 .push(format!("Patroni on {host} has failed, and was not started: see journalctl -u {unit}"));
         }
-        let stays = self.endpoints.is_empty() || known.count(host, endpoints, &self.endpoints) > 0;
+        let stays = self.endpoints.is_empty() || instance.reaches(&known, endpoints, &self.endpoints);
         // in check mode, the file was not written
-        if stays || self.call.check || !instance.runs() || !known.is_used(host, endpoints) {
+        if stays || self.call.check || !instance.runs() || instance.reached(&known, endpoints).is_empty() {
             return Ok(());
         }
         Err(TaskFailure::action(format!(
@@ -410,133 +448,7 @@ impl Work<'_> {
         join_all(instances.iter().map(|it| it.again(&self.context))).await.into_iter().collect()
     }
 
-    /// `state: paused`.
-    async fn hold(&mut self, instances: &[Instance], optional: bool) -> Result<(), TaskFailure> {
-        let Err(failure) = self.pause_and_wait(instances).await else { return Ok(()) };
-        let prefix = &instances[0].prefix;
-        if !optional
-            || self.store.read(prefix).await?.has_old_patroni() && self.store.has_new_errors().await?
-        {
-            return Err(failure);
-        }
-        self.warnings.push(format!(
-            "PostgreSQL cluster {prefix} is not paused during the restart: {}",
-            message(&failure)
-        ));
-        Ok(())
-    }
-
-    async fn pause_and_wait(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
-        let keys = self.store.read(&instances[0].prefix).await?;
-        if !instances.iter().any(|it| it.runs()) {
-            return Ok(());
-        }
-        if keys.pause().is_none() {
-            self.changes.push(format!("pause {}", instances[0].prefix));
-        }
-        if self.call.check {
-            return Ok(());
-        }
-        self.pause(instances).await?;
-        let paused = self.wait_for_pause(instances).await;
-        if paused.is_err() {
-            self.resume(instances).await?;
-        }
-        paused
-    }
-
-    /// `state: resumed`.
-    async fn end_pause(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
-        let keys = self.store.read(&instances[0].prefix).await?;
-        // a Patroni that has lost its login meanwhile would let its primary step down
-        let restarted = if is_ours(&keys, instances) || is_pause_hidden(&keys, instances) {
-            self.restart_patronis(instances, vec![None; instances.len()], false).await
-        } else {
-            Ok(())
-        };
-        let resumed = self.resume(instances).await;
-        restarted.and(resumed)
-    }
-
-    /// Pauses the cluster, unless an operator has. The timers are set first, so that no pause is without them.
-    async fn pause(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
-        let prefix = &instances[0].prefix;
-        if self.store.read(prefix).await?.pause() == Some(PauseOwner::Operator) {
-            return Ok(());
-        }
-        if self.armed.is_none_or(|at| at.elapsed() > self.resume_after / 4) {
-            join_all(instances.iter().map(|it| it.set_timer(&self.context, self.resume_after))).await;
-            self.armed = Some(Instant::now());
-        }
-        self.store.set_pause(prefix, true).await
-    }
-
-    /// Waits until each running Patroni that has a key reports the pause in it.
-    async fn wait_for_pause(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
-        let began = Instant::now();
-        loop {
-            let keys = self.store.read(&instances[0].prefix).await?;
-            let is_unaware = |it: &&Instance| {
-                it.runs()
-                    && keys.members.get(&it.name).is_some_and(|key| !key.paused && !keys.is_overdue(&it.name))
-            };
-            let Some(unaware) = instances.iter().find(is_unaware).filter(|_| keys.pause().is_some()) else {
-                return Ok(());
-            };
-            if self.is_over(began, self.timeout) {
-                return Err(does_not_pause(unaware));
-            }
-            tokio::time::sleep(PAUSE).await;
-        }
-    }
-
-    /// Ends the pause, unless it is an operator's.
-    async fn resume(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
-        let prefix = &instances[0].prefix;
-        let (began, mut keys) = (Instant::now(), self.store.read(prefix).await?);
-        while is_pause_hidden(&keys, instances) && !self.call.check {
-            if keys.members.is_empty() || self.is_over(began, self.timeout) {
-                // the timers stay
-                return Ok(());
-            }
-            tokio::time::sleep(PAUSE).await;
-            keys = self.store.read(prefix).await?;
-        }
-        let (resumes, is_marked) = (is_ours(&keys, instances), keys.settings.is_some_and(|it| it.is_marked));
-        if resumes && self.armed.is_none() {
-            self.changes.push(format!("resume {prefix}"));
-        }
-        if self.call.check {
-            return Ok(());
-        }
-        if resumes || is_marked {
-            self.store.set_pause(prefix, false).await?;
-        }
-        if self.armed.is_some() || is_marked || instances.iter().any(|it| it.has_pause_file) {
-            join_all(instances.iter().map(|it| it.forget_pause(&self.context))).await;
-        }
-        Ok(())
-    }
-
     fn is_over(&self, began: Instant, limit: Duration) -> bool {
         began.elapsed() >= limit || self.call.run.is_interrupted()
     }
-}
-
-/// Whether the cluster is paused, and a playbook has done so.
-fn is_ours(keys: &ClusterKeys, instances: &[Instance]) -> bool {
-    operations::is_own_pause(keys, instances.iter().any(|it| it.has_pause_file))
-}
-
-/// Whether only the Patronis know of a playbook's pause: etcd is new, and the primary has yet to write its settings.
-fn is_pause_hidden(keys: &ClusterKeys, instances: &[Instance]) -> bool {
-    keys.settings.is_none() && instances.iter().any(|it| it.has_pause_file && it.runs())
-}
-
-fn does_not_pause(instance: &Instance) -> TaskFailure {
-    TaskFailure::action(format!(
-        "Patroni on {} does not pause. Fix the cause that `journalctl -u {}` shows there",
-        instance.host,
-        instance.unit_name()
-    ))
 }

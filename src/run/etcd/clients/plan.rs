@@ -2,7 +2,7 @@
 //!
 //! Lines in the result `report` are repeated after the recap if the task has `vars: {quorate_summary: true}`.
 
-use super::{auth, clusters, inspect, postgres_hosts, reboot, script, secrets, verify, voter};
+use super::{auth, clusters, inspect, postgres_hosts, reboot, review, script, secrets, verify, voter};
 use crate::run::FailureCause;
 use crate::run::actions::ActionCall;
 use crate::run::actions::etcd::patroni::host::Instance;
@@ -47,12 +47,30 @@ async fn of_cluster(
             let running = inspected.instances.iter().filter(|(it, is_listed)| *is_listed && it.runs());
             return Ok(dict! {"hosts" => running.map(|(it, _)| Value::from(&it.host)).collect::<Value>()});
         }
+        "certificates" => return Ok(certificates(session, context).await),
+        "move" => review::move_urls(session).await?,
         "restart" => restart(session, context).await?,
         "outage" => outage(session, context).await?,
         "upgrade" => upgrade(session, context).await?,
         _ => verify::verify(session, request == "ready").await?,
     };
     Ok(dict! {"report" => list(&report)})
+}
+
+/// The certificates of Patronis and vip-managers that `pgsql.yml` has not issued. Patroni reads its own for each connection,
+/// vip-manager only when it starts.
+async fn certificates(session: &mut EtcdSession<'_>, context: &GuardContext) -> Dict {
+    let inspected = inspect(context, session.cluster.name(), &[], script::TIMEOUT).await;
+    let seen = session.look().await;
+    let mut found = Vec::new();
+    for patroni in inspected.with_keys(&session.reach, &seen).await.patronis {
+        for (path, _) in &patroni.certificates {
+            let vip = patroni.vip.as_ref().filter(|it| it.certificate.as_ref() == Some(path));
+            let unit = vip.map_or("", |it| it.unit.as_str());
+            found.push(Value::dict(dict! {"host" => &patroni.host, "path" => path, "restart" => unit}));
+        }
+    }
+    dict! {"certificates" => Value::list(found)}
 }
 
 pub(super) fn list(texts: &[String]) -> Value {

@@ -1,14 +1,15 @@
 //! The request `reboot`: checks that all clusters on some hosts survive their reboots, and returns the order.
 
 use super::plan::{list, refused};
-use super::{clusters, inspect, postgres_hosts, script};
+use super::{clusters, group, inspect, script, voter};
+use crate::run::actions::etcd::patroni::keys;
 use crate::run::etcd::facts::{self, Patience};
 use crate::run::etcd::{inventory, next_command};
-use crate::run::guard::cluster::{Cluster, GuardContext, flag, inventories, value};
+use crate::run::guard::cluster::{Cluster, GuardContext, flag, inventories};
 use crate::run::guard::reach::ClusterConnections;
 use crate::run::task::TaskFailure;
 use crate::vars::TaskScope;
-use quorate_planner::clients::{Clients, operations};
+use quorate_planner::clients::{Clients, Fault, operations};
 use quorate_planner::{Facts, Problem, Request, Runtime};
 use quorate_value::{Dict, Value, dict};
 
@@ -21,7 +22,7 @@ pub(super) async fn plan(
     let (mut names, mut concerned, mut all, mut leaders) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     for cluster in clusters(context) {
         let members: Vec<String> = cluster.spec.members.iter().map(|it| it.host.clone()).collect();
-        let own = [members.clone(), postgres_hosts(context, cluster.name())].concat();
+        let own = [members.clone(), super::hosts(context, cluster.name())].concat();
         if !own.iter().any(|host| hosts.contains(host)) {
             continue;
         }
@@ -29,21 +30,24 @@ pub(super) async fn plan(
         let (facts, seen) = facts::collect(context, &cluster, &mut reach, Patience::OPERATION).await;
         let restarted: Vec<String> = members.iter().filter(|host| hosts.contains(host)).cloned().collect();
         check_members(context, &cluster, &facts, &restarted)?;
-        let clients =
-            inspect(context, cluster.name(), &members, script::TIMEOUT).await.with_keys(&reach, &seen).await;
+        let (mut clients, _) = inspect(context, cluster.name(), &members, script::TIMEOUT)
+            .await
+            .with_unlisted(&reach, &seen)
+            .await;
+        if let Some(client) = voter(&reach, &seen).await {
+            for (prefix, known) in &mut clients.keys {
+                *known = keys::caught_up(&client, prefix, std::time::Duration::ZERO).await.map_err(cannot)?;
+            }
+        }
         let allow_outage = cluster.policy.allow_outage || flag(scope, "etcd_allow_outage");
         operations::check_reboot(&clients, &hosts, allow_outage, &inventories(context)).map_err(cannot)?;
-        if !restarted.is_empty()
-            && value(scope, "etcd_bound").and_then(|it| it.to_bool_loose()) != Some(false)
-        {
-            check_timeouts(&cluster, &clients)?;
-        }
         let leader = seen.members.iter().find(|it| it.id.is_some() && it.id == seen.leader);
         leaders.extend(leader.and_then(|it| it.host.clone()));
         names.push(cluster.name().to_owned());
         concerned.push((own, members));
         all.push(clients);
     }
+    let report = leave_out_other_clients(context, &mut hosts, &all)?;
     operations::reboot_order(&mut hosts, &all, &leaders);
     let turn = |host: &String| {
         let of_host = (0..all.len()).filter(|at| concerned[*at].0.contains(host)).map(|at| {
@@ -54,7 +58,26 @@ pub(super) async fn plan(
         });
         Value::dict(dict! {"host" => host, "clusters" => of_host.collect::<Value>()})
     };
-    Ok(dict! {"turns" => hosts.iter().map(turn).collect::<Value>()})
+    Ok(dict! {"turns" => hosts.iter().map(turn).collect::<Value>(), "report" => list(&report)})
+}
+
+/// Of the group `etcd_clients`, keeps only hosts with a member or a Patroni. Returns lines about what is left out.
+fn leave_out_other_clients(
+    context: &GuardContext,
+    hosts: &mut Vec<String>,
+    all: &[Clients],
+) -> Result<Vec<String>, TaskFailure> {
+    let (clients, mut kept) =
+        (group(context, "etcd_clients"), [group(context, "etcd"), group(context, "pgsql")].concat());
+    kept.extend(all.iter().flat_map(|it| &it.patronis).map(|it| it.host.clone()));
+    let others: Vec<String> = hosts.extract_if(.., |it| clients.contains(it) && !kept.contains(it)).collect();
+    let why = format!("neither a member nor a Patroni was found on {}", others.join(", "));
+    if hosts.is_empty() && !others.is_empty() {
+        return Err(cannot(why));
+    }
+    let unlisted =
+        all.iter().flat_map(|it| &it.unlisted).map(|it| format!("WARNING: {}", Fault::Unlisted(it.clone())));
+    Ok(unlisted.chain((!others.is_empty()).then(|| format!("not rebooted: {why}"))).collect())
 }
 
 fn cannot(reason: impl std::fmt::Display) -> TaskFailure {
@@ -84,11 +107,4 @@ fn check_members(
     }
     let restart = Request::Restart { hosts: hosts.to_vec(), since: None };
     quorate_planner::plan(facts, &inventory, &restart).map(drop).map_err(refusal)
-}
-
-fn check_timeouts(cluster: &Cluster, clients: &Clients) -> Result<(), TaskFailure> {
-    clients.patronis.iter().try_for_each(|it| {
-        operations::check_restart(it.scope(), clients.settings(it).unwrap_or_default(), cluster.election)
-            .map_err(cannot)
-    })
 }

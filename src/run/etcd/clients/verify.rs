@@ -33,10 +33,10 @@ pub(super) async fn verify(
     {
         let clients;
         (clients, found) = settle(session, &context, &mut inspected, is_reboot).await;
-        let unread = faults(&clients, &WantedClients::default())
-            .into_iter()
-            .filter(|it| matches!(it, Fault::Unread(_)));
-        report.extend(unread.map(|fault| format!("WARNING: {fault}")));
+        let noted = faults(&clients, &WantedClients::default()).into_iter().filter(|it| {
+            matches!(it, Fault::Unread(_) | Fault::PausedWithoutPrimary(_) | Fault::Certificate { .. })
+        });
+        report.extend(noted.map(|fault| format!("WARNING: {fault}")));
         report.extend(api_servers(&clients).filter(|_| found.is_empty()));
         report.extend(
             clients.clusters().iter().filter(|_| found.is_empty()).filter_map(|it| state(&clients, it)),
@@ -92,6 +92,13 @@ async fn settle(
             faults(&clients, &WantedClients::default())
         };
         found.retain(|it| is_reboot || it.severity() == Severity::Broken);
+        for patronis in clients.clusters() {
+            if context.run.guard.postgres.expects_writes(session.cluster.name(), &patronis[0].prefix)
+                && !inspected.takes_writes(context, &patronis).await
+            {
+                found.push(Fault::ReadOnly(patronis[0].scope().to_owned()));
+            }
+        }
         let silent = not_seen_renewing(&clients, &mut progress);
         let loop_wait = clients.keys.values().map(ClusterKeys::loop_wait).max().unwrap_or_default();
         let delay = found.iter().map(Fault::delay).fold(2 * loop_wait, Duration::max);

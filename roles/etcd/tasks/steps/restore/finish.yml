@@ -1,3 +1,10 @@
+- name: Write the settings that Patroni has now, or else those of the snapshot
+  etcd_patroni:
+    hosts: "{{ etcd_patronis }}"
+    state: restored
+    snapshot: "{{ etcd_file }}"
+    required: "{{ etcd_client_ready | default(true) }}"
+
 - ansible.builtin.include_role:
     name: etcd_bound
     tasks_from: login

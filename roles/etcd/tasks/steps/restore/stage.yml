@@ -44,6 +44,12 @@
         runtime: "{{ etcd_runtime }}"
       register: etcd_made
 
+    # PostgreSQL is not restored, so it keeps its settings and its system identifier. finish.yml fills the keys.
+    - name: Empty the keys with Patroni's settings
+      etcd_log:
+        data: "{{ etcd_restore_staged }}"
+        state: emptied
+
     # A client that has seen a higher revision than the cluster has misses changes until the cluster has reached it again.
     - name: Raise the revision of the new data
       etcd_log:

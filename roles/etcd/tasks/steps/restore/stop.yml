@@ -13,7 +13,7 @@
   block:
     - ansible.builtin.import_tasks: ../../kubernetes_stop.yml
 
-    # the restored data does not have this pause
+    # the update of the clients ends this pause
     - ansible.builtin.include_role:
         name: etcd_bound
         tasks_from: hold

@@ -9,28 +9,39 @@ use super::host::Instance;
 use super::keys;
 use crate::run::etcd::clients::script::ScriptError;
 use crate::run::task::TaskFailure;
-use quorate_planner::clients::{Api, Patroni, PauseOwner, configuration, operations};
+use quorate_planner::clients::{Api, Patroni, PauseOwner, configuration, departure, operations};
 use quorate_value::{Dict, FileId, from_json_str, str_of};
 use std::time::Instant;
 
 impl Work<'_> {
-    /// Gives a Patroni the members that stay, if it has others. If that fails, it is enough that one of its members stays.
+    /// Gives a Patroni the present members. If that fails, it is enough that one of its members stays.
     pub(super) async fn update_members(&mut self, instance: &Instance) -> Result<Instance, TaskFailure> {
         let (known, host) = (self.store.known(), &instance.host);
-        let staying = |endpoints: &[String]| known.count(host, endpoints, &self.endpoints);
+        let stays = |endpoints: &[String]| instance.reaches(&known, endpoints, &self.endpoints);
         if let Some(vip) = &instance.vip
-            && known.is_used(host, &vip.endpoints)
-            && staying(&vip.endpoints) == 0
+            && !instance.reached(&known, &vip.endpoints).is_empty()
+            && !stays(&vip.endpoints)
         {
             return Err(TaskFailure::action(format!(
-                "vip-manager on {host} knows only members that leave the cluster. Set dcs-endpoints in \
-                 /etc/default/vip-manager.yml to {}, and restart it",
-                self.endpoints.join(", ")
+                "vip-manager on {host} knows only members that leave the cluster. Set its dcs-endpoints to {} \
+                 (`systemctl cat {}` shows where), and restart it",
+                self.endpoints.join(", "),
+                vip.unit
             )));
         }
-        let staying = staying(&instance.endpoints);
-        let text = configuration::with_hosts(&instance.text, &self.endpoints);
-        let Some(text) = text.filter(|_| staying < instance.endpoints.len()) else {
+        let stays = stays(&instance.endpoints);
+        let Some(mut list) = departure::endpoints(instance, &known, &self.endpoints) else {
+            return Ok(instance.clone());
+        };
+        if instance.has_urls {
+            list = list.iter().map(|it| format!("https://{it}")).collect();
+        }
+        let Some(text) = configuration::with_hosts(&instance.text, &list).filter(|_| instance.has_list)
+        else {
+            self.warnings.push(format!(
+                "Patroni on {host} does not have its endpoints from a list in its file that can be updated: set them to {}",
+                list.join(", ")
+            ));
             return Ok(instance.clone());
         };
         let written = match operations::restartable(instance) {
@@ -40,7 +51,7 @@ impl Work<'_> {
         };
         match written {
             Ok(()) => self.changes.push(format!("set etcd3.hosts in {} on {host}", instance.config)),
-            Err(failure) if staying == 0 => return Err(failure),
+            Err(failure) if !stays => return Err(failure),
             Err(failure) => self.warnings.push(message(&failure)),
         }
         instance.again(&self.context).await
@@ -127,7 +138,7 @@ impl Work<'_> {
         for instance in old {
             while instance.again(&self.context).await?.settings.is_none_or(|it| it.pause.is_none()) {
                 if self.is_over(began, limit) {
-                    return Err(super::does_not_pause(instance));
+                    return Err(super::pause::does_not_pause(instance));
                 }
                 tokio::time::sleep(PAUSE * 3).await;
             }

@@ -7,14 +7,16 @@
 //! which a Patroni that has lost etcd cannot do.
 
 use super::keys::{self, MARK};
+use super::sources::Sources;
 use crate::connect::quote;
 use crate::run::etcd::clients::script::{self, Printed, ScriptError};
 use crate::run::guard::cluster::{GuardContext, text};
 use crate::run::task::TaskFailure;
 use quorate_agent::protocol::hex;
-use quorate_planner::clients::endpoints::{Known, pair};
+use quorate_agent::system::pki::{cert::Certificate, times};
+use quorate_planner::clients::endpoints::{self, Known, pair};
 use quorate_planner::clients::{Api, Patroni, UnitState, VipManager, configuration, operations};
-use quorate_value::{FileId, Value, dict, from_json_str, str_of, to_json};
+use quorate_value::{Dict, Value, dict, from_json_str, to_json};
 use sha2::{Digest as _, Sha256};
 use std::time::Duration;
 use zeroize::Zeroizing;
@@ -23,6 +25,13 @@ use zeroize::Zeroizing;
 pub(crate) const INSPECT: &str = include_str!("inspect.sh");
 /// The configuration that `pgsql.yml` writes.
 const CONFIG: &str = "/etc/patroni/config.yml";
+/// Runs a command with Patroni's variables from the process of the unit `$1`. They may have passwords, so they are no
+/// arguments of a program.
+const WITH_ENVIRONMENT: &str = r#"environ=/proc/$(systemctl show --value -p MainPID "$1")/environ; shift
+for name in $(grep -aszo '^PATRONI_[A-Z0-9_]*' "$environ" | tr '\0' ' '); do
+  export "$name=$(sed -zn "s/^$name=//p" "$environ" | tr -d '\0')"
+done
+exec "$@""#;
 
 /// A Patroni with what is needed to change it.
 #[derive(Clone)]
@@ -34,10 +43,22 @@ pub(crate) struct Instance {
     pub(super) has_pause_file: bool,
     /// Its configuration.
     pub(super) text: Zeroizing<String>,
+    /// Whether its endpoints are written with `https://`.
+    pub(super) has_urls: bool,
     /// Its password in etcd.
     pub(super) password: Option<Zeroizing<String>>,
     /// The shell words that run `patronictl` as Patroni's user; `None` if the host does not have it.
     patronictl: Option<String>,
+    /// The settings of its cluster as it last saw them.
+    pub(super) dynamic: Option<Dict>,
+    /// The system identifier of its data.
+    pub(super) identifier: Option<String>,
+    /// PostgreSQL's data directory.
+    data: String,
+    /// The name and the password of PostgreSQL's superuser.
+    superuser: (String, Zeroizing<String>),
+    /// The path of its certificate for etcd.
+    certificate: Option<String>,
     digest: String,
     recorded: String,
 }
@@ -58,12 +79,28 @@ fn unit_state(active_state: &str) -> UnitState {
     }
 }
 
-/// The endpoints in a list, or in a text with commas.
-fn endpoints(value: &Value) -> Vec<String> {
-    let list = value
-        .as_list()
-        .map_or_else(|| str_of(value), |items| items.iter().map(str_of).collect::<Vec<_>>().join(","));
+/// The endpoints in a text with commas.
+fn pairs(list: &str) -> Vec<String> {
     list.split(',').filter(|it| !it.trim().is_empty()).map(pair).collect()
+}
+
+/// Gives a vip-manager to the Patroni whose leader key it watches. One that asks the REST API belongs to the first.
+fn add_vip_manager(all: &mut [Instance], facts: &Printed) {
+    let key = facts.text("key");
+    let is_watched = |it: &&mut Instance| {
+        ["", "/leader", "/primary", "/master"].contains(&key)
+            || prefix(key, "") == prefix(&it.prefix, "leader")
+    };
+    let Some(instance) = all.iter_mut().find(is_watched) else { return };
+    instance.facts.vip.get_or_insert_with(|| VipManager {
+        unit: facts.text("unit").to_owned(),
+        certificate: Some(facts.text("certificate").to_owned()).filter(|path| path.starts_with('/')),
+        state: unit_state(facts.text("vip_manager")),
+        managed: facts.has("managed"),
+        uses_v2: facts.has("v2"),
+        endpoints: pairs(facts.text("endpoints")),
+        has_address: facts.has("address"),
+    });
 }
 
 /// The prefix of a cluster's keys, with `/` at both ends.
@@ -76,10 +113,55 @@ impl Instance {
     /// The Patronis of a host that use etcd.
     pub(crate) async fn inspect(context: &GuardContext, host: &str) -> Result<Vec<Self>, ScriptError> {
         match script::run(context, host, INSPECT, &[], "").await {
-            Ok(printed) => Self::parse(host, &printed),
+            Ok(printed) => {
+                let mut all = Self::parse(host, &printed)?;
+                for instance in all.iter_mut().filter(|it| !it.managed) {
+                    instance.look_up(context).await?;
+                }
+                Ok(all)
+            }
             Err(ScriptError::Unreachable(_)) => Ok(Self::of_inventory(context, host).into_iter().collect()),
             Err(error) => Err(error),
         }
+    }
+
+    /// Adds what the configuration only names: the addresses of hosts, and the dates of certificates.
+    async fn look_up(&mut self, context: &GuardContext) -> Result<(), ScriptError> {
+        let script = r#"for it; do case $it in
+            /*) echo "$it=$(sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/p' "$it" | base64 -w0)" ;;
+            *) echo "$it=$(timeout 3 getent ahosts -- "$it" | awk '/STREAM/ { printf "%s ", $1 }')" & ;;
+            esac; done; wait"#;
+        let Patroni { host, endpoints, vip, addresses, certificates, .. } = &mut self.facts;
+        let all = endpoints.iter().chain(vip.iter().flat_map(|it| &it.endpoints));
+        let names: Vec<&str> = all.filter_map(|it| endpoints::name(it)).collect();
+        let of_vip = vip.as_ref().and_then(|it| it.certificate.as_deref());
+        let mut paths: Vec<&str> = self.certificate.as_deref().into_iter().chain(of_vip).collect();
+        paths.dedup();
+        if names.is_empty() && paths.is_empty() {
+            return Ok(());
+        }
+        let printed = Printed::of(
+            script::run(context, host, script, &[&paths[..], &names].concat(), "").await?.lines(),
+        );
+        for name in names {
+            addresses
+                .extend(printed.text(name).split_whitespace().map(|it| (name.to_owned(), it.to_owned())));
+        }
+        certificates.extend(paths.into_iter().filter_map(|path| {
+            let ends = Certificate::load(printed.file(path)?.as_bytes()).ok()?.not_after;
+            Some((path.to_owned(), (ends - times::now()).div_euclid(86_400)))
+        }));
+        Ok(())
+    }
+
+    /// Whether PostgreSQL would take a write. If its superuser cannot log in, whether it runs as a primary.
+    pub(crate) async fn takes_writes(&self, context: &GuardContext) -> bool {
+        let (user, password) = &self.superuser;
+        let args = [self.data.as_str(), user];
+        self.primary
+            && !script::run(context, &self.host, include_str!("writes.sh"), &args, password)
+                .await
+                .is_ok_and(|it| it == "f")
     }
 
     /// The same Patroni as it is now.
@@ -89,80 +171,102 @@ impl Instance {
         }
         let all =
             Self::inspect(context, &self.host).await.map_err(|error| cannot_inspect(&self.host, &error))?;
-        Ok(all.into_iter().find(|it| it.config == self.config).unwrap_or_else(|| self.clone()))
+        Ok(all
+            .into_iter()
+            .find(|it| it.config == self.config && it.prefix == self.prefix)
+            .unwrap_or_else(|| self.clone()))
     }
 
     /// Reads the output of [`INSPECT`].
     pub(crate) fn parse(host: &str, printed: &str) -> Result<Vec<Self>, ScriptError> {
         let lines: Vec<&str> = printed.lines().collect();
         let mut all = Vec::new();
-        for lines in lines.chunk_by(|_, next| !next.starts_with("config=")) {
+        for lines in
+            lines.chunk_by(|_, next| !next.starts_with("config=") && !next.starts_with("vip_manager="))
+        {
             let facts = Printed::of(lines.iter().copied());
-            let text = facts.file("text").unwrap_or_default();
-            match quorate_yaml::parse(&text, FileId::default()) {
-                Ok(config) => all.extend(Self::of(host, &facts, &config.root.to_value(), &text)),
-                // the parser's message could have a password
-                Err(_) => {
-                    return Err(ScriptError::Failed(format!("{} is not valid YAML", facts.text("config"))));
-                }
+            if facts.has("vip_manager") {
+                add_vip_manager(&mut all, &facts);
+                continue;
             }
+            let texts: Vec<String> =
+                (0..lines.len()).map_while(|number| facts.file(&format!("text{number}"))).collect();
+            // the parser's message could have a password
+            let config = Sources::parse(&texts, facts.file("environment").unwrap_or_default())
+                .ok_or_else(|| ScriptError::Failed(format!("{} is not valid YAML", facts.text("config"))))?;
+            let text = texts.first().filter(|_| facts.has("is_file"));
+            all.extend(Self::of(host, &facts, &config, text.map_or("", String::as_str)));
         }
         Ok(all)
     }
 
-    fn of(host: &str, facts: &Printed, config: &Value, text: &str) -> Option<Self> {
-        let (api, etcd) = match config.get("etcd3") {
-            Some(section) => (Api::V3, section),
-            None => (Api::V2, config.get("etcd")?),
-        };
+    fn of(host: &str, facts: &Printed, config: &Sources, text: &str) -> Option<Self> {
+        let (api, section) = config.section()?;
+        let etcd = |name| config.text(&format!("{section}.{name}"));
+        let superuser = |name| config.text(&format!("postgresql.authentication.superuser.{name}"));
         // a file of the v2 API counts in any case, since it makes an upgrade unsafe
-        let named = |name| config.get(name).map(str_of).or_else(|| (api == Api::V2).then(String::new));
-        let digest = hex(&Sha256::digest(format!("{} {}", facts.text("InvocationID"), to_json(etcd))));
+        let scope = config.text("scope").or_else(|| (api == Api::V2).then(String::new))?;
+        let group = config.text("citus.group").unwrap_or_default();
+        let written = config.in_files(section).map(to_json).unwrap_or_default();
+        let digest = hex(&Sha256::digest(format!("{} {written}", facts.text("InvocationID"))));
+        let dynamic = facts.file("settings").and_then(|text| from_json_str(&text).ok()?.as_dict().cloned());
         let record = facts.text("record").split_once(' ');
         let given = |name| Some(facts.text(name)).filter(|text| !text.is_empty());
         let user = quote(given("User").unwrap_or("root"));
+        let has_urls = config.members(section).is_some_and(|it| it.1.contains("https://"));
         let patroni = Patroni {
             host: host.to_owned(),
             prefix: prefix(
-                &config.get("namespace").map_or_else(|| "service".to_owned(), str_of),
-                &named("scope")?,
+                config.text("namespace").as_deref().unwrap_or("service"),
+                &format!("{scope}/{group}"),
             ),
-            name: named("name")?,
-            config: given("config").unwrap_or(CONFIG).to_owned(),
+            has_group: !group.is_empty(),
+            name: config.text("name").unwrap_or_else(|| facts.text("hostname").to_owned()),
+            config: if facts.has("config") { facts.text("config") } else { CONFIG }.to_owned(),
             unit: given("unit").map(str::to_owned),
             state: given("ActiveState").map_or(UnitState::Unreachable, unit_state),
             starts_at_boot: facts.text("UnitFileState") == "enabled",
             keeps_postgres: facts.text("KillMode") == "process",
             managed: facts.has("managed"),
             api,
-            endpoints: ["url", "hosts", "host"]
-                .iter()
-                .find_map(|it| etcd.get(it))
-                .map(endpoints)
-                .unwrap_or_default(),
+            endpoints: config.endpoints(section),
+            has_tls: etcd("protocol").as_deref() == Some("https") || has_urls,
+            has_list: config.obeys_list() && configuration::with_hosts(text, &[]).is_some(),
+            connections: pairs(facts.text("connections")),
+            api_address: pair(
+                &config
+                    .text("restapi.connect_address")
+                    .or_else(|| config.text("restapi.listen"))
+                    .unwrap_or_default(),
+            ),
             knows_config: facts.has("knows_config") || record.is_some_and(|it| it.1 == digest),
-            user: etcd.get("username").map(str_of),
+            user: etcd("username"),
             certified: facts.text("certified").parse().ok(),
             primary: facts.has("primary"),
             replicates: facts.has("replicates"),
-            settings: facts
-                .file("settings")
-                .and_then(|text| keys::settings(from_json_str(&text).ok()?.as_dict()?)),
-            vip: given("vip_manager").map(|state| VipManager {
-                state: unit_state(state),
-                managed: facts.has("vip_managed"),
-                uses_v2: facts.has("vip_v2"),
-                endpoints: endpoints(&Value::from(facts.text("vip_endpoints"))),
-                has_address: facts.has("address"),
-            }),
+            settings: dynamic.as_ref().and_then(keys::settings),
+            ..Patroni::default()
         };
+        let environment = given("environment")
+            .map(|_| format!("sh -c {} sh {} ", quote(WITH_ENVIRONMENT), quote(facts.text("unit"))));
         Some(Instance {
             facts: patroni,
             history: record.map(|it| it.0.to_owned()),
             has_pause_file: facts.has("pause_file"),
             text: Zeroizing::new(text.to_owned()),
-            password: etcd.get("password").map(|it| Zeroizing::new(str_of(it))),
-            patronictl: given("ctl").map(|ctl| format!("runuser -u {user} -- timeout 45 {}", quote(ctl))),
+            has_urls,
+            password: etcd("password").map(Zeroizing::new),
+            patronictl: given("ctl").map(|ctl| {
+                format!("{}runuser -u {user} -- timeout 45 {}", environment.unwrap_or_default(), quote(ctl))
+            }),
+            dynamic: dynamic.filter(|it| !it.is_empty()),
+            identifier: given("identifier").map(str::to_owned),
+            data: facts.text("data").to_owned(),
+            superuser: (
+                superuser("username").unwrap_or_else(|| "postgres".into()),
+                Zeroizing::new(superuser("password").unwrap_or_default()),
+            ),
+            certificate: etcd("cert").filter(|path| path.starts_with('/')),
             digest,
             recorded: facts.text("record").to_owned(),
         })
@@ -178,7 +282,7 @@ impl Instance {
             "scope" => cluster,
             "etcd3" => Value::Null,
         };
-        Self::of(host, &Printed::default(), &Value::dict(config), "")
+        Self::of(host, &Printed::default(), &Sources::of(Value::dict(config)), "")
     }
 
     /// How long it may repeat a request with its present login, whose failure would make its primary step down.
@@ -191,7 +295,7 @@ impl Instance {
     /// Whether it is a client of the cluster. If the inventory `is_listing` the host as one, a Patroni at the usual
     /// place counts even if it has lost all members.
     pub(crate) fn uses(&self, known: &Known, is_listing: bool) -> bool {
-        known.is_used(&self.host, &self.endpoints)
+        !self.reached(known, &self.endpoints).is_empty()
             || is_listing && self.api == Api::V3 && self.config == CONFIG
     }
 
@@ -206,12 +310,16 @@ impl Instance {
         context: &GuardContext,
         words: &str,
     ) -> Result<String, ScriptError> {
-        let ctl = self
-            .patronictl
-            .as_ref()
-            .ok_or_else(|| ScriptError::Failed("patronictl is not installed".into()))?;
-        script::run(context, &self.host, &format!(r#"cd /; {ctl} -c "$1" {words}"#), &[&self.config], "")
-            .await
+        if self.patronictl.is_none() {
+            return Err(ScriptError::Failed("patronictl is not installed".into()));
+        }
+        script::run(context, &self.host, &format!("cd /; {} {words}", self.ctl()), &[], "").await
+    }
+
+    /// The shell words that run `patronictl` with its configuration.
+    fn ctl(&self) -> String {
+        let ctl = self.patronictl.as_deref().unwrap_or("patronictl");
+        if self.config.is_empty() { ctl.to_owned() } else { format!("{ctl} -c {}", quote(&self.config)) }
     }
 
     /// Checks that PostgreSQL would keep running, and that a new Patroni process could read its keys.
@@ -286,13 +394,13 @@ impl Instance {
         format!("quorate-resume-{}", self.unit_name().replace('@', "-"))
     }
 
-    /// Sets a timer that ends a playbook's pause.
+    /// Sets a timer that ends a playbook's pause. Its service repeats until it succeeds.
     pub(super) async fn set_timer(&self, context: &GuardContext, after: Duration) {
         let script = r#"systemctl stop "$1.timer" "$1.service" 2>/dev/null
-            systemd-run --quiet --collect --unit="$1" --on-active="$2" --timer-property=AccuracySec=1s sh -c "$3""#;
-        let ctl =
-            format!("{} -c {}", self.patronictl.as_deref().unwrap_or("patronictl"), quote(&self.config));
-        let resume = format!("{ctl} show-config | grep -q '^{MARK}:' && {ctl} {}", keys::edit_pause(false));
+            systemd-run --quiet --collect --unit="$1" --on-active="$2" --timer-property=AccuracySec=1s \
+              -p Restart=on-failure -p RestartSec=5 -p StartLimitIntervalSec=0 sh -c "$3""#;
+        let (ctl, edit) = (self.ctl(), keys::edit_pause(false));
+        let resume = format!("case $({ctl} show-config) in '') exit 1 ;; *{MARK}:*) {ctl} {edit} ;; esac");
         self.try_run(context, script, &[&self.timer(), &after.as_secs().to_string(), &resume]).await;
     }
 
@@ -300,7 +408,7 @@ impl Instance {
     pub(super) async fn forget_pause(&self, context: &GuardContext) {
         self.try_run(
             context,
-            r#"rm -f "$2.paused"; systemctl stop "$1.timer""#,
+            r#"rm -f "$2.paused"; systemctl stop "$1.timer" "$1.service""#,
             &[&self.timer(), &self.config],
         )
         .await;
@@ -329,4 +437,26 @@ impl Instance {
 
 pub(super) fn cannot_inspect(host: &str, error: &ScriptError) -> TaskFailure {
     TaskFailure::action(format!("cannot inspect Patroni on {host}: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use base64::Engine as _;
+
+    #[test]
+    fn vip_manager_belongs_to_the_patroni_whose_key_it_watches() {
+        let patroni = |more: &str| {
+            let text =
+                base64::engine::general_purpose::STANDARD.encode(format!("etcd3: {{host: a}}\n{more}"));
+            format!("config=/p.yml\ntext0={text}\n")
+        };
+        let vip = "vip_manager=active\nunit=vip@b\nkey=/service/b/1/leader\n";
+        let all =
+            Instance::parse("h", &(patroni("scope: a") + &patroni("scope: b\ncitus: {group: 1}") + vip))
+                .unwrap();
+        let found: Vec<_> =
+            all.iter().map(|it| (it.scope(), it.vip.as_ref().map(|vip| vip.unit.as_str()))).collect();
+        assert_eq!(found, [("a", None), ("b", Some("vip@b"))]);
+    }
 }

@@ -10,7 +10,7 @@ use quorate_etcd::kv::{Compare, CompareOp, KeyValue, ReadConsistency::Linearizab
 use quorate_etcd::rbac::AuthState;
 use quorate_etcd::{ClusterSpec, EtcdError, MemberClient, Observation};
 use quorate_planner::clients::endpoints::{Known, pair};
-use quorate_planner::clients::{ClusterKeys, LeaderKey, MemberKey, PauseOwner, Settings, release};
+use quorate_planner::clients::{ClusterKeys, LeaderKey, MemberKey, PauseOwner, Settings, Unlisted, release};
 use quorate_value::{Dict, Value, from_json_str, to_json};
 use std::time::{Duration, Instant, SystemTime};
 use zeroize::Zeroizing;
@@ -19,10 +19,14 @@ use zeroize::Zeroizing;
 pub(super) const MARK: &str = "paused_by";
 /// A key whose value is different in each cluster, even in one that was rebuilt with the same ID.
 const FOUNDING: &[u8] = b"quorate/founding";
+/// The values of `namespace` in Patroni's defaults, in Debian's package, and in widely used playbooks.
+const NAMESPACES: [&str; 5] = ["/service", "/postgresql-common", "/pg", "/db", "/patroni"];
+/// The number of keys in a range among which Patroni's are searched.
+const MAX_KEYS: u16 = 10_000;
 
 /// The connection to the etcd cluster.
 pub(super) struct Store<'a> {
-    session: EtcdSession<'a>,
+    pub(super) session: EtcdSession<'a>,
     connection: Option<(MemberClient, Observation)>,
 }
 
@@ -40,7 +44,7 @@ impl<'a> Store<'a> {
     }
 
     /// Sends requests, and repeats them on a new connection after an error, for example in an election.
-    async fn retry<T, F>(&mut self, requests: impl Fn(MemberClient) -> F) -> Result<T, TaskFailure>
+    pub(super) async fn retry<T, F>(&mut self, requests: impl Fn(MemberClient) -> F) -> Result<T, TaskFailure>
     where
         F: Future<Output = Result<T, EtcdError>>,
     {
@@ -56,7 +60,12 @@ impl<'a> Store<'a> {
 
     /// The endpoints of the cluster.
     pub(super) fn known(&self) -> Known {
-        known(&self.session.reach.spec, self.connection.as_ref().map(|(_, seen)| seen))
+        known(&self.session.reach.spec, self.seen())
+    }
+
+    /// The cluster as it was when the connection was made.
+    pub(super) fn seen(&self) -> Option<&Observation> {
+        self.connection.as_ref().map(|(_, seen)| seen)
     }
 
     pub(super) async fn has_auth(&mut self) -> Result<bool, TaskFailure> {
@@ -123,30 +132,87 @@ impl<'a> Store<'a> {
             .map(drop)
     }
 
-    /// Pauses or resumes a cluster. Without settings in etcd, Patroni has nothing to read a pause from.
     pub(super) async fn set_pause(&mut self, prefix: &str, pause: bool) -> Result<(), TaskFailure> {
-        let name = &format!("{prefix}config");
-        let written = self.retry(|client| async move {
-            let Some(key) = client.get(name.as_bytes(), Linearizable).await? else { return Ok(()) };
-            let mut settings = object(&key);
-            if settings.is_empty() || pause && is_paused(&settings) {
-                return Ok(());
-            }
-            settings.retain(|name, _| !matches!(name.as_str(), Some("pause" | MARK)));
-            if pause {
-                settings.insert("pause", true);
-                settings.insert(MARK, "quorate");
-            }
-            let is_unchanged = Compare::mod_revision(name.as_str(), CompareOp::Equal, key.mod_revision);
-            let put = TxnOp::put(name.as_str(), to_json(&Value::dict(settings)), None);
-            if client.txn(Txn::new().when([is_unchanged]).and_then([put])).await?.succeeded {
-                Ok(())
-            } else {
-                Err(EtcdError::Local(format!("another client changes {name} at the same time")))
-            }
-        });
-        written.await
+        self.retry(|client| async move { set_pause(&client, prefix, pause).await }).await
     }
+}
+
+/// Pauses or resumes a cluster. Without settings in etcd, Patroni has nothing to read a pause from.
+pub(super) async fn set_pause(client: &MemberClient, prefix: &str, pause: bool) -> Result<(), EtcdError> {
+    let name = &format!("{prefix}config");
+    let Some(key) = client.get(name.as_bytes(), Linearizable).await? else { return Ok(()) };
+    let mut settings = object(&key);
+    if settings.is_empty() || pause && is_paused(&settings) {
+        return Ok(());
+    }
+    settings.retain(|name, _| !matches!(name.as_str(), Some("pause" | MARK)));
+    if pause {
+        settings.insert("pause", true);
+        settings.insert(MARK, "quorate");
+    }
+    let is_unchanged = Compare::mod_revision(name.as_str(), CompareOp::Equal, key.mod_revision);
+    let put = TxnOp::put(name.as_str(), to_json(&Value::dict(settings)), None);
+    if client.txn(Txn::new().when([is_unchanged]).and_then([put])).await?.succeeded {
+        Ok(())
+    } else {
+        Err(EtcdError::Local(format!("another client changes {name} at the same time")))
+    }
+}
+
+/// The Patronis that have a key with a lease, in any namespace. In a large store, only the usual ones are searched.
+pub(crate) async fn live(client: &MemberClient) -> Result<Vec<Unlisted>, EtcdError> {
+    // all keys that begin with `/`, except those of Kubernetes; `0` is the next character
+    let mut names = client.key_names(b"/", b"/registry/", MAX_KEYS).await?;
+    names.extend(client.key_names(b"/registry0", b"0", MAX_KEYS).await?);
+    if names.len() >= MAX_KEYS.into() {
+        for it in NAMESPACES {
+            names.extend(
+                client.key_names(format!("{it}/").as_bytes(), format!("{it}0").as_bytes(), MAX_KEYS).await?,
+            );
+        }
+    }
+    let names: std::collections::BTreeSet<&str> =
+        names.iter().filter_map(|it| std::str::from_utf8(it).ok()).collect();
+    let mut found = Vec::new();
+    for name in &names {
+        let Some((folder, _)) = name.rsplit_once("/members/") else { continue };
+        if names.contains(format!("{folder}/initialize").as_str())
+            && let Some(key) =
+                client.get(name.as_bytes(), Linearizable).await?.filter(|it| it.lease.is_some())
+            && let Some((host, _)) = api_address(&object(&key)).rsplit_once(':')
+        {
+            found.push(Unlisted { key: printable(name), address: host.trim_matches(['[', ']']).to_owned() });
+        }
+    }
+    Ok(found)
+}
+
+/// `host:port` of the REST API in a Patroni's key; empty for a key of another program.
+fn api_address(data: &Dict) -> String {
+    let url = data.get("api_url").and_then(Value::as_str).and_then(|it| it.strip_suffix("/patroni"));
+    url.map(|it| pair(&printable(it))).unwrap_or_default()
+}
+
+/// Reads the keys until a replica can take over, for at most `patience` more than Patroni needs to write them. Each key
+/// is written at another moment, so the leader's keeps the position that it had first.
+pub(crate) async fn caught_up(
+    client: &MemberClient,
+    prefix: &str,
+    patience: Duration,
+) -> Result<ClusterKeys, EtcdError> {
+    let (began, mut keys) = (Instant::now(), read(client, prefix).await?);
+    let position = keys.position();
+    while keys.obstacle(None).is_none()
+        && keys.obstacle(position).is_some()
+        && began.elapsed() < 2 * keys.loop_wait() + patience
+    {
+        tokio::time::sleep(PAUSE).await;
+        keys = read(client, prefix).await?;
+    }
+    if let Some(key) = keys.leader.as_ref().and_then(|it| keys.members.get_mut(&it.name)) {
+        key.position = position;
+    }
+    Ok(keys)
 }
 
 /// The endpoints of a cluster: those of the inventory, and those of its member list.
@@ -184,7 +250,7 @@ pub(crate) async fn read(client: &MemberClient, prefix: &str) -> Result<ClusterK
 }
 
 /// Text from a key, without characters that control a terminal.
-fn printable(text: &str) -> String {
+pub(super) fn printable(text: &str) -> String {
     text.replace(char::is_control, " ")
 }
 
@@ -200,6 +266,10 @@ pub(crate) fn settings(config: &Dict) -> Option<Settings> {
         loop_wait: seconds("loop_wait").unwrap_or(usual.loop_wait),
         retry_timeout: seconds("retry_timeout").unwrap_or(usual.retry_timeout),
         failsafe: config.get("failsafe_mode").and_then(Value::to_bool_loose) == Some(true),
+        max_lag: config.get("maximum_lag_on_failover").and_then(count).unwrap_or(usual.max_lag),
+        synchronous: config
+            .get("synchronous_mode")
+            .is_some_and(|it| it.to_bool_loose() == Some(true) || it.as_str() == Some("quorum")),
         pause: is_paused(config).then_some(if is_marked {
             PauseOwner::Quorate
         } else {
@@ -222,6 +292,7 @@ async fn member(client: &MemberClient, key: &KeyValue) -> Result<Option<MemberKe
     let Some((left, granted)) = client.lease_time_left(lease).await? else { return Ok(None) };
     let (data, left) = (object(key), left.min(Duration::from_hours(24)));
     let text = |name| data.get(name).and_then(Value::as_str).unwrap_or_default();
+    let tag = |name| data.get("tags")?.get(name);
     Ok(Some(MemberKey {
         lease: lease.raw(),
         revision: key.mod_revision,
@@ -232,6 +303,13 @@ async fn member(client: &MemberClient, key: &KeyValue) -> Result<Option<MemberKe
         state: printable(text("state")),
         paused: is_paused(&data),
         release: release(text("version")),
+        api_address: api_address(&data),
+        position: data.get("xlog_location").and_then(count),
+        no_failover: tag("nofailover").map_or_else(
+            || tag("failover_priority").and_then(Value::as_int).is_some_and(|it| it <= 0),
+            Value::is_truthy,
+        ),
+        no_sync: tag("nosync").is_some_and(Value::is_truthy),
     }))
 }
 
@@ -239,6 +317,10 @@ async fn member(client: &MemberClient, key: &KeyValue) -> Result<Option<MemberKe
 fn object(key: &KeyValue) -> Dict {
     let value = std::str::from_utf8(&key.value).ok().and_then(|text| from_json_str(text).ok());
     value.as_ref().and_then(Value::as_dict).cloned().unwrap_or_default()
+}
+
+fn count(value: &Value) -> Option<u64> {
+    quorate_value::str_of(value).parse().ok()
 }
 
 fn is_paused(settings: &Dict) -> bool {

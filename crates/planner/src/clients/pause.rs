@@ -1,0 +1,74 @@
+//! Whether a PostgreSQL cluster is paused while a member stops, and for how long.
+//!
+//! A member that stops or hands its leadership over may answer the renewal of a lease with an error, which Patroni takes
+//! for a lost lock. A paused primary keeps its role then, but its cluster has no failover.
+
+use super::endpoints::Known;
+use super::{ClusterKeys, Patroni};
+
+/// A member that is about to stop.
+#[derive(Debug, Clone, Default)]
+pub struct Stop {
+    /// Its host.
+    pub host: String,
+    /// It is etcd's leader, which answers all renewals.
+    pub leads: bool,
+    /// The other members have a quorum.
+    pub keeps_quorum: bool,
+    /// Authentication is on, and members report an expired login as etcd 3.6 and later do.
+    pub has_new_errors: bool,
+}
+
+/// The pause that a cluster needs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Need {
+    /// Its primary does not notice the stop, or a failover is under way.
+    None,
+    /// Until the member has stopped.
+    Stop,
+    /// Until the member is back, and Patroni works.
+    Absence,
+}
+
+/// Decides for the cluster with these keys. `leader` is the Patroni that has the leader key, if it was found.
+pub fn need(stop: &Stop, keys: &ClusterKeys, leader: Option<&Patroni>, known: &Known) -> Need {
+    let uses_others = |it: &Patroni| {
+        let used = it.reached(known, &it.connections);
+        let is_other =
+            |endpoint| known.0.get(endpoint).and_then(Option::as_ref).is_some_and(|host| *host != stop.host);
+        !used.is_empty() && used.iter().all(is_other)
+    };
+    match () {
+        () if keys.lacks_leader() && leader.is_none_or(|it| !it.primary) => Need::None,
+        () if !stop.keeps_quorum || stop.has_new_errors && keys.has_old_patroni() => Need::Absence,
+        () if !stop.leads && leader.is_some_and(uses_others) => Need::None,
+        () => Need::Stop,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::fixture::{clients, keys, known, names};
+    use super::*;
+
+    #[test]
+    fn only_a_primary_that_would_notice_is_paused() {
+        let follower = Stop { host: "a".into(), keeps_quorum: true, ..Stop::default() };
+        for (stop, connections, expected) in [
+            (follower.clone(), "b:1 127.0.0.1:5432", Need::None),
+            (follower.clone(), "b:1 a:1", Need::Stop),
+            (follower.clone(), "proxy:1", Need::Stop),
+            (Stop { leads: true, ..follower.clone() }, "b:1", Need::Stop),
+            (Stop { keeps_quorum: false, ..follower.clone() }, "b:1", Need::Absence),
+            (Stop { has_new_errors: true, ..follower }, "b:1", Need::Absence),
+        ] {
+            let leader = Patroni { connections: names(connections), ..clients().patronis.remove(0) };
+            assert_eq!(
+                need(&stop, keys(&mut clients()), Some(&leader), &known()),
+                expected,
+                "{stop:?} {connections}"
+            );
+            assert_eq!(need(&stop, &ClusterKeys::default(), None, &known()), Need::None, "during a failover");
+        }
+    }
+}
