@@ -63,6 +63,17 @@ pub fn cut_off_by_move(clients: &Clients, known: &Known, new: &[String], has_tls
     others(clients).filter(|it| !follows(it)).map(why).chain(unlisted(clients)).collect()
 }
 
+/// The same if the CA is replaced in one run.
+pub fn cut_off_by_ca(clients: &Clients) -> Vec<String> {
+    let hosts = others(clients).map(|it| &it.host).chain(clients.unlisted.iter().map(|it| &it.address));
+    let hosts = hosts.cloned().collect::<Vec<_>>().join(", ");
+    let why = format!(
+        "Patroni on {hosts} would not get the new CA: use three runs, with -e etcd_cert=ca_trust, ca_issue and ca_drop, and \
+         give it the CA after the first, and a new certificate after the second"
+    );
+    (!hosts.is_empty()).then_some(why).into_iter().collect()
+}
+
 /// The running Patronis whose files no role writes.
 fn others(clients: &Clients) -> impl Iterator<Item = &Patroni> {
     clients.patronis.iter().filter(|it| it.runs() && !it.managed)

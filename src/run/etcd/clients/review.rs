@@ -60,6 +60,12 @@ pub(super) async fn move_urls(session: &mut EtcdSession<'_>) -> Result<Vec<Strin
     check(session, &seen, "the old URLs stay open", rule).await
 }
 
+/// The request `ca`.
+pub(super) async fn new_ca(session: &mut EtcdSession<'_>) -> Result<Vec<String>, TaskFailure> {
+    let seen = session.reach.observe().await;
+    check(session, &seen, "the CA was not replaced", |clients, _| departure::cut_off_by_ca(clients)).await
+}
+
 /// Fails if the `rule` finds Patronis that would be cut off, unless the user accepts that. Returns warnings.
 async fn check(
     session: &EtcdSession<'_>,
@@ -80,7 +86,7 @@ async fn check(
         return Ok(reasons.iter().map(|it| format!("WARNING: {it}")).collect());
     }
     Err(refused(format!(
-        "{outcome}, since PostgreSQL could lose etcd and become read-only. {}. Then run the same command again. If you have \
+        "{outcome}, since PostgreSQL could lose etcd and become read-only. {}. If you have \
          checked these clients yourself: -e etcd_client_ready=false",
         reasons.join(". ")
     )))
