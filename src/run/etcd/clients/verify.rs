@@ -12,7 +12,7 @@ use quorate_planner::clients::progress::{Progress, Verdict};
 use quorate_planner::clients::{
     Api, Clients, ClusterKeys, Fault, Patroni, Severity, WantedClients, faults, operations,
 };
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
 /// Returns the lines for the summary, or fails with what is wrong and the next command.
@@ -29,7 +29,11 @@ pub(super) async fn verify(
         inspected =
             inspect(&context, session.cluster.name(), &session.args.strings("hosts"), script::TIMEOUT).await;
     }
-    if !inspected.instances.is_empty() || !inspected.failures.is_empty() || !inspected.api_servers.is_empty()
+    let is_awaited = is_reboot && !session.call.check && !session.args.strings("hosts").is_empty();
+    if is_awaited
+        || !inspected.instances.is_empty()
+        || !inspected.failures.is_empty()
+        || !inspected.api_servers.is_empty()
     {
         let clients;
         (clients, found) = settle(session, &context, &mut inspected, is_reboot).await;
@@ -92,6 +96,18 @@ async fn settle(
             faults(&clients, &WantedClients::default())
         };
         found.retain(|it| is_reboot || it.severity() == Severity::Broken);
+        // an imported Patroni may be found only by its process
+        let is_missing =
+            |host: &String| is_reboot && inspected.instances.iter().all(|(it, _)| it.host != *host);
+        let why = "it does not run, or the host does not answer: start it";
+        found.extend(
+            session
+                .args
+                .strings("hosts")
+                .into_iter()
+                .filter(is_missing)
+                .map(|host| Fault::Uninspected { host, why: why.into() }),
+        );
         for patronis in clients.clusters() {
             if context.run.guard.postgres.expects_writes(session.cluster.name(), &patronis[0].prefix)
                 && !inspected.takes_writes(context, &patronis).await
@@ -119,16 +135,24 @@ async fn settle(
     }
 }
 
-/// The running Patronis that have not renewed their keys since they were first seen.
+/// The running Patronis that have not renewed their keys since they were first seen. The leader counts even if its host
+/// does not answer: it may have just died.
 fn not_seen_renewing(clients: &Clients, progress: &mut HashMap<(String, String), Progress>) -> Vec<Fault> {
     let mut silent = Vec::new();
-    for patroni in clients.patronis.iter().filter(|it| it.runs() && it.api == Api::V3) {
-        let Some(keys) = clients.keys.get(&patroni.prefix) else { continue };
-        let own = progress.entry((patroni.prefix.clone(), patroni.name.clone()));
-        let own = own.or_insert_with(|| Progress::new(&patroni.name, patroni.primary, false, None));
-        own.observe(keys);
-        if let Verdict::Undecided(why) | Verdict::Broken(why) = own.verdict {
-            silent.push(Fault::LostEtcd { host: patroni.host.clone(), why });
+    for patronis in clients.clusters() {
+        let prefix = &patronis[0].prefix;
+        let Some(keys) = clients.keys.get(prefix) else { continue };
+        let running =
+            patronis.iter().filter(|it| it.runs() && it.api == Api::V3).map(|it| (&it.name, &it.host));
+        let hosts: BTreeMap<&String, &String> =
+            keys.leader.iter().map(|it| (&it.name, &it.name)).chain(running).collect();
+        for (name, host) in hosts {
+            let own = progress.entry((prefix.clone(), name.clone()));
+            let own = own.or_insert_with(|| Progress::new(name, false, false, None));
+            own.observe(keys);
+            if let Verdict::Undecided(why) | Verdict::Broken(why) = own.verdict {
+                silent.push(Fault::LostEtcd { host: host.clone(), why });
+            }
         }
     }
     silent
