@@ -81,6 +81,8 @@ pub struct Guard {
     /// The clusters whose members answer reads, but skip writes.
     skipping: Mutex<std::collections::HashSet<String>>,
     groups: group::HostGroups,
+    /// The PostgreSQL clusters that depend on the run.
+    pub(crate) postgres: crate::run::actions::etcd::patroni::watch::Watched,
 }
 
 /// State that all permits of a run share.
@@ -348,11 +350,7 @@ impl Guard {
             pods::decide_for_all(self, &mut request, pod).await.map_err(refused)?;
         }
         let mut decided = self.decide(&mut request).await.map_err(refused)?;
-        let rest = request
-            .cluster_lock
-            .state()
-            .last_release
-            .map_or(Duration::ZERO, |at| COOLDOWN.saturating_sub(at.elapsed()));
+        let rest = self.cooldown(request.cluster.name());
         if !rest.is_zero() {
             tokio::time::sleep(rest).await;
             decided = self.decide(&mut request).await.map_err(refused)?;
@@ -370,6 +368,12 @@ impl Guard {
         let mut all = self.skipping.lock().unwrap_or_else(PoisonError::into_inner);
         all.remove(cluster);
         all.extend(skips.then(|| cluster.to_owned()));
+    }
+
+    /// The time until the next member of a cluster may stop.
+    pub(crate) fn cooldown(&self, cluster: &str) -> Duration {
+        let released = self.cluster_lock(cluster).state().last_release;
+        released.map_or(Duration::ZERO, |at| COOLDOWN.saturating_sub(at.elapsed()))
     }
 
     /// The endpoints that have not answered recently.

@@ -99,7 +99,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     ),
     operation!("reboot", "etcd-reboot.yml",
         about: "Reboot the machines of etcd and PostgreSQL one by one, for example for a new kernel",
-        argument: Argument::Hosts { required: false, help: "Hosts to reboot. Default: all of the groups etcd and pgsql" },
+        argument: Argument::Hosts { required: false, help: "Hosts to reboot. Default: all with a member or a Patroni" },
         details: "Replicas reboot first, each primary after a switchover, and etcd's leader last. A host is fully back before the next one reboots. If the run is interrupted, run it again for the remaining hosts.",
     ),
     operation!("add", "etcd-add.yml",

@@ -213,6 +213,9 @@ impl Progress {
             .next(&facts, &inventory)
             .map_err(|problem| refusal(session, operation.request(), &problem, is_untouched))?;
         check_extra_init(session, &plan)?;
+        if is_untouched {
+            Box::pin(super::clients::review(session, &mut plan)).await?;
+        }
         plan.notes.extend(namesake.filter(|_| matches!(plan.steps.first(), Some(Step::Create(_)))));
         self.remaining = plan.steps.iter().rev().cloned().collect();
         (self.facts, self.collected) = (facts, Some(Instant::now()));

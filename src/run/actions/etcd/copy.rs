@@ -58,7 +58,11 @@ pub(super) async fn copy(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
         "revision" => revision::read(from).ok(), "alarms" => alarms::read(&plain.file).ok().map(Value::from),
         "members" => members, "peers" => peers,
     };
-    let Some(dest) = args.nonempty("dest") else { return Ok(result) };
+    let Some(dest) = args.nonempty("dest") else {
+        let settings = tokio::task::block_in_place(|| super::patroni::restored::read(&plain.file));
+        result.insert("patroni", settings.ok());
+        return Ok(result);
+    };
     let to = dict! {"dest" => dest, "mode" => "0600"};
     let blob = files::blob(call, from).await?;
     let copied = files::put(call, to, blob, size).await?;
