@@ -67,7 +67,7 @@ class Site:
         start = f"export PATH={Path(QUORATE).parent}:$PATH XDG_STATE_HOME={self.work}/.state; cd {self.work}"
         result = lab("exec", "--", "timeout", "400", "bash", "-c", f"{start}; {command}")
         printed = result.stderr if command.endswith("--json") else result.stdout + result.stderr
-        self.transcript.append(f"$ {command}\n{printed}[{result.returncode}]")
+        self.transcript.append(f"$ {command}\n{printed[-3000:]}[{result.returncode}]")
         return result
 
     def etcdctl(self, host: str) -> str:

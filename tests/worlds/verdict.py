@@ -42,7 +42,8 @@ def ask(site: Site) -> tuple[bool, bool, str | None]:
 def obey(site: Site, command: str) -> None:
     """Runs a command, and confirms it if it asks for that."""
     if site.world.has_password and site.world.project == "none" and "quorate " in command:
-        command += f" -e etcd_root_password={PASSWORD}"
+        (site.work / ".login.yml").write_text(f"etcd_root_password: {PASSWORD}")
+        command += f" -e @{site.work}/.login.yml"
     result = site.shell(command)
     if result.returncode == 10:
         result = site.shell("".join(re.findall(r"cd \S+ && ", command)) + result.stderr.splitlines()[-1])

@@ -75,7 +75,8 @@ pub fn read(log: &Path, snapshots: &Path) -> io::Result<History> {
     let stored = stored_members(&snapshots.join("db"));
     let files = segments(log)?;
     let first_index = |file: &Path| WalEnd::before(file).map_or(0, |before| before.index);
-    let (from, ids) = SnapFile::all(snapshots).next().map(|it| (it.index, it.members)).unwrap_or_else(|| {
+    let newest = SnapFile::all(snapshots).next().map(|it| (it.index, it.members));
+    let (from, ids) = newest.unwrap_or_else(|| {
         let is_complete = files.first().is_some_and(|file| first_index(file) == 0);
         let ids = stored.iter().filter(|_| !is_complete).map(|(id, it)| (*id, it.learner));
         (0, ids.collect())

@@ -53,7 +53,7 @@ impl Entries {
             // its log begins at 1, but its store did not begin empty
             places.remove(&1);
         }
-        Self { seen: WalEnd { index, term, ..end }, files, places }
+        Self { seen: WalEnd { term, index, ..end }, files, places }
     }
 
     /// The last entry that follows this index without a gap.

@@ -291,6 +291,9 @@ impl Sender {
         seen: &Observation,
         host: Option<&str>,
     ) -> Result<Vec<Sender>, String> {
+        if let Some(trouble) = reach.trouble.as_ref().filter(|_| seen.is_denied) {
+            return Err(trouble.clone());
+        }
         let is_wanted = |member: &&SeenMember| {
             member.id.is_some()
                 && host.map_or(member.status.is_some(), |host| member.host.as_deref() == Some(host))
