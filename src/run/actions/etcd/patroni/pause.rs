@@ -10,6 +10,7 @@ use crate::run::task::TaskFailure;
 use futures::future::join_all;
 use quorate_etcd::{IdleConnection, MemberCondition};
 use quorate_planner::clients::pause::{Need, Stop, need};
+use quorate_planner::clients::progress::{Progress, Verdict};
 use quorate_planner::clients::{ClusterKeys, PauseOwner, operations};
 use std::time::{Duration, Instant};
 
@@ -24,7 +25,19 @@ impl Work<'_> {
         member: Option<&str>,
         optional: bool,
     ) -> Result<(), TaskFailure> {
-        let Err(failure) = self.pause_and_wait(instances, member).await else { return Ok(()) };
+        let held = async {
+            let waits = member.is_some() && !self.call.check;
+            if waits {
+                self.wait_for_failover(instances, true).await?;
+            }
+            self.pause_and_wait(instances, member).await?;
+            // the primary may have died so recently that it shows only now
+            if waits && self.wait_for_failover(instances, false).await? {
+                self.pause_and_wait(instances, member).await?;
+            }
+            Ok(())
+        };
+        let Err(failure) = Box::pin(held).await else { return Ok(()) };
         let prefix = &instances[0].prefix;
         if !optional
             || self.store.read(prefix).await?.has_old_patroni() && self.store.has_new_errors().await?
@@ -36,6 +49,34 @@ impl Work<'_> {
             message(&failure)
         ));
         Ok(())
+    }
+
+    /// If the leader seems lost, waits until one works, and returns true. A new leader of etcd gives each lease its whole
+    /// time again, so a member that stops now could delay the failover. With `by_host`, a leader that was not found on a
+    /// host is in doubt, too.
+    async fn wait_for_failover(
+        &mut self,
+        instances: &[Instance],
+        by_host: bool,
+    ) -> Result<bool, TaskFailure> {
+        let (began, prefix) = (Instant::now(), &instances[0].prefix);
+        let mut keys = self.store.read(prefix).await?;
+        let Some(name) = keys.leader.as_ref().map(|it| it.name.clone()) else { return Ok(false) };
+        let is_missing = by_host && !instances.iter().any(|it| it.name == name && it.runs());
+        if !is_missing && !keys.lacks_leader() || keys.obstacle(None).is_some() {
+            return Ok(false);
+        }
+        let mut old = Progress::new(&name, true, false, None);
+        let limit = keys.settings.unwrap_or_default().ttl + keys.loop_wait();
+        loop {
+            old.observe(&keys);
+            let is_replaced = keys.leader.as_ref().is_some_and(|it| it.name != name);
+            if is_replaced || old.verdict == Verdict::Works || self.is_over(began, limit) {
+                return Ok(true);
+            }
+            tokio::time::sleep(PAUSE).await;
+            keys = self.store.read(prefix).await?;
+        }
     }
 
     async fn pause_and_wait(
