@@ -153,12 +153,17 @@ impl State<'_> {
         };
         let mut why: Vec<String> = self.facts.cluster.ports.iter().filter_map(rejects).collect();
         let with_data = self.hosts.iter().filter(|host| host.data == Data::Own);
-        let distrusting = with_data.clone().filter(|host| host.facts.is_some_and(|it| it.distrusts));
+        let distrusting = with_data.filter(|host| host.facts.is_some_and(|it| it.distrusts));
         why.extend(distrusting.map(|host| format!("{} trusts another CA than the controller", host.name())));
         // members that started with expired certificates wait for each other, and answer nobody
         let has_expired =
             |host: &&Host<'_>| host.has_expired_certificate() && (host.has_process() || !why.is_empty());
-        match with_data.filter(has_expired).map(Host::name).collect::<Vec<_>>() {
+        // the inventory may have the wrong directory for a member that rejects the controller
+        let is_member = |host: &&Host<'_>| {
+            host.data == Data::Own
+                || matches!(self.facts.cluster.ports.get(&host.wanted.name), Some(Health::Rejects(_)))
+        };
+        match self.hosts.iter().filter(is_member).filter(has_expired).map(Host::name).collect::<Vec<_>>() {
             expired if !expired.is_empty() => Err(Reason::CertificatesExpired(expired)),
             _ if why.is_empty() => Ok(()),
             _ => Err(Reason::Certificates(why)),
