@@ -61,6 +61,12 @@ pub fn verify(file: &File) -> Result<Vec<Vec<u8>>> {
     Ok(names)
 }
 
+/// The bytes that count for etcd's quota. The file itself grows in steps of up to 16 MiB.
+pub fn size(file: &File) -> Result<u64> {
+    let length = file.metadata()?.len();
+    Ok(metas(file).first().map_or(length, |meta| meta.pages.saturating_mul(meta.page_size).min(length)))
+}
+
 /// The last key of a top-level bucket; `None` if it is empty. Reads only the pages on the way to it.
 pub fn last_key(file: &File, bucket: &str) -> Result<Option<Vec<u8>>> {
     let tree = Tree::open(file)?;

@@ -9,7 +9,7 @@ use crate::modules::etcd_survey::access;
 use crate::system::pki::cert::Certificate;
 use crate::system::salvage::{self, Salvage};
 use crate::system::wal::{self, history};
-use crate::system::{alarms, revision};
+use crate::system::{alarms, bolt, revision};
 use quorate_value::{Dict, Value, dict, from_json_str, str_of};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -193,7 +193,7 @@ fn data(
     }
     let mut result = dict! {
         "log" => end.map(|end| Value::from(log_end(&end))), "damage" => damage, "members" => Value::list(members),
-        "store_size" => std::fs::metadata(&store).map_or(0, |file| file.len() as i64),
+        "store_size" => std::fs::File::open(&store).and_then(|file| bolt::size(&file)).unwrap_or(0) as i64,
         "size" => (sizes(found.log) + sizes(&snapshots)) as i64,
         "revision" => verifies.then(|| revision::read(&store).ok()).flatten(),
     };
