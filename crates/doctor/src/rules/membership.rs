@@ -276,6 +276,10 @@ fn replace(cluster: &Cluster, host: &str, finding: Finding) -> Finding {
         quorate_planner::plan(&cluster.facts, &cluster.inventory, &request).map_err(|it| it.reason),
         member,
     ) {
+        // a member that has joined within the last hour counts as the replacement
+        (Ok(plan), Some(member)) if plan.steps.is_empty() => {
+            finding.run(member, &["rm /etc/etcd/joined".to_owned()]).operate(cluster, &request.to_string())
+        }
         (Ok(_), _) => finding.operate(cluster, &request.to_string()),
         (Err(reason), Some(member)) => {
             let purpose = format!("it cannot get a new member yet ({reason}); its log may say more");
