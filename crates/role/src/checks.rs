@@ -253,6 +253,17 @@ pub(crate) fn urls_refusal(vars: &Vars<'_>) -> Result<String> {
     if is_exempt || !vars.setup()?.has_data {
         return Ok(String::new());
     }
+    // copies of the roles of earlier releases lack this variable
+    if !vars.flag("etcd_keep")?
+        && crate::configuration::keeps_logins(vars)?
+        && !vars.flag("etcd_keeps_logins")?
+    {
+        return Ok(format!(
+            "{}: the roles of this project would turn client-cert-auth on, which locks out clients that log in with a \
+             password. Nothing was changed. Update the roles: quorate init --update",
+            vars.host()?
+        ));
+    }
     let (me, own) = (vars.me()?, vars.read::<Listen>("etcd_listen_urls")?);
     let (mine, own) = (vec![me.endpoint, me.peer.clone()], [own.client, own.peer].concat());
     let published = urls(["advertise-client-urls", "initial-advertise-peer-urls"]);

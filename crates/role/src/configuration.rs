@@ -21,6 +21,18 @@ const CHECKS: [&str; 4] = [
     "corrupt-check-time: 43200000000000",
 ];
 
+/// Whether the member was taken over from a configuration with TLS in which certificates are no logins. It stays so:
+/// otherwise the JSON gateway would reject clients that have a password and a certificate, as Patroni does.
+pub(crate) fn keeps_logins(vars: &Vars<'_>) -> Result<bool> {
+    let seen = vars.seen()?;
+    let text = seen.file("etcd.conf").unwrap_or_default();
+    let settings = quorate_settings::readable_part(text.as_bytes());
+    let is_off = settings.get("client-cert-auth").is_none_or(|it| !it.eq_ignore_ascii_case("true"));
+    let is_of_others =
+        !text.to_lowercase().contains("written by etcd.yml") || text.contains("as before the takeover");
+    Ok(settings.contains_key("cert-file") && is_off && is_of_others)
+}
+
 /// `initial-cluster` for a member that joins. etcd compares the number of members and their addresses, but only its own
 /// name. Names and URLs come from the other members, so none may end a line or an entry.
 pub(crate) fn listed(vars: &Vars<'_>) -> Result<String> {

@@ -139,6 +139,7 @@ etcd_foreign: "{{ not etcd_seen.process.own | default(true) }}"
 # Quorate did not set the member up: its files keep their owners, and a restore changes only its data.
 etcd_adopted: "{{ etcd_keep | bool or etcd_foreign }}"
 etcd_keeps_unit: "{{ etcd_keep | bool and etcd_runner.is_unit }}"
+etcd_keeps_logins: "{{ lookup('quorate.etcd', 'keeps_logins') }}"
 etcd_ids: "{{ lookup('quorate.etcd', 'ids') }}"
 etcd_owner: "{{ etcd_ids[0] }}"
 etcd_group: "{{ etcd_ids[1] }}"
