@@ -58,10 +58,10 @@ fn failure(result: &Dict) -> ScriptError {
 }
 
 /// The result of a module by host.
-pub(super) type ModuleResults = BTreeMap<String, Result<Dict, ScriptError>>;
+type ModuleResults = BTreeMap<String, Result<Dict, ScriptError>>;
 
 /// The same for a module.
-pub(super) async fn run_module(
+async fn run_module(
     run: &Arc<Run>,
     name: &str,
     pattern: &str,

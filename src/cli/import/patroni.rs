@@ -44,8 +44,7 @@ pub(super) async fn hosts(
 }
 
 fn is_other_machine(host: &str) -> bool {
-    let is_local = |ip: std::net::IpAddr| ip.is_loopback() || ip.is_unspecified();
-    is_address(host) && host != "localhost" && !host.parse().is_ok_and(is_local)
+    is_address(host) && !quorate_etcd::Address { host: host.to_owned(), port: 0 }.is_loopback()
 }
 
 #[cfg(test)]
