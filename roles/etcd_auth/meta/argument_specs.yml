@@ -11,7 +11,7 @@ argument_specs:
         type: str
         no_log: true
         default: "{{ lookup('ansible.builtin.password', etcd_secrets ~ '/' ~ etcd_cluster ~ '-etcd-root') if (etcd_secrets ~ '/' ~ etcd_cluster ~ '-etcd-root') is file else etcd_no_password }}"
-        description: Password of etcd's user root. Playbooks do not need it, since they authenticate with a certificate.
+        description: Password of etcd's user root. Quorate logs in with it if a certificate is not enough.
       etcd_secrets:
         type: path
         default: "{{ inventory_dir }}/files/secrets"
