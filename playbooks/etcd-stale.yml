@@ -15,6 +15,7 @@
   tasks:
     - name: Get the members of the cluster
       etcd_info:
+        recent: true
       register: etcd_now
       failed_when: false
 

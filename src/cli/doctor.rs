@@ -110,8 +110,13 @@ async fn examine_all(
                 display::warning(&format!("{host} has no member of etcd"));
             }
             return Ok(join_all(groups.into_iter().map(|group| async {
-                let project = without_project(args, &group, &context.run.shared.options.login);
-                Cluster { project, ..examine::found(group, window).await }
+                let login = context.run.shared.options.login.clone();
+                let options = selecting(args, &group) + &login;
+                let cluster = examine::found(group, window).await;
+                Cluster {
+                    project: quorate_doctor::Project { is_missing: true, options, login, ..cluster.project },
+                    ..cluster
+                }
             }))
             .await);
         }
@@ -155,14 +160,13 @@ fn configured(
 }
 
 /// The options with which operations find the same cluster. They name all its hosts, since a member list may lack some.
-fn without_project(args: &Args, group: &Group, login: &str) -> quorate_doctor::Project {
+fn selecting(args: &Args, group: &Group) -> String {
     let as_typed = |name: &String| {
         args.hosts.iter().find(|it| it.starts_with(&format!("{name}:"))).unwrap_or(name).clone()
     };
     let hosts: Vec<String> = group.members.iter().map(|it| as_typed(&it.host.name)).collect();
     let peer = group.members.iter().any(|it| it.has_neighbours).then(|| group.members[0].setup.peer());
-    let options = hosted::selecting(&hosts, peer.as_ref()) + login;
-    quorate_doctor::Project { is_missing: true, options, login: login.to_owned(), ..Default::default() }
+    hosted::selecting(&hosts, peer.as_ref())
 }
 
 fn show(args: &Args, project: &Project, diagnoses: &[Diagnosis]) -> Result<u8, CommandError> {

@@ -236,7 +236,10 @@ async fn describe(
     let has_keys = own_keys.is_some();
     let (access, keys, read) = log_in(best, own_keys).await?;
     let members = FoundMember::all(&group, best, named);
-    let mut site = FoundCluster::new(wanted.cluster, &members)?;
+    // the snapshots of the members' timers are known by the name of their cluster
+    let timer = best.timer().await.and_then(|timer| timer.installed);
+    let mut site =
+        FoundCluster::new(wanted.cluster.or(timer.as_ref().map(|timer| timer.cluster.as_str())), &members)?;
     site.add_ssh_ports(wanted.hosts);
     site.needs_password = read.as_ref().is_err_and(EtcdError::denies_access);
     site.is_down = !best.answers && read.is_err() && !site.needs_password;

@@ -34,8 +34,7 @@ use quorate_etcd::{Observation, Scheme, SpecMember};
 use quorate_planner::clients::secrets;
 use quorate_planner::clients::{Clients, WantedClients};
 use quorate_planner::facts::HostFacts;
-use quorate_planner::{Problem, Reason};
-use std::collections::BTreeMap;
+use quorate_planner::{Facts, Inventory, Problem, Reason};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -90,7 +89,8 @@ struct Watched {
     cluster: Cluster,
     reach: ClusterConnections,
     seen: Option<Observation>,
-    hosts: BTreeMap<String, HostFacts>,
+    /// What the planner has got.
+    known: (Facts, Inventory),
     /// The bytes that the values of a full store need, as the first look has found them.
     values: Option<u64>,
     /// The planner's findings.
@@ -133,8 +133,8 @@ async fn show_states(args: &Args, project: &Project, run: &Arc<Run>) -> Result<u
             let seen = if args.members_only {
                 let seen = observe(one, args.watch.is_none()).await;
                 let cluster = quorate_etcd::facts::cluster_facts(&seen, one.cluster.policy.max_lag, None);
-                let facts = quorate_planner::Facts { cluster, hosts: BTreeMap::new() };
-                one.problems = quorate_planner::findings(&facts, &inventory::of(&guard, &one.cluster));
+                one.known = (Facts { cluster, ..Facts::default() }, inventory::of(&guard, &one.cluster));
+                one.problems = quorate_planner::findings(&one.known.0, &one.known.1);
                 one.problems.retain(|problem| matches!(*problem.reason, Reason::Due(_)));
                 seen
             } else {
@@ -198,6 +198,16 @@ async fn examine(one: &mut Watched, guard: &GuardContext, settle: Duration) -> O
             facts.hosts.entry(member.host.clone()).or_insert_with(pod).next_start.certificate_ends = end;
         }
     }
+    // with `--watch`, a backup is read again only if the data has changed
+    for (name, host) in &mut facts.hosts {
+        let before = one
+            .known
+            .0
+            .hosts
+            .get(name)
+            .filter(|before| before.data == host.data && before.log_runs == host.log_runs);
+        host.salvage = host.salvage.or(before.and_then(|before| before.salvage));
+    }
     etcd::salvage::consider(guard, &one.cluster, &mut facts).await;
     // the cure of a full store depends on what fills it
     let largest =
@@ -207,8 +217,8 @@ async fn examine(one: &mut Watched, guard: &GuardContext, settle: Duration) -> O
         one.values = contents.ok().flatten().map(|contents| contents.needed(store.size, store.in_use));
     }
     facts.cluster.values = one.values;
-    one.problems = quorate_planner::findings(&facts, &one.backups.inform(inventory::of(guard, &one.cluster)));
-    one.hosts = facts.hosts;
+    one.known = (facts, one.backups.inform(inventory::of(guard, &one.cluster)));
+    one.problems = quorate_planner::findings(&one.known.0, &one.known.1);
     let clients = inspected.complete(guard, &one.cluster, &one.reach, &seen, HOST_TIMEOUT).await;
     one.clients = Some((clients, etcd::clients::wanted(guard, &one.cluster)));
     seen
@@ -256,11 +266,12 @@ fn cluster_states(watched: &[Watched], answers: &hosts::HostAnswers, inventory: 
             clients: one.clients.as_ref(),
             access_problem: one.reach.trouble.as_deref(),
             lacks_keys: one.reach.borrows.as_deref().filter(|_| !one.is_imported),
-            hosts: &one.hosts,
+            hosts: &one.known.0.hosts,
+            advise: &|cure| quorate_planner::advise(&one.known.0, &one.known.1, cure).ok(),
             has_vault: one.has_vault,
             older_backup: backup.is_none() && saved.best().is_some_and(|it| it.flaw.is_none()),
             backup: backup.map(|it| Backup { file: one.backups.name(it), age: it.age().as_secs() }),
-            backup_trouble: one.backups.trouble(&saved),
+            backup_trouble: one.backups.report(&saved),
             inventory,
         };
         Some(judge::judge(&facts))
@@ -284,7 +295,7 @@ fn watched_clusters(
             reach,
             cluster,
             seen: None,
-            hosts: BTreeMap::new(),
+            known: Default::default(),
             is_imported,
             values: None,
             problems: Vec::new(),

@@ -8,7 +8,6 @@
 pub(crate) mod advice;
 pub(crate) mod backups;
 pub(crate) mod clients;
-mod defrag;
 pub(crate) mod discovery;
 pub(crate) mod facts;
 pub(crate) mod inventory;
@@ -21,6 +20,7 @@ mod restore;
 pub(crate) mod salvage;
 mod settings;
 mod staged;
+mod turns;
 mod verify;
 
 pub(crate) use operation::Operations;
@@ -38,7 +38,7 @@ pub(super) async fn plan(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     match session.args.nonempty("request") {
         None => released::plan(&mut session).await,
         Some("verify") => verify::verify(&mut session).await,
-        Some("defrag") => Box::pin(defrag::check(&mut session)).await,
+        Some("defrag" | "configure") => Box::pin(turns::plan(&mut session)).await,
         Some("set") => Box::pin(settings::plan(&mut session)).await,
         Some("ports") => Box::pin(ports::before_creation(&session)).await,
         Some("move") => staged::urls(&session).await,

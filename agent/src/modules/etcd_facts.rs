@@ -11,7 +11,7 @@ pub(crate) mod settings;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::modules::etcd_service::{self, PROCESS};
-use crate::modules::etcd_survey::settings_of_process;
+use crate::modules::etcd_survey::{file_of_process, settings_of_process};
 use crate::spec::{Param, ParamType, Spec};
 use crate::system::wal;
 pub(crate) use host::{free_bytes, with_salvage};
@@ -61,11 +61,6 @@ impl Module for EtcdFacts {
             },
         };
         let data = Path::new(&data);
-        if !args.has("inspect") {
-            etcd_service::add_owner(&*runtime, &mut process, data);
-            let certificates = StartSettings::of(ctx, &process, args.text("unit")).certificates();
-            process.insert("certificates", certificates.into_iter().collect::<Value>());
-        }
         let member = std::fs::canonicalize(data).unwrap_or_else(|_| data.to_path_buf()).join("member");
         let db = exists(&member.join("snap/db"));
         let log_dir = log_directory(ctx, &member, &process, args.text("unit"));
@@ -75,12 +70,13 @@ impl Module for EtcdFacts {
             && directory_in_unit(ctx, args.text("unit"), "wal-dir")
                 .is_none_or(|at| has_log(Path::new(&at)).as_bool() == Some(false));
         let holders = find_holders(&member, Path::new("/proc"));
+        let mut pids = holders.as_list().into_iter().flatten().filter_map(Value::as_int);
+        let (pid, running) = pids.find_map(|pid| Some((pid, settings_of_process(pid)?))).unzip();
         if !args.has("inspect") {
-            let mut pids = holders.as_list().into_iter().flatten().filter_map(Value::as_int);
-            process.insert(
-                "client_port",
-                pids.find_map(settings_of_process).map(|settings| client_port(&settings)),
-            );
+            etcd_service::add_owner(&*runtime, &mut process, data);
+            let certificates = StartSettings::beside(ctx, &process, args.text("unit"), pid).certificates();
+            process.insert("certificates", certificates.into_iter().collect::<Value>());
+            process.insert("client_port", running.as_ref().map(client_port));
         }
         let idle = holders.as_list().is_some_and(<[Value]>::is_empty);
         // data that this user cannot read is neither missing nor damaged
@@ -116,12 +112,23 @@ impl Module for EtcdFacts {
             .with("programs", resolve_programs(&args.strings("programs")))
             .with("files", read_files(&args.strings("files")))
             .with("holders", holders)
+            .with("gateway", pid.zip(running).map(|(pid, settings)| gateway(pid, &settings)))
             .with("host", host)
             .with("blank", blank)
             .with("wal", wal)
             .with("db", db)
             .with("log", log))
     }
+}
+
+/// Whether a running member has its JSON gateway, and the certificate that this presents to the member.
+fn gateway(pid: i64, settings: &quorate_settings::Settings) -> Value {
+    let path =
+        settings.get("client-cert-file").or(settings.get("cert-file")).map(|path| file_of_process(pid, path));
+    Value::from(dict! {
+        "is_off" => settings.get("enable-grpc-gateway").is_some_and(|value| value.eq_ignore_ascii_case("false")),
+        "certificate" => path.map(|path| super::etcd_host_facts::certificates(&path)),
+    })
 }
 
 /// The settings that decide how clients log in.

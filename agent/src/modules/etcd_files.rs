@@ -6,7 +6,7 @@
 //! **Invariant:** a file is replaced only while etcd has the defaults of its package, and the former one stays beside it.
 
 use super::etcd_facts::{settings::StartSettings, unit_properties};
-use super::etcd_service::{self, PROCESS};
+use super::etcd_service::{self, PROCESS, container::ContainerSpec};
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::protocol::{hash_of, hex};
@@ -69,7 +69,10 @@ impl Module for EtcdFiles {
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let member = Member::find(args, ctx)?;
         let outcome = match args.nonempty("archive") {
-            Some(text) => STANDARD.decode(text).map_err(io::Error::other).and_then(|tar| member.unpack(&tar)),
+            Some(text) => STANDARD
+                .decode(text)
+                .map_err(io::Error::other)
+                .and_then(|tar| member.unpack(&tar, &etcd_service::process(args))),
             None => member
                 .pack(&args.strings("more"))
                 .map(|tar| Outcome::ok().with("archive", STANDARD.encode(tar)).with("hash", member.hash())),
@@ -208,8 +211,8 @@ impl<'a> Member<'a> {
         archive.into_inner()
     }
 
-    /// Returns `files`, those that it writes; or `lacks`, the path of etcd if that is not installed.
-    fn unpack(&self, tar: &[u8]) -> io::Result<Outcome> {
+    /// Returns `files`, those that it writes; or `lacks`, etcd or the engine of its container if that is not installed.
+    fn unpack(&self, tar: &[u8], process: &Args) -> io::Result<Outcome> {
         let mut entries: Vec<(PathBuf, tar::Header, Vec<u8>)> = Vec::new();
         for entry in tar::Archive::new(tar).entries()? {
             let (mut entry, mut content) = (entry?, Vec::new());
@@ -222,10 +225,15 @@ impl<'a> Member<'a> {
         let has_no_peer = identity[1].as_ref().is_none_or(|peer| peer == "http://localhost:2380");
         let replaces = has_no_peer && identity != saved.identity || begun.as_deref() == Some("true");
         let is_due = replaces || begun.is_some() || !self.is_complete();
-        let Some(unit) = self.unit.filter(|_| is_due && self.unit == saved.unit.as_deref()) else {
+        // the kubelet would start a manifest at once, without data
+        if !is_due || self.unit != saved.unit.as_deref() || process.text("runtime") == "staticpod" {
             return Ok(Outcome::ok());
+        }
+        let lacks = match self.unit {
+            Some(_) => saved.program.as_deref().filter(|path| !Path::new(path).exists()),
+            None => Some(process.text("runtime")).filter(|engine| self.ctx.which(engine).is_none()),
         };
-        if let Some(program) = saved.program.as_ref().filter(|path| !Path::new(path).exists()) {
+        if let Some(program) = lacks {
             return Ok(Outcome::ok().with("lacks", program));
         }
         entries.remove(0);
@@ -249,10 +257,18 @@ impl<'a> Member<'a> {
             write(path, header, content)
                 .map_err(|error| io::Error::other(format!("cannot write {}: {error}", path.display())))?;
         }
-        run(self.ctx, &["systemctl", "unmask", "--", unit])?;
-        run(self.ctx, &["systemctl", "daemon-reload"])?;
-        if saved.is_enabled {
-            run(self.ctx, &["systemctl", "enable", "--", unit])?;
+        let shape = saved.container.and_then(|json| quorate_value::from_json_str(&json).ok());
+        if let Some(unit) = self.unit {
+            run(self.ctx, &["systemctl", "unmask", "--", unit])?;
+            run(self.ctx, &["systemctl", "daemon-reload"])?;
+            if saved.is_enabled {
+                run(self.ctx, &["systemctl", "enable", "--", unit])?;
+            }
+        } else if let Some(shape) =
+            shape.as_ref().and_then(Value::as_dict).filter(|_| self.settings.commands.is_empty())
+        {
+            etcd_service::create_container(self.ctx, process, &ContainerSpec::from_dict(shape))
+                .map_err(|failure| io::Error::other(failure.message().to_owned()))?;
         }
         fs::remove_file(UNFINISHED).map(|()| outcome)
     }

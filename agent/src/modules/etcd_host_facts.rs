@@ -107,7 +107,7 @@ fn elsewhere(configuration: &str, data: &Path) -> Option<String> {
 }
 
 /// The certificates in a file, which may also have a key.
-fn certificates(path: &str) -> String {
+pub(super) fn certificates(path: &str) -> String {
     let text = std::fs::read_to_string(path).unwrap_or_default();
     let blocks = text.split_inclusive("-----END CERTIFICATE-----");
     let blocks = blocks.filter_map(|block| block.rfind("-----BEGIN CERTIFICATE-----").map(|at| &block[at..]));

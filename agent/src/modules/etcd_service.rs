@@ -15,7 +15,7 @@ mod unit;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, ParamType, Spec};
-pub(crate) use engine::old_name;
+pub(crate) use engine::{create_container, old_name};
 pub(crate) use owner::add_owner;
 use quorate_value::{Dict, Value};
 pub(crate) use runtime::{Change, Runtime, runtime};

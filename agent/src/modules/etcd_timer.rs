@@ -124,12 +124,21 @@ impl Timer {
         self.property(ctx, "service", "ActiveState") == "activating"
     }
 
+    /// Why systemd has not started the job. Without a drop-in, the unit has no condition.
+    fn skipped(&self, ctx: &Ctx) -> Option<String> {
+        let files = Some(self.property(ctx, "service", "DropInPaths")).filter(|files| !files.is_empty())?;
+        let is_skipped = self.property(ctx, "service", "ConditionResult") == "no"
+            && self.property(ctx, "service", "ConditionTimestampMonotonic") != "0";
+        is_skipped
+            .then(|| format!("systemd skips it for a condition in {files}: meet or delete that condition"))
+    }
+
     /// Why the last run has failed. One that was killed has left no message.
     fn error(&self, ctx: &Ctx) -> Option<String> {
         let noted = fs::read_to_string(self.path(ERROR)).ok();
         match self.property(ctx, "service", "Result").as_str() {
             "timeout" => Some("it took longer than etcd_backup_timeout allows".into()),
-            "success" | "" => noted,
+            "success" | "" => noted.or_else(|| self.skipped(ctx)),
             other => noted.or_else(|| {
                 Some(format!("systemd reports `{other}`; see journalctl -u {}", self.unit("service")))
             }),
@@ -138,6 +147,7 @@ impl Timer {
 
     fn read(&self, args: &Args, ctx: &Ctx) -> io::Result<String> {
         let installed = self.job().ok().map(|Job { policy, source, files, .. }| Installed {
+            cluster: self.cluster.clone(),
             listing: Location::new(&policy.folder, &S3Settings::default(), Vec::new())
                 .read(&self.cluster)
                 .unwrap_or_default(),
@@ -253,7 +263,8 @@ impl Timer {
         if self.is_running(ctx) {
             start().ok();
         }
-        start().map_err(|error| self.error(ctx).map_or(error, io::Error::other))
+        start().map_err(|error| self.error(ctx).map_or(error, io::Error::other))?;
+        self.skipped(ctx).map_or(Ok(()), |why| Err(io::Error::other(why)))
     }
 
     fn remove(&self, ctx: &Ctx) -> io::Result<bool> {

@@ -15,7 +15,7 @@ use rustix::fs::{CWD, RenameFlags, renameat_with};
 use rustix::io::Errno;
 use std::fs::{DirBuilder, File};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, chown, symlink};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, chown, symlink};
 use std::path::{Path, PathBuf};
 
 /// In the directory `member`: a backup or the store of another member, with which a salvage may begin.
@@ -209,7 +209,13 @@ pub(crate) fn fill(new: &Path, like: &Path, write: impl FnOnce() -> io::Result<(
     let owner = std::fs::metadata(like)?;
     let give = |path: &Path| chown(path, Some(owner.uid()), Some(owner.gid()));
     for directory in &directories {
-        std::fs::read_dir(directory)?.try_for_each(|entry| give(&entry?.path()))?;
+        for entry in std::fs::read_dir(directory)? {
+            let path = entry?.path();
+            if path.is_file() {
+                std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600))?;
+            }
+            give(&path)?;
+        }
         File::open(directory)?.sync_all()?;
     }
     give(new)

@@ -273,9 +273,10 @@ impl Location {
         let mut command = Command::new(program);
         command.args(options).args(words).envs(self.environment.iter().cloned()).stdin(Stdio::null());
         command.output().map_err(|error| match error.kind() {
-            io::ErrorKind::NotFound => {
-                io::Error::other(format!("{program} is not installed on {}", self.machine))
-            }
+            io::ErrorKind::NotFound => io::Error::other(format!(
+                "{program} is not installed on {}: install its package, as with `apt install {program}`",
+                self.machine
+            )),
             _ => io::Error::other(format!("cannot run {program}: {error}")),
         })
     }

@@ -94,6 +94,8 @@ pub struct Job {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Installed {
+    /// The name with which its snapshots begin.
+    pub cluster: String,
     /// That of its job.
     pub policy: Policy,
     /// That of its job.
@@ -119,6 +121,19 @@ pub struct HostTimer {
     pub wanted: Policy,
     /// What it has.
     pub installed: Option<Installed>,
+}
+
+impl HostTimer {
+    /// A timer that no inventory at hand describes.
+    pub fn found(host: String, installed: Installed) -> Self {
+        Self { host, wanted: installed.policy.clone(), installed: Some(installed) }
+    }
+
+    /// The snapshots on its host, with their `HOST:FOLDER`.
+    pub fn snapshots(&self) -> Option<(String, &Listing)> {
+        let installed = self.installed.as_ref()?;
+        Some((format!("{}:{}", self.host, installed.policy.folder), &installed.listing))
+    }
 }
 
 /// What is wrong with the timers of a cluster, the worst first.

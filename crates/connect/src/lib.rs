@@ -237,6 +237,16 @@ impl ConnectError {
         self
     }
 
+    /// Whether a machine has answered, so that the host is not simply off.
+    pub fn is_answer(&self) -> bool {
+        use ConnectStage::{Auth, Become, Helper, HostKey, Lost, Name, Slow, Tcp};
+        match self.stage {
+            HostKey | Auth | Become | Slow | Helper => true,
+            Tcp => self.message.contains("Connection refused"),
+            Name | Lost => false,
+        }
+    }
+
     /// Whether Ansible would report the host as unreachable instead of the task as failed.
     pub fn is_unreachable(&self) -> bool {
         !matches!(self.stage, ConnectStage::Become)

@@ -192,7 +192,10 @@ impl Measured {
         let found = [
             health,
             host.lacks_authentication.then(|| {
-                "authentication is off, although etcd_auth is true: turn it on with quorate auth".to_owned()
+                format!(
+                    "authentication is off, although etcd_auth is true: turn it on with quorate auth{}",
+                    known.options
+                )
             }),
             known.differing.contains(name).then(|| {
                 let replace = Request::Replace { hosts: vec![name.clone()], discard_data: true };

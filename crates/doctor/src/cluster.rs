@@ -4,18 +4,17 @@ use quorate_planner::facts::{Health, HostFacts, Process};
 use quorate_planner::{Facts, Inventory};
 use serde::Serialize;
 
-use crate::finding::word;
 use crate::metrics::Window;
 use crate::setup::Setup;
-use crate::survey::{ClientFiles, Line, Load, Runtime, State};
+use crate::survey::{Line, Load, State};
 
 /// A cluster, with or without a project.
 #[derive(Debug, Clone, Default)]
 pub struct Cluster {
     /// The members that were found on hosts.
     pub members: Vec<Member>,
-    /// Hosts that could not be examined, each with the reason and the command that logs in there.
-    pub unexamined: Vec<(String, String, Shell)>,
+    /// Hosts that could not be examined.
+    pub unexamined: Vec<Unexamined>,
     /// The planner's facts. Its hosts are the labels of `members`.
     pub facts: Facts,
     /// The project's inventory, or one that describes what was found.
@@ -30,6 +29,19 @@ pub struct Cluster {
     pub now: i64,
 }
 
+/// A host that could not be examined.
+#[derive(Debug, Clone)]
+pub struct Unexamined {
+    /// Its name.
+    pub host: String,
+    /// The reason.
+    pub why: String,
+    /// The command that logs in there.
+    pub shell: Shell,
+    /// It has answered, so its member may run.
+    pub is_up: bool,
+}
+
 /// Where the commands of Quorate run.
 #[derive(Debug, Clone, Default)]
 pub struct Project {
@@ -40,7 +52,7 @@ pub struct Project {
     /// The age of the project's newest snapshot, in seconds.
     pub backup: Option<u64>,
     /// What is wrong with its snapshots or their copies, whether a backup is known to have failed, and the cure.
-    pub backup_trouble: Option<(String, bool, quorate_planner::Cure)>,
+    pub backup_trouble: Option<(String, bool, Option<quorate_planner::Cure>)>,
     /// The backup timer on the controller.
     pub timer: Option<quorate_planner::clients::Timer>,
     /// Those of the options that only say how to log in.
@@ -73,8 +85,6 @@ pub struct Member {
     pub status: Option<Status>,
     /// The least and the most seconds by which its clock is ahead of the controller's.
     pub clock: Option<(f64, f64)>,
-    /// What etcdctl needs on its host.
-    pub client_files: Option<ClientFiles>,
 }
 
 /// The status of a member.
@@ -177,25 +187,5 @@ impl Member {
             line.age.is_some_and(|age| age < seconds) && texts.iter().any(|text| line.text.contains(text))
         };
         self.state.log.iter().filter(matches).collect()
-    }
-
-    /// etcdctl with the options for this member, on its host.
-    pub(crate) fn etcdctl(&self) -> Option<String> {
-        let program =
-            self.setup.command.first().filter(|_| self.setup.launcher.runtime == Runtime::Systemd)?;
-        let program = std::path::Path::new(program).with_file_name("etcdctl");
-        let program = if program.starts_with("/usr/bin") {
-            "etcdctl".to_owned()
-        } else {
-            word(&program.to_string_lossy())
-        };
-        let mut words = vec![program, format!("--endpoints={}", word(&self.setup.client().to_string()))];
-        if let Some(files) = &self.client_files {
-            words.push(format!("--cacert={}", word(&files.ca)));
-            words.extend(
-                files.pair.as_ref().map(|(cert, key)| format!("--cert={} --key={}", word(cert), word(key))),
-            );
-        }
-        Some(words.join(" "))
     }
 }

@@ -28,7 +28,7 @@ mod units;
 #[cfg(test)]
 mod tests;
 
-pub use cluster::{Cluster, Contents, Member, Project, Shell, Status};
+pub use cluster::{Cluster, Contents, Member, Project, Shell, Status, Unexamined};
 pub use diagnosis::{Diagnosis, diagnose};
 pub use finding::{Finding, Kind};
 pub use html::page;

@@ -102,8 +102,10 @@ fn set_everywhere(cluster: &Cluster, finding: Finding, settings: &[(&'static str
             .provided(format!("{condition}put the same values into the inventory"))
             .operate(cluster, Cure::Configure(variables.collect()));
     }
-    let is_written =
-        |member: &Member| settings.iter().all(|it| member.setup.edit(it.name, Some(&it.value)).is_some());
+    let is_written = |member: &Member| {
+        member.setup.has_settings_in_container()
+            || settings.iter().all(|it| member.setup.edit(it.name, Some(&it.value)).is_some())
+    };
     if cluster.members.iter().all(is_written) {
         return finding.operate(cluster, Cure::Set(settings));
     }

@@ -1,17 +1,17 @@
 //! How a member is set up on its host: what starts it, with which settings, and where its data is.
 //!
-//! In: the launchers and directories of a host. Out: one [`Setup`] for each member. As in etcd, a configuration file
-//! replaces all flags and variables, and a flag comes before a variable.
+//! In: the launchers and directories of a host. Out: one [`Setup`] for each member.
+//!
+//! Not here: which setting counts ([`Start`]).
 
 mod edit;
-mod manifest;
 
 pub use edit::Edit;
 
 use std::path::Path;
 
 use quorate_planner::endpoint::{Endpoint, Scheme};
-use quorate_settings::{Settings, from_command, server_command};
+use quorate_settings::{Paths, Settings, Start, from_command};
 
 use crate::survey::{Directory, Launcher, Runtime};
 
@@ -42,7 +42,7 @@ pub struct Setup {
     /// Its configuration file.
     pub configuration: Option<Configuration>,
     /// The settings of the next start.
-    next: Settings,
+    next: Start,
     /// Those of its process, unless they were in a file, which may have changed since.
     running: Option<Settings>,
     /// Its data.
@@ -54,26 +54,32 @@ pub struct Setup {
 impl Setup {
     /// The setup without its configuration file and its data.
     pub fn new(mut launcher: Launcher) -> Self {
-        manifest::read(&mut launcher);
         if let (Runtime::Process, Some(running)) = (launcher.runtime, &launcher.running) {
             (launcher.commands, launcher.variables) =
                 (vec![running.words.clone()], running.variables.clone());
         }
-        let command =
-            launcher.commands.iter().rev().find_map(|words| server_command(words)).unwrap_or_default();
         let running = launcher.running.as_ref().map(|it| from_command(&it.words, &it.variables));
+        let mut next = Start::new(&launcher.commands, &launcher.variables, paths(&launcher));
+        if let Some(running) = &running {
+            next.complete(running);
+        }
         Self {
-            next: from_command(&command, &launcher.variables),
+            command: next.command.clone(),
+            next,
             running: running.filter(|it| !it.contains_key("config-file")),
             launcher,
-            command,
             ..Self::default()
         }
     }
 
     /// Takes the settings from the file at `path("config-file")`.
     pub fn configure(&mut self, configuration: Configuration) {
-        self.next = configuration.settings.clone().unwrap_or_default();
+        self.next.configure(
+            configuration
+                .settings
+                .clone()
+                .unwrap_or_else(|_| quorate_settings::readable_part(configuration.text.as_bytes())),
+        );
         self.configuration = Some(configuration);
     }
 
@@ -170,7 +176,7 @@ impl Setup {
 
     /// A setting of the next start, unless a script computes it.
     pub fn next(&self, name: &str) -> Option<&str> {
-        self.next.get(name).map(String::as_str).filter(|it| !it.is_empty() && !it.contains(['$', '`']))
+        self.next.get(name)
     }
 
     /// A setting of its process, as far as that is known.
@@ -190,9 +196,7 @@ impl Setup {
 
     /// The path on the host of a setting of the next start.
     pub fn path(&self, name: &str) -> Option<String> {
-        let default = (name == "data-dir" && !self.next.is_empty() && !self.next.contains_key(name))
-            .then(|| format!("{}.etcd", self.next("name").unwrap_or("default")));
-        self.on_host(self.next(name).or(default.as_deref())?)
+        self.next.path(name)
     }
 
     /// The path at which the helper can read a file of the member, also one that only its container has.
@@ -203,26 +207,7 @@ impl Setup {
 
     /// The path on the host of a path in its settings.
     pub fn on_host(&self, path: &str) -> Option<String> {
-        let running = self.launcher.running.as_ref();
-        let directory = running
-            .map_or(self.property("WorkingDirectory").trim_start_matches(['!', '-']), |it| &it.directory);
-        let path = Path::new("/").join(directory).join(path);
-        let path = match self.launcher.runtime {
-            Runtime::Systemd
-                if !self.property("RootDirectory").is_empty() || path.starts_with("/run/credentials") =>
-            {
-                None
-            }
-            Runtime::Systemd => Some(path),
-            Runtime::Process => Some(path).filter(|_| running.is_none_or(|it| it.root.is_none())),
-            Runtime::Docker | Runtime::Podman | Runtime::StaticPod => {
-                let below = self.launcher.mounts.iter().filter_map(|(source, at)| {
-                    Some((at.len(), Path::new(source).join(path.strip_prefix(at).ok()?)))
-                });
-                below.max().map(|(_, path)| path)
-            }
-        };
-        Some(path?.components().collect::<std::path::PathBuf>().display().to_string())
+        self.next.paths.on_host(path)
     }
 
     /// The directory of its data on the host.
@@ -260,11 +245,7 @@ impl Setup {
 
     /// The certificates of the next start, each with its key and its CA, as paths on the host.
     pub fn certificates(&self) -> Vec<(String, Option<String>, Option<String>)> {
-        let own =
-            TLS.iter().filter_map(|[cert, key, ca]| Some((self.path(cert)?, self.path(key), self.path(ca))));
-        let mut all: Vec<_> = own.collect();
-        // peers must trust its certificate; clients may have another CA
-        all.reverse();
+        let mut all = self.next.certificates();
         all.extend(TLS.iter().filter_map(|[_, _, ca]| Some((self.path(ca)?, None, None))));
         let mut seen = std::collections::BTreeSet::new();
         all.retain(|(path, ..)| seen.insert(path.clone()));
@@ -276,6 +257,11 @@ impl Setup {
         let files = TLS.as_flattened().iter().filter_map(|name| self.path(name));
         let files = files.chain(self.configuration.as_ref().map(|it| it.path.clone()));
         files.collect::<std::collections::BTreeSet<_>>().into_iter().collect()
+    }
+
+    /// Whether its settings are flags and variables of a container, and in no file.
+    pub fn has_settings_in_container(&self) -> bool {
+        matches!(self.launcher.runtime, Runtime::Docker | Runtime::Podman) && self.configuration.is_none()
     }
 
     /// Whether its ports are those of the host.
@@ -302,6 +288,18 @@ impl Setup {
             Runtime::Process => self.pid().map_or("nothing".to_owned(), |pid| format!("process {pid}")),
         }
     }
+}
+
+fn paths(launcher: &Launcher) -> Paths {
+    let property = |name| launcher.properties.get(name).map_or("", String::as_str);
+    let running = launcher.running.as_ref();
+    let directory = running.map_or(property("WorkingDirectory"), |process| &process.directory);
+    let mounts = match launcher.runtime {
+        Runtime::Systemd => return Paths::of_unit(directory, property("RootDirectory")),
+        Runtime::Process => running.and_then(|process| process.root.as_ref()).map(|_| Vec::new()),
+        Runtime::Docker | Runtime::Podman | Runtime::StaticPod => Some(launcher.mounts.clone()),
+    };
+    Paths { directory: directory.to_owned(), mounts }
 }
 
 /// The URLs in a setting.

@@ -306,9 +306,8 @@ fn setting_is_changed_where_it_is_written() {
 
 #[test]
 fn pod_has_the_paths_of_its_host_and_hides_an_idle_unit() {
-    let manifest = "spec:\n  containers:\n  - command: [etcd, --data-dir=/data/m, --listen-peer-urls=x, '--initial-advertise-peer-urls=http://a:1']\n    \
-                    volumeMounts: [{name: d, mountPath: /data}]\n  volumes: [{name: d, hostPath: {path: /srv/etcd}}]\n";
-    let pod = json!({"runtime": "staticpod", "name": "/etc/kubernetes/manifests/etcd.yaml", "files": [{"path": "", "text": manifest}]});
+    let command = ["etcd", "--data-dir=/data/m", "--initial-advertise-peer-urls=http://a:1"];
+    let pod = json!({"runtime": "staticpod", "name": "/etc/kubernetes/manifests/etcd.yaml", "commands": [command], "mounts": [["/srv/etcd", "/data"]]});
     let idle = json!({"runtime": "systemd", "variables": [["ETCD_NAME", "a"]], "properties": {"ActiveState": "inactive"}});
     let members = Setup::members([idle, pod].map(|it| Setup::new(from_value(it).unwrap())).into(), &[]);
     assert_eq!(members.iter().map(Setup::data).collect::<Vec<_>>(), [Some("/srv/etcd/m".to_owned())]);

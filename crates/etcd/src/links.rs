@@ -7,12 +7,41 @@
 use futures::future::join_all;
 
 use crate::client::Access;
+use crate::endpoint::Endpoint;
 use crate::id::MemberId;
 use crate::observation::{MemberCondition, Observation, SeenMember};
 use crate::observe::ClusterSpec;
 use crate::peer_http;
 
 const METRIC: &str = "etcd_network_active_peers{";
+
+/// For each client URL, the members to which its member is connected.
+pub struct Connections(Vec<(Endpoint, Vec<MemberId>)>);
+
+impl Connections {
+    /// Asks the members. That can be done beside their observation.
+    pub async fn read(spec: &ClusterSpec, access: &Access) -> Self {
+        let urls = spec.members.iter().map(|member| &member.client).filter(|_| spec.members.len() >= 3);
+        let answers = join_all(urls.map(async |url| Some((url.clone(), query(url, access).await?)))).await;
+        Self(answers.into_iter().flatten().collect())
+    }
+
+    /// Whether these answers show that all healthy voters are connected.
+    pub fn are_complete(&self, seen: &Observation, spec: &ClusterSpec) -> bool {
+        let healthy = || seen.voters().filter(|voter| voter.condition == MemberCondition::Healthy);
+        healthy().all(|voter| {
+            let answer = self.0.iter().find(|(url, _)| spec.client_url(voter).as_ref() == Some(url));
+            let mut others = healthy().filter(|other| other.id != voter.id).filter_map(|other| other.id);
+            answer.is_some_and(|(_, peers)| others.all(|id| peers.contains(&id)))
+        })
+    }
+}
+
+async fn query(url: &Endpoint, access: &Access) -> Option<Vec<MemberId>> {
+    let answer = peer_http::get(url, access, "/metrics");
+    let answer = tokio::time::timeout(std::time::Duration::from_millis(700), answer).await.ok()?.ok()?;
+    connected(&String::from_utf8_lossy(&answer.body))
+}
 
 /// Sets the `cuts` of an observation.
 pub async fn add_cuts(seen: &mut Observation, spec: &ClusterSpec, access: &Access) {
@@ -23,12 +52,8 @@ pub async fn add_cuts(seen: &mut Observation, spec: &ClusterSpec, access: &Acces
     if ids.len() < 3 {
         return;
     }
-    let query = async |member: &&SeenMember| {
-        let url = spec.client_url(member)?;
-        let answer = peer_http::get(&url, access, "/metrics");
-        let answer = tokio::time::timeout(std::time::Duration::from_millis(700), answer).await.ok()?.ok()?;
-        Some((member.id?, connected(&String::from_utf8_lossy(&answer.body))?))
-    };
+    let query =
+        async |member: &&SeenMember| Some((member.id?, query(&spec.client_url(member)?, access).await?));
     let mut cuts = Vec::new();
     for (id, peers) in join_all(healthy.iter().map(query)).await.into_iter().flatten() {
         let lost = ids.iter().filter(|other| **other != id && !peers.contains(other));

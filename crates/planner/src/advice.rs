@@ -4,9 +4,7 @@
 //! same facts, and has something to do for it.
 
 use crate::state::{Data, Host, State};
-use crate::{
-    Advice, Cure, Facts, Hazard, Inventory, MigrateRefusal, Reason, Request, Restore, findings, operations,
-};
+use crate::{Advice, Cure, Facts, Hazard, Inventory, MigrateRefusal, Reason, Request, Restore, findings};
 
 /// Something that is wrong, and what to run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,11 +27,13 @@ pub(crate) fn for_refusal(
     inventory.hosts.iter_mut().for_each(|host| host.outside_run = false);
     let is_other =
         |advice: &Advice| refused.is_none_or(|refused| advice.cure != Cure::Request(refused.clone()));
+    let state = State::new(facts, &inventory, &[]);
+    let reason = state.unless_unknown(reason);
     let advice = if reason.is_about_others() {
         let acute = findings(facts, &inventory).into_iter().filter(|it| it.reason.is_acute());
         acute.filter_map(|it| it.advice).find(is_other)
     } else {
-        cure(&State::new(facts, &inventory, &[]), &reason, refused).ok().filter(is_other)
+        cure(&state, &reason, refused).ok().filter(is_other)
     };
     Problem { reason: Box::new(reason), advice }
 }
@@ -93,7 +93,10 @@ pub(crate) fn cure(
             if !state.contested =>
         {
             let condition = Some("if that data is not needed");
-            let removal = state.entry(host).map(|_| request(condition, remove(host)));
+            let removal = state
+                .entry(host)
+                .filter(|member| !member.is_healthy())
+                .map(|_| request(condition, remove(host)));
             [request(condition, replace(host, true))].into_iter().chain(removal).collect()
         }
         Reason::Unreachable(host) if state.entry(host).is_some_and(|it| !it.is_healthy()) => {
@@ -125,7 +128,8 @@ pub(crate) fn cure(
         Reason::Hazard { host, .. } => {
             let host = state.host(host).filter(|it| it.data == Data::Own).ok_or(None)?;
             state.check_start(host, true).map_err(|other| Some(other).filter(|other| other != reason))?;
-            return operations::plan(state.clone(), &Request::SYNC).map(|_| sync).map_err(Some);
+            let accepted = state.advice(None, Cure::Configure(Vec::new())).accepted(state);
+            return accepted.map(|advice| Advice { cure: sync.cure, ..advice });
         }
         Reason::NoSpace { .. } if state.is_quota_raised() && state.clone().sync(1) == Ok(None) => {
             return Ok(sync);

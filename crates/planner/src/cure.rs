@@ -95,28 +95,40 @@ impl State<'_> {
             cure,
             Cure::Request(Add { .. } | Replace { .. } | Remove { .. } | Restart { .. } | Migrate { .. })
         );
-        let is_limited = self.inventory.has_neighbours && !names_hosts;
-        let limit = self.hosts.iter().filter(|_| is_limited).map(Host::name).collect();
+        // a renewal needs no quorum, and would end at a host that does not answer, or has no member yet
+        let takes_part = |host: &Host<'_>| {
+            cure != Cure::Renew || host.facts.is_some_and(|facts| facts.configured || host.wanted.keeps_files)
+        };
+        let is_limited = self.inventory.has_neighbours && !names_hosts || !self.hosts.iter().all(takes_part);
+        let limit = self.hosts.iter().filter(|host| is_limited && takes_part(host)).map(Host::name).collect();
         Advice { condition, cure, allows_outage: false, limit }
     }
 
     /// Whether the command would change anything, or why it would be refused.
     fn check_cure(&self, cure: &Cure) -> Result<bool, Reason> {
+        let hosts: Vec<String> = self.hosts.iter().map(Host::name).collect();
+        // `sync` ends with the restarts of members that have older settings
+        if let Cure::Request(Request::Sync { destroy }) = cure
+            && let Err(outage @ Reason::Outage { .. }) = self.check_configure(&[], *destroy)
+        {
+            return Err(outage);
+        }
         match cure {
             // a stop alone cures nothing
             Cure::Request(request) => operations::plan(self.clone(), request)
                 .map(|plan| plan.steps.iter().any(|step| !matches!(step, Step::Stop(_)))),
-            Cure::Configure(variables) => self.check_configure(variables).map(|()| true),
-            Cure::Set(settings) => {
-                let hosts: Vec<String> = self.hosts.iter().map(Host::name).collect();
-                self.set_order(settings, &hosts).map(|order| !order.is_empty())
+            Cure::Configure(variables) => self.check_configure(variables, 1).map(|()| true),
+            Cure::Set(settings) => self.set_order(settings, &hosts).map(|order| !order.is_empty()),
+            Cure::RenewCa if self.facts.hosts.len() < hosts.len() => Ok(false),
+            Cure::RenewCa if self.inventory.hosts.iter().all(|host| !host.keeps_files) => {
+                self.clone().configure_order(&hosts).map(|_| true)
             }
             // kubeadm has the CA's key on the hosts
             Cure::Renew | Cure::RenewCa => Ok(self.inventory.hosts.iter().all(|host| {
                 !(host.keeps_files && self.inventory.lacks_ca_key) || host.runtime == Runtime::StaticPod
             })),
-            Cure::Defrag(defrag) => self.defrag_order(*defrag).map(|order| !order.is_empty()),
-            Cure::FreeSpace => self.defrag_order(Defrag::ALL).map(|_| true),
+            Cure::Defrag(defrag) => self.check_defrag(*defrag, &hosts),
+            Cure::FreeSpace => self.check_defrag(Defrag::ALL, &hosts).map(|_| true),
             Cure::Backup => Ok(!self.facts.cluster.stores.is_empty()),
             // both only show
             Cure::Restore(_) | Cure::Diagnose => Ok(true),
@@ -124,17 +136,22 @@ impl State<'_> {
     }
 
     /// Checks `sync`, and the restarts after it has written the settings.
-    fn check_configure(&self, variables: &[(&str, String)]) -> Result<(), Reason> {
+    fn check_configure(&self, variables: &[(&str, String)], destroy: usize) -> Result<(), Reason> {
         let mut inventory = self.inventory.clone();
         if let Some((_, quota)) = variables.iter().find(|(name, _)| *name == "etcd_quota") {
             inventory.hosts.iter_mut().for_each(|host| host.quota = quota.parse().ok());
         }
         let mut state = State::new(self.facts, &inventory, &[]);
         state.check_identities()?;
-        state.sync(1)?;
-        let restarts =
-            |host: &&Host<'_>| !variables.is_empty() || host.facts.is_some_and(|facts| facts.is_outdated);
-        state.hosts.iter().filter(restarts).try_for_each(|host| state.check_absence(host))
+        state.sync(destroy)?;
+        let is_started =
+            |host: &Host<'_>| state.steps.iter().any(|step| step.hosts().contains(&host.wanted.name));
+        let restarts = |host: &&Host<'_>| {
+            let is_outdated = !variables.is_empty() || host.facts.is_some_and(|facts| facts.is_outdated);
+            is_outdated && !host.wanted.keeps_files && !is_started(host)
+        };
+        let hosts: Vec<String> = state.hosts.iter().filter(restarts).map(Host::name).collect();
+        state.configure_order(&hosts).map(drop)
     }
 }
 

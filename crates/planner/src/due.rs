@@ -184,8 +184,7 @@ impl State<'_> {
             return Some(self.advice(Some(condition), Cure::Configure(vec![("etcd_quota", value)])));
         }
         let set = Cure::Set(vec![Setting { name: QUOTA, value }]);
-        matches!(first.runtime, Runtime::Systemd | Runtime::StaticPod)
-            .then(|| self.advice(Some("current values fill it"), set))
+        (first.runtime != Runtime::StatefulSet).then(|| self.advice(Some("current values fill it"), set))
     }
 
     fn due_in_store(&self, member: &Member) -> Option<Due> {

@@ -21,6 +21,8 @@ pub struct Facts {
     pub cluster: ClusterFacts,
     /// The answers of the hosts, by their names in the inventory. A host that does not answer is missing.
     pub hosts: BTreeMap<String, HostFacts>,
+    /// Those of the missing hosts that are not off, each with the reason why it could not be examined.
+    pub unexamined: BTreeMap<String, String>,
 }
 
 /// The answers of the members.

@@ -18,6 +18,7 @@ pub fn findings(facts: &Facts, inventory: &Inventory) -> Vec<Problem> {
     let mut problems: Vec<Problem> = Vec::new();
     // what prevents the cure of a problem is a problem, too
     while let Some(reason) = reasons.get(problems.len()).cloned() {
+        let reason = state.unless_unknown(reason);
         let cure = advice::cure(&state, &reason, None);
         let is_new = |obstacle: &Reason| !reasons.contains(obstacle) && !obstacle.is_about_others();
         reasons
@@ -31,6 +32,20 @@ pub fn findings(facts: &Facts, inventory: &Inventory) -> Vec<Problem> {
 }
 
 impl State<'_> {
+    /// The reason itself, unless it counts a host as lost that runs and could not be examined.
+    pub(crate) fn unless_unknown(&self, reason: Reason) -> Reason {
+        let concerns = |(host, _): &(String, String)| match &reason {
+            Reason::Unreachable(silent) => silent == host,
+            Reason::NoAnswer(_)
+            | Reason::MajorityLost { .. }
+            | Reason::NothingLeft(_)
+            | Reason::Disconnected(_) => true,
+            _ => false,
+        };
+        let hosts: Vec<_> = self.facts.unexamined.clone().into_iter().filter(concerns).collect();
+        if hosts.is_empty() { reason } else { Reason::Unexamined(hosts) }
+    }
+
     /// What needs a repair by hand, or else `sync` ends after it has started the stopped members, and a renewal leaves
     /// hosts out.
     fn obstacles(&self, known: &[Reason]) -> Vec<Reason> {

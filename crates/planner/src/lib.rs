@@ -44,6 +44,7 @@ pub mod setting;
 pub mod setup;
 mod state;
 mod step;
+mod turns;
 pub mod urls;
 
 pub use advice::Problem;
@@ -58,8 +59,14 @@ pub use reason::{Hazard, Reason};
 pub use release::Release;
 pub use request::{Circumstances, ProjectKeys, Request, Restore, Snapshot};
 pub use step::{Plan, Removal, Step};
+pub use turns::Upkeep;
 
 /// Returns all steps that a request needs on these facts, or the reason why it is refused.
 pub fn plan(facts: &Facts, inventory: &Inventory, request: &Request) -> Result<Plan, Problem> {
     Operation::new(request.clone()).next(facts, inventory)
+}
+
+/// Checks that no machine is in the inventory twice. This needs only the facts of the hosts.
+pub fn check_machines(facts: &Facts, inventory: &Inventory) -> Result<(), Reason> {
+    state::State::new(facts, inventory, &[]).check_machines()
 }

@@ -63,7 +63,7 @@ fn check_mounted(host: &Host<'_>) -> Planned {
 }
 
 /// The address of a member, or its ID if that is no word for a command line.
-fn address(member: &Member) -> String {
+pub(crate) fn address(member: &Member) -> String {
     let url = member.peer_urls.first().and_then(|url| url.parse::<crate::endpoint::Endpoint>().ok());
     let is_plain = |text: &String| text.chars().all(|c| c.is_ascii_alphanumeric() || ".:_-".contains(c));
     url.map(|url| url.address().host.clone()).filter(is_plain).unwrap_or_else(|| member.id.to_string())
@@ -81,7 +81,7 @@ impl State<'_> {
     }
 
     /// Checks that no machine is in the inventory twice.
-    fn check_machines(&self) -> Planned {
+    pub(crate) fn check_machines(&self) -> Planned {
         for (at, host) in self.hosts.iter().enumerate() {
             let machine = |it: &Host<'_>| it.facts.map(|it| it.machine.clone()).filter(|it| !it.is_empty());
             let is_same = |it: &&Host<'_>| {

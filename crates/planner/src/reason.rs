@@ -30,6 +30,7 @@ pub enum Reason {
     OnlyStopped(Vec<String>),
     Disconnected(Vec<String>),
     NoAnswer(Vec<String>),
+    Unexamined(Vec<(String, String)>),
     MajorityLost {
         left: usize,
         voters: usize,
@@ -304,6 +305,10 @@ impl fmt::Display for Reason {
             Self::NoAnswer(hosts) => format!(
                 "the cluster has no quorum, and there is no answer from {}: start these hosts, or repair ssh to them",
                 list(hosts)
+            ),
+            Self::Unexamined(hosts) => format!(
+                "the state of etcd is unknown on hosts that run, but could not be examined: {}. Repair that first",
+                list(&hosts.iter().map(|(host, why)| format!("{host} ({})", why.trim_end_matches('.'))).collect::<Vec<_>>())
             ),
             Self::MajorityLost { left: 0, .. } => "the cluster takes no writes: no voter has intact data, but data is left to rebuild it from".to_owned(),
             Self::MajorityLost { left, voters } => {

@@ -5,7 +5,7 @@
 use std::fmt;
 
 use crate::state::State;
-use crate::{Facts, Inventory, Problem, Reason, Request, Step, advice, operations};
+use crate::{Reason, Request, Step, operations};
 
 /// The setting for the size of the store.
 pub const QUOTA: &str = "quota-backend-bytes";
@@ -101,17 +101,6 @@ impl fmt::Display for Setting {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}={}", self.name, self.value)
     }
-}
-
-/// The order in which these hosts restart with new settings.
-pub fn plan(
-    facts: &Facts,
-    inventory: &Inventory,
-    settings: &[Setting],
-    hosts: &[String],
-) -> Result<Vec<String>, Problem> {
-    let order = State::new(facts, inventory, &[]).set_order(settings, hosts);
-    order.map_err(|reason| advice::for_refusal(facts, inventory, None, reason))
 }
 
 impl State<'_> {

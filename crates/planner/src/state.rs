@@ -198,6 +198,10 @@ impl<'a> State<'a> {
         let serves = self.facts.cluster.ports.get(&host.wanted.name) == Some(&Health::Healthy);
         match self.members.iter().find(|it| it.id == log.member) {
             _ if Some(log.cluster) != cluster => Data::Foreign,
+            // its original serves at the old address
+            Some(member) if entry == Some(member) && member.is_healthy() && self.has_moved(host) => {
+                Data::CopyOf(crate::operations::address(member))
+            }
             Some(member) if entry == Some(member) => damaged(data.damage.as_ref()).unwrap_or(Data::Own),
             Some(member) => Data::CopyOf(member.label()),
             // a cluster that was forced from this one has the same ID

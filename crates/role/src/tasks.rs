@@ -42,8 +42,13 @@ pub(crate) struct Main {
 
 pub(crate) fn main(vars: &Vars<'_>) -> Result<Main> {
     let builds = !vars.flag("etcd_removing")?;
+    let written = vars
+        .seen()?
+        .file("etcd.conf")
+        .and_then(|text| quorate_settings::readable_part(text.as_bytes()).remove("data-dir"));
+    let is_same_folder = written.is_some() && written == Some(vars.text("etcd_data")?);
     Ok(Main {
-        checks_folder: builds && vars.is_unit()? && !vars.flag("etcd_purges_host")?,
+        checks_folder: builds && !is_same_folder && vars.is_unit()? && !vars.flag("etcd_purges_host")?,
         checks_host: builds && !vars.flag("etcd_checked")?,
         tries_ports: builds
             && vars.text("etcd_init")? == "new"
@@ -111,7 +116,7 @@ pub(crate) struct Launch {
     resumes_postgres: bool,
     /// The purge of an earlier cluster may have paused Patroni.
     resumes_after_purge: bool,
-    /// The members to restart: followers first, so that the leadership changes only once.
+    /// The members to restart. Released copies of the role do not ask the planner, and take this order.
     turns: Vec<String>,
 }
 

@@ -45,7 +45,7 @@ pub(crate) fn etcdctl_users(vars: &Vars<'_>) -> Result<Users> {
 pub(crate) struct Defrag {
     /// The bytes that this host's member writes to a new file beside the old one; 0 if it does not answer.
     writes: i64,
-    /// The hosts of the run, the leader last.
+    /// The hosts of the run, the leader last. Only released copies of the role read it.
     order: Vec<String>,
 }
 

@@ -7,9 +7,11 @@
 
 mod command;
 mod file;
+mod start;
 
 pub use command::{flags, from_command, is_server, server_command, variable};
 pub use file::{FileError, from_file, readable_part};
+pub use start::{Paths, Start};
 
 /// Settings by the names of their flags.
 pub type Settings = std::collections::BTreeMap<String, String>;

@@ -8,12 +8,14 @@
     get_attributes: false
     follow: true
   register: etcd_data_parent
+  when: etcd_seen.log | default(none) is none
 
 - name: Create the parent of the data directory
   ansible.builtin.file:
     path: "{{ etcd_data | dirname }}"
     state: directory
     mode: "{{ etcd_data_parent.stat.mode | default('0755') }}"
+  when: etcd_data_parent is not skipped
 
 - name: Create the data directory
   ansible.builtin.file:

@@ -17,10 +17,9 @@
   check_mode: false
   when: etcd_do.launch.compares
 
-- name: Record whether the member has to restart, and whether it is the leader
+- name: Record whether the member has to restart
   ansible.builtin.set_fact:
     etcd_stale: "{{ etcd_same.stdout | default('') == 'stale' }}"
-    etcd_leads: "{{ etcd_do.launch.leads }}"
 
 - ansible.builtin.import_tasks: wake.yml
   when: etcd_do.launch.starts
@@ -42,7 +41,9 @@
     path: /etc/etcd/etcd.conf
     regexp: '^initial-cluster-state:'
     line: 'initial-cluster-state: existing'
-  when: not etcd_foreign
+  when:
+    - not etcd_foreign
+    - "etcd_conf_file.changed | default(true) or 'initial-cluster-state: existing' not in etcd_noted"
 
 # Even if no member has to restart: an earlier run may have been killed and have left PostgreSQL clusters paused.
 - ansible.builtin.include_role:
@@ -61,9 +62,16 @@
     name: etcd_bound
   when: etcd_do.launch.turns | length > 0
 
-# Followers first, the leader last, so that the leadership changes only once.
+- name: Plan the restarts
+  etcd_plan:
+    request: configure
+    "on": "{{ etcd_do.launch.turns }}"
+  register: etcd_restarts
+  when: inventory_hostname == etcd_speaker and etcd_do.launch.turns | length > 0
+  any_errors_fatal: true
+
 - name: Restart members that run with an older configuration, one by one
   ansible.builtin.include_tasks: restart.yml
-  loop: "{{ etcd_do.launch.turns }}"
+  loop: "{{ hostvars[etcd_speaker].etcd_restarts.turns | default([]) }}"
   loop_control:
     loop_var: etcd_turn

@@ -47,6 +47,8 @@
         - tags: etcd_cert
           block:
             - ansible.builtin.import_tasks: cert_issue.yml
+              vars:
+                etcd_trust_is_checked: "{{ etcd_init == 'existing' and etcd_host.clock is defined }}"
               tags: etcd_cert_issue
             - ansible.builtin.import_tasks: cert_copy.yml
               tags: etcd_cert_copy

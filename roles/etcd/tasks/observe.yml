@@ -4,6 +4,7 @@
 # Members outside of this run are queried first: a host that is to join may still have data of another cluster.
 - name: Get the members of the cluster
   etcd_info:
+    recent: true
     members: "{{ dict(ask | zip(ask | map('extract', etcd_members))) }}"
     ca: "{{ etcd_operator.ca }}"
     cert: "{{ etcd_operator.cert }}"

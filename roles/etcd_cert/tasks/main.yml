@@ -72,6 +72,12 @@
       cluster: "{{ hostvars[etcd_speaker].etcd_before }}"
   register: etcd_cert_stages
 
+- name: Check that the cluster can do without each member for a moment
+  etcd_plan:
+    request: configure
+    "on": "{{ etcd_here }}"
+  when: inventory_hostname == etcd_speaker and (etcd_cert_stages.trusts or etcd_cert_stages.drops)
+
 - ansible.builtin.import_tasks: expired.yml
   when: etcd_cert_stages.at_once
 

@@ -30,6 +30,7 @@
       etcd_plan:
         request: defrag
         "on": "{{ etcd_here }}"
+      register: etcd_defrag_plan
 
     - name: Compact the history
       etcd_compact:
@@ -40,7 +41,7 @@
         host: "{{ item }}"
         min_free_percent: "{{ etcd_defrag_percent }}"
         min_free_bytes: "{{ etcd_defrag_bytes }}"
-      loop: "{{ lookup('quorate.etcd', 'defrag').order }}"
+      loop: "{{ etcd_defrag_plan.turns }}"
       register: etcd_defragmented
 
     - name: Report what was freed

@@ -24,13 +24,30 @@
       loop: "{{ etcd_set_plan.edits[etcd_turn] }}"
       changed_when: true
 
+    - name: Copy the definition of the container
+      ansible.builtin.command:
+        argv:
+          - sh
+          - -c
+          - 'mkdir -p /var/backups && umask 077 && "$1" container inspect "$2" >"/var/backups/$2.json$3"'
+          - sh
+          - "{{ etcd_runtime }}"
+          - "{{ etcd_container }}"
+          - "{{ etcd_set_plan.suffix }}"
+        expand_argument_vars: false
+      changed_when: true
+      when: not etcd_runner.is_unit
+
     - name: Reload the units
       ansible.builtin.systemd_service:
         daemon_reload: true
+      when: etcd_runner.is_unit
 
     - ansible.builtin.import_role:
         name: etcd
         tasks_from: restart
+      vars:
+        etcd_new_flags: "{{ etcd_set_plan.flags if etcd_set_plan.edits[etcd_turn] == [] else {} }}"
   rescue:
     - name: Put the old file back
       ansible.builtin.command:

@@ -22,6 +22,8 @@ use quorate_etcd::{
 };
 use quorate_planner::facts::HostFacts;
 use quorate_planner::{Facts, Inventory, WantedHost};
+use quorate_store::catalogue::{Catalogue, Listing, Owner};
+use quorate_store::timer::HostTimer;
 use quorate_value::{Dict, Value, dict};
 use std::time::{Duration, Instant};
 
@@ -55,8 +57,7 @@ pub(super) async fn configured(context: &GuardContext, of: &ConfiguredCluster, w
     crate::run::etcd::salvage::consider(context, &of.cluster, &mut facts).await;
     let saved = backups.catalogue(Some(&seen));
     let backup = saved.entries.iter().find(|it| it.is_usable()).map(|it| it.age().as_secs());
-    let backup_trouble =
-        backups.trouble(&saved).map(|it| (it.to_string(), it.is_certain(), backups::cure(&it)));
+    let backup_trouble = backups.report(&saved);
     let timer = crate::run::etcd::clients::timer(context, &of.cluster).await;
     let project = quorate_doctor::Project { backup, backup_trouble, timer, ..Default::default() };
     let cluster = Cluster {
@@ -72,7 +73,7 @@ pub(super) async fn configured(context: &GuardContext, of: &ConfiguredCluster, w
 
 /// A cluster without a project.
 pub(super) async fn found(group: Group, window: Duration) -> Cluster {
-    let inventory = describe(&group);
+    let mut inventory = describe(&group);
     let own = group.members.iter().map(|it| SpecMember {
         host: it.label.clone(),
         name: Some(it.setup.name().to_owned()),
@@ -106,15 +107,41 @@ pub(super) async fn found(group: Group, window: Duration) -> Cluster {
             tokio::time::sleep(Duration::from_millis(1500)).await;
         }
     };
-    let ((facts, seen), members) = tokio::join!(collect, measure(&group, window));
-    let unexamined = group
+    let ((mut facts, seen), members, project) =
+        tokio::join!(collect, measure(&group, window), timers(&group, &mut inventory));
+    let unexamined: Vec<quorate_doctor::Unexamined> = group
         .missing
         .iter()
         .filter_map(|(_, host)| host.as_ref().err())
         .chain(&group.unexamined)
         .cloned()
         .collect();
-    complete(Cluster { members, unexamined, facts, inventory, ..Cluster::default() }, &reach, &seen).await
+    facts.unexamined = unexamined
+        .iter()
+        .filter(|failed| failed.is_up)
+        .map(|failed| (failed.host.clone(), failed.why.clone()))
+        .collect();
+    complete(Cluster { members, unexamined, facts, inventory, project, ..Cluster::default() }, &reach, &seen)
+        .await
+}
+
+/// What the backup timers of the members have saved. The inventory gets the newest snapshot.
+async fn timers(group: &Group, inventory: &mut Inventory) -> quorate_doctor::Project {
+    let timers: Vec<HostTimer> =
+        join_all(group.members.iter().map(Found::timer)).await.into_iter().flatten().collect();
+    let Some(first) = timers.iter().find_map(|timer| timer.installed.as_ref()) else {
+        return quorate_doctor::Project::default();
+    };
+    let owner = Owner { name: first.cluster.clone(), peers: first.source.peers.clone(), ..Owner::default() };
+    let places: Vec<_> = timers.iter().filter_map(HostTimer::snapshots).collect();
+    let all = Catalogue::with_members("".as_ref(), owner, &Listing::default(), &places);
+    let newest = all.entries.iter().find(|entry| entry.is_usable() && entry.on_member.is_some());
+    inventory.snapshot = newest.and_then(|entry| {
+        Some(quorate_value::quote::shell(&format!("{}/{}", entry.on_member.as_ref()?, entry.name)))
+    });
+    let (backup, backup_trouble) =
+        (newest.map(|entry| entry.age().as_secs()), backups::report_on_found(&timers, &all));
+    quorate_doctor::Project { backup, backup_trouble, ..Default::default() }
 }
 
 /// An inventory with what was found. Quorate has written none of these hosts' files, as far as it knows.
@@ -165,6 +192,7 @@ async fn collect(group: &Group, reach: &mut ClusterConnections) -> (Facts, Obser
         Facts {
             cluster: quorate_etcd::facts::cluster_facts(&seen, GuardPolicy::default().max_lag, differing),
             hosts,
+            ..Facts::default()
         },
         seen,
     )
@@ -240,7 +268,7 @@ async fn measure(group: &Group, window: Duration) -> Vec<Member> {
         };
         let ((clock, state), metrics) = tokio::join!(state, metrics(found, window));
         let (label, shell, setup) = (found.label.clone(), found.host.shell.clone(), found.setup.clone());
-        Member { label, shell, setup, state, metrics, status: None, clock, client_files: found.files.clone() }
+        Member { label, shell, setup, state, metrics, status: None, clock }
     };
     join_all(group.members.iter().map(one)).await
 }

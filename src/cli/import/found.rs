@@ -88,7 +88,7 @@ impl FoundMember {
                 return Self::new(
                     name,
                     peer,
-                    Err(failure.map_or("no etcd was found there".into(), |it| it.1.clone())),
+                    Err(failure.map_or("no etcd was found there".into(), |failed| failed.why.clone())),
                 );
             };
             // a cluster may be down because its hosts have new addresses

@@ -9,8 +9,9 @@ use crate::run::guard::cluster::Cluster;
 use quorate_etcd::{MemberCondition, MemberRole, Observation, SeenMember};
 use quorate_planner::clients::endpoints::{pair, stale};
 use quorate_planner::clients::{Clients, Severity, WantedClients, faults};
-use quorate_planner::facts::HostFacts;
-use quorate_planner::{Due, Problem, Reason};
+use quorate_planner::endpoint::same_place;
+use quorate_planner::facts::{HostFacts, Process};
+use quorate_planner::{Advice, Cure, Due, Problem, Reason};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -125,6 +126,8 @@ pub(super) struct ClusterFacts<'a> {
     pub(super) answers: &'a HostAnswers,
     /// The planner's findings.
     pub(super) problems: &'a [Problem],
+    /// The command for a cure, if the planner accepts it.
+    pub(super) advise: &'a dyn Fn(Cure) -> Option<Advice>,
     /// The hosts were asked, and not only the members.
     pub(super) knows_hosts: bool,
     /// The clients, and what the inventory says about them; `None` if the hosts were not asked.
@@ -140,7 +143,7 @@ pub(super) struct ClusterFacts<'a> {
     pub(super) backup: Option<Backup>,
     /// There are backups of an earlier cluster of this name.
     pub(super) older_backup: bool,
-    pub(super) backup_trouble: Option<quorate_store::copies::Trouble>,
+    pub(super) backup_trouble: Option<crate::run::etcd::backups::Report>,
     /// ` -i FILE`, if it was given.
     pub(super) inventory: &'a str,
 }
@@ -168,10 +171,7 @@ pub(super) fn judge(facts: &ClusterFacts<'_>) -> ClusterStatus {
         .iter()
         .filter(|(host, _)| belongs(host))
         .filter_map(|(host, answer)| {
-            let why = answer.as_ref().err()?.to_string();
-            // only the message of ssh
-            let why = why.lines().next().unwrap_or_default();
-            let why = why.split_once(" via ssh: ").map_or(why, |(_, reason)| reason).to_owned();
+            let why = crate::run::etcd::discovery::host::cause(&answer.as_ref().err()?.to_string());
             Some(NotChecked { host: host.clone(), why })
         })
         .collect();
@@ -179,7 +179,11 @@ pub(super) fn judge(facts: &ClusterFacts<'_>) -> ClusterStatus {
     // members that skip writes still answer reads
     let is_lost = |it: &Problem| matches!(*it.reason, Reason::MajorityLost { .. });
     let quorum = seen.commits() && !facts.problems.iter().any(is_lost);
-    let known = quorum || seen.members.iter().any(|member| is_known(&member.condition));
+    // a stopped member says nothing about those on hosts that could not be examined
+    let is_unexamined = facts.problems.iter().any(|problem| matches!(*problem.reason, Reason::Unexamined(_)));
+    let tells =
+        |member: &SeenMember| is_known(&member.condition) && (member.status.is_some() || !is_unexamined);
+    let known = quorum || seen.members.iter().any(tells);
     let access_problem = facts.access_problem.filter(|_| !known || seen.is_denied);
     next.extend(access_problem.map(|why| facts.problem(why.to_owned(), None)));
     next.extend(facts.lacks_keys.map(|why| {
@@ -297,8 +301,17 @@ fn is_known(condition: &MemberCondition) -> bool {
 fn status(facts: &ClusterFacts<'_>, member: &SeenMember) -> MemberStatus {
     let host = member.host.as_ref().and_then(|host| facts.hosts.get(host));
     let is_full = |problem: &Problem| matches!(&*problem.reason, Reason::Due(Due::LittleRoom { host, .. }) if member.host.as_ref() == Some(host));
+    // only its name leads from this member to a host, on which no etcd runs
+    let is_elsewhere = |wanted: &quorate_etcd::SpecMember| {
+        member.host.as_ref() == Some(&wanted.host)
+            && !member.peer_urls.iter().any(|url| same_place(url, &wanted.peer.to_string()))
+    };
+    let is_idle = member.status.is_some() && host.is_some_and(|host| host.process == Process::Stopped);
     MemberStatus {
-        host: member.host.clone(),
+        host: member
+            .host
+            .clone()
+            .filter(|_| !(is_idle && facts.cluster.spec.members.iter().any(is_elsewhere))),
         name: member.name.clone(),
         role: match member.role {
             MemberRole::Voter if member.id.is_some() && member.id == facts.seen.leader => "leader",
@@ -331,23 +344,19 @@ fn speed_and_backups(facts: &ClusterFacts<'_>, members: &[MemberStatus], next: &
             "quorate doctor",
         ));
     }
-    if let Some(trouble) = &facts.backup_trouble {
-        next.push(NextStep {
-            advice: !trouble.is_certain(),
-            ..facts.advice(trouble.to_string(), &crate::run::etcd::backups::cure(trouble).to_string())
-        });
-    }
-    match &facts.backup {
-        None if facts.older_backup => next.push(facts.advice(
-            "all saved backups are older than the last restore or rebuild of the cluster".into(),
-            "quorate backup",
-        )),
-        None => next.push(facts.advice("there is no saved backup of this cluster".into(), "quorate backup")),
-        Some(backup) if backup.age > OLD_BACKUP => next.push(facts.advice(
-            format!("the newest backup is {} old", count((backup.age / DAY.unsigned_abs()) as usize, "day")),
-            "quorate backup",
-        )),
-        Some(_) => {}
+    let unsaved = match &facts.backup {
+        None if facts.older_backup => {
+            Some("all saved backups are older than the last restore or rebuild of the cluster".to_owned())
+        }
+        None => Some("there is no saved backup of this cluster".to_owned()),
+        Some(backup) => (backup.age > OLD_BACKUP).then(|| {
+            format!("the newest backup is {} old", count((backup.age / DAY.unsigned_abs()) as usize, "day"))
+        }),
+    };
+    let unsaved = unsaved.map(|why| (why, false, Some(Cure::Backup)));
+    for (why, is_certain, cure) in facts.backup_trouble.clone().into_iter().chain(unsaved) {
+        let run = cure.and_then(facts.advise).map(|advice| advice.to_string());
+        next.push(NextStep { advice: !is_certain, ..facts.problem(why, run.as_deref()) });
     }
 }
 

@@ -114,6 +114,9 @@ fn facts<'a>(cluster: &'a Cluster, seen: &'a Observation, answers: &'a HostAnswe
         has_vault: false,
         older_backup: false,
         backup_trouble: None,
+        advise: &|cure| {
+            Some(quorate_planner::Advice { condition: None, cure, allows_outage: false, limit: Vec::new() })
+        },
         backup: Some(Backup { file: "files/backup/etcd/x.db".into(), age: 7300 }),
         inventory: " -i prod.yml",
     }
@@ -131,7 +134,8 @@ fn with_host(host: HostFacts) -> ClusterStatus {
     };
     let (seen, inventory) =
         (seen(&all, &[]), Inventory { hosts: all.map(wanted).into(), ..Inventory::default() });
-    let known = Facts { cluster: quorate_etcd::facts::cluster_facts(&seen, 1000, None), hosts };
+    let known =
+        Facts { cluster: quorate_etcd::facts::cluster_facts(&seen, 1000, None), hosts, ..Facts::default() };
     judge(&ClusterFacts {
         hosts: &known.hosts,
         problems: &quorate_planner::findings(&known, &inventory),

@@ -16,7 +16,7 @@ use crate::vars::TaskScope;
 use futures::future::join_all;
 use quorate_agent::protocol::{hash_of, hex};
 use quorate_etcd::{Endpoint, Observation, SpecMember};
-use quorate_planner::{Facts, Inventory};
+use quorate_planner::{Cure, Facts, Inventory};
 use quorate_store::archive;
 use quorate_store::catalogue::{Catalogue, Entry, Listing, Origin, Owner};
 use quorate_store::copies::Trouble;
@@ -63,10 +63,22 @@ pub(crate) struct Backups {
     timers: Vec<HostTimer>,
 }
 
-/// The command that ends a trouble. `sync` sets up the timers of the members again.
-pub(crate) fn cure(trouble: &Trouble) -> quorate_planner::Cure {
-    use quorate_planner::Cure;
-    if matches!(trouble, Trouble::Timer(_)) { Cure::Configure(Vec::new()) } else { Cure::Backup }
+/// What is wrong with backups, whether one is known to have failed, and the command that ends it.
+pub(crate) type Report = (String, bool, Option<Cure>);
+
+/// The report on timers that another project has set up.
+pub(crate) fn report_on_found(timers: &[HostTimer], all: &Catalogue) -> Option<Report> {
+    let trouble = Trouble::Timer(TimerFault::of(
+        timers,
+        None,
+        all,
+        timers.iter().all(|timer| timer.wanted.copy.is_none()),
+    )?);
+    Some((
+        format!("{trouble}. `quorate sync` repairs the timers in the project that has set them up"),
+        trouble.is_certain(),
+        None,
+    ))
 }
 
 impl Backups {
@@ -113,9 +125,15 @@ impl Backups {
         policy::of_cluster(&self.context, &self.owner.name, &self.members)
     }
 
-    /// Whether the members save snapshots.
+    /// Whether the members may save snapshots.
     pub(crate) fn has_timers(&self) -> bool {
-        self.policies().is_ok_and(|all| !all.is_empty())
+        self.may_find_timers() || self.policies().is_ok_and(|all| !all.is_empty())
+    }
+
+    /// Whether the inventory was imported, and says nothing about the timers that the members may have.
+    fn may_find_timers(&self) -> bool {
+        let scope = self.scope();
+        flag(&scope, "etcd_keep") && policy::text(&scope, "etcd_backup_on_members") == Ok(None)
     }
 
     /// How a new snapshot is written on the controller.
@@ -134,15 +152,15 @@ impl Backups {
         Ok(secrets)
     }
 
-    async fn timer(&self, host: String, wanted: Policy, limit: Duration) -> Option<HostTimer> {
+    async fn timer(&self, host: String, wanted: Option<Policy>, limit: Duration) -> Option<HostTimer> {
         let args = dict! {"state" => "read", "cluster" => &self.owner.name};
         let result = hosts::within(limit, hosts::module(&self.context, &host, "etcd_timer", args, false))
             .await
             .ok()?;
-        Some(HostTimer {
-            host,
-            wanted,
-            installed: serde_json::from_str(hosts::field(&result, "timer")).ok()?,
+        let installed = serde_json::from_str(hosts::field(&result, "timer")).ok()?;
+        Some(match wanted {
+            Some(wanted) => HostTimer { host, wanted, installed },
+            None => HostTimer::found(host, installed?),
         })
     }
 
@@ -152,7 +170,11 @@ impl Backups {
         if self.listed.is_some_and(|at| at.elapsed() < FRESH) {
             return;
         }
-        let policies = self.policies().unwrap_or_default().into_iter();
+        let hosts =
+            self.members.iter().filter(|_| self.may_find_timers()).map(|member| (member.host.clone(), None));
+        let wanted =
+            self.policies().unwrap_or_default().into_iter().map(|(host, policy)| (host, Some(policy)));
+        let policies = hosts.chain(wanted).collect::<Vec<_>>().into_iter();
         let answers =
             join_all(policies.map(|(host, wanted)| self.timer(host, wanted, limit.min(FOR_HOST)))).await;
         self.timers = answers.into_iter().flatten().collect();
@@ -187,13 +209,12 @@ impl Backups {
             let revisions = seen.members.iter().filter_map(|it| Some(it.status.as_ref()?.revision));
             owner.revision = revisions.max().filter(|_| seen.commits());
         }
-        Catalogue::with_members(&self.folder, owner, &self.there, &self.on_members())
-    }
-
-    /// The snapshots of each member, with its `HOST:FOLDER`.
-    fn on_members(&self) -> Vec<(String, &Listing)> {
-        let installed = self.timers.iter().filter_map(|timer| Some((&timer.host, timer.installed.as_ref()?)));
-        installed.map(|(host, timer)| (format!("{host}:{}", timer.policy.folder), &timer.listing)).collect()
+        Catalogue::with_members(
+            &self.folder,
+            owner,
+            &self.there,
+            &self.timers.iter().filter_map(HostTimer::snapshots).collect::<Vec<_>>(),
+        )
     }
 
     /// Downloads a snapshot with its facts and archives from a member or a location, and returns its path.
@@ -236,7 +257,20 @@ impl Backups {
     }
 
     /// The most important one, of the members' timers or of the files.
-    pub(crate) fn trouble(&self, all: &Catalogue) -> Option<Trouble> {
+    pub(crate) fn report(&self, all: &Catalogue) -> Option<Report> {
+        let describe = |trouble: Trouble| {
+            // `sync` sets up the timers of the members again
+            let cure =
+                if matches!(trouble, Trouble::Timer(_)) { Cure::Configure(Vec::new()) } else { Cure::Backup };
+            (trouble.to_string(), trouble.is_certain(), Some(cure))
+        };
+        if self.may_find_timers() {
+            return report_on_found(&self.timers, all).or_else(|| self.trouble_of_files(all).map(describe));
+        }
+        self.trouble(all).map(describe)
+    }
+
+    fn trouble(&self, all: &Catalogue) -> Option<Trouble> {
         let keys = self.timers.first().and_then(|timer| {
             let tar = Keys::collect(&self.keys).ok()?.tar().ok()??;
             Some(archive::name_for_age(&self.owner.name, &tar, &timer.wanted.recipients))

@@ -14,6 +14,7 @@ use quorate_doctor::survey::{ClientFiles, Runtime};
 use quorate_etcd::observation::ListedMember;
 use quorate_etcd::{Access, ClientIdentity, Endpoint, MemberClient};
 use quorate_planner::facts::{HostFacts, Member};
+use quorate_store::timer::HostTimer;
 use quorate_value::{Value, dict};
 use std::sync::Arc;
 use std::time::Duration;
@@ -178,7 +179,7 @@ fn nothing_found(hosts: &[(String, Result<Arc<Host>, Unexamined>)]) -> NothingFo
             )
         }
         Ok(None) => format!("\n  {name}: no process, unit, container, manifest or data directory of etcd"),
-        Err((_, why, _)) => format!("\n  {name}: {why}"),
+        Err(Unexamined { why, .. }) => format!("\n  {name}: {why}"),
     };
     let lines: String = hosts.iter().map(line).collect();
     if hosts.iter().any(|(_, host)| host.is_ok()) {
@@ -323,6 +324,19 @@ impl Found {
         if self.peers.len() < 2 {
             self.peers.extend(self.setup.first_peers());
         }
+    }
+
+    /// Its backup timer.
+    pub(crate) async fn timer(&self) -> Option<HostTimer> {
+        let name = &self.setup.launcher.name;
+        let process = dict! {"runtime" => self.setup.runtime().name(), "name" => name};
+        let data = self.setup.path("data-dir").or(self.setup.data())?;
+        let args = dict! {"state" => "read", "unit" => name, "data" => data, "process" => process};
+        let result = self.host.run("etcd_timer", args, PATIENCE).await.ok()?;
+        Some(HostTimer::found(
+            self.host.name.clone(),
+            serde_json::from_str(result.get("timer")?.as_str()?).ok()?,
+        ))
     }
 
     /// The planner's facts about its host.

@@ -3,6 +3,7 @@
 //!
 //! **Invariant:** nothing is changed. Log and store are read whole only on hosts whose member is not healthy.
 
+use super::discovery::host::cause;
 use super::inventory;
 use crate::run::actions::etcd::cluster::differing_voters;
 use crate::run::guard::cluster::{Cluster, GuardContext, text};
@@ -23,6 +24,9 @@ const PAUSE: Duration = Duration::from_millis(300);
 /// How many times longer pods get to connect. A restarted pod has a new address, and the DNS of Kubernetes keeps the old
 /// one for 30 s.
 const POD_FACTOR: u32 = 6;
+
+/// The facts of a host. Otherwise the reason, unless the host may be off.
+type Answer = Result<HostFacts, Option<String>>;
 
 /// How long to wait for facts.
 #[derive(Debug, Clone, Copy)]
@@ -60,7 +64,7 @@ pub(crate) async fn collect(
     let began = Instant::now();
     let (mut answers, seen) = loop {
         let answers =
-            join_all(hosts.iter().map(|host| query(context, cluster, host, "settings", patience.host)));
+            join_all(hosts.iter().map(|host| examine(context, cluster, host, "settings", patience.host)));
         let (answers, seen) = tokio::join!(answers, reach.observe_with_cuts());
         let settle = patience.settle * if has_pods && !seen.cuts.is_empty() { POD_FACTOR } else { 1 };
         let is_late = began.elapsed() >= cluster.election_timeout(settle) || context.run.is_interrupted();
@@ -75,11 +79,12 @@ pub(crate) async fn collect(
         member.is_some_and(|it| it.role != MemberRole::Unlisted && it.condition == MemberCondition::Healthy)
     };
     let verified = hosts.iter().zip(&mut answers).map(async |(host, answer)| {
-        if answer.as_ref().is_some_and(|it| it.process != Process::Stopped || it.data.is_some() || it.store)
+        if answer.as_ref().is_ok_and(|it| it.process != Process::Stopped || it.data.is_some() || it.store)
             && !is_healthy(host)
             && !patience.data.is_zero()
+            && let Some(verified) = query(context, cluster, host, "data", patience.data).await
         {
-            *answer = query(context, cluster, host, "data", patience.data).await.or(answer.take());
+            *answer = Ok(verified);
         }
     });
     join_all(verified).await;
@@ -95,12 +100,19 @@ pub(crate) async fn collect(
     (facts, seen)
 }
 
-fn assemble(cluster: &Cluster, seen: &Observation, hosts: &[&str], answers: &[Option<HostFacts>]) -> Facts {
-    let answered =
-        hosts.iter().zip(answers).filter_map(|(host, answer)| Some(((*host).to_owned(), answer.clone()?)));
+fn assemble(cluster: &Cluster, seen: &Observation, hosts: &[&str], answers: &[Answer]) -> Facts {
+    let answered = hosts
+        .iter()
+        .zip(answers)
+        .filter_map(|(host, answer)| Some(((*host).to_owned(), answer.clone().ok()?)));
+    let unexamined = hosts
+        .iter()
+        .zip(answers)
+        .filter_map(|(host, answer)| Some(((*host).to_owned(), answer.as_ref().err()?.clone()?)));
     Facts {
         cluster: quorate_etcd::facts::cluster_facts(seen, cluster.policy.max_lag, None),
         hosts: answered.collect(),
+        unexamined: unexamined.collect(),
     }
 }
 
@@ -112,26 +124,44 @@ pub(crate) async fn query(
     depth: &str,
     limit: Duration,
 ) -> Option<HostFacts> {
-    let (scope, (target, become_)) = (context.scope(host), context.as_root(host).ok()?);
+    examine(context, cluster, host, depth, limit).await.ok()
+}
+
+async fn examine(
+    context: &GuardContext,
+    cluster: &Cluster,
+    host: &str,
+    depth: &str,
+    limit: Duration,
+) -> Answer {
+    let (scope, (target, become_)) = (context.scope(host), context.as_root(host)?);
     let mut args = inventory::process_arguments(&scope);
     args.insert("inspect", depth);
     let job = Job { module: "etcd_facts".to_owned(), args, ..Job::default() };
     let run = async {
-        context.run.pool.link(&target, become_.as_ref()).await.ok()?.run(job, Vec::new(), None).await.ok()
+        let link = context.run.pool.link(&target, become_.as_ref()).await;
+        let link = link.map_err(|error| error.is_answer().then(|| cause(&error.message)))?;
+        link.run(job, Vec::new(), None).await.map_err(|_| None)
     };
-    let result = tokio::time::timeout(limit, run).await.ok()??;
-    let answer = result.get("host")?;
+    let result = tokio::time::timeout(limit, run).await.map_err(|_| None)??;
+    let failure = || {
+        result
+            .get("msg")
+            .map_or("its data cannot be read without root".to_owned(), |message| cause(&str_of(message)))
+    };
+    let answer = result.get("host").filter(|answer| !answer.is_null()).ok_or_else(failure)?;
+    let found = parse(answer).ok_or_else(|| "its answer was not understood".to_owned())?;
     let trusted = answer.get("trusts").filter(|text| !text.is_null()).map(str_of).unwrap_or_default();
     let ours = std::fs::read_to_string(&cluster.pki.ca).unwrap_or_default();
     // the steps of an upgrade record these
     let release = |name| text(&scope, name).and_then(|it| Release::parse(it.split_whitespace().next_back()?));
     let offer = Offer { installed: release("etcd_installed_release"), newest: release("etcd_newest") };
-    let mut facts = HostFacts { distrusts: distrusts(&trusted, &ours), offer, ..parse(answer)? };
+    let mut facts = HostFacts { distrusts: distrusts(&trusted, &ours), offer, ..found };
     // a copy of the roles of an earlier release cannot start a new member in a unit of others
     if scope.lookup("etcd_operator").is_some() && scope.lookup("etcd_keeps_unit").is_none() {
         facts.next_start.peer = None;
     }
-    Some(match cluster.spec.members.iter().find(|it| it.host == host) {
+    Ok(match cluster.spec.members.iter().find(|it| it.host == host) {
         Some(member) => facts.placed(&member.peer),
         None => facts,
     })

@@ -12,7 +12,7 @@ use crate::run::actions::etcd::session::EtcdSession;
 use crate::run::guard::RefusedStep;
 use crate::run::guard::cluster::{GuardContext, inventories};
 use crate::run::task::TaskFailure;
-use quorate_etcd::{Observation, SeenMember};
+use quorate_etcd::{ClusterSpec, Observation, SeenMember};
 use quorate_planner::facts::{Health, Member};
 use quorate_planner::{Facts, Inventory, Operation, Plan, Problem, Removal, Request, Step};
 use quorate_value::{Dict, Value, dict};
@@ -22,6 +22,8 @@ use std::time::{Duration, Instant};
 
 /// Facts of at most this age are enough for a step that changes no member.
 const FRESH: Duration = Duration::from_secs(1);
+/// The same for a task that only reads, in a run that changes nothing.
+const RECENT: Duration = Duration::from_secs(15);
 
 /// The operations of a run.
 #[derive(Default)]
@@ -30,9 +32,38 @@ pub(crate) struct Operations {
     progress: Mutex<HashMap<(String, Vec<String>), Arc<tokio::sync::Mutex<Progress>>>>,
     /// By the name of the cluster.
     seen: Mutex<HashMap<String, Observation>>,
+    /// The healthy clusters in which the planner has found nothing to do, since the last task that has changed anything.
+    settled: Mutex<Vec<(ClusterSpec, Observation)>>,
 }
 
 impl Operations {
+    /// Keeps an observation for later tasks that only read. A task finds other credentials only by one of its own.
+    pub(super) fn note_settled(&self, session: &EtcdSession<'_>, seen: Observation) {
+        let (reach, count) = (&session.reach, seen.count_voters(session.cluster.policy.max_lag));
+        if seen.commits()
+            && count.healthy == count.voters
+            && reach.borrows.is_none()
+            && reach.access.login.is_none()
+        {
+            self.settled.lock().unwrap_or_else(PoisonError::into_inner).push((reach.spec.clone(), seen));
+        }
+    }
+
+    /// A task has changed something.
+    pub(crate) fn note_change(&self) {
+        self.settled.lock().unwrap_or_else(PoisonError::into_inner).clear();
+    }
+
+    /// The observation of these members, if it is recent, and nothing has changed since.
+    pub(crate) fn settled(&self, members: &ClusterSpec) -> Option<Observation> {
+        let all = self.settled.lock().unwrap_or_else(PoisonError::into_inner);
+        let urls = |spec: &ClusterSpec| {
+            spec.members.iter().map(|member| (member.host.clone(), member.client.clone())).collect::<Vec<_>>()
+        };
+        let (_, seen) = all.iter().rfind(|(spec, _)| urls(spec) == urls(members))?;
+        (seen.taken.elapsed() < RECENT).then(|| seen.clone())
+    }
+
     /// Takes the observation on which the latest step in this cluster was planned.
     pub(crate) fn take_observation(&self, cluster: &str) -> Option<Observation> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner).remove(cluster)
@@ -228,7 +259,7 @@ impl Progress {
             observations
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner)
-                .insert(inventory.cluster.clone(), seen);
+                .insert(inventory.cluster.clone(), seen.clone());
         }
         let is_untouched = operation.done().iter().all(Step::only_looks);
         let mut plan = operation.next(&facts, &inventory).map_err(|problem| {
@@ -240,6 +271,9 @@ impl Progress {
             )
         })?;
         check_extra_init(session, &plan)?;
+        if plan.steps.is_empty() && is_untouched {
+            context.run.operations.note_settled(session, seen);
+        }
         if is_untouched {
             Box::pin(super::clients::review(session, &mut plan)).await?;
         }

@@ -49,9 +49,23 @@ pub(super) async fn before_steps(
     check(session, &new, &facts.hosts.keys().filter(serves).cloned().collect::<Vec<_>>()).await
 }
 
-/// `etcd_plan` with `request: ports`, for `etcd.yml`.
+/// `etcd_plan` with `request: ports`, for `etcd.yml`. Two names of one machine reach each other, so they are refused first.
 pub(super) async fn before_creation(session: &EtcdSession<'_>) -> Result<Dict, TaskFailure> {
-    check(session, &session.args.strings("on"), &[]).await?;
+    let (context, on) = (&GuardContext::of(session.call), session.args.strings("on"));
+    let ask = async |host: &String| {
+        Some((
+            host.clone(),
+            super::facts::query(context, &session.cluster, host, "settings", script::TIMEOUT).await?,
+        ))
+    };
+    let facts = Facts {
+        hosts: join_all(on.iter().map(ask)).await.into_iter().flatten().collect(),
+        ..Facts::default()
+    };
+    quorate_planner::check_machines(&facts, &inventory::of(context, &session.cluster)).map_err(|reason| {
+        TaskFailure::action(format!("{reason}. Nothing was changed")).because(FailureCause::Refused)
+    })?;
+    check(session, &on, &[]).await?;
     Ok(dict! {"changed" => false})
 }
 

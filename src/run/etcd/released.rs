@@ -80,7 +80,7 @@ fn given_facts(session: &EtcdSession<'_>, seen: &Observation) -> Facts {
             .is_none_or(|why| !why.is_truthy())
             .then_some((name, HostFacts { joined, store: false, ..facts }))
     };
-    Facts { hosts: given.filter_map(host).collect(), cluster }
+    Facts { hosts: given.filter_map(host).collect(), cluster, ..Facts::default() }
 }
 
 /// The comparison with the inventory: one entry for each member that has to change.

@@ -17,7 +17,8 @@ use quorate_doctor::setup::{Edit, Setup};
 use quorate_doctor::survey::Runtime;
 use quorate_etcd::SpecMember;
 use quorate_planner::Facts;
-use quorate_planner::setting::{self, Setting};
+use quorate_planner::Upkeep;
+use quorate_planner::setting::Setting;
 use quorate_value::{Dict, Value, dict};
 
 /// What one host needs.
@@ -56,7 +57,8 @@ pub(super) async fn plan(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFail
         due.extend((!change.lines.is_empty()).then(|| host.clone()));
         report.extend(change.lines);
     }
-    let mut turns = setting::plan(&facts, &inventory, &settings, &due)
+    let mut turns = Upkeep::Set(settings.clone())
+        .plan(&facts, &inventory, &due)
         .map_err(|problem| operation::refusal(session, &what, &problem, true))?;
     let mut confirm = String::new();
     if !turns.is_empty() {
@@ -106,15 +108,14 @@ async fn change(
     facts: &Facts,
 ) -> Result<Change, String> {
     let name = &member.host;
-    let host = Host::open(context, name).await.map_err(|(_, why, _)| why)?;
+    let host = Host::open(context, name).await.map_err(|failed| failed.why)?;
     let Found { setup, .. } =
         discovery::member_at(context, host, &member.peer).await.ok_or("no member was found")?;
     let (unit, launcher) = (inventory::process_arguments(&context.scope(name)), setup.launcher_name());
-    let is_own_unit = setup.launcher.runtime == Runtime::Systemd
-        && unit.get("unit").and_then(Value::as_str) == Some(&setup.launcher.name);
-    if !is_own_unit && setup.launcher.runtime != Runtime::StaticPod {
+    let is_listed = unit.get("unit").and_then(Value::as_str) == Some(&setup.launcher.name);
+    if !is_listed && setup.launcher.runtime != Runtime::StaticPod {
         return Err(format!(
-            "its member runs as {launcher}, and only a static pod and the files of the unit in etcd_unit can be changed"
+            "its member runs as {launcher}, and only a static pod, and the unit or container in the inventory can be changed"
         ));
     }
     check_together(&setup, settings)?;
@@ -123,6 +124,12 @@ async fn change(
     };
     let mut change = Change::default();
     for setting in settings.iter().filter(|setting| setup.next(setting.name) != Some(&setting.value)) {
+        if setup.has_settings_in_container() {
+            change.lines.push(format!("{name}: {launcher}, which is created again"));
+            change.lines.extend(setup.next(setting.name).map(|old| format!("  - {}={old}", setting.name)));
+            change.lines.push(format!("  + {setting}"));
+            continue;
+        }
         let unknown = format!(
             "no line was found in which {} can be set: change it by hand, and run this command again",
             setting.name
@@ -149,7 +156,7 @@ async fn change(
         }
         None => settings.iter().any(|setting| setup.current(setting.name) != Some(&setting.value)),
     };
-    if change.edits.is_empty() && is_outdated {
+    if change.lines.is_empty() && is_outdated {
         change
             .lines
             .push(format!("{name}: the files have these settings, but the member has not restarted since"));

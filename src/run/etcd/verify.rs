@@ -37,6 +37,7 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
                     "cluster {name} takes writes: {} of {} voters healthy, {spare}",
                     count.healthy, count.voters
                 );
+                session.call.run.operations.note_settled(session, seen);
                 return Ok(dict! {"changed" => false, "state" => state});
             }
             Ok(()) => seen.members_line(Instant::now()),

@@ -88,8 +88,12 @@ impl ClusterConnections {
 
     /// Observes the cluster, and which of its members reach each other.
     pub(crate) async fn observe_with_cuts(&mut self) -> Observation {
-        let mut seen = self.observe().await;
-        Box::pin(quorate_etcd::links::add_cuts(&mut seen, &self.spec, &self.access)).await;
+        let (spec, access) = (self.spec.clone(), self.access.clone());
+        let (mut seen, early) =
+            tokio::join!(self.observe(), Box::pin(quorate_etcd::links::Connections::read(&spec, &access)));
+        if !early.are_complete(&seen, &self.spec) {
+            Box::pin(quorate_etcd::links::add_cuts(&mut seen, &self.spec, &self.access)).await;
+        }
         seen
     }
 

@@ -19,6 +19,8 @@ use std::time::{Duration, Instant};
 pub(super) const CONTROLLER: &str = "controller";
 /// An attempt that has not succeeded after this time counts as failed.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(1500);
+/// If ssh works, a direct connection gets only this long. Behind a bastion, there is no answer at all.
+const HEAD_START: Duration = Duration::from_millis(300);
 /// Maximum time to start a helper that no task has started yet.
 const HELPER_START_TIMEOUT: Duration = Duration::from_mins(1);
 /// Time until a failed address is tried again.
@@ -79,8 +81,12 @@ fn access_by(
         .collect();
     let has_members =
         spec.members.iter().any(|it| it.client.address().is_loopback() && is_controller(context, &it.host));
-    let mut dialers: Vec<Arc<dyn Dialer>> =
-        vec![Arc::new(FromController { memory: memory.clone(), has_members })];
+    let mut dialers: Vec<Arc<dyn Dialer>> = vec![Arc::new(FromController {
+        memory: memory.clone(),
+        has_members,
+        hosts: hosts.clone(),
+        context: context.clone(),
+    })];
     if let Some(through) = through {
         let name = format!("via {}", through.target.host);
         let own = spec.members.iter().find(|member| member.host == through.target.host);
@@ -144,7 +150,7 @@ impl FailedAttempts {
         let mut tried = self.tried.lock().unwrap_or_else(PoisonError::into_inner);
         let failed = tried.get_mut(&(CONTROLLER.to_owned(), to.clone()));
         if let Some((began, recently)) = failed.zip(Instant::now().checked_sub(ATTEMPT_TIMEOUT)) {
-            *began = recently.max(*began);
+            *began = recently;
         }
     }
 
@@ -158,6 +164,9 @@ impl FailedAttempts {
 struct FromController {
     /// Members listen at its own loopback addresses.
     has_members: bool,
+    /// Inventory names of the hosts, by address.
+    hosts: HashMap<String, String>,
+    context: GuardContext,
     memory: Arc<FailedAttempts>,
 }
 
@@ -172,7 +181,15 @@ impl Dialer for FromController {
                 return Err(io::Error::other("it is a loopback address of another host"));
             }
             self.memory.begin_attempt(self.name(), to)?;
-            let stream = tokio::net::TcpStream::connect((to.host.as_str(), to.port)).await;
+            let has_tunnel = async {
+                tokio::time::sleep(HEAD_START).await;
+                self.context.run.pool.started(self.hosts.get(&to.host)?).await
+            };
+            let stream = tokio::select! {
+                biased;
+                stream = tokio::net::TcpStream::connect((to.host.as_str(), to.port)) => stream,
+                Some(_) = has_tunnel => Err(io::ErrorKind::TimedOut.into()),
+            };
             let stream = self.memory.end_attempt(self.name(), to, stream)?;
             stream.set_nodelay(true)?;
             Ok(Box::new(stream) as BoxStream)

@@ -650,6 +650,9 @@ impl TaskExecution<'_> {
         } else {
             (if is_set(&result, "changed") { Status::Changed } else { Status::Ok }, Vec::new())
         };
+        if matches!(status, Status::Changed | Status::Failed) {
+            self.run.operations.note_change();
+        }
         Attempt { status, links, effects, ..Attempt::skipped(result) }
     }
 

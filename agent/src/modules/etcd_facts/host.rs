@@ -40,7 +40,8 @@ pub(super) struct Found<'a> {
 
 /// Describes the host. If `verifies`, the whole log and the whole store are read.
 pub(super) fn describe(ctx: &Ctx, found: &Found<'_>, verifies: bool) -> Dict {
-    let settings = StartSettings::of(ctx, found.process, found.unit);
+    let running = found.holders.iter().flatten().copied().find(|pid| process_status(*pid).is_some());
+    let settings = StartSettings::beside(ctx, found.process, found.unit, running);
     let statuses: Vec<(bool, Option<i64>)> =
         found.holders.iter().flatten().filter_map(|pid| process_status(*pid)).collect();
     let process = match &found.holders {

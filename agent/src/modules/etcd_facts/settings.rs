@@ -1,12 +1,13 @@
 //! The settings that the next start of a member would use, wherever they are written.
 //!
-//! In: a unit, a container or a manifest. Out: the value of a setting, and the file that sets it. As in etcd, a
-//! configuration file replaces all flags and environment variables, and a flag comes before a variable.
+//! In: a unit, a container or a manifest. Out: its command lines and variables, each with the file that has it.
+//!
+//! Not here: which of them counts ([`Start`]).
 
 use super::unit_properties;
 use crate::module::Ctx;
 use crate::modules::etcd_service::container::ContainerSpec;
-use quorate_settings::{Settings, flags, readable_part};
+use quorate_settings::{Paths, Start, flags, readable_part};
 use quorate_value::{Dict, Value, str_of};
 
 /// The value of a setting, and where it is written.
@@ -22,10 +23,9 @@ pub(crate) struct StartSettings {
     pub(crate) commands: Vec<(Vec<String>, String)>,
     /// Environment variables; a later one replaces an earlier one.
     pub(crate) variables: Vec<(String, Setting)>,
-    /// The path of the configuration file on the host, and its settings.
-    config: Option<(String, Settings)>,
-    /// The container, whose paths differ from those of the host.
-    container: Option<ContainerSpec>,
+    /// The path of the configuration file on the host, if it can be read.
+    config: Option<String>,
+    start: Start,
     /// The user of a unit, unless systemd chooses it, and the groups that the unit names.
     pub(crate) user: Option<(String, Vec<String>)>,
     /// The unit's files have changed, and systemd has not reloaded them: both versions are in these settings.
@@ -35,6 +35,11 @@ pub(crate) struct StartSettings {
 impl StartSettings {
     /// The settings of a process, as `etcd_service::inspect` describes it.
     pub(crate) fn of(ctx: &Ctx, process: &Dict, unit: &str) -> Self {
+        Self::beside(ctx, process, unit, None)
+    }
+
+    /// The same. What a script computes is taken from the `running` process.
+    pub(super) fn beside(ctx: &Ctx, process: &Dict, unit: &str, running: Option<i64>) -> Self {
         let name = process.get("name").map(str_of).unwrap_or_default();
         let mut settings = Self::default();
         if let Some(shape) = process.get("shape").and_then(Value::as_dict) {
@@ -42,7 +47,7 @@ impl StartSettings {
             let spec = ContainerSpec::from_dict(shape);
             settings.add_variables(spec.env.iter().map(String::as_str), &source);
             settings.commands.push((spec.argv.clone(), source));
-            settings.container = Some(spec);
+            settings.start.paths = spec.paths();
         } else if process.get("runtime").is_some_and(|runtime| str_of(runtime) == "systemd") {
             let names = [
                 "ExecStart",
@@ -55,12 +60,29 @@ impl StartSettings {
                 "DynamicUser",
                 "Group",
                 "SupplementaryGroups",
+                "WorkingDirectory",
+                "RootDirectory",
             ];
             settings.add_unit(&unit_properties(ctx, unit, &names).unwrap_or_default(), unit, read);
         }
-        settings.config =
-            settings.path("config-file").and_then(|path| Some((path.clone(), readable_part(&bytes(&path)?))));
+        settings.resolve(running, bytes);
         settings
+    }
+
+    fn resolve(&mut self, running: Option<i64>, read: impl Fn(&str) -> Option<Vec<u8>>) {
+        let commands: Vec<_> = self.commands.iter().map(|(words, _)| words.clone()).collect();
+        let variables: Vec<_> =
+            self.variables.iter().map(|(name, set)| (name.clone(), set.value.clone())).collect();
+        self.start = Start::new(&commands, &variables, self.start.paths.clone());
+        if let Some((settings, directory)) = running.and_then(crate::modules::etcd_survey::launch_of_process)
+        {
+            self.start.complete(&settings);
+            self.start.paths.directory = directory;
+        }
+        if let Some((text, path)) = self.path("config-file").and_then(|path| Some((read(&path)?, path))) {
+            self.start.configure(readable_part(&text));
+            self.config = Some(path);
+        }
     }
 
     /// Adds a unit, from the output of `systemctl show`.
@@ -69,6 +91,9 @@ impl StartSettings {
             properties.lines().filter_map(move |line| line.strip_prefix(name)?.strip_prefix('='))
         };
         let source = format!("unit {unit}");
+        let [directory, root] =
+            ["WorkingDirectory", "RootDirectory"].map(|name| values(name).next().unwrap_or_default());
+        self.start.paths = Paths::of_unit(directory, root);
         let mut commands: Vec<(String, String)> = Vec::new();
         for command in
             values("ExecStart").filter_map(|line| line.split_once("argv[]=")?.1.split(" ; ").next())
@@ -107,10 +132,30 @@ impl StartSettings {
                 .find_map(|path| Some((path.clone(), read(path).filter(|text| text.starts_with("#!"))?)));
             self.commands.push((words, source));
             if let Some((path, text)) = script {
-                self.add_variables(text.lines().filter(|line| line.contains("ETCD_")), &path);
+                self.add_assignments(&text, &path, &read, true);
                 let code: Vec<&str> =
                     text.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
                 self.commands.push((self.words(&code.join(" ")), path));
+            }
+        }
+    }
+
+    /// Adds the variables that a script sets. If it `follows`, also those of the files that the script includes.
+    fn add_assignments(
+        &mut self,
+        script: &str,
+        path: &str,
+        read: &impl Fn(&str) -> Option<String>,
+        follows: bool,
+    ) {
+        for line in script.lines().map(|line| line.trim().trim_start_matches("export ")) {
+            let line = self.expanded(line.split(" #").next().unwrap_or(line).trim_end_matches('\\'));
+            let is_name =
+                |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+            if line.split_once('=').is_some_and(|(name, _)| is_name(name)) {
+                self.add_variables([line.as_str()].into_iter(), path);
+            } else if let Some(("." | "source", file)) = line.split_once(' ').filter(|_| follows) {
+                self.add_assignments(&read(unquoted(file)).unwrap_or_default(), unquoted(file), read, false);
             }
         }
     }
@@ -125,17 +170,28 @@ impl StartSettings {
         }
     }
 
+    /// A text in which the known variables are replaced.
+    fn expanded(&self, text: &str) -> String {
+        let mut parts = text.split('$');
+        let mut out = parts.next().unwrap_or_default().to_owned();
+        for part in parts {
+            let plain = part
+                .split_at(part.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(part.len()));
+            let (name, rest) =
+                part.strip_prefix('{').and_then(|inner| inner.split_once('}')).unwrap_or(plain);
+            // a script may double a variable in each line
+            match self.variables.iter().rfind(|(known, _)| known == name).filter(|_| out.len() < 1 << 16) {
+                Some((_, setting)) => out.extend([&setting.value, rest]),
+                None => out.extend(["$", part]),
+            }
+        }
+        out
+    }
+
     /// The words of a command line, with its variables replaced.
     fn words(&self, command: &str) -> Vec<String> {
-        let mut text = command.to_owned();
-        let mut variables: Vec<&(String, Setting)> = self.variables.iter().rev().collect();
-        variables.sort_by_key(|(name, _)| std::cmp::Reverse(name.len()));
-        for (name, setting) in variables {
-            text = text
-                .replace(&format!("${{{name}}}"), &setting.value)
-                .replace(&format!("${name}"), &setting.value);
-        }
-        text.split_whitespace()
+        self.expanded(command)
+            .split_whitespace()
             .filter(|word| *word != "\\")
             .map(|word| word.replace(['"', '\''], ""))
             .collect()
@@ -143,33 +199,29 @@ impl StartSettings {
 
     /// A setting by the name of its flag.
     pub(crate) fn get(&self, name: &str) -> Option<Setting> {
-        if let Some((path, settings)) = &self.config {
-            return Some(Setting { value: settings.get(name)?.clone(), source: path.clone() });
-        }
-        let flag = self.commands.iter().find_map(|(words, source)| {
-            Some(Setting { value: flags(words).remove(name)?, source: source.clone() })
-        });
         let variable = quorate_settings::variable(name);
-        flag.or_else(|| {
-            self.variables
-                .iter()
-                .rev()
-                .find(|(name, _)| *name == variable)
-                .map(|(_, setting)| setting.clone())
-        })
+        let flag = || {
+            self.commands.iter().rfind(|(words, _)| flags(words).contains_key(name)).map(|(_, source)| source)
+        };
+        let variable =
+            || self.variables.iter().rfind(|(name, _)| *name == variable).map(|(_, set)| &set.source);
+        let source = self
+            .config
+            .as_ref()
+            .or_else(flag)
+            .or_else(variable)
+            .or(self.commands.last().map(|(_, source)| source));
+        Some(Setting { value: self.start.get(name)?.to_owned(), source: source?.clone() })
     }
 
     /// The source of a boolean setting, if it is true.
     pub(super) fn enabled(&self, name: &str) -> Option<String> {
-        let is_true =
-            |it: &Setting| ["true", "t", "1", "yes", "y", "on"].contains(&it.value.to_lowercase().as_str());
-        self.get(name).filter(is_true).map(|it| it.source)
+        self.get(name).filter(|_| self.start.is_on(name)).map(|setting| setting.source)
     }
 
-    /// A setting that is an absolute path, as the host has it.
+    /// A setting that is a path, as the host has it.
     pub(crate) fn path(&self, name: &str) -> Option<String> {
-        let path = self.get(name).map(|it| it.value).filter(|path| path.starts_with('/'))?;
-        self.container.as_ref().map_or_else(|| Some(path.clone()), |container| container.on_host(&path))
+        self.start.path(name)
     }
 
     /// The settings that describe a member, with paths as the host has them. None is a secret.
@@ -188,12 +240,11 @@ impl StartSettings {
 
     /// The files of the certificates that the member presents.
     pub(crate) fn certificates(&self) -> Vec<String> {
-        let names = ["cert-file", "peer-cert-file", "client-cert-file", "peer-client-cert-file"];
-        names.iter().filter_map(|name| self.path(name)).collect()
+        self.start.certificates().into_iter().rev().map(|(path, ..)| path).collect()
     }
 
     pub(super) fn config_file(&self) -> Option<&str> {
-        self.config.as_ref().map(|(path, _)| path.as_str())
+        self.config.as_deref()
     }
 }
 
@@ -228,9 +279,7 @@ mod tests {
         let read =
             |path: &str| files.iter().find(|(name, _)| *name == path).map(|(_, text)| (*text).to_owned());
         settings.add_unit(properties, "etcd", read);
-        settings.config = settings
-            .path("config-file")
-            .and_then(|path| Some((path.clone(), readable_part(read(&path)?.as_bytes()))));
+        settings.resolve(None, |path| read(path).map(String::into_bytes));
         settings
     }
 
@@ -278,6 +327,15 @@ mod tests {
         let settings =
             unit(&properties, &[("/a.conf", "[Service]\nEnvironment=\"ETCD_FORCE_NEW_CLUSTER=true\"\n")]);
         assert_eq!(settings.enabled("force-new-cluster").as_deref(), Some("/a.conf"));
+    }
+
+    #[test]
+    fn configuration_file_stays_known_beside_its_settings() {
+        let settings = unit(&(exec("etcd --config-file=c") + "WorkingDirectory=/w"), &[("/w/c", "name: a")]);
+        assert_eq!(
+            ["config-file", "data-dir"].map(|name| settings.path(name).unwrap()),
+            ["/w/c", "/w/a.etcd"]
+        );
     }
 
     #[test]

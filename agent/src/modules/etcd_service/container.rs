@@ -7,7 +7,7 @@
 //! **Invariant:** a container that is recreated keeps everything that was not requested to change: name, image,
 //! command, environment, mounts, network, published ports, log settings, labels and limits.
 
-use quorate_settings::variable;
+use quorate_settings::{Paths, variable};
 use quorate_value::{Dict, Value, dict, from_json_str, str_of};
 
 /// The configuration file of etcd in containers that the role `etcd` creates.
@@ -291,21 +291,15 @@ impl ContainerSpec {
 
     /// The path on the host for a path in the container; `None` if it is not mounted from the host.
     pub(crate) fn on_host(&self, inside: &str) -> Option<String> {
-        let inside = trim_slash(inside);
-        let mut best: Option<(usize, String)> = None;
-        for mount in &self.mounts {
-            let mut parts = mount.split(':');
-            let (Some(source), Some(target)) = (parts.next(), parts.next().map(trim_slash)) else { continue };
-            let Some(rest) = inside.strip_prefix(target) else { continue };
-            let whole = rest.is_empty() || rest.starts_with('/') || target == "/";
-            if whole
-                && source.starts_with('/')
-                && best.as_ref().is_none_or(|(length, _)| target.len() > *length)
-            {
-                best = Some((target.len(), format!("{}{rest}", trim_slash(source))));
-            }
-        }
-        best.map(|(_, path)| path)
+        self.paths().on_host(inside)
+    }
+
+    pub(crate) fn paths(&self) -> Paths {
+        let pair = |mount: &String| {
+            let mut parts = mount.split(':').map(|path| trim_slash(path).to_owned());
+            parts.next().zip(parts.next())
+        };
+        Paths { directory: String::new(), mounts: Some(self.mounts.iter().filter_map(pair).collect()) }
     }
 
     /// Adapts the settings to another host: replaces each word by the second one of its pair.

@@ -31,6 +31,13 @@ fn new_container(process: &Args) -> Result<Option<ContainerSpec>, Failure> {
     }
 }
 
+/// Creates a container that does not exist, and does not start it.
+pub(crate) fn create_container(ctx: &Ctx, process: &Args, spec: &ContainerSpec) -> Result<(), Failure> {
+    let engine = Engine::new(ctx, process, process.text("runtime"));
+    engine.create(spec, false)?;
+    if spec.restart == "no" { Ok(()) } else { engine.enable_at_boot().map(drop) }
+}
+
 /// A container and the program that manages it, podman or docker.
 pub(super) struct Engine<'a> {
     ctx: &'a Ctx,

@@ -20,11 +20,7 @@ pub(crate) struct Manifest {
 
 /// The directories of the host that a manifest mounts, each with its path in the container.
 pub fn mounts(text: &str) -> Vec<(String, String)> {
-    let pair = |mount: &String| {
-        let mut parts = mount.split(':').map(|path| path.trim_end_matches('/').to_owned());
-        parts.next().zip(parts.next())
-    };
-    Manifest::read(text).unwrap_or_default().spec.mounts.iter().filter_map(pair).collect()
+    Manifest::read(text).unwrap_or_default().spec.paths().mounts.unwrap_or_default()
 }
 
 fn items<'a>(parent: &'a Value, key: &str) -> &'a [Value] {

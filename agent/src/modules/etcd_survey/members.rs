@@ -3,6 +3,8 @@
 use super::{Process, entries, file_name, now, output, text};
 use crate::module::Ctx;
 use crate::modules::etcd_facts::settings::StartSettings;
+use crate::modules::etcd_service::container::{Container, ContainerSpec};
+use crate::modules::etcd_service::manifest::Manifest;
 use crate::system::{bolt, wal};
 use quorate_settings::is_server;
 use quorate_value::dict;
@@ -42,11 +44,10 @@ pub(super) fn find(ctx: &Ctx) -> Json {
             let has_name = |word: &String| word.starts_with("--name=") && manifest.contains(word.as_str());
             it.cgroup().contains("kubepods") && words(it, "cmdline").iter().any(has_name)
         };
-        launchers.push(json!({
-            "runtime": "staticpod", "name": path.to_string_lossy(), "running": take(&is_its),
-            "files": [{"path": path.to_string_lossy(), "text": manifest}],
-            "properties": {"kubelet": output(ctx, &["systemctl", "is-active", "kubelet"]).trim()},
-        }));
+        let mut pod = pod(&path.to_string_lossy(), &manifest);
+        pod["running"] = json!(take(&is_its));
+        pod["properties"]["kubelet"] = json!(output(ctx, &["systemctl", "is-active", "kubelet"]).trim());
+        launchers.push(pod);
     }
     for name in unit_names(in_units) {
         if let Some(mut unit) = unit(ctx, &name) {
@@ -90,14 +91,55 @@ fn variables(process: Process) -> Vec<(String, String)> {
     pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
+/// The flags and variables of a running member, and its working directory; `None` for another program.
+pub(crate) fn launch_of_process(pid: i64) -> Option<(quorate_settings::Settings, String)> {
+    let process = Some(Process(pid)).filter(|process| is_member(*process))?;
+    Some((
+        quorate_settings::from_command(&words(process, "cmdline"), &variables(process)),
+        process.link("cwd"),
+    ))
+}
+
+/// The path at which the helper finds a file of a process.
+pub(crate) fn file_of_process(pid: i64, path: &str) -> String {
+    format!("/proc/{pid}/{}/{path}", if path.starts_with('/') { "root" } else { "cwd" })
+}
+
 /// The settings of a running member; `None` for another program.
 pub(crate) fn settings_of_process(pid: i64) -> Option<quorate_settings::Settings> {
-    let process = Some(Process(pid)).filter(|process| is_member(*process))?;
-    let settings = quorate_settings::from_command(&words(process, "cmdline"), &variables(process));
+    let (settings, _) = launch_of_process(pid)?;
     Some(match settings.get("config-file") {
-        Some(path) => quorate_settings::readable_part(process.read(&format!("root{path}")).as_bytes()),
+        Some(path) => quorate_settings::readable_part(text(file_of_process(pid, path)).as_bytes()),
         None => settings,
     })
+}
+
+fn launcher(runtime: &str, name: &str, spec: &ContainerSpec) -> Json {
+    let variables =
+        spec.env.iter().filter_map(|pair| pair.split_once('=')).filter(|(name, _)| is_setting(name));
+    json!({
+        "runtime": runtime, "name": name, "commands": [spec.argv], "variables": variables.collect::<Vec<_>>(),
+        "mounts": spec.paths().mounts,
+    })
+}
+
+/// A static pod. The property `Invalid` says why its manifest cannot be read; its lines still show the flags.
+fn pod(path: &str, manifest: &str) -> Json {
+    let by_lines = || {
+        let items = manifest.lines().filter_map(|line| line.trim().strip_prefix("- "));
+        let argv = items.filter(|word| word.starts_with("--")).map(str::to_owned).collect();
+        ContainerSpec { argv, mounts: vec!["/:/".to_owned()], ..ContainerSpec::default() }
+    };
+    let mut spec = Manifest::read(manifest).map_or_else(by_lines, |read| read.spec);
+    if spec.argv.first().is_some_and(|word| word.starts_with('-')) {
+        spec.argv.insert(0, "etcd".to_owned());
+    }
+    let mut pod = launcher("staticpod", path, &spec);
+    pod["files"] = json!([{"path": path, "text": manifest}]);
+    if let Err(error) = quorate_yaml::parse(manifest, quorate_value::FileId::default()) {
+        pod["properties"]["Invalid"] = json!(error.to_string());
+    }
+    pod
 }
 
 fn running(process: Process) -> Json {
@@ -130,25 +172,17 @@ fn containers(ctx: &Ctx, tool: &str) -> Vec<(Json, i64)> {
     let one = |id: &str| {
         let printed = output(ctx, &[tool, "container", "inspect", id]);
         let all: Json = serde_json::Deserializer::from_str(&printed).into_iter().next()?.ok()?;
-        let (found, list) = (all.get(0)?, |value: &Json| value.as_array().cloned().unwrap_or_default());
-        let command: Vec<Json> = std::iter::once(found["Path"].clone()).chain(list(&found["Args"])).collect();
-        command
-            .iter()
-            .filter_map(Json::as_str)
-            .flat_map(str::split_whitespace)
-            .find(|word| is_server(word))?;
-        let variables = list(&found["Config"]["Env"]);
-        let variables = variables.iter().filter_map(|pair| pair.as_str()?.split_once('='));
-        let mounts = list(&found["Mounts"]);
-        let container = json!({
-            "runtime": tool, "name": found["Name"].as_str()?.trim_start_matches('/'), "commands": [command],
-            "variables": variables.filter(|(name, _)| is_setting(name)).collect::<Vec<_>>(),
-            "mounts": mounts.iter().filter_map(|it| Some([it["Source"].as_str()?, it["Destination"].as_str()?])).collect::<Vec<_>>(),
-            "properties": {
-                "Result": if found["State"]["OOMKilled"] == true { "oom-kill" } else { "" },
-                "Image": found["Config"]["Image"].as_str().unwrap_or_default(),
-                "Network": found["HostConfig"]["NetworkMode"].as_str().unwrap_or_default(),
-            },
+        let (found, spec) = (all.get(0)?, Container::parse(&all.to_string())?.spec);
+        spec.argv.iter().flat_map(|word| word.split_whitespace()).find(|word| is_server(word))?;
+        let mut container = launcher(tool, found["Name"].as_str()?.trim_start_matches('/'), &spec);
+        // only these have the directories of named volumes
+        let mounts = found["Mounts"].as_array().into_iter().flatten();
+        container["mounts"] = mounts
+            .filter_map(|mount| Some(json!([mount["Source"].as_str()?, mount["Destination"].as_str()?])))
+            .collect();
+        container["properties"] = json!({
+            "Result": if found["State"]["OOMKilled"] == true { "oom-kill" } else { "" },
+            "Image": spec.image, "Network": spec.network,
         });
         Some((container, found["State"]["Pid"].as_i64()?))
     };

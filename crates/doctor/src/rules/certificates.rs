@@ -133,7 +133,9 @@ fn replace_from_input(path: &str) -> Vec<String> {
 fn renew(cluster: &Cluster, member: &Member, certificate: &Certificate, finding: Finding) -> Finding {
     let (setup, path) = (&member.setup, &certificate.path);
     let is = |name: &str| setup.path(name).as_ref() == Some(path);
-    let is_ca = !is("cert-file") && !is("peer-cert-file");
+    let side =
+        ["", "peer-", "client-", "peer-client-"].into_iter().find(|side| is(&format!("{side}cert-file")));
+    let is_ca = side.is_none();
     let can_sign = !is_ca && !cluster.project.is_missing && !cluster.inventory.lacks_ca_key;
     if cluster.manages(&member.label) || can_sign {
         return finding.operate(cluster, if is_ca { Cure::RenewCa } else { Cure::Renew });
@@ -142,11 +144,7 @@ fn renew(cluster: &Cluster, member: &Member, certificate: &Certificate, finding:
         return finding;
     }
     if setup.launcher.runtime == Runtime::StaticPod && path.starts_with("/etc/kubernetes/pki/etcd/") {
-        return finding.run(
-            member,
-            &["etcd-server", "etcd-peer", "etcd-healthcheck-client"]
-                .map(|it| format!("kubeadm certs renew {it}")),
-        );
+        return finding.operate(cluster, Cure::Renew);
     }
     // the same names, usages and key, with new dates; this needs OpenSSL 3
     let sign = |ca: &str, key: &str| {
@@ -164,7 +162,7 @@ fn renew(cluster: &Cluster, member: &Member, certificate: &Certificate, finding:
         .into_iter()
         .chain(cluster.others(member))
         .find_map(|it| Some((it, it.state.certificates.iter().find(signs)?)));
-    let Some(key) = setup.path(if is("cert-file") { "key-file" } else { "peer-key-file" }) else {
+    let Some(key) = side.and_then(|side| setup.path(&format!("{side}key-file"))) else {
         return finding;
     };
     let request =
@@ -175,9 +173,11 @@ fn renew(cluster: &Cluster, member: &Member, certificate: &Certificate, finding:
             let sign = sign(&ca.path, ca.found_key.as_deref().unwrap_or_default());
             finding.run_here(format!("{read} | {} | {write}", host.shell.line(&[sign])))
         }
-        None if setup.is_quorates() => finding
-            .provided("in the folder of its project, which has the CA")
-            .run_here("quorate renew".to_owned()),
+        None if setup.is_quorates() => {
+            let mut there = Cluster { project: crate::Project::default(), ..cluster.clone() };
+            there.inventory.lacks_ca_key = false;
+            finding.provided("in the folder of its project, which has the CA").operate(&there, Cure::Renew)
+        }
         None => finding
             .provided("in a folder with the CA as ca.crt and ca.key")
             .run_here(format!("{read} | {} | {write}", sign("ca.crt", "ca.key"))),

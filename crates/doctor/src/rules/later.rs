@@ -126,7 +126,11 @@ fn backup(cluster: &Cluster) -> Option<Finding> {
     if let Some((trouble, is_certain, cure)) = &cluster.project.backup_trouble {
         let is_old = cluster.project.backup.is_some_and(|age| age.cast_signed() >= 7 * DAY);
         let kind = if *is_certain || is_old { Kind::Later } else { Kind::Advice };
-        return Some(Finding::new(kind, "no-backup", trouble).operate(cluster, cure.clone()));
+        let finding = Finding::new(kind, "no-backup", trouble);
+        return Some(match cure {
+            Some(cure) => finding.operate(cluster, cure.clone()),
+            None => finding.show_status(cluster),
+        });
     }
     let sent = |it: &Member| {
         it.metrics.as_ref().map(|it| it.after.below(SNAPSHOTS).map(|(_, count)| count).sum::<f64>())
@@ -135,7 +139,7 @@ fn backup(cluster: &Cluster) -> Option<Finding> {
     let running = cluster.now - cluster.facts.hosts.values().filter_map(|it| it.started).max()?;
     let evidence = match cluster.project.backup {
         Some(age) if age.cast_signed() < 7 * DAY => return None,
-        Some(age) => format!("the newest snapshot in the project is {} old", span(age as f64)),
+        Some(age) => format!("the newest snapshot is {} old", span(age as f64)),
         None if is_unused => format!(
             "no member has sent a snapshot in the {} since the last start",
             span(running.max(0) as f64)

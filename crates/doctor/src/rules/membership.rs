@@ -2,11 +2,11 @@
 //!
 //! A new member is always the planner's work, also in a unit that others have written.
 
-use quorate_planner::facts::Health;
+use quorate_planner::facts::{self, ClusterFacts, Health, ListState, Process};
 use quorate_planner::{Cure, Due, Problem, Reason, Request};
 
 use super::is_acute;
-use crate::cluster::{Cluster, Member};
+use crate::cluster::{Cluster, Member, Unexamined};
 use crate::finding::{Finding, Kind, word};
 use crate::setup::{is_loopback, urls};
 use crate::survey::Runtime;
@@ -47,7 +47,7 @@ pub(super) fn findings(cluster: &Cluster, known: &[Finding]) -> Vec<Finding> {
         let finding = Finding::new(Kind::Down, code, cause).on(member).shown_by([evidence.to_owned()]);
         all.push(replace(cluster, &member.label, finding));
     }
-    for (host, why, shell) in &cluster.unexamined {
+    for Unexamined { host, why, shell, .. } in &cluster.unexamined {
         let finding = Finding {
             hosts: vec![host.clone()],
             ..Finding::new(Kind::Unknown, "no-ssh", "the host could not be examined")
@@ -91,7 +91,32 @@ pub(super) fn separate_stores(cluster: &Cluster) -> Option<Finding> {
         finding = finding.run(member, &commands);
     }
     let add = Request::Add { hosts: cluster.others(kept).map(|member| member.label.clone()).collect() };
-    Some(finding.run_here(format!("{add}{}", cluster.project.options)))
+    Some(finding.operate(&with_only(cluster, kept)?, Cure::Request(add)))
+}
+
+/// The cluster once all members but one, which is a cluster of its own, are stopped and have no data.
+fn with_only(cluster: &Cluster, kept: &Member) -> Option<Cluster> {
+    let (mut after, stored) = (cluster.clone(), kept.setup.stored.as_ref()?);
+    let member = facts::Member {
+        id: stored.member?,
+        name: kept.setup.name().to_owned(),
+        peer_urls: vec![kept.setup.peer().to_string()],
+        learner: false,
+        served: true,
+        host: Some(kept.label.clone()),
+        health: if kept.setup.pid().is_some() { Health::Healthy } else { Health::Down },
+        size: None,
+    };
+    after.facts.cluster = ClusterFacts {
+        id: stored.cluster,
+        list: ListState::Agreed,
+        members: vec![member],
+        ..ClusterFacts::default()
+    };
+    for (_, host) in after.facts.hosts.iter_mut().filter(|(name, _)| **name != kept.label) {
+        (host.process, host.data, host.store) = (Process::Stopped, None, false);
+    }
+    Some(after)
 }
 
 /// Whether another rule reports a problem, or one of the `acute` findings is its cause.
@@ -123,6 +148,9 @@ fn is_explained(cluster: &Cluster, reason: &Reason, acute: &[&Finding]) -> bool 
         Reason::Corrupt(_) => acute.iter().any(|it| it.code == "data-differs"),
         Reason::Stopped { host, .. } | Reason::Hazard { host, .. } => cluster.member(host).is_some(),
         Reason::OnlyStopped(hosts) => hosts.iter().all(|it| cluster.member(it).is_some()),
+        Reason::Unexamined(hosts) => {
+            hosts.iter().all(|(host, _)| cluster.unexamined.iter().any(|failed| failed.host == *host))
+        }
         Reason::NotCreated => !cluster.members.is_empty(),
         // other rules add what they have measured; the last one only says why a command would be refused
         Reason::Due(Due::LittleRoom { .. } | Due::Expiring { .. } | Due::NearQuota { .. })
@@ -195,7 +223,7 @@ fn other_problem(cluster: &Cluster, problem: &Problem) -> Option<Finding> {
         }
         Reason::TwoClusters(_) => plain(Kind::Down, "two-clusters").shown_by(data),
         Reason::NoAnswer(hosts) => {
-            let why = cluster.unexamined.iter().map(|(host, why, _)| format!("{host}: {why}"));
+            let why = cluster.unexamined.iter().map(|Unexamined { host, why, .. }| format!("{host}: {why}"));
             Finding { hosts: hosts.clone(), ..plain(Kind::Down, "host-down").shown_by(why) }
         }
         Reason::Certificates(why) if cluster.project.is_missing => {
@@ -242,6 +270,7 @@ fn other_problem(cluster: &Cluster, problem: &Problem) -> Option<Finding> {
         Reason::Due(Due::FreePages(_)) => plain(Kind::Full, "free-pages"),
         Reason::Due(Due::Outdated(_)) => plain(Kind::Later, "outdated"),
         Reason::Due(Due::MixedReleases(_)) => plain(Kind::Advice, "releases"),
+        Reason::Unexamined(_) => plain(Kind::Unknown, "no-ssh"),
         Reason::Cut(_) => plain(Kind::Slow, "cut"),
         _ => plain(if reason.is_acute() { Kind::Down } else { Kind::Later }, "membership"),
     })
@@ -276,28 +305,12 @@ fn not_serving(cluster: &Cluster, problem: &Problem, finding: Finding) -> Findin
 
 fn host_down(cluster: &Cluster, problem: &Problem, finding: Finding) -> Finding {
     let host = finding.hosts[0].clone();
-    let finding = finding
-        .shown_by(cluster.unexamined.iter().filter(|(it, ..)| *it == host).map(|(_, why, _)| why.clone()));
-    match (helper(cluster, &host), cluster.entry(&host), &problem.advice) {
-        (Some((healthy, etcdctl)), Some(entry), Some(_)) if cluster.project.is_missing => finding
-            .provided("start the host; only if it is lost for good")
-            .run(healthy, &[format!("{etcdctl} member remove {}", entry.id)]),
-        _ => advised(cluster, problem, finding),
-    }
-}
-
-/// A healthy voter on another host, with its etcdctl.
-fn helper<'a>(cluster: &'a Cluster, host: &str) -> Option<(&'a Member, String)> {
-    let votes = |it: &&Member| {
-        it.label != host
-            && cluster.entry(&it.label).is_some_and(|it| !it.learner && it.health == Health::Healthy)
-    };
-    cluster.members.iter().filter(votes).find_map(|it| Some((it, it.etcdctl()?)))
+    let why = cluster.unexamined.iter().filter(|failed| failed.host == host).map(|failed| failed.why.clone());
+    advised(cluster, problem, finding.shown_by(why))
 }
 
 fn promote(cluster: &Cluster, host: &str) -> Option<Finding> {
-    let entry = cluster.entry(host).filter(|it| it.health == Health::Healthy)?;
-    let (healthy, etcdctl) = helper(cluster, host)?;
+    cluster.entry(host).filter(|it| it.health == Health::Healthy)?;
     let voters = cluster.facts.cluster.members.iter().filter(|it| !it.learner).count();
     let finding = Finding::new(
         if voters < 3 { Kind::Later } else { Kind::Advice },
@@ -308,7 +321,7 @@ fn promote(cluster: &Cluster, host: &str) -> Option<Finding> {
         .on(cluster.member(host)?)
         .shown_by([format!("voters: {voters}")])
         .provided("unless it is meant to stay one");
-    Some(finding.run(healthy, &[format!("{etcdctl} member promote {}", entry.id)]))
+    Some(finding.operate(cluster, Cure::Request(Request::Add { hosts: vec![host.to_owned()] })))
 }
 
 /// Adds the command that gives a host a new member, if the planner accepts that.
@@ -320,9 +333,11 @@ fn replace(cluster: &Cluster, host: &str, finding: Finding) -> Finding {
         member,
     ) {
         // a member that has joined within the last hour counts as the replacement
-        (Ok(plan), Some(member)) if plan.steps.is_empty() => finding
-            .run(member, &["rm /etc/etcd/joined".to_owned()])
-            .run_here(format!("{request}{}", cluster.project.options)),
+        (Ok(plan), Some(member)) if plan.steps.is_empty() => {
+            let mut after = cluster.clone();
+            after.facts.hosts.entry(host.to_owned()).and_modify(|facts| facts.joined = None);
+            finding.run(member, &["rm /etc/etcd/joined".to_owned()]).operate(&after, Cure::Request(request))
+        }
         (Ok(_), _) => finding.operate(cluster, Cure::Request(request)),
         (Err(reason), Some(member)) => {
             let purpose = format!("it cannot get a new member yet ({reason}); its log may say more");

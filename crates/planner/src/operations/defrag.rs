@@ -2,9 +2,9 @@
 
 use std::fmt;
 
+use crate::Reason;
 use crate::facts::Store;
-use crate::state::{Host, State};
-use crate::{Facts, Inventory, Problem, Reason, advice};
+use crate::state::State;
 
 /// Which members are defragmented.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,12 +28,6 @@ impl Defrag {
         let free = size.saturating_sub(in_use);
         free >= self.bytes && free.saturating_mul(100) >= size.saturating_mul(self.percent)
     }
-
-    /// The hosts of the run whose members have enough free pages now, if the cluster can do without each of them.
-    pub fn plan(self, facts: &Facts, inventory: &Inventory) -> Result<Vec<String>, Problem> {
-        let order = State::new(facts, inventory, &[]).defrag_order(self);
-        order.map_err(|reason| advice::for_refusal(facts, inventory, None, reason))
-    }
 }
 
 impl fmt::Display for Defrag {
@@ -44,19 +38,27 @@ impl fmt::Display for Defrag {
 }
 
 impl State<'_> {
-    pub(crate) fn defrag_order(&self, defrag: Defrag) -> Result<Vec<String>, Reason> {
-        let mut turns: Vec<(bool, &Host<'_>)> = Vec::new();
+    /// Whether a member on these hosts has enough free pages, if the cluster can do without each one that has.
+    pub(crate) fn check_defrag(&self, defrag: Defrag, hosts: &[String]) -> Result<bool, Reason> {
+        let mut due = Vec::new();
         for member in self.voters() {
-            let Some(host) = self.host_of(member).filter(|host| !host.wanted.outside_run) else { continue };
+            let Some(host) = self.host_of(member).filter(|host| hosts.contains(&host.wanted.name)) else {
+                continue;
+            };
             let Some(Store { size, in_use, .. }) = self.facts.cluster.stores.get(&member.id) else {
                 self.check_quorum()?;
                 return Err(Reason::NotAllHealthy(vec![host.name()]));
             };
-            if defrag.is_worth(*size, *in_use) {
-                turns.push((Some(member.id) == self.facts.cluster.leader, host));
-            }
+            due.extend(defrag.is_worth(*size, *in_use).then_some(host));
         }
-        turns.sort_by_key(|(leads, _)| *leads);
-        turns.into_iter().map(|(_, host)| self.check_absence(host).map(|()| host.name())).collect()
+        due.iter().try_for_each(|host| self.check_absence(host))?;
+        match self.broken_voters() {
+            _ if due.is_empty() || self.inventory.override_guard => Ok(!due.is_empty()),
+            _ if self.corrupt => Err(Reason::Corrupt(self.differing())),
+            broken if broken.is_empty() || self.inventory.allow_degraded => Ok(true),
+            // a member that is down already may get its turn
+            broken if due.iter().all(|host| broken.contains(&host.wanted.name)) => Ok(true),
+            broken => Err(Reason::NotAllHealthy(broken)),
+        }
     }
 }

@@ -247,7 +247,9 @@ pub(crate) fn survey(state: &State<'_>) -> Vec<String> {
             .map(|log| format!(", last log entry {} in term {}", log.index, log.term))
             .unwrap_or_default();
         let what = match &host.data {
-            Data::Unknown => "no answer".to_owned(),
+            Data::Unknown => state.facts.unexamined.get(&host.wanted.name).map_or("no answer".to_owned(), |why| {
+format!("WARNING: it runs, and may have a member with newer data, but could not be examined: {why}")
+}),
             Data::StoreOnly if host.salvage().is_some() => {
                 "a store, but no log; if a disk is missing, mount it first".to_owned()
             }

@@ -1,4 +1,4 @@
-//! Restarting members: those that are not healthy first, the leader last, so that the leadership changes only once.
+//! Restarting members, one after another.
 
 use super::Planned;
 use crate::state::{Data, Host, State};
@@ -9,7 +9,7 @@ impl State<'_> {
         if !self.inventory.override_guard {
             self.check_quorum()?;
         }
-        let mut hosts = self.named(names);
+        let mut hosts = self.in_turn(names);
         hosts.retain(|host| self.entry(&host.wanted.name).is_some());
         if hosts.is_empty() && since.is_none() {
             return Err(Reason::NotMember(names.join(", ")));
@@ -18,10 +18,6 @@ impl State<'_> {
             since.zip(host.facts.and_then(|it| it.started)).is_some_and(|(since, at)| at >= since)
         };
         hosts.retain(|host| !is_fresh(host) && !self.done.contains(&Step::Restart(host.name())));
-        hosts.sort_by_key(|host| {
-            self.entry(&host.wanted.name)
-                .map(|it| (it.is_healthy(), Some(it.id) == self.facts.cluster.leader))
-        });
         for host in hosts {
             self.check_restart(&host)?;
             self.push(Step::Restart(host.name()));

@@ -41,6 +41,7 @@ impl World {
                 (self.no_space, self.low_quota) = (true, true);
                 self.hosts.iter_mut().for_each(|host| host.low_quota = true);
             }
+            ("fill-with-history", []) => (self.no_space, self.has_long_history) = (true, true),
             ("alarm", []) => self.no_space = true,
             // the new host has the etcd_seq of the old one, whose line is deleted
             ("reassign", [old, new]) => {
@@ -123,6 +124,7 @@ impl World {
             "by-hand" => host.by_hand = true,
             "strange-learner" => host.has_strange_learner = true,
             "no-ssh" => host.no_ssh = true,
+            "refuse-login" => (host.hidden, host.refuses_login) = (true, true),
             "next-address" => host.has_next_address = true,
             "heal" => {
                 (host.cut, host.hidden) = (false, false);

@@ -6,10 +6,11 @@ use quorate_etcd::{Claims, ClusterChange, GuardPolicy, TargetMember, check_step}
 use quorate_planner::{Advice, Cure, Due, Hazard, Problem, Reason, Request, Step};
 
 #[rustfmt::skip] // a list of words
-const FAULTS: [&str; 34] = [
+const FAULTS: [&str; 36] = [
     "stop", "stop", "off", "off", "on", "on", "gone", "freeze", "cut", "heal", "hide", "lose-data", "lose-data", "lose-log",
     "start-blank", "unmount", "damage", "corrupt", "foreign", "campaign", "move", "force-flag", "low-quota", "expire", "tight",
     "list", "unlist", "second-name", "clone", "chown", "founds-alone", "other-directory", "remove-by-hand", "roll-back",
+    "outdate", "expire-soon",
 ];
 
 /// The advice takes at most so many commands until the cluster is healthy, and as many until nothing else is left.
@@ -45,7 +46,9 @@ fn random_fault(it: &Operator, dice: &mut SeededRandom) -> String {
         }
         Some(fault) => format!("{fault} h{host}"),
         None if host != other && dice.chance(60) => format!("separate h{host} h{other}"),
-        None => ["lower-quota", "fill", "write", "backup"][dice.below(4)].into(),
+        None => {
+            ["lower-quota", "fill", "write", "backup", "fragment", "fill-with-history"][dice.below(6)].into()
+        }
     }
 }
 
@@ -53,7 +56,7 @@ fn random_command(it: &Operator, dice: &mut SeededRandom) -> String {
     let listed = it.world.listed();
     let host = name(listed[dice.below(listed.len())]);
     let other = name(listed[dice.below(listed.len())]);
-    match dice.below(15) {
+    match dice.below(18) {
         0 => format!("quorate add {host}"),
         1 => format!("quorate replace {host}"),
         2 => format!("quorate replace {host} --discard-data"),
@@ -66,6 +69,9 @@ fn random_command(it: &Operator, dice: &mut SeededRandom) -> String {
         10 => "quorate upgrade 3.6".into(),
         11 if host != other => format!("quorate move {host} {other}"),
         12 if host != other => format!("quorate move {host} {other} --with-data"),
+        13 => "quorate reboot".into(),
+        14 => "quorate defrag --all".into(),
+        15 => "quorate renew --ca".into(),
         _ => "quorate sync".into(),
     }
 }
@@ -80,6 +86,8 @@ impl Operator {
                 // a cut to a new member shows only once it runs
                 if let (End::Refused(problem, _), true) = (&end, promised)
                     && cuts_of(&problem.reason).is_empty()
+// `sync` changes the members before it asks for consent to restarts
+&& !matches!(*problem.reason, Reason::Outage { .. })
                 {
                     self.world
                         .violations
@@ -154,35 +162,19 @@ impl Operator {
 
     /// Runs an advised command, unless it gives up the data.
     fn obey(&mut self, advice: &Advice) -> Option<End> {
-        let request = match &advice.cure {
-            Cure::Renew => {
-                self.transcript.push("# quorate renew".into());
-                let reached = self.world.hosts.iter_mut().filter(|host| !host.off && !host.hidden);
-                reached.for_each(|host| host.expired = false);
-                self.world.settle();
-                return Some(End::Done);
-            }
-            Cure::Request(request) => request,
-            _ => return None,
-        };
-        let end = self.complete(&request.to_string(), None);
-        match (request, &end) {
+        if matches!(advice.cure, Cure::Restore(_)) {
+            return None;
+        }
+        let end = self.complete(&advice.to_string(), None);
+        match (&advice.cure, &end) {
             (_, End::Refused(_, 0)) => self.world.violations.push("the advised command is refused".into()),
             // the user deletes the line of a removed member
-            (Request::Remove { hosts }, End::Done) => self.fault(&format!("unlist {}", hosts[0])),
-            (Request::Sync { .. }, End::Done) => self.configure(),
+            (Cure::Request(Request::Remove { hosts }), End::Done) => {
+                self.fault(&format!("unlist {}", hosts[0]))
+            }
             _ => {}
         }
         Some(end)
-    }
-
-    /// The last play of `sync`: members get the settings of the inventory, and restart with them.
-    fn configure(&mut self) {
-        if !self.world.low_quota {
-            let members = self.world.hosts.iter_mut().filter(|host| host.listed && !host.off && !host.hidden);
-            members.for_each(|host| (host.forces_new, host.low_quota) = (false, false));
-            self.run("quorate sync", None);
-        }
     }
 
     /// Follows `quorate status` until it is content. Returns false if it names a loss.
@@ -228,7 +220,13 @@ impl Operator {
                 )
             );
             let commands = &mut commands[usize::from(problems.iter().any(|it| it.reason.is_acute()))];
-            *commands += usize::from(!is_loss);
+            // a full store, and each thing that is due, has a command of its own
+            let is_upkeep = advice.cure == Cure::FreeSpace
+                || problems
+                    .iter()
+                    .find(|problem| problem.advice.is_some())
+                    .is_some_and(|problem| matches!(*problem.reason, Reason::Due(_)));
+            *commands += usize::from(!is_loss && !is_upkeep);
             turns += 1;
             if *commands > MAX_COMMANDS || turns > 20 {
                 self.world.violations.push("the advice takes too many commands".into());

@@ -14,6 +14,7 @@ mod restore;
 mod scenarios;
 mod setup;
 mod steps;
+mod upkeep;
 
 /// The seeds of a random test. `QUORATE_HISTORIES` sets their number, and `QUORATE_SEED` the first one.
 fn seeds() -> std::ops::Range<u64> {

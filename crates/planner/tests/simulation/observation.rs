@@ -26,6 +26,10 @@ impl World {
         (0..self.hosts.len()).filter(|host| self.hosts[*host].listed).collect()
     }
 
+    fn quota(&self) -> u64 {
+        if self.has_long_history { STORE } else { QUOTA }
+    }
+
     /// The inventory, for a run on these hosts.
     pub(crate) fn inventory(&self, run: &[String]) -> Inventory {
         let host = |at: usize| WantedHost {
@@ -34,7 +38,7 @@ impl World {
             peer: url(at, self.hosts[at].address + usize::from(self.hosts[at].has_next_address), 2380)
                 .to_string(),
             data: "/data/etcd".into(),
-            quota: Some(if self.low_quota { STORE / 2 } else { QUOTA }),
+            quota: Some(if self.low_quota { STORE / 2 } else { self.quota() }),
             learner: self.hosts[at].learner,
             keeps_files: self.hosts[at].keeps_files,
             runtime: self.hosts[at].pod.map_or(self.hosts[at].runtime, |_| Runtime::StaticPod),
@@ -48,6 +52,7 @@ impl World {
             cluster: "etcd".into(),
             hosts,
             allow_shrink: !self.keeps_size,
+            allow_outage: self.allows_outage,
             lacks_ca_key: self.circumstances.keys != quorate_planner::ProjectKeys::Present,
             has_neighbours: self.has_neighbours,
             snapshot: self.copy.clone().and_then(Result::ok),
@@ -80,7 +85,12 @@ impl World {
             .listed()
             .into_iter()
             .filter_map(|at| Some((name(at), self.host_facts(at, !is_healthy(&name(at)))?)));
-        Facts { hosts: hosts.collect(), cluster }
+        let refusing = self.listed().into_iter().filter(|at| self.hosts[*at].refuses_login);
+        Facts {
+            hosts: hosts.collect(),
+            unexamined: refusing.map(|at| (name(at), "Permission denied".into())).collect(),
+            cluster,
+        }
     }
 
     pub(crate) fn host_facts(&self, at: usize, verifies: bool) -> Option<HostFacts> {
@@ -127,7 +137,7 @@ impl World {
             },
             started: None,
             clock: 0,
-            is_outdated: host.outdated,
+            is_outdated: host.outdated && host.runs,
             last_error: None,
             data: host.disk.as_ref().filter(|_| !host.other_directory).map(data),
             store: host.store_only || host.disk.is_some() && !host.other_directory,
@@ -145,7 +155,7 @@ impl World {
             definition: host.pod.unwrap_or_default(),
             next_start: NextStart {
                 force_new_cluster: host.forces_new.then(|| CONFIGURATION.into()),
-                quota: Some(if host.low_quota { STORE / 2 } else { QUOTA }),
+                quota: Some(if host.low_quota { STORE / 2 } else { self.quota() }),
                 config_file: (host.configured && !host.keeps_files).then(|| CONFIGURATION.into()),
                 certificate_ends: host.expiring.then_some(10 * 86_400),
                 peer: None,

@@ -66,9 +66,9 @@ fn parse(line: &str, world: &mut World) -> (Request, Vec<String>) {
         "replace" => Request::Replace { hosts, discard_data: words.contains(&"--discard-data") },
         "remove" => Request::Remove { hosts },
         "restart" => Request::Restart { hosts, since: None },
-        "sync" => Request::Sync {
-            destroy: after("-e").map_or(1, |it| it["etcd_sync_destroy=".len()..].parse().unwrap()),
-        },
+        "sync" => {
+            Request::Sync { destroy: variable("etcd_sync_destroy").map_or(1, |count| count.parse().unwrap()) }
+        }
         "restore" => {
             let (token, release) =
                 (variable("etcd_restore_token"), variable("etcd_version").and_then(Release::parse));
@@ -115,11 +115,11 @@ impl Operator {
         self.world.fault(line);
     }
 
-    fn print(&mut self, line: impl std::fmt::Display) {
+    pub(crate) fn print(&mut self, line: impl std::fmt::Display) {
         self.transcript.push(format!("    {line}"));
     }
 
-    fn print_problem(&mut self, prefix: &str, problem: &Problem) {
+    pub(crate) fn print_problem(&mut self, prefix: &str, problem: &Problem) {
         self.seen.extend(variants(&problem.reason));
         self.print(format!("{prefix}{}", problem.reason));
         if let Some(advice) = &problem.advice {
@@ -132,6 +132,7 @@ impl Operator {
 
     pub(crate) fn status(&mut self) -> Vec<Problem> {
         self.transcript.push("quorate status".into());
+        self.world.allows_outage = false;
         let problems = findings(&self.world.facts(), &self.world.inventory(&[]));
         for problem in &problems {
             self.print_problem("", problem);
@@ -139,9 +140,27 @@ impl Operator {
         problems
     }
 
-    /// Runs a command as `roles/etcd/tasks/converge.yml` does. The controller is killed after `cut` steps.
+    /// Runs a command. The controller is killed after `cut` steps of the planner's loop.
     pub(crate) fn run(&mut self, command: &str, cut: Option<usize>) -> End {
         self.transcript.push(command.to_owned());
+        self.world.allows_outage = command.contains("etcd_allow_outage=true");
+        let words: Vec<&str> = command.split(' ').collect();
+        if ["renew", "defrag", "reboot"].contains(&words[1]) {
+            let mut hosts: Vec<String> = self.world.listed().into_iter().map(crate::raft::name).collect();
+            hosts.retain(|host| command.split_once(" -l ").is_none_or(|(_, limit)| limit.contains(host)));
+            return self.keep_up(&words, &hosts);
+        }
+        match self.converge(command, cut) {
+            End::Done if words[1] == "sync" && !command.ends_with("--check") => match self.apply_settings() {
+                Ok(true) if self.world.no_space => self.converge(command, None),
+                applied => applied.err().unwrap_or(End::Done),
+            },
+            end => end,
+        }
+    }
+
+    /// The loop of `roles/etcd/tasks/converge.yml`.
+    fn converge(&mut self, command: &str, cut: Option<usize>) -> End {
         let (request, run) = parse(command, &mut self.world);
         self.world.hosts.iter_mut().for_each(|host| host.offer = Offer::default());
         let revision = self.world.leader().map(|leader| self.world.disk(leader).revision());

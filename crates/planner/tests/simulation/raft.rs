@@ -108,6 +108,8 @@ pub(crate) struct Host {
     pub(crate) hidden: bool,
     /// The controller reaches its member, but not its sshd.
     pub(crate) no_ssh: bool,
+    /// Its sshd refuses the login.
+    pub(crate) refuses_login: bool,
     /// etcd was started by hand, so the host does not find its process.
     pub(crate) by_hand: bool,
     /// A learner of a cluster that the controller cannot reach answers at its port.
@@ -189,6 +191,10 @@ pub(crate) struct World {
     pub(crate) no_space: bool,
     pub(crate) knows_disks: bool,
     pub(crate) fragmented: bool,
+    /// History fills the stores up to their quota.
+    pub(crate) has_long_history: bool,
+    /// The present command consents to an outage.
+    pub(crate) allows_outage: bool,
     pub(crate) near_quota: bool,
     pub(crate) has_neighbours: bool,
     /// `etcd_quota` is below the size of the store.
@@ -229,6 +235,8 @@ impl World {
     /// Empty hosts, of which the inventory lists the first.
     pub(crate) fn new(hosts: usize, listed: usize, dice: Option<SeededRandom>) -> Self {
         Self {
+            allows_outage: false,
+            has_long_history: false,
             hosts: (0..hosts).map(|at| Host { listed: at < listed, ..Host::default() }).collect(),
             dice,
             cuts: Vec::new(),

@@ -147,7 +147,7 @@ impl World {
             }
             Step::ClearNoSpace => {
                 let mut hosts = self.members().into_iter().map(|it| &self.hosts[it.host]);
-                self.no_space = hosts.any(|it| it.runs && it.low_quota);
+                self.no_space = self.has_long_history || hosts.any(|it| it.runs && it.low_quota);
             }
             Step::ForceNew { copy, .. } => {
                 self.stop(host);
@@ -181,15 +181,36 @@ impl World {
             Step::MoveAside(host) | Step::Purge(host) => ClusterChange::Purge { hosts: vec![host.clone()] },
             _ => return Ok(()),
         };
+        self.check_with_guard(&change, &step.to_string(), matches!(step, Step::Restart(_)))
+    }
+
+    /// A member of so many voters answers nobody for a while.
+    pub(crate) fn block(&mut self, host: usize, voters: usize) {
+        self.hosts[host].frozen = true;
+        self.settle();
+        if voters > 2 && self.leader().is_none() {
+            self.violations.push(format!("the cluster has no quorum while h{host} is blocked"));
+        }
+        self.hosts[host].frozen = false;
+        self.settle();
+    }
+
+    pub(crate) fn check_with_guard(
+        &mut self,
+        change: &ClusterChange,
+        step: &str,
+        allow_degraded: bool,
+    ) -> Result<(), String> {
         let (seen, policy) = (
             self.observe(&self.listed()),
             GuardPolicy {
                 allow_shrink: true,
-                allow_degraded: matches!(step, Step::Restart(_)),
+                allow_degraded,
+                allow_outage: self.allows_outage,
                 ..GuardPolicy::default()
             },
         );
-        let Err(refusal) = check_step(&change, &seen, &Claims::default(), &policy, seen.taken) else {
+        let Err(refusal) = check_step(change, &seen, &Claims::default(), &policy, seen.taken) else {
             return Ok(());
         };
         // a learner that cannot catch up is waited for in vain
@@ -233,7 +254,7 @@ impl World {
     }
 
     /// Gives a host the settings of the inventory.
-    fn configure(&mut self, host: usize) {
+    pub(crate) fn configure(&mut self, host: usize) {
         let (low_quota, listed) = (self.low_quota, self.listed());
         let it = &mut self.hosts[host];
         if !it.keeps_files {
@@ -262,7 +283,7 @@ impl World {
         let Some(disk) = &mut it.disk else { return };
         // etcd panics if the leader commits an entry that it no longer has
         disk.damaged |= term.is_some() && disk.forgot == term;
-        (it.runs, it.loops) = (true, disk.damaged || it.denied);
+        (it.runs, it.loops, it.outdated) = (true, disk.damaged || it.denied, false);
         if it.forces_new && !it.loops && !disk.log.is_empty() {
             disk.force(Peer { id: disk.member, host, address: it.address, learner: false }, disk.commit);
         }

@@ -82,8 +82,8 @@ const QUALIFIERS: [&str; 19] = [
 ];
 
 /// Names that end like those of secrets, but are not. The token of an etcd cluster only distinguishes it from others.
-const EXCEPTIONS: [&str; 5] =
-    ["etcd_token", "cluster_token", "getent_passwd", "update_password", "page_token"];
+const EXCEPTIONS: [&str; 6] =
+    ["etcd_token", "etcd_restore_token", "cluster_token", "getent_passwd", "update_password", "page_token"];
 
 /// Passwords that are also common words: defaults, states, users. Sorted for the binary search.
 const COMMON_WORDS: [&str; 65] = [

@@ -22,7 +22,8 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 pub(super) async fn info(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let mut session = EtcdSession::open(call).await?;
-    let mut seen = session.look().await;
+    let mut seen =
+        if session.args.bool("recent") { session.recent_look().await } else { session.look().await };
     let asked = Duration::from_secs(session.args.int("timeout").unwrap_or(0).max(0) as u64);
     let patience = if asked.is_zero() { asked } else { session.cluster.election_timeout(asked) };
     let began = Instant::now();

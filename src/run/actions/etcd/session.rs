@@ -98,6 +98,14 @@ impl<'a> EtcdSession<'a> {
         }
     }
 
+    /// Like [`look`](Self::look), unless the cluster was healthy seconds ago, and the run has changed nothing since.
+    pub(crate) async fn recent_look(&mut self) -> Observation {
+        match self.call.run.operations.settled(&self.reach.spec) {
+            Some(seen) if !self.call.check => seen,
+            _ => self.look().await,
+        }
+    }
+
     /// Like [`look`](Self::look), but a step that the planner has just handed out begins with the planner's observation.
     /// The guard makes its own before a change.
     pub(super) async fn first_look(&mut self) -> Observation {

@@ -68,6 +68,7 @@ pub static SPECS: &[Spec] = &[
     ]),
     module("etcd_info", "Return the state of an etcd cluster").params(cluster![
         Param::int("timeout").default_int(0).doc("Seconds to wait for a quorum, for example during an election. The wait is longer if `etcd_election_timeout` is more than a second. Without a quorum, the module returns the state that it can read."),
+        Param::bool("recent").default_bool(false).doc("Whether an observation of the last seconds is enough, if `etcd_plan` has found the cluster healthy with it, and no task has changed anything since."),
         Param::bool("compare").default_bool(false).doc("Whether to compare the data of the voters, too: `differ` lists the voters whose data differs from the majority. Each voter reads its whole database for this."),
     ]),
     module("etcd_live", "Return whether a host has a running etcd member, a stopped one, or only data").params(&[
@@ -216,7 +217,7 @@ pub static SPECS: &[Spec] = &[
         Param::int("timeout").default_int(60).doc("Seconds to wait while another run holds the lock."),
     ]),
     module("etcd_plan", "Plan an operation on an etcd cluster, and return its next step").params(cluster![
-        Param::str("request").choices(&["add", "replace", "remove", "restart", "sync", "recover", "restore", "upgrade", "migrate", "move", "certificates", "defrag", "set", "ports", "verify"]).doc("The operation. The module collects the facts itself, and returns `step`, the file in `roles/etcd/tasks/steps` that this host has to include, and `continues`, whether to call it again afterwards. All hosts of `on` must run the task. `verify` fails unless the cluster takes a write and its voters are healthy. One host runs `defrag`, which checks that the members may be defragmented, `set`, which returns the edits and the order of the hosts, and `ports`, which tries the ports between the hosts of a new cluster. Without `request`, the module returns the differences between the cluster and the inventory, by the facts in `hosts`."),
+        Param::str("request").choices(&["add", "replace", "remove", "restart", "sync", "recover", "restore", "upgrade", "migrate", "move", "certificates", "defrag", "configure", "set", "ports", "verify"]).doc("The operation. The module collects the facts itself, and returns `step`, the file in `roles/etcd/tasks/steps` that this host has to include, and `continues`, whether to call it again afterwards. All hosts of `on` must run the task. `verify` fails unless the cluster takes a write and its voters are healthy. One host runs `defrag` and `configure`, which return the `turns` in which the members of `on` are defragmented or restart with new settings, `set`, which returns the edits and the order of the hosts, and `ports`, which tries the ports between the hosts of a new cluster. Without `request`, the module returns the differences between the cluster and the inventory, by the facts in `hosts`."),
         Param::bool("discard_data").default_bool(false).doc("For `replace`: also replace members whose data is intact."),
         Param::str("since").doc("For `restart`: leave out members that have started since this time, in seconds since 1970."),
         Param::str("confirm").doc("For `recover`, `restore` and `set`: the name of the cluster. Without it, the steps are only shown."),

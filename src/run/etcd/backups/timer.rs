@@ -93,7 +93,7 @@ pub(super) async fn credentials(
     context: &GuardContext,
     member: &SpecMember,
 ) -> Result<Vec<Variables>, String> {
-    let host = Host::open(context, &member.host).await.map_err(|(_, why, _)| why)?;
+    let host = Host::open(context, &member.host).await.map_err(|failed| failed.why)?;
     let (files, login) = match discovery::member_at(context, host, &member.peer).await {
         Some(found) => found.credential_files().await,
         None => (Vec::new(), None),

@@ -7,6 +7,7 @@ use futures::future::join_all;
 use quorate_agent::system::pki::cert::Certificate;
 use quorate_etcd::{Scheme, SpecMember};
 use quorate_planner::clients::auth::{MemberNames, Obstacle};
+use quorate_value::{Value, dict};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -63,14 +64,24 @@ pub(super) async fn member_names(
 ) -> Vec<MemberNames> {
     let members: Vec<&SpecMember> =
         cluster.spec.members.iter().filter(|it| it.client.scheme() == Scheme::Https).collect();
-    let answers = join_all(members.iter().map(|it| on_host(context, &it.host, limit))).await;
-    let names = |(spec, printed): (&&SpecMember, Printed)| {
+    let ask = async |host: &str| {
+        let args = dict! {"data" => crate::run::etcd::inventory::data(&context.scope(host))};
+        let facts = tokio::time::timeout(limit, script::module(context, host, "etcd_facts", args, false));
+        let (printed, facts) = tokio::join!(on_host(context, host, limit), facts);
+        (printed, facts.ok().and_then(|facts| facts.ok()?.get("gateway").cloned()).unwrap_or_default())
+    };
+    let answers = join_all(members.iter().map(|member| ask(&member.host))).await;
+    let names = |(spec, (printed, found)): (&&SpecMember, (Printed, Value))| {
         let member = spec.name.clone().unwrap_or_default();
         // if the host does not answer, the member has the name that Quorate gives it
-        let gateway = printed.file("gateway").map_or_else(|| Some(member.clone()), |pem| common_name(&pem));
+        let gateway = found
+            .get("certificate")
+            .and_then(Value::as_str)
+            .filter(|pem| !pem.is_empty())
+            .map_or_else(|| Some(member.clone()), common_name);
         MemberNames {
             host: spec.host.clone(),
-            gateway: gateway.filter(|_| !printed.has("no_gateway")),
+            gateway: gateway.filter(|_| !found.get("is_off").is_some_and(Value::is_truthy)),
             shares_name: printed.file("etcdctl").and_then(|pem| common_name(&pem)).as_ref() == Some(&member),
             obstacle: obstacle(context.scope(&spec.host), &spec.host, &member),
             member,

@@ -10,7 +10,7 @@ use crate::run::guard::reach::ClusterConnections;
 use crate::run::task::TaskFailure;
 use crate::vars::TaskScope;
 use quorate_planner::clients::{Clients, Fault, operations};
-use quorate_planner::{Facts, Problem, Request, Runtime};
+use quorate_planner::{Facts, Problem, Runtime, Upkeep};
 use quorate_value::{Dict, Value, dict};
 
 /// Returns `turns`: for each host its name, and the etcd clusters that it concerns, each with the hosts of its Patronis.
@@ -98,13 +98,5 @@ fn check_members(
         return Err(cannot(format!("{} is a pod, not a machine", pod.name)));
     }
     let refusal = |it: Problem| cannot(format!("{}{}", it.reason, next_command(&it, &inventories(context))));
-    let mut problems = quorate_planner::findings(facts, &inventory).into_iter();
-    if let Some(problem) = problems.find(|it| it.reason.is_acute() && !inventory.allow_degraded) {
-        return Err(refusal(problem));
-    }
-    if hosts.is_empty() {
-        return Ok(());
-    }
-    let restart = Request::Restart { hosts: hosts.to_vec(), since: None };
-    quorate_planner::plan(facts, &inventory, &restart).map(drop).map_err(refusal)
+    Upkeep::Reboot.plan(facts, &inventory, hosts).map(drop).map_err(refusal)
 }

@@ -55,7 +55,7 @@ pub(super) async fn verify(
         report.extend(found.drain(..).map(|fault| format!("WARNING: {}", fault.with_cure(&options))));
     }
     if session.args.bool("applied") && !session.call.check {
-        let seen = session.look().await;
+        let seen = session.recent_look().await;
         let clients =
             inspected.complete(&context, &session.cluster, &session.reach, &seen, script::TIMEOUT).await;
         for fault in faults(&clients, &wanted(&context, &session.cluster)) {

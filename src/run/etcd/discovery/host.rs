@@ -6,6 +6,7 @@ use crate::run::guard::cluster::GuardContext;
 use base64::Engine as _;
 use futures::future::BoxFuture;
 use quorate_agent::protocol::Job;
+pub(crate) use quorate_doctor::Unexamined;
 use quorate_doctor::{Shell, survey};
 use quorate_etcd::{Access, Address, BoxStream, ClientIdentity, Deadlines, Dialer};
 use quorate_value::{Dict, Value, dict, str_of, to_json};
@@ -25,21 +26,21 @@ pub(crate) struct Host {
     link: Arc<Link>,
 }
 
-/// A host that could not be examined: its name, the reason, and the command that logs in there.
-pub(crate) type Unexamined = (String, String, Shell);
-
 impl Host {
     /// Logs in as root, and finds what the host has of etcd.
     pub(crate) async fn open(context: &GuardContext, name: &str) -> Result<Self, Unexamined> {
-        let failed = |why: &str, shell: &Shell| {
-            let why = why.trim().lines().next().unwrap_or_default();
-            (name.to_owned(), why.split_once(" via ssh: ").map_or(why, |it| it.1).to_owned(), shell.clone())
+        let failed = |why: &str, shell: &Shell, is_up: bool| Unexamined {
+            host: name.to_owned(),
+            why: cause(why),
+            shell: shell.clone(),
+            is_up,
         };
-        let (target, become_) = context.as_root(name).map_err(|why| failed(&why, &Shell::default()))?;
+        let (target, become_) =
+            context.as_root(name).map_err(|why| failed(&why, &Shell::default(), false))?;
         let shell = shell(&target, become_.as_ref());
         let link = context.run.pool.link(&target, become_.as_ref()).await;
-        let link = link.map_err(|error| failed(&error.message, &shell))?;
-        Self::behind(name, link, shell.clone()).await.map_err(|why| failed(&why, &shell))
+        let link = link.map_err(|error| failed(&error.message, &shell, error.is_answer()))?;
+        Self::behind(name, link, shell.clone()).await.map_err(|why| failed(&why, &shell, true))
     }
 
     /// Finds what a helper that runs already sees of etcd.
@@ -85,6 +86,12 @@ impl Host {
         };
         Some(ClientKeys { ca: self.read(&files.ca).await.ok()?.to_vec(), pair })
     }
+}
+
+/// The first line of a message about a connection, without the words that all of them have.
+pub(crate) fn cause(message: &str) -> String {
+    let line = message.trim().lines().next().unwrap_or_default();
+    line.split_once(" via ssh: ").map_or(line, |(_, cause)| cause).to_owned()
 }
 
 /// The command with which the user logs in as Quorate did.

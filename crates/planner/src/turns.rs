@@ -1,0 +1,75 @@
+//! Upkeep that takes members out of service one after another, and changes no member list: in which order, and what
+//! forbids it.
+//!
+//! **Invariant:** a refusal of the last turn comes before the first one. The guard checks each turn again.
+
+use crate::setting::Setting;
+use crate::state::{Host, State};
+use crate::{Defrag, Facts, Inventory, Problem, Reason, advice, findings};
+
+/// Why members take turns.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Upkeep {
+    /// They restart with the settings and the CA of the project: in `sync`, `etcd.yml` and `renew --ca`.
+    Configure,
+    /// They restart with these settings in files of others.
+    Set(Vec<Setting>),
+    /// Those with enough free pages are defragmented.
+    Defrag(Defrag),
+    /// Their hosts reboot.
+    Reboot,
+}
+
+impl Upkeep {
+    /// These hosts in the order of their turns.
+    pub fn plan(
+        &self,
+        facts: &Facts,
+        inventory: &Inventory,
+        hosts: &[String],
+    ) -> Result<Vec<String>, Problem> {
+        // a host may take long to come back
+        if *self == Self::Reboot
+            && !inventory.allow_degraded
+            && let Some(problem) =
+                findings(facts, inventory).into_iter().find(|problem| problem.reason.is_acute())
+        {
+            return Err(problem);
+        }
+        let state = State::new(facts, inventory, &[]);
+        let order = match self {
+            Self::Configure => state.configure_order(hosts),
+            Self::Set(settings) => state.set_order(settings, hosts),
+            Self::Reboot => state.set_order(&[], hosts),
+            Self::Defrag(defrag) => state
+                .check_defrag(*defrag, hosts)
+                .map(|_| state.in_turn(hosts).iter().map(Host::name).collect()),
+        };
+        order.map_err(|reason| advice::for_refusal(facts, inventory, None, reason))
+    }
+}
+
+impl<'a> State<'a> {
+    /// These hosts: members that are not healthy first, and the leader last, so that the leadership changes only once.
+    pub(crate) fn in_turn(&self, names: &[String]) -> Vec<Host<'a>> {
+        let mut hosts = self.named(names);
+        hosts.sort_by_key(|host| {
+            self.entry(&host.wanted.name)
+                .map(|member| (member.is_healthy(), Some(member.id) == self.facts.cluster.leader))
+        });
+        hosts
+    }
+
+    /// Without a quorum, there is none to lose, and the new settings may be the cure.
+    pub(crate) fn configure_order(mut self, names: &[String]) -> Result<Vec<String>, Reason> {
+        let hosts = self.in_turn(names);
+        for host in &hosts {
+            self.check_start(host, true)?;
+            if self.quorum {
+                self.check_absence(host)?;
+            }
+            self.push(crate::Step::Restart(host.name()));
+        }
+        Ok(hosts.iter().map(Host::name).collect())
+    }
+}
