@@ -27,7 +27,7 @@ impl World {
     }
 
     fn quota(&self) -> u64 {
-        if self.has_long_history { STORE } else { QUOTA }
+        if self.has_long_history && self.no_space { STORE } else { QUOTA }
     }
 
     /// The inventory, for a run on these hosts.
