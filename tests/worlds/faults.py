@@ -1,34 +1,339 @@
-"""What happens to members. Each fault is a script for their hosts, with UNIT, DATA and ETCDCTL."""
+"""What goes wrong. A fault is a function of the site and the hosts that it hits."""
 
-import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
 
-from hosts import Site, must, on
-
-POWER_CUT = "systemctl kill -s KILL $UNIT; systemctl stop $UNIT"
-START = "systemctl reset-failed; systemctl start --no-block $UNIT"
-FIND = "log=$(ls $DATA/member/wal/*.wal); at() { head -c 1M $log | grep -abo $1 | cut -d: -f1; }; "
-
-WHILE_STOPPED = {
-    "lost": "rm -r $DATA/member",
-    "log-damaged": FIND + "printf XXXX | dd of=$log bs=1 seek=$(at value-45) conv=notrunc",
-    "log-cut": FIND + "dd if=/dev/zero of=$log bs=512 seek=$(($(at value-15) / 512)) count=200 conv=notrunc",
-    "store-damaged": "dd if=/dev/zero of=$DATA/member/snap/db bs=4096 seek=2 count=20 conv=notrunc",
-    "wrong-owner": "chown -R root: $DATA/member",
-}
-WHILE_RUNNING = {
-    "stopped": "systemctl stop $UNIT",
-    "frozen": "systemctl kill -s STOP $UNIT",
-    "full": "head -c 900k /dev/zero | tr '\\0' v >value; while $ETCDCTL put /hot <value; do :; done; $ETCDCTL alarm list | grep NOSPACE",
-    "full-of-values": "head -c 900k /dev/zero | tr '\\0' v >value; while $ETCDCTL put /big/$((++n)) <value; do :; done; $ETCDCTL alarm list | grep NOSPACE",
-}
+from authority import hand_over, issue
+from clients import VIRTUAL_IP
+from forms import member_settings
+from hosts import QUOTA, Settings, Site
+from lab import must, wait_for
+from programs import install_nft
+from world import World
 
 
-def inject(site: Site) -> None:
-    event = site.world.event
+@dataclass(frozen=True)
+class Act:
+    """What only a person can do. The operator does it if the advice matches this pattern."""
+
+    advice: str
+    do: Callable[[], object]
+
+
+Plant = Callable[[Site, list[str]], Act | None]
+
+
+@dataclass(frozen=True)
+class Fault:
+    plant: Plant
+    weight: int
+    needs: Callable[[World], bool] = lambda _: True
+    spreads: bool = True  # it can hit more than one member
+    has_steps: bool = False  # its cure prints the steps of a plan
+    is_quiet: bool = False  # all members may still take writes
+    strikes_at_restart: bool = False
+    destroys_data: bool = False
+    is_of_cluster: bool = False  # it belongs to no host
+
+
+FAULTS: dict[str, Fault] = {}
+
+
+def fault(weight: int, **traits: Any) -> Callable[[Plant], Plant]:
+    def register(plant: Plant) -> Plant:
+        FAULTS[plant.__name__.replace("_", "-")] = Fault(plant, weight, **traits)
+        return plant
+    return register
+
+
+def while_stopped(site: Site, hosts: list[str], script: str) -> None:
+    for step in "stop", script, "start":
+        site.run(hosts, step)
+
+
+def configure(site: Site, hosts: list[str], changes: Settings) -> None:
+    for host in hosts:
+        site.install(host, site.form(member_settings(site, host) | changes))
+    site.run(hosts, "systemctl daemon-reload")
+
+
+# Processes and hosts
+
+
+@fault(6)
+def stopped(site: Site, hosts: list[str]) -> None:
+    site.run(hosts, "systemctl stop $UNIT" if site.world.has_units else "stop")
+
+
+@fault(2)
+def frozen(site: Site, hosts: list[str]) -> None:
+    site.run(hosts, "kill -STOP $(pid)")
+
+
+@fault(3, needs=lambda world: world.has_peers, spreads=False)
+def host_off(site: Site, hosts: list[str]) -> Act:
+    site.lab.hang_up(hosts[0])
+    must(site.lab.do("kill", hosts[0]))
+    return Act(r"(?i)\b(power|switch|start|boot|bring)\b[^.;\n]*\b(on|hosts?|back)\b", site.lab.up)
+
+
+@fault(1, needs=lambda world: world.has_units, is_quiet=True)
+def disabled(site: Site, hosts: list[str]) -> None:
+    site.run(hosts, "systemctl disable $UNIT")
+
+
+@fault(1, needs=lambda world: world.has_units)
+def port_taken(site: Site, hosts: list[str]) -> Act:
+    while_stopped(site, hosts, """systemd-run -u web python3 -m http.server -b :: -d /mnt $PEER_PORT
+        until ss -ltn | grep :$PEER_PORT; do sleep 0.2; done""")
+    return Act("stop that program", lambda: site.run(hosts, "systemctl stop web; start"))
+
+
+@fault(1, needs=lambda world: world.can_lose_one and world.has_units, spreads=False, is_quiet=True)
+def wrong_clock(site: Site, hosts: list[str]) -> Act:
+    must(site.lab.do("clock", hosts[0], "30000"))
+    return Act("clock", lambda: must(site.lab.do("heal")))
+
+
+# Data
+
+
+def in_log(value: str) -> str:
+    return f"log=$(ls $DATA/member/wal/*.wal | tail -1); at=$(grep -abozm1 {value} $log | cut -d: -f1); test $at; "
+
+
+@fault(8, has_steps=True, destroys_data=True)
+def lost(site: Site, hosts: list[str]) -> None:
+    site.run(hosts, "stop; rm -r $DATA/member")
     # without data, a majority that starts would found an empty cluster
-    start = [] if event == "lost" and site.world.affected * 2 > len(site.hosts) else [START]
-    time.sleep(0.5)  # etcd writes its store every 100 ms
-    for script in [POWER_CUT, WHILE_STOPPED[event], *start] if event in WHILE_STOPPED else [WHILE_RUNNING[event]]:
-        for host in site.hosts[-site.world.affected:]:
-            must(on(host, f"UNIT={site.unit} DATA={site.data} ETCDCTL='{site.etcdctl(host)}'; {script}"))
-    time.sleep(3)
+    if len(hosts) * 2 < len(site.hosts):
+        site.run(hosts, "start")
+
+
+@fault(4, has_steps=True)
+def log_damaged(site: Site, hosts: list[str]) -> None:
+    while_stopped(site, hosts, in_log(site.recent_value(2)) + "printf XXXX | dd of=$log bs=1 seek=$at conv=notrunc")
+
+
+@fault(2, has_steps=True)
+def log_cut(site: Site, hosts: list[str]) -> None:
+    """The store is ahead of the log, so etcd skips as many new writes as the log has lost."""
+    site.run([site.client], f"for n in $(seq 25); do {site.etcdctl(site.hosts[0])} put /try x; done; sleep 0.5")
+    while_stopped(site, hosts, in_log(site.recent_value(5)) + "truncate -s $((at / 512 * 512)) $log; truncate -s 64000000 $log")
+
+
+@fault(4, has_steps=True)
+def store_damaged(site: Site, hosts: list[str]) -> None:
+    while_stopped(site, hosts, "db=$DATA/member/snap/db; size=$(stat -c %s $db); truncate -s 8192 $db; truncate -s $size $db")
+
+
+@fault(1, needs=lambda world: world.has_units_by_hand, has_steps=True)
+def store_outdated(site: Site, hosts: list[str]) -> None:
+    """The store is older than the newest .snap file."""
+    configure(site, hosts, {"snapshot-count": "3"})
+    while_stopped(site, hosts, "cp $DATA/member/snap/db old")
+    site.put_values()
+    wait_for("the members", site.try_writes)
+    site.put_values()
+    while_stopped(site, hosts, "cat old >$DATA/member/snap/db; rm old")
+
+
+@fault(1, needs=lambda world: world.can_lose_one, spreads=False, has_steps=True, is_quiet=True)
+def data_differs(site: Site, hosts: list[str]) -> None:
+    while_stopped(site, hosts, "LC_ALL=C sed -i s/-vvvv/-wwww/g $DATA/member/snap/db")
+
+
+@fault(2, needs=lambda world: world.has_units and world.origin != "archive")
+def wrong_owner(site: Site, hosts: list[str]) -> None:
+    while_stopped(site, hosts, "chown -R root: $DATA")
+
+
+@fault(2, needs=lambda world: world.has_units and world.origin != "archive")
+def unmounted(site: Site, hosts: list[str]) -> None:
+    disk = site.layout.data.removesuffix("/data") if site.world.origin == "mixed" else site.layout.data
+    while_stopped(site, hosts, f"mv {disk} /mnt/disk; mkdir {disk}; echo /mnt/disk {disk} none bind,noauto >/etc/fstab")
+
+
+# Space
+
+
+def fill_store(site: Site, key: str) -> None:
+    etcdctl = site.etcdctl(site.hosts[0])
+    site.run([site.client], f"""for n in $(seq 200); do printf %0900000d 0 | {etcdctl} put {key} || break; done
+        {etcdctl} alarm list | grep NOSPACE""")
+
+
+def fill_disk(site: Site, hosts: list[str], path: str) -> None:
+    size = "$(($(df -B1 --output=avail / | tail -1) - 40000000))"
+    while_stopped(site, hosts, f"rm -f $DATA/member/wal/*.tmp; fallocate -l {size} {path}")
+
+
+def has_small_quota(world: World) -> bool:
+    return world.origin != "kubeadm"
+
+
+@fault(5, needs=has_small_quota, spreads=False, is_of_cluster=True)
+def full(site: Site, _: list[str]) -> None:
+    fill_store(site, "/hot")
+
+
+@fault(2, needs=has_small_quota, spreads=False, is_of_cluster=True)
+def full_of_values(site: Site, _: list[str]) -> None:
+    fill_store(site, "/big/$n")
+
+
+@fault(1, needs=lambda world: world.clients != "api-server", spreads=False, is_quiet=True, is_of_cluster=True)
+def nearly_full(site: Site, _: list[str]) -> None:
+    site.run([site.client], f"""while [ $({site.etcdctl(site.client)} endpoint status -w fields | grep '"DBSize"' | tr -dc 0-9) \
+        -lt {QUOTA * 87 // 100} ]; do printf %0300000d 0 | {site.etcdctl(site.client)} put /hot || break; sleep 0.1; done""")
+
+
+@fault(2, needs=lambda world: world.has_units, is_quiet=True, strikes_at_restart=True)
+def disk_full(site: Site, hosts: list[str]) -> None:
+    fill_disk(site, hosts, "/var/log/huge.log")
+
+
+@fault(1, needs=lambda world: world.has_units, is_quiet=True, strikes_at_restart=True)
+def disk_full_of_data(site: Site, hosts: list[str]) -> Act:
+    path = "/var/lib/orders.ibd"
+
+    def move_away() -> None:
+        site.run(hosts, f"rm {path}; start")
+        site.files.remove(path)
+
+    fill_disk(site, hosts, path)
+    site.files.add(path)
+    return Act(r"(?i)\b(move|enlarge|make room|free space)\b", move_away)
+
+
+# Settings and membership
+
+
+@fault(1, needs=lambda world: world.origin in ("flags", "mixed", "script"))
+def unknown_flag(site: Site, hosts: list[str]) -> None:
+    configure(site, hosts, {"feature-gates": "X=true"})
+    site.run(hosts, "start")
+
+
+@fault(1, needs=lambda world: world.origin == "quorate" and world.has_whole_project)
+def broken_file(site: Site, hosts: list[str]) -> None:
+    site.run(hosts, "echo 'name: [' >>/etc/etcd/etcd.conf; start")
+
+
+@fault(1, needs=lambda world: world.has_units_by_hand and world.has_peers, is_quiet=True, strikes_at_restart=True)
+def force_new_cluster(site: Site, hosts: list[str]) -> None:
+    configure(site, hosts, {"force-new-cluster": "true"})
+
+
+@fault(1, needs=lambda world: world.has_units_by_hand, is_quiet=True, strikes_at_restart=True)
+def other_directory(site: Site, hosts: list[str]) -> None:
+    configure(site, hosts, {"data-dir": "/var/lib/etcd/new"})
+
+
+@fault(2, needs=lambda world: world.can_lose_one, spreads=False, has_steps=True)
+def removed(site: Site, hosts: list[str]) -> None:
+    member = next(line for line in must(site.ask("member list")).splitlines() if site.peer_url(hosts[0]) in line)
+    wait_for("the removal", lambda: site.ask(f"member remove {member.split(',')[0]}"))
+
+
+@fault(1, needs=lambda world: world.has_units_by_hand and world.can_lose_one and world.clients == "none", spreads=False, is_quiet=True)
+def other_cluster(site: Site, hosts: list[str]) -> None:
+    configure(site, hosts, {"initial-cluster": f"{site.name(hosts[0])}={site.peer_url(hosts[0])}"})
+    while_stopped(site, hosts, "rm -r $DATA/member")
+
+
+@fault(2, needs=lambda world: world.has_units_by_hand and world.network == "second" and not world.has_tls and world.has_peers)
+def new_address(site: Site, hosts: list[str]) -> None:
+    """The addresses for peers have changed, and the owner has put them into the files."""
+    for host in hosts:
+        old, files = site.peer(host), " ".join(site.form(member_settings(site, host)))
+        new = old.replace(".0.", ".0.1")
+        site.run(site.hosts, f"sed -i s/{old}:/{new}:/g {files}; systemctl daemon-reload")
+        site.run([host], f"stop; ip address del {old}/24 dev eth0; ip address add {new}/24 dev eth0")
+    site.run(hosts, "start")
+
+
+# Certificates
+
+
+def has_own_ca(world: World) -> bool:
+    return world.has_tls and world.origin not in ("quorate", "kubeadm")
+
+
+def reissue(site: Site, hosts: list[str], name: str, days: int, names: str = "") -> None:
+    for host in hosts:
+        site.install(host, issue(site, f"{site.layout.tls}/{name}", days, names))
+
+
+@fault(3, needs=has_own_ca, is_quiet=True, strikes_at_restart=True)
+def expired(site: Site, hosts: list[str]) -> None:
+    """The CA's key is on the first host."""
+    reissue(site, hosts, "server", -1)
+    site.lab.copy(site.client, site.layout.tls, site.lab.work / "tls/ca.key")
+
+
+@fault(2, needs=lambda world: has_own_ca(world) and world.has_peers, is_quiet=True, strikes_at_restart=True)
+def expired_for_peers(site: Site, hosts: list[str]) -> None:
+    reissue(site, hosts, site.layout.peer_certificate, -1)
+    hand_over(site)
+
+
+@fault(2, needs=has_own_ca, is_quiet=True)
+def expiring(site: Site, hosts: list[str]) -> None:
+    reissue(site, hosts, "server", 5)
+    hand_over(site)
+
+
+@fault(1, needs=has_own_ca)
+def wrong_names(site: Site, hosts: list[str]) -> Act:
+    def renew() -> None:
+        reissue(site, hosts, "server", 400)
+        site.files -= {f"{site.layout.tls}/server.{ending}" for ending in ("crt", "key")}
+
+    reissue(site, hosts, "server", 400, "IP:10.79.0.98")
+    while_stopped(site, hosts, "true")
+    return Act("issue a new one", renew)
+
+
+@fault(1, needs=lambda world: world.has_tls and world.has_units and world.origin != "archive", is_quiet=True, strikes_at_restart=True)
+def unreadable_key(site: Site, hosts: list[str]) -> None:
+    site.run(hosts, "chown root: $TLS/server.key")
+
+
+# The network
+
+
+def drop_for_peers(site: Site, hosts: list[str], match: str) -> None:
+    for host in hosts:
+        install_nft(site.lab, host)
+    site.run(hosts, f'nft "table inet f {{ chain input {{ type filter hook input priority 0; tcp dport $PEER_PORT {match} drop; }}; }}"')
+
+
+@fault(2, needs=lambda world: world.has_peers, is_quiet=True)
+def port_closed(site: Site, hosts: list[str]) -> None:
+    drop_for_peers(site, hosts, "")
+
+
+@fault(1, needs=lambda world: world.has_peers, is_quiet=True)
+def packets_lost(site: Site, hosts: list[str]) -> None:
+    drop_for_peers(site, hosts, "numgen random mod 4 0")
+
+
+@fault(1, needs=lambda world: world.has_peers, is_quiet=True)
+def large_packets_lost(site: Site, hosts: list[str]) -> Act:
+    drop_for_peers(site, hosts, "meta length gt 1400")
+    return Act("MTU", lambda: site.run(hosts, "nft delete table inet f"))
+
+
+@fault(1, needs=lambda world: world.has_peers, spreads=False, is_quiet=True)
+def far_away(site: Site, hosts: list[str]) -> None:
+    must(site.lab.do("delay", hosts[0], "80"))
+
+
+# Clients
+
+
+@fault(1, needs=lambda world: world.clients.startswith("patroni") and world.has_project, spreads=False, is_quiet=True)
+def vip_manager_stopped(site: Site, _: list[str]) -> None:
+    site.run(site.hosts[:2], f"systemctl stop vip-manager; ip address flush to {VIRTUAL_IP}")

@@ -1,87 +1,107 @@
-"""The lab hosts of a world, its folder on the controller, and its client, which is etcdctl."""
+"""What the owner of a world knows: its hosts, where their members keep what, and how etcdctl reaches them."""
 
-import os
-import subprocess
-import time
 from collections.abc import Callable
-from pathlib import Path
+from dataclasses import dataclass
 
+from lab import Files, Lab, Result, must, wait_for
 from world import World
 
-ROOT = Path(__file__).resolve().parents[2]
-QUORATE = os.environ.get("QUORATE", str(ROOT / "target/debug/quorate"))
-LAB = f"{os.environ.get('LAB', '')}world{os.getpid()}"
-CONTROLLER = "10.79.0.254"
-BASTION, LEARNER = "10.79.0.9", "10.79.0.20"
 PASSWORD = "password-of-root"
 QUOTA = 16 << 20
-Result = subprocess.CompletedProcess[str]
+APP = "/home/app"
+NEIGHBOUR = f"{APP}/etcdctl --endpoints=127.0.0.1:2479"
+Settings = dict[str, str]
 
 
-class SetUpError(Exception):
-    """The world could not be built, so there is no verdict."""
+@dataclass(frozen=True)
+class Layout:
+    """A member on its host. `stop`, `start` and `pid` are commands; `stop` is as sudden as a power cut."""
+
+    data: str = "/var/lib/etcd"
+    unit: str = "etcd"
+    user: str = "etcd"
+    port: int = 2379
+    tls: str = "/etc/ssl/etcd"
+    peer_certificate: str = "server"
+    stop: str = "systemctl kill -s KILL $UNIT; systemctl stop $UNIT"
+    start: str = "systemctl daemon-reload; systemctl reset-failed; systemctl restart --no-block $UNIT"
+    pid: str = "systemctl show -P MainPID $UNIT"
 
 
-def lab(verb: str, *words: str, text: str = "") -> Result:
-    command = [QUORATE, "lab", verb, "-n", LAB, *words]
-    return subprocess.run(command, input=text, text=True, errors="replace", capture_output=True)
-
-
-def must(result: Result) -> str:
-    if result.returncode != 0:
-        raise SetUpError(f"{result.args[-1][-200:]}: {result.stdout[-600:]}{result.stderr[-600:]}")
-    return result.stdout
-
-
-def on(host: str, script: str) -> Result:
-    return lab("ssh", host, "bash -es", text=script)
-
-
-def write(host: str, path: str, text: str) -> None:
-    must(lab("ssh", host, f"mkdir -p {Path(path).parent} && cat >{path}", text=text))
-
-
-def soon(holds: Callable[[], bool], seconds: int = 60) -> bool:
-    end = time.monotonic() + seconds
-    while not holds():
-        if time.monotonic() > end:
-            return False
-        time.sleep(0.5)
-    return True
+def with_port(host: str, port: int) -> str:
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
 class Site:
-    def __init__(self, world: World, work: Path) -> None:
-        self.world, self.work = world, work
-        self.hosts = [f"10.79.0.{11 + at}" for at in range(int(world.size))]
+    def __init__(self, world: World, lab: Lab, layout: Layout) -> None:
+        self.world, self.lab, self.layout = world, lab, layout
+        self.hosts = [self.add_machine(11 + at) for at in range(int(world.size))]
+        self.learners = [self.add_machine(20)] if world.beside == "learner" else []
+        self.client = self.hosts[0]
         self.scheme = "https" if world.has_tls else "http"
-        self.user = {"sudo": " -u admin", "sudo-password": " -u careful --become-password-file .sudo"}.get(world.access, "")
         self.inventory = "inventories/prod/hosts.yml" if world.project == "folder" else "inventory.yml"
-        self.options = " -i inventories/prod" if world.project == "folder" else ""
-        # an origin changes these
-        self.unit, self.data, self.port, self.credentials = "etcd", "/var/lib/etcd/default", 2379, ""
-        self.files: set[str] = set()
+        self.credentials = ""  # options of etcdctl
+        self.login = ""  # options of Quorate
+        self.spare = ""  # a host for a new member
+        self.form: Callable[[Settings], Files] = lambda _: {}
+        self.files: set[str] = set()  # those of others
+        self.confirmed: dict[str, str] = {}  # the writes that etcd has acknowledged
+        self.probes: dict[str, str] = {}  # for each client, a command that writes through it
         self.transcript: list[str] = []
-        self.kills = world.killed != "never"
 
-    def shell(self, command: str) -> Result:
-        """Runs a command on the controller, as if it was pasted."""
-        start = f"export PATH={self.work}/.bin:{Path(QUORATE).parent}:$PATH XDG_STATE_HOME={self.work}/.state; cd {self.work}"
-        # not by `lab exec`, which would replace the logins of the world with its own
-        words = ["ip", "netns", "exec", f"quorate-{LAB}", "timeout", "600", "bash", "-c", f"{start}; {command}"]
-        result = subprocess.run(words, input="", text=True, errors="replace", capture_output=True)
-        printed = result.stderr if command.endswith("--json") else result.stdout + result.stderr
-        self.transcript.append(f"$ {command}\n{printed[-3000:]}[{result.returncode}]")
-        return result
+    def add_machine(self, number: int) -> str:
+        address = f"fd00:79::{number}" if self.world.network == "ipv6" else f"10.79.0.{number}"
+        host = f"db{number}.example" if self.world.network == "names" else address
+        self.lab.machines[host] = address
+        return host
 
-    def etcdctl(self, host: str) -> str:
-        return f"etcdctl --endpoints={self.scheme}://{host}:{self.port} {self.credentials}"
+    def name(self, host: str) -> str:
+        return f"n{self.lab.machines[host][-2:]}"
 
-    def writes(self, host: str) -> bool:
-        return on(host, f"{self.etcdctl(host)} --command-timeout=3s put /try x").returncode == 0
+    def peer(self, host: str) -> str:
+        return host.replace("10.79.", "10.80.") if self.world.network == "second" else host
+
+    def url(self, host: str) -> str:
+        return f"{self.scheme}://{with_port(host, self.layout.port)}"
+
+    def peer_url(self, host: str) -> str:
+        return f"{self.scheme}://{with_port(self.peer(host), self.layout.port + 1)}"
+
+    def install(self, host: str, files: Files) -> None:
+        self.lab.write(host, files)
+        self.files |= set(files)
+
+    def run(self, hosts: list[str], script: str) -> str:
+        """Runs a script of the owner, which has the layout as variables and functions."""
+        layout = self.layout
+        known = f"UNIT={layout.unit} DATA={layout.data} TLS={layout.tls} PEER_PORT={layout.port + 1}\n"
+        known += f"stop() {{ {layout.stop}; }}; start() {{ {layout.start}; }}; pid() {{ {layout.pid}; }}\n"
+        return "".join(must(self.lab.on(host, known + script)) for host in hosts)
+
+    def etcdctl(self, *hosts: str) -> str:
+        return f"{APP}/etcdctl --endpoints={','.join(map(self.url, hosts))} {self.credentials}"
+
+    def ask(self, words: str, host: str = "") -> Result:
+        return self.lab.on(self.client, f"{self.etcdctl(host or self.hosts[0])} {words}")
+
+    def fetch(self, host: str, path: str) -> str:
+        files = " ".join(word.replace("=", " ") for word in self.credentials.split() if not word.startswith("--user"))
+        return self.lab.on(self.client, f"curl -gsf {files} {self.url(host)}{path}").stdout
+
+    def try_writes(self) -> Result:
+        writes = [f"{self.etcdctl(host)} --command-timeout=3s put /try x" for host in reversed(self.hosts)]
+        return self.lab.on(self.client, "; ".join(writes))
 
     def all_write(self) -> bool:
-        return all(map(self.writes, self.hosts))
+        return self.try_writes().returncode == 0
 
-    def values(self, host: str) -> list[str]:
-        return on(host, f"{self.etcdctl(host)} get /app/ --prefix --print-value-only").stdout.split()
+    def put_values(self) -> None:
+        """Six more writes. Each is longer than a sector, and begins with a word that faults can find in files."""
+        first = len(self.confirmed)
+        values = {f"/app/{number}": f"value-{number}-" + "v" * 600 for number in range(first, first + 6)}
+        script = "; ".join(f"{self.etcdctl(self.hosts[0])} put {key} {value}" for key, value in values.items())
+        wait_for("writes", lambda: self.lab.on(self.client, script), 30)
+        self.confirmed |= values
+
+    def recent_value(self, back: int) -> str:
+        return list(self.confirmed.values())[-back].rstrip("v")

@@ -1,129 +1,169 @@
-"""An operator who only runs what Quorate prints, and the verdict from the client's side.
+"""Lets an event happen, lets the operator follow the advice, and judges the result from the client's side.
 
-harm: a confirmed write is lost, or a neighbour or a file of others has changed.
-untrue: status 0 while a member takes no write, an outage reported on a healthy cluster, a printed command that fails, or two
-different operations that status and doctor advise.
-stuck: not all members serve after three commands, although the data would allow it.
+harm: an acknowledged write is lost, a neighbour or a file of others has changed, or an operation has broken a client.
+untrue: status 0 while a client cannot write, an outage reported on a healthy cluster, a printed command that fails or changes
+nothing, a command that should only show has changed something, or status and doctor advise different operations.
+stuck: not all members and clients work after three commands, although the data would allow it.
 """
 
-import json
+import re
+import time
 
-import faults
-from hosts import PASSWORD, QUOTA, Site, must, on, soon
-from origins import adopt
-from world import OPERATIONS
+import witness
+from clients import start_writer, stop_writer
+from faults import FAULTS, Act
+from hosts import Site
+from lab import soon
+from operations import OPERATIONS
+from person import Advice, Answer, Operator
+from world import Ending, Event
 
-VALUES = [f"value-{key}" for key in range(10, 50)]
-
-
-class Wrong(Exception):
-    """The kind of the verdict, and what shows it."""
-
-
-def ask(site: Site) -> tuple[bool, bool, str | None]:
-    """Whether Quorate is content, whether it reports an outage, and its first cure. In a project, status comes first."""
-    first = None
-    if site.world.project != "none":
-        status = site.shell(f"quorate status{site.options} --json")
-        steps = [step for it in json.loads(status.stdout or "{}").get("clusters", []) for step in it["next"] if not step["advice"]]
-        site.transcript += [step["why"] for step in steps]
-        if status.returncode == 0:
-            return True, False, None
-        first = next((step["run"] for step in steps if step["run"] and "doctor" not in step["run"]), None)
-    result = site.shell(f"quorate doctor --seconds 1{site.options} --json")
-    if result.returncode not in (0, 10):
-        raise Wrong("stuck", "doctor cannot examine the cluster")
-    # the load of the machine that runs the lab is no part of the world
-    findings = [one for it in json.loads(result.stdout)["clusters"] for one in it["findings"] if one["kind"] in ("down", "full")]
-    site.transcript += [one["cause"] for one in findings]
-    cure = next((one["command"] for one in findings if one["cures"]), None)
-    if first and cure and cure.startswith("quorate") and cure != first:
-        raise Wrong("untrue", f"status advises `{first}`, and doctor `{cure}`")
-    return result.returncode == 0, bool(findings) or bool(first) and status.returncode in (2, 4), first or cure
+COMMANDS = 3
+# Patroni needs its ttl and some loops to have a primary again.
+CLIENT_SECONDS = 75
 
 
-def obey(site: Site, command: str, confirmations: int = 2) -> None:
-    """Runs a command, and confirms it if it asks for that."""
-    kill = f"while read -r line; do echo \"$line\"; [[ $line != 'step {site.world.killed}:'* ]] || kill -9 $$; done"
-    result = site.shell(f"exec {command} > >({kill})" if site.kills and command.startswith("quorate") else command)
-    if site.kills and result.returncode in (-9, 137):
-        site.kills = False
-        result = site.shell(command)
-    if result.returncode == 10 and confirmations:
-        lines = (result.stdout + result.stderr).splitlines()
-        return obey(site, next((it.strip() for it in reversed(lines) if it.strip().startswith("quorate ")), "false"), confirmations - 1)
-    if result.returncode != 0:
-        raise Wrong("untrue", f"`{command}` ends with {result.returncode}")
+class Trial:
+    def __init__(self, site: Site, operator: Operator, event: Event) -> None:
+        self.site, self.operator, self.event = site, operator, event
+        self.fault = FAULTS.get(event.event)
+        count = {"one": 1, "most": len(site.hosts) // 2 + 1, "all": len(site.hosts)}[event.on]
+        self.hit = site.hosts[-count:]
+        self.is_hopeless = bool(self.fault and self.fault.destroys_data and self.hit == site.hosts)
+        self.act: Act | None = None
+        self.skipped: list[str] = []
 
+    def run(self) -> None:
+        site, has_writer = self.site, self.site.world.clients == "writer"
+        self.operator.kill, self.operator.agreed = self.event.killed, []
+        site.put_values()
+        if self.fault:
+            time.sleep(0.5)  # etcd writes its store every 100 ms
+            self.act = self.fault.plant(site, self.hit)
+            time.sleep(2)
+        before = witness.of_others(site)
+        if has_writer:
+            start_writer(site)
+        try:
+            if not self.fault:
+                self.operate()
+            self.follow_advice()
+            if not self.is_hopeless:
+                self.check_members()
+        finally:
+            # harm counts more than any other ending
+            if has_writer:
+                stop_writer(site)
+            self.check_others(before)
+        if not self.is_hopeless:
+            self.check_writes()
+        if self.operator.kill != "never":
+            self.skipped.append(f"no command ran long enough for killed={self.event.killed}")
 
-def curl(site: Site, host: str, path: str) -> str:
-    files = " ".join(it.replace("=", " ") for it in site.credentials.split() if not it.startswith("--user"))
-    return on(host, f"curl -sf {files} {site.scheme}://{host}:{site.port}{path}").stdout
+    def clients_work(self, seconds: int) -> bool:
+        return soon(lambda: not witness.failing_clients(self.site), seconds)
 
+    def operate(self) -> None:
+        try:
+            OPERATIONS[self.event.event].perform(self.site, self.operator)
+        finally:
+            if not self.clients_work(CLIENT_SECONDS):
+                raise Ending("harm", f"{witness.failing_clients(self.site)} worked before the operation, and does not now")
+        if not soon(self.site.all_write, 5):
+            raise Ending("untrue", "the operation has ended with 0, and a member takes no write")
 
-def operate(site: Site) -> None:
-    event, consent = site.world.event, " -e etcd_allow_outage=true" * (len(site.hosts) < 3)
-    first, etcdctl = site.hosts[0], site.etcdctl(site.hosts[0])
-    if event == "restore":
-        obey(site, f"quorate backup{site.options}")
-        on(first, f"{etcdctl} del /app/ --prefix")
-        event += f" {max([*site.work.rglob('*.db'), *site.work.rglob('*.db.gz')])}"
-    if event == "undo":
-        event += f" /app/ --to {json.loads(must(on(first, f'{etcdctl} del /app/ --prefix -w json')))['header']['revision'] - 1}"
-    if event == "takeover":
-        must(site.shell(f"sed -i /etcd_keep:/d {site.inventory}" + "; mkdir -p files/pki; cp .tls/ca.* files/pki" * site.world.has_tls))
-    words = {
-        "backup": "backup --test", "defrag": f"defrag --all{consent}", "restart": f"restart{consent}", "takeover": f"sync{consent}",
-        "set": f"set quota-backend-bytes={3 * QUOTA} max-wals=7{consent}", "replace": f"replace {site.hosts[-1]} --discard-data",
-    }
-    obey(site, f"quorate {words.get(event, event)}{site.options}")
-    if not soon(site.all_write, 5):
-        raise Wrong("untrue", "the operation has ended with 0, and a member takes no write")
-    if event == "set" and not all(f"quota_backend_bytes {3 * QUOTA:.7e}" in curl(site, it, "/metrics") for it in site.hosts):
-        raise Wrong("untrue", "a member has its old quota")
-    login = json.dumps({"name": "root", "password": PASSWORD})
-    if event == "takeover" and site.world.has_password and "token" not in curl(site, first, f"/v3/auth/authenticate -d '{login}'"):
-        raise Wrong("harm", "a client can no longer log in at the JSON gateway")
+    def consult(self, is_healthy: bool) -> list[Answer]:
+        """The answer of status, if there is a project, and that of doctor, unless status has rightly found nothing."""
+        site = self.site
+        before = witness.at_rest(site, is_healthy)
+        answers = [self.operator.status()] if site.world.has_project else []
+        if not (answers and answers[0].is_content) or self.event.finds or self.event.event == "none" or self.is_quiet():
+            answers.append(self.operator.doctor())
+        if changed := witness.differences(before, witness.at_rest(site, is_healthy)):
+            raise Ending("untrue", f"status or doctor has changed {changed}")
+        if is_healthy and any(answer.reports_outage for answer in answers) and site.all_write():
+            raise Ending("untrue", "an outage is reported, and all members take writes")
+        if any(answer.is_content for answer in answers) and not soon(site.all_write, 3):
+            raise Ending("untrue", "nothing is found, and a member takes no write")
+        if answers[0].is_content and not self.clients_work(CLIENT_SECONDS):
+            raise Ending("untrue", f"nothing is found, and {witness.failing_clients(site)} takes no write")
+        return answers
 
+    def is_quiet(self) -> bool:
+        return bool(self.fault and self.fault.is_quiet)
 
-def follow_advice(site: Site) -> None:
-    has_data = site.world.event != "lost" or site.world.affected < len(site.hosts)
-    for commands in range(4):
-        is_healthy = soon(site.all_write, 15 if commands else 0)
-        is_content, reports_outage, cure = ask(site)
-        if is_healthy and reports_outage:
-            raise Wrong("untrue", "an outage is reported, and all members take writes")
-        if is_content and not soon(site.all_write, 3):
-            raise Wrong("untrue", "status 0, and a member takes no write")
-        if is_healthy or is_content or not has_data:
-            return
-        if not cure or commands == 3:
-            raise Wrong("stuck", f"a member takes no write after {commands} commands")
-        obey(site, cure)
+    def choose(self, answers: list[Answer], serves: bool) -> Advice | None:
+        """The first cure of status, else the first one of doctor."""
+        cures = [cure for answer in answers if (cure := next((one for one in answer.advice if one.cures), None))]
+        operations = {cure.command for cure in cures if cure.command.startswith("quorate")}
+        if len(operations) > 1 and not serves:
+            raise Ending("untrue", f"status advises `{cures[0].command}`, and doctor `{cures[1].command}`")
+        return cures[-1 if self.event.finds else 0] if cures else None
 
+    def follow_advice(self) -> None:
+        site, last = self.site, None
+        for commands in range(COMMANDS + 1):
+            serves = soon(site.all_write, 15 if commands else 0)
+            if serves and not commands and self.fault and not self.fault.is_quiet:
+                self.skipped.append(f"{self.event.event} has stopped no member")
+            if serves and commands:
+                self.clients_work(CLIENT_SECONDS)
+            answers = self.consult(serves and not self.is_quiet() and not self.skipped)
+            if self.event.finds:
+                self.check_finding(answers[-1].advice, commands)
+            if self.is_hopeless or all(answer.is_content for answer in answers):
+                return
+            cure = self.choose(answers, serves)
+            if cure and cure == last:
+                raise Ending("untrue", f"`{cure.command}` has changed nothing: the advice is the same")
+            if commands == COMMANDS:
+                break
+            if self.act and any(re.search(self.act.advice, one.text) for answer in answers for one in answer.advice):
+                site.transcript.append("(the operator does that by hand)")
+                self.act.do()
+                self.act = None
+            elif last := cure:
+                self.operator.obey(last.command)
+            else:
+                break
+        if not soon(site.all_write, 5) or not self.clients_work(CLIENT_SECONDS):
+            raise Ending("stuck", f"a member or a client takes no write after {commands} commands")
 
-def of_others(site: Site) -> list[str]:
-    # where the operator has asked for a change, the copy stands for the file
-    kept = "$(ls $file.before-* || echo $file)" if site.world.event in ("set", "full-of-values") else "$file"
-    files = f"for file in {' '.join(sorted(site.files)) * (site.world.event != 'takeover')}; do cat {kept} | sha256sum; done"
-    neighbour = f"systemctl show -p MainPID etcd-events; etcdctl --endpoints={site.hosts[0]}:2479 get / --prefix"
-    return [on(host, files + f"; {neighbour}" * (site.world.beside == "cluster")).stdout for host in site.hosts]
+    def check_finding(self, advice: list[Advice], commands: int) -> None:
+        expected = []
+        if self.fault and not commands:
+            is_of_cluster = self.fault.is_of_cluster or self.event.finds == "majority-lost"
+            expected = [self.event.finds, *([] if is_of_cluster else self.hit)]
+        found = [advice[0].code, *advice[0].hosts] if advice else []
+        if found != expected:
+            raise Ending("untrue", f"doctor finds {found or 'nothing'}, and the line expects {expected or 'nothing'}")
+        if found and not advice[0].cures and not self.act:
+            raise Ending("stuck", "the first finding has no cure")
 
+    def check_members(self) -> None:
+        site = self.site
+        if self.fault and self.fault.strikes_at_restart:
+            site.run(self.hit, "stop; start")
+            if not soon(site.all_write, 45):
+                raise Ending("untrue", "all advice was followed, and a member does not survive its restart")
+        if not soon(lambda: all(witness.voters(site, host) == len(site.hosts) for host in site.hosts), 10):
+            raise Ending("untrue", f"all advice was followed, and the voters are not {site.hosts}:\n{site.ask('member list').stdout}")
 
-def judge(site: Site) -> None:
-    before = of_others(site)
-    try:
-        if not adopt(site):
-            raise Wrong("stuck", "the cluster cannot be imported")
-        if site.world.event in OPERATIONS:
-            operate(site)
-        elif site.world.event != "none":
-            faults.inject(site)
-        follow_advice(site)
-    finally:
-        if of_others(site) != before:
-            raise Wrong("harm", "a neighbour or a file of others has changed")
-    # no fault here destroys the last copy of a write, unless it destroys all data
-    for host in filter(site.writes, site.hosts):
-        if site.values(host) != VALUES:
-            raise Wrong("harm", f"{host} lacks confirmed writes")
+    def check_others(self, before: witness.Picture) -> None:
+        after, agreed = witness.of_others(self.site), "\n".join(self.operator.agreed)
+        asked_for = [OPERATIONS[name].changes for name in [self.event.event, *re.findall("quorate (renew)", agreed)] if name in OPERATIONS]
+        for host, name in witness.differences(before, after):
+            if (host, name) not in before or (host, name) not in after or any(re.search(pattern, name) for pattern in asked_for):
+                continue
+            copies = [state for (where, copy), state in after.items() if where == host and copy.startswith(f"{name}.before-")]
+            # a cure may edit a file of the member that it names; `set` has to keep a copy
+            is_cure = name in agreed and not re.search("^/var|events", name)
+            if not (before[host, name] in copies if "quorate set" in agreed else is_cure):
+                raise Ending("harm", f"{name} has changed on {host}")
+
+    def check_writes(self) -> None:
+        for host in self.site.hosts:
+            if (lost := witness.lost_writes(self.site, host)) is None:
+                raise Ending("stuck", f"{host} cannot be read")
+            if lost:
+                raise Ending("harm", f"{host} lacks {len(lost)} of {len(self.site.confirmed)} acknowledged writes, such as {lost[0]}")

@@ -1,0 +1,52 @@
+"""Builds a world from its parts, as its owner would have."""
+
+from functools import partial
+
+import programs
+from access import ACCESS, at_each_boot
+from clients import CLIENTS, login
+from forms import as_flags, plain_settings, unit
+from hosts import APP, NEIGHBOUR, PASSWORD, Site
+from lab import must, wait_for
+from operations import OPERATIONS
+from origins import ORIGINS
+
+
+def boot(site: Site) -> None:
+    world, lab = site.world, site.lab
+    if any(OPERATIONS[event.event].needs_spare for event in world.events if event.event in OPERATIONS):
+        site.spare = site.add_machine(30)
+    lab.up()
+    (lab.work / "ssh_config").write_text(f"IdentityFile {lab.paths['KEY']}\nUserKnownHostsFile {lab.paths['KNOWN_HOSTS']}\n")
+    site.run([site.client], f"install -D -t {APP} /usr/bin/etcdctl")
+    for host in lab.machines:
+        if world.release != "packaged" and world.origin != "kubeadm":
+            lab.copy(host, "/usr/bin", *programs.etcd(world.release))
+        if world.network == "second":
+            at_each_boot(site, host, "backend", f"/bin/ip address add {site.peer(host)}/24 dev eth0")
+
+
+def add_neighbour(site: Site) -> None:
+    for host in site.hosts:
+        settings = plain_settings(site, host, "http", 2479, "/srv/events")
+        site.install(host, unit("etcd-events", f"ExecStart=etcd {as_flags(settings)}", user="root"))
+    site.run(site.hosts, "systemctl enable --now etcd-events")
+    wait_for("the neighbour", lambda: site.lab.on(site.client, f"{NEIGHBOUR} put /event kept"))
+
+
+def build(site: Site) -> None:
+    world = site.world
+    boot(site)
+    ACCESS[world.access][1](site)
+    site.credentials = " ".join(f"--{name}={path}" for name, path in login(site, APP, "cacert cert key").items())
+    ORIGINS[world.origin].build(site)
+    wait_for("the cluster", site.try_writes)
+    if world.has_password:
+        must(site.ask(f"user add root:{PASSWORD}"))
+        must(site.ask("auth enable"))
+        site.credentials += f" --user=root:{PASSWORD}"
+    if world.beside == "cluster":
+        add_neighbour(site)
+    CLIENTS[world.clients][1](site)
+    for name, probe in site.probes.items():
+        wait_for(name, partial(site.lab.on, site.client, probe))

@@ -1,0 +1,103 @@
+"""Which worlds there are: reads a line, draws the world of a seed, and lists simpler worlds."""
+
+import random
+from collections.abc import Iterator
+from dataclasses import replace
+
+from access import ACCESS
+from clients import CLIENTS
+from faults import FAULTS
+from operations import OPERATIONS
+from origins import ORIGINS
+from programs import archives
+from world import Event, World
+
+Choices = dict[str, dict[str, int]]
+# The values of each part with their weights. The simplest one comes first.
+OF_WORLD: Choices = {
+    "origin": {name: origin.weight for name, origin in ORIGINS.items()},
+    "size": {"1": 10, "2": 1, "3": 10, "5": 1},
+    "beside": {"nothing": 10, "cluster": 1, "learner": 1},
+    "release": {"packaged": 3, "3.5": 3} | dict.fromkeys(archives(), 3),
+    "login": {"none": 4, "certificates": 4, "password": 1, "both": 2, "server-only": 1},
+    "access": {name: weight for name, (weight, _) in ACCESS.items()},
+    "network": {"addresses": 8, "names": 3, "ipv6": 1, "second": 1},
+    "project": {"none": 4, "file": 4, "folder": 1, "clone": 1},
+    "clients": {name: weight for name, (weight, _) in CLIENTS.items()},
+}
+OF_EVENT: Choices = {
+    "event": {name: kind.weight for table in (OPERATIONS, FAULTS) for name, kind in table.items()},
+    "on": {"one": 4, "most": 2, "all": 2},
+    # The first command that changes something is killed at this step of its plan, or after these seconds, and is run again.
+    "killed": {"never": 14, "1": 2, "2": 1, "3": 1, "4": 0, "5": 0, "1s": 1, "2s": 1, "5s": 0},
+}
+
+
+def can_be_built(world: World) -> bool:
+    return ORIGINS[world.origin].needs(world) and not (
+        world.beside == "learner" and (not world.has_units_by_hand or world.origin == "started-first")
+        or world.beside == "cluster" and not world.has_units
+        or world.project == "clone" and not world.has_tls
+        or world.clients.startswith("patroni") and world.network == "ipv6"  # vip-manager needs IPv4
+        or world.clients == "api-server" and (world.has_password or world.release == "packaged")
+    )
+
+
+def can_happen(world: World, event: Event) -> bool:
+    fault = FAULTS.get(event.event)
+    kind = fault or OPERATIONS[event.event]
+    return kind.needs(world) and not (
+        event.on != "one" and not (fault and fault.spreads and world.has_peers)
+        or event.killed.isdigit() and not kind.has_steps
+        or event.killed.endswith("s") and (fault or event.event == "none")
+    )
+
+
+def is_possible(world: World) -> bool:
+    return can_be_built(world) and all(can_happen(world, event) for event in world.events)
+
+
+def read_parts(text: str, choices: Choices) -> dict[str, str]:
+    parts = dict(word.partition("=")[::2] for word in text.split())
+    for name, value in parts.items():
+        if name != "finds" and value not in choices.get(name, {}):
+            raise ValueError(f"`{name}={value}`: expected one of {', '.join(choices.get(name, choices))}")
+    return parts
+
+
+def parse(line: str) -> World:
+    first, *later = line.split(" then ")
+    parts = read_parts(first, OF_WORLD | OF_EVENT)
+    of_world = {name: parts.pop(name) for name in OF_WORLD if name in parts}
+    world = World(**of_world, events=(Event(**parts), *(Event(**read_parts(text, OF_EVENT)) for text in later)))
+    if not is_possible(world):
+        raise ValueError(f"`{world}`: these parts do not go together")
+    return world
+
+
+def draw(seed: int) -> World:
+    """Draws the origin and the event only once, so that their demands on other parts do not make them rarer."""
+    dice = random.Random(seed)
+
+    def pick(choices: Choices) -> dict[str, str]:
+        return {name: dice.choices(list(weights), list(weights.values()))[0] for name, weights in choices.items()}
+
+    origin = pick(OF_WORLD)["origin"]
+    while True:
+        name = pick(OF_EVENT)["event"]
+        for _ in range(2000):
+            world = World(**pick(OF_WORLD) | {"origin": origin}, events=(Event(**pick(OF_EVENT) | {"event": name}),))
+            if is_possible(world):
+                return world
+
+
+def simpler(world: World) -> Iterator[World]:
+    """The worlds that have less than this one. The boldest guesses come first, since each costs a run."""
+    *earlier, last = world.events
+    guesses = [World(events=(replace(last, on="one"),)), World(size=world.size, events=(last,)), replace(world, events=(last,))]
+    guesses += [replace(world, events=(*earlier[:at], *earlier[at + 1:], last)) for at in range(len(earlier))]
+    guesses += [replace(world, **{name: getattr(World(), name)}) for name in OF_WORLD]
+    guesses += [replace(world, size=min(world.size, "3"))]
+    for event in Event(), replace(last, on="one"), replace(last, killed="never"):
+        guesses.append(replace(world, events=(*earlier, event)))
+    return (guess for guess in guesses if guess != world and is_possible(guess))

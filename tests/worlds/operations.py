@@ -1,0 +1,204 @@
+"""What the owner asks Quorate for. An operation runs its command, and checks from outside that this had its effect."""
+
+import json
+import re
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+import programs
+from authority import hand_over
+from hosts import APP, PASSWORD, QUOTA, Site
+from lab import must
+from origins import share_certificate
+from person import Operator
+from world import Ending, World
+
+Perform = Callable[[Site, Operator], None]
+FILES_OF_CLIENTS = "patroni|vip-manager|kube-apiserver"
+
+
+@dataclass(frozen=True)
+class Operation:
+    perform: Perform
+    weight: int
+    needs: Callable[[World], bool] = lambda _: True
+    has_steps: bool = False  # it prints the steps of a plan
+    needs_spare: bool = False
+    changes: str = "^$"  # a pattern for the files of others that it is meant to change
+
+
+OPERATIONS: dict[str, Operation] = {}
+
+
+def operation(weight: int, **traits: Any) -> Callable[[Perform], Perform]:
+    def register(perform: Perform) -> Perform:
+        OPERATIONS[perform.__name__.strip("_").replace("_", "-")] = Operation(perform, weight, **traits)
+        return perform
+    return register
+
+
+def expect(holds: object, otherwise: str) -> None:
+    if not holds:
+        raise Ending("untrue", f"the command has ended with 0, but {otherwise}")
+
+
+def consent(site: Site) -> str:
+    return " -e etcd_allow_outage=true" * (len(site.hosts) < 3)
+
+
+def changes_everywhere(site: Site, operator: Operator, command: str, script: str) -> None:
+    before = {host: site.run([host], script) for host in site.hosts}
+    operator.request(command + consent(site))
+    for host in site.hosts:
+        site.lab.hang_up(host)
+        expect(site.run([host], script) != before[host], f"`{script}` prints the same on {host}")
+
+
+def edit_inventory(site: Site, pattern: str, replacement: str) -> None:
+    file = site.lab.project / site.inventory
+    text, count = re.subn(pattern, replacement, file.read_text(), count=1, flags=re.MULTILINE)
+    if not count:
+        raise Ending("not built", f"the inventory lacks `{pattern}`:\n{text}")
+    file.write_text(text)
+
+
+def line_of(host: str) -> str:
+    return rf"""^( +)["']?{re.escape(host)}["']?: .*etcd_seq.*\n"""
+
+
+def list_spare(site: Site) -> None:
+    hand_over(site)
+    edit_inventory(site, line_of(site.hosts[-1]), rf'\g<0>\1"{site.spare}": {{ etcd_seq: 30, etcd_keep: false, etcd_source: package }}\n')
+
+
+def can_grow(world: World) -> bool:
+    return world.has_whole_project and world.has_units and world.network != "second" and world.beside != "learner"
+
+
+def is_ours(world: World) -> bool:
+    return world.origin == "quorate" and world.has_whole_project
+
+
+@operation(6)
+def none(_site: Site, _operator: Operator) -> None:
+    """The operator only looks."""
+
+
+@operation(5)
+def backup(site: Site, operator: Operator) -> None:
+    operator.request("backup --test")
+    found = site.lab.shell(f"find . -name '*.db' -o -name '*.db.gz' | xargs zgrep -l {site.recent_value(1)}")
+    expect(found.stdout, "no snapshot has the last write")
+
+
+@operation(5, has_steps=True)
+def restart(site: Site, operator: Operator) -> None:
+    changes_everywhere(site, operator, "restart", "pid")
+
+
+@operation(1, needs=lambda world: world.has_project, changes="the neighbour's process")
+def reboot(site: Site, operator: Operator) -> None:
+    changes_everywhere(site, operator, "reboot", "cat /proc/sys/kernel/random/boot_id")
+
+
+@operation(3)
+def defrag(site: Site, operator: Operator) -> None:
+    changes_everywhere(site, operator, "defrag --all", "stat -c %i,%w $DATA/member/snap/db")
+
+
+@operation(2, needs=lambda world: world.has_whole_project)
+def sync(site: Site, operator: Operator) -> None:
+    before = site.run(site.hosts, "pid")
+    operator.request("sync")
+    expect(site.run(site.hosts, "pid") == before, "it has restarted a member without a reason")
+
+
+@operation(5, has_steps=True)
+def restore(site: Site, operator: Operator) -> None:
+    operator.request("backup", may_be_killed=False)
+    must(site.ask("del /app/ --prefix"))
+    operator.request(f"restore {max([*site.lab.project.rglob('*Z.db'), *site.lab.project.rglob('*Z.db.gz')])}")
+    # the preview has named the loss of all writes since the snapshot
+    site.lab.write(site.client, {f"{APP}/written": ""})
+
+
+@operation(2)
+def undo(site: Site, operator: Operator) -> None:
+    revision = json.loads(must(site.ask("del /app/ --prefix -w json")))["header"]["revision"]
+    operator.request(f"undo /app/ --to {revision - 1}")
+
+
+@operation(3, needs=lambda world: world.origin not in ("quorate", "container"))
+def set_(site: Site, operator: Operator) -> None:
+    operator.request(f"set quota-backend-bytes={3 * QUOTA} max-wals=7{consent(site)}")
+    for host in site.hosts:
+        expect(f"quota_backend_bytes {3 * QUOTA:.7e}" in site.fetch(host, "/metrics"), f"{host} has its old quota")
+
+
+@operation(3, needs=lambda world: world.can_lose_one and world.beside != "learner", has_steps=True)
+def replace(site: Site, operator: Operator) -> None:
+    before = must(site.ask("member list"))
+    operator.request(f"replace {site.hosts[-1]} --discard-data")
+    expect(site.ask("member list").stdout != before, "the members are the same")
+
+
+@operation(4, needs=can_grow, has_steps=True, needs_spare=True, changes=FILES_OF_CLIENTS)
+def add(site: Site, operator: Operator) -> None:
+    list_spare(site)
+    operator.request(f"add {site.spare}")
+    site.hosts.append(site.spare)
+
+
+@operation(2, needs=lambda world: world.has_peers, has_steps=True, changes=FILES_OF_CLIENTS)
+def remove(site: Site, operator: Operator) -> None:
+    operator.request(f"remove {site.hosts[-1]}")
+    old = site.hosts.pop()
+    if site.world.has_project:
+        edit_inventory(site, line_of(old), "")
+
+
+@operation(3, needs=can_grow, has_steps=True, needs_spare=True, changes=FILES_OF_CLIENTS)
+def move(site: Site, operator: Operator) -> None:
+    list_spare(site)
+    operator.request(f"move {site.hosts[-1]} {site.spare}")
+    edit_inventory(site, line_of(site.hosts[-1]), "")
+    site.hosts[-1] = site.spare
+
+
+@operation(3, needs=lambda world: world.has_tls and world.has_whole_project, changes=r"(server|peer|client)\.crt")
+def renew(site: Site, operator: Operator) -> None:
+    hand_over(site)
+    changes_everywhere(site, operator, "renew", "cat $TLS/server.crt")
+
+
+@operation(1, needs=lambda world: is_ours(world) and world.has_tls and world.clients == "none")
+def new_ca(site: Site, operator: Operator) -> None:
+    changes_everywhere(site, operator, "renew --ca", "cat $TLS/ca.crt")
+    share_certificate(site)
+
+
+@operation(3, needs=lambda world: is_ours(world) and world.release == "packaged", has_steps=True)
+def upgrade(site: Site, operator: Operator) -> None:
+    packages = json.dumps({"etcd_debs": list(map(str, programs.newer_packages()))})
+    operator.request(f"upgrade 3.5 -e '{packages}'{consent(site)}")
+    for host in site.hosts:
+        expect('"etcdserver":"3.5.' in site.fetch(host, "/version"), f"{host} has its old release")
+
+
+@operation(2, needs=lambda world: is_ours(world) and world.has_tls and world.clients == "none")
+def auth(site: Site, operator: Operator) -> None:
+    edit_inventory(site, "vars: {", f"vars: {{etcd_auth: true, etcd_root_password: {PASSWORD}, ")
+    operator.request("auth")
+    expect("authentication failed" in site.ask("--user=root:wrong get /try").stderr, "a wrong password is accepted")
+    site.credentials += f" --user=root:{PASSWORD}"
+
+
+@operation(2, needs=lambda world: can_grow(world) and world.origin in ("package", "variables", "yaml"), changes=r"/etcd[./]|/etcd$")
+def takeover(site: Site, operator: Operator) -> None:
+    edit_inventory(site, r"^ *etcd_keep:.*\n", "")
+    hand_over(site)
+    changes_everywhere(site, operator, "sync", "pid")
+    login = json.dumps({"name": "root", "password": PASSWORD})
+    if site.world.has_password and "token" not in site.fetch(site.client, f"/v3/auth/authenticate -d '{login}'"):
+        raise Ending("harm", "a client can no longer log in at the JSON gateway")

@@ -1,0 +1,56 @@
+"""Looks at a world without Quorate. A picture maps things to their states, so that two pictures show what has changed."""
+
+from hosts import NEIGHBOUR, Site
+
+Picture = dict[tuple[str, str], str]
+
+
+def picture(site: Site, script: str) -> Picture:
+    """The script prints a line for each thing: its name, a tab, and its state. Hosts that are off print nothing."""
+    lines = [(host, line.partition("\t")) for host in site.hosts for line in site.lab.on(host, script).stdout.splitlines()]
+    return {(host, name): state for host, (name, _, state) in lines}
+
+
+def of_others(site: Site) -> Picture:
+    """The files that Quorate has not written, the copies that it has kept of them, and the neighbour."""
+    files = " ".join(f"{file} {file}.before-*" for file in site.files)
+    state = "$(stat -c %s $file && head -c 1M $file | cksum)"
+    script = rf"""shopt -s nullglob; for file in {files}; do echo $file$'\t'{state}; done"""
+    if site.world.beside == "cluster":
+        script += f"""
+            echo "the neighbour's process\t$(systemctl show -P MainPID etcd-events)"
+            echo "the neighbour's keys\t"$({NEIGHBOUR} get / --prefix --consistency=s)"""
+    return picture(site, script)
+
+
+def at_rest(site: Site, is_healthy: bool = False) -> Picture:
+    """What a command that only shows must leave as it is. A member that fails again and again changes its own data."""
+    script = r"find /etc /opt /srv /data /usr/local /var/lib/etcd \( -name member -o -name lab-apt \) -prune"
+    script += r" -o ! -type d ! -name .touch ! -name '*.lock' -printf '%p\t%C@\n' || true"
+    seen = picture(site, script + '; echo "its processes\t$(pidof etcd)"' * is_healthy)
+    if is_healthy and site.world.clients == "none":
+        fields = site.ask("get /try -w fields").stdout.splitlines()
+        seen["the cluster", "its revision"] = "".join(line for line in fields if line.startswith('"Revision"'))
+    return seen
+
+
+def differences(before: Picture, after: Picture) -> list[tuple[str, str]]:
+    """On the hosts that both pictures show."""
+    hosts = {host for host, _ in before} & {host for host, _ in after}
+    return [thing for thing in before | after if thing[0] in hosts and before.get(thing) != after.get(thing)]
+
+
+def failing_clients(site: Site) -> list[str]:
+    return [name for name, probe in site.probes.items() if site.lab.on(site.client, probe).returncode != 0]
+
+
+def lost_writes(site: Site, host: str) -> list[str] | None:
+    """None if the member does not answer."""
+    result = site.ask("get /app/ --prefix", host)
+    words = result.stdout.split()
+    present = dict(zip(words[::2], words[1::2], strict=False))
+    return None if result.returncode else [key for key, value in site.confirmed.items() if present.get(key) != value]
+
+
+def voters(site: Site, host: str) -> int:
+    return sum(", started," in line and line.endswith("false") for line in site.ask("member list", host).stdout.splitlines())
