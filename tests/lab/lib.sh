@@ -78,6 +78,8 @@ shows() { QUORATE=$quorate QUORATE_LAB=$lab "$here/tests/lab/page.py" "$@"; }
 tally() { echo "$1: ${0##*/}: $2" >>"${QUORATE_TALLY:-/dev/null}"; }
 # skip 'NAME, since REASON': a case that cannot run here
 skip() { [ -z "$only" ] || [[ $1 == *$only* ]] || return 0; echo "SKIP $1"; tally skipped "$1"; skipped=$((skipped + 1)); }
+# long_case NAME FUNCTION ARGUMENTS…
+long_case() { if [ -n "$long" ]; then case_ "$@"; else skip "$1, since QUORATE_LAB_LONG is not set"; fi; }
 
 # case_ NAME FUNCTION ARGUMENTS…: PASS or FAIL. There is a clock in most of this: what fails is run once more, and a
 # pass is then marked as FLAKY.
