@@ -132,7 +132,7 @@ def store_damaged(site: Site, hosts: list[str]) -> None:
 def store_outdated(site: Site, hosts: list[str]) -> None:
     """The store is older than the newest .snap file."""
     configure(site, hosts, {"snapshot-count": "3"})
-    while_stopped(site, hosts, "cp $DATA/member/snap/db old")
+    site.run(hosts, "systemctl stop $UNIT; cp $DATA/member/snap/db old; start")
     site.put_values()
     wait_for("the members", site.try_writes)
     site.put_values()

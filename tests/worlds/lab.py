@@ -80,8 +80,8 @@ class Lab:
         must(self.on(host, "\n".join(lines)))
 
     def copy(self, host: str, folder: str, *files: Path) -> None:
-        pack = ["tar", "-ch", *(word for file in files for word in ("-C", str(file.parent), file.name))]
-        unpack = [*self.ssh(host), f"mkdir -p {folder}; tar -xC {folder}"]
+        pack = ["tar", "-c", *(word for file in files for word in ("-C", str(file.parent), file.name))]
+        unpack = [*self.ssh(host), f"mkdir -p {folder}; tar --keep-directory-symlink -xC {folder}"]
         must(execute("bash", "-o", "pipefail", "-c", f"{shlex.join(pack)} | {shlex.join(unpack)}"))
 
     def shell(self, command: str) -> Result:

@@ -72,6 +72,12 @@ def list_spare(site: Site) -> None:
     edit_inventory(site, line_of(site.hosts[-1]), rf'\g<0>\1"{site.spare}": {{ etcd_seq: 30, etcd_keep: false, etcd_source: package }}\n')
 
 
+def newest_snapshot(site: Site) -> str:
+    files = [*site.lab.work.rglob("*Z.db"), *site.lab.work.rglob("*Z.db.gz")]
+    expect(files, "there is no snapshot")
+    return str(max(files))
+
+
 def can_grow(world: World) -> bool:
     return world.has_whole_project and world.has_units and world.network != "second" and world.beside != "learner"
 
@@ -88,7 +94,7 @@ def none(_site: Site, _operator: Operator) -> None:
 @operation(5)
 def backup(site: Site, operator: Operator) -> None:
     operator.request("backup --test")
-    found = site.lab.shell(f"find . -name '*.db' -o -name '*.db.gz' | xargs zgrep -l {site.recent_value(1)}")
+    found = site.lab.shell(f"zgrep -l {site.recent_value(1)} {newest_snapshot(site)}")
     expect(found.stdout, "no snapshot has the last write")
 
 
@@ -118,7 +124,7 @@ def sync(site: Site, operator: Operator) -> None:
 def restore(site: Site, operator: Operator) -> None:
     operator.request("backup", may_be_killed=False)
     must(site.ask("del /app/ --prefix"))
-    operator.request(f"restore {max([*site.lab.project.rglob('*Z.db'), *site.lab.project.rglob('*Z.db.gz')])}")
+    operator.request(f"restore {newest_snapshot(site)}")
     # the preview has named the loss of all writes since the snapshot
     site.lab.write(site.client, {f"{APP}/written": ""})
 

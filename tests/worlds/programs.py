@@ -28,12 +28,17 @@ def newer_packages() -> list[Path]:
     return sorted(CACHE.glob("kubernetes/debs/etcd-*.deb"))
 
 
+def unpacked(name: str, sources: list[Path]) -> Path:
+    unpack = 'dpkg-deb -x "$file"' if sources[0].suffix == ".deb" else 'tar -xf "$file" -C'
+    script = f'[ ! -e "$0" ] || exit 0; mkdir -p "$0.new"; for file; do {unpack} "$0.new"; done; mv "$0.new" "$0"'
+    alone("sh", "-ec", script, CACHE / name, *sources)
+    return CACHE / name
+
+
 def etcd(release: str) -> list[Path]:
     archive = archives().get(release)
-    sources, unpack = ([archive], 'tar -xf "$file" -C') if archive else (newer_packages(), 'dpkg-deb -x "$file"')
-    folder = CACHE / sources[-1].stem
-    alone("sh", "-ec", f'[ ! -e "$0" ] || exit 0; mkdir -p "$0.new"; for file; do {unpack} "$0.new"; done; mv "$0.new" "$0"', folder, *sources)
-    return list(folder.glob("*/etcd*" if archive else "usr/bin/etcd*"))
+    sources = [archive] if archive else newer_packages()
+    return list(unpacked(sources[-1].stem, sources).glob("*/etcd*" if archive else "usr/bin/etcd*"))
 
 
 def kubernetes() -> Path:
@@ -46,16 +51,16 @@ def kubernetes() -> Path:
 def install_podman(lab: Lab, host: str) -> None:
     folder = CACHE / f"podman-{Path(lab.image).name}"
     alone("sh", ASSETS / "container-packages", lab.image, folder, "podman")
-    lab.copy(host, "/tmp/debs", *folder.glob("*.deb"))
+    lab.copy(host, "/", *unpacked(f"{folder.name}-files", list(folder.glob("*.deb"))).iterdir())
     # a lab host has an overlay as its root, and may make neither keyrings nor cgroups
     lab.write(host, {
         "/etc/containers/storage.conf": '[storage]\ndriver="vfs"\nrunroot="/run/containers"\ngraphroot="/var/lib/containers"\n',
         "/etc/containers/containers.conf": '[containers]\nkeyring=false\ncgroups="disabled"\n',
     })
-    must(lab.on(host, "dpkg -i /tmp/debs/*.deb; systemctl enable podman-restart"))
+    must(lab.on(host, "systemctl enable podman-restart"))
 
 
 def install_nft(lab: Lab, host: str) -> None:
     libraries = re.findall(r"=> (\S+/lib(?:nft|jansson)\S+)", must(execute("ldd", "/usr/sbin/nft")))
     lab.copy(host, "/usr/sbin", Path("/usr/sbin/nft"))
-    lab.copy(host, "/usr/lib", *map(Path, libraries))
+    lab.copy(host, "/usr/lib", *{file for name in libraries for file in (Path(name), Path(name).resolve())})

@@ -33,14 +33,20 @@ class Trial:
         self.act: Act | None = None
         self.skipped: list[str] = []
 
-    def run(self) -> None:
-        site, has_writer = self.site, self.site.world.clients == "writer"
-        self.operator.kill, self.operator.agreed = self.event.killed, []
+    def begin(self) -> None:
+        site = self.site
+        if site.confirmed:
+            # the event before was long ago
+            site.run(site.hosts, "journalctl -q --rotate --vacuum-size=1")
         site.put_values()
         if self.fault:
             time.sleep(0.5)  # etcd writes its store every 100 ms
             self.act = self.fault.plant(site, self.hit)
             time.sleep(2)
+
+    def judge(self) -> None:
+        site, has_writer = self.site, self.site.world.clients == "writer"
+        self.operator.kill, self.operator.agreed = self.event.killed, []
         before = witness.of_others(site)
         if has_writer:
             start_writer(site)
