@@ -128,8 +128,10 @@ impl State<'_> {
                 !(host.keeps_files && self.inventory.lacks_ca_key) || host.runtime == Runtime::StaticPod
             })),
             Cure::Defrag(defrag) => self.check_defrag(*defrag, &hosts),
-// a voter outside of the inventory would stay full
-Cure::FreeSpace => self.check_defrag(Defrag::ALL, &hosts).map(|_| self.voters().all(|voter| voter.host.is_some())),
+            // a voter outside of the inventory would stay full
+            Cure::FreeSpace => self
+                .check_defrag(Defrag::ALL, &hosts)
+                .map(|_| self.voters().all(|voter| voter.host.is_some())),
             Cure::Backup => Ok(!self.facts.cluster.stores.is_empty()),
             // both only show
             Cure::Restore(_) | Cure::Diagnose => Ok(true),

@@ -170,7 +170,7 @@ impl Operator {
             (_, End::Refused(_, 0)) => self.world.violations.push("the advised command is refused".into()),
             // the user deletes the line of a removed member
             (Cure::Request(Request::Remove { hosts }), End::Done) => {
-                self.fault(&format!("unlist {}", hosts[0]))
+                self.fault(&format!("unlist {}", hosts[0]));
             }
             _ => {}
         }

@@ -75,7 +75,7 @@ impl World {
             }
             Step::PutInPlace(_) => hosts.iter().try_for_each(|host| self.put_in_place(*host))?,
             Step::StartRestored(_) => {
-self.has_long_history &= self.no_space;
+                self.has_long_history &= self.no_space;
                 for host in hosts {
                     if !self.hosts[*host].runs || self.hosts[*host].loops {
                         self.start(*host, false);
