@@ -508,9 +508,8 @@ mod tests {
 
     #[test]
     fn data_of_a_static_pod_is_where_its_volume_is() {
-        let manifest = "spec:\n  volumes: [{name: a, hostPath: {path: /fast/etcd/}}]\n  containers: [{volumeMounts: \
-            [{name: a, mountPath: /d}], command: [etcd, --listen-peer-urls=x, --data-dir=/d/]}]\n";
-        let pod = setup(json!({"runtime": "staticpod", "files": [{"path": "", "text": manifest}]}), None);
+        let (command, mount) = (["etcd", "--data-dir=/d/"], ["/fast/etcd/", "/d"]);
+        let pod = setup(json!({"runtime": "staticpod", "commands": [command], "mounts": [mount]}), None);
         assert_has(&inventory(pod, "a"), &["etcd_data: /fast/etcd\n", "etcd_runtime: staticpod"], &[]);
     }
 
