@@ -194,6 +194,11 @@ impl Operator {
                     Reason::Clone { host, .. } | Reason::ForeignData { host, runs: false } => {
                         Some(format!("unlist {host}"))
                     }
+                    // only the members of the inventory are defragmented
+                    Reason::NotInInventory(member) if self.world.has_long_history => {
+                        let at: usize = member.strip_prefix("etcd-")?.parse().ok()?;
+                        (!self.world.hosts[at].listed).then(|| format!("list h{at}"))
+                    }
                     Reason::Hazard { host, hazard: Hazard::Quota { .. } | Hazard::ForcesNewCluster(_) } => {
                         Some(format!("correct-settings {host}"))
                     }
