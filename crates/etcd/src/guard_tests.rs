@@ -454,12 +454,15 @@ fn lost_quorum(seen: &Observation, who: usize, verb: &str, claims: &Claims) -> O
     let stay = seen.voters().filter(|voter| voter.serves(max_lag) && !away(voter.id)).count();
     let served = target.role == MemberRole::Voter && target.serves(max_lag);
     let whole = verb == "purge" && listed == 1;
-    (served && stay < quorum(voters) && !whole).then_some((stay, voters))
+    let cures_full_store =
+        listed <= 2 && ["restart", "defrag"].contains(&verb) && seen.member_with_alarm(Alarm::NoSpace).is_some();
+    (served && stay < quorum(voters) && !whole && !cures_full_store).then_some((stay, voters))
 }
 
 proptest! {
     /// The main rule of the guard: if a member may stop, a quorum of healthy voters remains that no other step has
-    /// stopped. The only exceptions are members that were not healthy before, and a purge of the whole cluster.
+    /// stopped. The only exceptions are members that were not healthy before, a purge of the whole cluster, and the cure
+    /// of a full cluster of one or two voters, which takes no writes anyway.
     #[test]
     fn a_granted_stop_keeps_quorum(
         text in cluster(),
