@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 #[command(
     name = "quorate init",
     disable_version_flag = true,
-    after_help = "Examples:\n  quorate init\n  quorate init --bare\n  quorate init site --host 10.10.10.10,10.10.10.11,10.10.10.12\n  quorate init site --cluster etcd-prod --host db1.example.com --user admin\n  quorate init --update"
+    after_help = "Examples:\n  quorate init\n  quorate init --bare\n  quorate init --bare inventories/prod --host db1,db2,db3\n  quorate init site --host 10.10.10.10,10.10.10.11,10.10.10.12\n  quorate init site --cluster etcd-prod --host db1.example.com --user admin\n  quorate init --update"
 )]
 struct Args {
     /// Folder of the project; created if it does not exist. Without --host, an existing inventory.yml is kept
@@ -58,6 +58,8 @@ pub(crate) fn main(args: &[String]) -> u8 {
 
 const INVENTORY: &str = "inventory.yml";
 const README: &str = "README.md";
+/// The usual names of a folder that has one folder for each environment.
+const ENVIRONMENTS: [&str; 3] = ["inventories", "inventory", "environments"];
 
 /// The values for the inventory.
 #[derive(Debug, Default)]
@@ -94,10 +96,13 @@ fn init(args: Args) -> Result<(), CommandError> {
     }
     validate(&site)?;
     let mut files = Vec::from_iter((!has_inventory).then(|| (PathBuf::from(INVENTORY), inventory(&site))));
-    let is_new = args
-        .folder
-        .read_dir()
-        .map_or(true, |entries| entries.flatten().all(|entry| entry.file_name() == ".git"));
+    let is_environment = args.bare
+        && args.folder.parent().is_some_and(|parent| ENVIRONMENTS.iter().any(|name| parent.ends_with(name)));
+    let is_new = !is_environment
+        && args
+            .folder
+            .read_dir()
+            .map_or(true, |entries| entries.flatten().all(|entry| entry.file_name() == ".git"));
     // an existing repository keeps its settings
     if is_new || !args.bare {
         files.insert(0, ("ansible.cfg".into(), CONFIGURATION.into()));
@@ -138,7 +143,7 @@ fn init(args: Args) -> Result<(), CommandError> {
     if (is_new || !args.bare) && readme.symlink_metadata().is_err() {
         write(&readme, &shipped()[README])?;
     }
-    let cd = if args.folder == Path::new(".") {
+    let cd = if args.folder == Path::new(".") || is_environment {
         String::new()
     } else {
         format!("  cd {}\n", quote(&args.folder.to_string_lossy()))
@@ -146,7 +151,11 @@ fn init(args: Args) -> Result<(), CommandError> {
     let has_own_settings = args.bare
         && !is_new
         && std::fs::read(args.folder.join("ansible.cfg")).is_ok_and(|text| text != CONFIGURATION.as_bytes());
-    let option = if has_own_settings { " -i inventory.yml" } else { "" };
+    let option = match (is_environment, has_own_settings) {
+        (true, _) => format!(" -i {}", quote(&args.folder.to_string_lossy())),
+        (false, true) => " -i inventory.yml".to_owned(),
+        (false, false) => String::new(),
+    };
     if has_inventory {
         let done = if args.bare {
             "inventory.yml needs no other files: the playbooks and roles come from the program"

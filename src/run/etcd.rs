@@ -5,6 +5,7 @@
 //!
 //! Not here: any decision (`quorate_planner`), and the guard, which checks each step again (`run::guard`).
 
+mod addresses;
 pub(crate) mod advice;
 pub(crate) mod backups;
 pub(crate) mod clients;

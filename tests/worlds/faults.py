@@ -243,15 +243,33 @@ def other_cluster(site: Site, hosts: list[str]) -> None:
     while_stopped(site, hosts, "rm -r $DATA/member")
 
 
-@fault(2, needs=lambda world: world.has_units_by_hand and world.network == "second" and not world.has_tls and world.has_peers)
-def new_address(site: Site, hosts: list[str]) -> None:
-    """The addresses for peers have changed, and the owner has put them into the files."""
+def can_be_renumbered(world: World) -> bool:
+    return world.network == "second" and world.beside == "nothing" and world.access != "default-deny"
+
+
+def move_peers(site: Site, hosts: list[str], edits_files: bool) -> None:
+    """The addresses for peers change, and the owner corrects the inventory. The CA's key is on the first host."""
+    site.run(hosts, "stop")
     for host in hosts:
         old, files = site.peer(host), " ".join(site.form(member_settings(site, host)))
         new = old.replace(".0.", ".0.1")
-        site.run(site.hosts, f"sed -i s/{old}:/{new}:/g {files}; systemctl daemon-reload")
-        site.run([host], f"stop; ip address del {old}/24 dev eth0; ip address add {new}/24 dev eth0")
+        site.run(site.hosts * edits_files, f"sed -i s/{old}:/{new}:/g {files}")
+        site.run([host], f"ip address del {old}/24 dev eth0; ip address add {new}/24 dev eth0")
+        if site.world.has_project:
+            must(site.lab.shell(rf"sed -i 's/{old}\b/{new}/' {site.inventory}"))
+    if has_own_ca(site.world):
+        site.lab.copy(site.client, site.layout.tls, site.lab.work / "tls/ca.key")
     site.run(hosts, "start")
+
+
+@fault(1, needs=lambda world: can_be_renumbered(world) and world.has_units_by_hand and world.has_peers)
+def new_address(site: Site, hosts: list[str]) -> None:
+    move_peers(site, hosts, edits_files=True)
+
+
+@fault(1, needs=lambda world: can_be_renumbered(world) and world.has_whole_project, has_steps=True)
+def old_address_in_files(site: Site, hosts: list[str]) -> None:
+    move_peers(site, hosts, edits_files=False)
 
 
 # Certificates

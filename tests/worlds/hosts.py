@@ -61,6 +61,9 @@ class Site:
     def peer(self, host: str) -> str:
         return host.replace("10.79.", "10.80.") if self.world.network == "second" else host
 
+    def peer_variable(self, host: str) -> str:
+        return f", etcd_peer_address: {self.peer(host)}" * (self.world.network == "second")
+
     def url(self, host: str) -> str:
         return f"{self.scheme}://{with_port(host, self.layout.port)}"
 

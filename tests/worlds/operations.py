@@ -69,7 +69,8 @@ def line_of(host: str) -> str:
 
 def list_spare(site: Site) -> None:
     hand_over(site)
-    edit_inventory(site, line_of(site.hosts[-1]), rf'\g<0>\1"{site.spare}": {{ etcd_seq: 30, etcd_keep: false, etcd_source: package }}\n')
+    variables = f"etcd_seq: 30, etcd_keep: false, etcd_source: package{site.peer_variable(site.spare)}"
+    edit_inventory(site, line_of(site.hosts[-1]), rf'\g<0>\1"{site.spare}": {{ {variables} }}\n')
 
 
 def newest_snapshot(site: Site) -> str:
@@ -79,7 +80,7 @@ def newest_snapshot(site: Site) -> str:
 
 
 def can_grow(world: World) -> bool:
-    return world.has_whole_project and world.has_units and world.network != "second" and world.beside != "learner"
+    return world.has_whole_project and world.has_units and world.beside != "learner"
 
 
 def is_ours(world: World) -> bool:
@@ -135,11 +136,23 @@ def undo(site: Site, operator: Operator) -> None:
     operator.request(f"undo /app/ --to {revision - 1}")
 
 
-@operation(3, needs=lambda world: world.origin not in ("quorate", "container"))
+@operation(3, needs=lambda world: world.origin != "quorate")
 def set_(site: Site, operator: Operator) -> None:
     operator.request(f"set quota-backend-bytes={3 * QUOTA} max-wals=7{consent(site)}")
     for host in site.hosts:
         expect(f"quota_backend_bytes {3 * QUOTA:.7e}" in site.fetch(host, "/metrics"), f"{host} has its old quota")
+
+
+@operation(0, needs=lambda world: world.origin == "package" and world.has_project)
+def set_that_fails(site: Site, operator: Operator) -> None:
+    """The members do not start with the new setting, so the first one gets its old file again."""
+    refusal = "[Service]\nExecStartPre=/bin/sh -c '! grep -q MAX_WALS /etc/default/etcd'\n"
+    for host in site.hosts:
+        site.install(host, {"/etc/systemd/system/etcd.service.d/refuse.conf": refusal})
+    site.run(site.hosts, "systemctl daemon-reload")
+    result = operator.type(f"quorate set max-wals=7 --yes -e etcd_launch_timeout=15{consent(site)}{operator.options}")
+    if result.returncode == 0 or "has its old files again" not in result.stdout + result.stderr:
+        raise Ending("untrue", "the failure is not reported")
 
 
 @operation(3, needs=lambda world: world.can_lose_one and world.beside != "learner", has_steps=True)

@@ -140,9 +140,9 @@ def kubeadm(site: Site) -> None:
     share_certificate(site, "healthcheck-client")
 
 
-@origin(9, Layout("/data/etcd", tls="/etc/etcd"), lambda world: world.login in ("none", "certificates") and world.network != "second")
+@origin(9, Layout("/data/etcd", tls="/etc/etcd"), lambda world: world.login in ("none", "certificates"))
 def quorate(site: Site) -> None:
-    hosts = "".join(f'    "{host}": {{ etcd_seq: {at + 1} }}\n' for at, host in enumerate(site.hosts))
+    hosts = "".join(f'    "{host}": {{ etcd_seq: {at + 1}{site.peer_variable(host)} }}\n' for at, host in enumerate(site.hosts))
     settings = {"cluster": "etcd", "safeguard": True, "source": "package", "tls": site.world.has_tls, "quota": QUOTA}
     variables = json.dumps({f"etcd_{name}": value for name, value in settings.items()})
     must(site.lab.shell(f"quorate init --host {site.client} && rm inventory.yml && mkdir -p $(dirname {site.inventory})"))

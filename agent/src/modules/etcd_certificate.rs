@@ -3,12 +3,14 @@
 //! In: the certificate, and the CA with its key. Out: a certificate that differs only in dates and serial number. It
 //! belongs to the same key, so no key leaves its host, and the tool that issued it finds the names that it expects.
 //!
-//! **Invariant:** only what this CA has signed before is signed again. So a host gets no names that it did not have.
+//! **Invariant:** only what this CA has signed before is signed again. So a host gets no name that it did not have,
+//! except the new address for an old one that it had.
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, ParamType, Spec};
 use crate::system::pki::cert::{Certificate, CertificateFields};
+use crate::system::pki::general::{Encoding, GeneralName};
 use crate::system::pki::key::Digest;
 use crate::system::pki::{ext, keyfile, pem, times};
 
@@ -31,6 +33,7 @@ static SPEC: Spec =
             Param::new("back_days", ParamType::Int)
                 .default_int(1)
                 .doc("The new certificate is valid from this many days ago."),
+            Param::new("addresses", ParamType::Dict).doc("Old addresses or host names, each with its new one. If the certificate has an old one, it gets the new one, too."),
         ]);
 
 const DAY: i64 = 86_400;
@@ -45,7 +48,8 @@ impl Module for EtcdCertificate {
         let old = Certificate::load(content.as_bytes())?;
         let now = times::now();
         let from_now = |name: &str| args.int(name).unwrap_or(0).clamp(0, 36_500) * DAY;
-        if old.not_after > now + from_now("renew_days") {
+        let extended = with_addresses(&old, args)?;
+        if old.not_after > now + from_now("renew_days") && extended.is_none() {
             return Ok(Outcome::ok().with("not_after", times::show(old.not_after)));
         }
         let (ca, ca_key) = (args.text("ca"), args.text("ca_key"));
@@ -72,7 +76,7 @@ impl Module for EtcdCertificate {
             not_before: now - from_now("back_days"),
             not_after: old.not_after.max(now + from_now("days")),
             public: &old.public,
-            extensions: &old.extensions,
+            extensions: extended.as_ref().unwrap_or(&old.extensions),
         };
         let new = Certificate::make(&fields, &key, Digest::Sha256)?;
         // the file may also have a chain or a key
@@ -82,6 +86,34 @@ impl Module for EtcdCertificate {
             .with("certificate", format!("{before}{}{after}", new.to_pem().trim_end()))
             .with("not_after", times::show(new.not_after)))
     }
+}
+
+fn names(certificate: &Certificate) -> Vec<GeneralName> {
+    let extension = ext::find(&certificate.extensions, ext::ALT_NAME);
+    extension.and_then(|extension| ext::read_alt_names(&extension.value).ok()).unwrap_or_default()
+}
+
+/// The addresses and host names in a certificate.
+pub(crate) fn hosts(certificate: &Certificate) -> Vec<String> {
+    let host = |name: &GeneralName| Some(name.display(Encoding::AsIs).split_once(':')?.1.to_lowercase());
+    names(certificate).iter().filter_map(host).collect()
+}
+
+/// The extensions with the new `addresses`; `None` if the certificate needs none.
+fn with_addresses(certificate: &Certificate, args: &Args) -> Result<Option<Vec<ext::Extension>>, Failure> {
+    let (present, mut added) = (hosts(certificate), Vec::new());
+    for (old, new) in args.dict("addresses").into_iter().flatten() {
+        let new = quorate_value::str_of(new);
+        if present.iter().any(|host| old.as_str() == Some(host)) && !present.contains(&new) {
+            let kind = if new.parse::<std::net::IpAddr>().is_ok() { "IP" } else { "DNS" };
+            added.push(GeneralName::parse(&format!("{kind}:{new}"), "address")?);
+        }
+    }
+    let extend = |extension: &ext::Extension| match extension.oid.as_str() {
+        ext::ALT_NAME => ext::alt_names(&[names(certificate), added.clone()].concat(), extension.critical),
+        _ => extension.clone(),
+    };
+    Ok((!added.is_empty()).then(|| certificate.extensions.iter().map(extend).collect()))
 }
 
 fn around_first_certificate(text: &str) -> Option<(&str, &str)> {

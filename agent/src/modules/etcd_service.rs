@@ -58,6 +58,7 @@ static SPEC: Spec = Spec::new("etcd_service", "Starts, stops or removes the proc
         Param::bool("kill").default_bool(false).doc(
             "Stop a unit or container with SIGKILL. For members without a quorum: on SIGTERM, etcd answers waiting requests with an error after which Patroni shuts its primary down, even in failsafe mode.",
         ),
+        Param::bool("set_flags").default_bool(false).doc("With `stopped`: create a container again with the `flags` of `process`, without starting it."),
         Param::new("process", ParamType::Dict).options(PROCESS).apply_defaults().doc("How etcd runs."),
         Param::path("data").doc("The member's data directory. A pod counts as stopped once no process uses this directory."),
     ])
@@ -75,6 +76,7 @@ impl Module for EtcdService {
             enabled: args.flag("enabled"),
             no_block: args.bool("no_block"),
             kill: args.bool("kill"),
+            sets_flags: args.bool("set_flags"),
             data: args.nonempty("data").map(std::path::Path::new),
         };
         match args.text("state") {

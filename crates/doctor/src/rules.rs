@@ -18,7 +18,7 @@ pub(crate) use load::elections;
 
 /// The findings of a cluster, causes first.
 pub(crate) fn findings(cluster: &Cluster) -> Vec<Finding> {
-    if let Some(finding) = membership::separate_stores(cluster) {
+    if let Some(finding) = membership::separate_stores(cluster).or_else(|| network::new_addresses(cluster)) {
         return vec![printable(finding)];
     }
     let limits = cluster.inventory.limits;

@@ -8,6 +8,7 @@ mod edit;
 
 pub use edit::Edit;
 
+use std::net::IpAddr;
 use std::path::Path;
 
 use quorate_planner::endpoint::{Endpoint, Scheme};
@@ -47,6 +48,8 @@ pub struct Setup {
     running: Option<Settings>,
     /// Its data.
     pub stored: Option<Directory>,
+    /// The address that its host has instead of the one in the member list.
+    pub new_address: Option<IpAddr>,
     /// Data of etcd on the same host that no member uses.
     pub(crate) spare: Vec<Directory>,
 }
@@ -235,6 +238,31 @@ impl Setup {
         // after a start with the wrong data, the settings say more
         let all = stored.into_iter().chain(set).min_by_key(is_loopback);
         all.unwrap_or_else(|| Endpoint::new(Scheme::Http, "localhost", port))
+    }
+
+    /// The address of the host that has replaced the one in the member list: that in the settings, or the one at which the
+    /// host was `reached`, if the member would listen at an address that is gone.
+    pub fn find_new_address(&self, reached: &str, present: &[IpAddr]) -> Option<IpAddr> {
+        let ip = |url: &Endpoint| url.address().host.parse().ok().filter(|ip: &IpAddr| !ip.is_loopback());
+        let set = |name| urls(self.next(name)).iter().filter_map(ip).collect::<Vec<_>>();
+        let old = ip(&self.peer()).filter(|old| !present.contains(old))?;
+        let is_stranded = set("listen-peer-urls").contains(&old)
+            && self.is_on_host_network()
+            && ip(&self.client()).is_none_or(|client| client == old);
+        let others = present.iter().filter(|other| other.is_ipv4() == old.is_ipv4() && !other.is_loopback());
+        let only = others.clone().next().copied().filter(|_| others.count() == 1);
+        let guesses = reached.parse().into_iter().chain(only).filter(|new| is_stranded && !new.is_loopback());
+        set("initial-advertise-peer-urls").into_iter().chain(guesses).find(|new| present.contains(new))
+    }
+
+    /// One of its URLs, with the address that its host has now.
+    pub fn at_present(&self, url: Endpoint) -> Endpoint {
+        match self.new_address {
+            Some(new) if url.address().host == self.peer().address().host => {
+                Endpoint::new(url.scheme(), &new.to_string(), url.address().port)
+            }
+            _ => url,
+        }
     }
 
     /// The peer URLs in `initial-cluster`.

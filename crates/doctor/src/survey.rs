@@ -17,6 +17,7 @@ pub struct Host {
     pub login: Option<String>,
     /// `k3s` or `rke2`.
     pub distribution: Option<String>,
+    pub addresses: Vec<IpAddr>,
     pub launchers: Vec<Launcher>,
     pub directories: Vec<Directory>,
 }

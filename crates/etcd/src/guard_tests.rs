@@ -454,8 +454,9 @@ fn lost_quorum(seen: &Observation, who: usize, verb: &str, claims: &Claims) -> O
     let stay = seen.voters().filter(|voter| voter.serves(max_lag) && !away(voter.id)).count();
     let served = target.role == MemberRole::Voter && target.serves(max_lag);
     let whole = verb == "purge" && listed == 1;
-    let cures_full_store =
-        listed <= 2 && ["restart", "defrag"].contains(&verb) && seen.member_with_alarm(Alarm::NoSpace).is_some();
+    let cures_full_store = listed <= 2
+        && ["restart", "defrag"].contains(&verb)
+        && seen.member_with_alarm(Alarm::NoSpace).is_some();
     (served && stay < quorum(voters) && !whole && !cures_full_store).then_some((stay, voters))
 }
 

@@ -110,6 +110,7 @@ pub(crate) fn cure(
         Reason::Disconnected(_) => {
             vec![request(Some("if their addresses have changed"), Request::SHOW_RECOVERY)]
         }
+        Reason::OldAddresses(_) => other(None, Cure::NewAddresses),
         Reason::NotFenced(silent) => {
             vec![request(Some("if they are off and stay off"), with_fenced(refused, silent, copy))]
         }

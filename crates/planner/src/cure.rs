@@ -15,6 +15,8 @@ pub enum Cure {
     Configure(Vec<(&'static str, String)>),
     /// Change settings in the files of an imported cluster.
     Set(Vec<Setting>),
+    /// Write the new addresses of hosts into the files of an imported cluster, and into its member list.
+    NewAddresses,
     /// Issue new certificates.
     Renew,
     /// Replace the CA, too.
@@ -65,6 +67,7 @@ impl fmt::Display for Cure {
                     settings.iter().map(Setting::to_string).collect::<Vec<_>>().join(",")
                 )
             }
+            Self::NewAddresses => f.write_str("quorate recover --new-addresses"),
             Self::Renew => f.write_str("quorate renew"),
             Self::RenewCa => f.write_str("quorate renew --ca"),
             Self::Defrag(defrag) => defrag.fmt(f),
@@ -119,6 +122,12 @@ impl State<'_> {
                 .map(|plan| plan.steps.iter().any(|step| !matches!(step, Step::Stop(_)))),
             Cure::Configure(variables) => self.check_configure(variables, 1).map(|()| true),
             Cure::Set(settings) => self.set_order(settings, &hosts).map(|order| !order.is_empty()),
+            Cure::NewAddresses => {
+                let (mut facts, inventory) =
+                    (self.facts.clone(), Inventory { rewrites_addresses: true, ..self.inventory.clone() });
+                operations::assume_new_addresses(&mut facts, &inventory);
+                State::new(&facts, &inventory, &[]).check_cure(&Cure::Request(Request::SHOW_RECOVERY))
+            }
             Cure::RenewCa if self.facts.hosts.len() < hosts.len() => Ok(false),
             Cure::RenewCa if self.inventory.hosts.iter().all(|host| !host.keeps_files) => {
                 self.clone().configure_order(&hosts).map(|_| true)

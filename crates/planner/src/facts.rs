@@ -345,6 +345,12 @@ pub struct NextStart {
     pub quota: Option<u64>,
     /// Its peer URL, if its certificates exist, and it would have all its data in the directory of the inventory.
     pub peer: Option<String>,
+    /// The URLs at which it would listen, and those that it would publish.
+    #[serde(default)]
+    pub urls: Vec<String>,
+    /// The addresses and host names in each of its certificates.
+    #[serde(default)]
+    pub certified: Vec<Vec<String>>,
     /// The configuration file, if etcd reads one.
     pub config_file: Option<String>,
     /// When the first of its certificates expires, in seconds since 1970.

@@ -70,6 +70,7 @@ impl State<'_> {
     /// The problems of a cluster that has a quorum.
     fn problems(&self) -> Vec<Reason> {
         let mut reasons: Vec<Reason> = self.members.iter().filter_map(|it| self.member_problem(it)).collect();
+        reasons.splice(0..0, self.check_addresses().err());
         if self.corrupt {
             reasons.push(Reason::Corrupt(self.differing()));
         }
@@ -119,6 +120,7 @@ impl State<'_> {
         };
         let is_joining = member.learner && (!member.served || member.is_healthy() && !host.wanted.learner);
         match (&host.data, &member.health) {
+            _ if self.has_old_address(host) => None,
             _ if is_joining && host.data != Data::Unknown => Some(Reason::Joining(host.name())),
             (Data::Unknown, Health::Unreachable) => Some(Reason::Unreachable(host.name())),
             (Data::Unknown, _) if !member.served => Some(Reason::Unreachable(host.name())),

@@ -15,6 +15,8 @@ pub struct Inventory {
     pub allow_shrink: bool,
     /// `--override-guard=quorum`: a restart may cost the quorum.
     pub override_guard: bool,
+    /// `etcd_new_addresses`: a recovery may write new addresses into the files of imported members.
+    pub rewrites_addresses: bool,
     /// From which values on something is reported.
     pub limits: crate::Limits,
     /// The controller cannot sign certificates with the cluster's CA.

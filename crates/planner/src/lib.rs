@@ -54,7 +54,9 @@ pub use facts::Facts;
 pub use findings::findings;
 pub use inventory::{Inventory, Runtime, WantedHost};
 pub use operation::Operation;
-pub use operations::{Defrag, MigrateRefusal, RestoreRefusal, UpgradeRefusal};
+pub use operations::{
+    Defrag, MigrateRefusal, NewAddress, RestoreRefusal, UpgradeRefusal, assume_new_addresses,
+};
 pub use reason::{Hazard, Reason};
 pub use release::Release;
 pub use request::{Circumstances, ProjectKeys, Request, Restore, Snapshot};

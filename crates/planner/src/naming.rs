@@ -6,8 +6,10 @@ const ADDRESSES: [&str; 3] = ["etcd_address", "ansible_host", "ansible_ssh_host"
 /// A member as the inventory describes it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Naming {
-    /// The host in its URLs.
+    /// The host in its URL for clients.
     pub address: String,
+    /// The host in its URL for other members.
+    pub peer_address: String,
     /// Its port for clients.
     pub port: u16,
     /// Its port for other members.
@@ -18,15 +20,24 @@ pub struct Naming {
 
 impl Naming {
     /// All variables that [`Naming::of`] reads.
-    pub const VARIABLES: [&str; 6] =
-        [ADDRESSES[0], ADDRESSES[1], ADDRESSES[2], "etcd_port", "etcd_peer_port", "etcd_seq"];
+    pub const VARIABLES: [&str; 7] = [
+        ADDRESSES[0],
+        ADDRESSES[1],
+        ADDRESSES[2],
+        "etcd_peer_address",
+        "etcd_port",
+        "etcd_peer_port",
+        "etcd_seq",
+    ];
 
     /// `variable` returns the text of one of the host's variables.
     pub fn of(host: &str, variable: impl Fn(&str) -> Option<String>) -> Self {
         let text = |name: &str| variable(name).filter(|text| !text.is_empty());
         let port = |name: &str| text(name)?.trim().parse().ok().filter(|port| *port > 0);
+        let address = ADDRESSES.into_iter().find_map(text).unwrap_or_else(|| host.to_owned());
         Self {
-            address: ADDRESSES.into_iter().find_map(text).unwrap_or_else(|| host.to_owned()),
+            peer_address: text("etcd_peer_address").unwrap_or_else(|| address.clone()),
+            address,
             port: port("etcd_port").unwrap_or(2379),
             peer_port: port("etcd_peer_port").unwrap_or(2380),
             seq: text("etcd_seq"),

@@ -1,5 +1,6 @@
 //! The rules of the operations, and the checks that all of them share.
 
+mod addresses;
 mod defrag;
 mod join;
 mod leave;
@@ -11,6 +12,7 @@ mod start;
 mod sync;
 mod upgrade;
 
+pub use addresses::{NewAddress, assume_new_addresses};
 pub use defrag::Defrag;
 pub use migrate::MigrateRefusal;
 pub(crate) use recover::survey;
@@ -174,6 +176,16 @@ impl State<'_> {
 
     /// Why the cluster has no quorum.
     pub(crate) fn without_quorum(&self) -> Reason {
+        let reason = self.first_cause();
+        let may_follow = match &reason {
+            Reason::OnlyStopped(hosts) => self.named(hosts).iter().any(|host| self.has_old_address(host)),
+            Reason::Disconnected(_) | Reason::Certificates(_) | Reason::MajorityLost { .. } => true,
+            _ => false,
+        };
+        self.check_addresses().err().filter(|_| may_follow).unwrap_or(reason)
+    }
+
+    fn first_cause(&self) -> Reason {
         let checked = self.check_one_cluster().and_then(|()| self.check_access());
         let with_data: Vec<&Host<'_>> = self.voters_with_data().collect();
         let may_start = |host: &&Host<'_>| host.process != Process::Running && !self.is_lost_to_others(host);

@@ -7,7 +7,7 @@ use std::fmt;
 use crate::facts::{Denied, NextStart};
 use crate::id::ClusterId;
 use crate::quorum::VoterCount;
-use crate::{Due, MigrateRefusal, RestoreRefusal, Step, UpgradeRefusal};
+use crate::{Due, MigrateRefusal, NewAddress, RestoreRefusal, Step, UpgradeRefusal};
 
 /// The reason for a refusal, or a finding. A `String` is a host, unless the variant says otherwise.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,6 +82,7 @@ pub enum Reason {
     NotMember(String),
     NotInInventory(String),
     Moved(String),
+    OldAddresses(Vec<NewAddress>),
     TooSmallToMove(String),
     Joining(String),
     // the cluster
@@ -371,6 +372,10 @@ impl fmt::Display for Reason {
             Self::NotMember(host) => format!("{host} is in the inventory, but not a member"),
             Self::NotInInventory(member) => format!("{member} is a member, but not in the inventory"),
             Self::Moved(host) => format!("the member list has another address for {host} than the inventory"),
+            Self::OldAddresses(moved) => format!(
+                "hosts have new addresses, but the settings or certificates of their members have the old ones: {}",
+                list(&moved.iter().map(|one| format!("{} is now {}", one.old, one.new)).collect::<Vec<_>>())
+            ),
             Self::TooSmallToMove(host) => format!(
                 "with fewer than 3 voters, only a recovery can change the address of {host}; it loses no writes. Stop \
                  etcd there, and run quorate recover"

@@ -78,7 +78,7 @@ pub struct SetupInput {
     /// The ID of the member that was last added on this host.
     pub joined: String,
     /// The members of the cluster that the host's current member belongs to. The first item is the source: `listed` by
-    /// the cluster, or `noted` in the configuration. The others are peer URLs. Empty if this was not queried.
+    /// the cluster, or `noted` in the configuration. The others are the listed peer URLs. Empty if this was not queried.
     pub neighbours: Vec<String>,
     /// The report of the cluster's members.
     pub cluster: ClusterReport,
@@ -211,27 +211,31 @@ impl HostReport {
         matches!(self.verdict.unwrap_or(Liveness::Unknown), Liveness::Live | Liveness::Unknown)
     }
 
-    /// A value of the etcd.conf that the last run wrote, and the comment after it.
-    fn configured_value(&self, key: &str) -> (&str, &str) {
-        let text = self.files.as_ref().and_then(|files| files.get(CONFIGURATION)).map_or("", String::as_str);
-        let mut values = text.lines().filter_map(|line| line.strip_prefix(key)?.strip_prefix(':'));
-        let line = values.next().unwrap_or("");
-        let (value, comment) = line.split_once(" #").unwrap_or((line, ""));
-        (value.trim().trim_matches('"').trim(), comment)
+    /// The etcd.conf that the last run wrote.
+    fn configuration(&self) -> &str {
+        self.files.as_ref().and_then(|files| files.get(CONFIGURATION)).map_or("", String::as_str)
     }
 
-    fn configured_token(&self) -> &str {
-        self.configured_value("initial-cluster-token").0
+    fn configured_value(&self, key: &str) -> String {
+        quorate_settings::readable_part(self.configuration().as_bytes()).remove(key).unwrap_or_default()
+    }
+
+    fn configured_token(&self) -> String {
+        self.configured_value("initial-cluster-token")
     }
 
     /// The value of `initial-cluster-state`. A run sets it to `existing` as soon as all members of a new cluster are
     /// healthy. If the run was interrupted before that, the value is still `new`. Then the file [`JOINING`] shows
     /// whether this member was healthy; if it was and its data is lost, it must not start as a new one.
-    fn configured_state(&self) -> &str {
-        let (state, comment) = self.configured_value("initial-cluster-state");
+    fn configured_state(&self) -> String {
         let is_there = self.files.as_ref().is_some_and(|files| files.contains_key(JOINING));
-        let has_served = comment.contains(JOINING) && !is_there;
-        if has_served && !self.wal { "existing" } else { state }
+        // a comment names the file, if the unit deletes it
+        let has_served = self.configuration().contains(JOINING) && !is_there;
+        if has_served && !self.wal {
+            "existing".to_owned()
+        } else {
+            self.configured_value("initial-cluster-state")
+        }
     }
 
     /// Whether the host has data with a record of the member's votes.
@@ -276,7 +280,7 @@ impl SetupInput {
     /// Refuses a new quota below the size of the cluster's store.
     fn quota_too_small(&self) -> Option<Reason> {
         let size = self.cluster.members.iter().map(|member| member.status.db_size).max()?;
-        let is_new = self.seen.configured_value("quota-backend-bytes").0 != self.quota.to_string();
+        let is_new = self.seen.configured_value("quota-backend-bytes") != self.quota.to_string();
         let keeps_store = self.existing || self.has_data();
         (is_new && keeps_store && (1..size).contains(&self.quota))
             .then_some(Reason::QuotaTooSmall { quota: self.quota, size })
@@ -382,14 +386,16 @@ impl SetupInput {
     /// Refuses a member of a cluster with other members. Two inventories may give their clusters the same name, so
     /// clusters are distinguished by their members.
     fn refuse_other_cluster(&self) -> Option<SetupRefusal> {
-        let (source, all) = self.neighbours.split_first()?;
+        let (source, given) = self.neighbours.split_first()?;
+        let configured = self.seen.configured_value("initial-cluster");
+        let noted = configured.split(',').filter_map(|entry| Some(entry.split_once('=')?.1.to_owned()));
+        let all: Vec<String> = if given.is_empty() { noted.collect() } else { given.to_vec() };
         let unknown = |url: &&String| !url.is_empty() && !self.peers.contains(url);
         let strangers: Vec<String> = all.iter().filter(unknown).cloned().collect();
         // a member that its cluster lists at this host's address is running there, so not even `-t etcd_purge` may
         // purge it
         let forced = self.purpose == Purpose::Purge && (!all.contains(&self.peer) || source == "noted");
-        (!strangers.is_empty() && !forced)
-            .then(|| SetupRefusal::OtherCluster { members: all.to_vec(), strangers })
+        (!strangers.is_empty() && !forced).then_some(SetupRefusal::OtherCluster { members: all, strangers })
     }
 
     /// Refuses to start a member without data that would create a second cluster or vote again without knowing its

@@ -15,19 +15,24 @@ pub(crate) struct Names {
 
 pub(crate) fn names(vars: &Vars<'_>) -> Result<Names> {
     let (me, host, given) = (vars.me()?, vars.host()?, vars.texts("etcd_sans")?);
-    let address = format!("{}:{}", if is_ip(&me.address) { "IP" } else { "DNS" }, me.address);
-    let mut all =
-        vec![address.clone(), "IP:127.0.0.1".into(), "DNS:localhost".into(), format!("DNS:{}", me.name)];
+    let mut own = vec![me.address.clone(), me.peer_address()];
+    own.dedup_by(|peer, client| peer.eq_ignore_ascii_case(client));
+    let addresses: Vec<String> = own
+        .iter()
+        .map(|address| format!("{}:{address}", if is_ip(address) { "IP" } else { "DNS" }))
+        .collect();
+    let mut all = addresses.clone();
+    all.extend(["IP:127.0.0.1".into(), "DNS:localhost".into(), format!("DNS:{}", me.name)]);
     all.extend((!is_ip(&host)).then(|| format!("DNS:{host}")));
     let listens = unique([vars.texts("etcd_listen")?, vars.texts("etcd_peer_listen")?].concat());
     all.extend(
         listens
             .iter()
-            .filter(|it| !is_any(it) && *it != "127.0.0.1" && **it != me.address)
+            .filter(|it| !is_any(it) && *it != "127.0.0.1" && !own.contains(it))
             .map(|it| format!("IP:{it}")),
     );
     all.extend(given.clone());
-    Ok(Names { needed: [vec![address], given].concat(), all })
+    Ok(Names { needed: [addresses, given].concat(), all })
 }
 
 /// The certificate of etcdctl on a member's host.

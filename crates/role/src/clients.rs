@@ -3,7 +3,7 @@
 //!
 //! **Invariant:** a client without a present or former endpoint of the cluster belongs to another one, and is not changed.
 
-use crate::cluster::{addresses_of, default_cluster, url};
+use crate::cluster::{Member, default_cluster, members_of};
 use crate::reports::{Entry, Loop, Slurped};
 use crate::vars::{Result, Vars, flag, text, typed};
 use quorate_planner::clients::endpoints::pair;
@@ -34,16 +34,13 @@ impl Used {
         let (hosts, given) = (vars.0.group("etcd"), vars.text("etcd_client_of")?);
         let cluster = if given.is_empty() { default_cluster(vars)? } else { given };
         let all = |name| vars.0.of_hosts(&hosts, name);
-        let (clusters, seqs, ports) = (all("etcd_cluster")?, all("etcd_seq")?, all("etcd_port")?);
+        let (clusters, seqs) = (all("etcd_cluster")?, all("etcd_seq")?);
         let (leaving, learners, moved) =
             (all("etcd_leaving")?, all("etcd_learner")?, all("etcd_before_move.members")?);
         let (mut members, mut others, mut former) = (Vec::new(), Vec::new(), Vec::new());
-        for (at, (address, has_tls)) in addresses_of(vars, &hosts)?.into_iter().enumerate() {
-            let url = url(
-                has_tls,
-                &address,
-                &if ports[at].is_null() { "2379".to_owned() } else { text(&ports[at]) },
-            );
+        for (at, Member { endpoint: url, .. }) in
+            members_of(vars, &hosts, &cluster, false)?.into_iter().enumerate()
+        {
             if text(&clusters[at]) == cluster {
                 let serves = !flag(&leaving[at]) && !flag(&learners[at]);
                 members.push((seqs[at].as_int(), Listed { host: hosts[at].clone(), url, serves }));

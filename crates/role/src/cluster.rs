@@ -1,6 +1,7 @@
 //! The cluster as the inventory describes it: its hosts, their URLs, and the hosts that use it.
 
 use crate::vars::{Result, Vars, flag, json, text, unique, without};
+use quorate_planner::endpoint::Endpoint;
 use quorate_planner::naming::Naming;
 use quorate_value::Value;
 use serde::{Deserialize, Serialize};
@@ -15,6 +16,13 @@ pub(crate) struct Member {
     pub(crate) address: String,
     pub(crate) endpoint: String,
     pub(crate) peer: String,
+}
+
+impl Member {
+    /// The host in its peer URL.
+    pub(crate) fn peer_address(&self) -> String {
+        self.peer.parse::<Endpoint>().map_or_else(|_| self.address.clone(), |url| url.address().host.clone())
+    }
 }
 
 /// The URLs to listen on.
@@ -79,62 +87,68 @@ fn by_run(vars: &Vars<'_>) -> Result<(Vec<String>, Vec<String>)> {
     Ok(vars.texts("etcd_hosts")?.into_iter().partition(|host| run.contains(host)))
 }
 
-/// What the inventory says about each host's member, and whether it has TLS.
-fn namings(vars: &Vars<'_>, hosts: &[String]) -> Result<Vec<(Naming, bool)>> {
+/// The member of each host. If they are the hosts `of_play`, its ports count, which `hostvars` lacks.
+pub(crate) fn members_of(
+    vars: &Vars<'_>,
+    hosts: &[String],
+    cluster: &str,
+    of_play: bool,
+) -> Result<Vec<Member>> {
     let mut columns = BTreeMap::new();
     for name in Naming::VARIABLES {
         let mut column = vars.0.of_hosts(hosts, name)?;
-        // `hostvars` lacks a port that a play or a role sets
-        if name.ends_with("_port") && column.iter().all(|port| *port == column[0]) {
+        if of_play && name.ends_with("_port") && column.iter().all(|port| *port == column[0]) {
             column.fill(vars.value(name)?);
         }
         columns.insert(name, column);
     }
     let tls = vars.0.of_hosts(hosts, "etcd_tls")?;
-    let naming = |(at, host): (usize, &String)| {
-        (Naming::of(host, |name| Some(text(&columns.get(name)?[at]))), tls[at].is_null() || flag(&tls[at]))
+    let member = |(at, host): (usize, &String)| {
+        let naming = Naming::of(host, |name| Some(text(&columns.get(name)?[at])));
+        let has_tls = tls[at].is_null() || flag(&tls[at]);
+        Member {
+            name: naming.name(cluster).unwrap_or_default(),
+            endpoint: url(has_tls, &naming.address, &naming.port.to_string()),
+            peer: url(has_tls, &naming.peer_address, &naming.peer_port.to_string()),
+            address: naming.address,
+        }
     };
-    Ok(hosts.iter().enumerate().map(naming).collect())
+    Ok(hosts.iter().enumerate().map(member).collect())
 }
 
-/// The address of each host's member, and whether it has TLS.
-pub(crate) fn addresses_of(vars: &Vars<'_>, hosts: &[String]) -> Result<Vec<(String, bool)>> {
-    Ok(namings(vars, hosts)?.into_iter().map(|(naming, has_tls)| (naming.address, has_tls)).collect())
+fn by_host(hosts: &[String], members: &[Member]) -> Map<String, Json> {
+    hosts.iter().cloned().zip(members.iter().map(|member| json!(member))).collect()
 }
 
 /// The [`Member`] of each host, in the order of the hosts.
 pub(crate) fn members(vars: &Vars<'_>) -> Result<Map<String, Json>> {
-    let (hosts, cluster) = (vars.texts("etcd_hosts")?, vars.text("etcd_cluster")?);
-    let member = |(naming, has_tls): (Naming, bool)| {
-        let [endpoint, peer] =
-            [naming.port, naming.peer_port].map(|port| url(has_tls, &naming.address, &port.to_string()));
-        json!(Member {
-            name: naming.name(&cluster).unwrap_or_default(),
-            address: naming.address,
-            endpoint,
-            peer
-        })
-    };
-    let members = namings(vars, &hosts)?.into_iter().map(member);
-    Ok(hosts.into_iter().zip(members).collect())
+    let hosts = vars.texts("etcd_hosts")?;
+    Ok(by_host(&hosts, &members_of(vars, &hosts, &vars.text("etcd_cluster")?, true)?))
+}
+
+/// The same for the cluster that this host's Patroni uses.
+pub(crate) fn patroni_members(vars: &Vars<'_>) -> Result<Map<String, Json>> {
+    let cluster = vars.text("pg_etcd_cluster")?;
+    let hosts = vars.hosts_with(&vars.0.group("etcd"), "etcd_cluster", |name| text(name) == cluster)?;
+    Ok(by_host(&hosts, &members_of(vars, &hosts, &cluster, false)?))
 }
 
 /// etcd listens on IP addresses only: a member with a name listens on all of them.
 pub(crate) fn listen_urls(vars: &Vars<'_>) -> Result<Listen> {
-    let (has_tls, address) = (vars.flag("etcd_tls")?, vars.me()?.address);
-    let urls = |given: &str, port: &str, local: Option<&str>| -> Result<Vec<String>> {
+    let (has_tls, me) = (vars.flag("etcd_tls")?, vars.me()?);
+    let urls = |address: &str, given: &str, port: &str, local: Option<&str>| -> Result<Vec<String>> {
         let (mut addresses, port) = (vars.texts(given)?, vars.text(port)?);
         // beside an address for all interfaces, the port of any other one would be in use
         let is_open = addresses.iter().any(|it| is_any(it) || Some(it.as_str()) == local);
         if addresses.is_empty() {
-            addresses.push(if is_ip(&address) { address.clone() } else { "0.0.0.0".to_owned() });
+            addresses.push(if is_ip(address) { address } else { "0.0.0.0" }.to_owned());
         }
         addresses.extend(local.filter(|_| !is_open && !is_any(&addresses[0])).map(str::to_owned));
         Ok(addresses.iter().map(|it| url(has_tls, it, &port)).collect())
     };
     Ok(Listen {
-        client: urls("etcd_listen", "etcd_port", Some("127.0.0.1"))?,
-        peer: urls("etcd_peer_listen", "etcd_peer_port", None)?,
+        client: urls(&me.address, "etcd_listen", "etcd_port", Some("127.0.0.1"))?,
+        peer: urls(&me.peer_address(), "etcd_peer_listen", "etcd_peer_port", None)?,
     })
 }
 
@@ -205,7 +219,7 @@ pub(crate) fn postgres(vars: &Vars<'_>) -> Result<Vec<String>> {
 /// The names and addresses of each host of the inventory.
 pub(crate) fn addresses(vars: &Vars<'_>) -> Result<BTreeMap<String, Vec<String>>> {
     let hosts = without(vars.0.group("all"), &vars.0.group("etcd_sync_gone"));
-    let names = ["ansible_host", "ansible_ssh_host", "etcd_address", "pg_address"];
+    let names = ["ansible_host", "ansible_ssh_host", "etcd_address", "etcd_peer_address", "pg_address"];
     let values = names.iter().map(|name| vars.0.of_hosts(&hosts, name)).collect::<Result<Vec<_>>>()?;
     let all =
         |at: usize| unique(std::iter::once(hosts[at].clone()).chain(values.iter().map(|it| text(&it[at]))));

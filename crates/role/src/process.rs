@@ -82,8 +82,10 @@ pub(crate) fn likes(vars: &Vars<'_>) -> Result<Vec<Map<String, Json>>> {
     // as in the names of RKE's certificates
     let dashed = |address: &str| address.replace(['.', ':'], "-");
     let like = |Host { item, process, .. }: Host| {
-        let there = members.get(&item).map(|it| it.address.clone()).unwrap_or_default();
+        let model = members.get(&item).cloned().unwrap_or_default();
+        let there = model.address.clone();
         let pairs = [
+            (model.peer_address(), me.peer_address()),
             (there.clone(), me.address.clone()),
             (dashed(&there), dashed(&me.address)),
             (process.member, me.name.clone()),

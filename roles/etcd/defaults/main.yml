@@ -7,6 +7,7 @@
 # Two are optional:
 #
 #   etcd_address   address at which clients and other members connect. Default: ansible_host, or else the host's name
+#   etcd_peer_address   address at which other members connect, if they have a network of their own. Default: etcd_address
 #   etcd_zone      location of the host (a site, a rack): etcd-check.yml reports which of them must not fail. Default: none
 
 # ── The member ──────────────────────────────────────────────────────────────────────────────────────────────
@@ -15,7 +16,7 @@ etcd_port: 2379             # port for clients
 etcd_peer_port: 2380        # port for other members
 etcd_firewall: check        # check: try the ports before a member is created; open: also open them in ufw, firewalld or nftables; ignore
 etcd_listen: []             # IP addresses to listen on for clients; empty: etcd_address and 127.0.0.1 (for a name, 0.0.0.0). ['::']: all addresses, IPv4 too
-etcd_peer_listen: []        # the same for other members; empty: etcd_address
+etcd_peer_listen: []        # the same for other members; empty: etcd_peer_address
 etcd_token: "{{ etcd_cluster | default('') }}"  # initial-cluster-token; each cluster needs a different one, since the cluster's ID is made from it
 etcd_tls: true              # false: plain HTTP on both ports, without authentication of clients and members; only for an isolated network
 etcd_server_ca_file: ""     # PEM file on the controller with a company's root CA, which signs only the certificates of the client port; empty: none

@@ -24,6 +24,9 @@ argument_specs:
       etcd_address:
         type: str
         description: Address at which clients and other members connect. By default `ansible_host`, or else the host's name.
+      etcd_peer_address:
+        type: str
+        description: Address at which other members connect, if they have a network of their own. By default `etcd_address`.
       etcd_port:
         type: int
         default: 2379
@@ -46,7 +49,7 @@ argument_specs:
         type: list
         elements: str
         default: []
-        description: "IP addresses to listen on for other members. Empty: etcd_address, or all IPv4 addresses if that is a name."
+        description: "IP addresses to listen on for other members. Empty: etcd_peer_address, or all IPv4 addresses if that is a name."
       etcd_tls:
         type: bool
         default: true

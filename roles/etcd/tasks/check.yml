@@ -9,8 +9,7 @@
       - |
         [ ! -r /etc/profile.d/etcdctl.sh ] || . /etc/profile.d/etcdctl.sh 2>/dev/null
         list=$(timeout 10 etcdctl --command-timeout=5s member list 2>/dev/null </dev/null | awk -F', ' '{ print $4 }' | tr , '\n')
-        if [ -n "$list" ]; then echo listed; echo "$list"; exit; fi
-        echo noted; sed -n 's/^initial-cluster: *//p' /etc/etcd/etcd.conf 2>/dev/null | tr , '\n' | sed 's/^[^=]*=//'
+        if [ -n "$list" ]; then echo listed; echo "$list"; else echo noted; fi
   register: etcd_kin
   changed_when: false
   check_mode: false

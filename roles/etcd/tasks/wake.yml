@@ -12,11 +12,11 @@
 # The new member can connect to the others, but if they cannot connect to it, it waits without an error.
 - name: Check that the other members can connect to the new member
   ansible.builtin.wait_for:
-    host: "{{ etcd_me.address }}"
+    host: "{{ etcd_me.peer | urlsplit('hostname') }}"
     port: "{{ etcd_peer_port }}"
     timeout: 15
     msg: >-
-      {{ item }} cannot connect to the new member at {{ etcd_me.address }}:{{ etcd_peer_port }}. The cluster has announced it, but it has
+      {{ item }} cannot connect to the new member at {{ etcd_me.peer | urlsplit('netloc') }}. The cluster has announced it, but it has
       no vote yet. Open the port for all members, or correct the address, then run the same command again. If the
       member has ended: {{ etcd_runner.log }}
   loop: "{{ etcd_do.run.peers }}"

@@ -25,9 +25,23 @@
     that: etcd_backup_place.rc == 0
     fail_msg: >-
       the timer for backups runs on this machine, which does not run systemd. Nothing was changed. Run the same command on a machine
-      that does, or let cron run: cd {{ lookup('ansible.builtin.env', 'PWD') | quote }} && quorate backup
+      that does, or set etcd_backup_on_members (see quorate backup --help), or let cron run: cd {{ lookup('ansible.builtin.env', 'PWD') | quote }} && quorate backup
     quiet: true
   run_once: true
+
+- delegate_to: localhost
+  run_once: true
+  block:
+    - name: Become root on the controller
+      ansible.builtin.ping:
+      become: true
+  rescue:
+    - name: Report that the timer needs root
+      ansible.builtin.fail:
+        msg: >-
+          the timer for backups is a unit of this machine, and sudo has failed here. Nothing was changed. If sudo needs a password, add -K.
+          Otherwise let the members save the snapshots: quorate backup --help describes etcd_backup_on_members
+      become: false
 
 - when: etcd_backup_schedule != ''
   delegate_to: localhost

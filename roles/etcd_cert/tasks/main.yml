@@ -75,6 +75,7 @@
 - name: Check that the cluster can do without each member for a moment
   etcd_plan:
     request: configure
+    show: true
     "on": "{{ etcd_here }}"
   when: inventory_hostname == etcd_speaker and (etcd_cert_stages.trusts or etcd_cert_stages.drops)
 

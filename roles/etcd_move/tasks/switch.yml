@@ -31,11 +31,11 @@
 # A member looks healthy as soon as it can connect to the others, even if they cannot connect to it.
 - name: Check that the other members can connect to {{ inventory_hostname }}
   ansible.builtin.wait_for:
-    host: "{{ etcd_me.address }}"
+    host: "{{ etcd_me.peer | urlsplit('hostname') }}"
     port: "{{ etcd_peer_port }}"
     timeout: 15
     msg: >-
-      {{ item }} cannot connect to {{ inventory_hostname }} at {{ etcd_me.address }}:{{ etcd_peer_port }}. The member still listens at its old URL, too.
+      {{ item }} cannot connect to {{ inventory_hostname }} at {{ etcd_me.peer | urlsplit('netloc') }}. The member still listens at its old URL, too.
       Open the port for all members, then run the same command again
   loop: "{{ etcd_move_others }}"
   delegate_to: "{{ item }}"

@@ -16,3 +16,7 @@ argument_specs:
         type: bool
         default: true
         description: Keep a copy of the data from which the new cluster is created.
+      etcd_new_addresses:
+        type: bool
+        default: false
+        description: Write the new addresses of hosts into the settings and certificates of imported members.

@@ -31,17 +31,7 @@ pg_etcd_aside: >-
 # Hosts that are not members, from tasks/members.yml. If the cluster does not answer, all hosts of the inventory count as members.
 pg_etcd_outside: >-
   {{ pg_etcd_asked.keys() | difference(pg_etcd_now.members | rejectattr('learner') | map(attribute='host') | list) if pg_etcd_now.quorum | default(false) else [] }}
-pg_etcd_asked: "{{ pg_etcd_asked_text | from_yaml or {} }}"
-pg_etcd_asked_text: |
-  {% for host in groups['etcd'] if hostvars[host].etcd_cluster | default('') == pg_etcd_cluster %}
-  {% set it = hostvars[host] %}
-  {% set address = it.etcd_address | default(it.ansible_host | default(it.ansible_ssh_host | default(host))) %}
-  {% set dialled = ('https://' if it.etcd_tls | default(true) | bool else 'http://') ~ ('[' ~ address ~ ']' if ':' in address else address) %}
-  {{ host | to_json }}:
-    name: {{ (pg_etcd_cluster ~ '-' ~ it.etcd_seq) | to_json }}
-    endpoint: {{ (dialled ~ ':' ~ it.etcd_port | default(2379)) | to_json }}
-    peer: {{ (dialled ~ ':' ~ it.etcd_peer_port | default(2380)) | to_json }}
-  {% endfor %}
+pg_etcd_asked: "{{ lookup('quorate.etcd', 'patroni_members') }}"
 pg_etcd_tls: "{{ hostvars[pg_etcd_hosts | first].etcd_tls | default(true) | bool }}"
 pg_etcd_auth_wanted: "{{ hostvars[pg_etcd_hosts | first].etcd_auth | default(false) | bool }}"
 # Whether etcd's clients have to authenticate: as the cluster has it (tasks/members.yml), unless etcd-auth.yml is about to change that. With a
@@ -49,13 +39,7 @@ pg_etcd_auth_wanted: "{{ hostvars[pg_etcd_hosts | first].etcd_auth | default(fal
 pg_etcd_auth: "{{ pg_etcd_auth_wanted if pg_etcd_enabling | default(false) else pg_auth_on.was_enabled | default(pg_etcd_auth_wanted) }}"
 pg_etcd_managed: "{{ pg_etcd_auth and pg_etcd_auth_wanted }}"    # whether playbooks create Patroni's user
 pg_etcd_logs_in: "{{ pg_etcd_user != '' and (pg_etcd_auth or not pg_etcd_auth_wanted) }}"
-pg_etcd_endpoints: "{{ pg_etcd_text | from_yaml }}"
-pg_etcd_text: |
-  {% for host in pg_etcd_hosts %}
-  {% set it = hostvars[host] %}
-  {% set address = it.etcd_address | default(it.ansible_host | default(it.ansible_ssh_host | default(host))) %}
-  - {{ (('[' ~ address ~ ']' if ':' in address else address) ~ ':' ~ it.etcd_port | default(2379)) | to_json }}
-  {% endfor %}
+pg_etcd_endpoints: "{{ pg_etcd_hosts | map('extract', pg_etcd_asked, 'endpoint') | map('urlsplit', 'netloc') | list }}"
 
 # Files in pg_secrets that are needed and do not exist (tasks/secrets.yml).
 pg_unsaved: >-

@@ -78,7 +78,7 @@ pub(super) async fn found(group: Group, window: Duration) -> Cluster {
         host: it.label.clone(),
         name: Some(it.setup.name().to_owned()),
         client: it.client(),
-        peer: it.setup.peer(),
+        peer: it.peer(),
     });
     let usual = group.members[0].client();
     let missing = group.missing.iter().map(|(peer, _)| {
@@ -156,7 +156,7 @@ fn describe(group: &Group) -> Inventory {
         member: it.setup.name().to_owned(),
         data: it.setup.data().unwrap_or_default(),
         runtime: it.setup.runtime(),
-        ..host(&it.label, &it.setup.peer())
+        ..host(&it.label, &it.peer())
     });
     let mut ids: Vec<_> = group.members.iter().filter_map(|it| it.setup.stored.as_ref()?.cluster).collect();
     let all = ids.clone();

@@ -9,6 +9,7 @@ use quorate_etcd::observation::ListedMember;
 use quorate_etcd::{Endpoint, Scheme};
 use quorate_value::Value;
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::path::Path;
 
 /// Checks that an inventory can describe a member.
@@ -29,7 +30,11 @@ pub(super) fn check(setup: &Setup) -> Result<(), String> {
 /// The URL for clients: one that other hosts can use, and with HTTPS, if there is one.
 pub(super) fn client_url(setup: &Setup) -> Endpoint {
     let all = urls(setup.current("advertise-client-urls")).into_iter();
-    all.min_by_key(|url| (is_loopback(url), url.scheme() == Scheme::Http)).unwrap_or_else(|| setup.client())
+    let peer = setup.peer();
+    let rank = |url: &Endpoint| {
+        (is_loopback(url), url.scheme() == Scheme::Http, url.address().host != peer.address().host)
+    };
+    setup.at_present(all.min_by_key(rank).unwrap_or_else(|| setup.client()))
 }
 
 /// Whether the roles of Quorate have set a member up.
@@ -53,8 +58,10 @@ fn data_directory(setup: &Setup) -> Option<String> {
 #[derive(Debug, Clone)]
 pub(super) struct FoundMember {
     name: String,
-    /// The host of its URLs.
+    /// The host of its URL for clients.
     pub(super) address: String,
+    /// The host of its URL for other members.
+    peer_address: String,
     peer_port: String,
     pub(super) client_port: String,
     learner: bool,
@@ -65,12 +72,18 @@ pub(super) struct FoundMember {
 impl FoundMember {
     fn new(name: &str, peer: &Endpoint, seen: Result<(String, Setup), String>) -> Self {
         let client = seen.as_ref().ok().map(|(_, setup)| client_url(setup));
-        // an only member may have no peer URL that other hosts can use
-        let address = client.as_ref().filter(|_| is_loopback(peer)).unwrap_or(peer).address().host.clone();
+        // one of the URLs may be of no use to other hosts
+        let is_usable = |url: &&Endpoint| {
+            let is_any = url.address().host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified());
+            is_loopback(peer) || !is_loopback(url) && !is_any
+        };
+        let address = client.as_ref().filter(is_usable).unwrap_or(peer).address().host.clone();
+        let peer_address = if is_loopback(peer) { &address } else { &peer.address().host }.clone();
         let client_port = client.map(|url| url.address().port.to_string()).unwrap_or_default();
         Self {
             name: name.to_owned(),
             address,
+            peer_address,
             peer_port: peer.address().port.to_string(),
             client_port,
             learner: false,
@@ -91,12 +104,11 @@ impl FoundMember {
                     Err(failure.map_or("no etcd was found there".into(), |failed| failed.why.clone())),
                 );
             };
-            // a cluster may be down because its hosts have new addresses
-            let set = urls(found.setup.next("initial-advertise-peer-urls"));
-            let new = set
-                .first()
-                .filter(|url| !best.answers && !set.contains(peer) && url.address().host == found.host.name);
-            Self::new(name, new.unwrap_or(peer), Ok((found.host.name.clone(), found.setup.clone())))
+            Self::new(
+                name,
+                &found.setup.at_present(peer.clone()),
+                Ok((found.host.name.clone(), found.setup.clone())),
+            )
         };
         let listed = |entry: &ListedMember| {
             let mut member =
@@ -207,8 +219,9 @@ impl FoundCluster {
             (None, None) if is_name(token) && token.len() <= 32 => token.to_owned(),
             (None, None) => "etcd".into(),
         };
-        if let Some(member) = members.iter().find(|it| !it.address.is_empty() && !is_address(&it.address)) {
-            return Err(format!("the member list has an invalid address: `{}`", member.address));
+        let mut addresses = members.iter().flat_map(|member| [&member.address, &member.peer_address]);
+        if let Some(address) = addresses.find(|address| !address.is_empty() && !is_address(address)) {
+            return Err(format!("the member list has an invalid address: `{address}`"));
         }
         let mut order: Vec<&FoundMember> = members.iter().collect();
         order.sort_by_key(|member| {
@@ -227,6 +240,9 @@ impl FoundCluster {
             let mut vars: Vec<(&'static str, String)> = Vec::new();
             if host != member.address {
                 vars.push(("etcd_address", member.address.clone()));
+            }
+            if member.peer_address != member.address {
+                vars.push(("etcd_peer_address", member.peer_address.clone()));
             }
             for (variable, port, default) in
                 [("etcd_port", &member.client_port, "2379"), ("etcd_peer_port", &member.peer_port, "2380")]
@@ -291,7 +307,7 @@ impl FoundCluster {
         let common: Vec<(&'static str, String)> = first
             .vars
             .iter()
-            .filter(|(name, _)| !matches!(*name, "etcd_address" | "etcd_learner"))
+            .filter(|(name, _)| !matches!(*name, "etcd_address" | "etcd_peer_address" | "etcd_learner"))
             .filter(|pair| seen().all(|row| row.vars.contains(pair)))
             .cloned()
             .collect();

@@ -139,13 +139,13 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation!("backup", "etcd-backup.yml",
         about: "Save a snapshot of each cluster on the controller, now or regularly",
         flags: &[
-            flag("every", value("etcd_backup_schedule", "INTERVAL", schedule), "Set up a systemd timer on the controller that runs this command: 15m, 1h, 1d, a value for OnCalendar, or `never` to remove it"),
+            flag("every", value("etcd_backup_schedule", "INTERVAL", schedule), "Set up a systemd timer on the controller that runs this command, which needs sudo there: 15m, 1h, 1d, a value for OnCalendar, or `never` to remove it"),
             flag("passphrase-file", PASSPHRASE, "Encrypt the snapshot with the passphrase in this file"),
             flag("copy-to", value("etcd_backup_copy", "LOCATION", location), "Also copy snapshots to a folder, to HOST:FOLDER or to s3://BUCKET/FOLDER"),
             flag("test", Effect::Sets("etcd_backup_test=true"), "Restore the snapshot into a temporary member, and read its keys"),
             flag("max-age", value("etcd_backup_max_age", "AGE", seconds), "Save none if the newest snapshot is younger than this, such as 1h"),
         ],
-        details: "A snapshot contains every secret in the store: encrypt it, or keep it where only you can read it. `quorate backups` lists the snapshots. Older ones are deleted as etcd_backup_keep and etcd_backup_retention in the inventory say.",
+        details: "A snapshot contains every secret in the store: encrypt it, or keep it where only you can read it. `quorate backups` lists the snapshots. Older ones are deleted as etcd_backup_keep and etcd_backup_retention in the inventory say.\n\nFor backups that go on while the controller is off or lost, set these variables in the inventory, and run `quorate sync`: etcd_backup_on_members (such as 1h), etcd_backup_recipients (a list of public keys from age-keygen), etcd_backup_copy (a second location) and, for restores, etcd_backup_identity (the file with the private key). Encrypted backups include the CA and the passwords of the project.",
     ),
     operation!("restore", "etcd-restore.yml",
         about: "Restore a whole cluster from a snapshot; every later write is lost",
@@ -163,6 +163,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         flags: &[
             flag("yes", Effect::Confirms("etcd_recover"), "Rebuild it. Without this flag, the command shows which data is left"),
             flag("fenced", Effect::Hosts("etcd_fenced"), "Confirm that etcd is stopped on this unreachable host, and stays stopped. Repeatable"),
+            flag("new-addresses", Effect::Sets("etcd_new_addresses=true"), "The hosts of an imported cluster have new addresses: write them into its settings and certificates"),
         ],
         details: "This is the last resort: writes that the surviving member did not receive are lost. If a majority still has its data, the command refuses. If the run is interrupted, the same command finishes it.",
     ),

@@ -10,7 +10,7 @@ use crate::run::guard::cluster::{self, GuardContext};
 use futures::future::join_all;
 use host::{Host, PATIENCE, Route, Routes, Unexamined};
 use quorate_doctor::setup::{Configuration, Setup, is_loopback, urls};
-use quorate_doctor::survey::{ClientFiles, Runtime};
+use quorate_doctor::survey::{ClientFiles, Probe, Runtime};
 use quorate_etcd::observation::ListedMember;
 use quorate_etcd::{Access, ClientIdentity, Endpoint, MemberClient};
 use quorate_planner::facts::{HostFacts, Member};
@@ -98,7 +98,7 @@ pub(crate) async fn from_hosts(context: &GuardContext, given: &[String]) -> Resu
             .flat_map(|it| &it.peers)
             .filter(|url| !is_loopback(url) && !found.iter().any(|it| it.is_at(url)));
         next = peers
-            .map(|url| url.address().host.clone())
+            .map(|url| login_address(&found, url))
             .filter(|name| is_host_name(name) && hosts.iter().all(|it| it.0 != *name))
             .collect();
         next.sort();
@@ -114,12 +114,15 @@ pub(crate) async fn from_hosts(context: &GuardContext, given: &[String]) -> Resu
         for url in
             listed.unwrap_or_default().into_iter().filter(|url| !group.members.iter().any(|it| it.is_at(url)))
         {
-            let host = hosts.iter().find(|(name, _)| *name == url.address().host);
+            let host = hosts.iter().find(|(name, _)| *name == login_address(&group.members, &url));
             group.missing.extend(host.map(|(_, host)| (url.clone(), host.clone())));
         }
     }
-    let is_placed =
-        |name: &String| groups.iter().any(|it| it.missing.iter().any(|(url, _)| url.address().host == *name));
+    let is_placed = |name: &String| {
+        groups
+            .iter()
+            .any(|group| group.missing.iter().any(|(url, _)| login_address(&group.members, url) == *name))
+    };
     let others: Vec<_> = hosts.iter().filter(|(name, _)| given.contains(name) && !is_placed(name)).collect();
     for (name, host) in others {
         match host {
@@ -133,6 +136,22 @@ pub(crate) async fn from_hosts(context: &GuardContext, given: &[String]) -> Resu
         }
     }
     Ok(groups)
+}
+
+/// Where ssh finds the member with this peer URL. If a host was reached at its address for clients and not at that for
+/// peers, the members have a network of their own.
+fn login_address(found: &[Found], peer: &Endpoint) -> String {
+    let is_apart = |member: &Found| {
+        member.setup.client().address().host == member.host.name
+            && member.setup.peer().address().host != member.host.name
+    };
+    let listed = found.iter().filter(|member| is_apart(member)).flat_map(|member| &member.listed);
+    let own = listed.filter(|entry| entry.peer_urls.contains(&peer.to_string()));
+    let client = own
+        .flat_map(|entry| &entry.client_urls)
+        .filter_map(|url| url.parse().ok())
+        .find(|url| !is_loopback(url));
+    client.as_ref().unwrap_or(peer).address().host.clone()
 }
 
 /// The names that an inventory gives to hosts such as `db1:2222`.
@@ -206,7 +225,10 @@ async fn members_on(context: &GuardContext, host: &Arc<Host>) -> Vec<Found> {
                 .and_then(|bytes| quorate_settings::from_file(&bytes).map_err(|error| error.to_string())),
         });
     }
-    let members = Setup::members(setups, &host.survey.directories);
+    let mut members = Setup::members(setups, &host.survey.directories);
+    for member in &mut members {
+        member.new_address = member.find_new_address(&host.name, &host.survey.addresses);
+    }
     let has_neighbours = members.len() > 1;
     let operator = crate::run::guard::reach::identity(&cluster::pki(&context.scope(&host.name))).0;
     let complete = async |setup: Setup| {
@@ -271,16 +293,21 @@ impl Found {
     /// Its client URL as one of the whole cluster, in which several members may advertise `localhost`.
     pub(crate) fn client(&self) -> Endpoint {
         let (client, peer) = (self.setup.client(), self.setup.peer());
-        if is_loopback(&client) {
+        self.setup.at_present(if is_loopback(&client) {
             Endpoint::new(client.scheme(), &peer.address().host, client.address().port)
         } else {
             client
-        }
+        })
+    }
+
+    /// Its peer URL, with the address that its host has now.
+    pub(crate) fn peer(&self) -> Endpoint {
+        self.setup.at_present(self.setup.peer())
     }
 
     pub(crate) fn routes(&self) -> [Route; 2] {
         // the advertised address may be that of a NAT, or be closed by a firewall that the rules will find
-        let advertised = self.setup.client();
+        let advertised = self.setup.at_present(self.setup.client());
         let listened = urls(self.setup.current("listen-client-urls"))
             .into_iter()
             .filter(|_| self.setup.launcher.running.as_ref().is_none_or(|it| it.root.is_none()));
@@ -292,7 +319,7 @@ impl Found {
             public: public.address().clone(),
             local: local.address().clone(),
         };
-        [route(self.client(), any.unwrap_or(advertised)), route(self.setup.peer(), self.setup.peer())]
+        [route(self.client(), any.unwrap_or(advertised)), route(self.peer(), self.peer())]
     }
 
     pub(crate) fn access(&self) -> Access {
@@ -320,10 +347,21 @@ impl Found {
                 logged.map(entry).collect()
             }
         };
+        // behind a NAT, the member list is right with an address that no host has
+        if self.answers && self.setup.new_address.is_some() && self.is_reached_at_listed_address().await {
+            self.setup.new_address = None;
+        }
         self.peers = self.listed.iter().filter_map(|it| it.peer_urls.first()?.parse().ok()).collect();
         if self.peers.len() < 2 {
             self.peers.extend(self.setup.first_peers());
         }
+    }
+
+    async fn is_reached_at_listed_address(&self) -> bool {
+        let args =
+            dict! {"gather" => "ports", "ports" => Value::list([Value::from(self.setup.peer().to_string())])};
+        let probes: Vec<Probe> = self.host.survey(args, PATIENCE).await.unwrap_or_default();
+        probes.iter().all(|probe| !probe.ms.is_empty())
     }
 
     /// Its backup timer.

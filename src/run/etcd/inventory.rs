@@ -46,6 +46,7 @@ pub(crate) fn of(context: &GuardContext, cluster: &Cluster) -> Inventory {
         lacks_ca_key: !cluster.pki.ca.with_extension("key").exists()
             && first.as_ref().and_then(|scope| text(scope, "pki_ca_file")).is_none_or(|file| file.is_empty()),
         has_neighbours: super::clients::group(context, "etcd").len() > cluster.spec.members.len(),
+        rewrites_addresses: first.as_ref().is_some_and(|scope| flag(scope, "etcd_new_addresses")),
         allow_shrink: first.is_some_and(|scope| unless_off(&scope, "etcd_allow_shrink")),
         override_guard: cluster.policy.override_quorum,
         ..Inventory::default()

@@ -3,6 +3,7 @@
 //! All hosts of the operation run the task; the first one to arrive asks the planner, and all get that answer. In check
 //! mode the cluster does not change, so the steps of one plan are handed out one after another.
 
+use super::addresses::Rewrite;
 use super::backups::Backups;
 use super::facts::{self, Patience};
 use super::{inventory, next_command, removed_host, request, restore, salvage};
@@ -131,7 +132,7 @@ pub(super) async fn next_step(session: &mut EtcdSession<'_>) -> Result<Dict, Tas
     };
     result.insert("step", file);
     result.insert("prints", is_first && !report.is_empty());
-    result.insert("report", list(&report));
+    result.insert("report", report.iter().flat_map(|text| text.lines()).collect::<Value>());
     Ok(result)
 }
 
@@ -252,6 +253,15 @@ impl Progress {
                 namesake = backups.namesake();
             }
         }
+        let mut rewrite = Rewrite::default();
+        if inventory.rewrites_addresses
+            && matches!(request, Request::Recover { .. })
+            && self.operation.is_none()
+        {
+            let found = Box::pin(Rewrite::find(&context, &session.cluster, &inventory, &mut facts)).await;
+            rewrite =
+                found.map_err(|why| request::refused(&why).because(crate::run::FailureCause::Refused))?;
+        }
         let operation = self.operation.get_or_insert_with(|| Operation::new(request));
         // a step finds a password, or a certificate from a host, only by an observation of its own
         if session.reach.borrows.is_none() && session.reach.access.login.is_none() {
@@ -282,15 +292,17 @@ impl Progress {
             Box::pin(super::ports::before_steps(session, &facts, &plan)).await?;
         }
         plan.notes.extend(namesake.filter(|_| matches!(plan.steps.first(), Some(Step::Create(_)))));
-        plan.notes.extend(base.note(&plan).into_iter().chain(files.notes.drain(..)));
+        plan.notes
+            .extend(base.note(&plan).into_iter().chain(files.notes.drain(..)).chain(rewrite.notes.drain(..)));
         self.remaining = plan.steps.iter().rev().cloned().collect();
         (self.facts, self.collected) = (facts, Some(Instant::now()));
         let is_dry = session.call.check && context.run.saved_plan.get().is_none();
         if plan.confirm.is_none() && !plan.steps.is_empty() && !is_dry && !session.args.bool("show") {
             keys.iter().try_for_each(restore::SavedKeys::unpack)?;
             let has_changed = files.unpack(&context).await? || Box::pin(base.deliver(session, &plan)).await?;
+            let has_moved = Box::pin(rewrite.apply(&context)).await.map_err(TaskFailure::action)?;
             // with the keys, members may answer that did not
-            if has_changed || keys.is_some() {
+            if has_changed || has_moved || keys.is_some() {
                 self.collected = None;
             }
         }

@@ -74,7 +74,7 @@ fn is_in_inventory(context: &GuardContext, address: &str) -> bool {
     drop(inventory);
     hosts.iter().any(|host| {
         let scope = context.scope(host);
-        let names = ["ansible_host", "ansible_ssh_host", "etcd_address", "pg_address"];
+        let names = ["ansible_host", "ansible_ssh_host", "etcd_address", "etcd_peer_address", "pg_address"];
         let is_there =
             host == address || names.iter().any(|name| text(&scope, name).as_deref() == Some(address));
         is_there && scope.lookup("etcd_gone_id").is_none()

@@ -58,7 +58,7 @@ pub(super) fn of(
     })
 }
 
-fn refused(why: &str) -> TaskFailure {
+pub(super) fn refused(why: &str) -> TaskFailure {
     TaskFailure::action(format!("{why}. Nothing was changed"))
 }
 

@@ -89,7 +89,7 @@ pub(super) async fn plan(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFail
         "changed" => false, "edits" => edits, "turns" => list(turns), "report" => list(report), "confirm" => confirm,
         "flags" => flags,
         "clears_alarm" => facts.cluster.no_space && has_room && due.is_empty(),
-        "suffix" => jiff::Timestamp::now().strftime(".before-%Y%m%dT%H%M%SZ").to_string(),
+        "suffix" => copy_suffix(),
     })
 }
 
@@ -119,9 +119,6 @@ async fn change(
         ));
     }
     check_together(&setup, settings)?;
-    let run = async |script, args: &[&str]| {
-        script::run(context, name, script, args, "").await.map_err(|why| why.to_string())
-    };
     let mut change = Change::default();
     for setting in settings.iter().filter(|setting| setup.next(setting.name) != Some(&setting.value)) {
         if setup.has_settings_in_container() {
@@ -135,23 +132,14 @@ async fn change(
             setting.name
         );
         let edit = setup.edit(setting.name, Some(&setting.value)).ok_or(&unknown)?;
-        let edited = async |script: &str| run(r#"sed -e "$1" -- "$2""#, &[script, &edit.path]).await;
-        let (old, new) = (edited("").await?, edited(&edit.script).await?);
-        let only_in = |mark: char, text: &str, other: &str| -> Vec<String> {
-            let lines = text.lines().filter(|line| !other.lines().any(|kept| kept == *line));
-            lines.map(|line| format!("  {mark} {}", line.trim())).collect()
-        };
-        if old == new {
-            return Err(unknown);
-        }
-        change.lines.push(format!("{name}: {}", edit.path));
-        change.lines.extend([only_in('-', &old, &new), only_in('+', &new, &old)].concat());
+        change.lines.extend(difference(context, name, &edit).await?.ok_or(unknown)?);
         change.edits.push(edit);
     }
     let is_outdated = match &setup.configuration {
         // a process does not show what it has read from a file
         Some(file) => {
-            let written = run(r#"stat -L -c %Y -- "$1""#, &[&file.path]).await?.trim().parse::<i64>().ok();
+            let written = script::run(context, name, r#"stat -L -c %Y -- "$1""#, &[&file.path], "").await;
+            let written = written.map_err(|why| why.to_string())?.trim().parse::<i64>().ok();
             written > facts.hosts.get(name).and_then(|host| Some(host.started? + 1))
         }
         None => settings.iter().any(|setting| setup.current(setting.name) != Some(&setting.value)),
@@ -162,6 +150,32 @@ async fn change(
             .push(format!("{name}: the files have these settings, but the member has not restarted since"));
     }
     Ok(change)
+}
+
+/// The end of the name of a file's copy.
+pub(super) fn copy_suffix() -> String {
+    jiff::Timestamp::now().strftime(".before-%Y%m%dT%H%M%SZ").to_string()
+}
+
+/// The lines that an edit would change, below the name of its file; `None` if there are none.
+pub(super) async fn difference(
+    context: &GuardContext,
+    host: &str,
+    edit: &Edit,
+) -> Result<Option<Vec<String>>, String> {
+    let mut texts = Vec::new();
+    for script in ["", edit.script.as_str()] {
+        let edited = script::run(context, host, r#"sed -e "$1" -- "$2""#, &[script, &edit.path], "").await;
+        texts.push(edited.map_err(|why| why.to_string())?);
+    }
+    let only_in = |mark: char, text: &str, other: &str| -> Vec<String> {
+        let lines = text.lines().filter(|line| !other.lines().any(|kept| kept == *line));
+        lines.map(|line| format!("  {mark} {}", line.trim())).collect()
+    };
+    let (old, new) = (&texts[0], &texts[1]);
+    Ok((old != new).then(|| {
+        [vec![format!("{host}: {}", edit.path)], only_in('-', old, new), only_in('+', new, old)].concat()
+    }))
 }
 
 /// Checks the settings that etcd accepts only in certain pairs.

@@ -23,8 +23,9 @@ pub(super) async fn plan(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFail
         "defrag" => (Upkeep::Defrag(defrag), format!("defragment cluster {}", inventory.cluster)),
         _ => (Upkeep::Configure, format!("restart {}", on.join(", "))),
     };
-    // the files are written before the restarts
-    let refusal = |problem| operation::refusal(session, &what, &problem, upkeep != Upkeep::Configure);
+    // otherwise the files are written before the restarts
+    let is_untouched = upkeep != Upkeep::Configure || session.args.bool("show");
+    let refusal = |problem| operation::refusal(session, &what, &problem, is_untouched);
     let turns = upkeep.plan(&facts, &inventory, &on).map_err(refusal)?;
     Ok(dict! {"changed" => false, "turns" => turns.into_iter().collect::<Value>()})
 }

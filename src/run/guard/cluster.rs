@@ -181,7 +181,6 @@ fn member(scope: &TaskScope, cluster: &str, host: &str) -> (i64, SpecMember) {
     let naming = Naming::of(host, |name| text(scope, name));
     let tls = value(scope, "etcd_tls").and_then(|value| value.to_bool_loose()).unwrap_or(true);
     let scheme = if tls { Scheme::Https } else { Scheme::Http };
-    let endpoint = |port| Endpoint::new(scheme, &naming.address, port);
     // while a member moves to another URL (role `etcd_move`), it is queried at its current one
     let at = value(scope, "etcd_at");
     let now = |part: &str| match &at {
@@ -191,8 +190,8 @@ fn member(scope: &TaskScope, cluster: &str, host: &str) -> (i64, SpecMember) {
     let member = SpecMember {
         host: host.to_owned(),
         name: naming.name(cluster),
-        client: now("endpoint").unwrap_or_else(|| endpoint(naming.port)),
-        peer: now("peer").unwrap_or_else(|| endpoint(naming.peer_port)),
+        client: now("endpoint").unwrap_or_else(|| Endpoint::new(scheme, &naming.address, naming.port)),
+        peer: now("peer").unwrap_or_else(|| Endpoint::new(scheme, &naming.peer_address, naming.peer_port)),
     };
     (Naming::rank(naming.seq.as_deref()), member)
 }

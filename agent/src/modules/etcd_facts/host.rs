@@ -5,6 +5,7 @@
 use super::settings::StartSettings;
 use super::{former_data_path, log_end, unit_properties};
 use crate::module::Ctx;
+use crate::modules::etcd_certificate;
 use crate::modules::etcd_survey::access;
 use crate::system::pki::cert::Certificate;
 use crate::system::salvage::{self, Salvage};
@@ -338,8 +339,16 @@ fn denied(settings: &StartSettings, data: &Path) -> Option<Dict> {
 
 fn next_start(settings: &StartSettings, data: &Path) -> Dict {
     let value = |name: &str| settings.get(name).map(|it| it.value).unwrap_or_default();
-    let end = |path: String| Some((Certificate::load(&std::fs::read(&path).ok()?).ok()?.not_after, path));
-    let first = settings.certificates().into_iter().filter_map(end).min_by_key(|(end, _)| *end);
+    let load = |path: String| Some((Certificate::load(&std::fs::read(&path).ok()?).ok()?, path));
+    let certificates: Vec<_> = settings.certificates().into_iter().filter_map(load).collect();
+    let certified = certificates
+        .iter()
+        .map(|(certificate, _)| etcd_certificate::hosts(certificate).into_iter().collect::<Value>());
+    let first = certificates
+        .iter()
+        .map(|(certificate, path)| (certificate.not_after, path))
+        .min_by_key(|(end, _)| *end);
+    let urls = quorate_settings::URLS.map(value).join(",");
     let is_here = settings.path("data-dir").is_some_and(|path| data == Path::new(&path))
         && settings.path("wal-dir").is_none();
     let has_files = settings.certificates().iter().all(|path| Path::new(path).is_file());
@@ -350,6 +359,8 @@ fn next_start(settings: &StartSettings, data: &Path) -> Dict {
         "force_new_cluster" => settings.enabled("force-new-cluster"),
         "quota" => value("quota-backend-bytes").parse::<i64>().ok().filter(|quota| *quota > 0),
         "peer" => (is_here && has_files).then(|| value("initial-advertise-peer-urls")),
+        "urls" => urls.split(',').filter(|url| !url.is_empty()).collect::<Value>(),
+        "certified" => certified.collect::<Value>(),
         "config_file" => settings.config_file(),
         "certificate_ends" => first.as_ref().map(|(end, _)| *end),
         "expired_certificate" => first.filter(|(end, _)| *end <= now()).map(|(_, path)| path),

@@ -262,7 +262,7 @@ impl<'a> Engine<'a> {
         change: &Change<'_>,
     ) -> Result<bool, Failure> {
         let Some((name, found)) = found else { return Ok(false) };
-        let mut off = found.spec.clone();
+        let mut off = if change.sets_flags { self.wanted_spec(Some(&found))? } else { found.spec.clone() };
         if let Some(enabled) = change.enabled {
             off.set_enabled(enabled);
         }

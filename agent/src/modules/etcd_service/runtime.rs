@@ -46,6 +46,8 @@ pub(crate) struct Change<'a> {
     pub(crate) no_block: bool,
     /// Stop without SIGTERM, so that clients see a broken connection and not an answer. Only the kubelet stops a pod.
     pub(crate) kill: bool,
+    /// A container that is stopped gets the flags for its next start.
+    pub(crate) sets_flags: bool,
     /// The member's data directory.
     pub(crate) data: Option<&'a Path>,
 }

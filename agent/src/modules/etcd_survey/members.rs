@@ -66,6 +66,7 @@ pub(super) fn find(ctx: &Ctx) -> Json {
     json!({
         "machine": format!("{} {}", text("/proc/sys/kernel/random/boot_id").trim(), Process(std::process::id().into()).link("ns/net")),
         "login": ctx.env("SUDO_USER"),
+        "addresses": super::network::addresses(),
         "distribution": (["k3s", "rke2"].into_iter().find(has_distribution)),
         "launchers": launchers,
         "directories": directories.iter().filter_map(|path| directory(path, path)).collect::<Json>(),

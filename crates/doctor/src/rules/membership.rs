@@ -212,9 +212,15 @@ fn other_problem(cluster: &Cluster, problem: &Problem) -> Option<Finding> {
     let plain = |kind, code| advised(cluster, problem, Finding::new(kind, code, reason.to_string()));
     let data = cluster.members.iter().map(|it| format!("{}: {}", it.label, data_evidence(cluster, it)));
     Some(match reason {
-        Reason::Unreachable(host) => {
-            host_down(cluster, problem, about(host, "host-down", "neither its member nor ssh answers"))
-        }
+        Reason::Unreachable(host) => host_down(
+            cluster,
+            problem,
+            about(
+                host,
+                "host-down",
+                "neither its member nor ssh answers: start the host, or repair the network to it",
+            ),
+        ),
         Reason::Joining(host) if !cluster.manages(host) => {
             promote(cluster, host).unwrap_or_else(|| plain(Kind::Down, "membership"))
         }

@@ -3,14 +3,14 @@
 use std::net::IpAddr;
 
 use quorate_planner::endpoint::Endpoint;
-use quorate_planner::{Limits, Request};
+use quorate_planner::{Limits, Reason};
 
 use super::set_everywhere;
 use crate::cluster::{Cluster, Member};
 use crate::finding::{Finding, Kind, word};
 use crate::firewall::Firewall;
 use crate::limits::{far_hosts, longest_round_trip};
-use crate::setup::{Setup, urls};
+use crate::setup::Setup;
 use crate::survey::Probe;
 use crate::units::{ms, span};
 
@@ -104,9 +104,6 @@ fn cut(cluster: &Cluster, dead: &[Way<'_>]) -> Option<Finding> {
             ),
         });
     }
-    if let Some(finding) = new_addresses(cluster).filter(|_| !dead.is_empty()) {
-        return Some(finding);
-    }
     let member = culprit(cluster, dead, |_| 1)?;
     let kind = if dead.iter().all(|it| cluster.is_healthy(it.from) && cluster.is_healthy(it.to)) {
         Kind::Slow
@@ -138,26 +135,39 @@ fn cut(cluster: &Cluster, dead: &[Way<'_>]) -> Option<Finding> {
     )
 }
 
-/// Most hosts have other addresses than the member list, and their settings have the new ones already.
-fn new_addresses(cluster: &Cluster) -> Option<Finding> {
-    let moved = |member: &Member| {
-        let has =
-            |url: &Endpoint| url.address().host.parse().ok().map(|ip| member.state.addresses.contains(&ip));
-        let (old, new) = (member.setup.peer(), urls(member.setup.next("initial-advertise-peer-urls")).pop()?);
-        (has(&new)? && !has(&old)?)
-            .then(|| format!("{} is {old} in the member list, and {new} in its settings", member.label))
+/// Hosts have other addresses than the member list. All else that is wrong may follow from that.
+pub(super) fn new_addresses(cluster: &Cluster) -> Option<Finding> {
+    // behind a NAT, the others reach a member at an address that its host lacks
+    let is_reached = |member: &Member| {
+        let mut probes = cluster.others(member).flat_map(|other| &other.state.peers);
+        cluster.members.len() == 1 && cluster.is_healthy(member)
+            || probes.any(|probe| probe.url == member.setup.peer().to_string() && !probe.ms.is_empty())
     };
-    let evidence: Vec<String> = cluster.members.iter().filter_map(moved).collect();
-    (evidence.len() * 2 >= cluster.members.len() && !cluster.facts.cluster.commits()).then(|| {
-        Finding::new(
-            Kind::Down,
-            "new-addresses",
-            "the hosts have new addresses, and the members look for each other at the old ones",
-        )
-        .shown_by(evidence)
-        .provided("unless the old addresses can come back; it asks before it changes anything")
-        .run_here(format!("{}{}", Request::SHOW_RECOVERY, cluster.project.options))
-    })
+    let moved = cluster.members.iter().filter(|member| !is_reached(member));
+    let moved: Vec<(&Member, IpAddr)> =
+        moved.filter_map(|member| Some((member, member.setup.new_address?))).collect();
+    let mut finding = Finding::new(
+        Kind::Down,
+        "new-addresses",
+        "hosts have new addresses, and the member list has their old ones",
+    );
+    finding.evidence.extend(moved.iter().map(|(member, new)| {
+        format!("{} is {} in the member list, and has the address {new}", member.label, member.setup.peer())
+    }));
+    let is_in_inventory = |member: &Member| {
+        cluster.inventory.hosts.iter().any(|host| host.peer == member.setup.peer().to_string())
+    };
+    if moved.iter().any(|(member, _)| is_in_inventory(member)) {
+        let condition = "give the hosts their old addresses again, or put the new ones into the inventory";
+        return Some(finding.provided(condition).show_status(cluster));
+    }
+    let problems = quorate_planner::findings(&cluster.facts, &cluster.inventory);
+    let is_stale = problems.iter().any(|problem| matches!(*problem.reason, Reason::OldAddresses(_)));
+    let first =
+        problems.iter().find(|problem| problem.advice.is_some()).filter(|_| is_stale || !moved.is_empty())?;
+    let finding =
+        finding.shown_by([first.reason.to_string()]).provided("unless the old addresses can come back");
+    Some(finding.follow(cluster, first.advice.as_ref()?))
 }
 
 fn trace(finding: Finding, way: &Way<'_>) -> Finding {

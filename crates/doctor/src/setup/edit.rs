@@ -17,6 +17,14 @@ pub struct Edit {
 }
 
 impl Edit {
+    /// Replaces each text in a file by the second one of its pair.
+    pub fn replacing(path: &str, pairs: &[(String, String)]) -> Self {
+        let command = |(old, new): &(String, String)| {
+            format!("s|{}|{}|g", pattern(old).replace('.', "\\."), replacement(new))
+        };
+        sed(&pairs.iter().map(command).collect::<Vec<_>>().join("\n"), path)
+    }
+
     fn commands(self) -> Vec<String> {
         let reload = self.path.contains("/systemd/").then(|| "systemctl daemon-reload".to_owned());
         [format!("sed -i {} {}", word(&self.script), word(&self.path))].into_iter().chain(reload).collect()
@@ -69,6 +77,17 @@ impl Setup {
             Some(configuration) => Some(&configuration.path),
             None => self.written(name).map(|(file, ..)| file.path.as_str()),
         }
+    }
+
+    /// Whether this part of a setting's value is written in one piece, and not put together from variables.
+    pub fn is_written_with(&self, name: &str, text: &str) -> bool {
+        let is_in_variable = |value: &str| {
+            let variable = value.rsplit('$').next().unwrap_or_default().trim_matches(['{', '}', '"', '\'']);
+            let mut lines = self.launcher.files.iter().flat_map(|file| file.text.lines());
+            lines.any(|line| assignment(line, variable).is_some_and(|value| value.contains(text)))
+        };
+        self.configuration.is_some()
+            || self.written(name).is_some_and(|(.., value)| value.contains(text) || is_in_variable(value))
     }
 
     /// Changes a setting for the next start; `None` as value deletes it. Returns `None` if no file has the settings.

@@ -24,6 +24,15 @@ impl<'a> State<'a> {
         copy: bool,
     ) -> Result<Option<Request>, Reason> {
         let silent = self.to_fence();
+        if self.quorum && self.inventory.rewrites_addresses && !self.new_addresses().is_empty() {
+            self.check_one_cluster()?;
+            self.update_addresses(false).and_then(|()| self.update_addresses(true))?;
+            return Ok((!confirmed).then_some(Request::Recover {
+                confirmed: true,
+                fenced: Vec::new(),
+                copy,
+            }));
+        }
         if self.quorum && !confirmed {
             self.notes.push("the cluster has a quorum, so it needs no recovery".to_owned());
             return Ok(None);
@@ -93,6 +102,7 @@ impl<'a> State<'a> {
         let Some(survivor) = self.survivor().filter(|_| may_recover || has_moved_alone) else {
             return Err(reason);
         };
+        self.check_addresses()?;
         // once the newest log is moved aside, an older one may list members that were removed
         let has_begun = matches!(self.done.last(), Some(Step::Abandon(_)));
         let mut due = silent.iter().filter(|name| !has_begun || self.host(name).is_some());

@@ -77,7 +77,8 @@ impl State<'_> {
     }
 
     /// A healthy member that the cluster cannot do without now waits for the `last` turn, after the others are repaired.
-    fn update_addresses(&mut self, last: bool) -> Planned {
+    pub(super) fn update_addresses(&mut self, last: bool) -> Planned {
+        self.check_addresses()?;
         for host in self.hosts.clone() {
             self.check_quota(&host)?;
             let has_moved = host.data == Data::Own && self.has_moved(&host);

@@ -200,6 +200,7 @@ impl World {
             "distrust" => host.distrusts = true,
             "tight" => host.tight = true,
             "full" => host.full = true,
+            "own-unit" => (host.keeps_files, host.written_address) = (true, Some(host.address)),
             "keep" => host.keeps_files = true,
             "official" => host.official = true,
             "pin" => host.pinned = true,

@@ -158,7 +158,9 @@ impl World {
                 quota: Some(if host.low_quota { STORE / 2 } else { self.quota() }),
                 config_file: (host.configured && !host.keeps_files).then(|| CONFIGURATION.into()),
                 certificate_ends: host.expiring.then_some(10 * 86_400),
-                peer: None,
+                peer: host.written_address.map(|address| url(at, address, 2380).to_string()),
+                urls: Vec::from_iter(host.written_address.map(|address| url(at, address, 2380).to_string())),
+                certified: Vec::new(),
                 expired_certificate: host.expired.then(|| "/etc/etcd/server.crt".into()),
                 denied: (host.denied && host.disk.is_some()).then(|| Denied {
                     path: "/data/etcd/member/snap/db".into(),

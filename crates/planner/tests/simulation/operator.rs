@@ -178,9 +178,7 @@ impl Operator {
             // whether the facts are still fresh depends on the hosts' speed
             let quick =
                 self.transcript.len().is_multiple_of(2).then(|| operation.next_without_facts()).flatten();
-            let plan = match quick
-                .map_or_else(|| operation.next(&self.world.facts(), &self.world.inventory(&run)), Ok)
-            {
+            let plan = match quick.map_or_else(|| self.plan(&mut operation, &run, command), Ok) {
                 Ok(plan) => plan,
                 Err(problem) => {
                     // the first plan may end with starts, and a recovery with its survivor
@@ -263,6 +261,20 @@ impl Operator {
             }
             self.world.write();
         }
+    }
+
+    fn plan(&mut self, operation: &mut Operation, run: &[String], command: &str) -> Result<Plan, Problem> {
+        let (mut facts, mut inventory) = (self.world.facts(), self.world.inventory(run));
+        inventory.rewrites_addresses = command.contains("--new-addresses");
+        let moved = inventory
+            .rewrites_addresses
+            .then(|| quorate_planner::assume_new_addresses(&mut facts, &inventory));
+        let plan = operation.next(&facts, &inventory)?;
+        for one in moved.iter().flatten().filter(|one| one.is_stale && plan.confirm.is_none()) {
+            let host = &mut self.world.hosts[index(&one.host)];
+            host.written_address = Some(host.address);
+        }
+        Ok(plan)
     }
 
     /// Prints a plan that is not carried out.

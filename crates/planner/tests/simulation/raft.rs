@@ -153,6 +153,8 @@ pub(crate) struct Host {
     pub(crate) has_next_address: bool,
     pub(crate) learner: bool,
     pub(crate) keeps_files: bool,
+    /// The how-manyth address is in files that Quorate does not write.
+    pub(crate) written_address: Option<usize>,
     /// Its member is a static pod; `None` for a unit.
     pub(crate) pod: Option<quorate_planner::facts::Definition>,
     pub(crate) other_directory: bool,

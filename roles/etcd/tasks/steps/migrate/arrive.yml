@@ -11,11 +11,11 @@
 # the member looks healthy as soon as it can connect to the others, even if they cannot connect to it
 - name: Check that the other members can connect to it
   ansible.builtin.wait_for:
-    host: "{{ etcd_me.address }}"
+    host: "{{ etcd_me.peer | urlsplit('hostname') }}"
     port: "{{ etcd_peer_port }}"
     timeout: 5
     msg: >-
-      {{ item }} cannot connect to the moved member at {{ etcd_me.address }}:{{ etcd_peer_port }}. The member answers clients, but the next
+      {{ item }} cannot connect to the moved member at {{ etcd_me.peer | urlsplit('netloc') }}. The member answers clients, but the next
       election or snapshot may fail. Open the port for all members, or correct the address, then run the same command again
   loop: "{{ etcd_next.witnesses }}"
   delegate_to: "{{ item }}"

@@ -1,0 +1,76 @@
+//! Imported members whose hosts have new addresses, while their own files still have the old ones.
+//!
+//! Such a member cannot start, or is rejected. `quorate recover --new-addresses` rewrites the files before its first step.
+
+use super::Planned;
+use crate::endpoint::Endpoint;
+use crate::facts::Health;
+use crate::state::{Data, Host, State};
+use crate::{Facts, Inventory, Reason, Runtime};
+
+/// A host whose address in the inventory is not the one in the member list.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NewAddress {
+    /// The host.
+    pub host: String,
+    /// Its address in the member list.
+    pub old: String,
+    /// Its address in the inventory.
+    pub new: String,
+    /// Its settings or certificates have the old one, and Quorate does not write them.
+    pub is_stale: bool,
+}
+
+/// Returns the hosts that have moved, and changes the facts to those after their files were rewritten.
+pub fn assume_new_addresses(facts: &mut Facts, inventory: &Inventory) -> Vec<NewAddress> {
+    let moved = State::new(facts, inventory, &[]).new_addresses();
+    for wanted in
+        inventory.hosts.iter().filter(|host| moved.iter().any(|one| one.is_stale && one.host == host.name))
+    {
+        if let Some(next) = facts.hosts.get_mut(&wanted.name).map(|host| &mut host.next_start) {
+            (next.urls, next.certified) = (Vec::new(), Vec::new());
+            next.peer = next.peer.as_ref().map(|_| wanted.peer.clone());
+        }
+        if let Some(port @ Health::Rejects(_)) = facts.cluster.ports.get_mut(&wanted.name) {
+            *port = Health::Silent;
+        }
+    }
+    moved
+}
+
+fn host_in(url: &str) -> Option<String> {
+    Some(url.parse::<Endpoint>().ok()?.address().host.clone())
+}
+
+impl State<'_> {
+    fn new_address(&self, host: &Host<'_>) -> Option<NewAddress> {
+        let entry = self.entry(&host.wanted.name).filter(|_| self.has_moved(host))?;
+        let (old, new) = (host_in(entry.peer_urls.first()?)?, host_in(&host.wanted.peer)?);
+        // a name may stand for the same address
+        let is_ip = |address: &str| address.parse::<std::net::IpAddr>().is_ok();
+        if old == new || is_ip(&old) != is_ip(&new) || matches!(host.data, Data::CopyOf(_) | Data::Foreign) {
+            return None;
+        }
+        let next = &host.facts?.next_start;
+        let has_old = next.urls.iter().any(|url| host_in(url).as_ref() == Some(&old))
+            || next.certified.iter().any(|names| names.contains(&old) && !names.contains(&new));
+        // kubeadm writes the files of a static pod
+        let is_stale = has_old && host.wanted.keeps_files && host.wanted.runtime != Runtime::StaticPod;
+        Some(NewAddress { host: host.name(), old, new, is_stale })
+    }
+
+    pub(super) fn new_addresses(&self) -> Vec<NewAddress> {
+        self.hosts.iter().filter_map(|host| self.new_address(host)).collect()
+    }
+
+    pub(crate) fn has_old_address(&self, host: &Host<'_>) -> bool {
+        self.new_address(host).is_some_and(|moved| moved.is_stale)
+    }
+
+    /// Checks that each member that has moved can start at its new address.
+    pub(crate) fn check_addresses(&self) -> Planned {
+        let stale: Vec<NewAddress> =
+            self.new_addresses().into_iter().filter(|moved| moved.is_stale).collect();
+        if stale.is_empty() { Ok(()) } else { Err(Reason::OldAddresses(stale)) }
+    }
+}
