@@ -30,6 +30,9 @@ struct Args {
     /// Do not connect to the second location
     #[arg(long)]
     local: bool,
+    /// After the loss of a controller: write the keys and passwords that the project lacks, from the newest encrypted backup
+    #[arg(long, conflicts_with = "json")]
+    unpack_keys: bool,
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -116,7 +119,7 @@ impl Backup {
 }
 
 async fn list(args: &Args, session: &Session) -> Result<String, CommandError> {
-    let mut clusters = Vec::new();
+    let (mut clusters, mut unpacked) = (Vec::new(), Vec::new());
     for mut one in clusters::selected(&session.project, &session.context, &args.clusters)? {
         if !args.local {
             one.backups.list_copies(FOR_DECISION).await;
@@ -124,7 +127,13 @@ async fn list(args: &Args, session: &Session) -> Result<String, CommandError> {
         if let Some(why) = one.backups.unlisted() {
             display::warning(&format!("cannot list the snapshots in {why}"));
         }
+        if args.unpack_keys {
+            unpacked.push(Box::pin(one.backups.unpack_keys()).await.map_err(CommandError::start)?);
+        }
         clusters.push(cluster(session, &one));
+    }
+    if args.unpack_keys {
+        return Ok(unpacked.join("\n"));
     }
     if args.json {
         return serde_json::to_string_pretty(&Document { format: 1, clusters }).map_err(CommandError::start);

@@ -269,6 +269,7 @@ fn cluster_states(watched: &[Watched], answers: &hosts::HostAnswers, inventory: 
             hosts: &one.known.0.hosts,
             advise: &|cure| quorate_planner::advise(&one.known.0, &one.known.1, cure).ok(),
             has_vault: one.has_vault,
+            has_saved_keys: one.backups.with_keys(&saved).is_some(),
             older_backup: backup.is_none() && saved.best().is_some_and(|it| it.flaw.is_none()),
             backup: backup.map(|it| Backup { file: one.backups.name(it), age: it.age().as_secs() }),
             backup_trouble: one.backups.report(&saved),

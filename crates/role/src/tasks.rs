@@ -228,7 +228,8 @@ pub(crate) struct Saved {
 
 pub(crate) fn saved(vars: &Vars<'_>) -> Result<Saved> {
     let gzip = if vars.flag("etcd_backup_compress")? { ".gz" } else { "" };
-    let vault = if vars.text("etcd_backup_passphrase")?.is_empty() { "" } else { ".vault" };
+    let age = if vars.texts("etcd_backup_recipients")?.is_empty() { "" } else { ".age" };
+    let encrypted = if vars.text("etcd_backup_passphrase")?.is_empty() { age } else { ".vault" };
     let (result, cluster) = (vars.value("etcd_saved")?, vars.text("etcd_cluster")?);
     let note = match result.get("dest") {
         Some(file) => format!(
@@ -241,5 +242,5 @@ pub(crate) fn saved(vars: &Vars<'_>) -> Result<Saved> {
             vars.text("etcd_data")?
         ),
     };
-    Ok(Saved { extension: format!(".db{gzip}{vault}"), note })
+    Ok(Saved { extension: format!(".db{gzip}{encrypted}"), note })
 }

@@ -30,7 +30,7 @@ etcd_backup_dir: "{{ inventory_dir }}/files/backup/{{ etcd_cluster }}"  # folder
 etcd_backup_passphrase: ""  # file on the controller with a passphrase, which encrypts all snapshots; empty: they are not encrypted
 etcd_backup_kubernetes: false   # true: etcd-backup.yml also saves the PKI and the encryption configuration of Kubernetes; needs the passphrase
 etcd_backup_keep: 14        # number of snapshots of a cluster that etcd-backup.yml keeps
-etcd_backup_retention: {}   # also keep the last snapshot of so many hours, days and weeks, such as {hourly: 24, daily: 14, weekly: 8}
+etcd_backup_retention: {}   # also keep one snapshot for each of the last hours, days and weeks, in numbers such as {hourly: 24, daily: 14, weekly: 8}
 etcd_backup_compress: false # true: compress snapshots with gzip
 etcd_backup_from: ""        # host whose member sends the snapshot of etcd-backup.yml; empty: one whose data agrees with another's
 etcd_backup_max_age: 0      # s; etcd-backup.yml saves no new snapshot if the newest is younger

@@ -98,7 +98,7 @@ argument_specs:
       etcd_backup_retention:
         type: dict
         default: {}
-        description: "Also keep the last snapshot of so many hours, days and weeks, such as {hourly: 24, daily: 14, weekly: 8}."
+        description: "Also keep one snapshot for each of the last hours, days and weeks, in numbers such as {hourly: 24, daily: 14, weekly: 8}."
       etcd_backup_compress:
         type: bool
         default: false

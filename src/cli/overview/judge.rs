@@ -140,6 +140,8 @@ pub(super) struct ClusterFacts<'a> {
     pub(super) hosts: &'a BTreeMap<String, HostFacts>,
     /// The project has a vault with keys.
     pub(super) has_vault: bool,
+    /// A backup has the keys of the project.
+    pub(super) has_saved_keys: bool,
     pub(super) backup: Option<Backup>,
     /// There are backups of an earlier cluster of this name.
     pub(super) older_backup: bool,
@@ -198,6 +200,9 @@ pub(super) fn judge(facts: &ClusterFacts<'_>) -> ClusterStatus {
             run: Some(quorate_planner::clients::secrets::UNPACK.to_owned()),
             advice: false,
         });
+    } else if facts.has_saved_keys && facts.lacks_keys.is_some() {
+        let why = "an encrypted backup has the keys of this project; to unpack them:";
+        next.push(facts.problem(why.to_owned(), Some("quorate backups --unpack-keys")));
     }
     next.extend(facts.problems.iter().map(|problem| facts.finding(problem)));
     let is_whole = quorum

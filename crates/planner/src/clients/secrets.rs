@@ -74,7 +74,7 @@ pub fn check(lacking: &[Lacking], means: Means) -> Result<(), String> {
     let source = if means.vault {
         format!("Unpack them: {UNPACK}")
     } else {
-        "Copy them from the controller that set the cluster up".to_owned()
+        "Copy them from the controller that set the cluster up, or from an encrypted backup with `quorate backups --unpack-keys`".to_owned()
     };
     Err(format!(
         "this project lacks keys or passwords that the hosts use: {}. None was generated. {source}. If they are lost: {}",

@@ -33,7 +33,7 @@ const STATE: &[&str] = &["present", "absent"];
 
 const RETENTION: Param = Param::new("retention", ParamType::Dict)
     .options(&[
-        Param::int("hourly").doc("Keep the last snapshot of so many hours."),
+        Param::int("hourly").doc("The number of hours for which the last snapshot of each hour is kept."),
         Param::int("daily").doc("Keep the last snapshot of so many days, in UTC."),
         Param::int("weekly").doc("Keep the last snapshot of so many weeks."),
     ])

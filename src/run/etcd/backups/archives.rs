@@ -6,6 +6,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::future::join_all;
 use quorate_etcd::SpecMember;
 use quorate_store::archive;
+use quorate_store::catalogue::{Catalogue, Entry, Origin};
 use quorate_store::file::{Format, Source};
 use quorate_store::keys::Keys;
 use quorate_value::{Value, dict};
@@ -27,6 +28,43 @@ impl Backups {
         let save =
             |tar: &[u8], last: Option<&str>| archive::save(tar, &self.folder, &self.owner.name, format, last);
         Box::pin(self.archive(&last, save, warn)).await.0
+    }
+
+    /// The newest snapshot that was saved with the keys of this project.
+    pub(crate) fn with_keys<'a>(&self, all: &'a Catalogue) -> Option<&'a Entry> {
+        all.entries.iter().find(|entry| {
+            let has_our_ca = self.owner.ca.is_none() || entry.facts.source.ca == self.owner.ca;
+            entry.flaw.is_none()
+                && entry.origin != Origin::Other
+                && entry.facts.keys().is_some()
+                && has_our_ca
+        })
+    }
+
+    /// Writes those of its keys and passwords that the project lacks, and returns a report.
+    pub(crate) async fn unpack_keys(&self) -> Result<String, String> {
+        let (all, cluster) = (self.catalogue(None), &self.owner.name);
+        let entry = self.with_keys(&all).ok_or_else(|| {
+            format!("no backup of cluster {cluster} has the keys of this project; only encrypted backups include them")
+        })?;
+        crate::vars::keep_out_of_git(&self.scope());
+        let name = self.name(entry);
+        let snapshot = match super::remote(&name) {
+            Some((place, file)) => self.fetch(place, file).await?,
+            None => name.clone().into(),
+        };
+        let archive = snapshot.with_file_name(entry.facts.keys().unwrap_or_default());
+        let failed =
+            |error: io::Error| format!("cannot unpack the keys that were saved with {name}: {error}");
+        let keys =
+            self.secrets(&archive).and_then(|secrets| Keys::open(&archive, &secrets)).map_err(failed)?;
+        let written = keys
+            .missing(&self.keys)
+            .into_iter()
+            .map(|(path, _)| format!("wrote {}\n", super::relative(&path)));
+        let written: Vec<String> = written.collect();
+        keys.unpack(&self.keys).map_err(failed)?;
+        Ok(format!("{}the project has all keys and passwords that were saved with {name}", written.concat()))
     }
 
     fn bare_source(&self) -> Source {
