@@ -142,7 +142,10 @@ fn every_licence_is_allowed() {
 /// Modules from the lowest to the highest: each uses those in front of it, and none behind it. (Between crates, cargo sees to
 /// that.)
 const ORDER: [(&str, &[&str]); 2] = [
-    ("crates/playbook/src", &["codes", "os", "place", "secrets", "diag", "settings", "playbook", "program"]),
+    (
+        "crates/engine/playbook/src",
+        &["codes", "os", "place", "secrets", "diag", "settings", "playbook", "program"],
+    ),
     ("src", &["heap", "trace", "vars", "compile", "journal", "forecast", "run", "cli"]),
 ];
 

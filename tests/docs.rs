@@ -329,7 +329,7 @@ fn examples_of_the_reference_have_the_documented_result() {
 /// The catalogue, one code a row; `docs/reference/errors.md` is written from the program's own table.
 const CATALOGUE: &str = include_str!("../docs/reference/errors.md");
 
-/// Every code but the guard's (`crates/etcd` brings those about) is printed in a scene of `codes.txt` that is named
+/// Every code but the guard's (`crates/etcd/cluster` brings those about) is printed in a scene of `codes.txt` that is named
 /// after it.
 #[test]
 fn every_code_has_a_scene_that_brings_it_about() {

@@ -8,7 +8,7 @@
 //! decides what the controller could decide (conditions, loops, retries, privilege escalation). When the connection
 //! ends, all jobs are killed, except async jobs and those with [`result_store::StoreRequest::ends`].
 //!
-//! Not here: copying the helper to a host (`crates/connect`), templates, variables.
+//! Not here: copying the helper to a host (`crates/engine/connect`), templates, variables.
 
 pub mod args;
 pub mod module;

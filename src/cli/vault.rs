@@ -5,7 +5,7 @@
 //! **Invariant:** messages contain no password and no plain text. Files with plain text are created with the mode 0600,
 //! and temporary ones are overwritten before they are deleted.
 //!
-//! Not here: the cipher (`crates/vault`).
+//! Not here: the cipher (`crates/engine/vault`).
 
 use super::error::CommandError;
 use super::status;

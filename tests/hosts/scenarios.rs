@@ -1,4 +1,4 @@
-//! The scenarios of `crates/planner/tests/scenarios/hosts.txt` on hosts: the commands must carry out the steps that the
+//! The scenarios of `crates/etcd/planner/tests/scenarios/hosts.txt` on hosts: the commands must carry out the steps that the
 //! simulator has recorded, and give the same advice.
 
 use crate::site::{Site, address};
@@ -10,7 +10,7 @@ const KEYS: usize = 20;
 
 /// The name and the text of each scenario.
 pub(crate) fn all() -> impl Iterator<Item = (&'static str, &'static str)> {
-    let text = include_str!("../../crates/planner/tests/scenarios/hosts.txt");
+    let text = include_str!("../../crates/etcd/planner/tests/scenarios/hosts.txt");
     text.split("\n=== ").skip(1).filter_map(|it| it.split_once('\n'))
 }
 

@@ -1,4 +1,4 @@
-"""Records what the hosts of a world report, beside what their owner knows. `crates/doctor/tests/worlds.rs` compares the two."""
+"""Records what the hosts of a world report, beside what their owner knows. `crates/etcd/doctor/tests/worlds.rs` compares the two."""
 
 import json
 import re
@@ -6,7 +6,7 @@ import re
 from hosts import Site
 from lab import ROOT, must
 
-FOLDER = ROOT / "crates/doctor/tests/worlds"
+FOLDER = ROOT / "crates/etcd/doctor/tests/worlds"
 
 
 def record(site: Site, host: str, event: str) -> None:

@@ -1,4 +1,4 @@
-//! `etcd_host_facts`: returns what decides whether a host can run a member. `crates/role` judges it.
+//! `etcd_host_facts`: returns what decides whether a host can run a member. `crates/etcd/role` judges it.
 
 use super::etcd_facts::free_bytes;
 use super::etcd_survey::{access, listening_ports};

@@ -1,5 +1,5 @@
 # Carries out an operation: asks the planner for the next step, includes its file, and asks again until no step is left. The rules
-# are in crates/planner; no file in steps/ has a condition about the cluster.
+# are in crates/etcd/planner; no file in steps/ has a condition about the cluster.
 #
 #   etcd_request   the arguments of the module etcd_plan
 - name: Plan the next step

@@ -1,5 +1,5 @@
 # Internal variables; do not set them. They are in vars/, so that they override the inventory.
-# Rules and computations are in crates/role, one function for each name of the lookup. They read the inventory, the other variables of
+# Rules and computations are in crates/etcd/role, one function for each name of the lookup. They read the inventory, the other variables of
 # this file, and results of earlier tasks. Each is computed when it is used, so that every tag works by itself.
 
 # ── The cluster in the inventory ────────────────────────────────────────────────────────────────────────────
@@ -76,7 +76,7 @@ etcd_entry: "{{ lookup('quorate.etcd', 'entry') }}"    # this host in the member
 # The content of this host's etcd.conf before this run.
 etcd_noted: "{{ (etcd_seen.files | default({}, true))['/etc/etcd/etcd.conf'] | default('') }}"
 
-# What the run does with this host's member, or why it must not change it. The rules are in crates/planner/src/setup.rs, with
+# What the run does with this host's member, or why it must not change it. The rules are in crates/etcd/planner/src/setup.rs, with
 # tests on random clusters; their input is collected here, from tasks/observe.yml.
 etcd_setup: "{{ lookup('quorate.etcd_setup', etcd_setup_input) }}"
 etcd_setup_input:

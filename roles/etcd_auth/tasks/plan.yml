@@ -1,4 +1,4 @@
-# Asks the planner (crates/planner/src/clients/auth.rs), and includes the file of each step. No file in steps/ has a condition about the cluster.
+# Asks the planner (crates/etcd/planner/src/clients/auth.rs), and includes the file of each step. No file in steps/ has a condition about the cluster.
 - ansible.builtin.import_role:
     name: etcd
     tasks_from: assert

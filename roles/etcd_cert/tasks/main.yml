@@ -1,4 +1,4 @@
-# Collects the facts, and asks the planner for the stages. The rules are in crates/planner/src/certificates.rs.
+# Collects the facts, and asks the planner for the stages. The rules are in crates/etcd/planner/src/certificates.rs.
 - ansible.builtin.import_role:
     name: etcd
     tasks_from: assert

@@ -1,4 +1,4 @@
-# An API server of Kubernetes in a static pod. The planner decides on its endpoints (crates/planner/src/clients/kubernetes.rs). kubeadm lets it
+# An API server of Kubernetes in a static pod. The planner decides on its endpoints (crates/etcd/planner/src/clients/kubernetes.rs). kubeadm lets it
 # use only the member on its own host; while that one is away, the file etcd_client_before has its endpoint.
 - name: Read the endpoint that the API server had before its member left
   etcd_facts:

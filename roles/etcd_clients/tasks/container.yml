@@ -1,5 +1,5 @@
 # An API server of Kubernetes in a container of Docker, as RKE runs it. The planner decides on its endpoints
-# (crates/planner/src/clients/kubernetes.rs).
+# (crates/etcd/planner/src/clients/kubernetes.rs).
 - name: Read the endpoints of the API server
   etcd_apiserver:
     state: read

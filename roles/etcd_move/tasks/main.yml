@@ -1,4 +1,4 @@
-# Makes the members listen at their old URLs and at those in the inventory. The rules are in crates/planner/src/urls.rs.
+# Makes the members listen at their old URLs and at those in the inventory. The rules are in crates/etcd/planner/src/urls.rs.
 - ansible.builtin.import_role:
     name: etcd
     tasks_from: assert

@@ -1,6 +1,6 @@
 //! Loads the inventory of a command, and reports its mistakes: as errors, as Ansible's warnings, or to a list.
 //!
-//! Not here: the formats of inventories (`crates/inventory`), plug-ins in Python (`vars::PythonSources`).
+//! Not here: the formats of inventories (`crates/engine/inventory`), plug-ins in Python (`vars::PythonSources`).
 
 use super::resolved::{Caller, Resolved};
 use crate::cli::error::CommandError;

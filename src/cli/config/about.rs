@@ -181,7 +181,9 @@ mod tests {
             }
         }
         let mut sources = String::new();
-        for folder in ["src", "crates/playbook/src", "crates/report/src", "crates/connect/src"] {
+        for folder in
+            ["src", "crates/engine/playbook/src", "crates/engine/report/src", "crates/engine/connect/src"]
+        {
             gather(&Path::new(env!("CARGO_MANIFEST_DIR")).join(folder), &mut sources);
         }
         for (name, effect, _) in ABOUT {
