@@ -132,7 +132,7 @@ pub(super) async fn next_step(session: &mut EtcdSession<'_>) -> Result<Dict, Tas
     };
     result.insert("step", file);
     result.insert("prints", is_first && !report.is_empty());
-    result.insert("report", report.iter().flat_map(|text| text.lines()).collect::<Value>());
+    result.insert("report", list(&report));
     Ok(result)
 }
 

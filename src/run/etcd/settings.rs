@@ -55,7 +55,8 @@ pub(super) async fn plan(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFail
         let edit = |edit: Edit| Value::from(dict! {"path" => edit.path, "script" => edit.script});
         edits.insert(host.as_str(), change.edits.into_iter().map(edit).collect::<Value>());
         due.extend((!change.lines.is_empty()).then(|| host.clone()));
-        report.extend(change.lines);
+        // as one message, since equal messages are printed only once
+        report.extend((!change.lines.is_empty()).then(|| change.lines.join("\n")));
     }
     let mut turns = Upkeep::Set(settings.clone())
         .plan(&facts, &inventory, &due)
