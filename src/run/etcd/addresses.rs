@@ -9,6 +9,7 @@ use super::backups::{hosts, relative};
 use super::clients::script;
 use super::discovery::host::{Host, PATIENCE};
 use super::discovery::{self, Found};
+use super::inventory::process_arguments;
 use super::settings::{copy_suffix, difference};
 use crate::connect::Target;
 use crate::run::guard::cluster::{Cluster, GuardContext};
@@ -17,7 +18,6 @@ use quorate_agent::protocol::Job;
 use quorate_doctor::setup::{Edit, urls};
 use quorate_doctor::survey::{Certificate, State};
 use quorate_etcd::SpecMember;
-use quorate_planner::facts::Health;
 use quorate_planner::{Facts, Inventory, NewAddress};
 use quorate_value::{Dict, Value, dict};
 use std::net::IpAddr;
@@ -34,6 +34,9 @@ const FIRST_CERTIFICATE: &str = r#"sed -n '/BEGIN CERTIFICATE/,$p; /END CERTIFIC
 pub(super) struct Rewrite {
     /// What the user sees of them.
     pub(super) notes: Vec<String>,
+    /// Without a quorum, the hosts whose members stop first. They would find some of the others, and be a quorum that
+    /// the next step ends.
+    stops: Vec<String>,
     edits: Vec<(String, Edit)>,
     /// Hosts, each with the `process` of its container and the new flags.
     containers: Vec<(String, Dict)>,
@@ -65,6 +68,7 @@ impl Rewrite {
             let member = members.iter().find(|member| member.found.host.name == own.host);
             let member = member.ok_or_else(|| failed("its member could not be examined".to_owned()))?;
             check(&member.found, own, facts).map_err(failed)?;
+            rewrite.stops.extend((!facts.cluster.commits()).then(|| own.host.clone()));
             for certificate in &member.certificates {
                 let has = |address: &str| {
                     certificate.names.iter().any(|name| {
@@ -146,6 +150,12 @@ impl Rewrite {
     /// Returns whether anything was changed.
     pub(super) async fn apply(&self, context: &GuardContext) -> Result<bool, String> {
         let suffix = copy_suffix();
+        for host in &self.stops {
+            let process = process_arguments(&context.scope(host)).get("process").cloned();
+            let args = dict! {"state" => "stopped", "kill" => true, "process" => process};
+            let stopped = hosts::run(context, host, job("etcd_service", args), Vec::new()).await;
+            stopped.map_err(|why| format!("cannot stop etcd on {host}: {why}"))?;
+        }
         for (host, Edit { path, script }) in &self.edits {
             let edited = script::run(context, host, EDIT, &[path, &suffix, script], "").await;
             edited.map_err(|why| format!("cannot change {path} on {host}: {why}"))?;
@@ -193,15 +203,15 @@ fn check(found: &Found, own: &NewAddress, facts: &Facts) -> Result<(), String> {
     if has(&own.new) == Some(false) && (listens || has(&own.old) == Some(true)) {
         return Err(format!("the host does not have the address {}: correct the inventory", own.new));
     }
-    let serves = facts
-        .cluster
-        .members
-        .iter()
-        .any(|member| member.host.as_ref() == Some(&own.host) && member.health == Health::Healthy);
-    if found.setup.has_settings_in_container()
-        && found.setup.pid().is_some()
-        && (serves || facts.cluster.commits())
-    {
+    let (runs, has_quorum) = (found.setup.pid().is_some(), facts.cluster.commits());
+    if runs && !has_quorum && has(&own.old) == Some(true) {
+        return Err(format!(
+            "the host still has the address {}, and its member may serve clients there. Change the address of one host \
+             at a time, or stop etcd on all hosts",
+            own.old
+        ));
+    }
+    if runs && has_quorum && found.setup.has_settings_in_container() {
         return Err("its container has to be created again: stop it, and run this command again".to_owned());
     }
     Ok(())

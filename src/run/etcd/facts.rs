@@ -6,7 +6,7 @@
 use super::discovery::host::cause;
 use super::inventory;
 use crate::run::actions::etcd::cluster::differing_voters;
-use crate::run::guard::cluster::{Cluster, GuardContext, text};
+use crate::run::guard::cluster::{Cluster, GuardContext, flag, text};
 use crate::run::guard::reach::ClusterConnections;
 use crate::run::guard::routes;
 use futures::future::join_all;
@@ -156,7 +156,9 @@ async fn examine(
     // the steps of an upgrade record these
     let release = |name| text(&scope, name).and_then(|it| Release::parse(it.split_whitespace().next_back()?));
     let offer = Offer { installed: release("etcd_installed_release"), newest: release("etcd_newest") };
-    let mut facts = HostFacts { distrusts: distrusts(&trusted, &ours), offer, ..found };
+    // as soon as an imported member runs, a certificate from its host is used
+    let will_borrow = ours.is_empty() && flag(&scope, "etcd_keep");
+    let mut facts = HostFacts { distrusts: !will_borrow && distrusts(&trusted, &ours), offer, ..found };
     // a copy of the roles of an earlier release cannot start a new member in a unit of others
     if scope.lookup("etcd_operator").is_some() && scope.lookup("etcd_keeps_unit").is_none() {
         facts.next_start.peer = None;

@@ -203,9 +203,15 @@ fn manifests() -> Vec<(PathBuf, String)> {
 
 /// The services that may run etcd.
 fn unit_names(in_use: Vec<String>) -> BTreeSet<String> {
+    let starts_etcd = |text: &str| text.split(|c: char| c.is_whitespace() || "\"'=".contains(c)).any(is_server);
     let is_candidate = |path: &PathBuf| {
+        let unit = text(path);
+        // only units that people have written run a script
+        let commands = unit.lines().filter(|_| path.starts_with("/etc")).filter_map(|line| line.strip_prefix("ExecStart="));
+        let mut scripts = commands.flat_map(|command| command.split_whitespace().take(2)).map(text);
         file_name(path).contains("etcd")
-            || text(path).split_whitespace().any(|word| word.contains('/') && is_server(word))
+            || starts_etcd(&unit)
+            || scripts.any(|script| script.starts_with("#!") && starts_etcd(&script))
     };
     let files =
         UNIT_DIRECTORIES.iter().flat_map(entries).filter(|path| file_name(path).ends_with(".service"));

@@ -111,6 +111,7 @@ pub(crate) fn cure(
             vec![request(Some("if their addresses have changed"), Request::SHOW_RECOVERY)]
         }
         Reason::OldAddresses(_) => other(None, Cure::NewAddresses),
+        Reason::NotFenced(_) if state.inventory.rewrites_addresses => other(None, Cure::NewAddresses),
         Reason::NotFenced(silent) => {
             vec![request(Some("if they are off and stay off"), with_fenced(refused, silent, copy))]
         }

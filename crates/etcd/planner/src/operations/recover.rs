@@ -67,7 +67,9 @@ impl<'a> State<'a> {
 
     /// Where etcd has to stay stopped. If a host may be a clone, the member's own address counts, too.
     fn to_fence(&self) -> Vec<String> {
-        let is_elsewhere = |it: &&Member| self.host_of(it).is_some_and(|host| self.may_be_clone(host));
+        // with rewritten files, a unit that has failed again and again starts, and connects to the old addresses
+        let may_be_clone = |host| self.may_be_clone(host) || self.inventory.rewrites_addresses && self.has_moved(host);
+        let is_elsewhere = |it: &&Member| self.host_of(it).is_some_and(may_be_clone);
         self.silent()
             .into_iter()
             .chain(self.members.iter().filter(is_elsewhere).map(super::address))

@@ -293,7 +293,11 @@ impl Operator {
     fn accept_recovery(&mut self, request: &Request, plan: &Plan) {
         let Request::Recover { fenced, .. } = request else { return };
         for host in fenced {
-            self.world.fault(&format!("gone {}", host.split('-').next().unwrap()));
+            let host = host.split('-').next().unwrap();
+            // otherwise it is the former address of a host that runs
+            if self.world.hosts[index(host)].written_address.is_none() {
+                self.world.fault(&format!("gone {host}"));
+            }
         }
         if plan.notes.iter().any(|note| note.ends_with("a recovery loses no writes")) {
             return;
