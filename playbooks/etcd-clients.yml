@@ -5,8 +5,8 @@
 # Updates etcd.conf of the members and etcdctl's environment (read at the next start and the next login), the targets of
 # Prometheus, Patroni and vip-manager. These two are restarted, one host after another, if they have other endpoints or do not
 # work; PostgreSQL keeps running. On the hosts of group etcd_clients, it updates kube-apiserver, RKE, CoreDNS and Traefik, one
-# after another (roles/etcd_clients/defaults), and a Patroni that pgsql.yml did not set up. It fails if a client does not work
-# afterwards. -l is ignored, since a member that is added or removed concerns all hosts.
+# after another (roles/etcd_clients/defaults), and a Patroni or vip-manager that pgsql.yml did not set up. It fails if a client
+# does not work afterwards. -l is ignored, since a member that is added or removed concerns all hosts.
 #
 #   ./etcd-clients.yml -e etcd_client_rke_out=etcd.yml    also write what RKE's cluster.yml needs to use this cluster
 #                                                         (external_urls, ca_cert, cert, key and path) to a file on the controller

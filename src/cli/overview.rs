@@ -267,7 +267,7 @@ fn cluster_states(watched: &[Watched], answers: &hosts::HostAnswers, inventory: 
             access_problem: one.reach.trouble.as_deref(),
             lacks_keys: one.reach.borrows.as_deref().filter(|_| !one.is_imported),
             hosts: &one.known.0.hosts,
-            advise: &|cure| quorate_planner::advise(&one.known.0, &one.known.1, cure).ok(),
+            advise: &|cure| quorate_planner::advise(&one.known.0, &one.known.1, cure),
             has_vault: one.has_vault,
             older_backup: backup.is_none() && saved.best().is_some_and(|it| it.flaw.is_none()),
             backup: backup.map(|it| Backup { file: one.backups.name(it), age: it.age().as_secs() }),

@@ -56,6 +56,10 @@ pub(crate) fn cure(
     };
     let sync = request(None, Request::SYNC);
     let candidates = match reason {
+        // only a recovery writes the address into the manifests and certificates of kubeadm
+        Reason::OnlyStopped(_) | Reason::Disconnected(_) if is_moved_node(state) => {
+            vec![request(Some("since the node has a new address"), Request::SHOW_RECOVERY)]
+        }
         Reason::NotCreated
         | Reason::OnlyStopped(_)
         | Reason::Stopped { .. }
@@ -184,6 +188,11 @@ fn is_for_sync(state: &State<'_>) -> bool {
     let sync = state.advice(None, Cure::Request(Request::SYNC));
     state.hosts.iter().filter(differs).count() + strangers > 1
         && matches!(sync.accepted(state), Ok(_) | Err(Some(Reason::DataElsewhere { .. })))
+}
+
+/// Whether the cluster is one static pod, and the inventory has another address for it.
+fn is_moved_node(state: &State<'_>) -> bool {
+    matches!(&state.hosts[..], [only] if only.wanted.runtime == crate::Runtime::StaticPod && state.has_moved(only))
 }
 
 /// The refused restore, or else a recovery, with the confirmation that these hosts are off.

@@ -111,6 +111,7 @@ pub enum CertificateRefusal {
     InvalidMode,
     OutsideRun(Vec<String>),
     NoMember(String),
+    NotListed(String),
     CaOfOthers { host: String, users: Vec<String> },
     UnknownFiles(String),
     CaExpired(String),
@@ -130,6 +131,10 @@ impl fmt::Display for CertificateRefusal {
                 hosts.join(", ")
             ),
             Self::NoMember(host) => format!("{host} has no etcd. Next, to create its member, with certificates: quorate sync"),
+            Self::NotListed(host) => format!(
+                "{host} is in the inventory, but not a member. If its member was moved or removed, delete the host \
+                 there. Otherwise `quorate add {host}` gives it one"
+            ),
             Self::CaOfOthers { host, users } => format!(
                 "{host}: Quorate does not replace the CA of this cluster, since {}. Replace it with the tool that set \
                  the cluster up (RKE: `rke cert rotate --rotate-ca`; kubeadm: \"Manual Rotation of CA Certificates\" in \
@@ -197,10 +202,17 @@ impl CertificateInput {
         let cannot_roll = self.lacks_members && !has("ca.key") && !self.is_external;
         let at_once = is_old || mode == "ca" && (cannot_roll || self.is_distrusted || !self.cluster.quorum);
         let rolls = changes_ca && !at_once;
+        // without a member, its files are unknown, or a new certificate cannot be tested
+        let needs_member = if self.is_foreign {
+            self.certificates.is_empty()
+        } else {
+            !self.is_configured || mode == "renew"
+        };
         let refusals = [
             (!self.tls).then_some(Refusal::NoTls),
             (!changes_ca && !["", "renew"].contains(&mode)).then_some(Refusal::InvalidMode),
             (changes_ca && !self.rest.is_empty()).then(|| Refusal::OutsideRun(self.rest.clone())),
+            (needs_member && self.cluster.lacks(&host)).then(|| Refusal::NotListed(host.clone())),
             (!self.is_configured).then(|| Refusal::NoMember(host.clone())),
             (changes_ca && (self.is_foreign || !self.ca_users.is_empty()))
                 .then(|| Refusal::CaOfOthers { host: host.clone(), users: self.ca_users.clone() }),

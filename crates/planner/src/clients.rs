@@ -12,6 +12,8 @@ pub mod apps;
 pub mod auth;
 pub mod configuration;
 pub mod connections;
+pub mod credentials;
+mod cures;
 pub mod departure;
 pub mod endpoints;
 mod faults;
@@ -21,13 +23,16 @@ mod keys;
 pub mod kubernetes;
 pub mod operations;
 pub mod pause;
+mod program;
 pub mod progress;
 pub mod secrets;
 
 use std::collections::BTreeMap;
 
+pub use cures::{Adviser, Next};
 pub use faults::{Fault, Severity, faults};
 pub use keys::{ClusterKeys, LeaderKey, MemberKey, PauseOwner, Settings, release};
+pub use program::{Astray, Program};
 
 /// All facts about the clients of one etcd cluster.
 #[derive(Debug, Clone, Default)]
@@ -38,6 +43,8 @@ pub struct Clients {
     pub uninspected: Vec<(String, String)>,
     /// Patronis that have a key in the cluster, and were found on no host.
     pub unlisted: Vec<Unlisted>,
+    /// Programs that run on the hosts of clients, and have no way to the cluster.
+    pub astray: Vec<Astray>,
     /// The keys of each PostgreSQL cluster, by their prefix. A cluster whose keys could not be read is missing.
     pub keys: BTreeMap<String, ClusterKeys>,
     /// The API servers of Kubernetes that use the cluster, and whose hosts answer.
@@ -154,6 +161,10 @@ pub struct Patroni {
     pub knows_config: bool,
     /// Its user in etcd.
     pub user: Option<String>,
+    /// What it connects with.
+    pub credentials: credentials::Credentials,
+    /// The ID of its process.
+    pub process: Option<u32>,
     /// When its certificate was written, in seconds since 1970.
     pub certified: Option<i64>,
     /// PostgreSQL runs as a primary.
@@ -171,16 +182,30 @@ pub struct Patroni {
 pub struct VipManager {
     /// Its unit.
     pub unit: String,
-    /// The path of its certificate.
-    pub certificate: Option<String>,
+    /// The ID of its process.
+    pub process: Option<u32>,
+    /// The path of its configuration; empty if it has only flags and environment variables.
+    pub config: String,
+    /// Its user in etcd: the one in its settings, or else the common name of its certificate.
+    pub user: Option<String>,
+    /// What it connects with.
+    pub credentials: credentials::Credentials,
     /// Whether it runs.
     pub state: UnitState,
     /// `pgsql.yml` has written its configuration.
     pub managed: bool,
     /// Its release is older than 2.0, so it uses the v2 API.
     pub uses_v2: bool,
-    /// The members in its configuration, as `host:port`.
+    /// The members in its configuration, as `host:port`; empty if it asks Patroni instead of etcd.
     pub endpoints: Vec<String>,
+    /// Whether it connects to them with TLS.
+    pub has_tls: bool,
+    /// They are in a list that [`configuration::with_dcs_endpoints`] can replace, and nothing overrides it.
+    pub has_list: bool,
+    /// It has started after its file was written, or does not run.
+    pub knows_config: bool,
+    /// Its process has a connection.
+    pub is_connected: bool,
     /// The host has the virtual IP.
     pub has_address: bool,
 }

@@ -29,6 +29,18 @@ pub enum Cure {
     Restore(Option<String>),
     /// Look closer.
     Diagnose,
+    /// Issue the certificates that expire soon, also those of kubeadm.
+    RenewExpiring,
+    /// Give the clients the present members, and restart those that do not work.
+    UpdateClients,
+    /// Give this application its user and its files.
+    Client(String),
+    /// Install Patroni and vip-manager.
+    SetUpPostgres,
+    /// Move Patroni away from the v2 API.
+    MoveToEtcd3,
+    /// Give the backup timer this schedule; remove it if that is empty.
+    Schedule(String),
 }
 
 /// A command with the options that it needs on this cluster, and when to run it.
@@ -72,6 +84,13 @@ impl fmt::Display for Cure {
             Self::Backup => f.write_str("quorate backup"),
             Self::Restore(file) => write!(f, "quorate restore {}", file.as_deref().unwrap_or("SNAPSHOT")),
             Self::Diagnose => f.write_str("quorate doctor"),
+            Self::RenewExpiring => f.write_str("quorate renew --expiring"),
+            Self::UpdateClients => f.write_str("quorate sync --clients"),
+            Self::Client(name) => write!(f, "quorate client {name}"),
+            Self::SetUpPostgres => f.write_str("quorate play playbooks/pgsql.yml"),
+            Self::MoveToEtcd3 => f.write_str("quorate play playbooks/pgsql-etcd3.yml"),
+            Self::Schedule(every) if every.is_empty() => f.write_str("quorate backup --every 'never'"),
+            Self::Schedule(every) => write!(f, "quorate backup --every '{}'", every.replace('\'', "")),
         }
     }
 }
@@ -91,15 +110,22 @@ impl State<'_> {
     /// A command for this cluster, which is not checked yet.
     pub(crate) fn advice(&self, condition: Option<&'static str>, cure: Cure) -> Advice {
         use Request::{Add, Migrate, Remove, Replace, Restart};
-        let names_hosts = matches!(
+        // these name their hosts, or do not run on those of the members
+        let has_own_hosts = matches!(
             cure,
             Cure::Request(Add { .. } | Replace { .. } | Remove { .. } | Restart { .. } | Migrate { .. })
+                | Cure::UpdateClients
+                | Cure::SetUpPostgres
+                | Cure::Schedule(_)
         );
         // a renewal needs no quorum, and would end at a host that does not answer, or has no member yet
         let takes_part = |host: &Host<'_>| {
-            cure != Cure::Renew || host.facts.is_some_and(|facts| facts.configured || host.wanted.keeps_files)
+            !matches!(cure, Cure::Renew | Cure::RenewExpiring)
+                || host.facts.is_some_and(|facts| facts.configured || host.wanted.keeps_files)
+                    && (!self.quorum || self.entry(&host.wanted.name).is_some())
         };
-        let is_limited = self.inventory.has_neighbours && !names_hosts || !self.hosts.iter().all(takes_part);
+        let is_limited =
+            self.inventory.has_neighbours && !has_own_hosts || !self.hosts.iter().all(takes_part);
         let limit = self.hosts.iter().filter(|host| is_limited && takes_part(host)).map(Host::name).collect();
         Advice { condition, cure, allows_outage: false, limit }
     }
@@ -133,6 +159,11 @@ impl State<'_> {
                 .check_defrag(Defrag::ALL, &hosts)
                 .map(|_| self.voters().all(|voter| voter.host.is_some())),
             Cure::Backup => Ok(!self.facts.cluster.stores.is_empty()),
+            Cure::UpdateClients | Cure::Client(_) | Cure::SetUpPostgres | Cure::MoveToEtcd3 => {
+                self.check_quorum().map(|()| true)
+            }
+            // they need neither a quorum nor a key on the controller
+            Cure::RenewExpiring | Cure::Schedule(_) => self.check_machines().map(|()| true),
             // both only show
             Cure::Restore(_) | Cure::Diagnose => Ok(true),
         }

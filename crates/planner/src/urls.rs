@@ -59,6 +59,13 @@ pub struct ListedCluster {
 }
 
 impl ListedCluster {
+    /// Whether it is certain that a host has no member.
+    pub(crate) fn lacks(&self, host: &str) -> bool {
+        self.quorum
+            && !self.members.is_empty()
+            && self.members.iter().all(|it| !it.host.is_empty() && it.host != host)
+    }
+
     /// Why not every voter is healthy.
     pub(crate) fn trouble(&self) -> Option<String> {
         let broken = self.members.iter().filter(|it| !it.learner && !it.healthy).map(|it| it.name.clone());

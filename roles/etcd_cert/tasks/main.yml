@@ -78,6 +78,13 @@
     "on": "{{ etcd_here }}"
   when: inventory_hostname == etcd_speaker and (etcd_cert_stages.trusts or etcd_cert_stages.drops)
 
+- name: Check that the clients work with the new CA
+  etcd_client_plan:
+    request: ca
+  vars:
+    quorate_summary: true
+  when: inventory_hostname == etcd_speaker and etcd_cert | default('') in ['ca', 'ca_issue', 'ca_drop']
+
 - ansible.builtin.import_tasks: expired.yml
   when: etcd_cert_stages.at_once
 

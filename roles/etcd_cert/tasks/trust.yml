@@ -1,11 +1,4 @@
 # Stage 1: creates a second CA, and all members and clients trust both.
-- name: Check that each Patroni gets the new CA
-  etcd_client_plan:
-    request: ca
-  vars:
-    quorate_summary: true
-  when: inventory_hostname == etcd_speaker and etcd_cert == 'ca'
-
 - name: Create the new CA, and append it to ca.crt
   etcd_ca:
     directory: "{{ pki_dir }}"

@@ -8,10 +8,10 @@ use crate::cli::check::count;
 use crate::run::guard::cluster::Cluster;
 use quorate_etcd::{MemberCondition, MemberRole, Observation, SeenMember};
 use quorate_planner::clients::endpoints::{pair, stale};
-use quorate_planner::clients::{Clients, Severity, WantedClients, faults};
+use quorate_planner::clients::{Adviser, Clients, Fault, Severity, WantedClients, faults};
 use quorate_planner::endpoint::same_place;
 use quorate_planner::facts::{HostFacts, Process};
-use quorate_planner::{Advice, Cure, Due, Problem, Reason};
+use quorate_planner::{Cure, Due, Problem, Reason};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -127,7 +127,7 @@ pub(super) struct ClusterFacts<'a> {
     /// The planner's findings.
     pub(super) problems: &'a [Problem],
     /// The command for a cure, if the planner accepts it.
-    pub(super) advise: &'a dyn Fn(Cure) -> Option<Advice>,
+    pub(super) advise: Adviser<'a>,
     /// The hosts were asked, and not only the members.
     pub(super) knows_hosts: bool,
     /// The clients, and what the inventory says about them; `None` if the hosts were not asked.
@@ -213,17 +213,17 @@ pub(super) fn judge(facts: &ClusterFacts<'_>) -> ClusterStatus {
         let s = if count == 1 { " has" } else { "s have" };
         next.push(facts.problem(
             format!("in the configuration of clients, {count} line{s} an endpoint that belongs to no member"),
-            Some("quorate sync --clients"),
+            facts.command(Cure::UpdateClients).as_deref(),
         ));
     }
     if quorum {
-        next.extend(facts.clients.iter().flat_map(|(clients, wanted)| faults(clients, wanted)).map(
-            |fault| NextStep {
-                why: fault.to_string(),
-                run: fault.command(facts.inventory),
-                advice: fault.severity() >= Severity::Omitted,
-            },
-        ));
+        next.extend(
+            facts
+                .clients
+                .iter()
+                .flat_map(|(clients, wanted)| faults(clients, wanted))
+                .map(|fault| facts.fault(&fault)),
+        );
         speed_and_backups(facts, &members, &mut next);
     }
     let state = match (quorum, known) {
@@ -261,6 +261,18 @@ pub(super) fn judge(facts: &ClusterFacts<'_>) -> ClusterStatus {
 impl ClusterFacts<'_> {
     fn problem(&self, why: String, run: Option<&str>) -> NextStep {
         NextStep { why, run: run.map(|run| format!("{run}{}", self.inventory)), advice: false }
+    }
+
+    fn command(&self, cure: Cure) -> Option<String> {
+        (self.advise)(cure).ok().map(|advice| advice.to_string())
+    }
+
+    /// A finding about a client.
+    fn fault(&self, fault: &Fault) -> NextStep {
+        let next = fault.next(self.advise, self.inventory);
+        let colon = if next.command.is_some() { ":" } else { "" };
+        let why = next.remark.map_or_else(|| fault.to_string(), |remark| format!("{fault}; {remark}{colon}"));
+        NextStep { why, run: next.command, advice: fault.severity() >= Severity::Omitted }
     }
 
     /// A finding of the planner.
@@ -355,7 +367,7 @@ fn speed_and_backups(facts: &ClusterFacts<'_>, members: &[MemberStatus], next: &
     };
     let unsaved = unsaved.map(|why| (why, false, Some(Cure::Backup)));
     for (why, is_certain, cure) in facts.backup_trouble.clone().into_iter().chain(unsaved) {
-        let run = cure.and_then(facts.advise).map(|advice| advice.to_string());
+        let run = cure.and_then(|cure| facts.command(cure));
         next.push(NextStep { advice: !is_certain, ..facts.problem(why, run.as_deref()) });
     }
 }

@@ -115,7 +115,7 @@ fn facts<'a>(cluster: &'a Cluster, seen: &'a Observation, answers: &'a HostAnswe
         older_backup: false,
         backup_trouble: None,
         advise: &|cure| {
-            Some(quorate_planner::Advice { condition: None, cure, allows_outage: false, limit: Vec::new() })
+            Ok(quorate_planner::Advice { condition: None, cure, allows_outage: false, limit: Vec::new() })
         },
         backup: Some(Backup { file: "files/backup/etcd/x.db".into(), age: 7300 }),
         inventory: " -i prod.yml",

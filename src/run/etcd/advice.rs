@@ -8,6 +8,7 @@ use crate::run::actions::ActionCall;
 use crate::run::guard::cluster::{Cluster, GuardContext, inventories};
 use crate::run::guard::reach::ClusterConnections;
 use quorate_etcd::{Refusal, RefusalReason};
+use quorate_planner::clients::Fault;
 use quorate_planner::{Reason, Request};
 use std::time::Duration;
 
@@ -35,6 +36,20 @@ pub(crate) async fn objection(
     let inventory = Backups::of(context, cluster).complete(inventory::of(context, cluster), &facts).await;
     let problem = quorate_planner::plan(&facts, &inventory, request).err()?;
     Some(format!("{}{}", problem.reason, next_command(&problem, &inventories(context))))
+}
+
+/// For each fault of a client, the sentence that leads on. The members are examined only if a cure is an operation.
+pub(super) async fn for_faults(context: &GuardContext, cluster: &Cluster, faults: &[Fault]) -> Vec<String> {
+    let mut known = None;
+    if faults.iter().any(|fault| fault.cure().is_some()) {
+        let mut reach = ClusterConnections::new(context, cluster, None);
+        let (facts, _) = Box::pin(facts::collect(context, cluster, &mut reach, PATIENCE)).await;
+        known = Some((facts, inventory::of(context, cluster)));
+    }
+    let advise = |cure| {
+        known.as_ref().map_or(Err(None), |(facts, inventory)| quorate_planner::advise(facts, inventory, cure))
+    };
+    faults.iter().map(|fault| fault.next(&advise, &inventories(context)).sentence()).collect()
 }
 
 /// Splits a refusal into its cause, and its last sentence if that is `. Next: COMMAND` or `. Next, CONDITION: COMMAND`.

@@ -8,6 +8,7 @@ mod apps;
 mod auth;
 pub(crate) mod certificates;
 mod connections;
+mod credentials;
 mod kubernetes;
 mod plan;
 mod reboot;
@@ -110,6 +111,8 @@ pub(crate) fn wanted(context: &GuardContext, cluster: &Cluster) -> WantedClients
 pub(crate) struct Inspected {
     /// Each Patroni, and whether its host is in the group `pgsql`.
     instances: Vec<(Instance, bool)>,
+    /// The hosts that the inventory has as clients of the cluster.
+    listed: Vec<String>,
     failures: Vec<(String, String)>,
     api_servers: Vec<ApiServer>,
 }
@@ -127,7 +130,8 @@ pub(crate) async fn inspect(
     let servers = others.iter().map(|host| tokio::time::timeout(limit, kubernetes::inspect(context, host)));
     let (answers, servers) = tokio::join!(join_all(answers), join_all(servers));
     let api_servers = servers.into_iter().flatten().flatten().collect();
-    let mut inspected = Inspected { api_servers, ..Inspected::default() };
+    let mut inspected =
+        Inspected { api_servers, listed: [&postgres[..], &others].concat(), ..Inspected::default() };
     for (host, answer) in hosts.iter().zip(answers) {
         match answer.unwrap_or_else(|_| Ok(Instance::of_inventory(context, host).into_iter().collect())) {
             Ok(found) => {
@@ -180,7 +184,9 @@ impl Inspected {
             if it.uses(&known, *is_listed)
                 || clients.keys.get(&it.prefix).is_some_and(|keys| it.has_key_in(keys))
             {
-                clients.patronis.push(it.facts.clone());
+                clients.add(it, &known);
+            } else if self.listed.contains(&it.host) {
+                clients.add_without_key(it);
             }
         }
         clients

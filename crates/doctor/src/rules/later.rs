@@ -166,5 +166,5 @@ pub(super) fn control_plane(cluster: &Cluster, member: &Member) -> Option<Findin
     if is_of_ca {
         return Some(finding.look(member, "to see all dates", "kubeadm certs check-expiration".to_owned()));
     }
-    Some(finding.run_here(fault.command(&cluster.project.options)?))
+    Some(finding.operate(cluster, fault.cure()?))
 }

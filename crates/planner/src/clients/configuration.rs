@@ -1,4 +1,4 @@
-//! Changes the section for etcd in the configuration of a Patroni that Quorate did not install. All other lines,
+//! Changes the settings for etcd in the file of a Patroni or vip-manager that Quorate did not install. All other lines,
 //! comments and line ends stay as they are.
 
 /// The comment on each changed line. It shows that a restart is due even if the run was killed after the change.
@@ -37,17 +37,38 @@ pub fn with_etcd3(text: &str) -> Option<String> {
 /// The configuration with these members in the section `etcd3`. `None` unless it has `host` or `hosts` there.
 pub fn with_hosts(text: &str, hosts: &[String]) -> Option<String> {
     let (lines, header) = section(text, "etcd3:")?;
-    let entries = lines.iter().enumerate().skip(header + 1).filter(|(_, line)| !is_blank(line));
-    let entries: Vec<(usize, &&str)> = entries.take_while(|(_, line)| indent(line) > 0).collect();
+    let entries = entries(&lines).filter(|(at, _)| *at > header).take_while(|(_, line)| indent(line) > 0);
+    replace(&lines, entries, &["hosts:", "host:"], &format!("\"{}\"", hosts.join(",")))
+}
+
+/// The configuration of a vip-manager with these URLs. `None` unless it has `dcs-endpoints`.
+pub fn with_dcs_endpoints(text: &str, urls: &[String]) -> Option<String> {
+    let lines: Vec<&str> = text.split_inclusive('\n').collect();
+    replace(&lines, entries(&lines), &["dcs-endpoints:"], &format!("[\"{}\"]", urls.join("\", \"")))
+}
+
+/// The lines that are not blank, with their indexes.
+fn entries<'a>(lines: &[&'a str]) -> impl Iterator<Item = (usize, &'a str)> {
+    lines.iter().copied().enumerate().filter(|(_, line)| !is_blank(line))
+}
+
+/// Replaces the entry of a mapping that has one of the `keys` by one with the first key.
+fn replace<'a>(
+    lines: &[&str],
+    mapping: impl Iterator<Item = (usize, &'a str)>,
+    keys: &[&str],
+    value: &str,
+) -> Option<String> {
+    let entries: Vec<(usize, &str)> = mapping.collect();
     let depth = indent(entries.first()?.1);
-    let is_list = |line: &str| {
-        ["host:", "hosts:"].iter().any(|key| line.get(depth..).is_some_and(|it| it.starts_with(key)))
-    };
+    let is_list = |line: &str| keys.iter().any(|key| line.get(depth..).is_some_and(|it| it.starts_with(key)));
     let mut rest = entries.iter().skip_while(|(_, line)| !is_list(line));
     let first = rest.next()?.0;
-    let items = rest.take_while(|(_, line)| indent(line) > depth || line.trim_start().starts_with("- "));
+    let items = rest.take_while(|(_, line)| {
+        indent(line) > depth || ["- ", "]"].iter().any(|it| line.trim_start().starts_with(it))
+    });
     let last = items.last().map_or(first, |(at, _)| *at);
-    let line = format!("{}hosts: \"{}\"  {MARK}{}", " ".repeat(depth), hosts.join(","), end(lines[header]));
+    let line = format!("{}{} {value}  {MARK}{}", " ".repeat(depth), keys[0], end(lines[0]));
     Some(lines[..first].concat() + &line + &lines[last + 1..].concat())
 }
 
@@ -61,6 +82,20 @@ mod tests {
         let renamed = format!("# etcd:\r\netcd3: # old  {MARK}\r\n  host: a\r\ntags:\r\n  etcd:\r\n");
         assert_eq!(with_etcd3(text), Some(renamed));
         assert_eq!(with_etcd3("etcd: {host: a}\n"), None);
+    }
+
+    #[test]
+    fn each_form_of_vip_managers_list_is_replaced() {
+        let around = |list: &str| format!("---\n# dcs-endpoints: x\ndcs-endpoints:{list}\n  # more\nip: y\n");
+        let expected = around(&format!(" [\"b\", \"c\"]  {MARK}"));
+        for list in [" a,d", "\n- a\n- d", "\n  - a", " [\n  a\n]"] {
+            assert_eq!(
+                with_dcs_endpoints(&around(list), &["b".into(), "c".into()]).as_ref(),
+                Some(&expected),
+                "{list}"
+            );
+        }
+        assert_eq!(with_dcs_endpoints("ip: y\n", &[]), None);
     }
 
     #[test]

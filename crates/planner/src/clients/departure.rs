@@ -1,109 +1,68 @@
-//! Which endpoints a Patroni gets, and whether it would be cut off if others go away.
+//! Which endpoints a Patroni or a vip-manager gets, and whether it would be cut off if others go away.
 //!
-//! **Invariant:** a live Patroni whose way to the cluster is unknown counts as cut off.
+//! **Invariant:** a program whose way to the cluster is unknown counts as cut off.
 
 use std::slice::from_ref;
 
-use super::apps::App;
 use super::endpoints::{Known, is_loopback};
-use super::{Clients, Patroni, operations};
+use super::{Clients, Program, operations};
 
-/// The list for a Patroni that has to use these members; `None` if it keeps its own. Endpoints that stay keep their
+/// The list for a program that has to use these members; `None` if it keeps its own. Endpoints that stay keep their
 /// spelling.
-pub fn endpoints(patroni: &Patroni, known: &Known, members: &[String]) -> Option<Vec<String>> {
-    let mut list = patroni.endpoints.clone();
-    // it uses a proxy
-    if patroni.reached(known, &list).is_empty() {
+pub fn endpoints(program: Program<'_>, known: &Known, members: &[String]) -> Option<Vec<String>> {
+    if !program.is_direct(known) {
         return None;
     }
-    list.retain(|it| patroni.reaches(known, from_ref(it), members));
+    let mut list = program.endpoints.to_vec();
+    list.retain(|it| program.patroni.reaches(known, from_ref(it), members));
     // it is meant to use only the member on its own host
-    if list == patroni.endpoints && list.iter().all(|it| is_loopback(it)) {
+    if list == program.endpoints && list.iter().all(|it| is_loopback(it)) {
         return None;
     }
-    list.extend(
-        members.iter().filter(|it| !patroni.reaches(known, &patroni.endpoints, from_ref(it))).cloned(),
-    );
-    (list != patroni.endpoints).then_some(list)
+    list.extend(members.iter().filter(|it| !program.reaches(known, from_ref(it))).cloned());
+    (list != program.endpoints).then_some(list)
 }
 
-/// The Patronis that would be cut off if only these members stay, each with the cure.
+/// The programs that would be cut off if only these members stay, each with the cure.
 pub fn cut_off(clients: &Clients, known: &Known, staying: &[String]) -> Vec<String> {
-    let why = |it: &Patroni| {
-        let (host, has) = (&it.host, it.endpoints.join(", "));
+    let why = |it: Program<'_>| {
+        let has = it.endpoints.join(", ");
         match () {
-            () if it.reaches(known, &it.endpoints, staying) => None,
-            () if it.reached(known, &it.endpoints).is_empty() => Some(format!(
-                "Patroni on {host} reaches etcd by an address that is no member's ({has}): check that it leads to {}",
+            () if it.reaches(known, staying) => None,
+            () if !it.is_direct(known) => Some(format!(
+                "{it} reaches etcd by an address that is no member's ({has}): check that it leads to {}",
                 staying.join(", ")
             )),
             () if !it.has_list => Some(format!(
-                "Patroni on {host} knows only {has}, and not from a list in its file that can be updated: once {} can be \
-                 used (`quorate add` adds a member), set its endpoints to that, and restart it while its cluster is paused",
-                staying.join(", ")
+                "{it} knows only {has}, and not from a list in its file that can be updated: once {} can be used \
+                 (`quorate add` adds a member), set its endpoints to that, and {}",
+                staying.join(", "),
+                it.restart()
             )),
-            () => operations::restartable(it).err().map(|refusal| refusal.to_string()),
+            () => operations::restartable(it.patroni)
+                .err()
+                .filter(|_| it.is_patroni)
+                .map(|refusal| refusal.to_string()),
         }
     };
-    others(clients).filter_map(why).chain(unlisted(clients)).collect()
+    clients.found().filter_map(why).chain(unlisted(clients)).collect()
 }
 
 /// The same if the members get these endpoints instead of their present ones.
 pub fn cut_off_by_move(clients: &Clients, known: &Known, new: &[String], has_tls: bool) -> Vec<String> {
-    let follows =
-        |it: &Patroni| it.knows_config && it.has_tls == has_tls && it.reaches(known, &it.endpoints, new);
-    let why = |it: &Patroni| {
+    let follows = |it: &Program<'_>| it.knows_config && it.has_tls == has_tls && it.reaches(known, new);
+    let why = |it: Program<'_>| {
         format!(
-            "Patroni on {} has not started with the new URLs: set its endpoints to {} and its protocol to {}, and restart it \
-             while its cluster is paused",
-            it.host,
+            "{it} has not started with the new URLs: set its endpoints to {} and its protocol to {}, and {}",
             new.join(", "),
-            if has_tls { "https" } else { "http" }
+            if has_tls { "https" } else { "http" },
+            it.restart()
         )
     };
-    others(clients).filter(|it| !follows(it)).map(why).chain(unlisted(clients)).collect()
+    clients.found().filter(|it| !follows(it)).map(why).chain(unlisted(clients)).collect()
 }
 
-/// The same if the CA is replaced in one run.
-pub fn cut_off_by_ca(clients: &Clients, apps: &[App]) -> Vec<String> {
-    let hosts = others(clients).map(|it| &it.host).chain(clients.unlisted.iter().map(|it| &it.address));
-    let hosts = hosts.cloned().collect::<Vec<_>>().join(", ");
-    let apps = apps.iter().map(|app| app.name.as_str()).collect::<Vec<_>>().join(", ");
-    let why = |(kind, names): (&str, String)| {
-        format!(
-            "{kind} {names} would not get the new CA: use three runs, with -e etcd_cert=ca_trust, ca_issue and ca_drop, and \
-         give it the CA after the first, and a new certificate after the second"
-        )
-    };
-    [("Patroni on", hosts), ("The application", apps)]
-        .into_iter()
-        .filter(|(_, names)| !names.is_empty())
-        .map(why)
-        .collect()
-}
-
-/// The same if authentication is turned on.
-pub fn cut_off_by_auth(clients: &Clients) -> Vec<String> {
-    let why = |patroni: &Patroni| {
-        format!(
-            "Patroni on {} has not started with a login: give it the name and the password of a user in etcd_users, and a \
-             certificate without a common name, and restart it while its cluster is paused",
-            patroni.host
-        )
-    };
-    others(clients)
-        .filter(|patroni| patroni.user.is_none() || !patroni.knows_config)
-        .map(why)
-        .chain(unlisted(clients))
-        .collect()
-}
-
-/// The running Patronis whose files no role writes.
-fn others(clients: &Clients) -> impl Iterator<Item = &Patroni> {
-    clients.patronis.iter().filter(|it| it.runs() && !it.managed)
-}
-
-fn unlisted(clients: &Clients) -> impl Iterator<Item = String> {
+pub(super) fn unlisted(clients: &Clients) -> impl Iterator<Item = String> {
     clients.unlisted.iter().map(|it| {
         format!(
             "Patroni at {} ({}) cannot be updated: its host has to be in the group etcd_clients and to answer, and a \
@@ -115,8 +74,8 @@ fn unlisted(clients: &Clients) -> impl Iterator<Item = String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Unlisted;
     use super::super::fixture::{clients, known, names};
+    use super::super::{Patroni, UnitState, Unlisted, VipManager};
     use super::*;
 
     /// An imported Patroni on the host `a`, which also has the name `store`.
@@ -146,7 +105,11 @@ mod tests {
             ("localhost:1", "a:1 b:1", None),
             ("proxy:1", "b:1", None),
         ] {
-            assert_eq!(endpoints(&patroni(has), &known(), &names(members)), gets.map(names), "{has}");
+            assert_eq!(
+                endpoints(patroni(has).program(), &known(), &names(members)),
+                gets.map(names),
+                "{has}"
+            );
         }
     }
 
@@ -163,11 +126,17 @@ mod tests {
     }
 
     #[test]
-    fn authentication_waits_for_the_login_of_an_imported_patroni() {
-        let is_cut_off = |user: Option<&str>| {
-            !cut_off_by_auth(&only(Patroni { user: user.map(Into::into), ..patroni("a:1") })).is_empty()
+    fn stopped_vip_manager_that_cannot_follow_is_cut_off() {
+        let why = |has_list| {
+            let vip = VipManager {
+                state: UnitState::Stopped,
+                endpoints: names("a:1"),
+                has_list,
+                ..VipManager::default()
+            };
+            cut_off(&only(Patroni { vip: Some(vip), ..patroni("b:1") }), &known(), &names("b:1")).concat()
         };
-        assert!(is_cut_off(None) && !is_cut_off(Some("db")));
+        assert!(why(true).is_empty() && why(false).starts_with("vip-manager on a knows only a:1"));
     }
 
     #[test]

@@ -1,10 +1,10 @@
-//! What is wrong with the clients of a cluster, where they differ from the inventory, and the command for each.
+//! What is wrong with the clients of a cluster, and where they differ from the inventory.
 
 use std::time::Duration;
 
 use super::auth::Gateway;
 use super::kubernetes::{ApiServer, Expiry};
-use super::{Api, Clients, ClusterKeys, Patroni, PauseOwner, UnitState, WantedClients};
+use super::{Api, Astray, Clients, ClusterKeys, Patroni, PauseOwner, UnitState, WantedClients};
 
 /// A certificate with fewer days left is a fault.
 pub(super) const CERTIFICATE_DAYS: i64 = 30;
@@ -66,6 +66,8 @@ pub enum Fault {
          unit runs it", .0.address, .0.key
     )]
     Unlisted(super::Unlisted),
+    #[error("{0}")]
+    Astray(Astray),
     #[error(
         "PostgreSQL cluster {0} has no failover: a run has paused it, and is still under way or was killed"
     )]
@@ -129,6 +131,7 @@ impl Fault {
             | Self::Address { .. }
             | Self::LeftPaused(_)
             | Self::HalfMoved(_)
+            | Self::Astray(Astray { belongs: true, .. })
             | Self::ApiServer { .. }
             | Self::ControlPlaneCertificate { expiry: Expiry { days: ..0, .. }, .. }
             | Self::ApiServerLeftStopped(_) => Severity::Broken,
@@ -146,6 +149,7 @@ impl Fault {
             | Self::NoVipManager(_)
             | Self::Schedule { .. }
             | Self::Unread(_)
+            | Self::Astray(_)
             | Self::Unlisted(_) => Severity::Omitted,
             Self::Paused(_) | Self::OldApi(_) | Self::OldPatroni(_) | Self::AppRenewed { .. } => {
                 Severity::Advice
@@ -160,6 +164,7 @@ impl Fault {
             Self::LostEtcd { .. }
                 | Self::NoPrimary(_)
                 | Self::ReadOnly(_)
+                | Self::Astray(_)
                 | Self::Address { .. }
                 | Self::ApiServer { .. }
         )
@@ -170,60 +175,13 @@ impl Fault {
     pub fn delay(&self) -> Duration {
         if matches!(self, Self::ApiServer { .. }) { Duration::from_mins(5) } else { Duration::ZERO }
     }
-
-    /// The command that leads on. One that begins with `quorate` takes the options that select the inventory.
-    pub fn cure(&self) -> Option<String> {
-        let play = |playbook: &str| Some(format!("quorate play playbooks/{playbook}.yml"));
-        match self {
-            Self::Stopped { host, unit } => {
-                Some(format!("quorate run {host} -b -a 'systemctl start {unit}'"))
-            }
-            Self::Address { host, managed: false, unit, .. } => {
-                Some(format!("quorate run {host} -b -a 'systemctl restart {unit}'"))
-            }
-            Self::LostEtcd { .. } | Self::Address { .. } | Self::LeftPaused(_) | Self::Outdated(_) => {
-                Some("quorate sync --clients".into())
-            }
-            Self::ControlPlaneCertificate { host, expiry } if expiry.is_of_ca() => {
-                Some(format!("quorate run {host} -b -a 'kubeadm certs check-expiration'"))
-            }
-            Self::ControlPlaneCertificate { .. } => Some("quorate renew --expiring".into()),
-            Self::ApiServerLeftStopped(host) => {
-                Some(format!("quorate run {host} -b -m etcd_apiserver -a state=started"))
-            }
-            Self::Certificate { .. } | Self::AppCertificate { .. } => Some("quorate renew".into()),
-            Self::AppRenewed { name, .. } | Self::AppUser(name) => Some(format!("quorate client {name}")),
-            Self::HalfMoved(_) | Self::OldApi(_) => play("pgsql-etcd3"),
-            Self::Gateway(gateway) if !gateway.is_fixed_by_sync() => None,
-            Self::AuthOff | Self::AuthOn | Self::MissingUsers(_) | Self::Gateway(_) => {
-                Some("quorate sync".into())
-            }
-            Self::NotSetUp(_) | Self::NoVipManager(_) => play("pgsql"),
-            Self::Schedule { wanted, .. } => {
-                let every = if wanted.is_empty() { "never".to_owned() } else { wanted.replace('\'', "") };
-                Some(format!("quorate backup --every '{every}'"))
-            }
-            Self::TimerStopped(unit) => Some(format!("systemctl start {unit}.timer")),
-            Self::TimerFailed(unit) => Some(format!("journalctl -u {unit}.service")),
-            _ => None,
-        }
-    }
-
-    /// The fault and its command as one sentence. `options` select the inventory.
-    pub fn with_cure(&self, options: &str) -> String {
-        self.command(options).map_or_else(|| self.to_string(), |command| format!("{self}. Next: {command}"))
-    }
-
-    /// [`Self::cure`] with the options that select the inventory.
-    pub fn command(&self, options: &str) -> Option<String> {
-        self.cure().map(|cure| if cure.starts_with("quorate") { cure + options } else { cure })
-    }
 }
 
 /// Returns the faults, the worst first.
 pub fn faults(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
     let uninspected = clients.uninspected.iter().cloned();
     let mut faults: Vec<Fault> = uninspected.map(|(host, why)| Fault::Uninspected { host, why }).collect();
+    faults.extend(clients.astray.iter().cloned().map(Fault::Astray));
     for patronis in clients.clusters() {
         faults.extend(of_cluster(clients, &patronis).into_iter().flatten());
         for patroni in patronis {
@@ -408,12 +366,14 @@ mod tests {
             (|c, _| { c.keys.clear(); c.patronis[0].api = Api::V2; c.patronis[1].api = Api::V2; }, Advice, "Patroni of PostgreSQL cluster db uses etcd's v2", "pgsql-etcd3.yml -i x"),
             (|c, _| { c.has_new_errors = true; c.auth.as_mut().unwrap().enabled = true; }, Advice, "Patroni of PostgreSQL cluster db does not recognize", ""),
         ];
+        let accept =
+            |cure| Ok(crate::Advice { condition: None, cure, allows_outage: false, limit: Vec::new() });
         assert_eq!(faults(&clients(), &WantedClients::default()), []);
         for (change, severity, message, cure) in cases {
             let (mut clients, mut wanted) = (clients(), WantedClients::default());
             change(&mut clients, &mut wanted);
             let worst = faults(&clients, &wanted).into_iter().next().expect(message);
-            let command = worst.command(" -i x").unwrap_or_default();
+            let command = worst.next(&accept, " -i x").command.unwrap_or_default();
             assert!(worst.to_string().starts_with(message), "{worst}");
             assert!(command.ends_with(cure) && command.is_empty() == cure.is_empty(), "{worst}: {command}");
             assert_eq!(worst.severity(), *severity, "{worst}");

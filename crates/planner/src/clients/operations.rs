@@ -32,7 +32,7 @@ pub enum Refusal {
     )]
     NoV2 { release: String, hosts: Vec<String>, files: Vec<String>, options: String },
     #[error("{0}")]
-    Fault(String),
+    Fault(Fault),
     #[error("{0} does not answer: start the host, or repair ssh to it")]
     Unreachable(String),
     #[error("Patroni on {0} would not start after a reboot: enable its unit")]
@@ -142,15 +142,10 @@ pub fn unready(clients: &Clients) -> Vec<Fault> {
     faults
 }
 
-/// Checks that the PostgreSQL clusters stay available while `hosts` reboot one by one. `options` select the inventory.
-pub fn check_reboot(
-    clients: &Clients,
-    hosts: &[String],
-    allow_outage: bool,
-    options: &str,
-) -> Result<(), Refusal> {
+/// Checks that the PostgreSQL clusters stay available while `hosts` reboot one by one.
+pub fn check_reboot(clients: &Clients, hosts: &[String], allow_outage: bool) -> Result<(), Refusal> {
     if let Some(fault) = unready(clients).first() {
-        return Err(Refusal::Fault(fault.with_cure(options)));
+        return Err(Refusal::Fault(fault.clone()));
     }
     for patroni in clients.patronis.iter().filter(|it| hosts.contains(&it.host)) {
         if patroni.state == UnitState::Unreachable {
@@ -276,18 +271,18 @@ mod tests {
     #[test]
     fn reboot_needs_a_replica_that_replicates() {
         let mut clients = clients();
-        assert_eq!(check_reboot(&clients, &names("p"), false, ""), Ok(()));
+        assert_eq!(check_reboot(&clients, &names("p"), false), Ok(()));
         clients.patronis[1].starts_at_boot = false;
-        assert_eq!(check_reboot(&clients, &names("r"), false, ""), Err(Refusal::NotEnabled("r".into())));
+        assert_eq!(check_reboot(&clients, &names("r"), false), Err(Refusal::NotEnabled("r".into())));
         let mut silent = clients.clone();
         (silent.patronis[1].state, silent.patronis[1].replicates) = (UnitState::Unreachable, false);
-        assert_eq!(check_reboot(&silent, &names("r"), false, ""), Err(Refusal::Unreachable("r".into())));
+        assert_eq!(check_reboot(&silent, &names("r"), false), Err(Refusal::Unreachable("r".into())));
         clients.patronis[1].replicates = false;
-        assert!(matches!(check_reboot(&clients, &names("p"), false, ""), Err(Refusal::Fault(_))));
+        assert!(matches!(check_reboot(&clients, &names("p"), false), Err(Refusal::Fault(_))));
         clients.patronis.pop();
         keys(&mut clients).members.remove("r");
-        assert!(matches!(check_reboot(&clients, &names("p"), false, ""), Err(Refusal::NoReplica { .. })));
-        assert_eq!(check_reboot(&clients, &names("p"), true, ""), Ok(()));
+        assert!(matches!(check_reboot(&clients, &names("p"), false), Err(Refusal::NoReplica { .. })));
+        assert_eq!(check_reboot(&clients, &names("p"), true), Ok(()));
     }
 
     #[test]
@@ -321,7 +316,7 @@ mod tests {
             let mut clients = clients();
             keys(&mut clients).members.get_mut("p").unwrap().position = Some(position);
             keys(&mut clients).members.get_mut("r").unwrap().no_failover = no_failover;
-            check_reboot(&clients, &names(host), false, "").err().map(|it| it.to_string())
+            check_reboot(&clients, &names(host), false).err().map(|it| it.to_string())
         };
         assert_eq!([refusal("p", 1 << 20, false), refusal("r", 1 << 30, true)], [None, None]);
         assert!(refusal("p", 0, true).unwrap().contains("r has the tag nofailover"));

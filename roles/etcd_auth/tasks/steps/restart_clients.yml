@@ -1,5 +1,6 @@
 - name: Restart Patroni, so that it logs in
   etcd_patroni:
-    hosts: "{{ etcd_postgres }}"
+    hosts: "{{ etcd_patronis }}"
+    adopt: true
     restart: true
     required: "{{ etcd_client_ready | default(true) }}"

@@ -2,7 +2,8 @@
     # With etcd 3.6 and later, a Patroni before 4.1.1 does not notice that it has to log in, and its primary would step down.
     - name: Pause PostgreSQL clusters
       etcd_patroni:
-        hosts: "{{ etcd_postgres }}"
+        hosts: "{{ etcd_patronis }}"
+        adopt: true
         state: paused
         required: "{{ etcd_client_ready | default(true) }}"
       changed_when: false
@@ -12,7 +13,8 @@
 
     - name: Restart Patroni and vip-manager with their login, and resume PostgreSQL clusters
       etcd_patroni:
-        hosts: "{{ etcd_postgres }}"
+        hosts: "{{ etcd_patronis }}"
+        adopt: true
         restart: true
         required: "{{ etcd_client_ready | default(true) }}"
   rescue:

@@ -16,6 +16,7 @@ pub(crate) mod keys;
 mod pause;
 pub(crate) mod restored;
 mod sources;
+mod vip;
 pub(crate) mod watch;
 
 use super::session::{EtcdSession, PAUSE, message};
@@ -27,7 +28,7 @@ use host::Instance;
 use keys::Store;
 use quorate_planner::clients::endpoints::pair;
 use quorate_planner::clients::progress::{Progress, Verdict, next_restart};
-use quorate_planner::clients::{Api, UnitState, auth, operations};
+use quorate_planner::clients::{Api, UnitState, auth, configuration, operations};
 use quorate_value::{Dict, Value, dict};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -158,7 +159,12 @@ impl Work<'_> {
         for it in found {
             let may_have_key = listed.contains(&it.host) && self.store.seen().is_some();
             if it.uses(&known, !self.adopts)
-                || may_have_key && self.store.read(&it.prefix).await.is_ok_and(|keys| it.has_key_in(&keys))
+                || may_have_key
+                    && self
+                        .store
+                        .read(&it.prefix)
+                        .await
+                        .is_ok_and(|keys| it.has_key_in(&keys) || self.adopts && it.has_lost(&keys))
             {
                 clusters.entry(it.prefix.clone()).or_default().push(it);
             }
@@ -170,8 +176,13 @@ impl Work<'_> {
     async fn follow(&mut self, all: &[Instance]) -> Result<(), TaskFailure> {
         let mut instances = Vec::new();
         for instance in all {
-            let is_updated = self.adopts && !self.endpoints.is_empty();
-            let instance = if is_updated { self.update_members(instance).await? } else { instance.clone() };
+            let mut instance = instance.clone();
+            if !self.endpoints.is_empty() {
+                instance = self.update_vip_manager(&instance).await?;
+                if self.adopts {
+                    instance = self.update_members(&instance).await?;
+                }
+            }
             self.check_members(&instance)?;
             instances.extend((instance.api == Api::V3).then_some(instance));
         }
@@ -185,7 +196,7 @@ impl Work<'_> {
         restarted.and(resumed)?;
         self.place_address(instances, &history).await?;
         if !self.call.check {
-            let ours = instances.iter().filter(|it| self.may_restart(it));
+            let ours = instances.iter().filter(|it| self.is_in_charge(it));
             join_all(ours.map(|instance| instance.record(&self.context, &history))).await;
         }
         Ok(())
@@ -278,6 +289,11 @@ impl Work<'_> {
             instance.config,
             self.endpoints.join(", ")
         )))
+    }
+
+    /// Whether this call looks after a Patroni and its vip-manager.
+    fn is_in_charge(&self, instance: &Instance) -> bool {
+        instance.managed || self.adopts
     }
 
     fn may_restart(&self, instance: &Instance) -> bool {
@@ -384,6 +400,8 @@ impl Work<'_> {
     /// once and then watches it from that revision, so it restarts if etcd has another history now.
     async fn place_address(&mut self, instances: &[Instance], history: &str) -> Result<(), TaskFailure> {
         let (began, prefix) = (Instant::now(), &instances[0].prefix);
+        let is_restore =
+            text(self.call.scope, "etcd_restore").as_deref() == Some(self.store.session.cluster.name());
         let mut restarted: Vec<String> = Vec::new();
         let mut since = began;
         let mut instances = instances.to_vec();
@@ -404,12 +422,22 @@ impl Work<'_> {
                 // the primary's last, so that two hosts never have the address
                 instances.sort_by_key(|it| leader == Some(it.name.as_str()));
                 for instance in &instances {
-                    let Some(vip) = instance.vip.as_ref().filter(|vip| vip.managed) else { continue };
+                    let Some(vip) =
+                        instance.vip.as_ref().filter(|vip| vip.managed || self.is_in_charge(instance))
+                    else {
+                        continue;
+                    };
                     let host = &instance.host;
                     let wrong = vip.fault(leader == Some(instance.name.as_str()));
+                    // one that was just imported has no record yet
+                    let is_behind =
+                        instance.history.as_ref().map_or(vip.managed || is_restore, |it| it != history);
                     let why = match wrong {
                         _ if vip.state == UnitState::Stopped || restarted.contains(host) => None,
-                        _ if self.restart || instance.history.as_deref() != Some(history) => {
+                        _ if !vip.knows_config && instance.vip_text.contains(configuration::MARK) => {
+                            Some("it has started with other endpoints")
+                        }
+                        _ if (self.restart || is_behind) && !vip.endpoints.is_empty() => {
                             Some("it may watch revisions that etcd no longer has")
                         }
                         Some(fault) if self.call.check || since.elapsed() > VIP_DELAY => Some(fault),
@@ -418,16 +446,17 @@ impl Work<'_> {
                     if let Some(why) = why {
                         let done = if self.call.check { "restart" } else { "restarted" };
                         if !self.call.check {
-                            instance.restart_vip_manager(&self.context).await?;
+                            instance.restart_vip_manager(&self.context, vip).await?;
                         }
                         self.changes.push(format!("{done} vip-manager on {host}: {why}"));
                         restarted.push(host.clone());
                         since = Instant::now();
                     }
-                    problem = problem.or(wrong.map(|fault| {
+                    let astray = instance.astray_vip_manager(&self.store.known()).map(|it| it.to_string());
+                    problem = problem.or(astray).or(wrong.map(|fault| {
                         format!(
                             "vip-manager on {host} does not work: {fault}. Start it, or fix the cause that `journalctl -u \
-                             vip-manager` shows there"
+                             {}` shows there", vip.unit
                         )
                     }));
                 }

@@ -211,6 +211,12 @@ pub(super) async fn plan(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFail
         Some(client) => auth_state(client).await.is_some_and(|auth| auth.enabled),
         None => false,
     };
+    let deleted =
+        apps.iter().filter(|app| has_auth && app.entry.state == State::Absent && !app.is_listed_user);
+    let deleted: Vec<_> = deleted.map(|app| (app.name.clone(), None)).collect();
+    for warning in Box::pin(super::credentials::change_users(session, &deleted)).await? {
+        context.run.emit(crate::report::Event::Warning(warning.trim_start_matches("WARNING: ").to_owned()));
+    }
     let user_of =
         |host: &String| text(&context.scope(host), "pg_etcd_user").unwrap_or_else(|| "patroni".into());
     let patronis: Vec<String> =

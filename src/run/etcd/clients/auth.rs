@@ -1,5 +1,6 @@
 //! The requests `auth` and `auth_switch`: hand the planner's steps for authentication to the role `etcd_auth`.
 
+use super::credentials::{self, UserChange};
 use super::plan::{list, refused};
 use super::{Inspected, certificates, inspect, other_hosts, postgres_hosts, script};
 use crate::run::actions::etcd::session::EtcdSession;
@@ -20,11 +21,43 @@ pub(super) async fn prepare(session: &mut EtcdSession<'_>) -> Result<Dict, TaskF
     let hosts = postgres_hosts(&context, session.cluster.name());
     let users = hosts.iter().filter_map(|host| text(&context.scope(host), "pg_etcd_user"));
     let users: Vec<String> = users.chain(["patroni".to_owned()]).collect();
-    let turns_on = wanted.enabled == Some(true) && !facts.enabled && facts.users.is_some();
-    let warnings = if turns_on { Box::pin(super::review::logins(session)).await? } else { Vec::new() };
+    let warnings = match facts.users.filter(|_| wanted.enabled == Some(true)) {
+        None => Vec::new(),
+        Some(existing) if facts.enabled => {
+            let mut changes = user_changes(session.call.scope)?;
+            changes.retain(|(user, _)| existing.contains(user));
+            Box::pin(credentials::change_users(session, &changes)).await?
+        }
+        Some(mut existing) => {
+            let changes = user_changes(session.call.scope)?;
+            existing.extend(wanted.users.into_iter().filter_map(|user| user.name).chain(["root".to_owned()]));
+            existing.extend(users.iter().filter(|_| !hosts.is_empty()).cloned());
+            existing.extend(facts.members.iter().map(|it| format!("{}-etcdctl", it.member)));
+            Box::pin(credentials::turn_on(session, existing, &changes)).await?
+        }
+    };
     Ok(
         dict! {"steps" => shown(&steps), "warnings_of_clients" => list(&warnings), "patroni_users" => list(&users)},
     )
+}
+
+/// The passwords that the role sets, and the users that it deletes.
+fn user_changes(scope: &TaskScope) -> Result<Vec<UserChange>, TaskFailure> {
+    let change = |user: &Value| {
+        let password = match user.get("state").and_then(Value::as_str) {
+            Some("absent") => None,
+            _ => Some(str_of(user.get("password").filter(|it| it.is_truthy())?).into()),
+        };
+        Some((str_of(user.get("name")?), password))
+    };
+    let root = ("root".to_owned(), Some(str_of(&evaluated(scope, "etcd_root_password")?).into()));
+    Ok(evaluated(scope, "etcd_users")?
+        .as_list()
+        .unwrap_or_default()
+        .iter()
+        .filter_map(change)
+        .chain([root])
+        .collect())
 }
 
 /// `request: auth_switch`.

@@ -12,8 +12,11 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::time::Duration;
 
-/// Prints the name of the helper, and the connections that pass the filter in `$1`.
-const SOCKETS: &str = r#"cat "/proc/$PPID/comm" && ss -Htnp state established "$1""#;
+/// Prints the name of the helper, those of the programs that have a file of `etcd_client_table` with endpoints, and the
+/// connections that pass the filter in `$1`.
+const SOCKETS: &str = r#"cat "/proc/$PPID/comm" || exit
+grep -ls endpoint /etc/coredns/Corefile /etc/traefik/traefik.yml /etc/traefik/traefik.toml | cut -d/ -f3
+ss -Htnp state established "$1""#;
 const TIMEOUT: Duration = Duration::from_secs(20);
 /// How many clients are named.
 const NAMED: usize = 20;
@@ -24,12 +27,22 @@ fn address(text: &str) -> Option<SocketAddr> {
     Some(SocketAddr::new(host.to_canonical(), port.parse().ok()?))
 }
 
-fn sockets(host: &str, printed: &str) -> Vec<Socket> {
+/// The roles update files only on a host that `is_listed` in the group `etcd_clients`.
+fn sockets(host: &str, printed: &str, is_listed: bool) -> Vec<Socket> {
     let socket = |line: &str| {
         let mut ends = line.split_whitespace().skip(2).map(address);
         let program = line.split('"').nth(1).unwrap_or("a program");
+        let has_file = is_listed && printed.lines().take(4).any(|name| name == program);
+        let process = line.split_once(",pid=").and_then(|(_, rest)| rest.split(',').next()?.parse().ok());
         let program = (Some(program) != printed.lines().next()).then(|| program.to_owned());
-        Some(Socket { host: host.to_owned(), local: ends.next()??, peer: ends.next()??, program })
+        Some(Socket {
+            host: host.to_owned(),
+            local: ends.next()??,
+            peer: ends.next()??,
+            program,
+            process,
+            has_file,
+        })
     };
     printed.lines().filter_map(socket).collect()
 }
@@ -45,6 +58,7 @@ pub(super) async fn warnings(
     cluster: &Cluster,
     members: &[&SeenMember],
     need: &str,
+    is_covered: impl Fn(&Socket) -> bool,
 ) -> Vec<String> {
     let mut served = Vec::new();
     for member in members {
@@ -60,6 +74,7 @@ pub(super) async fn warnings(
     let filter = format!("( {} )", Vec::from_iter(filter).join(" or "));
     let mut hosts = BTreeSet::from_iter(super::hosts(context, cluster.name()));
     hosts.extend(cluster.spec.members.iter().map(|member| member.host.clone()));
+    let listed = super::other_hosts(context, cluster.name());
     let arguments = [filter.as_str()];
     let answers = hosts
         .iter()
@@ -68,12 +83,12 @@ pub(super) async fn warnings(
         (Vec::new(), served.iter().map(|(host, _)| host.as_str()).collect::<BTreeSet<_>>());
     for (host, answer) in hosts.iter().zip(join_all(answers).await) {
         if let Ok(Ok(printed)) = answer {
-            all.extend(sockets(host, &printed));
+            all.extend(sockets(host, &printed, listed.contains(host)));
             silent.remove(host.as_str());
         }
     }
     let mut clients: Vec<String> =
-        strangers(&all, &served).into_iter().filter(|client| !is_controller(client)).collect();
+        strangers(&all, &served, is_covered).into_iter().filter(|client| !is_controller(client)).collect();
     let others = clients.split_off(clients.len().min(NAMED)).len();
     clients.extend((others > 0).then(|| format!("and {others} more")));
     let named = format!(

@@ -51,7 +51,7 @@ async fn of_cluster(
             return Ok(dict! {"hosts" => running.map(|(it, _)| Value::from(&it.host)).collect::<Value>()});
         }
         "certificates" => return Ok(certificates(session, context).await),
-        "ca" => review::new_ca(session).await?,
+        "ca" => super::credentials::new_ca(session).await?,
         "move" => review::move_urls(session).await?,
         "restart" => restart(session, context).await?,
         "outage" => outage(session, context).await?,
@@ -69,7 +69,10 @@ async fn certificates(session: &mut EtcdSession<'_>, context: &GuardContext) -> 
     let mut found = Vec::new();
     for patroni in inspected.with_keys(&session.reach, &seen).await.patronis {
         for (path, _) in &patroni.certificates {
-            let vip = patroni.vip.as_ref().filter(|it| it.certificate.as_ref() == Some(path));
+            let vip = patroni.vip.as_ref().filter(|it| {
+                it.process.is_some()
+                    && it.credentials.certificate.as_ref().is_some_and(|file| file.path == *path)
+            });
             let unit = vip.map_or("", |it| it.unit.as_str());
             found.push(Value::dict(dict! {"host" => &patroni.host, "path" => path, "restart" => unit}));
         }

@@ -4,7 +4,7 @@ use super::plan::{list, refused};
 use super::{clusters, group, inspect, script, voter};
 use crate::run::actions::etcd::patroni::keys;
 use crate::run::etcd::facts::{self, Patience};
-use crate::run::etcd::{inventory, next_command};
+use crate::run::etcd::{advice, inventory, next_command};
 use crate::run::guard::cluster::{Cluster, GuardContext, flag, inventories};
 use crate::run::guard::reach::ClusterConnections;
 use crate::run::task::TaskFailure;
@@ -40,7 +40,13 @@ pub(super) async fn plan(
             }
         }
         let allow_outage = cluster.policy.allow_outage || flag(scope, "etcd_allow_outage");
-        operations::check_reboot(&clients, &hosts, allow_outage, &inventories(context)).map_err(cannot)?;
+        match operations::check_reboot(&clients, &hosts, allow_outage) {
+            Err(operations::Refusal::Fault(fault)) => {
+                let next = advice::for_faults(context, &cluster, std::slice::from_ref(&fault)).await;
+                return Err(cannot(format!("{fault}{}", next.concat())));
+            }
+            checked => checked.map_err(cannot)?,
+        }
         let leader = seen.members.iter().find(|it| it.id.is_some() && it.id == seen.leader);
         leaders.extend(leader.and_then(|it| it.host.clone()));
         names.push(cluster.name().to_owned());

@@ -7,7 +7,8 @@ use crate::run::actions::etcd::patroni::restored::Saved;
 use crate::run::actions::etcd::session::EtcdSession;
 use crate::run::guard::cluster::{GuardContext, value};
 use crate::run::task::TaskFailure;
-use quorate_etcd::{MemberCondition, Observation, Scheme, SeenMember};
+use quorate_etcd::{EtcdError, MemberCondition, Observation, Scheme, SeenMember};
+use quorate_planner::clients::connections::Socket;
 use quorate_planner::clients::endpoints::{Known, pair};
 use quorate_planner::clients::{Clients, departure};
 use quorate_planner::{Plan, Removal, Step};
@@ -42,12 +43,14 @@ pub(in crate::run::etcd) async fn review(
         .iter()
         .filter(|member| leaving.iter().all(|it| it.host.as_ref() != Some(&member.host)));
     let staying: Vec<String> = staying.map(|it| pair(&it.client.to_string())).collect();
-    let rule = |clients: &Clients, known: &Known| departure::cut_off(clients, known, &staying);
-    plan.notes.extend(check(session, &seen, "no member was removed", rule).await?);
-    let need = format!("one of the endpoints {}", staying.join(", "));
+    let mut review = Review::of(session, &seen).await;
+    review.trust_rows();
     plan.notes.extend(
-        connections::warnings(&GuardContext::of(session.call), &session.cluster, &leaving, &need).await,
+        review
+            .check("no member was removed", departure::cut_off(&review.clients, &review.known, &staying))?,
     );
+    let need = format!("one of the endpoints {}", staying.join(", "));
+    plan.notes.extend(review.connected(&leaving, &need, true).await);
     Ok(())
 }
 
@@ -60,65 +63,78 @@ pub(super) async fn move_urls(session: &mut EtcdSession<'_>) -> Result<Vec<Strin
     if seen.voters().all(|it| it.client_urls.iter().any(stays)) {
         return Ok(Vec::new());
     }
-    let rule = |clients: &Clients, known: &Known| departure::cut_off_by_move(clients, known, &new, has_tls);
-    let warnings = check(session, &seen, "the old URLs stay open", rule).await?;
-    Ok([warnings, connected(session, &seen, "the new URLs").await].concat())
+    let review = Review::of(session, &seen).await;
+    let reasons = departure::cut_off_by_move(&review.clients, &review.known, &new, has_tls);
+    let warnings = review.check("the old URLs stay open", reasons)?;
+    let voters: Vec<&SeenMember> = seen.voters().collect();
+    Ok([warnings, review.connected(&voters, "the new URLs", true).await].concat())
 }
 
-/// The request `ca`.
-pub(super) async fn new_ca(session: &mut EtcdSession<'_>) -> Result<Vec<String>, TaskFailure> {
-    let seen = session.reach.observe().await;
-    let apps = super::apps::with_dates(&GuardContext::of(session.call), &session.cluster);
-    let rule = |clients: &Clients, _: &Known| departure::cut_off_by_ca(clients, &apps);
-    let warnings = check(session, &seen, "the CA was not replaced", rule).await?;
-    Ok([warnings, connected(session, &seen, "the new CA, and a certificate of it").await].concat())
+/// The clients of a cluster before a change.
+pub(super) struct Review<'a> {
+    session: &'a EtcdSession<'a>,
+    pub(super) context: GuardContext,
+    pub(super) clients: Clients,
+    known: Known,
+    /// Why the keys of Patronis could not be searched.
+    error: Option<EtcdError>,
 }
 
-/// Before authentication is turned on.
-pub(super) async fn logins(session: &mut EtcdSession<'_>) -> Result<Vec<String>, TaskFailure> {
-    let seen = session.reach.observe().await;
-    let warnings =
-        check(session, &seen, "authentication stays off", |clients, _| departure::cut_off_by_auth(clients))
-            .await?;
-    Ok([warnings, connected(session, &seen, "a user, from `quorate client` or in etcd_users").await].concat())
-}
-
-/// Warnings about the clients of all members.
-async fn connected(session: &EtcdSession<'_>, seen: &Observation, need: &str) -> Vec<String> {
-    let members: Vec<&SeenMember> = seen.voters().collect();
-    connections::warnings(&GuardContext::of(session.call), &session.cluster, &members, need).await
-}
-
-/// Fails if the `rule` finds Patronis that would be cut off, unless the user accepts that. Returns warnings.
-async fn check(
-    session: &EtcdSession<'_>,
-    seen: &Observation,
-    outcome: &str,
-    rule: impl Fn(&Clients, &Known) -> Vec<String>,
-) -> Result<Vec<String>, TaskFailure> {
-    let context = GuardContext::of(session.call);
-    let inspected = inspect(&context, session.cluster.name(), &[], script::TIMEOUT).await;
-    let (clients, error) = inspected.with_unlisted(&session.reach, seen).await;
-    let mut reasons = rule(&clients, &keys::known(&session.reach.spec, Some(seen)));
-    if reasons.is_empty()
-        || value(session.call.scope, "etcd_client_ready").and_then(|it| it.to_bool_loose()) == Some(false)
-    {
-        reasons.extend(
-            error.map(|it| format!("cannot search for the keys of Patronis that the inventory lacks: {it}")),
-        );
-        return Ok(reasons.iter().map(|it| format!("WARNING: {it}")).collect());
+impl<'a> Review<'a> {
+    pub(super) async fn of(session: &'a EtcdSession<'a>, seen: &Observation) -> Self {
+        let context = GuardContext::of(session.call);
+        let inspected = inspect(&context, session.cluster.name(), &[], script::TIMEOUT).await;
+        let (clients, error) = inspected.with_unlisted(&session.reach, seen).await;
+        Self { session, context, clients, known: keys::known(&session.reach.spec, Some(seen)), error }
     }
-    let has_postgres = !clients.patronis.is_empty() || !clients.unlisted.is_empty();
-    let harm = if has_postgres {
-        "PostgreSQL could lose etcd and become read-only"
-    } else {
-        "clients could lose etcd"
-    };
-    Err(refused(format!(
-        "{outcome}, since {harm}. {}. If you have \
-         checked these clients yourself: -e etcd_client_ready=false",
-        reasons.join(". ")
-    )))
+
+    /// Counts a vip-manager as one that can be updated if a row of `etcd_client_more` restarts its unit.
+    fn trust_rows(&mut self) {
+        for patroni in &mut self.clients.patronis {
+            let rows = value(&self.context.scope(&patroni.host), "etcd_client_more").unwrap_or_default();
+            let mut reloads =
+                rows.as_list().unwrap_or_default().iter().filter_map(|row| row.get("reload")?.as_str());
+            if let Some(vip) = &mut patroni.vip {
+                vip.has_list |= reloads.any(|command| command.contains(&vip.unit));
+            }
+        }
+    }
+
+    /// Warnings about the other clients of these members, which `need` something.
+    pub(super) async fn connected(
+        &self,
+        members: &[&SeenMember],
+        need: &str,
+        is_endpoint: bool,
+    ) -> Vec<String> {
+        let is_covered = |socket: &Socket| socket.is_covered(&self.clients, is_endpoint);
+        connections::warnings(&self.context, &self.session.cluster, members, need, is_covered).await
+    }
+
+    /// Fails if there are `reasons` why clients would be cut off, unless the user accepts that. Returns warnings.
+    pub(super) fn check(&self, outcome: &str, mut reasons: Vec<String>) -> Result<Vec<String>, TaskFailure> {
+        if reasons.is_empty()
+            || value(self.session.call.scope, "etcd_client_ready").and_then(|it| it.to_bool_loose())
+                == Some(false)
+        {
+            reasons.extend(
+                self.error.iter().map(|it| {
+                    format!("cannot search for the keys of Patronis that the inventory lacks: {it}")
+                }),
+            );
+            return Ok(reasons.iter().map(|it| format!("WARNING: {it}")).collect());
+        }
+        let has_postgres = !self.clients.patronis.is_empty() || !self.clients.unlisted.is_empty();
+        let harm = if has_postgres {
+            "PostgreSQL could lose etcd and become read-only"
+        } else {
+            "clients could lose etcd"
+        };
+        Err(refused(format!(
+            "{outcome}, since {harm}. {}. If you have checked these clients yourself: -e etcd_client_ready=false",
+            reasons.join(". ")
+        )))
+    }
 }
 
 /// Records which PostgreSQL clusters take writes, and returns where the snapshot differs from them.

@@ -5,7 +5,8 @@
 use super::{Inspected, inspect, script, wanted};
 use crate::run::FailureCause;
 use crate::run::actions::etcd::session::{EtcdSession, PAUSE};
-use crate::run::guard::cluster::{GuardContext, inventories};
+use crate::run::etcd::advice;
+use crate::run::guard::cluster::GuardContext;
 use crate::run::task::TaskFailure;
 use quorate_planner::clients::kubernetes::ApiState;
 use quorate_planner::clients::progress::{Progress, Verdict};
@@ -21,7 +22,6 @@ pub(super) async fn verify(
     is_reboot: bool,
 ) -> Result<Vec<String>, TaskFailure> {
     let context = GuardContext::of(session.call);
-    let (options, required) = (inventories(&context), session.args.bool("required"));
     let mut found = Vec::new();
     let mut report = Vec::new();
     let mut inspected = Inspected::default();
@@ -51,9 +51,7 @@ pub(super) async fn verify(
             clients.clusters().iter().filter(|_| found.is_empty()).filter_map(|it| state(&clients, it)),
         );
     }
-    if !required {
-        report.extend(found.drain(..).map(|fault| format!("WARNING: {}", fault.with_cure(&options))));
-    }
+    let mut tolerated = if session.args.bool("required") { Vec::new() } else { std::mem::take(&mut found) };
     if session.args.bool("applied") && !session.call.check {
         let seen = session.recent_look().await;
         let clients =
@@ -61,18 +59,23 @@ pub(super) async fn verify(
         for fault in faults(&clients, &wanted(&context, &session.cluster)) {
             match fault.severity() {
                 Severity::Unapplied => found.push(fault),
-                Severity::Omitted if fault.cure().is_some() => {
-                    report.push(format!("not applied: {}", fault.with_cure(&options)));
-                }
+                Severity::Omitted if fault.cure().is_some() => tolerated.push(fault),
                 _ => {}
             }
         }
+    }
+    for (fault, next) in
+        tolerated.iter().zip(advice::for_faults(&context, &session.cluster, &tolerated).await)
+    {
+        let label = if fault.severity() == Severity::Omitted { "not applied" } else { "WARNING" };
+        report.push(format!("{label}: {fault}{next}"));
     }
     if found.is_empty() {
         return Ok(report);
     }
     let reasons: Vec<String> = found.iter().map(ToString::to_string).collect();
-    let next = found.iter().find_map(|it| it.command(&options)).map(|command| format!(". Next: {command}"));
+    let next =
+        advice::for_faults(&context, &session.cluster, &found).await.into_iter().find(|it| !it.is_empty());
     let text = format!(
         "cluster {} is healthy, but {}{}",
         session.cluster.name(),

@@ -1,6 +1,6 @@
-//! Changes the configuration of Patronis that Quorate did not install: their members, and the API that they use.
+//! Changes the configuration of Patronis and vip-managers that Quorate did not install: their members, and Patroni's API.
 //!
-//! **Invariants.** A file is replaced only after `patronictl` has worked with the new one. In a move to `etcd3`, the keys
+//! **Invariants.** Patroni's file is replaced only after `patronictl` has worked with the new one. In a move to `etcd3`, the keys
 //! of the v2 API stay paused for good, and the primary moves first. So wherever the run ends, no replica is promoted.
 
 use super::super::session::{PAUSE, message};
@@ -17,20 +17,8 @@ impl Work<'_> {
     /// Gives a Patroni the present members. If that fails, it is enough that one of its members stays.
     pub(super) async fn update_members(&mut self, instance: &Instance) -> Result<Instance, TaskFailure> {
         let (known, host) = (self.store.known(), &instance.host);
-        let stays = |endpoints: &[String]| instance.reaches(&known, endpoints, &self.endpoints);
-        if let Some(vip) = &instance.vip
-            && !instance.reached(&known, &vip.endpoints).is_empty()
-            && !stays(&vip.endpoints)
-        {
-            return Err(TaskFailure::action(format!(
-                "vip-manager on {host} knows only members that leave the cluster. Set its dcs-endpoints to {} \
-                 (`systemctl cat {}` shows where), and restart it",
-                self.endpoints.join(", "),
-                vip.unit
-            )));
-        }
-        let stays = stays(&instance.endpoints);
-        let Some(mut list) = departure::endpoints(instance, &known, &self.endpoints) else {
+        let stays = instance.program().reaches(&known, &self.endpoints);
+        let Some(mut list) = departure::endpoints(instance.program(), &known, &self.endpoints) else {
             return Ok(instance.clone());
         };
         if instance.has_urls {
@@ -54,6 +42,44 @@ impl Work<'_> {
             Err(failure) if !stays => return Err(failure),
             Err(failure) => self.warnings.push(message(&failure)),
         }
+        instance.again(&self.context).await
+    }
+
+    /// Gives its vip-manager the present members. That restarts later, with those that the roles have set up.
+    pub(super) async fn update_vip_manager(&mut self, instance: &Instance) -> Result<Instance, TaskFailure> {
+        let (known, host) = (self.store.known(), &instance.host);
+        let Some((vip, program)) = instance.vip.as_ref().zip(instance.vip_program()) else {
+            return Ok(instance.clone());
+        };
+        let Some(list) =
+            departure::endpoints(program, &known, &self.endpoints).filter(|_| self.adopts || !vip.managed)
+        else {
+            return Ok(instance.clone());
+        };
+        let scheme = if vip.has_tls { "https" } else { "http" };
+        let urls: Vec<String> = list.iter().map(|it| format!("{scheme}://{it}")).collect();
+        let written = match super::vip::with_urls(&instance.vip_text, &urls).filter(|_| vip.has_list) {
+            None => Err("they are not from a list in its file that can be updated".to_owned()),
+            Some(_) if !self.is_in_charge(instance) => Err("its host is in the group pgsql".to_owned()),
+            Some(_) if self.call.check => Ok(()),
+            Some(text) => {
+                instance.write(&self.context, &vip.config, &text, "", true).await.map_err(|it| it.to_string())
+            }
+        };
+        if let Err(why) = written {
+            let problem = format!(
+                "{program} keeps its endpoints: {why}. Set its dcs-endpoints to {} (`systemctl cat {}` shows where), and \
+                 restart it",
+                urls.join(","),
+                vip.unit
+            );
+            if !program.reaches(&known, &self.endpoints) && self.store.session.args.bool("required") {
+                return Err(TaskFailure::action(problem));
+            }
+            self.warnings.push(problem);
+            return Ok(instance.clone());
+        }
+        self.changes.push(format!("set dcs-endpoints in {} on {host}", vip.config));
         instance.again(&self.context).await
     }
 

@@ -9,11 +9,13 @@
 use super::keys::{self, MARK};
 use super::sources::Sources;
 use crate::connect::quote;
+use crate::run::etcd::clients::certificates::common_name;
 use crate::run::etcd::clients::script::{self, Printed, ScriptError};
 use crate::run::guard::cluster::{GuardContext, text};
 use crate::run::task::TaskFailure;
 use quorate_agent::protocol::hex;
 use quorate_agent::system::pki::{cert::Certificate, times};
+use quorate_planner::clients::credentials::Credentials;
 use quorate_planner::clients::endpoints::{self, Known, pair};
 use quorate_planner::clients::{Api, Patroni, UnitState, VipManager, configuration, operations};
 use quorate_value::{Dict, Value, dict, from_json_str, to_json};
@@ -57,8 +59,10 @@ pub(crate) struct Instance {
     data: String,
     /// The name and the password of PostgreSQL's superuser.
     superuser: (String, Zeroizing<String>),
-    /// The path of its certificate for etcd.
-    certificate: Option<String>,
+    /// The configuration of its vip-manager.
+    pub(super) vip_text: Zeroizing<String>,
+    /// When that has started, in seconds since 1970.
+    pub(super) vip_started: Option<i64>,
     digest: String,
     recorded: String,
 }
@@ -71,7 +75,7 @@ impl std::ops::Deref for Instance {
     }
 }
 
-fn unit_state(active_state: &str) -> UnitState {
+pub(super) fn unit_state(active_state: &str) -> UnitState {
     match active_state {
         "active" | "activating" | "reloading" => UnitState::Running,
         "failed" => UnitState::Failed,
@@ -80,27 +84,13 @@ fn unit_state(active_state: &str) -> UnitState {
 }
 
 /// The endpoints in a text with commas.
-fn pairs(list: &str) -> Vec<String> {
+pub(super) fn pairs(list: &str) -> Vec<String> {
     list.split(',').filter(|it| !it.trim().is_empty()).map(pair).collect()
 }
 
-/// Gives a vip-manager to the Patroni whose leader key it watches. One that asks the REST API belongs to the first.
-fn add_vip_manager(all: &mut [Instance], facts: &Printed) {
-    let key = facts.text("key");
-    let is_watched = |it: &&mut Instance| {
-        ["", "/leader", "/primary", "/master"].contains(&key)
-            || prefix(key, "") == prefix(&it.prefix, "leader")
-    };
-    let Some(instance) = all.iter_mut().find(is_watched) else { return };
-    instance.facts.vip.get_or_insert_with(|| VipManager {
-        unit: facts.text("unit").to_owned(),
-        certificate: Some(facts.text("certificate").to_owned()).filter(|path| path.starts_with('/')),
-        state: unit_state(facts.text("vip_manager")),
-        managed: facts.has("managed"),
-        uses_v2: facts.has("v2"),
-        endpoints: pairs(facts.text("endpoints")),
-        has_address: facts.has("address"),
-    });
+/// The main process of a unit.
+pub(super) fn process(facts: &Printed) -> Option<u32> {
+    facts.text("MainPID").parse().ok().filter(|id| *id != 0)
 }
 
 /// The prefix of a cluster's keys, with `/` at both ends.
@@ -115,7 +105,9 @@ impl Instance {
         match script::run(context, host, INSPECT, &[], "").await {
             Ok(printed) => {
                 let mut all = Self::parse(host, &printed)?;
-                for instance in all.iter_mut().filter(|it| !it.managed) {
+                for instance in
+                    all.iter_mut().filter(|it| !it.managed || it.vip.as_ref().is_some_and(|vip| !vip.managed))
+                {
                     instance.look_up(context).await?;
                 }
                 Ok(all)
@@ -125,31 +117,48 @@ impl Instance {
         }
     }
 
-    /// Adds what the configuration only names: the addresses of hosts, and the dates of certificates.
+    /// Adds what the configuration only names: the addresses of hosts, and certificates.
     async fn look_up(&mut self, context: &GuardContext) -> Result<(), ScriptError> {
         let script = r#"for it; do case $it in
-            /*) echo "$it=$(sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/p' "$it" | base64 -w0)" ;;
+            /*) echo "$it=$(sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/p' "$it" | base64 -w0)"
+                echo "changed $it=$(stat -L -c %Z "$it")" ;;
             *) echo "$it=$(timeout 3 getent ahosts -- "$it" | awk '/STREAM/ { printf "%s ", $1 }')" & ;;
             esac; done; wait"#;
-        let Patroni { host, endpoints, vip, addresses, certificates, .. } = &mut self.facts;
+        let Patroni { host, endpoints, vip, addresses, certificates, credentials, managed, .. } =
+            &mut self.facts;
         let all = endpoints.iter().chain(vip.iter().flat_map(|it| &it.endpoints));
-        let names: Vec<&str> = all.filter_map(|it| endpoints::name(it)).collect();
-        let of_vip = vip.as_ref().and_then(|it| it.certificate.as_deref());
-        let mut paths: Vec<&str> = self.certificate.as_deref().into_iter().chain(of_vip).collect();
-        paths.dedup();
-        if names.is_empty() && paths.is_empty() {
+        let names: Vec<String> = all.filter_map(|it| endpoints::name(it).map(str::to_owned)).collect();
+        let files = credentials.files().chain(vip.iter_mut().flat_map(|it| it.credentials.files()));
+        let asked: Vec<&str> =
+            files.map(|file| file.path.as_str()).chain(names.iter().map(String::as_str)).collect();
+        if asked.is_empty() {
             return Ok(());
         }
-        let printed = Printed::of(
-            script::run(context, host, script, &[&paths[..], &names].concat(), "").await?.lines(),
-        );
+        let printed = Printed::of(script::run(context, host, script, &asked, "").await?.lines());
         for name in names {
-            addresses
-                .extend(printed.text(name).split_whitespace().map(|it| (name.to_owned(), it.to_owned())));
+            addresses.extend(printed.text(&name).split_whitespace().map(|it| (name.clone(), it.to_owned())));
         }
-        certificates.extend(paths.into_iter().filter_map(|path| {
-            let ends = Certificate::load(printed.file(path)?.as_bytes()).ok()?.not_after;
-            Some((path.to_owned(), (ends - times::now()).div_euclid(86_400)))
+        // Patroni reads its files for each connection, vip-manager only when it starts
+        let read = |credentials: &mut Credentials, started: Option<i64>| {
+            for file in credentials.files() {
+                file.text = printed.file(&file.path).unwrap_or_default();
+                file.is_unread = started.is_some()
+                    && printed.text(&format!("changed {}", file.path)).parse().ok() > started;
+            }
+        };
+        read(credentials, None);
+        if let Some(vip) = vip {
+            read(&mut vip.credentials, self.vip_started);
+            vip.user = vip.user.take().or_else(|| common_name(&vip.credentials.certificate.as_ref()?.text));
+        }
+        let own = credentials.certificate.as_ref();
+        let of_vip = vip
+            .iter()
+            .flat_map(|it| &it.credentials.certificate)
+            .filter(|it| own.is_none_or(|own| own.path != it.path));
+        certificates.extend(own.filter(|_| !*managed).into_iter().chain(of_vip).filter_map(|file| {
+            let ends = Certificate::load(file.text.as_bytes()).ok()?.not_after;
+            Some((file.path.clone(), (ends - times::now()).div_euclid(86_400)))
         }));
         Ok(())
     }
@@ -186,7 +195,7 @@ impl Instance {
         {
             let facts = Printed::of(lines.iter().copied());
             if facts.has("vip_manager") {
-                add_vip_manager(&mut all, &facts);
+                super::vip::attach(&mut all, &facts);
                 continue;
             }
             let texts: Vec<String> =
@@ -241,6 +250,8 @@ impl Instance {
             ),
             knows_config: facts.has("knows_config") || record.is_some_and(|it| it.1 == digest),
             user: etcd("username"),
+            credentials: Credentials::new(etcd("password").as_deref(), etcd("cacert"), etcd("cert")),
+            process: process(facts),
             certified: facts.text("certified").parse().ok(),
             primary: facts.has("primary"),
             replicates: facts.has("replicates"),
@@ -266,7 +277,8 @@ impl Instance {
                 superuser("username").unwrap_or_else(|| "postgres".into()),
                 Zeroizing::new(superuser("password").unwrap_or_default()),
             ),
-            certificate: etcd("cert").filter(|path| path.starts_with('/')),
+            vip_text: Zeroizing::default(),
+            vip_started: None,
             digest,
             recorded: facts.text("record").to_owned(),
         })
@@ -348,20 +360,32 @@ impl Instance {
         replaces: bool,
     ) -> Result<(), TaskFailure> {
         let ctl = self.patronictl.as_deref().unwrap_or("patronictl");
-        let script = format!(
-            r#"set -e; cd /; file=$(readlink -f "$1"); new=$(mktemp "$file.XXXXXX"); trap 'rm -f "$new"' EXIT
-            cat >"$new"; chmod --reference="$file" "$new"; chown --reference="$file" "$new"
-            {ctl} -c "$new" list -f json >/dev/null
-            if [ "$2" = true ]; then ln -f "$file" "$file.before-quorate"; sync "$new"; mv -T "$new" "$file"; fi"#
-        );
-        let done =
-            script::run(context, &self.host, &script, &[&self.config, &replaces.to_string()], text).await;
-        done.map(drop).map_err(|error| {
+        let test = format!(r#"{ctl} -c "$new" list -f json >/dev/null"#);
+        let done = self.write(context, &self.config, text, &test, replaces).await;
+        done.map_err(|error| {
             TaskFailure::action(format!(
                 "{} on {} was not changed, since `patronictl list` fails with the change: {error}",
                 self.config, self.host
             ))
         })
+    }
+
+    /// Writes `text` beside a file of others, and runs `test` on `$new`. If it `replaces` the file, that is kept as a copy.
+    pub(super) async fn write(
+        &self,
+        context: &GuardContext,
+        path: &str,
+        text: &str,
+        test: &str,
+        replaces: bool,
+    ) -> Result<(), ScriptError> {
+        let script = format!(
+            r#"set -e; cd /; file=$(readlink -f "$1"); new=$(mktemp "$file.XXXXXX"); trap 'rm -f "$new"' EXIT
+            cat >"$new"; chmod --reference="$file" "$new"; chown --reference="$file" "$new"
+            {test}
+            if [ "$2" = true ]; then ln -f "$file" "$file.before-quorate"; sync "$new"; mv -T "$new" "$file"; fi"#
+        );
+        script::run(context, &self.host, &script, &[path, &replaces.to_string()], text).await.map(drop)
     }
 
     /// Restarts Patroni, and leaves PostgreSQL running.
@@ -372,8 +396,12 @@ impl Instance {
         self.restart(context, self.unit_name(), script).await
     }
 
-    pub(super) async fn restart_vip_manager(&self, context: &GuardContext) -> Result<(), TaskFailure> {
-        self.restart(context, "vip-manager", r#"systemctl reset-failed "$1"; systemctl restart "$1""#).await
+    pub(super) async fn restart_vip_manager(
+        &self,
+        context: &GuardContext,
+        vip: &VipManager,
+    ) -> Result<(), TaskFailure> {
+        self.restart(context, &vip.unit, r#"systemctl reset-failed "$1"; systemctl restart "$1""#).await
     }
 
     async fn restart(&self, context: &GuardContext, unit: &str, script: &str) -> Result<(), TaskFailure> {
@@ -437,26 +465,4 @@ impl Instance {
 
 pub(super) fn cannot_inspect(host: &str, error: &ScriptError) -> TaskFailure {
     TaskFailure::action(format!("cannot inspect Patroni on {host}: {error}"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use base64::Engine as _;
-
-    #[test]
-    fn vip_manager_belongs_to_the_patroni_whose_key_it_watches() {
-        let patroni = |more: &str| {
-            let text =
-                base64::engine::general_purpose::STANDARD.encode(format!("etcd3: {{host: a}}\n{more}"));
-            format!("config=/p.yml\ntext0={text}\n")
-        };
-        let vip = "vip_manager=active\nunit=vip@b\nkey=/service/b/1/leader\n";
-        let all =
-            Instance::parse("h", &(patroni("scope: a") + &patroni("scope: b\ncitus: {group: 1}") + vip))
-                .unwrap();
-        let found: Vec<_> =
-            all.iter().map(|it| (it.scope(), it.vip.as_ref().map(|vip| vip.unit.as_str()))).collect();
-        assert_eq!(found, [("a", None), ("b", Some("vip@b"))]);
-    }
 }

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Prints lines of NAME=VALUE about a host; `config` begins a Patroni, and `vip_manager` a vip-manager. Changes nothing.
-ours=/etc/patroni/config.yml vip=/etc/default/vip-manager.yml found=
+ours=/etc/patroni/config.yml vip=/etc/default/vip-manager.yml found='' vips=
 show() { systemctl show --value -p "$2" "$1"; }
 is_ours() { head -n 1 "$1" 2>/dev/null | grep -q 'written by pgsql.yml'; }
 setting() { sed -n "s/^ *$1: *//p" | sed 's/ #.*//; s/[[:space:]]*$//' | tr -d "\"'" | head -n 1; }
@@ -14,7 +14,7 @@ unit_of() { # PROCESS
 
 unit_facts() { # CONFIGURATION UNIT
   echo "unit=$2"
-  names=ActiveState,InvocationID,KillMode,UnitFileState,User,ExecMainStartTimestamp
+  names=ActiveState,InvocationID,KillMode,MainPID,UnitFileState,User,ExecMainStartTimestamp
   properties=$(systemctl show --timestamp=us+utc -p $names "$2" 2>/dev/null || systemctl show -p $names "$2")
   echo "$properties"
   started=$(echo "$properties" | sed -n 's/^ExecMainStartTimestamp=//p')
@@ -31,23 +31,33 @@ postgres_facts() { # DATA-DIRECTORY
   if grep -qas '^postgres: .*wal \?receiver' /proc/[0-9]*/cmdline; then echo replicates=; fi
 }
 
-option() { # NAME: from vip-manager's command line, its environment or its file
-  {
-    lines "$process/cmdline" | sed -n -e "s/^--*$1=//p" -e "/^--*$1\$/{n;p;}"
-    lines "$process/environ" | sed -n "s/^VIP_$(echo "$1" | tr 'a-z-' 'A-Z_')=//p"
-    [ ! -f "$file" ] || setting "$1" <"$file"
-  } | grep -m 1 .
+connections() { ss -Htnp state established 2>/dev/null | awk -v own="pid=$1," 'index($0, own) { printf "%s,", $4 }'; }
+
+next_environment() { # UNIT: a later line overrides an earlier one
+  show "$1" Environment | tr ' ' '\n'
+  show "$1" EnvironmentFiles | sed 's/ (ignore_errors=.*//' | while read -r path; do
+    sed -E "s/^([A-Z_]*=)[\"'](.*)[\"'] *\$/\1\2/" "$path" 2>/dev/null; echo
+  done
 }
 
-vip_facts() { # UNIT; reads $process and $file
-  echo "vip_manager=$(show "$1" ActiveState)"
-  echo "unit=$1"
+vip_facts() { # UNIT [PROCESS]: without a process, what the unit would start with
+  case " $vips " in *" $1 "*) return ;; esac
+  if [ -n "${2-}" ]; then
+    words=$(lines "$2/cmdline") variables=$(lines "$2/environ") folder=$(readlink "$2/cwd")
+  else
+    words=$(show "$1" ExecStart | sed 's/.* argv\[\]=//; s/ ; .*//' | tr ' ' '\n' | grep -v '=.*[$]')
+    variables=$(next_environment "$1") folder=$(show "$1" WorkingDirectory)
+  fi
+  vips="$vips $1" file=$(printf '%s\n' "$variables" "$words" | sed -n 's/^VIP_CONFIG=//p; s/^--*config=//p; /^--*config$/{n;p;}' | tail -n 1)
+  case $file in '' | /*) ;; *) file=${folder%/}/$file ;; esac
+  echo "vip_manager=$file"
+  unit_facts "$file" "$1"
   if is_ours "$file"; then echo managed=; elif vip-manager --version 2>&1 | grep -qE 'version:? +v?[01][.]'; then echo v2=; fi
-  echo "key=$(option trigger-key || option key)"
-  echo "certificate=$(option etcd-cert-file)"
-  urls=$(option dcs-endpoints || option endpoint || grep -sv '^ *#' "$file")
-  echo "endpoints=$(echo "$urls" | grep -oE 'https?://(\[[0-9A-Fa-f:.]+\])?[0-9A-Za-z_.:-]*' | tr '\n' ',')"
-  if address=$(option ip) && [ -n "$(ip -o address show to "$address")" ]; then echo address=; fi
+  echo "words=$(printf '%s\n' "$words" | base64 -w0)"
+  echo "environment=$(printf '%s\n' "$variables" | grep '^VIP_' | base64 -w0)"
+  if [ -f "$file" ]; then echo "text=$(base64 -w0 "$file")"; fi
+  echo "addresses=$(ip -o address | awk '{ sub("/.*", "", $4); printf "%s,", $4 }')"
+  if [ -n "${2-}" ]; then echo "connections=$(connections "${2##*/}")"; echo "started=$(date -d "$started" +%s)"; fi
 }
 
 inspect() { # CONFIGURATION UNIT [DIRECTORY-OF-THE-PROGRAM]
@@ -65,7 +75,7 @@ inspect() { # CONFIGURATION UNIT [DIRECTORY-OF-THE-PROGRAM]
     unit_facts "$1" "$2"
     main=$(show "$2" MainPID)
     echo "environment=$(grep -asz '^PATRONI_' "/proc/$main/environ" | base64 -w0)"
-    echo "connections=$(ss -Htnp state established 2>/dev/null | awk -v own="pid=$main," 'index($0, own) { printf "%s,", $4 }')"
+    echo "connections=$(connections "$main")"
     data=$(lines "/proc/$main/environ" | sed 's/^PATRONI_POSTGRESQL_DATA_DIR=/data_dir: /' | setting data_dir | grep . || echo "$data")
   else
     echo ActiveState=active
@@ -96,12 +106,12 @@ for config in $ours /etc/patroni/*.yml /etc/patroni/*.yaml /etc/patroni.yml; do
   case "$others " in *" $config "*) inspect "$config" '' ;; *) inspect "$config" patroni ;; esac
 done
 
-# Packages leave a sample file, so only the file that pgsql.yml has written counts without a process.
-process=/proc/0 file=$vip
-if is_ours $vip; then vip_facts vip-manager; fi
 for process in $(grep -lsx vip-manager /proc/[0-9]*/comm | sed 's#/comm$##'); do
-  file=''; file=$(option config)
-  case $file in '' | /*) ;; *) file=$process/cwd/$file ;; esac
-  if ! is_ours "$file" && unit=$(unit_of "$process"); then vip_facts "$unit"; fi
+  if unit=$(unit_of "$process"); then vip_facts "$unit" "$process"; fi
+done
+# Packages leave a sample file, so a stopped one counts only if pgsql.yml has set it up, or its unit is enabled.
+if is_ours $vip; then vip_facts vip-manager; fi
+for unit in $(grep -lsE '^ExecStart=.*/vip-manager( |$)' /etc/systemd/system/*.wants/*.service | sed -n 's#.*/\([A-Za-z0-9_.@-]*\)\.service$#\1#p'); do
+  vip_facts "$unit"
 done
 echo 'done'

@@ -1,0 +1,100 @@
+//! The command that leads out of a fault of a client. An operation is advised only if the planner accepts it.
+
+use super::Fault;
+use crate::{Advice, Cure, Reason};
+
+/// [`crate::advise`] on the present facts of the cluster.
+pub type Adviser<'a> = &'a dyn Fn(Cure) -> Result<Advice, Option<Reason>>;
+
+/// What to do about a fault.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Next {
+    /// The command, with all options that it needs.
+    pub command: Option<String>,
+    /// When to run it; without a command, what prevents the cure.
+    pub remark: Option<String>,
+}
+
+impl Next {
+    /// The sentence that follows the fault, after a full stop; empty if there is nothing to add.
+    pub fn sentence(&self) -> String {
+        match (&self.command, &self.remark) {
+            (Some(command), Some(condition)) => format!(". Next, {condition}: {command}"),
+            (Some(command), None) => format!(". Next: {command}"),
+            (None, Some(obstacle)) => format!(". {obstacle}"),
+            (None, None) => String::new(),
+        }
+    }
+}
+
+impl Fault {
+    /// The operation that cures it.
+    pub fn cure(&self) -> Option<Cure> {
+        Some(match self {
+            Self::LostEtcd { .. }
+            | Self::Address { managed: true, .. }
+            | Self::LeftPaused(_)
+            | Self::Outdated(_) => Cure::UpdateClients,
+            Self::ControlPlaneCertificate { expiry, .. } if !expiry.is_of_ca() => Cure::RenewExpiring,
+            Self::Certificate { .. } | Self::AppCertificate { .. } => Cure::Renew,
+            Self::AppRenewed { name, .. } | Self::AppUser(name) => Cure::Client(name.clone()),
+            Self::HalfMoved(_) | Self::OldApi(_) => Cure::MoveToEtcd3,
+            Self::Gateway(gateway) if !gateway.is_fixed_by_sync() => return None,
+            Self::AuthOff | Self::AuthOn | Self::MissingUsers(_) | Self::Gateway(_) => {
+                Cure::Configure(Vec::new())
+            }
+            Self::NotSetUp(_) | Self::NoVipManager(_) => Cure::SetUpPostgres,
+            Self::Schedule { wanted, .. } => Cure::Schedule(wanted.clone()),
+            _ => return None,
+        })
+    }
+
+    /// The command for a fault that no operation cures. It does not depend on the state of the cluster.
+    fn plain_command(&self, options: &str) -> Option<String> {
+        let on = |host: &str, arguments: &str| format!("quorate run {host} -b {arguments}{options}");
+        Some(match self {
+            Self::Stopped { host, unit } => on(host, &format!("-a 'systemctl start {unit}'")),
+            Self::Address { host, unit, .. } => on(host, &format!("-a 'systemctl restart {unit}'")),
+            Self::ControlPlaneCertificate { host, .. } => on(host, "-a 'kubeadm certs check-expiration'"),
+            Self::ApiServerLeftStopped(host) => on(host, "-m etcd_apiserver -a state=started"),
+            Self::TimerStopped(unit) => format!("systemctl start {unit}.timer"),
+            Self::TimerFailed(unit) => format!("journalctl -u {unit}.service"),
+            _ => return None,
+        })
+    }
+
+    /// What leads on. `options` select the inventory.
+    pub fn next(&self, advise: Adviser<'_>, options: &str) -> Next {
+        let Some(cure) = self.cure() else {
+            return Next { command: self.plain_command(options), remark: None };
+        };
+        let (command, remark) = match advise(cure.clone()) {
+            Ok(advice) => (Some(format!("{advice}{options}")), advice.condition.map(str::to_owned)),
+            Err(Some(reason)) => (None, Some(format!("`{cure}` would be refused: {reason}"))),
+            Err(None) => (
+                None,
+                (cure == Cure::Renew)
+                    .then(|| format!("`{cure}` needs the key of the CA, as ca.key in pki_dir")),
+            ),
+        };
+        Next { command, remark }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn command_is_the_one_that_the_planner_accepts() {
+        let accept = |cure| {
+            Ok(Advice { condition: Some("at night"), cure, allows_outage: true, limit: vec!["a".into()] })
+        };
+        let sentence = ". Next, at night: quorate sync -e etcd_allow_outage=true -l a -i x";
+        assert_eq!(Fault::AuthOff.next(&accept, " -i x").sentence(), sentence);
+        let without_quorum =
+            |cure| crate::advise(&crate::Facts::default(), &crate::Inventory::default(), cure);
+        let refused = Fault::AppUser("shop".into()).next(&without_quorum, "").sentence();
+        assert!(refused.starts_with(". `quorate client shop` would be refused: "), "{refused}");
+    }
+}
