@@ -69,7 +69,7 @@ impl Fault {
             return Next { command: self.plain_command(options), remark: None };
         };
         let (command, remark) = match advise(cure.clone()) {
-            Ok(advice) => (Some(format!("{advice}{options}")), advice.condition.map(str::to_owned)),
+            Ok(accepted) => (Some(format!("{accepted}{options}")), accepted.condition.map(str::to_owned)),
             Err(Some(reason)) => (None, Some(format!("`{cure}` would be refused: {reason}"))),
             Err(None) => (
                 None,
