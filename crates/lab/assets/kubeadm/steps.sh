@@ -2,7 +2,8 @@
 # Sets up control planes of kubeadm on the hosts of a lab. Needs `quorate` (the program), `lab` (its name), `cache` (a folder for
 # downloads) and `base` (the hosts' image). `stacked` is `quorate lab up --kubeadm`; the tests build other shapes from its steps.
 assets=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-programs=$cache/kubernetes
+choose_release() { kubernetes_minor=$1 programs=$cache/kubernetes${1:+-$1}; } # such as 1.33; empty for the default
+choose_release ''
 
 in_lab() { "$quorate" lab exec -n "$lab" -- "$@"; }
 on() { local host=$1; shift; "$quorate" lab ssh -n "$lab" "$host" "$@"; }
@@ -12,7 +13,7 @@ ready() { local host; for host; do soon kube "$host" get --raw /readyz || return
 
 get() { # get PACKAGE…: Kubernetes and its images into $programs, and these packages into $debs
   debs=$cache/debs-$(IFS=-; echo "$*")-${base##*/}
-  flock "$cache" bash "$assets/programs" "$programs" && read -r kubernetes etcd <"$programs/releases" &&
+  flock "$cache" bash "$assets/programs" "$programs" "$kubernetes_minor" && read -r kubernetes etcd <"$programs/releases" &&
     flock "$cache" sh "$assets/container-packages" "$base" "$debs" "$@"
 }
 nodes() { # nodes HOSTS [IMAGE]: makes hosts, with commas, ready for kubeadm
