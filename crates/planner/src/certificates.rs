@@ -297,6 +297,10 @@ mod tests {
         assert!(decide("renew", changes[3]).is_ok_and(|it| it.issues && !it.at_once));
     }
 
+    fn on_host(host: &str) -> ListedCluster {
+        serde_json::from_value(serde_json::json!({"quorum": true, "members": [{"host": host}]})).unwrap()
+    }
+
     #[test]
     fn each_obstacle_is_refused() {
         let refusal =
@@ -306,6 +310,8 @@ mod tests {
             (refusal("all", |_| ()), "InvalidMode"),
             (refusal("ca", |it| it.rest.push("b".into())), "OutsideRun"),
             (refusal("", |it| it.is_configured = false), "NoMember"),
+            (refusal("", |it| (it.is_foreign, it.cluster) = (true, on_host("b"))), "NotListed"),
+            (refusal("", |it| (it.is_foreign, it.cluster) = (true, on_host(""))), "UnknownFiles"),
             (refusal("ca", |it| it.is_foreign = true), "CaOfOthers"),
             (refusal("ca_drop", |it| it.ca_users.push("kube-apiserver".into())), "CaOfOthers"),
             (refusal("", |it| it.is_foreign = true), "UnknownFiles"),

@@ -513,7 +513,7 @@ fn sockets(member: &Member) -> impl Iterator<Item = (&'static str, IpAddr, u16)>
     })
 }
 
-fn address(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
+fn address(_: &Cluster, member: &Member) -> Option<Obstacle> {
     let own = Some(&member.state.addresses).filter(|it| !it.is_empty())?;
     let (name, ip, _) =
         sockets(member).find(|(_, ip, _)| !ip.is_unspecified() && !ip.is_loopback() && !own.contains(ip))?;
@@ -523,14 +523,6 @@ fn address(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
         .map(IpAddr::to_string)
         .collect();
     let obstacle = Obstacle::new("address", format!("{name} has {ip}, which is not an address of the host"));
-    let obstacle = obstacle.shown_by(format!("the host has {}", shown.join(", ")));
-    let mut advised =
-        quorate_planner::findings(&cluster.facts, &cluster.inventory).into_iter().filter_map(|it| it.advice);
-    if cluster.inventory.hosts.len() == 1
-        && let Some(advice) = advised.find(|it| it.cure == Cure::Request(Request::SHOW_RECOVERY))
-    {
-        return Some(Obstacle { finding: obstacle.finding.follow(cluster, &advice), ..obstacle });
-    }
     let known = member
         .setup
         .peer()
@@ -545,7 +537,12 @@ fn address(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
             .set(name, Some(&member.setup.next(name)?.replace(&format!("/{ip}:"), &format!("/{known}:"))))
     });
     let purpose = format!("give the host {ip} again, which the other members know; to see its interfaces");
-    Some(obstacle.fixed_by(fix).or_look(&purpose, "ip -brief address".to_owned()))
+    Some(
+        obstacle
+            .shown_by(format!("the host has {}", shown.join(", ")))
+            .fixed_by(fix)
+            .or_look(&purpose, "ip -brief address".to_owned()),
+    )
 }
 
 fn port(cluster: &Cluster, member: &Member) -> Option<Obstacle> {

@@ -21,6 +21,7 @@ pub(crate) mod watch;
 
 use super::session::{EtcdSession, PAUSE, message};
 use crate::run::actions::ActionCall;
+use crate::run::etcd::clients;
 use crate::run::guard::cluster::{GuardContext, flag, text};
 use crate::run::task::TaskFailure;
 use futures::future::join_all;
@@ -155,10 +156,11 @@ impl Work<'_> {
     async fn clusters(&mut self, found: Vec<Instance>) -> BTreeMap<String, Vec<Instance>> {
         let (known, mut clusters) = (self.store.known(), BTreeMap::<String, Vec<Instance>>::new());
         // a snapshot of another cluster has the keys of that cluster's Patronis
-        let listed = crate::run::etcd::clients::hosts(&self.context, self.store.session.cluster.name());
+        let listed = clients::hosts(&self.context, self.store.session.cluster.name());
+        let postgres = clients::postgres_hosts(&self.context, self.store.session.cluster.name());
         for it in found {
             let may_have_key = listed.contains(&it.host) && self.store.seen().is_some();
-            if it.uses(&known, !self.adopts)
+            if it.uses(&known, !self.adopts || postgres.contains(&it.host))
                 || may_have_key
                     && self
                         .store

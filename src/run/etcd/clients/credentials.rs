@@ -5,7 +5,7 @@
 use super::review::Review;
 use super::{apps, certificates, voter};
 use crate::run::actions::etcd::session::EtcdSession;
-use crate::run::guard::cluster::{text, value};
+use crate::run::guard::cluster::{GuardContext, text, value};
 use crate::run::task::TaskFailure;
 use quorate_etcd::SeenMember;
 use quorate_planner::clients::credentials::{self, Fingerprint};
@@ -83,7 +83,7 @@ pub(super) async fn change_users(
     session: &mut EtcdSession<'_>,
     changes: &[UserChange],
 ) -> Result<Vec<String>, TaskFailure> {
-    let context = crate::run::guard::cluster::GuardContext::of(session.call);
+    let context = GuardContext::of(session.call);
     if changes.is_empty() || super::hosts(&context, session.cluster.name()).is_empty() {
         return Ok(Vec::new());
     }
