@@ -1,4 +1,4 @@
-# Collects the facts, and asks the planner for the stages. The rules are in crates/planner/src/certificates.rs.
+# Collects the facts, and asks the planner for the stages. The rules are in crates/etcd/planner/src/certificates.rs.
 - ansible.builtin.import_role:
     name: etcd
     tasks_from: assert
@@ -75,6 +75,7 @@
 - name: Check that the cluster can do without each member for a moment
   etcd_plan:
     request: configure
+    show: true
     "on": "{{ etcd_here }}"
   when: inventory_hostname == etcd_speaker and (etcd_cert_stages.trusts or etcd_cert_stages.drops)
 

@@ -1,0 +1,120 @@
+//! Applies all rules, and puts their findings in order.
+
+mod certificates;
+mod later;
+mod load;
+mod membership;
+mod network;
+mod space;
+mod start;
+
+use crate::cluster::{Cluster, Member};
+use crate::finding::{Finding, Kind};
+use crate::survey::Program;
+use quorate_planner::Cure;
+use quorate_planner::setting::Setting;
+
+pub(crate) use load::elections;
+
+/// The findings of a cluster, causes first.
+pub(crate) fn findings(cluster: &Cluster) -> Vec<Finding> {
+    if let Some(finding) = membership::separate_stores(cluster).or_else(|| network::new_addresses(cluster)) {
+        return vec![printable(finding)];
+    }
+    let limits = cluster.inventory.limits;
+    let mut all: Vec<Finding> = cluster.members.iter().flat_map(|it| start::obstacles(cluster, it)).collect();
+    all.extend(network::findings(cluster, &limits));
+    all.extend(cluster.members.iter().filter_map(|it| load::finding(cluster, it)));
+    all.extend(space::findings(cluster, &limits));
+    // what follows are symptoms, unless nothing above explains them
+    all.extend(membership::findings(cluster, &all));
+    all.extend(start::unexplained(cluster, &all));
+    all.extend(load::changing_leaders(cluster, &all));
+    all.extend(later::findings(cluster, &limits));
+    all.extend(cluster.members.iter().filter_map(|it| later::control_plane(cluster, it)));
+    all.sort_by_key(|it| it.kind);
+    let mut merged: Vec<Finding> = Vec::new();
+    for finding in all.into_iter().map(printable) {
+        match merged.iter_mut().find(|it| is_alike(it, &finding)) {
+            Some(first) => {
+                add_new(&mut first.hosts, finding.hosts);
+                add_new(&mut first.evidence, finding.evidence);
+                add_new(&mut first.command, finding.command);
+            }
+            None => merged.push(finding),
+        }
+    }
+    merged
+}
+
+/// Whether two findings can be one. Commands that change the member list are each safe only alone.
+fn is_alike(one: &Finding, other: &Finding) -> bool {
+    let is_local = |it: &Finding| it.command.len() == 1 || one.command == other.command;
+    (one.kind, one.code, &one.cause, &one.condition, one.cures)
+        == (other.kind, other.code, &other.cause, &other.condition, other.cures)
+        && is_local(other)
+        && (!membership::CHANGES_MEMBERS.contains(&one.code) || one.command == other.command)
+}
+
+fn add_new(to: &mut Vec<String>, items: Vec<String>) {
+    for item in items {
+        if !to.contains(&item) {
+            to.push(item);
+        }
+    }
+}
+
+/// A host must not be able to add lines, or to change the terminal.
+fn printable(mut finding: Finding) -> Finding {
+    let texts = finding.hosts.iter_mut().chain(&mut finding.evidence).chain(&mut finding.command);
+    for text in texts.chain([&mut finding.cause]).chain(&mut finding.condition) {
+        *text = crate::text::one_line(text);
+    }
+    finding
+}
+
+/// Such as `dd (process 7, unit backup)`.
+fn describe(program: &Program) -> String {
+    let unit = program.unit.as_ref().map(|unit| format!(", unit {unit}")).unwrap_or_default();
+    format!("{} (process {}{unit})", program.name, program.pid)
+}
+
+/// The command that ends another program, if it is a known tool that copies files or makes load. Any other one may have
+/// data or users.
+fn stop(program: &Program, pids: &[i64]) -> Option<String> {
+    let tools = ["dd", "fio", "stress", "yes", "rsync", "updatedb", "du"];
+    if !tools.contains(&program.name.split(['-', '.']).next()?) {
+        return None;
+    }
+    // the unit of such a tool may be a database, which has only started it
+    Some(format!("kill {}", pids.iter().map(i64::to_string).collect::<Vec<_>>().join(" ")))
+}
+
+/// Adds the cure that changes settings of all members, and restarts them one by one.
+fn set_everywhere(cluster: &Cluster, finding: Finding, settings: &[(&'static str, String)]) -> Finding {
+    let Some(first) = cluster.members.first() else { return finding };
+    let settings: Vec<Setting> =
+        settings.iter().cloned().map(|(name, value)| Setting { name, value }).collect();
+    if cluster.manages(&first.label) {
+        let variables = settings.into_iter().filter_map(|setting| Some((setting.variable()?, setting.value)));
+        let condition = finding.condition.as_ref().map(|it| format!("{it}; ")).unwrap_or_default();
+        return finding
+            .provided(format!("{condition}put the same values into the inventory"))
+            .operate(cluster, Cure::Configure(variables.collect()));
+    }
+    let is_written = |member: &Member| {
+        member.setup.has_settings_in_container()
+            || settings.iter().all(|it| member.setup.edit(it.name, Some(&it.value)).is_some())
+    };
+    if cluster.members.iter().all(is_written) {
+        return finding.operate(cluster, Cure::Set(settings));
+    }
+    let flags: Vec<String> = settings.iter().map(|setting| format!("--{setting}")).collect();
+    let purpose =
+        format!("start one member after another with {}; to see how it is started now", flags.join(" "));
+    finding.look(first, &purpose, "pgrep -a etcd".to_owned())
+}
+
+fn is_acute(finding: &Finding) -> bool {
+    finding.kind <= Kind::Slow
+}

@@ -1,0 +1,206 @@
+//! The command that leads out of a problem.
+//!
+//! Each [`Reason`] has its cures in one table, best first. A request is advised only if the planner accepts it on the
+//! same facts, and has something to do for it.
+
+use crate::state::{Data, Host, State};
+use crate::{Advice, Cure, Facts, Hazard, Inventory, MigrateRefusal, Reason, Request, Restore, findings};
+
+/// Something that is wrong, and what to run.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Problem {
+    /// What is wrong.
+    pub reason: Box<Reason>,
+    /// What to run; `None` if the user has to act first, as the reason says.
+    pub advice: Option<Advice>,
+}
+
+/// The advice for a refusal: the cure of its reason, or else of the first thing that is wrong with the cluster.
+pub(crate) fn for_refusal(
+    facts: &Facts,
+    inventory: &Inventory,
+    refused: Option<&Request>,
+    reason: Reason,
+) -> Problem {
+    // an advised command runs on the hosts that it needs
+    let mut inventory = inventory.clone();
+    inventory.hosts.iter_mut().for_each(|host| host.outside_run = false);
+    let is_other =
+        |advice: &Advice| refused.is_none_or(|refused| advice.cure != Cure::Request(refused.clone()));
+    let state = State::new(facts, &inventory, &[]);
+    let reason = state.unless_unknown(reason);
+    let advice = if reason.is_about_others() {
+        let acute = findings(facts, &inventory).into_iter().filter(|it| it.reason.is_acute());
+        acute.filter_map(|it| it.advice).find(is_other)
+    } else {
+        cure(&state, &reason, refused).ok().filter(is_other)
+    };
+    Problem { reason: Box::new(reason), advice }
+}
+
+/// The first cure of a reason that can be carried out. Otherwise the reason why the best one is refused, if there is one.
+pub(crate) fn cure(
+    state: &State<'_>,
+    reason: &Reason,
+    refused: Option<&Request>,
+) -> Result<Advice, Option<Reason>> {
+    let request = |condition, request: Request| state.advice(condition, Cure::Request(request));
+    let other = |condition, cure| vec![state.advice(condition, cure)];
+    let one = |host: &String| vec![host.clone()];
+    let replace = |host, discard_data| Request::Replace { hosts: one(host), discard_data };
+    let remove = |host| Request::Remove { hosts: one(host) };
+    let restart = |host| Request::Restart { hosts: one(host), since: None };
+    let (fenced, copy) = match refused {
+        Some(Request::Recover { fenced, copy, .. }) => (fenced.clone(), *copy),
+        _ => (Vec::new(), true),
+    };
+    let sync = request(None, Request::SYNC);
+    let candidates = match reason {
+        // only a recovery writes the address into the manifests and certificates of kubeadm
+        Reason::OnlyStopped(_) | Reason::Disconnected(_) if is_moved_node(state) => {
+            vec![request(Some("since the node has a new address"), Request::SHOW_RECOVERY)]
+        }
+        Reason::NotCreated
+        | Reason::OnlyStopped(_)
+        | Reason::Stopped { .. }
+        | Reason::Moved(_)
+        | Reason::Joining(_) => vec![sync],
+        Reason::Corrupt(members) => members
+            .first()
+            .map(|host| request(None, replace(host, false)))
+            .into_iter()
+            .chain([sync])
+            .collect(),
+        Reason::NotInInventory(_) => vec![request(Some("unless you add it there"), Request::SYNC)],
+        Reason::TooManyRemovals { members, .. } => {
+            vec![request(Some("to confirm"), Request::Sync { destroy: members.len() })]
+        }
+        Reason::Pending { member, .. } => {
+            let removal = state.host(member).map(|_| request(Some("to give it up"), remove(member)));
+            [sync].into_iter().chain(removal).collect()
+        }
+        Reason::NotMember(_) if is_for_sync(state) => vec![sync],
+        Reason::NotMember(host) => {
+            vec![request(Some("unless you delete it there"), Request::Add { hosts: one(host) }), sync]
+        }
+        // one `sync` brings back the other members, too
+        Reason::Frozen(host) if state.broken_voters().len() > 1 => vec![sync, request(None, restart(host))],
+        Reason::Frozen(host) => vec![request(None, restart(host)), sync],
+        Reason::DataLost(host) | Reason::Damaged { host, .. } => {
+            vec![
+                request(None, replace(host, false)),
+                sync,
+                request(Some("to continue without it"), remove(host)),
+            ]
+        }
+        Reason::LogMissing(host) | Reason::ForeignData { host, .. } | Reason::Clone { host, .. }
+            if !state.contested =>
+        {
+            let condition = Some("if that data is not needed");
+            let removal = state
+                .entry(host)
+                .filter(|member| !member.is_healthy())
+                .map(|_| request(condition, remove(host)));
+            [request(condition, replace(host, true))].into_iter().chain(removal).collect()
+        }
+        Reason::Unreachable(host) if state.entry(host).is_some_and(|it| !it.is_healthy()) => {
+            vec![request(Some("if it is lost for good"), remove(host))]
+        }
+        Reason::NoKubelet(host) if state.entry(host).is_some() => {
+            vec![request(Some("before kubeadm join"), remove(host))]
+        }
+        Reason::MajorityLost { .. } => vec![sync, request(None, Request::SHOW_RECOVERY)],
+        Reason::NoAnswer(_) => vec![request(Some("only if they are lost for good"), Request::SHOW_RECOVERY)],
+        Reason::Disconnected(_) => {
+            vec![request(Some("if their addresses have changed"), Request::SHOW_RECOVERY)]
+        }
+        Reason::OldAddresses(_) => other(None, Cure::NewAddresses),
+        Reason::NotFenced(silent) => {
+            vec![request(Some("if they are off and stay off"), with_fenced(refused, silent, copy))]
+        }
+        Reason::NoRoom { copy: true, .. } => {
+            vec![request(
+                Some("to do without the copy"),
+                Request::Recover { confirmed: false, fenced, copy: false },
+            )]
+        }
+        Reason::Migrate(MigrateRefusal::BothMembers(old)) => vec![request(None, remove(old))],
+        Reason::NothingLeft(file) => other(Some("if the data is lost"), Cure::Restore(file.clone())),
+        Reason::CertificatesExpired(_) | Reason::Hazard { hazard: Hazard::Expired(_), .. } => {
+            [other(None, Cure::Renew), other(None, Cure::Diagnose)].concat()
+        }
+        Reason::Due(due) => due.cures(state).into_iter().flat_map(|cure| other(None, cure)).collect(),
+        Reason::Hazard { host, .. } => {
+            let host = state.host(host).filter(|it| it.data == Data::Own).ok_or(None)?;
+            state.check_start(host, true).map_err(|other| Some(other).filter(|other| other != reason))?;
+            let accepted = state.advice(None, Cure::Configure(Vec::new())).accepted(state);
+            return accepted.map(|advice| Advice { cure: sync.cure, ..advice });
+        }
+        Reason::NoSpace { .. } if state.is_quota_raised() && state.clone().sync(1) == Ok(None) => {
+            return Ok(sync);
+        }
+        Reason::NoSpace { .. } => {
+            vec![state.raise_quota().unwrap_or_else(|| state.advice(None, Cure::FreeSpace))]
+        }
+        _ => Vec::new(),
+    };
+    first_accepted(state, reason, candidates)
+}
+
+/// If one problem needs `sync`, it also restarts and replaces members for the others. Not if it would remove a member
+/// that the inventory lacks: that has to remain a decision of its own.
+pub(crate) fn unite(state: &State<'_>, problems: &mut [Problem]) {
+    let sync = state.advice(None, Cure::Request(Request::SYNC));
+    let is_needed = problems.iter().any(|it| it.advice.as_ref() == Some(&sync));
+    if is_needed && state.members.iter().all(|it| it.host.is_some()) {
+        for advice in problems.iter_mut().filter_map(|it| it.advice.as_mut()) {
+            if let (None, Cure::Request(Request::Restart { .. } | Request::Replace { .. })) =
+                (advice.condition, &advice.cure)
+            {
+                advice.clone_from(&sync);
+            }
+        }
+    }
+}
+
+/// The first of these cures that the planner accepts, or else the first new reason for which it refuses one.
+fn first_accepted(
+    state: &State<'_>,
+    reason: &Reason,
+    candidates: Vec<Advice>,
+) -> Result<Advice, Option<Reason>> {
+    let mut obstacle = None;
+    for advice in candidates {
+        match advice.accepted(state) {
+            Ok(advice) => return Ok(advice),
+            Err(other) => obstacle = obstacle.or(other.filter(|other| other != reason)),
+        }
+    }
+    Err(obstacle)
+}
+
+/// Whether several hosts and members are not as the inventory wants them, and one `sync` cures all, at the latest once a
+/// wrong directory is corrected.
+fn is_for_sync(state: &State<'_>) -> bool {
+    let differs = |host: &&Host<'_>| {
+        state.entry(&host.wanted.name).is_none() || state.check_start(host, false).is_err()
+    };
+    let strangers = state.members.iter().filter(|it| it.host.is_none()).count();
+    let sync = state.advice(None, Cure::Request(Request::SYNC));
+    state.hosts.iter().filter(differs).count() + strangers > 1
+        && matches!(sync.accepted(state), Ok(_) | Err(Some(Reason::DataElsewhere { .. })))
+}
+
+/// Whether the cluster is one static pod, and the inventory has another address for it.
+fn is_moved_node(state: &State<'_>) -> bool {
+    matches!(&state.hosts[..], [only] if only.wanted.runtime == crate::Runtime::StaticPod && state.has_moved(only))
+}
+
+/// The refused restore, or else a recovery, with the confirmation that these hosts are off.
+fn with_fenced(refused: Option<&Request>, hosts: &[String], copy: bool) -> Request {
+    let fenced = hosts.to_vec();
+    match refused {
+        Some(Request::Restore(it)) => Request::Restore(Box::new(Restore { fenced, ..Restore::clone(it) })),
+        _ => Request::Recover { confirmed: true, fenced, copy },
+    }
+}

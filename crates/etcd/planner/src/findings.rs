@@ -1,0 +1,146 @@
+//! What is wrong with a cluster: the list that `status`, `doctor`, `etcd-check.yml` and the end of an operation filter.
+
+use crate::facts::{Health, Member, Process};
+use crate::state::{Data, Host, State};
+use crate::{Facts, Inventory, Problem, Reason, Runtime, advice};
+
+/// Returns the problems of a cluster, the most urgent first. Without a quorum, there is only that one, and
+/// what the user has to repair before its cure.
+pub fn findings(facts: &Facts, inventory: &Inventory) -> Vec<Problem> {
+    let state = State::new(facts, inventory, &[]);
+    let blocking =
+        state.check_identities().and_then(|()| state.check_quorum()).and_then(|()| state.check_one_cluster());
+    let mut reasons = blocking.map_or_else(|reason| vec![reason], |()| state.problems());
+    let obstacles = state.obstacles(&reasons);
+    reasons.extend(obstacles.into_iter().filter(|it| !reasons.contains(it)).collect::<Vec<_>>());
+    reasons.extend(state.due().into_iter().map(Reason::Due));
+    reasons.sort_by_key(|reason| !reason.is_acute());
+    let mut problems: Vec<Problem> = Vec::new();
+    // what prevents the cure of a problem is a problem, too
+    while let Some(reason) = reasons.get(problems.len()).cloned() {
+        let reason = state.unless_unknown(reason);
+        let cure = advice::cure(&state, &reason, None);
+        let is_new = |obstacle: &Reason| !reasons.contains(obstacle) && !obstacle.is_about_others();
+        reasons
+            .extend(cure.clone().err().flatten().filter(|obstacle| !reason.is_advice() && is_new(obstacle)));
+        problems.push(Problem { reason: Box::new(reason), advice: cure.ok() });
+    }
+    // the cures of the others need the members that expired certificates keep out
+    problems.sort_by_key(|it| (!matches!(*it.reason, Reason::CertificatesExpired(_)), !it.reason.is_acute()));
+    advice::unite(&state, &mut problems);
+    problems
+}
+
+impl State<'_> {
+    /// The reason itself, unless it counts a host as lost that runs and could not be examined.
+    pub(crate) fn unless_unknown(&self, reason: Reason) -> Reason {
+        let concerns = |(host, _): &(String, String)| match &reason {
+            Reason::Unreachable(silent) => silent == host,
+            Reason::NoAnswer(_)
+            | Reason::MajorityLost { .. }
+            | Reason::NothingLeft(_)
+            | Reason::Disconnected(_) => true,
+            _ => false,
+        };
+        let hosts: Vec<_> = self.facts.unexamined.clone().into_iter().filter(concerns).collect();
+        if hosts.is_empty() { reason } else { Reason::Unexamined(hosts) }
+    }
+
+    /// What needs a repair by hand, or else `sync` ends after it has started the stopped members, and a renewal leaves
+    /// hosts out.
+    fn obstacles(&self, known: &[Reason]) -> Vec<Reason> {
+        if let [Reason::CertificatesExpired(_)] = known {
+            let silent = self.hosts.iter().filter(|host| host.data == Data::Unknown);
+            return silent.map(|host| Reason::Unreachable(host.name())).collect();
+        }
+        if !known.iter().any(|it| matches!(it, Reason::OnlyStopped(_) | Reason::Stopped { .. })) {
+            return Vec::new();
+        }
+        let of_host = |host: &Host<'_>| match host.data {
+            Data::Unknown if self.entry(&host.wanted.name).is_some_and(Member::is_healthy) => None,
+            Data::Unknown => Some(Reason::Unreachable(host.name())),
+            _ => self.check_directory(host).and_then(|()| self.check_quota(host)).err(),
+        };
+        let hosts = self.hosts.iter().filter(|host| host.wanted.runtime != Runtime::StatefulSet);
+        let mut reasons: Vec<Reason> = hosts.filter_map(of_host).collect();
+        reasons.dedup();
+        reasons
+    }
+
+    /// The problems of a cluster that has a quorum.
+    fn problems(&self) -> Vec<Reason> {
+        let mut reasons: Vec<Reason> = self.members.iter().filter_map(|it| self.member_problem(it)).collect();
+        reasons.splice(0..0, self.check_addresses().err());
+        if self.corrupt {
+            reasons.push(Reason::Corrupt(self.differing()));
+        }
+        if self.facts.cluster.no_space {
+            reasons.push(Reason::NoSpace { size: self.store_size() });
+        }
+        if !self.cuts().is_empty() {
+            reasons.push(Reason::Cut(self.cuts()));
+        }
+        for host in &self.hosts {
+            let Some(entry) = self.entry(&host.wanted.name) else {
+                reasons.push(Reason::NotMember(host.name()));
+                continue;
+            };
+            if host.data == Data::Own {
+                reasons.extend(self.check_start(host, false).err());
+                let founds_alone = host.facts.is_some_and(|it| it.next_start.founds_alone);
+                reasons.extend(
+                    (founds_alone && self.members.len() > 1).then(|| Reason::FoundsAlone(host.name())),
+                );
+                reasons
+                    .extend((entry.is_healthy() && self.has_moved(host)).then(|| Reason::Moved(host.name())));
+            }
+        }
+        reasons.extend(
+            self.members.iter().filter(|it| it.host.is_none()).map(|it| Reason::NotInInventory(it.label())),
+        );
+        reasons
+    }
+
+    fn member_problem(&self, member: &Member) -> Option<Reason> {
+        let not_serving =
+            |why: &str| Some(Reason::NotServing { member: member.label(), why: why.to_owned() });
+        let by_its_answer = || match &member.health {
+            Health::Healthy => None,
+            Health::Behind(entries) => {
+                not_serving(&format!("it is {entries} entries behind the leader. Wait, or check its disk"))
+            }
+            Health::NotServing(why) | Health::Rejects(why) => not_serving(why),
+            Health::Silent => not_serving("it accepts connections, but does not answer"),
+            Health::Down => not_serving("nothing listens at its port"),
+            Health::Unreachable => not_serving("the controller cannot connect to it"),
+        };
+        let Some(host) = self.host_of(member).filter(|host| host.wanted.runtime != Runtime::StatefulSet)
+        else {
+            return by_its_answer();
+        };
+        let is_joining = member.learner && (!member.served || member.is_healthy() && !host.wanted.learner);
+        match (&host.data, &member.health) {
+            _ if self.has_old_address(host) => None,
+            _ if is_joining && host.data != Data::Unknown => Some(Reason::Joining(host.name())),
+            (Data::Unknown, Health::Unreachable) => Some(Reason::Unreachable(host.name())),
+            (Data::Unknown, _) if !member.served => Some(Reason::Unreachable(host.name())),
+            (Data::Unknown, _) | (Data::Own, Health::Healthy) => by_its_answer(),
+            (Data::Own, _) if host.process == Process::Frozen || member.health == Health::Silent => {
+                Some(Reason::Frozen(host.name()))
+            }
+            (Data::Own, _) if host.process == Process::Running => match &member.health {
+                Health::Rejects(_) if host.has_expired_certificate() => {
+                    Some(Reason::CertificatesExpired(vec![host.name()]))
+                }
+                _ if self.has_moved(host) => Some(Reason::Moved(host.name())),
+                _ => by_its_answer(),
+            },
+            (Data::Own, _) => Some(Reason::Stopped {
+                host: host.name(),
+                error: host.facts.and_then(|it| it.last_error.clone()),
+            }),
+            _ if !member.served => Some(Reason::Stopped { host: host.name(), error: None }),
+            _ => Some(self.data_problem(host)),
+        }
+    }
+}

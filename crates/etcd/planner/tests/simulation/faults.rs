@@ -1,0 +1,221 @@
+//! What can happen to a cluster and to its inventory, in the words of the scenarios.
+
+use crate::raft::{Disk, FIRST_CLUSTER, Host, Payload, Peer, World, index};
+use quorate_planner::ProjectKeys;
+use quorate_planner::facts::Definition;
+use quorate_planner::{Release, Runtime};
+use std::rc::Rc;
+
+impl World {
+    /// Applies a line such as `stop h1 h2`.
+    pub(crate) fn fault(&mut self, line: &str) {
+        let (what, rest) = line.split_once(' ').unwrap_or((line, ""));
+        match (what, Release::parse(rest)) {
+            ("offer", Some(release)) => return self.offered = release,
+            ("release", release) => {
+                return self.hosts.iter_mut().for_each(|it| (it.release, it.installed) = (release, release));
+            }
+            _ => {}
+        }
+        let hosts: Vec<usize> = rest.split_whitespace().map(index).collect();
+        match (what, hosts.as_slice()) {
+            ("write", []) => return self.write(),
+            ("backup", []) => self.save(),
+            ("copy-backup", []) => self.copy = Some(Ok("s3://far/last.db".into())),
+            ("hide-copies", []) => self.copy = Some(Err("s3://far: no answer".into())),
+            ("foreign-backup", []) => self.circumstances.foreign = vec!["staging:2380".into()],
+            ("write-v2", []) => self.circumstances.v2_keys = 2,
+            ("pack-keys", []) => self.circumstances.keys = ProjectKeys::InVault,
+            ("damage-keys", []) => {
+                self.circumstances.keys = ProjectKeys::Unreadable("etcd.keys: damaged".into());
+            }
+            ("lose-keys", []) => self.circumstances.keys = ProjectKeys::NewCa,
+            ("measure-disks", []) => self.knows_disks = true,
+            ("fragment", []) => self.fragmented = true,
+            ("near-quota", []) => self.near_quota = true,
+            ("second-cluster", []) => self.has_neighbours = true,
+            ("lower-quota", []) => self.low_quota = true,
+            ("raise-quota", []) => self.low_quota = false,
+            ("forbid-shrinking", []) => self.keeps_size = true,
+            ("fill", []) => {
+                (self.no_space, self.low_quota) = (true, true);
+                self.hosts.iter_mut().for_each(|host| host.low_quota = true);
+            }
+            ("fill-with-history", []) => (self.no_space, self.has_long_history) = (true, true),
+            ("alarm", []) => self.no_space = true,
+            // the new host has the etcd_seq of the old one, whose line is deleted
+            ("reassign", [old, new]) => {
+                (self.hosts[*old].listed, self.hosts[*new].listed, self.hosts[*new].seq) =
+                    (false, true, Some(*old));
+            }
+            ("stage", _) => self.stage(&hosts, "stray", 0),
+            ("separate", [one, other]) => self.cuts.push((*one.min(other), *one.max(other))),
+            ("second-name", [alias, of]) => {
+                self.hosts[*alias] = Host { listed: true, alias_of: Some(*of), ..Host::default() }
+            }
+            ("clone", [new, of]) => {
+                self.hosts[*new] =
+                    Host { listed: true, disk: self.hosts[*of].disk.clone(), ..Host::default() }
+            }
+            // etcd refuses it if the others would have no quorum
+            ("remove-by-hand", [host]) => {
+                let others = self.members().into_iter().filter(|it| !it.learner && it.host != *host);
+                let followers = self.leaders.first().map(|it| it.1.clone()).unwrap_or_default();
+                let (up, down): (Vec<Peer>, Vec<Peer>) = others.partition(|it| followers.contains(&it.host));
+                if up.len() > down.len() {
+                    self.change_members(|peers| peers.retain(|it| it.host != *host)).unwrap();
+                }
+            }
+            _ => hosts.iter().for_each(|host| self.host_fault(what, *host)),
+        }
+        for host in self.hosts.iter_mut().filter(|it| it.disk.is_none() && it.unmounted.is_none()) {
+            (host.denied, host.other_directory) = (false, false);
+        }
+        self.settle();
+    }
+
+    #[expect(clippy::too_many_lines, reason = "a table with the effect of each fault")]
+    fn host_fault(&mut self, what: &str, at: usize) {
+        let foreign = self.next_id % FIRST_CLUSTER;
+        let has_leader = self.leader().is_some();
+        if what == "unlist" {
+            let names = self
+                .hosts
+                .iter_mut()
+                .enumerate()
+                .filter(|(name, it)| it.alias_of.is_some_and(|of| [*name, of].contains(&at)));
+            names.for_each(|(_, it)| *it = Host::default());
+        }
+        let host = &mut self.hosts[at];
+        if [
+            "stop",
+            "off",
+            "gone",
+            "lose-data",
+            "lose-log",
+            "start-blank",
+            "unmount",
+            "damage",
+            "foreign",
+            "move",
+            "roll-back",
+        ]
+        .contains(&what)
+        {
+            (host.runs, host.loops, host.frozen) = (false, false, false);
+        }
+        match what {
+            "off" => host.off = true,
+            "gone" => (host.off, host.gone) = (true, true),
+            // the unit starts when the host boots
+            "on" | "start" if !host.gone => {
+                host.off = false;
+                let is_safe = !host.forces_new
+                    && !host.low_quota
+                    && host.disk.as_ref().is_some_and(|it| it.cluster >= FIRST_CLUSTER && !it.log.is_empty());
+                if what == "start" || is_safe && host.configured {
+                    self.start(at, false);
+                }
+            }
+            "stop" | "on" => {}
+            "freeze" => host.frozen = host.runs && !host.loops,
+            "cut" => host.cut = true,
+            "hide" => host.hidden = true,
+            "by-hand" => host.by_hand = true,
+            "strange-learner" => host.has_strange_learner = true,
+            "no-ssh" => host.no_ssh = true,
+            "refuse-login" => (host.hidden, host.refuses_login) = (true, true),
+            "next-address" => host.has_next_address = true,
+            "heal" => {
+                (host.cut, host.hidden) = (false, false);
+                self.cuts.retain(|(one, other)| *one != at && *other != at);
+            }
+            "lose-data" => host.disk = None,
+            "lose-log" => host.store_only |= host.disk.take().is_some(),
+            // a unit of others starts without its data, again and again
+            "start-blank" => {
+                host.disk = host.disk.take().map(|disk| Disk {
+                    member: disk.member,
+                    cluster: disk.cluster,
+                    ..Disk::default()
+                });
+                host.loops = host.disk.is_some() && !host.off;
+            }
+            "unmount" => host.unmounted = host.unmounted.take().or_else(|| host.disk.take()),
+            // the data is on the root disk, and /etc/fstab has a disk for its directory
+            "shadow" => host.unmounted = host.disk.clone(),
+            "mount" => {
+                if let Some(disk) = host.unmounted.take() {
+                    (host.disk, host.runs, host.loops) = (Some(disk), false, false);
+                }
+            }
+            // the machine is restored from a backup that lacks the last writes
+            "roll-back" => {
+                if let Some(disk) = &mut host.disk {
+                    let kept = disk.log.iter().rposition(|(_, it)| !matches!(it, Payload::Write(_)));
+                    if let Some(length) = kept.map(|at| at + 1).filter(|length| *length < disk.log.len()) {
+                        Rc::make_mut(&mut disk.log).truncate(length);
+                        (disk.commit, disk.forgot) = (length, Some(disk.vote_term));
+                    }
+                }
+            }
+            "damage" => host.disk.iter_mut().for_each(|disk| disk.damaged = true),
+            "corrupt" => {
+                if let Some(disk) = host.disk.as_mut().filter(|_| host.runs && has_leader) {
+                    (disk.differs, self.corrupt) = (true, true);
+                }
+            }
+            // it is a cluster of one with the same name, which would be healthy at once
+            "foreign" => {
+                let members = Rc::new(vec![Peer {
+                    id: 1000 + foreign,
+                    host: at,
+                    address: host.address,
+                    learner: false,
+                }]);
+                let log = Rc::new(vec![(1, Payload::Members(members)), (2, Payload::Nothing)]);
+                host.disk = Some(Disk {
+                    member: 1000 + foreign,
+                    cluster: foreign,
+                    log,
+                    commit: 2,
+                    vote_term: 2,
+                    ..Disk::default()
+                });
+                self.next_id += 1;
+            }
+            // elections that an isolated member loses raise its term
+            "campaign" => host.disk.iter_mut().filter(|_| host.cut).for_each(|disk| disk.vote_term += 20),
+            "move" => host.address += 1,
+            "force-flag" => host.forces_new = true,
+            "correct-settings" => (host.forces_new, host.low_quota) = (false, false),
+            "outdate" => host.outdated = true,
+            "expire-soon" => host.expiring = true,
+            "low-quota" => host.low_quota = true,
+            "expire" => host.expired = host.configured,
+            "founds-alone" => host.founds_alone = true,
+            "joins-others" => host.founds_alone = false,
+            "chown" => host.denied = host.disk.is_some(),
+            "chown-back" => host.denied = false,
+            "distrust" => host.distrusts = true,
+            "tight" => host.tight = true,
+            "full" => host.full = true,
+            "own-unit" => (host.keeps_files, host.written_address) = (true, Some(host.address)),
+            "keep" => host.keeps_files = true,
+            "official" => host.official = true,
+            "pin" => host.pinned = true,
+            "container" => host.runtime = Runtime::Podman,
+            "pod" => (host.runtime, host.no_ssh) = (Runtime::StatefulSet, true),
+            "image" => host.image = true,
+            "kubeadm" => (host.keeps_files, host.pod) = (true, Some(Definition::Present)),
+            "no-kubelet" => (host.configured, host.pod) = (false, Some(Definition::NoKubelet)),
+            "other-directory" => host.other_directory = host.disk.is_some(),
+            "same-directory" => host.other_directory = false,
+            "list" => host.listed = true,
+            "list-learner" => (host.listed, host.learner) = (true, true),
+            "unlist" => host.listed = false,
+            "lie" => self.liar = Some(at),
+            _ => panic!("unknown fault: {what}"),
+        }
+    }
+}
