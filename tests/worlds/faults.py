@@ -237,6 +237,44 @@ def removed(site: Site, hosts: list[str]) -> None:
     wait_for("the removal", lambda: site.ask(f"member remove {member.split(',')[0]}"))
 
 
+def announce(site: Site, url: str) -> None:
+    wait_for("a new entry", lambda: site.ask(f"member add new --peer-urls={url}"))
+
+
+@fault(2, needs=lambda world: world.can_lose_one and world.has_units_by_hand, spreads=False, has_steps=True)
+def added_again_as_new(site: Site, hosts: list[str]) -> None:
+    """Its `initial-cluster-state` is still `new`."""
+    removed(site, hosts)
+    announce(site, site.peer_url(hosts[0]))
+    site.run(hosts, "systemctl stop $UNIT; rm -r $DATA/member; start")
+
+
+@fault(2, needs=lambda world: world.can_lose_one and world.has_units_by_hand, spreads=False, has_steps=True, is_quiet=True)
+def added_with_own_store(site: Site, hosts: list[str]) -> None:
+    """etcd has run there with its defaults."""
+    removed(site, hosts)
+    announce(site, site.peer_url(hosts[0]))
+    site.run(hosts, f"""systemctl stop $UNIT; rm -r $DATA/member; timeout 5 etcd --data-dir $DATA || true
+        chown -R {site.layout.user}: $DATA; start""")
+
+
+@fault(2, needs=lambda world: not world.has_peers and world.beside != "learner", has_steps=True, is_of_cluster=True)
+def added_by_mistake(site: Site, _: list[str]) -> None:
+    announce(site, "https://localhost:22379")
+
+
+@fault(1, needs=lambda world: world.origin == "yaml")
+def number_for_text(site: Site, hosts: list[str]) -> None:
+    configure(site, hosts, {"auto-compaction-retention": "24"})
+    site.run(hosts, "start")
+
+
+@fault(1, needs=lambda world: world.has_tls and world.has_units_by_hand and "yaml" not in world.origin)
+def certificate_as_key(site: Site, hosts: list[str]) -> None:
+    configure(site, hosts, {"key-file": f"{site.layout.tls}/server.crt"})
+    site.run(hosts, "start")
+
+
 @fault(1, needs=lambda world: world.has_units_by_hand and world.can_lose_one and world.clients == "none", spreads=False, is_quiet=True)
 def other_cluster(site: Site, hosts: list[str]) -> None:
     configure(site, hosts, {"initial-cluster": f"{site.name(hosts[0])}={site.peer_url(hosts[0])}"})
@@ -294,6 +332,12 @@ def expired(site: Site, hosts: list[str]) -> None:
 @fault(2, needs=lambda world: has_own_ca(world) and world.has_peers, is_quiet=True, strikes_at_restart=True)
 def expired_for_peers(site: Site, hosts: list[str]) -> None:
     reissue(site, hosts, site.layout.peer_certificate, -1)
+    hand_over(site)
+
+
+@fault(1, needs=lambda world: has_own_ca(world) and world.login != "server-only" and not world.has_project, spreads=False, is_quiet=True)
+def expired_for_client(site: Site, hosts: list[str]) -> None:
+    site.install(hosts[0], issue(site, f"{site.layout.tls}/cron", -1, subject="cron"))
     hand_over(site)
 
 

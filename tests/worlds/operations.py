@@ -138,7 +138,7 @@ def undo(site: Site, operator: Operator) -> None:
 
 @operation(3, needs=lambda world: world.origin != "quorate")
 def set_(site: Site, operator: Operator) -> None:
-    operator.request(f"set quota-backend-bytes={3 * QUOTA} max-wals=7{consent(site)}")
+    operator.request(f"set quota-backend-bytes={3 * QUOTA} max-wals=7 auto-compaction-retention=24h{consent(site)}")
     for host in site.hosts:
         expect(f"quota_backend_bytes {3 * QUOTA:.7e}" in site.fetch(host, "/metrics"), f"{host} has its old quota")
 

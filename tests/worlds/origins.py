@@ -92,6 +92,15 @@ def yaml(site: Site) -> None:
     by_hand(site, lambda settings: service | {"/etc/etcd/etcd.conf": as_yaml(settings)})
 
 
+@origin(2, Layout("/var/lib/etcd/store"))
+def short_yaml(site: Site) -> None:
+    """The package's unit, with a file that says nothing about compaction."""
+    def form(settings: Settings) -> Files:
+        kept = {name: value for name, value in settings.items() if not name.startswith("auto")}
+        return {"/etc/default/etcd": "DAEMON_ARGS=--config-file=/etc/store.yml\n", "/etc/store.yml": as_yaml(kept)}
+    by_hand(site, form)
+
+
 @origin(4, Layout(user="root", tls="/etc/ssl/etcd/ssl"))
 def archive(site: Site) -> None:
     """The shape of kubespray: programs without a package, run by root, and one file of variables for etcd and etcdctl."""

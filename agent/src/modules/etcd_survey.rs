@@ -48,6 +48,7 @@ static SPEC: Spec = Spec::new(
     Param::list("groups", ParamType::Str).doc("Its group, and further groups, if they are not only those of the user."),
     Param::list("data", ParamType::Path).doc("The data directory, then the directory of the log if it is separate."),
     Param::list("reads", ParamType::Path).doc("Files that the member must be able to read."),
+    Param::list("sources", ParamType::Path).doc("Files in which its settings are written."),
     Param::list("logs", ParamType::Path).doc("Files to which the member logs."),
     Param::list("command", ParamType::Str).doc("The program and the flags of the next start. They are tried with `--version`."),
     Param::list("certificates", ParamType::Dict)
@@ -96,7 +97,9 @@ fn state(args: &Args, ctx: &Ctx) -> Json {
         let peers = scope.spawn(|| network::probe(&peers, window.as_secs().min(10) as u32 * 4));
         let ports = scope.spawn(|| network::probe(&ports, 1));
         json!({
-            "log": log::read(ctx, args),
+            "log": log::read(ctx, args, began),
+            "edited": files::last_change(&[args.strings("sources"), args.strings("reads"), args.strings("command")].concat()).map(|at| began - at),
+            "expired_clients": certificates::expired_clients(&args.dicts("certificates")),
             "access": files::access(args.nonempty("user"), &args.strings("groups"), &data, &args.strings("reads")),
             "disks": data.iter().filter_map(|path| files::disk(Path::new(path), &data)).collect::<Json>(),
             "program": files::try_program(ctx, &args.strings("command")),

@@ -61,4 +61,4 @@
 
     - name: Report that the member has its old files again
       ansible.builtin.fail:
-        msg: "{{ etcd_turn }} could not restart with the new settings, and has its old files again: {{ ansible_failed_result.msg | default('') }}"
+        msg: "{{ etcd_turn }} could not restart with the new settings, and has its old files again. Its log has the cause: {{ etcd_runner.log }}"

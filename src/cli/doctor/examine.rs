@@ -312,6 +312,7 @@ fn state_arguments(group: &Group, found: &Found, window: Duration) -> Dict {
         "name" => &setup.launcher.name, "pid" => setup.pid(), "seconds" => window.as_secs(),
         "user" => if setup.property("DynamicUser") == "yes" { "" } else { setup.property("User") },
         "groups" => groups.collect::<Value>(), "data" => list(setup.data().into_iter().chain(setup.path("wal-dir")).collect()),
+        "sources" => list(setup.sources()),
         "reads" => list(setup.reads()), "logs" => logs.collect::<Value>(), "command" => list(command.unwrap_or_default()),
         "certificates" => setup.certificates().into_iter().map(certificate).collect::<Value>(),
         "peers" => others(|it| it.setup.peer()), "ports" => others(|it| it.setup.client()),

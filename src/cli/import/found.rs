@@ -130,6 +130,13 @@ impl FoundMember {
                 let found = group.members.iter().map(|it| at(it.setup.name(), &it.setup.peer()));
                 found.chain(group.missing.iter().map(|(peer, _)| at("", peer))).collect()
             });
+        // a loopback URL names no host, and neither does an added member that has cost the quorum by never starting
+        let started = all.iter().filter(|member| !member.name.is_empty()).count();
+        let is_stuck = !best.listed.is_empty() && started * 2 <= all.iter().filter(|member| !member.learner).count();
+        all.retain(|member| {
+            let is_local = is_loopback(&Endpoint::new(Scheme::Http, &member.address, 1));
+            member.seen.is_ok() || !(is_local || is_stuck && member.name.is_empty())
+        });
         for found in group.members.iter().filter(|it| named.contains(&it.host.name)) {
             if !all.iter().any(|it| it.seen.as_ref().is_ok_and(|(host, _)| *host == found.host.name)) {
                 all.push(at(found.setup.name(), &found.setup.peer()));

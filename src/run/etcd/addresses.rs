@@ -71,13 +71,12 @@ impl Rewrite {
             rewrite.stops.extend((!facts.cluster.commits()).then(|| own.host.clone()));
             for certificate in &member.certificates {
                 let has = |address: &str| {
-                    certificate.names.iter().any(|name| {
-                        name.split_once(':').is_some_and(|(_, name)| name.eq_ignore_ascii_case(address))
-                    })
+                    certificate.names.iter().any(|name| name.split_once(':').is_some_and(|(_, name)| name.eq_ignore_ascii_case(address)))
                 };
-                if has(&own.old) && !has(&own.new) {
-                    let signed = sign(context, &cluster.pki.ca, &members, own, &certificate.path).await;
-                    rewrite.add_certificate(own, &certificate.path, &signed.map_err(failed)?);
+                let lacking: Vec<&NewAddress> = moved.iter().filter(|one| has(&one.old) && !has(&one.new)).collect();
+                if lacking.contains(&own) && !rewrite.changes(&own.host, &certificate.path) {
+                    let signed = sign(context, &cluster.pki.ca, &members, own, &lacking, &certificate.path).await;
+                    rewrite.add_certificate(&members, certificate, &lacking, &signed.map_err(failed)?);
                 }
             }
             let known = if has_swap { std::slice::from_ref(own) } else { &moved };
@@ -86,14 +85,21 @@ impl Rewrite {
         Ok(rewrite)
     }
 
-    fn add_certificate(&mut self, own: &NewAddress, path: &str, signed: &str) {
-        self.notes.push(format!(
-            "{}: {path} is signed again with {}; its key and its expiry stay",
-            own.host, own.new
-        ));
+    fn changes(&self, host: &str, path: &str) -> bool {
+        self.edits.iter().any(|(other, edit)| other == host && edit.path == path)
+    }
+
+    /// Hosts that share a certificate go on sharing it, since their installer may copy it from one to the others.
+    fn add_certificate(&mut self, members: &[Member], old: &Certificate, added: &[&NewAddress], signed: &str) {
+        let added = added.iter().map(|one| one.new.as_str()).collect::<Vec<_>>().join(", ");
         let lines = signed.trim().replace('\n', "\\\n");
         let script = format!("0,/END CERTIFICATE/{{\n/BEGIN CERTIFICATE/,/END CERTIFICATE/c\\\n{lines}\n}}");
-        self.edits.push((own.host.clone(), Edit { path: path.to_owned(), script }));
+        let is_same = |other: &Certificate| (&other.path, &other.keys, &other.names) == (&old.path, &old.keys, &old.names);
+        for member in members.iter().filter(|member| member.certificates.iter().any(is_same)) {
+            let (host, path) = (member.found.host.name.clone(), old.path.clone());
+            self.notes.push(format!("{host}: {path} is signed again with {added}; its key and its expiry stay"));
+            self.edits.push((host, Edit { path, script: script.clone() }));
+        }
     }
 
     async fn add_settings(
@@ -127,8 +133,6 @@ impl Rewrite {
             }
             return Ok(());
         }
-        let files = setup.launcher.files.iter().map(|file| &file.path);
-        let files: Vec<&String> = files.chain(setup.configuration.iter().map(|file| &file.path)).collect();
         if let Some((name, _)) =
             values.iter().find(|(name, _)| !setup.is_written_with(name, &in_url(&own.old)))
         {
@@ -137,7 +141,7 @@ impl Rewrite {
                 own.old, own.new
             ));
         }
-        for path in files {
+        for path in &setup.sources() {
             let edit = Edit::replacing(path, &pairs);
             if let Some(lines) = difference(context, host, &edit).await? {
                 self.notes.push(lines.join("\n"));
@@ -223,6 +227,7 @@ async fn sign(
     ca: &Path,
     members: &[Member],
     own: &NewAddress,
+    added: &[&NewAddress],
     path: &str,
 ) -> Result<String, String> {
     let content = script::run(context, &own.host, FIRST_CERTIFICATE, &[path], "")
@@ -230,7 +235,9 @@ async fn sign(
         .map_err(|why| why.to_string())?;
     let request = |ca: &str, key: &str| {
         let mut addresses = Dict::new();
-        addresses.insert(own.old.as_str(), own.new.as_str());
+        for one in added {
+ addresses.insert(one.old.as_str(), one.new.as_str());
+}
         job(
             "etcd_certificate",
             dict! {"content" => &content, "ca" => ca, "ca_key" => key, "days" => 0_i64, "addresses" => addresses},

@@ -84,6 +84,9 @@ pub(crate) async fn add(
     cluster: &Cluster,
     reach: &mut ClusterConnections,
 ) {
+    for line in refusal.way_out.iter_mut().filter(|line| line.ends_with("quorate status")) {
+        line.push_str(&inventories(context));
+    }
     let is_about_state = matches!(
         refusal.why,
         RefusalReason::WouldLoseQuorum { .. }

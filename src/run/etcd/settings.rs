@@ -120,6 +120,10 @@ async fn change(
         ));
     }
     check_together(&setup, settings)?;
+    let sets = |name: &str| settings.iter().any(|setting| setting.name == name);
+    let needs_mode = sets("auto-compaction-retention") && !sets("auto-compaction-mode") && setup.lacks_compaction_mode();
+    let mode = needs_mode.then(|| Setting { name: "auto-compaction-mode", value: "periodic".to_owned() });
+    let settings: Vec<Setting> = mode.into_iter().chain(settings.iter().cloned()).collect();
     let mut change = Change::default();
     for setting in settings.iter().filter(|setting| setup.next(setting.name) != Some(&setting.value)) {
         if setup.has_settings_in_container() {

@@ -163,7 +163,7 @@ impl ClusterConnections {
         if seen.is_denied {
             let cure = if root.is_some() { "correct" } else { "set" };
             self.trouble = Some(format!(
-                "etcd demands a login: {cure} root's password in the variable etcd_root_password"
+                "etcd demands a login: {cure} root's password in the variable etcd_root_password, in the inventory or in a file for -e @FILE"
             ));
         }
         seen

@@ -61,19 +61,46 @@ pub(super) fn describe(wanted: &Args) -> Option<Json> {
         // a file with several CAs works until the last one ends
         "not_after": if is_ca(first) { all.iter().map(|it| it.not_after).max() } else { Some(first.not_after) },
         "names": names.unwrap_or_default().iter().map(|name| name.display(Encoding::AsIs)).collect::<Vec<_>>(),
-        "for_clients": is_for_clients(first), "key_matches": matches,
+        "for_clients": is_for_clients(first), "key_matches": matches, "key": wanted.nonempty("key"),
         "found_key": found_key.map(|path| path.display().to_string()),
         "trusted": roots.map(|roots| is_signed(&all, &roots)),
         "keys": all.iter().map(|it| blake3::hash(&it.public.der).to_hex().to_string()).collect::<Vec<_>>(),
     }))
 }
 
+fn files_beside(known: &[Args]) -> Vec<PathBuf> {
+    let named = known.iter().flat_map(|it| ["path", "key", "ca"].map(|name| it.nonempty(name))).flatten();
+    let directories: BTreeSet<&Path> = named.filter_map(|path| Path::new(path).parent()).collect();
+    directories.iter().flat_map(entries).take(400).collect()
+}
+
+/// The certificates of clients beside these that have expired within a month, and have their key but no successor there.
+pub(super) fn expired_clients(known: &[Args]) -> Json {
+    let (files, now) = (files_beside(known), times::now());
+    let roots: Vec<Certificate> = known.iter().filter_map(|it| it.nonempty("ca")).flat_map(|ca| load(Path::new(ca))).collect();
+    let all: Vec<(&PathBuf, Certificate)> = files.iter().filter_map(|path| Some((path, load(path).into_iter().next()?))).collect();
+    let is_in_use = |(path, certificate): &&(&PathBuf, Certificate)| {
+        certificate.not_after > now || known.iter().any(|it| Path::new(it.text("path")) == *path)
+    };
+    let describe = |(path, certificate): &(&PathBuf, Certificate)| {
+        let is_due = (now - 30 * 86_400..=now).contains(&certificate.not_after)
+            && all.iter().filter(is_in_use).all(|(_, other)| other.subject != certificate.subject)
+            && !is_ca(certificate)
+            && is_for_clients(certificate)
+            && is_signed(std::slice::from_ref(certificate), &roots);
+        let key = files.iter().find(|key| is_due && public_key(key).as_ref() == Some(&certificate.public))?;
+        Some(json!({
+            "path": path.to_string_lossy(), "key": key.to_string_lossy(), "not_after": certificate.not_after,
+            "issuer": certificate.issuer.display(),
+        }))
+    };
+    all.iter().filter_map(describe).collect()
+}
+
 /// The best client certificate in the directories of these certificates, with its key, and the CA of the first one.
 pub(super) fn client(known: &[Args]) -> Json {
     let Some(server) = known.first() else { return Json::Null };
-    let named = known.iter().flat_map(|it| ["path", "key", "ca"].map(|name| it.nonempty(name))).flatten();
-    let directories: BTreeSet<&Path> = named.filter_map(|path| Path::new(path).parent()).collect();
-    let files: Vec<PathBuf> = directories.iter().flat_map(entries).take(400).collect();
+    let files = files_beside(known);
     let loaded: Vec<(&PathBuf, Vec<Certificate>)> =
         files.iter().map(|path| (path, load(path))).filter(|(_, all)| !all.is_empty()).collect();
     let own = load(Path::new(server.text("path")));

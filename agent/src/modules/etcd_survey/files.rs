@@ -81,6 +81,12 @@ fn refusal(path: &Path, writes: bool) -> Option<(PathBuf, bool, PathBuf, Errno)>
     Some((path.to_owned(), writes, at.to_owned(), error))
 }
 
+/// When the last of these files was changed, in seconds since 1970.
+pub(super) fn last_change(paths: &[String]) -> Option<f64> {
+    let files = paths.iter().filter_map(|path| std::fs::metadata(path).ok()).filter(std::fs::Metadata::is_file);
+    files.map(|file| file.ctime() as f64 + file.ctime_nsec() as f64 / 1e9).reduce(f64::max)
+}
+
 /// The file system of a directory. If it is almost full, also its largest file outside of `data`.
 pub(super) fn disk(path: &Path, data: &[String]) -> Option<Json> {
     let existing = path.ancestors().find_map(|path| std::fs::canonicalize(path).ok())?;

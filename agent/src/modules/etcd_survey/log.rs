@@ -2,7 +2,7 @@
 //!
 //! **Invariant:** no line that quotes a request is returned, since it has the names of keys.
 
-use super::{entries, file_name, now, output};
+use super::{entries, file_name, output};
 use crate::args::Args;
 use crate::module::Ctx;
 use serde_json::{Value as Json, json};
@@ -15,7 +15,8 @@ const TAIL: u64 = 1 << 20;
 /// The longest message, in characters.
 const LONGEST: usize = 300;
 
-pub(super) fn read(ctx: &Ctx, args: &Args) -> Json {
+/// The ages of the lines count from `now`.
+pub(super) fn read(ctx: &Ctx, args: &Args, now: f64) -> Json {
     let name = args.text("name");
     let journal = |options: &[&str]| {
         output(
@@ -37,7 +38,6 @@ pub(super) fn read(ctx: &Ctx, args: &Args) -> Json {
         _ => String::new(),
     };
     log.extend(args.strings("logs").iter().map(|path| tail(Path::new(path))));
-    let now = now();
     let mut lines: Vec<_> = log.lines().filter_map(parse).collect();
     for (time, _, text) in critical.lines().filter_map(parse) {
         lines.iter_mut().filter(|it| it.0 == time && it.2 == text).for_each(|it| it.1 = true);

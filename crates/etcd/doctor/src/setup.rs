@@ -275,8 +275,12 @@ impl Setup {
     pub fn certificates(&self) -> Vec<(String, Option<String>, Option<String>)> {
         let mut all = self.next.certificates();
         all.extend(TLS.iter().filter_map(|[_, _, ca]| Some((self.path(ca)?, None, None))));
-        let mut seen = std::collections::BTreeSet::new();
-        all.retain(|(path, ..)| seen.insert(path.clone()));
+        // the two ports may name one certificate with different keys
+        let (mut paths, mut pairs) = (std::collections::BTreeSet::new(), std::collections::BTreeSet::new());
+        all.retain(|(path, key, _)| {
+            let is_new_pair = key.is_some() && pairs.insert((path.clone(), key.clone()));
+            paths.insert(path.clone()) || is_new_pair
+        });
         all
     }
 
@@ -290,6 +294,17 @@ impl Setup {
     /// Whether its settings are flags and variables of a container, and in no file.
     pub fn has_settings_in_container(&self) -> bool {
         matches!(self.launcher.runtime, Runtime::Docker | Runtime::Podman) && self.configuration.is_none()
+    }
+
+    /// Whether it could not start with `auto-compaction-retention`: in a configuration file, the mode has no default.
+    pub fn lacks_compaction_mode(&self) -> bool {
+        self.configuration.is_some() && self.next("auto-compaction-mode").is_none()
+    }
+
+    /// The files in which its settings are written.
+    pub fn sources(&self) -> Vec<String> {
+        let files = self.launcher.files.iter().map(|file| &file.path);
+        files.chain(self.configuration.iter().map(|file| &file.path)).cloned().collect()
     }
 
     /// Whether its ports are those of the host.

@@ -115,6 +115,10 @@ pub struct State {
     pub disks: Vec<Disk>,
     pub program: Option<Trial>,
     pub certificates: Vec<Certificate>,
+    /// Certificates of clients beside these that have expired lately.
+    pub expired_clients: Vec<Certificate>,
+    /// The seconds since the last change of its settings, its certificates or its program.
+    pub edited: Option<f64>,
     pub listeners: Vec<Listener>,
     pub addresses: Vec<IpAddr>,
     pub has_chrony: bool,
@@ -192,6 +196,8 @@ pub struct Certificate {
     /// Such as `IP:10.0.0.1`.
     pub names: Vec<String>,
     pub for_clients: bool,
+    /// The file that the settings name as its key.
+    pub key: Option<String>,
     pub key_matches: Option<bool>,
     /// The file with its key, if it is a CA or the configured key is another one.
     pub found_key: Option<String>,

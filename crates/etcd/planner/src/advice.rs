@@ -111,6 +111,7 @@ pub(crate) fn cure(
         }
         Reason::MajorityLost { .. } => vec![sync, request(None, Request::SHOW_RECOVERY)],
         Reason::NoAnswer(_) => vec![request(Some("only if they are lost for good"), Request::SHOW_RECOVERY)],
+        Reason::NeverStarted(_) => vec![request(Some("unless you start that member"), Request::SHOW_RECOVERY)],
         Reason::Disconnected(_) => {
             vec![request(Some("if their addresses have changed"), Request::SHOW_RECOVERY)]
         }

@@ -10,7 +10,7 @@ pub fn findings(facts: &Facts, inventory: &Inventory) -> Vec<Problem> {
     let state = State::new(facts, inventory, &[]);
     let blocking =
         state.check_identities().and_then(|()| state.check_quorum()).and_then(|()| state.check_one_cluster());
-    let mut reasons = blocking.map_or_else(|reason| vec![reason], |()| state.problems());
+    let mut reasons = blocking.map_or_else(|reason| vec![state.unless_never_started(reason)], |()| state.problems());
     let obstacles = state.obstacles(&reasons);
     reasons.extend(obstacles.into_iter().filter(|it| !reasons.contains(it)).collect::<Vec<_>>());
     reasons.extend(state.due().into_iter().map(Reason::Due));
@@ -44,6 +44,17 @@ impl State<'_> {
         };
         let hosts: Vec<_> = self.facts.unexamined.clone().into_iter().filter(concerns).collect();
         if hosts.is_empty() { reason } else { Reason::Unexamined(hosts) }
+    }
+
+    /// The reason itself, unless all voters that have ever run have their data.
+    fn unless_never_started(&self, reason: Reason) -> Reason {
+        let has_data = |voter: &&Member| self.host_of(voter).is_some_and(|host| host.data == Data::Own);
+        let (present, absent): (Vec<&Member>, Vec<&Member>) = self.voters().partition(has_data);
+        let is_cause = matches!(reason, Reason::NoAnswer(_) | Reason::MajorityLost { .. })
+            && present.iter().any(|voter| !voter.name.is_empty())
+            && absent.iter().all(|voter| voter.name.is_empty() && !voter.peer_urls.is_empty())
+            && self.facts.unexamined.is_empty();
+        if is_cause { Reason::NeverStarted(absent.iter().flat_map(|voter| voter.peer_urls.clone()).collect()) } else { reason }
     }
 
     /// What needs a repair by hand, or else `sync` ends after it has started the stopped members, and a renewal leaves
@@ -139,7 +150,7 @@ impl State<'_> {
                 host: host.name(),
                 error: host.facts.and_then(|it| it.last_error.clone()),
             }),
-            _ if !member.served => Some(Reason::Stopped { host: host.name(), error: None }),
+            _ if !member.served && host.data != Data::Foreign => Some(Reason::Stopped { host: host.name(), error: None }),
             _ => Some(self.data_problem(host)),
         }
     }

@@ -30,6 +30,7 @@ pub enum Reason {
     OnlyStopped(Vec<String>),
     Disconnected(Vec<String>),
     NoAnswer(Vec<String>),
+    NeverStarted(Vec<String>),
     Unexamined(Vec<(String, String)>),
     MajorityLost {
         left: usize,
@@ -306,6 +307,10 @@ impl fmt::Display for Reason {
             Self::NoAnswer(hosts) => format!(
                 "the cluster has no quorum, and there is no answer from {}: start these hosts, or repair ssh to them",
                 list(hosts)
+            ),
+            Self::NeverStarted(urls) => format!(
+                "the cluster has no quorum, since a voter was added at {} and has never started",
+                list(urls)
             ),
             Self::Unexamined(hosts) => format!(
                 "the state of etcd is unknown on hosts that run, but could not be examined: {}. Repair that first",

@@ -3,7 +3,7 @@
 use super::start::Obstacle;
 use crate::cluster::{Cluster, Member};
 use crate::finding::{Finding, Kind, word};
-use crate::setup::is_loopback;
+use crate::setup::{TLS, is_loopback};
 use crate::survey::{Certificate, Runtime};
 use crate::units::date;
 use quorate_planner::{Cure, Limits};
@@ -42,20 +42,20 @@ fn own_problem(cluster: &Cluster, member: &Member, certificate: &Certificate) ->
         return Some(new(format!("{path} is not valid before {}", date(certificate.not_before))));
     }
     if certificate.key_matches == Some(false) {
-        let key = setup.path(if is("peer-cert-file") { "peer-key-file" } else { "key-file" })?;
+        let key = certificate.key.as_ref()?;
         let mut obstacle = new(format!("the key {key} does not belong to {path}"));
-        obstacle
-            .finding
-            .evidence
-            .extend(certificate.found_key.as_ref().map(|right| format!("{right} has its key")));
-        return Some(
-            obstacle.fixed_by(
-                certificate
-                    .found_key
-                    .as_ref()
-                    .map(|right| vec![format!("cp --backup {} {}", word(right), word(&key))]),
-            ),
-        );
+        let Some(right) = &certificate.found_key else { return Some(obstacle) };
+        obstacle = obstacle.shown_by(format!("{right} has its key"));
+        let needs_file = |other: &Certificate| other.path == *key || other.key.as_ref() == Some(key) && other.key_matches == Some(true);
+        if !member.state.certificates.iter().any(needs_file) {
+            return Some(obstacle.fixed_by(vec![format!("cp --backup {} {}", word(right), word(key))]));
+        }
+        let [_, name, _] = TLS.iter().find(|[cert, name, _]| is(cert) && setup.path(name).as_ref() == Some(key))?;
+        let source = setup.source(name).filter(|_| setup.next(name) == Some(key));
+        let fix = source.filter(|_| setup.configuration.is_none()).and_then(|_| setup.set(name, Some(right)));
+        let purpose = format!("set {name} to {right}; to find its line");
+        let search = format!("grep -nF {} {}", word(key), word(setup.source(name).unwrap_or("/dev/null")));
+        return Some(obstacle.fixed_by(fix).or_look(&purpose, search));
     }
     let has_others = cluster.inventory.hosts.len() > 1;
     if is("peer-cert-file") && has_others && certificate.trusted == Some(false) {
@@ -146,7 +146,15 @@ fn renew(cluster: &Cluster, member: &Member, certificate: &Certificate, finding:
     if setup.launcher.runtime == Runtime::StaticPod && path.starts_with("/etc/kubernetes/pki/etcd/") {
         return finding.operate(cluster, Cure::Renew);
     }
-    // the same names, usages and key, with new dates; this needs OpenSSL 3
+    match side.and_then(|side| setup.path(&format!("{side}key-file"))) {
+        Some(key) => sign_again(cluster, member, certificate, &key, finding),
+        None => finding,
+    }
+}
+
+/// Adds the commands that give a certificate new dates, with the same names, usages and key. They need OpenSSL 3.
+fn sign_again(cluster: &Cluster, member: &Member, certificate: &Certificate, key: &str, finding: Finding) -> Finding {
+    let (setup, path) = (&member.setup, &certificate.path);
     let sign = |ca: &str, key: &str| {
         format!(
             "openssl x509 -req -copy_extensions copy -days 365 -set_serial {} -CA {} -CAkey {}",
@@ -162,11 +170,8 @@ fn renew(cluster: &Cluster, member: &Member, certificate: &Certificate, finding:
         .into_iter()
         .chain(cluster.others(member))
         .find_map(|it| Some((it, it.state.certificates.iter().find(signs)?)));
-    let Some(key) = side.and_then(|side| setup.path(&format!("{side}key-file"))) else {
-        return finding;
-    };
     let request =
-        format!("openssl x509 -x509toreq -copy_extensions copy -in {} -signkey {}", word(path), word(&key));
+        format!("openssl x509 -x509toreq -copy_extensions copy -in {} -signkey {}", word(path), word(key));
     let (read, write) = (member.shell.line(&[request]), member.shell.line(&replace_from_input(path)));
     match signer {
         Some((host, ca)) => {
@@ -204,5 +209,13 @@ pub(super) fn expiring(cluster: &Cluster, member: &Member, limits: &Limits) -> V
             finding.look(member, purpose, format!("openssl x509 -noout -text -in {}", word(path)))
         })
     };
-    member.state.certificates.iter().filter_map(finding).collect()
+    let of_client = |certificate: &Certificate| {
+        let cause = format!("{} has expired, so the clients that use it are rejected", certificate.path);
+        let finding = Finding::new(Kind::Later, "expired", cause).on(member).provided("unless no client uses it");
+        Some(sign_again(cluster, member, certificate, certificate.key.as_ref()?, finding))
+    };
+    // `renew` includes those of Quorate and of kubeadm
+    let is_by_hand = !member.setup.is_quorates() && member.setup.launcher.runtime != Runtime::StaticPod;
+    let clients = member.state.expired_clients.iter().filter(|_| is_by_hand).filter_map(of_client);
+    member.state.certificates.iter().filter_map(finding).chain(clients).collect()
 }

@@ -109,7 +109,10 @@ fn compaction(cluster: &Cluster) -> Option<Finding> {
         .map(|_| ("auto-compaction-mode", "periodic".to_owned()));
     let settings: Vec<_> =
         [("auto-compaction-retention", "24h".to_owned())].into_iter().chain(mode).collect();
-    Some(set_everywhere(cluster, finding, &settings))
+    // this cure follows that of a full store, so a restart is an outage again
+    let mut cured = cluster.clone();
+    cured.facts.cluster.no_space = false;
+    Some(set_everywhere(&cured, finding, &settings))
 }
 
 fn timer(cluster: &Cluster) -> Option<Finding> {

@@ -146,6 +146,7 @@ fn is_explained(cluster: &Cluster, reason: &Reason, acute: &[&Finding]) -> bool 
         | Reason::Cut(_)
         | Reason::TooFewVisible => !acute.is_empty(),
         Reason::Corrupt(_) => acute.iter().any(|it| it.code == "data-differs"),
+        Reason::Stopped { host, .. } if has_former_data(cluster, host) => false,
         Reason::Stopped { host, .. } | Reason::Hazard { host, .. } => cluster.member(host).is_some(),
         Reason::OnlyStopped(hosts) => hosts.iter().all(|it| cluster.member(it).is_some()),
         Reason::Unexamined(hosts) => {
@@ -158,6 +159,12 @@ fn is_explained(cluster: &Cluster, reason: &Reason, acute: &[&Finding]) -> bool 
         | Reason::KeepsFiles(_) => true,
         _ => false,
     }
+}
+
+/// Whether a member that was added cannot join, because its host has the data of another one.
+fn has_former_data(cluster: &Cluster, host: &str) -> bool {
+    cluster.entry(host).is_some_and(|entry| !entry.served)
+        && cluster.member(host).is_some_and(|member| !super::start::has_usable_data(cluster, member))
 }
 
 fn about(host: &str, code: &'static str, cause: &str) -> Finding {
@@ -183,6 +190,12 @@ fn needs_new_member(cluster: &Cluster, problem: &Problem) -> Option<Finding> {
         Reason::ForeignData { host, .. } => {
             (host, "other-cluster", "its data belongs to another cluster", Some("if that data is not needed"))
         }
+        Reason::Stopped { host, .. } if has_former_data(cluster, host) => (
+            host,
+            "removed",
+            "it was added again, but has started as a former member: with old data, or with initial-cluster-state new",
+            None,
+        ),
         Reason::NotMember(host) if cluster.member(host)?.setup.stored.is_some() => (
             host,
             "removed",
@@ -203,7 +216,7 @@ fn needs_new_member(cluster: &Cluster, problem: &Problem) -> Option<Finding> {
         cluster.manages(host) || !matches!(advice.cure, Cure::Request(Request::Remove { .. }))
     });
     // the planner's advice for a host without a member speaks of an inventory
-    let is_advised = is_advised && !(cluster.project.is_missing && code == "removed");
+    let is_advised = is_advised && !(cluster.project.is_missing && matches!(*problem.reason, Reason::NotMember(_)));
     Some(if is_advised { advised(cluster, problem, finding) } else { replace(cluster, host, finding) })
 }
 
@@ -227,6 +240,7 @@ fn other_problem(cluster: &Cluster, problem: &Problem) -> Option<Finding> {
         Reason::MajorityLost { .. } | Reason::NothingLeft(_) => {
             plain(Kind::Down, "majority-lost").shown_by(data)
         }
+        Reason::NeverStarted(_) => plain(Kind::Down, "majority-lost"),
         Reason::TwoClusters(_) => plain(Kind::Down, "two-clusters").shown_by(data),
         Reason::NoAnswer(hosts) => {
             let why = cluster.unexamined.iter().map(|Unexamined { host, why, .. }| format!("{host}: {why}"));

@@ -53,13 +53,14 @@ impl Obstacle {
 type Rule = fn(&Cluster, &Member) -> Option<Obstacle>;
 
 /// In the order in which a start meets them.
-const RULES: [Rule; 17] = [
+const RULES: [Rule; 18] = [
     unmounted,
     masked,
     program,
     configuration,
     refused_flag,
     refused_variable,
+    refused_in_file,
     conflict,
     timing,
     other_directory,
@@ -74,8 +75,7 @@ const RULES: [Rule; 17] = [
 ];
 
 /// Parts of errors whose causes the rules would find if they still existed.
-const CHECKED: [&str; 7] =
-    ["permission denied", "no space", "bind:", "no such file", "read-only", "flag", "tls:"];
+const CHECKED: [&str; 5] = ["permission denied", "no space", "bind:", "no such file", "read-only"];
 
 pub(super) fn obstacles(cluster: &Cluster, member: &Member) -> Vec<Finding> {
     let all: Vec<Obstacle> = RULES.iter().filter_map(|rule| rule(cluster, member)).collect();
@@ -168,12 +168,14 @@ fn stopped(cluster: &Cluster, member: &Member) -> Finding {
         (Some(error), _)
             if is_looping
                 || !CHECKED.iter().any(|it| error.text.contains(it))
+                    && !(member.state.edited.is_some() && is_edited_since_error(member))
                     && setup.launcher.runtime != Runtime::StaticPod =>
         {
             let cause = format!("etcd ends with an error: {}", error.text);
             let finding = Finding::new(Kind::Down, "exits", cause)
                 .on(member)
-                .shown_by(launcher_evidence(member).skip(1));
+                .shown_by(launcher_evidence(member).skip(1))
+                .shown_by(setup.sources().iter().map(|path| format!("it has settings in {path}")));
             return finding.look(member, "to read the rest of its log", setup.show_log());
         }
         (_, Runtime::StaticPod) if setup.property("kubelet") != "active" => {
@@ -346,6 +348,34 @@ fn refused_variable(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
         .set_outside_file(&name, None)
         .filter(|_| !name.contains("url") && !name.contains("cluster"));
     Some(obstacle.provided("to use the default instead; or correct the value there").fixed_by(fix))
+}
+
+/// A configuration file that is valid YAML, but has a value of the wrong type, or lacks one.
+fn refused_in_file(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
+    let (setup, error) = (&member.setup, &member.last_error().filter(|_| cluster.is_down(member))?.text);
+    let path = &setup.configuration.as_ref()?.path;
+    if error.contains("unsupported compaction mode") && setup.lacks_compaction_mode() {
+        let cause = format!("{path} has auto-compaction-retention without auto-compaction-mode");
+        return Some(Obstacle::new("configuration", cause).fixed_by(setup.set("auto-compaction-mode", Some("periodic"))));
+    }
+    let (field, kind) = error.split_once("into Go struct field ")?.1.split_once(" of type ")?;
+    let name = field.rsplit('.').next().filter(|_| !is_edited_since_error(member))?;
+    let is_plain = |value: &&str| ["true", "false"].contains(value) || value.parse::<u64>().is_ok();
+    let (expected, value) = match setup.next(name) {
+        value if kind.starts_with("string") => ("one text in quotes", value.map(|value| format!("\"{value}\""))),
+        value => ("a number or a boolean, without quotes", value.filter(is_plain).map(str::to_owned)),
+    };
+    // a setting in a section has another line than one at the top
+    let is_at_top = !field.contains("security") && !field.contains("Security");
+    let fix = value.filter(|_| is_at_top).and_then(|value| setup.set(name, Some(&value)));
+    let obstacle = Obstacle::new("configuration", format!("{name} in {path} has to be {expected}"));
+    Some(obstacle.fixed_by(fix).or_look("correct it; to find its line", format!("grep -n {} {}", word(name), word(path))))
+}
+
+/// Whether its settings, certificates or program may have changed since it has ended with an error.
+fn is_edited_since_error(member: &Member) -> bool {
+    let ages = member.state.edited.zip(member.last_error().and_then(|error| error.age));
+    ages.is_none_or(|(edited, ended)| edited < ended)
 }
 
 /// etcd refuses a setting that is both a flag and a variable.

@@ -100,7 +100,7 @@ impl Setup {
         let Some(configuration) = &self.configuration else { return self.edit_outside_file(name, value) };
         // etcd refuses a number here
         let quoted =
-            value.filter(|_| name == "auto-compaction-retention").map(|value| format!("\"{value}\""));
+            value.filter(|value| name == "auto-compaction-retention" && !value.starts_with('"')).map(|value| format!("\"{value}\""));
         let value = quoted.as_deref().or(value);
         let is_set = configuration.text.lines().any(|line| line.starts_with(&format!("{name}:")));
         let script = match value {

@@ -286,6 +286,9 @@ impl State<'_> {
     /// The remaining steps until the host has its member.
     pub(super) fn push_arrival(&mut self, name: &str) -> Planned {
         let Some(host) = self.host(name).cloned() else { return Ok(()) };
+        if host.data == Data::Foreign && host.has_process() {
+            self.push(Step::StopOtherCluster(host.name()));
+        }
         if host.data != Data::Own && (host.data != Data::Missing || host.has_process()) {
             self.push(Step::MoveAside(host.name()));
         }
