@@ -132,7 +132,8 @@ impl FoundMember {
             });
         // a loopback URL names no host, and neither does an added member that has cost the quorum by never starting
         let started = all.iter().filter(|member| !member.name.is_empty()).count();
-        let is_stuck = !best.listed.is_empty() && started * 2 <= all.iter().filter(|member| !member.learner).count();
+        let is_stuck =
+            !best.listed.is_empty() && started * 2 <= all.iter().filter(|member| !member.learner).count();
         all.retain(|member| {
             let is_local = is_loopback(&Endpoint::new(Scheme::Http, &member.address, 1));
             member.seen.is_ok() || !(is_local || is_stuck && member.name.is_empty())

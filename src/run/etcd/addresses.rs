@@ -71,11 +71,15 @@ impl Rewrite {
             rewrite.stops.extend((!facts.cluster.commits()).then(|| own.host.clone()));
             for certificate in &member.certificates {
                 let has = |address: &str| {
-                    certificate.names.iter().any(|name| name.split_once(':').is_some_and(|(_, name)| name.eq_ignore_ascii_case(address)))
+                    certificate.names.iter().any(|name| {
+                        name.split_once(':').is_some_and(|(_, name)| name.eq_ignore_ascii_case(address))
+                    })
                 };
-                let lacking: Vec<&NewAddress> = moved.iter().filter(|one| has(&one.old) && !has(&one.new)).collect();
+                let lacking: Vec<&NewAddress> =
+                    moved.iter().filter(|one| has(&one.old) && !has(&one.new)).collect();
                 if lacking.contains(&own) && !rewrite.changes(&own.host, &certificate.path) {
-                    let signed = sign(context, &cluster.pki.ca, &members, own, &lacking, &certificate.path).await;
+                    let signed =
+                        sign(context, &cluster.pki.ca, &members, own, &lacking, &certificate.path).await;
                     rewrite.add_certificate(&members, certificate, &lacking, &signed.map_err(failed)?);
                 }
             }
@@ -90,14 +94,23 @@ impl Rewrite {
     }
 
     /// Hosts that share a certificate go on sharing it, since their installer may copy it from one to the others.
-    fn add_certificate(&mut self, members: &[Member], old: &Certificate, added: &[&NewAddress], signed: &str) {
+    fn add_certificate(
+        &mut self,
+        members: &[Member],
+        old: &Certificate,
+        added: &[&NewAddress],
+        signed: &str,
+    ) {
         let added = added.iter().map(|one| one.new.as_str()).collect::<Vec<_>>().join(", ");
         let lines = signed.trim().replace('\n', "\\\n");
         let script = format!("0,/END CERTIFICATE/{{\n/BEGIN CERTIFICATE/,/END CERTIFICATE/c\\\n{lines}\n}}");
-        let is_same = |other: &Certificate| (&other.path, &other.keys, &other.names) == (&old.path, &old.keys, &old.names);
+        let is_same = |other: &Certificate| {
+            (&other.path, &other.keys, &other.names) == (&old.path, &old.keys, &old.names)
+        };
         for member in members.iter().filter(|member| member.certificates.iter().any(is_same)) {
             let (host, path) = (member.found.host.name.clone(), old.path.clone());
-            self.notes.push(format!("{host}: {path} is signed again with {added}; its key and its expiry stay"));
+            self.notes
+                .push(format!("{host}: {path} is signed again with {added}; its key and its expiry stay"));
             self.edits.push((host, Edit { path, script: script.clone() }));
         }
     }
@@ -236,8 +249,8 @@ async fn sign(
     let request = |ca: &str, key: &str| {
         let mut addresses = Dict::new();
         for one in added {
- addresses.insert(one.old.as_str(), one.new.as_str());
-}
+            addresses.insert(one.old.as_str(), one.new.as_str());
+        }
         job(
             "etcd_certificate",
             dict! {"content" => &content, "ca" => ca, "ca_key" => key, "days" => 0_i64, "addresses" => addresses},

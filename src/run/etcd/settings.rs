@@ -121,7 +121,8 @@ async fn change(
     }
     check_together(&setup, settings)?;
     let sets = |name: &str| settings.iter().any(|setting| setting.name == name);
-    let needs_mode = sets("auto-compaction-retention") && !sets("auto-compaction-mode") && setup.lacks_compaction_mode();
+    let needs_mode =
+        sets("auto-compaction-retention") && !sets("auto-compaction-mode") && setup.lacks_compaction_mode();
     let mode = needs_mode.then(|| Setting { name: "auto-compaction-mode", value: "periodic".to_owned() });
     let settings: Vec<Setting> = mode.into_iter().chain(settings.iter().cloned()).collect();
     let mut change = Change::default();

@@ -77,8 +77,10 @@ fn files_beside(known: &[Args]) -> Vec<PathBuf> {
 /// The certificates of clients beside these that have expired within a month, and have their key but no successor there.
 pub(super) fn expired_clients(known: &[Args]) -> Json {
     let (files, now) = (files_beside(known), times::now());
-    let roots: Vec<Certificate> = known.iter().filter_map(|it| it.nonempty("ca")).flat_map(|ca| load(Path::new(ca))).collect();
-    let all: Vec<(&PathBuf, Certificate)> = files.iter().filter_map(|path| Some((path, load(path).into_iter().next()?))).collect();
+    let roots: Vec<Certificate> =
+        known.iter().filter_map(|it| it.nonempty("ca")).flat_map(|ca| load(Path::new(ca))).collect();
+    let all: Vec<(&PathBuf, Certificate)> =
+        files.iter().filter_map(|path| Some((path, load(path).into_iter().next()?))).collect();
     let is_in_use = |(path, certificate): &&(&PathBuf, Certificate)| {
         certificate.not_after > now || known.iter().any(|it| Path::new(it.text("path")) == *path)
     };

@@ -83,7 +83,8 @@ fn refusal(path: &Path, writes: bool) -> Option<(PathBuf, bool, PathBuf, Errno)>
 
 /// When the last of these files was changed, in seconds since 1970.
 pub(super) fn last_change(paths: &[String]) -> Option<f64> {
-    let files = paths.iter().filter_map(|path| std::fs::metadata(path).ok()).filter(std::fs::Metadata::is_file);
+    let files =
+        paths.iter().filter_map(|path| std::fs::metadata(path).ok()).filter(std::fs::Metadata::is_file);
     files.map(|file| file.ctime() as f64 + file.ctime_nsec() as f64 / 1e9).reduce(f64::max)
 }
 

@@ -46,11 +46,14 @@ fn own_problem(cluster: &Cluster, member: &Member, certificate: &Certificate) ->
         let mut obstacle = new(format!("the key {key} does not belong to {path}"));
         let Some(right) = &certificate.found_key else { return Some(obstacle) };
         obstacle = obstacle.shown_by(format!("{right} has its key"));
-        let needs_file = |other: &Certificate| other.path == *key || other.key.as_ref() == Some(key) && other.key_matches == Some(true);
+        let needs_file = |other: &Certificate| {
+            other.path == *key || other.key.as_ref() == Some(key) && other.key_matches == Some(true)
+        };
         if !member.state.certificates.iter().any(needs_file) {
             return Some(obstacle.fixed_by(vec![format!("cp --backup {} {}", word(right), word(key))]));
         }
-        let [_, name, _] = TLS.iter().find(|[cert, name, _]| is(cert) && setup.path(name).as_ref() == Some(key))?;
+        let [_, name, _] =
+            TLS.iter().find(|[cert, name, _]| is(cert) && setup.path(name).as_ref() == Some(key))?;
         let source = setup.source(name).filter(|_| setup.next(name) == Some(key));
         let fix = source.filter(|_| setup.configuration.is_none()).and_then(|_| setup.set(name, Some(right)));
         let purpose = format!("set {name} to {right}; to find its line");
@@ -153,7 +156,13 @@ fn renew(cluster: &Cluster, member: &Member, certificate: &Certificate, finding:
 }
 
 /// Adds the commands that give a certificate new dates, with the same names, usages and key. They need OpenSSL 3.
-fn sign_again(cluster: &Cluster, member: &Member, certificate: &Certificate, key: &str, finding: Finding) -> Finding {
+fn sign_again(
+    cluster: &Cluster,
+    member: &Member,
+    certificate: &Certificate,
+    key: &str,
+    finding: Finding,
+) -> Finding {
     let (setup, path) = (&member.setup, &certificate.path);
     let sign = |ca: &str, key: &str| {
         format!(
@@ -211,7 +220,8 @@ pub(super) fn expiring(cluster: &Cluster, member: &Member, limits: &Limits) -> V
     };
     let of_client = |certificate: &Certificate| {
         let cause = format!("{} has expired, so the clients that use it are rejected", certificate.path);
-        let finding = Finding::new(Kind::Later, "expired", cause).on(member).provided("unless no client uses it");
+        let finding =
+            Finding::new(Kind::Later, "expired", cause).on(member).provided("unless no client uses it");
         Some(sign_again(cluster, member, certificate, certificate.key.as_ref()?, finding))
     };
     // `renew` includes those of Quorate and of kubeadm

@@ -216,7 +216,8 @@ fn needs_new_member(cluster: &Cluster, problem: &Problem) -> Option<Finding> {
         cluster.manages(host) || !matches!(advice.cure, Cure::Request(Request::Remove { .. }))
     });
     // the planner's advice for a host without a member speaks of an inventory
-    let is_advised = is_advised && !(cluster.project.is_missing && matches!(*problem.reason, Reason::NotMember(_)));
+    let is_advised =
+        is_advised && !(cluster.project.is_missing && matches!(*problem.reason, Reason::NotMember(_)));
     Some(if is_advised { advised(cluster, problem, finding) } else { replace(cluster, host, finding) })
 }
 

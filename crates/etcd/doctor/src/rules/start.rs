@@ -356,20 +356,29 @@ fn refused_in_file(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     let path = &setup.configuration.as_ref()?.path;
     if error.contains("unsupported compaction mode") && setup.lacks_compaction_mode() {
         let cause = format!("{path} has auto-compaction-retention without auto-compaction-mode");
-        return Some(Obstacle::new("configuration", cause).fixed_by(setup.set("auto-compaction-mode", Some("periodic"))));
+        return Some(
+            Obstacle::new("configuration", cause)
+                .fixed_by(setup.set("auto-compaction-mode", Some("periodic"))),
+        );
     }
     let (field, kind) = error.split_once("into Go struct field ")?.1.split_once(" of type ")?;
     let name = field.rsplit('.').next().filter(|_| !is_edited_since_error(member))?;
     let is_plain = |value: &&str| ["true", "false"].contains(value) || value.parse::<u64>().is_ok();
     let (expected, value) = match setup.next(name) {
-        value if kind.starts_with("string") => ("one text in quotes", value.map(|value| format!("\"{value}\""))),
+        value if kind.starts_with("string") => {
+            ("one text in quotes", value.map(|value| format!("\"{value}\"")))
+        }
         value => ("a number or a boolean, without quotes", value.filter(is_plain).map(str::to_owned)),
     };
     // a setting in a section has another line than one at the top
     let is_at_top = !field.contains("security") && !field.contains("Security");
     let fix = value.filter(|_| is_at_top).and_then(|value| setup.set(name, Some(&value)));
     let obstacle = Obstacle::new("configuration", format!("{name} in {path} has to be {expected}"));
-    Some(obstacle.fixed_by(fix).or_look("correct it; to find its line", format!("grep -n {} {}", word(name), word(path))))
+    Some(
+        obstacle
+            .fixed_by(fix)
+            .or_look("correct it; to find its line", format!("grep -n {} {}", word(name), word(path))),
+    )
 }
 
 /// Whether its settings, certificates or program may have changed since it has ended with an error.

@@ -99,8 +99,9 @@ impl Setup {
     pub fn edit(&self, name: &str, value: Option<&str>) -> Option<Edit> {
         let Some(configuration) = &self.configuration else { return self.edit_outside_file(name, value) };
         // etcd refuses a number here
-        let quoted =
-            value.filter(|value| name == "auto-compaction-retention" && !value.starts_with('"')).map(|value| format!("\"{value}\""));
+        let quoted = value
+            .filter(|value| name == "auto-compaction-retention" && !value.starts_with('"'))
+            .map(|value| format!("\"{value}\""));
         let value = quoted.as_deref().or(value);
         let is_set = configuration.text.lines().any(|line| line.starts_with(&format!("{name}:")));
         let script = match value {
