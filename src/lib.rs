@@ -6,6 +6,7 @@
 
 pub mod cli;
 mod compile;
+pub mod etcd;
 pub mod forecast;
 mod heap;
 pub mod journal;

@@ -153,29 +153,30 @@ const ORDER: [(&str, &[&str]); 2] = [
 fn modules_use_only_what_is_below_them() {
     let mut wrong = Vec::new();
     for (folder, order) in ORDER {
-        let level = |name: &str| order.iter().position(|module| *module == name);
-        let mut seen = BTreeSet::new();
-        for entry in std::fs::read_dir(root().join(folder)).expect("the sources").flatten() {
-            let path = entry.path();
-            let name = path.file_stem().expect("a name").to_string_lossy().into_owned();
-            if matches!(name.as_str(), "lib" | "main") {
+        let level = |path: &str| {
+            let mut parts =
+                path.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').filter(|part| !part.is_empty());
+            // the engine and etcd's half call each other, on the level of a run and on that of the commands
+            let name = match (parts.next()?, parts.next()) {
+                ("etcd", Some("cli")) => "cli",
+                ("etcd", _) => "run",
+                (name, _) => name,
+            };
+            order.iter().position(|module| *module == name)
+        };
+        let (mut seen, mut files) = (BTreeSet::new(), Vec::new());
+        rust_files(&root().join(folder), &mut files);
+        for path in files {
+            let name =
+                path.strip_prefix(root().join(folder)).expect("below the folder").display().to_string();
+            if matches!(name.as_str(), "lib.rs" | "main.rs") {
                 continue;
             }
             let own = level(&name).unwrap_or_else(|| panic!("{folder}/{name} has no place in ORDER"));
-            seen.insert(name.clone());
-            let mut text = String::new();
-            if path.is_dir() {
-                product(&path, &mut text);
-            } else {
-                text = product_of(&path);
-            }
-            for used in text.split("crate::").skip(1) {
-                let word: String =
-                    used.chars().take_while(|c| c.is_ascii_alphanumeric() || *c == '_').collect();
-                if level(&word).is_some_and(|other| other > own) {
-                    let line = used.lines().next().unwrap_or_default();
-                    wrong.push(format!("{folder}/{name} uses {word}: crate::{line}"));
-                }
+            seen.insert(own);
+            for used in product_of(&path).split("crate::").skip(1).filter(|used| level(used) > Some(own)) {
+                wrong
+                    .push(format!("{folder}/{name} uses crate::{}", used.lines().next().unwrap_or_default()));
             }
         }
         assert_eq!(seen.len(), order.len(), "ORDER names a module of {folder} that is not there");
@@ -183,18 +184,18 @@ fn modules_use_only_what_is_below_them() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// The sources below a folder without their tests.
-fn product(dir: &Path, all: &mut String) {
+fn rust_files(dir: &Path, all: &mut Vec<std::path::PathBuf>) {
     for entry in std::fs::read_dir(dir).expect("a folder of the sources").flatten() {
         let path = entry.path();
         match path.is_dir() {
-            true => product(&path, all),
-            false if path.extension().is_some_and(|ext| ext == "rs") => all.push_str(&product_of(&path)),
+            true => rust_files(&path, all),
+            false if path.extension().is_some_and(|ext| ext == "rs") => all.push(path),
             false => {}
         }
     }
 }
 
+/// A source file without its tests.
 fn product_of(path: &Path) -> String {
     let name = path.file_name().expect("a name").to_string_lossy();
     if name.contains("tests") {

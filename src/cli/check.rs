@@ -67,7 +67,7 @@ struct Args {
     vault_password_file: Vec<String>,
 }
 
-pub(super) fn command() -> clap::Command {
+pub(crate) fn command() -> clap::Command {
     <Args as clap::CommandFactory>::command()
 }
 
@@ -537,7 +537,7 @@ fn merged(diags: &[Diag]) -> Vec<Diag> {
 }
 
 /// `1 host`, `2 hosts`.
-pub(super) fn count(number: usize, what: &str) -> String {
+pub(crate) fn count(number: usize, what: &str) -> String {
     format!("{number} {what}{}", if number == 1 { "" } else { "s" })
 }
 

@@ -214,7 +214,7 @@ fn load(
 }
 
 /// The error of a command that needs hosts, if no inventory was given at all.
-pub(super) fn without_inventory(project: &Project) -> Option<String> {
+pub(crate) fn without_inventory(project: &Project) -> Option<String> {
     if !project.shared.options.sources.is_empty() {
         return None;
     }
@@ -411,7 +411,7 @@ fn print_config_file(project: &Project) {
 
 /// The output of `--version` of Ansible's programs, without the lines about Python. Roles read the version of Jinja2,
 /// so it has the one whose language the template engine implements.
-pub(super) fn about(name: &str, settings: &Settings) -> String {
+pub(crate) fn about(name: &str, settings: &Settings) -> String {
     let file =
         settings.config_file.as_ref().map_or_else(|| "None".to_owned(), |file| file.display().to_string());
     let modules = settings.paths("DEFAULT_MODULE_PATH");
@@ -470,7 +470,7 @@ fn new_run(project: &Project, reader: Box<dyn FnMut(Event) + Send>) -> Arc<Run> 
         forecast: std::sync::OnceLock::new(),
         probe: std::sync::OnceLock::new(),
         saved_plan: std::sync::OnceLock::new(),
-        operations: crate::run::etcd::Operations::default(),
+        operations: crate::etcd::Operations::default(),
         switches: crate::run::actions::rollback::RollbackBlocks::default(),
         summary: crate::run::summary::RunSummary::default(),
         events: Mutex::new(reader),

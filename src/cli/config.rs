@@ -121,7 +121,7 @@ enum ValidateFormat {
     Env,
 }
 
-pub(super) fn command() -> clap::Command {
+pub(crate) fn command() -> clap::Command {
     <Args as clap::CommandFactory>::command()
 }
 

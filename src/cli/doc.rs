@@ -181,7 +181,7 @@ fn style() -> JsonStyle {
 pub(super) fn modules() -> Vec<&'static Spec> {
     let helper = quorate_agent::modules::MODULES.iter().map(|module| module.spec());
     let mut all: Vec<&'static Spec> = helper.collect();
-    let own = actions::ACTIONS.iter().chain(crate::run::actions::etcd::SPECS);
+    let own = actions::ACTIONS.iter().chain(crate::etcd::actions::SPECS);
     let own = own.filter(|spec| all.iter().all(|known| known.name != spec.name));
     let own: Vec<&'static Spec> = own.collect();
     all.extend(own);

@@ -55,7 +55,7 @@ struct Args {
     shape: CommonArgs,
 }
 
-pub(super) fn command() -> clap::Command {
+pub(crate) fn command() -> clap::Command {
     super::hide_options(<Args as clap::CommandFactory>::command(), &super::RUN_OPTIONS)
 }
 

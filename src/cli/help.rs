@@ -79,7 +79,7 @@ pub(super) const COMMANDS: &[&str] = &[
 ];
 
 /// Runs the command and returns its exit status.
-pub(super) fn main(args: &[String]) -> u8 {
+pub(crate) fn main(args: &[String]) -> u8 {
     let Some(word) = args.first() else {
         display::out(HELP);
         return status::DONE;
@@ -95,7 +95,8 @@ pub(super) fn main(args: &[String]) -> u8 {
     }
     let mut words = args.to_vec();
     words.push("--help".into());
-    let is_command = COMMANDS.iter().copied().chain(super::operations::names()).any(|name| name == word);
+    let is_command =
+        COMMANDS.iter().copied().chain(crate::etcd::cli::operations::names()).any(|name| name == word);
     if is_command && !matches!(word.as_str(), "help" | "version") {
         return super::command(&words);
     }

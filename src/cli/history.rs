@@ -59,12 +59,12 @@ enum HistoryAction {
     },
 }
 
-pub(super) fn command() -> clap::Command {
+pub(crate) fn command() -> clap::Command {
     <Args as clap::CommandFactory>::command()
 }
 
 /// Runs the command and returns its exit status.
-pub(super) fn main(args: &[String]) -> u8 {
+pub(crate) fn main(args: &[String]) -> u8 {
     // `quorate history 7f3a` shows that run
     let is_run =
         |word: &String| word == "last" || word.len() == 4 && word.bytes().all(|b| b.is_ascii_hexdigit());
@@ -328,7 +328,7 @@ fn is_pause(run: &RecordedRun, entry: &RecordedResult) -> bool {
 }
 
 /// `1 result is kept`, `2 results are kept`.
-pub(super) fn kept(count: usize) -> String {
+pub(crate) fn kept(count: usize) -> String {
     if count == 1 { "1 result is kept".into() } else { format!("{count} results are kept") }
 }
 

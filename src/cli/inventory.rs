@@ -89,7 +89,7 @@ struct Args {
     version: bool,
 }
 
-pub(super) fn command() -> clap::Command {
+pub(crate) fn command() -> clap::Command {
     <Args as clap::CommandFactory>::command()
 }
 

@@ -165,7 +165,7 @@ impl TargetArgs {
     }
 }
 
-pub(super) fn command() -> clap::Command {
+pub(crate) fn command() -> clap::Command {
     <Args as clap::CommandFactory>::command()
 }
 

@@ -1,45 +1,33 @@
 //! The commands, one file each. Here: exit statuses, the parsing of arguments, and the choice of the command.
 
 pub mod adhoc;
-mod backups;
-mod check;
-mod clusters;
+pub(crate) mod check;
 pub mod common;
 mod completions;
 mod config;
 mod doc;
-mod doctor;
-mod du;
-mod error;
-mod etcdctl;
+pub(crate) mod error;
 mod explain;
 mod fleet;
 mod galaxy;
 mod graph;
 mod help;
 mod history;
-mod host_script;
-mod hosted;
-mod import;
-mod init;
 pub mod inventory;
 pub mod lab;
 mod lsp;
 mod man;
-mod operations;
-mod overview;
-mod plan;
+pub(crate) mod plan;
 pub mod play;
-mod project;
+pub(crate) mod project;
 mod schema;
-mod short;
-mod store;
+pub(crate) mod short;
 mod suggestions;
-mod undo;
-mod units;
+pub(crate) mod units;
 mod unknown_names;
 mod vault;
 
+use crate::etcd::cli::{backups, doctor, du, etcdctl, hosted, import, init, operations, overview, undo};
 use crate::settings::Settings;
 use error::CommandError;
 use std::process::ExitCode;
@@ -86,7 +74,7 @@ fn usage(error: &clap::Error, ansible: bool) -> u8 {
 }
 
 /// Options of runs that read-only commands accept and hide, so that the command line of a run works for them, too.
-const RUN_OPTIONS: [&str; 17] = [
+pub(crate) const RUN_OPTIONS: [&str; 17] = [
     "check",
     "diff",
     "report",
@@ -107,12 +95,12 @@ const RUN_OPTIONS: [&str; 17] = [
 ];
 
 /// Hides options from the help of a command.
-fn hide_options(command: clap::Command, options: &[&str]) -> clap::Command {
+pub(crate) fn hide_options(command: clap::Command, options: &[&str]) -> clap::Command {
     options.iter().fold(command, |command, id| command.mut_arg(*id, |arg| arg.hide(true)))
 }
 
 /// As [`parsed`], with a changed definition of the command. If one of the `refused` options is set, prints an error.
-fn parsed_with<A: clap::FromArgMatches>(
+pub(crate) fn parsed_with<A: clap::FromArgMatches>(
     command: clap::Command,
     args: &[String],
     refused: &[&str],
@@ -127,19 +115,22 @@ fn parsed_with<A: clap::FromArgMatches>(
 }
 
 /// Parses the arguments of a read-only command. Options that make a run write files are refused.
-fn parsed_read_only<A: clap::FromArgMatches>(command: clap::Command, args: &[String]) -> Result<A, u8> {
+pub(crate) fn parsed_read_only<A: clap::FromArgMatches>(
+    command: clap::Command,
+    args: &[String],
+) -> Result<A, u8> {
     parsed_with(command, args, &["report", "events", "junit"])
 }
 
 /// Parses the arguments of a command. If there is nothing to run, because they are wrong or ask for help, prints the
 /// message and returns the exit status.
-fn parsed<A: clap::Parser>(name: &str, args: &[String], ansible: bool) -> Result<A, u8> {
+pub(crate) fn parsed<A: clap::Parser>(name: &str, args: &[String], ansible: bool) -> Result<A, u8> {
     let matches = parse_words(A::command(), name, args, ansible)?;
     A::from_arg_matches(&matches).map_err(|error| usage(&error, ansible))
 }
 
 /// Parses a command line. Names of options may be shortened.
-fn parse_words(
+pub(crate) fn parse_words(
     command: clap::Command,
     name: &str,
     args: &[String],
@@ -161,7 +152,7 @@ fn parse_words(
 }
 
 /// The result of a successful command: an exit status, a text to print, or nothing.
-trait CommandResult {
+pub(crate) trait CommandResult {
     /// Prints the text, if there is one, and returns the exit status.
     fn status(self) -> u8;
 }
@@ -186,7 +177,7 @@ impl CommandResult for String {
 }
 
 /// Prints the result or the error of a command, and returns its exit status.
-fn finish(done: Result<impl CommandResult, CommandError>, ansible: bool) -> u8 {
+pub(crate) fn finish(done: Result<impl CommandResult, CommandError>, ansible: bool) -> u8 {
     match done {
         Ok(done) => done.status(),
         Err(cannot) => cannot.report(ansible),
@@ -194,7 +185,10 @@ fn finish(done: Result<impl CommandResult, CommandError>, ansible: bool) -> u8 {
 }
 
 /// Runs one of Quorate's own commands, unless parsing its arguments has failed, and returns its exit status.
-fn run<A, D: CommandResult>(args: Result<A, u8>, act: impl FnOnce(A) -> Result<D, CommandError>) -> u8 {
+pub(crate) fn run<A, D: CommandResult>(
+    args: Result<A, u8>,
+    act: impl FnOnce(A) -> Result<D, CommandError>,
+) -> u8 {
     match args {
         Ok(args) => finish(act(args), false),
         Err(status) => status,
@@ -360,7 +354,7 @@ fn errno(error: &std::io::Error, path: Option<&std::path::Path>) -> String {
 }
 
 /// The definition of every command, for the reference, manual pages and completions.
-fn commands() -> Vec<(&'static str, clap::Command)> {
+pub(crate) fn commands() -> Vec<(&'static str, clap::Command)> {
     // the text must not depend on the width of the terminal
     let all = vec![
         ("play", play::command()),

@@ -63,7 +63,7 @@ struct Args {
     shape: CommonArgs,
 }
 
-pub(super) fn command() -> clap::Command {
+pub(crate) fn command() -> clap::Command {
     super::hide_options(<Args as clap::CommandFactory>::command(), &["check", "diff", "plain"])
 }
 
@@ -187,9 +187,9 @@ fn is_shipped(playbooks: &[String]) -> bool {
 /// The results of a run in check mode.
 pub(super) struct DryRun {
     pub(super) recording: common::Recording,
-    pub(super) items: Vec<(PlanItem, Vec<PlannedCall>)>,
+    pub(crate) items: Vec<(PlanItem, Vec<PlannedCall>)>,
     /// The exit status that the run would have.
-    pub(super) status: u8,
+    pub(crate) status: u8,
     /// The lines of the quorum forecast.
     quorum: Vec<String>,
     summary: Summary,
@@ -238,7 +238,7 @@ pub(super) fn dry_run(
             let plan =
                 Planned { playbooks, is_shipped: is_shipped(&paths), items: &items, forecast: &forecast };
             for (cluster, now) in super::play::closing::observe(project, &run).await {
-                summary.add_cluster(&super::clusters::context(&run), &cluster, &now, &plan);
+                summary.add_cluster(&crate::etcd::cli::clusters::context(&run), &cluster, &now, &plan);
             }
         }
         run.pool.close().await;
@@ -456,7 +456,7 @@ fn mask(value: &mut serde_json::Value) {
 }
 
 /// The failures of a run in check mode, with the places of the tasks.
-pub(super) fn failures(run: &RunRecord) -> String {
+pub(crate) fn failures(run: &RunRecord) -> String {
     let tasks = run.plays.iter().flat_map(|play| &play.tasks);
     let cells = tasks.flat_map(|(_, task)| task.hosts.iter().map(move |(host, cell)| (task, host, cell)));
     cells

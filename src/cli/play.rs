@@ -90,7 +90,7 @@ pub(super) struct PlayArgs {
     is_operation: bool,
 }
 
-pub(super) fn command() -> clap::Command {
+pub(crate) fn command() -> clap::Command {
     <PlayArgs as clap::CommandFactory>::command()
 }
 
@@ -111,7 +111,7 @@ pub fn main(args: &[String], ansible: bool) -> u8 {
 /// play`, `typed` is what the user typed. Some playbooks only show what they would do until a variable confirms it. At
 /// a terminal, the user can confirm it here. Otherwise, prints the command that confirms it, and returns
 /// [`status::CHANGES_PENDING`].
-pub(super) fn operation(words: &[String], typed: &[String]) -> u8 {
+pub(crate) fn operation(words: &[String], typed: &[String]) -> u8 {
     use std::io::IsTerminal as _;
     let run = |words: &[String]| {
         let mut args = super::parsed::<PlayArgs>("quorate play", words, false)?;
@@ -141,7 +141,7 @@ pub(super) fn operation(words: &[String], typed: &[String]) -> u8 {
         return status::CHANGES_PENDING;
     }
     for confirm in &args.unconfirmed {
-        let confirmed = super::operations::confirmed(typed, confirm, args.unconfirmed.len() == 1);
+        let confirmed = crate::etcd::cli::operations::confirmed(typed, confirm, args.unconfirmed.len() == 1);
         let command = [vec!["quorate".to_owned()], confirmed].concat();
         display::err(&format!("  {}", quorate_agent::system::shlex::join(&command)));
     }
@@ -507,8 +507,8 @@ fn start_probe(run: &Arc<Run>, runner: &Runner, books: &[Playbook], check: bool)
             }
         }
     }
-    let project = crate::run::guard::cluster::GuardContext { run: run.clone(), play: Arc::default(), step };
-    let Some(probe) = crate::run::probe::ClusterProbes::begin(&project, &hosts) else {
+    let project = crate::etcd::guard::cluster::GuardContext { run: run.clone(), play: Arc::default(), step };
+    let Some(probe) = crate::etcd::probe::ClusterProbes::begin(&project, &hosts) else {
         return Err(CommandError::start(
             "--probe: none of these hosts belongs to an etcd cluster (they have no `etcd_cluster`)",
         ));
@@ -750,7 +750,7 @@ impl Effects {
             }
             _ => {}
         }
-        self.stops_member |= crate::run::guard::takes_away(step.module(), &args);
+        self.stops_member |= crate::etcd::guard::takes_away(step.module(), &args);
     }
 
     fn shown(&self) -> String {

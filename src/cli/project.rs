@@ -5,7 +5,7 @@
 //! Not here: the files in the program (`vars::shipped`).
 
 use super::error::CommandError;
-use super::operations::find_playbook;
+use crate::etcd::cli::operations::find_playbook;
 use crate::vars::shipped;
 use quorate_agent::system::shlex::quote;
 use std::os::unix::fs::MetadataExt as _;
@@ -16,7 +16,7 @@ const LANDMARKS: [&str; 5] = ["ansible.cfg", ".git", "inventories", "playbooks",
 
 /// The folder of the project with these inventories: that of the first one, or up to two above it, as for
 /// `inventories/prod/hosts.yml`. Without an inventory file, it is the working directory.
-pub(super) fn folder(inventories: &[String]) -> PathBuf {
+pub(crate) fn folder(inventories: &[String]) -> PathBuf {
     let Some(first) = inventories.iter().map(Path::new).find(|source| source.exists()) else {
         return crate::whole_folder(Path::new(""));
     };
@@ -28,7 +28,7 @@ pub(super) fn folder(inventories: &[String]) -> PathBuf {
 }
 
 /// Whether a folder has a copy of the playbooks.
-pub(super) fn has_copy(folder: &Path) -> bool {
+pub(crate) fn has_copy(folder: &Path) -> bool {
     find_playbook(folder, "etcd-sync.yml").is_some()
 }
 
@@ -57,8 +57,8 @@ pub(super) fn shipped_playbook(path: &Path) -> Result<Option<PathBuf>, CommandEr
 }
 
 /// The playbook of an operation, as an argument of `quorate play`.
-pub(super) fn operation_playbook(name: &str, inventories: &[String]) -> Result<PathBuf, CommandError> {
-    if super::hosted::has_written(inventories) {
+pub(crate) fn operation_playbook(name: &str, inventories: &[String]) -> Result<PathBuf, CommandError> {
+    if crate::etcd::cli::hosted::has_written(inventories) {
         return Ok(shipped_folder()?.join(name));
     }
     let here = Path::new(".");

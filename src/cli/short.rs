@@ -23,7 +23,7 @@ const NOT_IN_ANSIBLE: [&str; 14] = [
 ];
 
 /// Replaces shortened names of options by the full names. Unknown and ambiguous names stay as they are.
-pub(super) fn expand_options(command: &Command, words: &[String]) -> Vec<String> {
+pub(crate) fn expand_options(command: &Command, words: &[String]) -> Vec<String> {
     let mut full = Vec::with_capacity(words.len());
     let mut commands = vec![command];
     let mut is_value = false;
@@ -69,7 +69,7 @@ fn full_name<'a>(commands: &[&'a Command], typed: &str) -> Option<&'a str> {
 }
 
 /// The options of a command line that `keep` accepts, with their values. Positional arguments are left out.
-pub(super) fn options(command: &Command, words: &[String], keep: impl Fn(&Arg) -> bool) -> Vec<String> {
+pub(crate) fn options(command: &Command, words: &[String], keep: impl Fn(&Arg) -> bool) -> Vec<String> {
     let mut found = Vec::new();
     let mut rest = words.iter().take_while(|word| *word != "--");
     while let Some(word) = rest.next() {

@@ -1,7 +1,7 @@
 //! Short formats of durations and sizes.
 
 /// Formats seconds in the largest unit of which there are at least two: `119 s`, `2 min`, `47 h`, `2 days`.
-pub(super) fn age(seconds: u64) -> String {
+pub(crate) fn age(seconds: u64) -> String {
     match seconds {
         0..120 => format!("{seconds} s"),
         120..7200 => format!("{} min", seconds / 60),
@@ -11,7 +11,7 @@ pub(super) fn age(seconds: u64) -> String {
 }
 
 /// Formats bytes as KiB, MiB or GiB.
-pub(super) fn size(bytes: u64) -> String {
+pub(crate) fn size(bytes: u64) -> String {
     match bytes {
         0..1_048_576 => format!("{} KiB", bytes / 1024),
         1_048_576..1_073_741_824 => format!("{} MiB", bytes / 1_048_576),

@@ -150,7 +150,7 @@ struct EncryptArgs {
     encrypt_vault_id: Option<String>,
 }
 
-pub(super) fn command() -> clap::Command {
+pub(crate) fn command() -> clap::Command {
     <Args as clap::CommandFactory>::command()
 }
 

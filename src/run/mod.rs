@@ -10,13 +10,10 @@ mod batch;
 mod cause;
 mod debugger;
 mod diagnose;
-pub(crate) mod etcd;
-pub mod guard;
 mod includes;
 mod machines;
 mod notify;
 mod outbox;
-pub mod probe;
 mod results;
 mod runner;
 mod schedule;
@@ -24,11 +21,12 @@ pub mod summary;
 pub mod target;
 pub mod task;
 
+pub use crate::etcd::guard::Guard;
 pub use cause::FailureCause;
-pub use guard::Guard;
 pub use runner::{Playbook, Runner};
 
 use crate::connect::Pool;
+use crate::etcd::{self, probe};
 use crate::report::Event;
 use crate::vars::SharedVars;
 use std::sync::Arc;

@@ -27,7 +27,7 @@ pub struct SummaryMessages {
 
 impl RunSummary {
     /// Adds the message of a task if its variable `quorate_summary` is true.
-    pub(super) fn add(&self, scope: &TaskScope, message: &Value) {
+    pub(crate) fn add(&self, scope: &TaskScope, message: &Value) {
         let variable = |name: &str| render::value(scope, &scope.lookup(name)?).ok();
         if variable("quorate_summary").and_then(|wanted| wanted.to_bool_loose()) != Some(true) {
             return;
@@ -57,7 +57,7 @@ impl RunSummary {
     }
 
     /// Whether [`Self::end_with_command`] was called.
-    pub(super) fn ends_with_command(&self) -> bool {
+    pub(crate) fn ends_with_command(&self) -> bool {
         self.has_command.load(Ordering::Relaxed)
     }
 

@@ -6,10 +6,10 @@
 //! **Invariant:** "no keys" is said only of a shipped playbook, or of a plan without unknown tasks.
 
 use crate::cli::check::count;
+use crate::etcd::guard::cluster::{self, Cluster, GuardContext};
 use crate::forecast::{ClusterEffects, ExpectedStatus, Forecast, PlanItem, PlannedCall};
 use crate::report::progress::{Line, Progress};
 use crate::report::{Event, Recap, Status};
-use crate::run::guard::cluster::{self, Cluster, GuardContext};
 use quorate_etcd::Observation;
 use quorate_value::str_of;
 use serde::Serialize;

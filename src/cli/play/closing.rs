@@ -1,12 +1,13 @@
 //! The short output of an operation: whether a run gets it, and its closing sentence with the state of the cluster.
 
 use crate::cli::common::{self, CommonArgs, Project};
-use crate::cli::{clusters, status};
+use crate::cli::status;
+use crate::etcd::cli::clusters;
+use crate::etcd::guard::cluster::Cluster;
+use crate::etcd::guard::reach::ClusterConnections;
 use crate::report::progress::Progress;
 use crate::report::{RunningSteps, ShortView};
 use crate::run::Run;
-use crate::run::guard::cluster::Cluster;
-use crate::run::guard::reach::ClusterConnections;
 use quorate_etcd::Observation;
 use std::io::IsTerminal as _;
 use std::sync::Arc;

@@ -250,7 +250,7 @@ pub(super) async fn assert(call: &ActionCall<'_>) -> ActionResult {
             let mut msg = message(["fail_msg", "msg"], "Assertion failed");
             if call.scope.lookup("quorate_advice").and_then(|it| it.to_bool_loose()) == Some(true) {
                 let refusal = str_of(&msg);
-                let (cause, next) = Box::pin(crate::run::etcd::advice::checked(call, &refusal)).await;
+                let (cause, next) = Box::pin(crate::etcd::advice::checked(call, &refusal)).await;
                 msg = Value::from(format!("{cause}{next}"));
             }
             let mut result = dict! {

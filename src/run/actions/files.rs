@@ -88,13 +88,13 @@ async fn to_host(call: &ActionCall<'_>, args: Dict, blobs: Vec<Blob>) -> ActionR
 }
 
 /// The content of a file on the controller, to be sent to a host.
-pub(super) async fn blob(call: &ActionCall<'_>, path: &Path) -> Result<Blob, TaskFailure> {
+pub(crate) async fn blob(call: &ActionCall<'_>, path: &Path) -> Result<Blob, TaskFailure> {
     let (hash, _, source) = content_of_one(call, path).await?;
     Ok(Blob { hash, source })
 }
 
 /// Writes a file on the host, with the arguments of `copy`.
-pub(super) async fn put(
+pub(crate) async fn put(
     call: &ActionCall<'_>,
     mut args: Dict,
     blob: Blob,
@@ -248,7 +248,7 @@ fn read_content(call: &ActionCall<'_>, path: &Path) -> Result<Content, TaskFailu
     Ok((hash, size, None, vaulted))
 }
 
-pub(super) async fn copy(call: &ActionCall<'_>) -> ActionResult {
+pub(crate) async fn copy(call: &ActionCall<'_>) -> ActionResult {
     let (src, content) = (text(call, "src"), call.args.get("content").filter(|v| !v.is_null()));
     let dest = text(call, "dest");
     if src.as_ref().is_none_or(String::is_empty) && content.is_none() {
@@ -632,7 +632,7 @@ pub(super) fn invalid(call: &ActionCall<'_>, message: &str) -> TaskFailure {
     TaskFailure::task(call.step, vec![(message.to_owned(), call.step.task.span)]).with_message(message)
 }
 
-pub(super) async fn script(call: &ActionCall<'_>) -> ActionResult {
+pub(crate) async fn script(call: &ActionCall<'_>) -> ActionResult {
     if call.async_.is_some() {
         return Err(invalid(call, "This action (script) does not support async."));
     }
@@ -680,7 +680,7 @@ fn fetch_path(dest: &str, host: &str, source: &str, flat: bool) -> PathBuf {
     path
 }
 
-pub(super) async fn fetch(call: &ActionCall<'_>) -> ActionResult {
+pub(crate) async fn fetch(call: &ActionCall<'_>) -> ActionResult {
     for (name, word) in [("src", "source"), ("dest", "dest")] {
         if call.args.get(name).is_some_and(|value| matches!(value, Value::List(_) | Value::Dict(_))) {
             let message = format!("Invalid type supplied for {word} option, it must be a string");

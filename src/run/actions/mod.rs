@@ -4,12 +4,11 @@
 
 pub(crate) mod action_plugins;
 mod control;
-pub mod etcd;
-mod files;
+pub(crate) mod files;
 mod incoming;
 pub(crate) mod python_modules;
 pub use files::ContentCache;
-mod remote;
+pub(crate) mod remote;
 pub(crate) mod rollback;
 mod synchronize;
 
@@ -17,6 +16,7 @@ use super::Run;
 use super::ahead::PipelinedTask;
 use super::task::{Emit, PlayEffect, TaskFailure};
 use crate::connect::{Become, Target};
+use crate::etcd::actions as etcd;
 use crate::forecast::CallRequest;
 use crate::program::Step;
 use crate::report::Event;
@@ -116,7 +116,7 @@ pub fn written_name(step: &Step) -> String {
 }
 
 /// Saves what `rollback_after` needs of a call, and asks the guard whether it may run.
-pub(super) async fn permit(call: &ActionCall<'_>) -> Result<Option<super::guard::Permit>, TaskFailure> {
+pub(super) async fn permit(call: &ActionCall<'_>) -> Result<Option<crate::etcd::guard::Permit>, TaskFailure> {
     rollback::before(call).await?;
     call.run.guard.check_step(call).await.map_err(|refusal| {
         if let Some(journal) = call.run.journal.get() {
@@ -170,7 +170,7 @@ fn deprecation_text(entry: &Value) -> String {
 }
 
 /// The function of an action.
-type Function = for<'a> fn(&'a ActionCall<'a>) -> BoxFuture<'a, ActionResult>;
+pub(crate) type Function = for<'a> fn(&'a ActionCall<'a>) -> BoxFuture<'a, ActionResult>;
 
 /// The functions of the actions in [`crate::playbook::actions::ACTIONS`]; those for etcd are in [`etcd`].
 const FUNCTIONS: &[(&str, Function)] = &[

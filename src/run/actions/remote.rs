@@ -61,13 +61,13 @@ fn job_at(call: &ActionCall<'_>, target: &crate::connect::Target, name: &str, ar
 
 /// Runs a module of the helper at once, without check mode: for modules that only read, or that handle check mode
 /// themselves.
-pub(super) async fn module_now(call: &ActionCall<'_>, name: &str, args: Dict) -> Result<Dict, TaskFailure> {
+pub(crate) async fn module_now(call: &ActionCall<'_>, name: &str, args: Dict) -> Result<Dict, TaskFailure> {
     let job = Job { check: false, ..job(call, name, args) };
     link(call).await?.run(job, Vec::new(), None).await.map_err(|e| run_failure(call, e))
 }
 
 /// Runs a module on the host, also in the background (`async`).
-pub(super) async fn module(
+pub(crate) async fn module(
     call: &ActionCall<'_>,
     name: &str,
     args: Dict,
@@ -638,7 +638,7 @@ fn package_module(manager: &str) -> Option<&'static str> {
 }
 
 /// `package`: runs the module for the host's package manager.
-pub(super) async fn package(call: &ActionCall<'_>) -> ActionResult {
+pub(crate) async fn package(call: &ActionCall<'_>) -> ActionResult {
     let mut args = call.args.clone();
     let wanted = args.remove("use").map(|v| str_of(&v)).filter(|v| v != "auto");
     let known = match wanted.or_else(|| choice_from_variable(call, "ansible_package_use")) {
@@ -676,7 +676,7 @@ fn choice_from_variable(call: &ActionCall<'_>, name: &str) -> Option<String> {
 }
 
 /// `service`: runs the `systemd` module if the host uses systemd, otherwise the module `service`.
-pub(super) async fn service(call: &ActionCall<'_>) -> ActionResult {
+pub(crate) async fn service(call: &ActionCall<'_>) -> ActionResult {
     let mut args = call.args.clone();
     let wanted = args.get("use").map(str_of).filter(|v| v != "auto" && !v.is_empty());
     let manager = match wanted.or_else(|| choice_from_variable(call, "ansible_service_mgr_use")) {
