@@ -192,10 +192,7 @@ impl Measured {
         let found = [
             health,
             host.lacks_authentication.then(|| {
-                format!(
-                    "authentication is off, although etcd_auth is true: turn it on with quorate auth{}",
-                    known.options
-                )
+                format!("authentication is off, although etcd_auth is true{}", known.next(Cure::Authenticate))
             }),
             known.differing.contains(name).then(|| {
                 let replace = Request::Replace { hosts: vec![name.clone()], discard_data: true };

@@ -37,6 +37,8 @@ pub enum Cure {
     UpdateClients,
     /// Give this application its user and its files.
     Client(String),
+    /// Turn authentication on.
+    Authenticate,
     /// Install Patroni and vip-manager.
     SetUpPostgres,
     /// Move Patroni away from the v2 API.
@@ -80,6 +82,7 @@ impl fmt::Display for Cure {
                 )
             }
             Self::NewAddresses => f.write_str("quorate recover --new-addresses"),
+            Self::Authenticate => f.write_str("quorate auth"),
             Self::Renew => f.write_str("quorate renew"),
             Self::RenewCa => f.write_str("quorate renew --ca"),
             Self::Defrag(defrag) => defrag.fmt(f),
@@ -168,9 +171,11 @@ impl State<'_> {
                 .check_defrag(Defrag::ALL, &hosts)
                 .map(|_| self.voters().all(|voter| voter.host.is_some())),
             Cure::Backup => Ok(!self.facts.cluster.stores.is_empty()),
-            Cure::UpdateClients | Cure::Client(_) | Cure::SetUpPostgres | Cure::MoveToEtcd3 => {
-                self.check_quorum().map(|()| true)
-            }
+            Cure::Authenticate
+            | Cure::UpdateClients
+            | Cure::Client(_)
+            | Cure::SetUpPostgres
+            | Cure::MoveToEtcd3 => self.check_quorum().map(|()| true),
             // they need neither a quorum nor a key on the controller
             Cure::RenewExpiring | Cure::Schedule(_) => self.check_machines().map(|()| true),
             // both only show

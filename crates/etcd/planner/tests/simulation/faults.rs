@@ -58,6 +58,11 @@ impl World {
                     Host { listed: true, disk: self.hosts[*of].disk.clone(), ..Host::default() }
             }
             // etcd refuses it if the others would have no quorum
+            ("add-by-hand", [host]) => {
+                self.next_id += 1;
+                let voter = Peer { id: self.next_id, host: *host, address: 0, learner: false };
+                self.change_members(|peers| peers.push(voter)).unwrap();
+            }
             ("remove-by-hand", [host]) => {
                 let others = self.members().into_iter().filter(|it| !it.learner && it.host != *host);
                 let followers = self.leaders.first().map(|it| it.1.clone()).unwrap_or_default();
