@@ -85,10 +85,10 @@ struct Host {
 
 /// A batch of a play that runs.
 pub(super) struct Batch {
-    pub(crate) vars: Arc<PlayVars>,
+    pub(super) vars: Arc<PlayVars>,
     pub(super) names: Arc<Vec<Arc<str>>>,
     pub(super) schedule: Schedule,
-    pub(crate) handlers: Vec<Arc<Step>>,
+    pub(super) handlers: Vec<Arc<Step>>,
     pub(super) handler_index: HandlerIndex,
     /// For each host: the names and topics that it has notified, with their handlers.
     pub(super) notifications: Vec<HashMap<String, Vec<usize>>>,
@@ -112,7 +112,7 @@ pub(super) struct Batch {
 }
 
 impl Batch {
-    pub(crate) fn new(
+    pub(super) fn new(
         vars: Arc<PlayVars>,
         names: Arc<Vec<Arc<str>>>,
         schedule: Schedule,

@@ -28,7 +28,7 @@ pub(super) struct HandlerIndex {
 }
 
 impl HandlerIndex {
-    pub(crate) fn new(handlers: &[Arc<Step>]) -> Self {
+    pub(super) fn new(handlers: &[Arc<Step>]) -> Self {
         let mut index = HandlerIndex::default();
         let role = |handler: &Arc<Step>| handler.context.role.as_ref().map(Arc::as_ptr);
         for (source, group) in handlers.chunk_by(|a, b| role(a) == role(b)).enumerate() {
@@ -49,7 +49,7 @@ impl HandlerIndex {
     }
 
     /// The handlers that a name or topic notifies, and those that nothing can notify. `titles_of` renders their names.
-    pub(crate) fn find(
+    pub(super) fn find(
         &self,
         wanted: &str,
         titles_of: impl Fn(usize) -> HandlerTitles,

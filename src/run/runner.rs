@@ -29,7 +29,7 @@ pub struct Playbook {
 
 /// Runs playbooks and counts the results.
 pub struct Runner {
-    pub(crate) run: Arc<Run>,
+    pub(super) run: Arc<Run>,
     pub(super) compiler: PlayCompiler,
     start_at: Option<String>,
     /// The number of the play with the task of `--start-at-task`, after it was reached.
@@ -42,7 +42,7 @@ pub struct Runner {
     pub(super) titles: HashMap<StepId, String>,
     /// Counts so far.
     pub recap: Recap,
-    pub(crate) failed: HashSet<Arc<str>>,
+    pub(super) failed: HashSet<Arc<str>>,
     pub(super) unreachable: HashSet<Arc<str>>,
     /// Hosts on which a `rescue` handled another host's failure: they have not failed, but take no part in later plays.
     pub(super) excluded: HashSet<Arc<str>>,

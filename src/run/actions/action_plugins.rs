@@ -74,7 +74,7 @@ impl Worker {
 }
 
 /// The name of the action plug-in that runs a task.
-pub(crate) fn of(call: &ActionCall<'_>) -> Option<String> {
+pub(in crate::run) fn of(call: &ActionCall<'_>) -> Option<String> {
     let (shared, action) = (&call.run.shared, &call.step.task.action);
     match shared.plugins.own.action(&action.written) {
         Some(OwnAction::Plugin(_)) => Some(action.written.as_str().to_owned()),

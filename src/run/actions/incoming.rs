@@ -48,7 +48,7 @@ pub(super) struct IncomingFile {
 
 impl IncomingFile {
     /// `size` is the size that the host reports, and `folder` the directory that contains the file.
-    pub(crate) fn new(file: std::fs::File, size: u64, folder: &Path) -> Result<Self, IncomingError> {
+    pub(super) fn new(file: std::fs::File, size: u64, folder: &Path) -> Result<Self, IncomingError> {
         let limit = limit(size, free_space(folder))?;
         Ok(IncomingFile { file: tokio::fs::File::from_std(file), size, limit, written: 0 })
     }

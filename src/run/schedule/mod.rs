@@ -70,7 +70,7 @@ pub(super) trait StepFacts {
 /// How a step ended on a host.
 #[derive(Debug, Clone)]
 pub(super) struct StepResult {
-    pub(crate) status: Status,
+    pub(super) status: Status,
     /// Whether `ignore_errors` or `ignore_unreachable` applies to its failure.
     pub(super) ignored: bool,
     /// Whether it changed something, even if it failed.
@@ -117,7 +117,7 @@ pub(super) struct Included {
     /// The hosts of all includes that were read. A host is listed once for each of its includes.
     pub(super) read_for: Vec<usize>,
     /// Host, step and result of each include that could not be read.
-    pub(crate) failed: Vec<(usize, Arc<Step>, StepResult)>,
+    pub(super) failed: Vec<(usize, Arc<Step>, StepResult)>,
     /// Steps to run after each include.
     pub(super) slots: Vec<(StepId, Vec<Slot>)>,
     /// The handlers of included roles.
@@ -206,7 +206,7 @@ pub(super) struct Schedule {
 }
 
 impl Schedule {
-    pub(crate) fn new(
+    pub(super) fn new(
         program: Program,
         handler_slots: Program,
         rules: Rules,
