@@ -47,7 +47,6 @@ impl Backups {
         let entry = self.with_keys(&all).ok_or_else(|| {
             format!("no backup of cluster {cluster} has the keys of this project; only encrypted backups include them")
         })?;
-        crate::vars::keep_out_of_git(&self.scope());
         let name = self.name(entry);
         let snapshot = match super::remote(&name) {
             Some((place, file)) => self.fetch(place, file).await?,
@@ -63,7 +62,12 @@ impl Backups {
             .into_iter()
             .map(|(path, _)| format!("wrote {}\n", super::relative(&path)));
         let written: Vec<String> = written.collect();
-        keys.unpack(&self.keys).map_err(failed)?;
+        let unpacked = keys.unpack(&self.keys);
+        for folder in self.keys.iter().map(|(_, folder)| folder).chain([&self.folder]) {
+            quorate_inventory::keep_out_of_git(&super::project(&self.scope()), folder)
+                .map_err(|error| format!("cannot make git ignore {}: {error}", folder.display()))?;
+        }
+        unpacked.map_err(failed)?;
         Ok(format!("{}the project has all keys and passwords that were saved with {name}", written.concat()))
     }
 
