@@ -48,6 +48,16 @@
         data: "{{ etcd_data }}"
       when: etcd_do.purge.stops == 'last'
 
+    # Without its data, it would start an empty cluster at the next boot.
+    - name: Disable the unit of an imported member
+      etcd_service:
+        state: absent
+        process: "{{ etcd_process }}"
+        data: "{{ etcd_data }}"
+      register: etcd_disabled
+      failed_when: etcd_disabled is failed and 'Could not find the requested service' not in etcd_disabled.msg
+      when: etcd_do.purge.stops == 'never' and etcd_removing and etcd_keeps_unit
+
     # Stopping the unit does not stop an etcd that was started by hand. Its data must not be moved while it runs.
     - name: Wait until no member answers
       etcd_live:

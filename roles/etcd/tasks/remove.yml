@@ -8,12 +8,14 @@
         cd /etc/systemd/system && rm -f multi-user.target.wants/etcd.service etcd.service.d/removed.conf etcd.service || exit
         systemctl daemon-reload; systemctl reset-failed etcd.service 2>/dev/null || true
     removes: /etc/systemd/system/etcd.service
+  when: not etcd_leaves_files | default(false)
 
 - name: Delete the configuration, certificates and environment
   ansible.builtin.file:
     path: "{{ item }}"
     state: absent
   loop: [/etc/etcd, /etc/profile.d/etcdctl.sh, /run/etcd]
+  when: not etcd_leaves_files | default(false)
 
 - name: Remove the backup timer, and keep its snapshots
   etcd_timer:
