@@ -158,7 +158,7 @@ async fn auth_state(client: &MemberClient) -> Option<AuthFacts> {
 
 impl Inspected {
     /// Adds what etcd has: Patroni's keys, and the state of authentication.
-    async fn with_keys(&self, reach: &ClusterConnections, seen: &Observation) -> Clients {
+    pub(crate) async fn with_keys(&self, reach: &ClusterConnections, seen: &Observation) -> Clients {
         let known = keys::known(&reach.spec, Some(seen));
         let mut clients = Clients {
             uninspected: self.failures.clone(),
@@ -242,7 +242,7 @@ impl Inspected {
 }
 
 /// The backup timer of this inventory, by the names in `roles/etcd_backup`.
-pub(crate) async fn timer(context: &GuardContext, cluster: &Cluster) -> Option<Timer> {
+async fn timer(context: &GuardContext, cluster: &Cluster) -> Option<Timer> {
     let name = "quorate-backup-{{ (ansible_inventory_sources | join(',') | hash('sha1'))[:8] }}";
     let unit = expression(&context.scope(&cluster.spec.members.first()?.host), name)?;
     let text = std::fs::read_to_string(format!("/etc/systemd/system/{unit}.timer")).ok()?;

@@ -396,6 +396,29 @@ def far_away(site: Site, hosts: list[str]) -> None:
 # Clients
 
 
-@fault(1, needs=lambda world: world.clients.startswith("patroni") and world.has_project, spreads=False, is_quiet=True)
+@fault(1, needs=lambda world: world.clients.startswith("patroni"), spreads=False, is_quiet=True, is_of_cluster=True)
 def vip_manager_stopped(site: Site, _: list[str]) -> None:
     site.run(site.hosts[:2], f"systemctl stop vip-manager; ip address flush to {VIRTUAL_IP}")
+
+
+def has_patroni(world: World) -> bool:
+    return world.clients.startswith("patroni")
+
+
+@fault(1, needs=lambda world: has_patroni(world) and world.has_units_by_hand, spreads=False, is_quiet=True, is_of_cluster=True)
+def gateway_off(site: Site, _: list[str]) -> None:
+    site.run(site.hosts[:2], "systemctl stop patroni")
+    configure(site, site.hosts, {"enable-grpc-gateway": "false"})
+    site.run(site.hosts, "start")
+    wait_for("the members", site.try_writes)
+    site.run(site.hosts[:2], "systemctl start patroni; sleep 30")
+
+
+@fault(1, needs=lambda world: has_patroni(world) and world.clients != "patroni-local", spreads=False, is_quiet=True, is_of_cluster=True)
+def other_trigger_value(site: Site, _: list[str]) -> Act:
+    def edit(script: str) -> None:
+        site.run(site.hosts[:2], f"sed -i '/trigger-value/{script}' /etc/patroni/vip-manager.yml; systemctl restart vip-manager; sleep 3")
+
+    edit("s/^/#/")
+    site.files.remove("/etc/patroni/vip-manager.yml")
+    return Act("trigger-value", lambda: edit("s/^#//"))

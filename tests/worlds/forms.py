@@ -28,6 +28,8 @@ def plain_settings(site: Site, host: str, scheme: str, port: int, data: str) -> 
 def member_settings(site: Site, host: str) -> Settings:
     layout = site.layout
     settings = plain_settings(site, host, site.scheme, layout.port, layout.data)
+    if site.world.clients.startswith("patroni"):
+        settings["enable-grpc-gateway"] = "true"
     for side, name in [("", "server"), ("peer-", layout.peer_certificate)] if site.world.has_tls else []:
         settings |= {f"{side}cert-file": f"{layout.tls}/{name}.crt", f"{side}key-file": f"{layout.tls}/{name}.key"}
         if side or site.world.login != "server-only":
@@ -56,5 +58,5 @@ def as_yaml(settings: Settings) -> str:
         if name.endswith(("-file", "cert-auth")):
             sections["peer" if name.startswith("peer") else "client"] += f"  {name.removeprefix('peer-')}: {value}\n"
         else:
-            text += f"{name}: {value}\n" if value.isdigit() or value == "true" else f'{name}: "{value}"\n'
+            text += f"{name}: {value}\n" if value.isdigit() or value in ("true", "false") else f'{name}: "{value}"\n'
     return text + "".join(f"{side}-transport-security:\n{lines}" for side, lines in sections.items() if lines)

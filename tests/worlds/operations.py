@@ -55,6 +55,16 @@ def changes_everywhere(site: Site, operator: Operator, command: str, script: str
         expect(site.run([host], script) != before[host], f"`{script}` prints the same on {host}")
 
 
+def leave(site: Site, operator: Operator, command: str) -> None:
+    """Runs a command that removes the last member."""
+    old, files = site.hosts[-1:], "find /etc/etcd /etc/systemd/system/etcd.service -type f 2>/dev/null || true"
+    before = set(site.run(old, files).split())
+    operator.request(command)
+    if site.world.has_units:
+        expect(site.run(old, "systemctl is-enabled $UNIT 2>&1 || true").strip() != "enabled", "the old unit is still enabled")
+    expect(site.world.origin == "quorate" or before <= set(site.run(old, files).split()), "it has deleted files of others")
+
+
 def edit_inventory(site: Site, pattern: str, replacement: str) -> None:
     file = site.lab.project / site.inventory
     text, count = re.subn(pattern, replacement, file.read_text(), count=1, flags=re.MULTILINE)
@@ -90,6 +100,12 @@ def is_ours(world: World) -> bool:
 @operation(6)
 def none(_site: Site, _operator: Operator) -> None:
     """The operator only looks."""
+
+
+@operation(1, needs=lambda world: world.has_project and world.has_units)
+def etcdctl(site: Site, operator: Operator) -> None:
+    operator.request("etcdctl put /asked yes")
+    expect("yes" in site.ask("get /asked").stdout, "the key does not exist")
 
 
 @operation(5)
@@ -171,7 +187,7 @@ def add(site: Site, operator: Operator) -> None:
 
 @operation(2, needs=lambda world: world.has_peers, has_steps=True, changes=FILES_OF_CLIENTS)
 def remove(site: Site, operator: Operator) -> None:
-    operator.request(f"remove {site.hosts[-1]}")
+    leave(site, operator, f"remove {site.hosts[-1]}")
     old = site.hosts.pop()
     if site.world.has_project:
         edit_inventory(site, line_of(old), "")
@@ -180,7 +196,7 @@ def remove(site: Site, operator: Operator) -> None:
 @operation(3, needs=can_grow, has_steps=True, needs_spare=True, changes=FILES_OF_CLIENTS)
 def move(site: Site, operator: Operator) -> None:
     list_spare(site)
-    operator.request(f"move {site.hosts[-1]} {site.spare}")
+    leave(site, operator, f"move {site.hosts[-1]} {site.spare}")
     edit_inventory(site, line_of(site.hosts[-1]), "")
     site.hosts[-1] = site.spare
 

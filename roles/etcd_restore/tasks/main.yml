@@ -16,6 +16,14 @@
   register: etcd_file
   run_once: true
 
+- name: Warn if the primary of an imported Patroni may step down
+  ansible.builtin.include_role:
+    name: etcd_bound
+    tasks_from: away
+  vars:
+    etcd_bound: false
+  when: etcd_postgres | length == 0 and groups['etcd_clients'] is defined and not etcd_runner.has_manifest
+
 - block:
     - ansible.builtin.import_role:
         name: etcd

@@ -34,7 +34,9 @@
     - name: Check that the member runs with the settings
       ansible.builtin.assert:
         that: inventory_hostname not in etcd_set_plan.turns
-        fail_msg: "etcd on {{ inventory_hostname }} has restarted without the new settings: something else sets them, too. `systemctl cat {{ etcd_unit }}` shows its files"
+        fail_msg: >-
+          etcd on {{ inventory_hostname }} has restarted without the new settings: something else sets them, too.
+          {{ '`systemctl cat ' ~ etcd_unit ~ '` shows its files' if etcd_runner.is_unit else '`quorate doctor` looks for it' }}
         quiet: true
 
     - name: Clear the alarm NOSPACE

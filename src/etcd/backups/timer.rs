@@ -90,7 +90,7 @@ async fn arguments(
 }
 
 /// The ways in which etcdctl on a member's host may be accepted. A password comes last, since a login needs a quorum.
-pub(super) async fn credentials(
+pub(crate) async fn credentials(
     context: &GuardContext,
     member: &SpecMember,
 ) -> Result<Vec<Variables>, String> {

@@ -113,7 +113,7 @@ async fn examine_all(
             return Ok(join_all(groups.into_iter().map(|group| async {
                 let login = context.run.shared.options.login.clone();
                 let options = selecting(args, &group) + &login;
-                let cluster = examine::found(group, window).await;
+                let cluster = examine::found(context, group, window).await;
                 Cluster {
                     project: quorate_doctor::Project { is_missing: true, options, login, ..cluster.project },
                     ..cluster

@@ -17,6 +17,7 @@ use crate::etcd::guard::cluster::{self, GuardContext};
 use crate::report::display;
 use call::Call;
 use clap::Parser;
+use std::collections::BTreeMap;
 use std::io::{IsTerminal as _, Read as _};
 use std::path::Path;
 use std::time::Duration;
@@ -156,7 +157,8 @@ async fn start(project: &Project, context: &GuardContext, call: &Call) -> Result
         let (target, escalation) =
             crate::run::target::resolve(&context.run, &scope, &scope, &context.step, None)
                 .map_err(|error| CommandError::start(format!("{host}: {}", error.text)))?;
-        let error = match context.run.pool.pipe(&target, escalation.as_ref(), &call.script()).await {
+        let script = call.script(&Box::pin(found_settings(context, host)).await.unwrap_or_default());
+        let error = match context.run.pool.pipe(&target, escalation.as_ref(), &script).await {
             Ok(channel) => return Ok(channel),
             Err(error) => error,
         };
@@ -171,6 +173,20 @@ async fn start(project: &Project, context: &GuardContext, call: &Call) -> Result
         status::UNREACHABLE,
         format!("no host can be reached:\n  {}", reasons.join("\n  ")),
     ))
+}
+
+/// etcdctl's variables for an imported member: its endpoint, the first certificate on its host, and a login.
+async fn found_settings(context: &GuardContext, host: &str) -> Option<BTreeMap<String, String>> {
+    let imported =
+        cluster::Cluster::of(context, host).filter(|_| cluster::flag(&context.scope(host), "etcd_keep"))?;
+    let member = imported.spec.members.iter().find(|member| member.host == host)?;
+    let ways = crate::etcd::backups::timer::credentials(context, member).await.ok()?;
+    let mut variables = ways.into_iter().min_by_key(|way| !way.contains_key("ETCDCTL_USER"))?;
+    if let Some(password) = variables.remove("ETCDCTL_PASSWORD") {
+        variables.get_mut("ETCDCTL_USER")?.extend([":", &password]);
+    }
+    variables.insert("ETCDCTL_ENDPOINTS".to_owned(), member.client.to_string());
+    Some(variables)
 }
 
 /// Connects this process's streams to those of the script, and returns its exit status.

@@ -137,7 +137,15 @@ async fn outage(session: &mut EtcdSession<'_>, context: &GuardContext) -> Result
     let inspected = inspect(context, session.cluster.name(), &[], script::TIMEOUT).await;
     let seen = session.look().await;
     let clients = inspected.with_keys(&session.reach, &seen).await;
-    if_required(session, operations::check_outage(&clients))?;
+    let checked = operations::check_outage(&clients);
+    let accepted = match &checked {
+        Err(operations::Refusal::NoFailsafe { scope, .. }) => Some(format!(
+            "WARNING: the primary of PostgreSQL cluster {scope} may step down while all members are stopped: its \
+             failsafe_mode is off, and it is not paused"
+        )),
+        _ => None,
+    };
+    if_required(session, checked)?;
     let mut silent = postgres_hosts(context, session.cluster.name());
     silent.retain(|host| {
         !clients.patronis.iter().any(|it| it.host == *host && it.runs() && clients.settings(it).is_some())
@@ -147,7 +155,7 @@ async fn outage(session: &mut EtcdSession<'_>, context: &GuardContext) -> Result
         silent.join(", "),
         session.cluster.name()
     );
-    Ok((!silent.is_empty()).then_some(warning).into_iter().collect())
+    Ok(accepted.into_iter().chain((!silent.is_empty()).then_some(warning)).collect())
 }
 
 /// Also checks Patronis on the hosts of members, whether or not the inventory has them as clients.

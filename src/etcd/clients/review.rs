@@ -1,13 +1,14 @@
 //! Checks what a plan means for the clients, before its first step: refuses it, or adds notes.
 
 use super::plan::refused;
-use super::{connections, inspect, script};
+use super::{apps, connections, inspect, script};
 use crate::etcd::actions::patroni::keys;
 use crate::etcd::actions::patroni::restored::Saved;
 use crate::etcd::actions::session::EtcdSession;
 use crate::etcd::guard::cluster::{GuardContext, value};
 use crate::run::task::TaskFailure;
 use quorate_etcd::{EtcdError, MemberCondition, Observation, Scheme, SeenMember};
+use quorate_planner::clients::apps::App;
 use quorate_planner::clients::connections::Socket;
 use quorate_planner::clients::endpoints::{Known, pair};
 use quorate_planner::clients::{Clients, departure};
@@ -51,6 +52,15 @@ pub(in crate::etcd) async fn review(
     );
     let need = format!("one of the endpoints {}", staying.join(", "));
     plan.notes.extend(review.connected(&leaving, &need, true).await);
+    if leaving.len() == seen.voters().count() {
+        let warning = |app: App| {
+            format!(
+                "WARNING: the application {} loses all its endpoints: copy its new files to it, or give it {need}",
+                app.name
+            )
+        };
+        plan.notes.extend(apps::with_dates(&review.context, &session.cluster).into_iter().map(warning));
+    }
     Ok(())
 }
 

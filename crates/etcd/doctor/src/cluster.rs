@@ -21,6 +21,8 @@ pub struct Cluster {
     pub inventory: Inventory,
     /// Where operations run.
     pub project: Project,
+    /// What is wrong with its clients.
+    pub clients: Vec<quorate_planner::clients::Fault>,
     /// What fills the store, if it is full.
     pub contents: Option<Contents>,
     /// The members whose data differs from that of the majority.
@@ -53,8 +55,6 @@ pub struct Project {
     pub backup: Option<u64>,
     /// What is wrong with its snapshots or their copies, whether a backup is known to have failed, and the cure.
     pub backup_trouble: Option<(String, bool, Option<quorate_planner::Cure>)>,
-    /// The backup timer on the controller.
-    pub timer: Option<quorate_planner::clients::Timer>,
     /// Those of the options that only say how to log in.
     pub login: String,
 }

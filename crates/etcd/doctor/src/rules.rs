@@ -1,6 +1,7 @@
 //! Applies all rules, and puts their findings in order.
 
 mod certificates;
+mod clients;
 mod later;
 mod load;
 mod membership;
@@ -32,6 +33,7 @@ pub(crate) fn findings(cluster: &Cluster) -> Vec<Finding> {
     all.extend(load::changing_leaders(cluster, &all));
     all.extend(later::findings(cluster, &limits));
     all.extend(cluster.members.iter().filter_map(|it| later::control_plane(cluster, it)));
+    all.extend(clients::findings(cluster, &all));
     all.sort_by_key(|it| it.kind);
     let mut merged: Vec<Finding> = Vec::new();
     for finding in all.into_iter().map(printable) {

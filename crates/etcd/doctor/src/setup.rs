@@ -52,6 +52,8 @@ pub struct Setup {
     pub new_address: Option<IpAddr>,
     /// Data of etcd on the same host that no member uses.
     pub(crate) spare: Vec<Directory>,
+    /// Other manifests of this member that the kubelet reads.
+    pub(crate) copies: Vec<String>,
 }
 
 impl Setup {
@@ -113,6 +115,11 @@ impl Setup {
                 || is_another && setup.is_wanted()
             {
                 members.push(setup);
+            } else if setup.is_read_by_kubelet()
+                && let Some(original) =
+                    members.iter_mut().find(|it| it.is_read_by_kubelet() && it.peer() == setup.peer())
+            {
+                original.copies.push(setup.launcher.name);
             }
         }
         let is_spare =
@@ -134,6 +141,10 @@ impl Setup {
             member.spare.clone_from(&spare);
         }
         members
+    }
+
+    fn is_read_by_kubelet(&self) -> bool {
+        self.launcher.runtime == Runtime::StaticPod && self.is_wanted()
     }
 
     /// Whether something starts it, or has tried to.

@@ -314,6 +314,16 @@ fn pod_has_the_paths_of_its_host_and_hides_an_idle_unit() {
 }
 
 #[test]
+fn copy_of_a_manifest_counts_only_where_the_kubelet_reads_it() {
+    let command = ["etcd", "--initial-advertise-peer-urls=http://a:1"];
+    let pod = |name| json!({"runtime": "staticpod", "name": format!("/etc/kubernetes/{name}"), "commands": [command]});
+    let pods = ["manifests/etcd.yaml", "manifests/etcd.yaml.old", "etcd.yaml.old"].map(pod);
+    let members = Setup::members(pods.map(|it| Setup::new(from_value(it).unwrap())).into(), &[]);
+    assert_eq!(members.len(), 1);
+    assert_eq!(members[0].copies, ["/etc/kubernetes/manifests/etcd.yaml.old"]);
+}
+
+#[test]
 fn check_blames_only_the_far_host() {
     let url = |at: u8| format!("https://10.0.0.{at}:2380");
     let member = |at| {

@@ -46,6 +46,7 @@ pub(crate) fn cure(
 ) -> Result<Advice, Option<Reason>> {
     let request = |condition, request: Request| state.advice(condition, Cure::Request(request));
     let other = |condition, cure| vec![state.advice(condition, cure)];
+    let recovery = |condition| vec![request(Some(condition), Request::SHOW_RECOVERY)];
     let one = |host: &String| vec![host.clone()];
     let replace = |host, discard_data| Request::Replace { hosts: one(host), discard_data };
     let remove = |host| Request::Remove { hosts: one(host) };
@@ -58,7 +59,7 @@ pub(crate) fn cure(
     let candidates = match reason {
         // only a recovery writes the address into the manifests and certificates of kubeadm
         Reason::OnlyStopped(_) | Reason::Disconnected(_) if is_moved_node(state) => {
-            vec![request(Some("since the node has a new address"), Request::SHOW_RECOVERY)]
+            recovery("since the node has a new address")
         }
         Reason::NotCreated
         | Reason::OnlyStopped(_)
@@ -110,23 +111,17 @@ pub(crate) fn cure(
             vec![request(Some("before kubeadm join"), remove(host))]
         }
         Reason::MajorityLost { .. } => vec![sync, request(None, Request::SHOW_RECOVERY)],
-        Reason::NoAnswer(_) => vec![request(Some("only if they are lost for good"), Request::SHOW_RECOVERY)],
-        Reason::NeverStarted(_) => {
-            vec![request(Some("unless you start that member"), Request::SHOW_RECOVERY)]
-        }
-        Reason::Disconnected(_) => {
-            vec![request(Some("if their addresses have changed"), Request::SHOW_RECOVERY)]
-        }
+        Reason::NoAnswer(_) => recovery("only if they are lost for good"),
+        Reason::NeverStarted(_) => recovery("unless you start that member"),
+        Reason::Disconnected(_) => recovery("if their addresses have changed"),
         Reason::OldAddresses(_) => other(None, Cure::NewAddresses),
         Reason::NotFenced(_) if state.inventory.rewrites_addresses => other(None, Cure::NewAddresses),
         Reason::NotFenced(silent) => {
             vec![request(Some("if they are off and stay off"), with_fenced(refused, silent, copy))]
         }
         Reason::NoRoom { copy: true, .. } => {
-            vec![request(
-                Some("to do without the copy"),
-                Request::Recover { confirmed: false, fenced, copy: false },
-            )]
+            let in_place = Request::Recover { confirmed: false, fenced, copy: false };
+            vec![request(Some("to do without the copy"), in_place)]
         }
         Reason::Migrate(MigrateRefusal::BothMembers(old)) => vec![request(None, remove(old))],
         Reason::NothingLeft(file) => other(Some("if the data is lost"), Cure::Restore(file.clone())),

@@ -21,6 +21,7 @@ mod faults;
 mod fixture;
 mod keys;
 pub mod kubernetes;
+mod obstacle;
 pub mod operations;
 pub mod pause;
 mod program;
@@ -32,6 +33,7 @@ use std::collections::BTreeMap;
 pub use cures::{Adviser, Next};
 pub use faults::{Fault, Severity, faults};
 pub use keys::{ClusterKeys, LeaderKey, MemberKey, PauseOwner, Settings, release};
+pub use obstacle::Obstacle;
 pub use program::{Astray, Program};
 
 /// All facts about the clients of one etcd cluster.
@@ -173,6 +175,8 @@ pub struct Patroni {
     pub replicates: bool,
     /// The settings of its cluster as it last saw them.
     pub settings: Option<Settings>,
+    /// What its log has lately named as the reason why it cannot use etcd.
+    pub obstacle: Option<Obstacle>,
     /// vip-manager on its host.
     pub vip: Option<VipManager>,
 }
@@ -206,6 +210,8 @@ pub struct VipManager {
     pub knows_config: bool,
     /// Its process has a connection.
     pub is_connected: bool,
+    /// The name that it waits for in the leader key, if that is not the name of its Patroni.
+    pub other_name: Option<String>,
     /// The host has the virtual IP.
     pub has_address: bool,
 }

@@ -19,13 +19,14 @@ enum Kind {
 }
 
 /// Each flag of etcd, its values, and its variable in an inventory.
-const KNOWN: [(&str, Kind, Option<&str>); 11] = [
+const KNOWN: [(&str, Kind, Option<&str>); 12] = [
     (QUOTA, Kind::Bytes, Some("etcd_quota")),
     ("auto-compaction-retention", Kind::Retention, Some("etcd_compaction")),
     ("auto-compaction-mode", Kind::OneOf(&["periodic", "revision"]), Some("etcd_compaction_mode")),
     ("heartbeat-interval", Kind::Number, Some("etcd_heartbeat_interval")),
     ("election-timeout", Kind::Number, Some("etcd_election_timeout")),
     ("log-level", Kind::OneOf(&["debug", "info", "warn", "error"]), Some("etcd_log_level")),
+    ("enable-grpc-gateway", Kind::OneOf(&["true"]), None),
     ("snapshot-count", Kind::Number, None),
     ("max-request-bytes", Kind::Bytes, None),
     ("max-txn-ops", Kind::Number, None),

@@ -422,7 +422,7 @@ impl SetupInput {
             return Some(SetupRefusal::RebuildsPart);
         }
         if (self.seen.is_live() || self.seen.wal) && !token.is_empty() && token != self.token {
-            return Some(SetupRefusal::OtherToken(token.to_owned()));
+            return Some(SetupRefusal::OtherToken(token.clone()));
         }
         if !self.may_purge && !self.seen.remembers() && !self.is_being_created() {
             if !hosts_with_data.is_empty() {
@@ -432,7 +432,7 @@ impl SetupInput {
                 return Some(SetupRefusal::AllGone);
             }
             if !token.is_empty() && token != self.token {
-                return Some(SetupRefusal::HalfRestored(token.to_owned()));
+                return Some(SetupRefusal::HalfRestored(token.clone()));
             }
         }
         // a host outside the run may have the only data of a cluster whose other members were removed

@@ -17,7 +17,7 @@ use quorate_agent::protocol::hex;
 use quorate_agent::system::pki::{cert::Certificate, times};
 use quorate_planner::clients::credentials::Credentials;
 use quorate_planner::clients::endpoints::{self, Known, pair};
-use quorate_planner::clients::{Api, Patroni, UnitState, VipManager, configuration, operations};
+use quorate_planner::clients::{Api, Obstacle, Patroni, UnitState, VipManager, configuration, operations};
 use quorate_value::{Dict, Value, dict, from_json_str, to_json};
 use sha2::{Digest as _, Sha256};
 use std::time::Duration;
@@ -253,6 +253,7 @@ impl Instance {
             credentials: Credentials::new(etcd("password").as_deref(), etcd("cacert"), etcd("cert")),
             process: process(facts),
             certified: facts.text("certified").parse().ok(),
+            obstacle: facts.file("error").and_then(|line| Obstacle::in_log(&line)),
             primary: facts.has("primary"),
             replicates: facts.has("replicates"),
             settings: dynamic.as_ref().and_then(keys::settings),

@@ -51,6 +51,7 @@ vip_facts() { # UNIT [PROCESS]: without a process, what the unit would start wit
   vips="$vips $1" file=$(printf '%s\n' "$variables" "$words" | sed -n 's/^VIP_CONFIG=//p; s/^--*config=//p; /^--*config$/{n;p;}' | tail -n 1)
   case $file in '' | /*) ;; *) file=${folder%/}/$file ;; esac
   echo "vip_manager=$file"
+  echo "hostname=$(uname -n)"
   unit_facts "$file" "$1"
   if is_ours "$file"; then echo managed=; elif vip-manager --version 2>&1 | grep -qE 'version:? +v?[01][.]'; then echo v2=; fi
   echo "words=$(printf '%s\n' "$words" | base64 -w0)"
@@ -76,6 +77,7 @@ inspect() { # CONFIGURATION UNIT [DIRECTORY-OF-THE-PROGRAM]
     main=$(show "$2" MainPID)
     echo "environment=$(grep -asz '^PATRONI_' "/proc/$main/environ" | base64 -w0)"
     echo "connections=$(connections "$main")"
+    is_ours "$1" || echo "error=$(journalctl -q -o cat -n 8 "_PID=$main" 2>/dev/null | grep -E 'list of machines|Request to server|CommonName' | tail -n 1 | base64 -w0)"
     data=$(lines "/proc/$main/environ" | sed 's/^PATRONI_POSTGRESQL_DATA_DIR=/data_dir: /' | setting data_dir | grep . || echo "$data")
   else
     echo ActiveState=active

@@ -102,6 +102,10 @@ pub(super) fn attach(all: &mut [Instance], facts: &Printed) {
             && settings.given("dcs-endpoints").is_none()
             && with_urls(&text, &[]).is_some(),
         knows_config: facts.has("knows_config") || process.is_none(),
+        other_name: settings
+            .text(&["trigger-value", "nodename", "host"])
+            .or_else(|| facts.has("hostname").then(|| facts.text("hostname").to_owned()))
+            .filter(|name| uses_etcd && !managed && !key.is_empty() && *name != instance.name),
         is_connected: !facts.text("connections").is_empty(),
         has_address: settings
             .text(&["ip"])

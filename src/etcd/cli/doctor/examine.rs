@@ -5,6 +5,7 @@ use crate::etcd::actions::cluster::differing_voters;
 use crate::etcd::backups::{self, FOR_REPORT};
 use crate::etcd::cli::clusters::ConfiguredCluster;
 use crate::etcd::cli::store::{self, Progress};
+use crate::etcd::clients;
 use crate::etcd::discovery::host::{Host, PATIENCE, Routes};
 use crate::etcd::discovery::{self, Found, Group};
 use crate::etcd::facts::{self, Patience};
@@ -20,6 +21,7 @@ use quorate_etcd::observation::Alarm;
 use quorate_etcd::{
     ClusterSpec, Endpoint, GuardPolicy, MemberCondition, MemberRole, Observation, SpecMember, TargetMember,
 };
+use quorate_planner::clients::{WantedClients, faults};
 use quorate_planner::facts::HostFacts;
 use quorate_planner::{Facts, Inventory, WantedHost};
 use quorate_store::catalogue::{Catalogue, Listing, Owner};
@@ -58,11 +60,13 @@ pub(super) async fn configured(context: &GuardContext, of: &ConfiguredCluster, w
     let saved = backups.catalogue(Some(&seen));
     let backup = saved.entries.iter().find(|it| it.is_usable()).map(|it| it.age().as_secs());
     let backup_trouble = backups.report(&saved);
-    let timer = crate::etcd::clients::timer(context, &of.cluster).await;
-    let project = quorate_doctor::Project { backup, backup_trouble, timer, ..Default::default() };
+    let inspected = Box::pin(clients::inspect(context, of.cluster.name(), &[], patience.host)).await;
+    let found = Box::pin(inspected.complete(context, &of.cluster, &reach, &seen, patience.host)).await;
+    let project = quorate_doctor::Project { backup, backup_trouble, ..Default::default() };
     let cluster = Cluster {
         members,
         unexamined: group.unexamined,
+        clients: faults(&found, &clients::wanted(context, &of.cluster)),
         facts,
         inventory: backups.inform(inventory::of(context, &of.cluster)),
         project,
@@ -72,7 +76,7 @@ pub(super) async fn configured(context: &GuardContext, of: &ConfiguredCluster, w
 }
 
 /// A cluster without a project.
-pub(super) async fn found(group: Group, window: Duration) -> Cluster {
+pub(super) async fn found(context: &GuardContext, group: Group, window: Duration) -> Cluster {
     let mut inventory = describe(&group);
     let own = group.members.iter().map(|it| SpecMember {
         host: it.label.clone(),
@@ -121,8 +125,16 @@ pub(super) async fn found(group: Group, window: Duration) -> Cluster {
         .filter(|failed| failed.is_up)
         .map(|failed| (failed.host.clone(), failed.why.clone()))
         .collect();
-    complete(Cluster { members, unexamined, facts, inventory, project, ..Cluster::default() }, &reach, &seen)
-        .await
+    let hosts: Vec<String> =
+        group.members.iter().map(|member| member.host.name.clone()).chain(group.idle.clone()).collect();
+    let inspected = Box::pin(clients::inspect(context, &inventory.cluster, &hosts, PATIENCE)).await;
+    let clients = faults(&Box::pin(inspected.with_keys(&reach, &seen)).await, &WantedClients::default());
+    complete(
+        Cluster { members, clients, unexamined, facts, inventory, project, ..Cluster::default() },
+        &reach,
+        &seen,
+    )
+    .await
 }
 
 /// What the backup timers of the members have saved. The inventory gets the newest snapshot.

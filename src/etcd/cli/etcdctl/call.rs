@@ -134,13 +134,21 @@ impl Call {
         }
     }
 
-    /// The script for the host.
-    pub(super) fn script(&self) -> String {
+    /// The script for the host. The variables in `found` count unless its profile or an option sets them.
+    pub(super) fn script(&self, found: &std::collections::BTreeMap<String, String>) -> String {
+        let is_option = |name: &str| {
+            let option = name.to_lowercase().replace("etcdctl_", "--");
+            self.words.iter().any(|word| word.split('=').next() == Some(&option))
+        };
+        let defaults = found.iter().filter(|(name, _)| !is_option(name));
+        let defaults: Vec<String> = defaults
+            .map(|(name, value)| format!("[ -n \"${name}\" ] || export {name}={}\n", quote(value)))
+            .collect();
         let login = self.login.as_ref().map(|login| format!("export ETCDCTL_USER={}\n", quote(login)));
-        // the profile sets the endpoints and certificates; without it, etcdctl uses its defaults
         format!(
             "PATH=$PATH:/usr/local/bin\n[ ! -e /etc/profile.d/etcdctl.sh ] || . /etc/profile.d/etcdctl.sh </dev/null >&2\n\
-             {}set -- {}\n{RUN}",
+             {}{}set -- {}\n{RUN}",
+            defaults.concat(),
             login.unwrap_or_default(),
             join(&self.words)
         )

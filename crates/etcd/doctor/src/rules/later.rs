@@ -13,13 +13,14 @@ const LONG_HISTORY: i64 = 100_000;
 pub(super) fn findings(cluster: &Cluster, limits: &Limits) -> Vec<Finding> {
     let mut all: Vec<Finding> =
         cluster.members.iter().flat_map(|it| certificates::expiring(cluster, it, limits)).collect();
+    all.extend(cluster.members.iter().filter_map(second_manifest));
     for member in cluster.members.iter().filter(|it| cluster.is_healthy(it)) {
         all.extend(
             [after_reboot, volatile_data, small_quota].iter().filter_map(|rule| rule(cluster, member)),
         );
     }
     if cluster.members.iter().any(|it| cluster.is_healthy(it)) {
-        all.extend([compaction, timer, backup].iter().filter_map(|rule| rule(cluster)));
+        all.extend([compaction, backup].iter().filter_map(|rule| rule(cluster)));
     }
     all
 }
@@ -37,6 +38,15 @@ fn after_reboot(cluster: &Cluster, member: &Member) -> Option<Finding> {
     let finding = finding.shown_by([format!("the {} is disabled", member.setup.launcher_name())]);
     is_disabled(member)
         .then(|| finding.run(member, &[format!("systemctl enable {}", word(&member.setup.launcher.name))]))
+}
+
+/// Of several manifests for one pod, the kubelet runs any.
+fn second_manifest(member: &Member) -> Option<Finding> {
+    let (own, copy) = (&member.setup.launcher.name, member.setup.copies.first()?);
+    let cause = format!("the kubelet reads {copy} as well as {own}, and may run either");
+    let finding = Finding::new(Kind::Later, "second-manifest", cause).on(member);
+    let advice = "move the copy out of that folder, which may restart the member; to see how they differ";
+    Some(finding.look(member, advice, format!("diff {} {}", word(own), word(copy))))
 }
 
 fn volatile_data(cluster: &Cluster, member: &Member) -> Option<Finding> {
@@ -113,15 +123,6 @@ fn compaction(cluster: &Cluster) -> Option<Finding> {
     let mut cured = cluster.clone();
     cured.facts.cluster.no_space = false;
     Some(set_everywhere(&cured, finding, &settings))
-}
-
-fn timer(cluster: &Cluster) -> Option<Finding> {
-    let timer = cluster.project.timer.as_ref().filter(|timer| timer.failed || !timer.active)?;
-    let (unit, state) = (&timer.unit, if timer.active { "has failed in its last run" } else { "is stopped" });
-    let finding =
-        Finding::new(Kind::Later, "no-backup", format!("the backup timer of this controller {state}"));
-    let finding = finding.shown_by([format!("`journalctl -u {unit}.service` has the output of its runs")]);
-    Some(finding.run_here(format!("systemctl start {unit}.timer {unit}.service")))
 }
 
 fn backup(cluster: &Cluster) -> Option<Finding> {

@@ -116,7 +116,11 @@ pub fn cut_off_by_auth(clients: &Clients, users: &[String]) -> Vec<String> {
         Some(user) => Some(format!("{it} logs in as {user}, which is no user: add it to etcd_users")),
         None => Some(format!(
             "{it} has not started with a login: give it the name and the password of a user in etcd_users, {}and {}",
-            if it.is_patroni { "and a certificate without a common name, " } else { "" },
+            if it.is_patroni {
+                "and a certificate without a common name (`quorate client NAME --login password --prefix NAMESPACE` makes all three), "
+            } else {
+                ""
+            },
             it.restart()
         )),
     };

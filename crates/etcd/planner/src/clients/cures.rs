@@ -1,6 +1,7 @@
 //! The command that leads out of a fault of a client. An operation is advised only if the planner accepts it.
 
-use super::Fault;
+use super::{Fault, Obstacle};
+use crate::setting::Setting;
 use crate::{Advice, Cure, Reason};
 
 /// [`crate::advise`] on the present facts of the cluster.
@@ -27,6 +28,14 @@ impl Next {
     }
 }
 
+/// The options for `quorate run`, which takes a list of hosts as its inventory where others take `--host`.
+fn for_run(host: &str, options: &str) -> String {
+    let login = [" --host ", " --peer-url "].iter().fold(options, |rest, name| {
+        rest.strip_prefix(name).map_or(rest, |value| value.trim_start_matches(|c| c != ' '))
+    });
+    if login == options { options.to_owned() } else { format!(" -i {host},{login}") }
+}
+
 impl Fault {
     /// The operation that cures it.
     pub fn cure(&self) -> Option<Cure> {
@@ -35,6 +44,9 @@ impl Fault {
             | Self::Address { managed: true, .. }
             | Self::LeftPaused(_)
             | Self::Outdated(_) => Cure::UpdateClients,
+            Self::Blocked { obstacle: Obstacle::NoGateway, .. } => {
+                Cure::Set(vec![Setting { name: "enable-grpc-gateway", value: "true".to_owned() }])
+            }
             Self::ControlPlaneCertificate { expiry, .. } if !expiry.is_of_ca() => Cure::RenewExpiring,
             Self::Certificate { .. } | Self::AppCertificate { .. } => Cure::Renew,
             Self::AppRenewed { name, .. } | Self::AppUser(name) => Cure::Client(name.clone()),
@@ -51,7 +63,9 @@ impl Fault {
 
     /// The command for a fault that no operation cures. It does not depend on the state of the cluster.
     fn plain_command(&self, options: &str) -> Option<String> {
-        let on = |host: &str, arguments: &str| format!("quorate run {host} -b {arguments}{options}");
+        let on = |host: &str, arguments: &str| {
+            format!("quorate run {host} -b {arguments}{}", for_run(host, options))
+        };
         Some(match self {
             Self::Stopped { host, unit } => on(host, &format!("-a 'systemctl start {unit}'")),
             Self::Address { host, unit, .. } => on(host, &format!("-a 'systemctl restart {unit}'")),

@@ -43,6 +43,13 @@ pub enum Fault {
     Uninspected { host: String, why: String },
     #[error("Patroni on {host} does not work: {why}")]
     LostEtcd { host: String, why: &'static str },
+    #[error("Patroni on {host} cannot use etcd: {obstacle}")]
+    Blocked { host: String, obstacle: super::Obstacle },
+    #[error(
+        "vip-manager on {host} waits for the leader `{awaited}`, but its Patroni is `{name}`, so the host never gets the \
+         virtual IP: set its trigger-value to that name, and restart it"
+    )]
+    OtherName { host: String, awaited: String, name: String, leads: bool },
     #[error("PostgreSQL cluster {0} has no primary; `patronictl list` and Patroni's log show why")]
     NoPrimary(String),
     #[error("vip-manager on {host} does not work: {why}")]
@@ -125,6 +132,8 @@ impl Fault {
             Self::Stopped { .. }
             | Self::Unreachable(_)
             | Self::Uninspected { .. }
+            | Self::Blocked { .. }
+            | Self::OtherName { leads: true, .. }
             | Self::LostEtcd { .. }
             | Self::NoPrimary(_)
             | Self::ReadOnly(_)
@@ -138,6 +147,7 @@ impl Fault {
             Self::AuthOff | Self::AuthOn | Self::MissingUsers(_) | Self::Gateway(_) => Severity::Unapplied,
             Self::ControlPlaneCertificate { .. }
             | Self::PausedWithoutPrimary(_)
+            | Self::OtherName { .. }
             | Self::Certificate { .. }
             | Self::AppCertificate { .. }
             | Self::AppUser(_)
@@ -162,6 +172,7 @@ impl Fault {
         matches!(
             self,
             Self::LostEtcd { .. }
+                | Self::Blocked { .. }
                 | Self::NoPrimary(_)
                 | Self::ReadOnly(_)
                 | Self::Astray(_)
@@ -203,7 +214,7 @@ pub fn faults(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
         faults.extend(lacks_user.then(|| Fault::AppUser(app.name.clone())).or_else(|| app.fault()));
     }
     faults.extend(not_set_up(clients, wanted).into_iter().chain(of_timer(clients, wanted)).flatten());
-    faults.sort_by_key(Fault::severity);
+    faults.sort_by_key(|fault| (fault.severity(), !matches!(fault, Fault::Blocked { .. })));
     faults
 }
 
@@ -242,12 +253,14 @@ fn of_patroni(clients: &Clients, patroni: &Patroni) -> Option<Fault> {
         return Some(Fault::Stopped { host, unit: patroni.unit.clone().unwrap_or_else(|| "patroni".into()) });
     }
     let keys = clients.keys.get(&patroni.prefix).filter(|_| patroni.api == Api::V3)?;
+    let lost = |host, why| match patroni.obstacle {
+        Some(obstacle) => Fault::Blocked { host, obstacle },
+        None => Fault::LostEtcd { host, why },
+    };
     match clients.key(patroni) {
         None if !patroni.runs() => Some(Fault::Unreachable(host)),
-        None => Some(Fault::LostEtcd { host, why: super::progress::NO_KEY }),
-        Some(_) if keys.is_overdue(&patroni.name) => {
-            Some(Fault::LostEtcd { host, why: super::progress::NOT_RENEWED })
-        }
+        None => Some(lost(host, super::progress::NO_KEY)),
+        Some(_) if keys.is_overdue(&patroni.name) => Some(lost(host, super::progress::NOT_RENEWED)),
         Some(key) if key.state != "running" => {
             Some(Fault::Postgres { host, why: format!("has the state `{}`", key.state) })
         }
@@ -264,6 +277,14 @@ fn of_vip_manager(clients: &Clients, patroni: &Patroni) -> Option<Fault> {
     let (vip, host) = (patroni.vip.as_ref()?, patroni.host.clone());
     if vip.state != UnitState::Running {
         return Some(Fault::Stopped { host, unit: vip.unit.clone() });
+    }
+    if let Some(awaited) = vip.other_name.clone().filter(|_| !vip.has_address) {
+        return Some(Fault::OtherName {
+            host,
+            awaited,
+            name: patroni.name.clone(),
+            leads: clients.leads(patroni),
+        });
     }
     vip.fault(clients.leads(patroni)).map(|why| Fault::Address {
         host,

@@ -1,0 +1,43 @@
+//! Why a Patroni cannot use etcd, by the errors in its log. Only causes are listed that a restart would not end.
+
+/// A cause, with what the user does about it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the message documents each variant")]
+pub enum Obstacle {
+    #[error("etcd's JSON gateway is off, which is the default with a configuration file")]
+    NoGateway,
+    #[error(
+        "its user cannot read a file that `cacert`, `cert` or `key` in its configuration names: check their paths, owners and modes"
+    )]
+    Unreadable,
+    #[error(
+        "it does not accept the members' certificates: check `cacert` in its configuration, and that they have the names in its endpoints"
+    )]
+    Distrusts,
+    #[error(
+        "the members reject its certificate: give it one of their CA, which `quorate client NAME` writes"
+    )]
+    Rejected,
+    #[error(
+        "its certificate has a common name, which etcd's JSON gateway rejects: `quorate client NAME --login password` writes one without"
+    )]
+    CommonName,
+}
+
+const SIGNS: [(&str, Obstacle); 8] = [
+    ("404 page not found", Obstacle::NoGateway),
+    ("PermissionError", Obstacle::Unreadable),
+    ("FileNotFoundError", Obstacle::Unreadable),
+    ("CERTIFICATE_VERIFY_FAILED", Obstacle::Distrusts),
+    ("ALERT_BAD_CERTIFICATE", Obstacle::Rejected),
+    ("ALERT_UNKNOWN_CA", Obstacle::Rejected),
+    ("ALERT_CERTIFICATE_", Obstacle::Rejected),
+    ("CommonName of client", Obstacle::CommonName),
+];
+
+impl Obstacle {
+    /// The one that a line of the log shows.
+    pub fn in_log(line: &str) -> Option<Self> {
+        SIGNS.into_iter().find(|(sign, _)| line.contains(sign)).map(|(_, obstacle)| obstacle)
+    }
+}
