@@ -923,6 +923,9 @@ pub fn plan_differences(plan: &Plan, now: &[PlanItem]) -> Vec<String> {
         match then.get(&item.key) {
             None if matches!(item.outlook, ExpectedStatus::Same | ExpectedStatus::Skip) => {}
             None => out.push(say("not in the plan")),
+            // a later release may skip a check that it no longer needs
+            Some(planned)
+                if (planned.outlook, item.outlook) == (ExpectedStatus::Same, ExpectedStatus::Skip) => {}
             Some(planned) if planned.outlook != item.outlook => {
                 out.push(say(&format!("planned: {}; now: {}", planned.outlook, item.outlook)));
             }
