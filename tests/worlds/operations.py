@@ -193,6 +193,13 @@ def remove(site: Site, operator: Operator) -> None:
         edit_inventory(site, line_of(old), "")
 
 
+@operation(1, needs=lambda world: world.has_peers and world.has_whole_project, changes=FILES_OF_CLIENTS)
+def unlist(site: Site, operator: Operator) -> None:
+    edit_inventory(site, line_of(site.hosts[-1]), "")
+    leave(site, operator, "sync")
+    site.hosts.pop()
+
+
 @operation(3, needs=can_grow, has_steps=True, needs_spare=True, changes=FILES_OF_CLIENTS)
 def move(site: Site, operator: Operator) -> None:
     list_spare(site)
