@@ -5,13 +5,9 @@ use crate::site::{SAFE, Site};
 
 pub(crate) const CASES: &[crate::Case] = crate::cases![
     add_a_member_behind_a_firewall_and_remove_it,
-    remove_the_leader,
-    remove_a_member_whose_host_is_off,
     removal_that_costs_the_quorum_is_refused,
     replace_a_host_that_was_installed_again,
-    migrate_by_a_learner,
     migrate_with_the_data,
-    rolling_restart,
     sync_grows_from_nothing_to_one_to_three,
     sync_swaps_a_host,
     sync_starts_and_replaces,
@@ -59,21 +55,6 @@ fn add_a_member_behind_a_firewall_and_remove_it() {
     site.on("$E", "cat /etc/profile.d/etcdctl.sh").lacks("$D");
 }
 
-fn remove_the_leader() {
-    let site = Site::with_cluster(3, "");
-    site.here("quorate run $A -i inventory.yml -m etcd_leader -a to=$C");
-    site.under_load("$A $B", || drop(site.play("etcd-rm -l $C")));
-    site.play("etcd-add -l $C");
-    site.is_whole("$A $B $C");
-}
-
-fn remove_a_member_whose_host_is_off() {
-    let site = Site::with_cluster(3, "");
-    site.power_off("$C");
-    site.play("etcd-rm -l $C");
-    site.is_whole("$A $B");
-}
-
 fn removal_that_costs_the_quorum_is_refused() {
     let site = Site::with_cluster(3, "");
     site.refuses("etcd-rm", "would remove all members");
@@ -89,12 +70,6 @@ fn replace_a_host_that_was_installed_again() {
     site.on("$C", "systemctl stop etcd; rm -r /data/etcd /etc/etcd /etc/systemd/system/etcd.service; systemctl daemon-reload");
     site.refuses("etcd-add -l $C", "has lost its data");
     site.under_load("$A $B $C", || drop(site.play_twice("etcd-replace -l $C")));
-}
-
-fn migrate_by_a_learner() {
-    let site = Site::with_cluster(4, "");
-    site.list("$A $B $C $D", "");
-    site.under_load("$A $B $D", || drop(site.play_twice("etcd-migrate -e etcd_from=$C -e etcd_to=$D")));
 }
 
 fn member_id(site: &Site, host: &str) -> String {
@@ -114,14 +89,6 @@ fn migrate_with_the_data() {
         drop(site.play_twice("etcd-migrate -e etcd_from=$C -e etcd_to=$D -e etcd_by=data"));
     });
     assert_eq!(member_id(&site, "$D"), id);
-}
-
-fn rolling_restart() {
-    let site = Site::with_cluster(3, "");
-    let process = || site.on("$B", "systemctl show -P MainPID etcd").text;
-    let before = process();
-    site.under_load("$A $B $C", || drop(site.play("etcd-restart")));
-    assert_ne!(process(), before);
 }
 
 fn sync_grows_from_nothing_to_one_to_three() {

@@ -15,7 +15,7 @@ from origins import ORIGINS
 def boot(site: Site) -> None:
     world, lab = site.world, site.lab
     if any(OPERATIONS[event.event].needs_spare for event in world.events if event.event in OPERATIONS):
-        site.spare = site.add_machine(30)
+        site.spares = [site.add_machine(30)]
     lab.up()
     (lab.work / "ssh_config").write_text(f"IdentityFile {lab.paths['KEY']}\nUserKnownHostsFile {lab.paths['KNOWN_HOSTS']}\n")
     site.run([site.client], f"install -D -t {APP} /usr/bin/etcdctl")

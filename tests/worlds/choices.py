@@ -54,7 +54,13 @@ def can_happen(world: World, event: Event) -> bool:
 
 
 def is_possible(world: World) -> bool:
-    return can_be_built(world) and all(can_happen(world, event) for event in world.events)
+    now = world
+    for event in world.events:
+        if not can_happen(now, event):
+            return False
+        if event.event in OPERATIONS:
+            now = replace(now, size=str(int(now.size) + OPERATIONS[event.event].grows))
+    return can_be_built(world)
 
 
 def read_parts(text: str, choices: Choices) -> dict[str, str]:

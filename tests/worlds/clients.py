@@ -9,6 +9,7 @@ import programs
 from forms import as_flags, as_variables, unit
 from hosts import APP, PASSWORD, Settings, Site, with_port
 from lab import Files, wait_for
+from world import Ending
 
 VIRTUAL_IP = "10.79.0.100"
 
@@ -36,16 +37,21 @@ def certificates(site: Site, folder: str) -> Files:
 
 
 def start_writer(site: Site) -> None:
-    """Writes a new key twice a second, and notes those that were acknowledged."""
-    put = f"{site.etcdctl(*site.hosts, *filter(None, [site.spare]))} --command-timeout=2s put $key x"
-    loop = f"while sleep 0.5; do key=/app/at/$(date +%s%N); {put} >/dev/null 2>&1 && echo $key >>{APP}/written; done"
+    """Writes a new key twice a second, notes those that were acknowledged, and reads them back through any member."""
+    etcdctl = f"{site.etcdctl(*site.hosts, *site.spares)} --command-timeout=2s"
+    loop = f"""exec >/dev/null 2>&1; while sleep 0.5; do
+        key=/app/at/$(date +%s%N); {etcdctl} put $key x && echo $key >>{APP}/written &&
+        found=$({etcdctl} get $key) && [ -z "$found" ] && echo stale >>{APP}/written; done"""
     site.lab.write(site.client, {f"{APP}/writer": loop, f"{APP}/written": ""})
     site.run([site.client], f"systemd-run -u writer sh {APP}/writer")
 
 
-def stop_writer(site: Site) -> None:
+def stop_writer(site: Site, is_planned: bool) -> None:
     keys = site.run([site.client], f"systemctl stop writer || true; cat {APP}/written").split()
-    site.confirmed |= dict.fromkeys(keys, "x")
+    # after a fault, a member that has lost its data may answer as an empty cluster
+    if "stale" in keys and is_planned:
+        raise Ending("harm", "a read has missed an acknowledged write")
+    site.confirmed |= {key: "x" for key in keys if key != "stale"}
 
 
 def patroni_files(site: Site, host: str, way: str) -> Files:

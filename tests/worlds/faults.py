@@ -207,6 +207,13 @@ def disk_full_of_data(site: Site, hosts: list[str]) -> Act:
     return Act(r"(?i)\b(move|enlarge|make room|free space)\b", move_away)
 
 
+@fault(0, needs=lambda world: world.clients == "writer", spreads=False, is_quiet=True)
+def disk_busy(site: Site, hosts: list[str]) -> Act:
+    """No seed draws it, since all worlds share the machine's disk."""
+    site.run(hosts, "systemd-run -u dump sh -c 'while :; do dd if=/dev/zero of=/var/log/huge.log bs=1M count=300 conv=fsync; done'")
+    return Act("disk", lambda: site.run(hosts, "systemctl stop dump"))
+
+
 # Settings and membership
 
 
@@ -233,8 +240,8 @@ def other_directory(site: Site, hosts: list[str]) -> None:
 
 @fault(2, needs=lambda world: world.can_lose_one, spreads=False, has_steps=True)
 def removed(site: Site, hosts: list[str]) -> None:
-    member = next(line for line in must(site.ask("member list")).splitlines() if site.peer_url(hosts[0]) in line)
-    wait_for("the removal", lambda: site.ask(f"member remove {member.split(',')[0]}"))
+    member = site.member_id(hosts[0])
+    wait_for("the removal", lambda: site.ask(f"member remove {member}"))
 
 
 def announce(site: Site, url: str) -> None:

@@ -42,7 +42,8 @@ class Site:
         self.inventory = "inventories/prod/hosts.yml" if world.project == "folder" else "inventory.yml"
         self.credentials = ""  # options of etcdctl
         self.login = ""  # options of Quorate
-        self.spare = ""  # a host for a new member
+        self.spares: list[str] = []  # hosts for new members
+        self.added: list[str] = []  # the hosts that were spare
         self.form: Callable[[Settings], Files] = lambda _: {}
         self.files: set[str] = set()  # those of others
         self.confirmed: dict[str, str] = {}  # the writes that etcd has acknowledged
@@ -86,6 +87,12 @@ class Site:
 
     def ask(self, words: str, host: str = "") -> Result:
         return self.lab.on(self.client, f"{self.etcdctl(host or self.hosts[0])} {words}")
+
+    def member_id(self, host: str) -> str:
+        return next(line for line in must(self.ask("member list")).splitlines() if self.peer_url(host) in line).split(",")[0]
+
+    def make_leader(self, host: str) -> None:
+        self.run([self.client], f"{self.etcdctl(*self.hosts)} move-leader {self.member_id(host)}")
 
     def fetch(self, host: str, path: str) -> str:
         files = " ".join(word.replace("=", " ") for word in self.credentials.split() if not word.startswith("--user"))

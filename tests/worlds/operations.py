@@ -2,14 +2,16 @@
 
 import json
 import re
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
 import programs
+import witness
 from authority import hand_over
 from hosts import APP, PASSWORD, QUOTA, Site
-from lab import must
+from lab import must, wait_for
 from origins import share_certificate
 from person import Operator
 from world import Ending, World
@@ -25,6 +27,7 @@ class Operation:
     needs: Callable[[World], bool] = lambda _: True
     has_steps: bool = False  # it prints the steps of a plan
     needs_spare: bool = False
+    grows: int = 0  # the voters that it adds
     changes: str = "^$"  # a pattern for the files of others that it is meant to change
 
 
@@ -55,14 +58,29 @@ def changes_everywhere(site: Site, operator: Operator, command: str, script: str
         expect(site.run([host], script) != before[host], f"`{script}` prints the same on {host}")
 
 
+def twice(site: Site, operator: Operator, command: str) -> None:
+    """Runs a command whose goal the inventory describes, so that a second run has nothing to do."""
+    operator.request(command)
+    if site.world.has_project:
+        before = witness.at_rest(site, is_healthy=True)
+        operator.request(command, may_be_killed=False)
+        before.pop(("the cluster", "its revision"), None)  # the lock of a run is a key
+        changed = witness.differences(before, witness.at_rest(site, is_healthy=True))
+        expect(not changed, f"its second run has changed {changed}")
+
+
 def leave(site: Site, operator: Operator, command: str) -> None:
     """Runs a command that removes the last member."""
     old, files = site.hosts[-1:], "find /etc/etcd /etc/systemd/system/etcd.service -type f 2>/dev/null || true"
     before = set(site.run(old, files).split())
-    operator.request(command)
+    twice(site, operator, command)
     if site.world.has_units:
         expect(site.run(old, "systemctl is-enabled $UNIT 2>&1 || true").strip() != "enabled", "the old unit is still enabled")
-    expect(site.world.origin == "quorate" or before <= set(site.run(old, files).split()), "it has deleted files of others")
+    left = set(site.run(old, files).split())
+    if is_ours(site.world):
+        expect(not left, f"the old host still has {left}")
+    elif site.world.origin != "quorate" and old[0] not in site.added:
+        expect(before <= left, "it has deleted files of others")
 
 
 def edit_inventory(site: Site, pattern: str, replacement: str) -> None:
@@ -77,10 +95,12 @@ def line_of(host: str) -> str:
     return rf"""^( +)["']?{re.escape(host)}["']?: .*etcd_seq.*\n"""
 
 
-def list_spare(site: Site) -> None:
+def list_spare(site: Site) -> str:
     hand_over(site)
-    variables = f"etcd_seq: 30, etcd_keep: false, etcd_source: package{site.peer_variable(site.spare)}"
-    edit_inventory(site, line_of(site.hosts[-1]), rf'\g<0>\1"{site.spare}": {{ {variables} }}\n')
+    site.added.append(new := site.spares.pop())
+    variables = f"etcd_seq: {30 + len(site.added)}, etcd_keep: false, etcd_source: package{site.peer_variable(new)}"
+    edit_inventory(site, line_of(site.hosts[-1]), rf'\g<0>\1"{new}": {{ {variables} }}\n')
+    return new
 
 
 def newest_snapshot(site: Site) -> str:
@@ -102,10 +122,35 @@ def none(_site: Site, _operator: Operator) -> None:
     """The operator only looks."""
 
 
+@operation(1)
+def report(site: Site, operator: Operator) -> None:
+    """Doctor writes a page for others to read. It gets neither the project nor etcd's password."""
+    operator.type(f"mkdir -p ../elsewhere; cd ../elsewhere; quorate doctor {operator.known_hosts()}{site.login} --report ../page.html")
+    page = site.lab.work / "page.html"
+    expect(page.exists() and site.hosts[-1] in page.read_text(), "no page shows the members")
+    expect(not re.search(f"vvvv|PRIVATE|{PASSWORD}", page.read_text()), "the page has a value, a key or a password")
+
+
+@operation(0, needs=lambda world: world.can_lose_one and world.has_units)
+def restarts_by_hand(site: Site, _: Operator) -> None:
+    """Planned restarts and transfers of the leadership are no trouble."""
+    for host in site.hosts:
+        site.run([host], "systemctl restart $UNIT; sleep 2")
+    wait_for("the members", site.try_writes)
+    time.sleep(10)
+    for host in 2 * site.hosts:
+        site.make_leader(host)
+
+
 @operation(1, needs=lambda world: world.has_project and world.has_units)
 def etcdctl(site: Site, operator: Operator) -> None:
     operator.request("etcdctl put /asked yes")
     expect("yes" in site.ask("get /asked").stdout, "the key does not exist")
+
+
+@operation(1, needs=is_ours)
+def check(_: Site, operator: Operator) -> None:
+    operator.request("play playbooks/etcd-check.yml -e etcd_check_fail=true -e etcd_check_fsync=5")
 
 
 @operation(5)
@@ -178,22 +223,37 @@ def replace(site: Site, operator: Operator) -> None:
     expect(site.ask("member list").stdout != before, "the members are the same")
 
 
-@operation(4, needs=can_grow, has_steps=True, needs_spare=True, changes=FILES_OF_CLIENTS)
+@operation(4, needs=can_grow, has_steps=True, needs_spare=True, grows=1, changes=FILES_OF_CLIENTS)
 def add(site: Site, operator: Operator) -> None:
-    list_spare(site)
-    operator.request(f"add {site.spare}")
-    site.hosts.append(site.spare)
+    new = list_spare(site)
+    twice(site, operator, f"add {new}")
+    site.hosts.append(new)
 
 
-@operation(2, needs=lambda world: world.has_peers, has_steps=True, changes=FILES_OF_CLIENTS)
+@operation(2, needs=lambda world: world.has_peers, has_steps=True, grows=-1, changes=FILES_OF_CLIENTS)
 def remove(site: Site, operator: Operator) -> None:
     leave(site, operator, f"remove {site.hosts[-1]}")
-    old = site.hosts.pop()
+    site.spares.append(old := site.hosts.pop())
     if site.world.has_project:
         edit_inventory(site, line_of(old), "")
 
 
-@operation(1, needs=lambda world: world.has_peers and world.has_whole_project, changes=FILES_OF_CLIENTS)
+@operation(1, needs=lambda world: world.has_peers, has_steps=True, grows=-1, changes=FILES_OF_CLIENTS)
+def remove_leader(site: Site, operator: Operator) -> None:
+    site.make_leader(site.hosts[-1])
+    remove(site, operator)
+
+
+@operation(1, needs=lambda world: world.can_lose_one and world.has_project, has_steps=True, grows=-1, changes=FILES_OF_CLIENTS)
+def remove_lost_host(site: Site, operator: Operator) -> None:
+    lost = site.hosts.pop()
+    site.lab.hang_up(lost)
+    must(site.lab.do("kill", lost))
+    operator.request(f"remove {lost}")
+    edit_inventory(site, line_of(lost), "")
+
+
+@operation(1, needs=lambda world: world.has_peers and world.has_whole_project, grows=-1, changes=FILES_OF_CLIENTS)
 def unlist(site: Site, operator: Operator) -> None:
     edit_inventory(site, line_of(site.hosts[-1]), "")
     leave(site, operator, "sync")
@@ -201,17 +261,36 @@ def unlist(site: Site, operator: Operator) -> None:
 
 
 @operation(3, needs=can_grow, has_steps=True, needs_spare=True, changes=FILES_OF_CLIENTS)
-def move(site: Site, operator: Operator) -> None:
-    list_spare(site)
-    leave(site, operator, f"move {site.hosts[-1]} {site.spare}")
+def move(site: Site, operator: Operator, options: str = "") -> None:
+    new = list_spare(site)
+    leave(site, operator, f"move {site.hosts[-1]} {new}{options}")
     edit_inventory(site, line_of(site.hosts[-1]), "")
-    site.hosts[-1] = site.spare
+    site.spares.append(site.hosts.pop())
+    site.hosts.append(new)
+
+
+@operation(1, needs=lambda world: is_ours(world) and world.can_lose_one, has_steps=True, needs_spare=True, changes=FILES_OF_CLIENTS)
+def move_data(site: Site, operator: Operator) -> None:
+    before = site.member_id(site.hosts[-1])
+    move(site, operator, " --with-data")
+    expect(site.member_id(site.hosts[-1]) == before, "the member has another ID")
+
+
+@operation(2, needs=lambda world: can_grow(world) and world.has_peers, has_steps=True, needs_spare=True, changes=FILES_OF_CLIENTS)
+def swap(site: Site, operator: Operator) -> None:
+    new = list_spare(site)
+    edit_inventory(site, line_of(site.hosts[-1]), "")
+    leave(site, operator, "sync")
+    site.spares.append(site.hosts.pop())
+    site.hosts.append(new)
 
 
 @operation(3, needs=lambda world: world.has_tls and world.has_whole_project, changes=r"(server|peer|client)\.crt")
 def renew(site: Site, operator: Operator) -> None:
     hand_over(site)
+    before = site.run(site.hosts, "pid")
     changes_everywhere(site, operator, "renew", "cat $TLS/server.crt")
+    expect(site.run(site.hosts, "pid") == before, "it has restarted a member without a reason")
 
 
 @operation(1, needs=lambda world: is_ours(world) and world.has_tls and world.clients == "none")

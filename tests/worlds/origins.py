@@ -116,6 +116,15 @@ def script(site: Site) -> None:
     by_hand(site, lambda settings: service | {"/opt/kv/start": f"#!/bin/sh\nexec /usr/bin/etcd {as_flags(settings)}\n"})
 
 
+DETACHED = "setsid -f etcd --config-file /srv/etcd.yml </dev/null >/var/log/etcd.log 2>&1"
+
+
+@origin(0, Layout("/srv/etcd", user="root", stop="kill -KILL $(pid)", start=DETACHED, pid="pidof etcd"))
+def shell(site: Site) -> None:
+    """Processes without units, which Quorate only examines."""
+    by_hand(site, lambda settings: {"/srv/etcd.yml": as_yaml(settings)}, "start")
+
+
 @origin(3, Layout("/srv/etcd", user="root", stop="podman stop -t 0 etcd", start="podman start etcd", pid="pidof etcd"))
 def container(site: Site) -> None:
     """The image has no shell, the host has no etcd, and the data has another path inside."""

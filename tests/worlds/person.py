@@ -10,11 +10,13 @@ import witness
 from access import SUDO_PASSWORD
 from hosts import PASSWORD, Site
 from lab import HERE, Result, must
-from world import Ending
+from world import Ending, Event
 
 PENDING = 10
 # The load of the machine that runs the lab is no part of a world.
 OF_THE_MACHINE = ("busy-disk", "slow-disk", "disk-hangs", "busy-cpu", "cpu-steal", "overloaded", "paused", "swap", "elections")
+# For these, doctor needs its usual time.
+MEASURED = ("packet-loss", "busy-disk", "nothing")
 
 
 @dataclass
@@ -38,6 +40,7 @@ class Answer:
 class Operator:
     def __init__(self, site: Site) -> None:
         self.site = site
+        self.event = Event()
         self.kill = "never"  # the kill that is still to come
         self.agreed: list[str] = []  # commands, and the previews that were confirmed
         self.options = site.login + " -i inventories/prod" * (site.world.project == "folder")
@@ -53,8 +56,9 @@ class Operator:
         return result
 
     def known_hosts(self) -> str:
-        """One host is enough, unless the members know each other by addresses that the controller cannot reach."""
-        return ",".join(self.site.hosts + self.site.learners) if self.site.world.network == "second" else self.site.hosts[0]
+        """One host is enough, unless its member list lacks a host, or has addresses that the controller cannot reach."""
+        needs_all = self.site.world.network == "second" or self.event.event == "removed"
+        return ",".join(self.site.hosts + self.site.learners) if needs_all else self.site.hosts[0]
 
     def which_cluster(self) -> str:
         return f" --peer-url {self.site.peer_url(self.site.hosts[0])}" * (self.site.world.beside == "cluster")
@@ -82,7 +86,9 @@ class Operator:
 
     def doctor(self) -> Answer:
         hosts = "" if self.site.world.has_project else f" {self.known_hosts()}"
-        result = self.type(f"quorate doctor{hosts} --seconds 1{self.options} --json")
+        haste = " --seconds 1" * (self.event.finds not in MEASURED)
+        ignored = set(OF_THE_MACHINE) - {"elections" if self.event.finds == "nothing" else self.event.finds}
+        result = self.type(f"quorate doctor{hosts}{haste}{self.options} --json")
         if result.returncode not in (0, PENDING):
             raise Ending("stuck", "doctor cannot examine the cluster")
         findings = [finding for cluster in json.loads(result.stdout)["clusters"] for finding in cluster["findings"]]
@@ -90,7 +96,7 @@ class Operator:
             raise Ending("untrue", f"doctor has {len(findings)} findings, and ends with {result.returncode}")
         advice = [
             Advice(f"{found['cause']}; {found['condition'] or ''}", found["command"], found["cures"], found["code"], found["hosts"])
-            for found in findings if found["code"] not in OF_THE_MACHINE
+            for found in findings if found["code"] not in ignored
         ]
         self.site.transcript += [f"{one.code} {' '.join(one.hosts)}: {one.text} -> {one.command}" for one in advice]
         return Answer(not advice, any(finding["kind"] == "down" for finding in findings), advice)

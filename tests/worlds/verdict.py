@@ -46,7 +46,7 @@ class Trial:
 
     def judge(self) -> None:
         site, has_writer = self.site, self.site.world.clients == "writer"
-        self.operator.kill, self.operator.agreed = self.event.killed, []
+        self.operator.event, self.operator.kill, self.operator.agreed = self.event, self.event.killed, []
         before = witness.of_others(site)
         if has_writer:
             start_writer(site)
@@ -59,7 +59,7 @@ class Trial:
         finally:
             # harm counts more than any other ending
             if has_writer:
-                stop_writer(site)
+                stop_writer(site, is_planned=not self.fault and self.event.event != "undo")
             self.check_others(before)
         if not self.is_hopeless:
             self.check_writes()

@@ -8,7 +8,7 @@ class Event:
     event: str = "none"
     on: str = "one"
     killed: str = "never"
-    # Only in lines that people write: the code of doctor's first finding. Its command must be enough, and leave no finding.
+    # Only in lines that people write: the code of doctor's first finding, or `nothing`. Its command must be enough, and leave no finding.
     finds: str = ""
 
 
@@ -46,7 +46,7 @@ class World:
 
     @property
     def has_units(self) -> bool:
-        return self.origin not in ("container", "kubeadm")
+        return self.origin not in ("container", "kubeadm", "shell")
 
     @property
     def has_units_by_hand(self) -> bool:

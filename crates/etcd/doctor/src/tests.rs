@@ -1,4 +1,4 @@
-//! The rules on a healthy cluster in which one thing is changed. `tests/doctor` plants real faults.
+//! The rules on a healthy cluster in which one thing is changed. `tests/worlds` plants real faults.
 
 use std::process::Command;
 
