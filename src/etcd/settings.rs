@@ -126,10 +126,7 @@ async fn change(
     let mode = needs_mode.then(|| Setting { name: "auto-compaction-mode", value: "periodic".to_owned() });
     let settings: Vec<Setting> = mode.into_iter().chain(settings.iter().cloned()).collect();
     let mut change = Change::default();
-    // YAML's `true` is read as `True`
-    let is_set = |setting: &Setting| {
-        setup.next(setting.name).is_some_and(|it| it.eq_ignore_ascii_case(&setting.value))
-    };
+    let is_set = |setting: &Setting| setup.next(setting.name).is_some_and(|it| it == setting.value);
     for setting in settings.iter().filter(|setting| !is_set(setting)) {
         if setup.has_settings_in_container() {
             change.lines.push(format!("{name}: {launcher}, which is created again"));

@@ -2,7 +2,7 @@
 # With etcd_keep, the member has its own, and the CA's key is not needed.
 #
 #   etcd_prepared   true: steps/prepare.yml has just issued them
-#   etcd_trust_is_checked   true: the checks of the host have just run trust.yml
+#   etcd_trust_is_checked   true: the checks of the host have just done what trust.yml does
 - when: etcd_tls | bool and not etcd_keep | bool and etcd_prepared is not defined
   block:
     - ansible.builtin.import_tasks: trust.yml

@@ -32,11 +32,12 @@
     data: "{{ etcd_data }}"
     user: etcd
   register: etcd_way
+  when: etcd_seen.verdict | default('') != 'live' or etcd_noted == '' or etcd_host.closed | default(none) != ''    # or the host's check knows
 
 - name: Check that etcd's user can reach the data directory
   ansible.builtin.assert:
-    that: etcd_owner != 'etcd' or etcd_way.closed == ''
-    fail_msg: "user etcd cannot reach {{ etcd_data }}: {{ etcd_way.closed }} is closed to this user. Open it with chmod o+x, or choose another etcd_data"
+    that: etcd_owner != 'etcd' or etcd_way.closed | default('') == ''
+    fail_msg: "user etcd cannot reach {{ etcd_data }}: {{ etcd_way.closed | default('') }} is closed to this user. Open it with chmod o+x, or choose another etcd_data"
     quiet: true
 
 - name: Create the configuration directory

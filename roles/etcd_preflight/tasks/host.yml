@@ -3,6 +3,8 @@
   etcd_host_facts:
     data: "{{ etcd_data }}"
     ports: ["{{ etcd_port }}", "{{ etcd_peer_port }}"]
+    user: etcd
+    ca: "{{ etcd_paths.ca | first | default('/etc/etcd/ca.crt') }}"
   register: etcd_host
 
 - name: Check the host
@@ -14,9 +16,15 @@
 - when: etcd_tls | bool
   block:
     # with certificates of different CAs, the members could not connect to each other
-    - ansible.builtin.import_role:
-        name: etcd
-        tasks_from: trust
+    - name: Record the host's clock and the CA that its member trusts
+      ansible.builtin.set_fact:
+        etcd_trusts: "{{ etcd_host }}"
+
+    - name: Check that the host accepts the certificates of the controller
+      ansible.builtin.assert:
+        that: etcd_refusal.trust == ''
+        fail_msg: "{{ etcd_refusal.trust }}"
+        quiet: true
 
     - ansible.builtin.import_tasks: ca.yml
       delegate_to: localhost

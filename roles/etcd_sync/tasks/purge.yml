@@ -5,6 +5,7 @@
     peer: "{{ etcd_gone_peer }}"
     process: "{{ etcd_gone_process }}"
     data: "{{ etcd_gone_data }}"
+    files: [/etc/etcd/etcd.conf, /etc/systemd/system/etcd.service]
     ca: "{{ etcd_gone_operator.ca }}"
     cert: "{{ etcd_gone_operator.cert }}"
     key: "{{ etcd_gone_operator.key }}"
@@ -46,6 +47,8 @@
     - ansible.builtin.import_role:
         name: etcd
         tasks_from: remove
+      vars:    # the host's own etcd_keep has left the inventory with it, so its files have to show who wrote them
+        etcd_leaves_files: "{{ etcd_gone_keep or 'written by etcd.yml' not in etcd_gone_seen.files | string | lower }}"
 
 - name: Remove the member from monitoring
   ansible.builtin.file:

@@ -476,7 +476,12 @@ impl TaskExecution<'_> {
     async fn attempt_once(&self, scope: &TaskScope) -> Attempt {
         loop {
             let failure = match self.execute(scope).await {
-                Ok(attempt) => return self.with_forecast(attempt),
+                Ok(attempt) => {
+                    if matches!(attempt.status, Status::Changed | Status::Failed | Status::Unreachable) {
+                        self.run.operations.note_change();
+                    }
+                    return self.with_forecast(attempt);
+                }
                 Err(failure) => failure,
             };
             // no job was sent yet, so everything can be evaluated again
@@ -650,9 +655,6 @@ impl TaskExecution<'_> {
         } else {
             (if is_set(&result, "changed") { Status::Changed } else { Status::Ok }, Vec::new())
         };
-        if matches!(status, Status::Changed | Status::Failed) {
-            self.run.operations.note_change();
-        }
         Attempt { status, links, effects, ..Attempt::skipped(result) }
     }
 

@@ -17,6 +17,7 @@
 //! Not here: whether the rest of a cluster keeps its quorum while a part is purged (the guard).
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
 use serde::Deserialize;
 
@@ -150,6 +151,9 @@ pub struct HostReport {
     pub log: Option<LogEnd>,
     /// The content of [`CONFIGURATION`] and [`JOINING`], if these files exist.
     pub files: Option<BTreeMap<String, String>>,
+    /// The settings in [`CONFIGURATION`], which is parsed when they are first needed.
+    #[serde(skip)]
+    pub settings: OnceLock<quorate_settings::Settings>,
     /// The reasons for the verdict, as shown to the user.
     pub why: Vec<String>,
 }
@@ -217,7 +221,8 @@ impl HostReport {
     }
 
     fn configured_value(&self, key: &str) -> String {
-        quorate_settings::readable_part(self.configuration().as_bytes()).remove(key).unwrap_or_default()
+        let parse = || quorate_settings::readable_part(self.configuration().as_bytes());
+        self.settings.get_or_init(parse).get(key).cloned().unwrap_or_default()
     }
 
     fn configured_token(&self) -> String {

@@ -6,7 +6,7 @@
 //! byte-order mark, any line ends, and keys that it does not know.
 
 use crate::Settings;
-use quorate_value::{FileId, encoding, str_of};
+use quorate_value::{FileId, Value, encoding, str_of};
 use quorate_yaml::{Node, ParseOptions};
 use std::collections::BTreeMap;
 
@@ -94,7 +94,10 @@ fn entries(node: &Node) -> impl Iterator<Item = (String, &Node)> {
 
 fn value(name: &str, node: &Node) -> Option<String> {
     node.as_scalar().filter(|_| !node.is_null())?;
-    let text = str_of(&node.to_value());
+    let text = match node.to_value() {
+        Value::Bool(flag) => flag.to_string(),
+        other => str_of(&other),
+    };
     let number = text.replace('_', "").parse::<f64>().ok().filter(|_| NUMBERS.contains(&name));
     Some(number.map_or(text, |number| format!("{number:.0}")))
 }
@@ -128,6 +131,11 @@ mod tests {
             assert_eq!(from_file(bytes).as_ref(), Ok(&expected), "{}", String::from_utf8_lossy(bytes));
         }
         assert_eq!(from_file(b"# nothing\n"), Ok(BTreeMap::new()));
+    }
+
+    #[test]
+    fn booleans_are_spelled_as_in_flags() {
+        assert_eq!(from_file(b"a: true\nb: Off").unwrap().values().collect::<Vec<_>>(), ["true", "false"]);
     }
 
     #[test]

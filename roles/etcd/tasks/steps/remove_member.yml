@@ -16,7 +16,7 @@
     etcd_gone_data: "{{ etcd_data }}"
     etcd_gone_put_aside: "{{ etcd_put_aside }}"
     etcd_gone_process: { runtime: "{{ etcd_runtime }}", name: "{{ etcd_process.name }}" }
-    etcd_leaves_files: "{{ etcd_keep | bool }}"
+    etcd_gone_keep: "{{ etcd_keep | bool }}"
     etcd_gone_targets: "{{ etcd_targets }}"
     etcd_gone_operator: "{{ etcd_operator }}"
     etcd_gone_endpoint: "{{ etcd_me.endpoint | regex_replace('//.*', '') }}//{{ item.dialled }}:{{ etcd_port }}"

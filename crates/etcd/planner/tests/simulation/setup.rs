@@ -75,7 +75,7 @@ impl Runs {
         ];
         let there = files.into_iter().filter_map(|(path, text)| Some((path.to_owned(), text?)));
         let verdict = seen.map(|seen| verdict(seen.process));
-        HostReport { verdict, wal: log.is_some(), log, files: Some(there.collect()), why: Vec::new() }
+        HostReport { verdict, wal: log.is_some(), log, files: Some(there.collect()), ..HostReport::default() }
     }
 
     /// The report of the module `etcd_info`. Hosts outside the run are queried first, because the cluster may run on
