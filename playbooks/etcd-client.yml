@@ -26,3 +26,5 @@
     - ansible.builtin.import_role:
         name: etcd_app
       when: inventory_hostname == etcd_speaker
+
+- ansible.builtin.import_playbook: etcd-member-timers.yml

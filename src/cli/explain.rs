@@ -88,6 +88,9 @@ fn explain(args: &Args) -> Result<String, CommandError> {
     } else {
         "the inventory and the playbooks here"
     };
+    let is_unset = super::schema::role_variables().iter().any(|name| name == what);
+    let near =
+        if is_unset { format!("; a shipped role has this variable: quorate doc {what}") } else { near };
     Err(CommandError::start(format!("no variable, host or task in {place} is called `{what}`{near}")))
 }
 

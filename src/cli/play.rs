@@ -379,6 +379,7 @@ async fn run_to_end(
         runner.finish();
         let plays = books.iter().any(|book| !book.plays.is_empty());
         if plays && !runner.met_hosts && !ansible && !args.shape.lenient && !run.is_interrupted() {
+            super::project::warn_of_half_an_environment(&project.shared.options.sources);
             let why = common::without_inventory(project).unwrap_or_else(|| {
                     "no play matches a host in the inventory; nothing was run\n`quorate inventory --graph` shows the inventory; with --lenient this is a warning".to_owned()
                 });

@@ -27,6 +27,29 @@ pub(crate) fn folder(inventories: &[String]) -> PathBuf {
     own.ancestors().take(3).take_while(is_private).find(is_top).unwrap_or(own).to_path_buf()
 }
 
+/// Whether a folder has the usual place of an environment, such as `inventories/prod`.
+pub(crate) fn is_environment(folder: &Path) -> bool {
+    let names = ["inventories", "inventory", "environments"];
+    folder.parent().is_some_and(|parent| names.iter().any(|name| parent.ends_with(name)))
+}
+
+/// Warns if the inventory is one file of an environment that has its hosts in one file, and its cluster in another.
+pub(crate) fn warn_of_half_an_environment(inventories: &[impl AsRef<Path>]) {
+    let [file] = inventories else { return };
+    let Ok(file) = std::path::absolute(file) else { return };
+    let Some(folder) = file.parent().filter(|folder| file.is_file() && is_environment(folder)) else {
+        return;
+    };
+    let has = |name: &str| folder.join(name).is_file();
+    if has("inventory.yml") && ["hosts", "hosts.ini", "hosts.yml", "hosts.yaml"].into_iter().any(has) {
+        crate::report::display::warning(&format!(
+            "only {} is read, and not the inventory file beside it. To read both, pass the folder: -i {}",
+            file.file_name().unwrap_or_default().display(),
+            quote(&folder.to_string_lossy())
+        ));
+    }
+}
+
 /// Whether a folder has a copy of the playbooks.
 pub(crate) fn has_copy(folder: &Path) -> bool {
     find_playbook(folder, "etcd-sync.yml").is_some()

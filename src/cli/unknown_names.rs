@@ -400,6 +400,7 @@ impl<'a> KnownNames<'a> {
             || self.loaded().words.contains(name)
             || !self.uses(mark)
             || self.uses(name)
+            || is_shipped_variable(name)
         {
             return None;
         }
@@ -729,4 +730,9 @@ fn unmatched(inventory: &quorate_inventory::Inventory, pattern: &str) -> Vec<Vec
             _ => None,
         })
         .collect()
+}
+
+/// Whether the playbooks and roles of the program use this name. A project need not have a copy of them.
+fn is_shipped_variable(name: &str) -> bool {
+    crate::vars::shipped::PROJECT.iter().any(|(_, text)| has_word(text, name))
 }

@@ -142,6 +142,9 @@ pub struct RefusedStep {
     pub facts: Vec<String>,
 }
 
+/// The last line of a refusal.
+const UNCHANGED: &str = "nothing was changed";
+
 impl RefusedStep {
     fn new(why: &quorate_etcd::Refusal, trouble: Option<&str>) -> Self {
         let mut facts = why.facts();
@@ -154,10 +157,19 @@ impl RefusedStep {
     /// Creates a refusal with these lines below its headline.
     pub(crate) fn of(code: &str, message: String, facts: Vec<String>) -> Self {
         let mut text = format!("refused[{code}]: {message}");
-        for line in facts.iter().map(String::as_str).chain(["nothing was changed"]) {
+        for line in facts.iter().map(String::as_str).chain([UNCHANGED]) {
             text.push_str(&format!("\n  {line}"));
         }
         RefusedStep { text, message, code: code.to_owned(), facts }
+    }
+
+    /// Prints the refusal, and returns it as the failure of its task.
+    pub(crate) fn reported(self, run: &crate::run::Run) -> TaskFailure {
+        let start = self.text.strip_suffix(UNCHANGED).filter(|_| run.operations.has_changed());
+        let text = start
+            .map(|start| format!("{start}nothing was changed by this step; earlier changes of the run stay"));
+        run.emit(Event::Refused { text: text.unwrap_or_else(|| self.text.clone()) });
+        self.into_failure()
     }
 
     /// The text of the warning in check mode.

@@ -18,6 +18,7 @@ use quorate_planner::facts::{Health, Member};
 use quorate_planner::{Facts, Inventory, Operation, Plan, Problem, Removal, Request, Step};
 use quorate_value::{Dict, Value, dict};
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -35,6 +36,7 @@ pub(crate) struct Operations {
     seen: Mutex<HashMap<String, Observation>>,
     /// The healthy clusters in which the planner has found nothing to do, since the last task that has changed anything.
     settled: Mutex<Vec<(ClusterSpec, Observation)>>,
+    has_changed: AtomicBool,
 }
 
 impl Operations {
@@ -50,8 +52,14 @@ impl Operations {
         }
     }
 
-    /// A task has changed something.
-    pub(crate) fn note_change(&self) {
+    /// Whether a task of the run has reported a change.
+    pub(crate) fn has_changed(&self) -> bool {
+        self.has_changed.load(Ordering::Relaxed)
+    }
+
+    /// A task has changed something, or has failed and may have.
+    pub(crate) fn note_change(&self, is_certain: bool) {
+        self.has_changed.fetch_or(is_certain, Ordering::Relaxed);
         self.settled.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
 
@@ -388,8 +396,7 @@ pub(super) fn refusal(
     if let Some(code) = reason.guard_code() {
         let refused = RefusedStep::of(code, format!("cannot {what}: {reason}{next}"), Vec::new());
         session.call.run.guard.record_refusal();
-        session.call.run.emit(Event::Refused { text: refused.text.clone() });
-        return refused.into_failure();
+        return refused.reported(session.call.run);
     }
     TaskFailure::action(if is_untouched {
         format!("cannot {what}: {reason}. Nothing was changed{next}")

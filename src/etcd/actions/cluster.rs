@@ -2,9 +2,9 @@
 //! members may stop.
 
 use super::session::EtcdSession;
+use crate::etcd::guard::Intent;
 use crate::etcd::guard::cluster::Cluster;
 use crate::etcd::guard::reach::{ClusterConnections, answered};
-use crate::etcd::guard::{Intent, RefusedStep};
 use crate::report::Event;
 use crate::run::FailureCause;
 use crate::run::actions::ActionCall;
@@ -260,8 +260,5 @@ pub(super) async fn guard(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     {
         return Err(TaskFailure::action(format!("hosts: {stranger} is not a host of this cluster")));
     }
-    call.run.guard.question(call, cluster, intent, &hosts).await.map_err(|refusal| {
-        call.run.emit(Event::Refused { text: refusal.text.clone() });
-        RefusedStep::into_failure(refusal)
-    })
+    call.run.guard.question(call, cluster, intent, &hosts).await.map_err(|refusal| refusal.reported(call.run))
 }

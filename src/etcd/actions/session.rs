@@ -282,8 +282,7 @@ impl<'a> EtcdSession<'a> {
 
     /// Reports a refusal, and returns it as the task's failure.
     pub(super) fn refused(&self, refusal: RefusedStep) -> TaskFailure {
-        self.call.run.emit(Event::Refused { text: refusal.text.clone() });
-        refusal.into_failure()
+        refusal.reported(self.call.run)
     }
 }
 

@@ -31,6 +31,7 @@ pub(crate) fn selected(
     guard: &GuardContext,
     names: &[String],
 ) -> Result<Vec<ConfiguredCluster>, CommandError> {
+    crate::cli::project::warn_of_half_an_environment(&project.shared.options.sources);
     let mut found = all(project, guard);
     let known: Vec<&str> = found.iter().map(|one| one.cluster.name()).collect();
     if let Some(unknown) = names.iter().find(|name| !known.contains(&name.as_str())) {

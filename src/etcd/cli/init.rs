@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 #[command(
     name = "quorate init",
     disable_version_flag = true,
-    after_help = "Examples:\n  quorate init\n  quorate init --bare\n  quorate init --bare inventories/prod --host db1,db2,db3\n  quorate init site --host 10.10.10.10,10.10.10.11,10.10.10.12\n  quorate init site --cluster etcd-prod --host db1.example.com --user admin\n  quorate init --update"
+    after_help = "In a project without a copy, templates/NAME replaces the shipped template of that name, such as\netcd.conf.j2. `quorate init FOLDER --host HOST` writes the originals to FOLDER/roles/*/templates.\n\nExamples:\n  quorate init\n  quorate init --bare\n  quorate init --bare inventories/prod --host db1,db2,db3\n  quorate init site --host 10.10.10.10,10.10.10.11,10.10.10.12\n  quorate init site --cluster etcd-prod --host db1.example.com --user admin\n  quorate init --update"
 )]
 struct Args {
     /// Folder of the project; created if it does not exist. Without --host, an existing inventory.yml is kept
@@ -58,8 +58,6 @@ pub(crate) fn main(args: &[String]) -> u8 {
 
 const INVENTORY: &str = "inventory.yml";
 const README: &str = "README.md";
-/// The usual names of a folder that has one folder for each environment.
-const ENVIRONMENTS: [&str; 3] = ["inventories", "inventory", "environments"];
 
 /// The values for the inventory.
 #[derive(Debug, Default)]
@@ -96,8 +94,7 @@ fn init(args: Args) -> Result<(), CommandError> {
     }
     validate(&site)?;
     let mut files = Vec::from_iter((!has_inventory).then(|| (PathBuf::from(INVENTORY), inventory(&site))));
-    let is_environment = args.bare
-        && args.folder.parent().is_some_and(|parent| ENVIRONMENTS.iter().any(|name| parent.ends_with(name)));
+    let is_environment = args.bare && crate::cli::project::is_environment(&args.folder);
     let is_new = !is_environment
         && args
             .folder

@@ -208,7 +208,7 @@ fn refusal(cluster: &str, key: &str, error: &LockError) -> RefusedStep {
             (format!("cannot get the lock of cluster \"{cluster}\""), format!("lock {key}: {error}"))
         }
     };
-    let text = format!("refused[locked]: {message}\n  {fact}\n  nothing was changed");
+    let text = format!("refused[locked]: {message}\n  {fact}\n  {}", super::UNCHANGED);
     RefusedStep { text, message: format!("{message}: {fact}"), code: "locked".into(), facts: vec![fact] }
 }
 

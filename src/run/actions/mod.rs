@@ -122,8 +122,7 @@ pub(super) async fn permit(call: &ActionCall<'_>) -> Result<Option<crate::etcd::
         if let Some(journal) = call.run.journal.get() {
             journal.refused(&refusal.text);
         }
-        call.run.emit(Event::Refused { text: refusal.text.clone() });
-        refusal.into_failure()
+        refusal.reported(call.run)
     })
 }
 

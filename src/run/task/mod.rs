@@ -478,7 +478,7 @@ impl TaskExecution<'_> {
             let failure = match self.execute(scope).await {
                 Ok(attempt) => {
                     if matches!(attempt.status, Status::Changed | Status::Failed | Status::Unreachable) {
-                        self.run.operations.note_change();
+                        self.run.operations.note_change(attempt.status == Status::Changed);
                     }
                     return self.with_forecast(attempt);
                 }

@@ -370,6 +370,9 @@ pub(super) fn explain(stderr: &str, target: &Target) -> ConnectError {
             };
             error.help(format!("check the user{user} and {with}; this command shows what ssh tries: {show}"))
         }
+        _ if important.contains("UNKNOWN port 65535") => {
+            error.help(format!("the host does not answer through its bastion; this command shows the details: {show}"))
+        }
         _ => match labs_of(&target.address).as_slice() {
             // a likely reason is a forgotten `lab exec`
             [lab] => error.help(format!(

@@ -87,7 +87,10 @@ impl Inventory {
         let is_loaded = |owner: &Path| self.sources.iter().any(|source| owner.starts_with(&source.text));
         owner(file).filter(|owner| owner.exists() && !is_loaded(owner)).is_some_and(|owner| {
             let other = Inventory::load(&[owner.to_string_lossy()], self.options.clone()).inventory;
-            self.machines().is_disjoint(&other.machines())
+            // one environment may have its hosts in one file, and its cluster in another
+            let is_there = |host: &HostId| other.host_id(self.host_name(*host)).is_some();
+            let is_other_half = other.members().is_empty() && self.members().iter().any(is_there);
+            !is_other_half && self.machines().is_disjoint(&other.machines())
         })
     }
 

@@ -748,7 +748,8 @@ fn debug_text(outcome: &ReportedResult) -> Option<String> {
 /// Replaces the host's names in a message by `HOST`, so that hosts with the same failure have the same message.
 pub(super) fn without_host(text: &str, host: &str) -> String {
     let after = |words: &str| {
-        let rest = text.split_once(words)?.1;
+        // if a task runs ssh itself, its message is about another host
+        let rest = text.split_once("Failed to connect to the host")?.1.split_once(words)?.1;
         rest.split([' ', ':']).next().filter(|word| !word.is_empty() && !rest.starts_with('['))
     };
     let names = [Some(host), after("connect to host "), after("resolve hostname ")];

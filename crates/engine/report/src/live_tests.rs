@@ -301,6 +301,8 @@ fn failures_that_differ_only_in_the_host_are_the_same() {
     assert_eq!(shown("db1", "10.0.0.1"), shown("db2", "10.0.0.10"));
     assert!(shown("db1", "10.0.0.1").ends_with("ssh -v admin@HOST"), "{}", shown("db1", "10.0.0.1"));
     assert_eq!(without_host("10.0.0.10 is not 10.0.0.1.", "10.0.0.1"), "10.0.0.10 is not HOST.");
+    let of_a_task = "ssh: Could not resolve hostname backups";
+    assert_eq!(without_host(of_a_task, "db1"), of_a_task);
     assert_eq!(without_host("Origin: /srv/web/play.yml", "web"), "Origin: /srv/web/play.yml");
 }
 

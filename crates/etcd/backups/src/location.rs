@@ -15,6 +15,8 @@ use std::process::{Command, Output, Stdio};
 
 /// The exit status of rclone for a missing folder or bucket.
 const NOT_FOUND: Option<i32> = Some(3);
+/// What messages call the host of a member.
+const MEMBER: &str = "this host";
 
 /// How to connect to S3-compatible storage. Empty settings are not used.
 #[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
@@ -107,7 +109,7 @@ impl Location {
     /// The same location, used from a member's host.
     #[must_use]
     pub fn on_member(self) -> Self {
-        Self { machine: "this host", ..self }
+        Self { machine: MEMBER, ..self }
     }
 
     /// The names and sizes of all files there.
@@ -281,6 +283,21 @@ impl Location {
         })
     }
 
+    /// The lines of rsync in one. If a member cannot log in, those of ssh, with the cure.
+    fn rsync_failure(&self, errors: &str) -> String {
+        let joined = |text: &str| text.lines().collect::<Vec<_>>().join("; ");
+        match errors.split_once("rsync: connection unexpectedly closed (0 bytes") {
+            Some((of_ssh, _)) if self.machine == MEMBER => format!(
+                "{}. Root on each member logs in there itself, without the inventory and the controller's ssh settings, \
+                 and needs rsync there. As root on this host, create a key with ssh-keygen if there is none, and run: \
+                 ssh-copy-id {}",
+                joined(of_ssh).trim_end_matches('.'),
+                self.folder.split('/').next().and_then(|start| start.rsplit_once(':')).unwrap_or_default().0
+            ),
+            _ => joined(errors),
+        }
+    }
+
     /// The standard output of a program that has succeeded; otherwise its reason, with advice.
     fn checked(&self, output: &Output) -> io::Result<String> {
         if output.status.success() {
@@ -289,7 +306,7 @@ impl Location {
         let errors = String::from_utf8_lossy(&output.stderr);
         let Some(path) = self.folder.strip_prefix("quorate:").filter(|_| matches!(self.kind, Kind::S3))
         else {
-            return Err(io::Error::other(errors.lines().collect::<Vec<_>>().join("; ")));
+            return Err(io::Error::other(self.rsync_failure(&errors)));
         };
         let bucket = path.split('/').next().unwrap_or_default();
         let has = |texts: &[&str]| texts.iter().any(|text| errors.contains(text));

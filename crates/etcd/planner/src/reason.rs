@@ -305,7 +305,7 @@ impl fmt::Display for Reason {
                 list(hosts)
             ),
             Self::NoAnswer(hosts) => format!(
-                "the cluster has no quorum, and there is no answer from {}: start these hosts, or repair ssh to them",
+                "no quorum can be reached, and there is no answer from {}: start these hosts, or repair ssh to them",
                 list(hosts)
             ),
             Self::NeverStarted(urls) => format!(

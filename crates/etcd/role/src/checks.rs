@@ -215,7 +215,8 @@ pub(crate) fn inventory_warnings(vars: &Vars<'_>) -> Result<String> {
             ));
         }
         let voters = without(vars.texts("etcd_hosts")?, &vars.texts("etcd_learners")?).len();
-        if voters.is_multiple_of(2) {
+        // during a move, the inventory has the old host and the new one
+        if voters.is_multiple_of(2) && vars.text("etcd_from")?.is_empty() {
             warnings.push(format!(
                 "WARNING: cluster {} has {voters} voters in the inventory. An even number of voters tolerates no more \
                  failures than one voter fewer: add or remove one.",

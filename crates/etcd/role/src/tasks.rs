@@ -55,7 +55,9 @@ pub(crate) fn main(vars: &Vars<'_>) -> Result<Main> {
             && vars.value("etcd_next")?.is_null()
             && vars.is_speaker()?,
         wakes_by: if builds && vars.flag("etcd_keep")? { wakes_by(vars)? } else { None },
+        // in a step of the planner, `sync` turns it on afterwards
         lacks_authentication: vars.flag("etcd_auth")?
+            && vars.value("etcd_next")?.is_null()
             && vars.text("etcd_init")? == "new"
             && vars.is_speaker()?,
     })

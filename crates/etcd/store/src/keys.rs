@@ -7,7 +7,7 @@ use crate::file;
 use quorate_vault::VaultSecrets;
 use std::collections::BTreeMap;
 use std::io::{self, Read as _};
-use std::os::unix::fs::DirBuilderExt as _;
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Component, Path, PathBuf};
 use zeroize::Zeroizing;
 
@@ -91,6 +91,13 @@ impl Keys {
         for (path, content) in self.missing(folders) {
             std::fs::DirBuilder::new().recursive(true).mode(0o700).create(file::folder_of(&path))?;
             file::write_whole(&path, content)?;
+            // as the roles write them, which would otherwise report a change
+            if [".crt", ".csr", "/endpoints", "/env.sh"]
+                .iter()
+                .any(|end| path.to_string_lossy().ends_with(end))
+            {
+                std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o644))?;
+            }
         }
         Ok(())
     }
