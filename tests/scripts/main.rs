@@ -29,7 +29,17 @@ const SCRIPTS: &[(&str, &[&str])] = &[
         "gate::hosts::imported_member_is_salvaged_over_ssh",
         &["worlds/run", "origin=yaml login=both access=rejects event=log-cut"],
     ),
-    ("soak::worlds", &["worlds/run"]),
+    (
+        "gate::hosts::full_store_of_the_package_is_cured",
+        &["worlds/run", "origin=package login=password event=full"],
+    ),
+    (
+        "gate::hosts::restore_through_a_bastion_spares_the_neighbour",
+        &["worlds/run", "origin=flags beside=cluster access=bastion event=restore"],
+    ),
+    ("soak::worlds", &["worlds/run", "--jobs=3"]),
+    ("soak::heavy_worlds", &["worlds/run", "heavy.txt"]),
+    ("soak::new_worlds", &["worlds/run", "--shrink", "--new=50"]),
     ("soak::report_in_a_browser", &["browser/run"]),
     ("soak::chaos", &["chaos/run"]),
     ("soak::packages", &["packages"]),

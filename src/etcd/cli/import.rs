@@ -62,9 +62,15 @@ struct Args {
     /// Ask for the connection password
     #[arg(short = 'k', long)]
     ask_pass: bool,
+    /// File with the connection password
+    #[arg(long, value_name = "FILE", alias = "conn-pass-file")]
+    connection_password_file: Option<PathBuf>,
     /// Ask for the privilege escalation password
     #[arg(short = 'K', long)]
     ask_become_pass: bool,
+    /// File with the privilege escalation password
+    #[arg(long, value_name = "FILE", alias = "become-pass-file")]
+    become_password_file: Option<PathBuf>,
     /// Seconds to wait for a connection
     #[arg(short = 'T', long, value_name = "SECONDS")]
     timeout: Option<u64>,
@@ -95,6 +101,8 @@ fn import(args: &Args) -> Result<(), CommandError> {
         ssh_common_args: args.ssh_common_args.clone(),
         ask_pass: args.ask_pass,
         ask_become_pass: args.ask_become_pass,
+        connection_password_file: args.connection_password_file.clone(),
+        become_password_file: args.become_password_file.clone(),
         timeout: args.timeout,
         ..CommonArgs::default()
     };

@@ -339,8 +339,9 @@ fn lost_data_is_not_replaced_by_an_empty_cluster() {
 #[test]
 fn an_interrupted_restore_is_not_replaced_by_an_empty_cluster() {
     let runs = Runs::new(3, None);
-    let mut input = runs.input(&full_run(false), &ClusterReport::default(), 0, false);
-    assert_eq!(input.decide().refusal, None, "a new cluster");
+    let look = || runs.input(&full_run(false), &ClusterReport::default(), 0, false);
+    assert_eq!(look().decide().refusal, None, "a new cluster");
+    let mut input = look();
     let text = "initial-cluster-token: etcd-r1\ninitial-cluster-state: new\n";
     input.seen.files = Some([(CONFIGURATION.to_owned(), text.to_owned())].into());
     assert_eq!(input.decide().refusal, Some(SetupRefusal::HalfRestored("etcd-r1".into())));
