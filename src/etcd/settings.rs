@@ -126,7 +126,13 @@ async fn change(
     let mode = needs_mode.then(|| Setting { name: "auto-compaction-mode", value: "periodic".to_owned() });
     let settings: Vec<Setting> = mode.into_iter().chain(settings.iter().cloned()).collect();
     let mut change = Change::default();
-    let is_set = |setting: &Setting| setup.next(setting.name).is_some_and(|it| it == setting.value);
+    // etcd reads `True` as `true`
+    let is_set = |setting: &Setting| {
+        setup.next(setting.name).is_some_and(|now| {
+            now == setting.value
+                || now.to_lowercase() == setting.value && setting.value.parse::<bool>().is_ok()
+        })
+    };
     for setting in settings.iter().filter(|setting| !is_set(setting)) {
         if setup.has_settings_in_container() {
             change.lines.push(format!("{name}: {launcher}, which is created again"));

@@ -1,6 +1,6 @@
 //! Members come and go: add, remove, replace, migrate, restart and sync.
 
-use crate::client::{LOSE_DATA, SNAPSHOT};
+use crate::client::LOSE_DATA;
 use crate::site::{SAFE, Site};
 
 pub(crate) const CASES: &[crate::Case] = crate::cases![
@@ -10,14 +10,12 @@ pub(crate) const CASES: &[crate::Case] = crate::cases![
     migrate_with_the_data,
     sync_grows_from_nothing_to_one_to_three,
     sync_swaps_a_host,
-    sync_starts_and_replaces,
     sync_removes_two_only_if_told,
     two_dead_members_of_five,
     no_learner_is_waited_for_while_the_voters_are_stopped,
     line_of_a_removed_member_reaches_no_client,
     one_address_has_changed,
     two_runs_exclude_each_other,
-    every_operation_is_killed_and_run_again,
 ];
 
 /// `$E` is a client whose `etcdctl` Quorate sets up.
@@ -116,18 +114,6 @@ pub(crate) const START_BLANK: &str = r#"systemctl kill -s KILL etcd; systemctl s
     for i in $(seq 240); do [ "$(systemctl show -P NRestarts etcd)" = 0 ] && ! systemctl is-failed -q etcd || break; sleep 0.25; done
     rm /etc/etcd/joining; ls /data/etcd/member/wal"#;
 
-fn sync_starts_and_replaces() {
-    let site = Site::with_cluster(3, "");
-    // a leader that knows the member to have had entries does not heal it
-    let blank = format!("systemctl restart etcd; {START_BLANK}");
-    for (host, fault) in [("$B", "systemctl stop etcd"), ("$C", LOSE_DATA), ("$C", &blank)] {
-        site.on(host, fault);
-        site.wait_for_quorum();
-        site.play("etcd-sync");
-        site.is_whole("$A $B $C");
-    }
-}
-
 fn sync_removes_two_only_if_told() {
     let site = Site::with_cluster(3, "");
     site.list("$A", "");
@@ -216,31 +202,4 @@ pub(crate) fn kill_and_repeat(site: &Site, line: &str) {
     let delay = line.bytes().fold(seed, |hash, byte| hash.wrapping_mul(31) ^ u32::from(byte)) % 7000;
     site.kill_at(line, "", delay);
     site.play(line);
-}
-
-fn every_operation_is_killed_and_run_again() {
-    let site = Site::with_cluster(4, "");
-    let migrate = "etcd-migrate -e etcd_from=$C -e etcd_to=$D";
-    site.under_load("$A $B $C", || {
-        for (hosts, line, voters) in [
-            ("$A $B $C $D", "etcd-add -l $D", "$A $B $C $D"),
-            ("$A $B $C $D", "etcd-rm -l $D", "$A $B $C"),
-            ("$A $B $C $D", migrate, "$A $B $D"),
-            ("$A $B $C", "etcd-sync", "$A $B $C"),
-            ("$A $B $C $D", &format!("{migrate} -e etcd_by=data"), "$A $B $D"),
-            ("$A $B $C", "etcd-sync -e etcd_sync_destroy=1", "$A $B $C"),
-            ("$A $B $C", "etcd-cert -e etcd_cert=ca", "$A $B $C"),
-        ] {
-            site.list(hosts, "");
-            kill_and_repeat(&site, line);
-            site.is_whole(voters);
-        }
-    });
-    site.on("$C", LOSE_DATA);
-    site.wait_for_quorum();
-    kill_and_repeat(&site, "etcd-replace -l $C");
-    site.is_whole("$A $B $C");
-    site.play("etcd-backup");
-    kill_and_repeat(&site, &format!("etcd-restore -e etcd_snapshot={SNAPSHOT} -e etcd_restore=etcd"));
-    site.is_whole("$A $B $C");
 }

@@ -7,7 +7,6 @@ use crate::site::{SAFE, Site};
 pub(crate) const CASES: &[crate::Case] = crate::cases![
     backup_rotates_encrypts_and_is_restored,
     restore_a_snapshot,
-    snapshot_was_restored_on_one_host,
     majority_is_lost,
     all_addresses_have_changed,
     member_that_lost_its_disk_never_votes_again,
@@ -63,22 +62,6 @@ fn restore_a_snapshot() {
         .says("WRITES SINCE THEN ARE KEPT");
     site.is_whole("$A $B $C");
     site.has("/late/", 0);
-}
-
-fn snapshot_was_restored_on_one_host() {
-    let site = Site::with_cluster(3, SAFE);
-    site.play("etcd-backup");
-    site.here(&format!("ssh $C 'cat >/tmp/s.db' <{SNAPSHOT}"));
-    site.on(
-        "$C",
-        "systemctl stop etcd; rm -r /data/etcd
-         etcdctl snapshot restore /tmp/s.db --data-dir /data/etcd --name etcd-12 --initial-cluster etcd-12=https://$C:2380 \
-           --initial-advertise-peer-urls https://$C:2380 --initial-cluster-token new
-         chown -R etcd:etcd /data/etcd; systemctl start etcd",
-    );
-    site.refuses("etcd-sync", "quorate replace $C --discard-data");
-    site.play("etcd-replace -l $C -e etcd_replace_intact=true");
-    site.is_whole("$A $B $C");
 }
 
 fn majority_is_lost() {

@@ -37,7 +37,7 @@ const SCRIPTS: &[(&str, &[&str])] = &[
         "gate::hosts::restore_through_a_bastion_spares_the_neighbour",
         &["worlds/run", "origin=flags beside=cluster access=bastion event=restore"],
     ),
-    ("soak::worlds", &["worlds/run", "--jobs=3"]),
+    ("soak::worlds", &["worlds/run", "--jobs=3", "--again"]),
     ("soak::heavy_worlds", &["worlds/run", "heavy.txt"]),
     ("soak::new_worlds", &["worlds/run", "--shrink", "--new=50"]),
     ("soak::report_in_a_browser", &["browser/run"]),

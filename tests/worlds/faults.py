@@ -111,6 +111,15 @@ def lost(site: Site, hosts: list[str]) -> None:
         site.run(hosts, "start")
 
 
+@fault(1, needs=lambda world: world.origin == "quorate" and world.can_lose_one, spreads=False, has_steps=True)
+def started_blank(site: Site, hosts: list[str]) -> None:
+    """The member starts without its data, which Quorate's unit would refuse. That leaves a log without an entry."""
+    site.make_leader(site.hosts[0])
+    site.put_values()
+    while_stopped(site, hosts, "rm -r $DATA/member; touch /etc/etcd/joining")
+    site.run(hosts, "timeout 60 sh -c 'until journalctl -u etcd | grep -q tocommit; do sleep 0.3; done'; rm -f /etc/etcd/joining")
+
+
 @fault(4, has_steps=True)
 def log_damaged(site: Site, hosts: list[str]) -> None:
     while_stopped(site, hosts, in_log(site.recent_value(2)) + "printf XXXX | dd of=$log bs=1 seek=$at conv=notrunc")
@@ -286,6 +295,15 @@ def certificate_as_key(site: Site, hosts: list[str]) -> None:
 def other_cluster(site: Site, hosts: list[str]) -> None:
     configure(site, hosts, {"initial-cluster": f"{site.name(hosts[0])}={site.peer_url(hosts[0])}"})
     while_stopped(site, hosts, "rm -r $DATA/member")
+
+
+@fault(1, needs=lambda world: world.has_units and world.can_lose_one and world.clients == "none", spreads=False, is_quiet=True)
+def restored_alone(site: Site, hosts: list[str]) -> None:
+    """Somebody has restored a copy of the store on one host, which makes it a cluster of its own."""
+    url = site.peer_url(hosts[0])
+    while_stopped(site, hosts, f"""etcdctl snapshot restore $DATA/member/snap/db --skip-hash-check --data-dir restored \\
+          --initial-cluster default={url} --initial-advertise-peer-urls {url} --initial-cluster-token other
+        rm -r $DATA/member; mv restored/member $DATA; rmdir restored; chown -R --reference=$DATA $DATA""")
 
 
 def can_be_renumbered(world: World) -> bool:

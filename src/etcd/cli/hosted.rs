@@ -67,7 +67,8 @@ pub(crate) fn has_written(inventories: &[String]) -> bool {
 /// Calls `act` with the command line, in which an inventory has replaced `--host`.
 pub(crate) fn run(words: &[String], act: impl FnOnce(&[String]) -> u8) -> u8 {
     let Some((names, rest, matches)) = parse(words) else { return act(words) };
-    let done = prepare(&matches).and_then(|site| {
+    let adds = names.last().is_some_and(|name| name == "add");
+    let done = prepare(&matches, adds).and_then(|site| {
         let rebuilds = REBUILDING.contains(&names[0].as_str()) && !matches.get_flag("check");
         let was_unfinished = site.unfinished.exists();
         if rebuilds {
@@ -139,7 +140,8 @@ impl Site {
     }
 }
 
-fn prepare(matches: &ArgMatches) -> Result<Site, CommandError> {
+/// A learner stays one, unless the command `adds` its host.
+fn prepare(matches: &ArgMatches, adds: bool) -> Result<Site, CommandError> {
     let mut shape = CommonArgs::from_arg_matches(matches).map_err(CommandError::usage)?;
     let mut hosts: Vec<String> = matches.get_many("host").into_iter().flatten().cloned().collect();
     let (peer, had_user) = (matches.get_one::<Endpoint>("peer-url"), shape.user.clone());
@@ -157,6 +159,10 @@ fn prepare(matches: &ArgMatches) -> Result<Site, CommandError> {
     let wanted = import::Wanted { hosts: &hosts, earlier: &earlier, peer, cluster: None, keys: None };
     let (mut found, keys) = import::examine(&shape, wanted)?;
     found.adopted = true;
+    if adds {
+        let named = matches.get_many::<String>(operations::POSITIONAL).into_iter().flatten();
+        named.flat_map(|hosts| hosts.split(',')).for_each(|host| found.make_voter(host));
+    }
     let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&folder);
     created.map_err(|error| CommandError::start(format!("cannot create {}: {error}", folder.display())))?;
     write(&inventory, &found.inventory_for(&selecting(&hosts, peer)))?;

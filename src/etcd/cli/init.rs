@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 #[command(
     name = "quorate init",
     disable_version_flag = true,
-    after_help = "In a project without a copy, templates/NAME replaces the shipped template of that name, such as\netcd.conf.j2. `quorate init FOLDER --host HOST` writes the originals to FOLDER/roles/*/templates.\n\nExamples:\n  quorate init\n  quorate init --bare\n  quorate init --bare inventories/prod --host db1,db2,db3\n  quorate init site --host 10.10.10.10,10.10.10.11,10.10.10.12\n  quorate init site --cluster etcd-prod --host db1.example.com --user admin\n  quorate init --update"
+    after_help = "In a project without a copy, templates/NAME replaces the shipped template of that name, such as etcd.conf.j2. `quorate init FOLDER --host HOST` writes the originals to FOLDER/roles/*/templates.\n\nExamples:\n  quorate init\n  quorate init --bare\n  quorate init --bare inventories/prod --host db1,db2,db3\n  quorate init site --host 10.10.10.10,10.10.10.11,10.10.10.12\n  quorate init site --cluster etcd-prod --host db1.example.com --user admin\n  quorate init --update"
 )]
 struct Args {
     /// Folder of the project; created if it does not exist. Without --host, an existing inventory.yml is kept

@@ -16,7 +16,7 @@ pub(super) use table::duration;
 use table::{Argument, Effect, Flag, OPERATIONS, Operation};
 
 /// The ID of the positional argument of `quorate play` and `quorate plan`, which an operation replaces with its own.
-const POSITIONAL: &str = "playbooks";
+pub(super) const POSITIONAL: &str = "playbooks";
 
 /// The options of `quorate play` that the help of an operation shows. The others work, too.
 const SHOWN: [&str; 9] = [

@@ -10,10 +10,11 @@ use crate::modules::etcd_survey::access;
 use crate::system::pki::cert::Certificate;
 use crate::system::salvage::{self, Salvage};
 use crate::system::wal::{self, history};
-use crate::system::{alarms, bolt, revision};
+use crate::system::{alarms, bolt, revision, users};
 use quorate_value::{Dict, Value, dict, from_json_str, str_of};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -326,10 +327,13 @@ pub(crate) fn free_bytes(data: &Path) -> Option<i64> {
 fn denied(settings: &StartSettings, data: &Path) -> Option<Dict> {
     let (user, groups) = settings.user.as_ref()?;
     let found = access(Some(user), groups, &[data.to_str()?.to_owned()], &[]);
-    // the roles give the directory itself its owner
+    // The roles give the directory itself its owner. While it is closed, only the owner of its content can be seen.
+    let member = data.join("member");
+    let has_other_owner =
+        users::by_name(user).zip(member.metadata().ok()).is_some_and(|(user, found)| user.uid != found.uid());
     let is_inside = |it: &&serde_json::Value| {
-        it["problem"] == "denied"
-            && it["at"].as_str().is_some_and(|at| Path::new(at).starts_with(data.join("member")))
+        let at = Path::new(it["at"].as_str().unwrap_or_default());
+        it["problem"] == "denied" && (at.starts_with(&member) || at == data && has_other_owner)
     };
     let first = found.as_array()?.iter().find(is_inside)?;
     Some(

@@ -15,6 +15,8 @@ use std::time::{Duration, Instant};
 const STOP_SECONDS: u64 = 60;
 /// How long a new container must run to count as started. With an unknown flag or unreadable data, etcd exits at once.
 const START_CHECK: Duration = Duration::from_secs(3);
+/// How often podman is told to stop a container that fails at each start.
+const STOP_TRIES: usize = 60;
 /// The unit that starts podman's containers at boot.
 const PODMAN_AT_BOOT: &str = "podman-restart.service";
 
@@ -182,9 +184,7 @@ impl<'a> Engine<'a> {
             if !self.run(&["image", "inspect", &wanted.image])?.ok() {
                 self.run_ok(&["pull", &wanted.image])?;
             }
-            if found.running {
-                self.run_ok(&["stop", "-t", &STOP_SECONDS.to_string(), &name])?;
-            }
+            self.halt(&name, &found)?;
             if name == self.name {
                 self.delete_old()?;
                 self.run_ok(&["rename", &name, &old])?;
@@ -254,6 +254,26 @@ impl<'a> Engine<'a> {
         Ok(true)
     }
 
+    /// Stops a container so that it stays stopped. Between two starts by its restart policy, podman shows it as ended
+    /// and ignores `stop`; `cleanup` carries out the start that is due.
+    fn halt(&self, name: &str, found: &Container) -> Result<(), Failure> {
+        let stop = || self.run_ok(&["stop", "-t", &STOP_SECONDS.to_string(), name]);
+        if self.process.text("runtime") != "podman" || found.spec.restart == "no" {
+            return if found.running { stop() } else { Ok(()) };
+        }
+        let mut started = found.started.clone();
+        for _ in 0..STOP_TRIES {
+            let stopped = stop();
+            self.run(&["container", "cleanup", name])?;
+            match self.container(name)? {
+                Some(now) if now.started != started => started = now.started,
+                Some(now) if now.running => stopped?,
+                _ => return Ok(()),
+            }
+        }
+        Err(Failure::new(format!("podman starts the container {name} again after each stop")))
+    }
+
     /// Stops, disables or removes the container. Returns whether anything has to change.
     fn stop_or_remove(
         &self,
@@ -267,16 +287,14 @@ impl<'a> Engine<'a> {
             off.set_enabled(enabled);
         }
         let changes = removes || found.running || !off.is_equivalent(&found.spec);
-        if self.ctx.check || !changes {
+        if self.ctx.check {
             return Ok(changes);
         }
-        if found.running {
-            if change.kill {
-                // fails if the container has just ended
-                self.run(&["kill", &name])?;
-            }
-            self.run_ok(&["stop", "-t", &STOP_SECONDS.to_string(), &name])?;
+        if found.running && change.kill {
+            // fails if the container has just ended
+            self.run(&["kill", &name])?;
         }
+        self.halt(&name, &found)?;
         if removes {
             self.run_ok(&["rm", "-f", &name])?;
             self.delete_old()?;
@@ -287,7 +305,7 @@ impl<'a> Engine<'a> {
         } else if !off.is_equivalent(&found.spec) {
             self.replace(Some((name, Container { running: false, ..found })), &off, false)?;
         }
-        Ok(true)
+        Ok(changes)
     }
 }
 

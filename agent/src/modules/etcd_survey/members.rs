@@ -31,7 +31,7 @@ pub(super) fn find(ctx: &Ctx) -> Json {
     let mut processes: Vec<Process> = Process::all().into_iter().filter(|it| is_member(*it)).collect();
     let in_units: Vec<String> = processes.iter().filter_map(|it| it.unit()).collect();
     let mut take = |is_its: &dyn Fn(Process) -> bool| {
-        processes.iter().position(|it| is_its(*it)).map(|at| running(processes.remove(at)))
+        processes.iter().position(|it| is_its(*it)).and_then(|at| running(processes.remove(at)))
     };
     let mut launchers = Vec::new();
     for (mut container, pid) in ["docker", "podman"].into_iter().flat_map(|tool| containers(ctx, tool)) {
@@ -55,7 +55,12 @@ pub(super) fn find(ctx: &Ctx) -> Json {
             launchers.push(unit);
         }
     }
-    launchers.extend(processes.into_iter().map(|it| json!({"runtime": "process", "running": running(it)})));
+    launchers.extend(
+        processes
+            .into_iter()
+            .filter_map(running)
+            .map(|running| json!({"runtime": "process", "running": running})),
+    );
     let mut directories = BTreeSet::new();
     directories.extend(launchers.iter().filter_map(|it| it["data"].as_str()).map(PathBuf::from));
     for parent in DATA_PARENTS {
@@ -143,7 +148,8 @@ fn pod(path: &str, manifest: &str) -> Json {
     pod
 }
 
-fn running(process: Process) -> Json {
+/// `None` if the process has ended meanwhile, as that of a member does which fails at each start.
+fn running(process: Process) -> Option<Json> {
     let root = format!("/proc/{}/root", process.0);
     let identity = |path: &str| std::fs::metadata(path).ok().map(|it| (it.dev(), it.ino()));
     let files = process.open_files();
@@ -151,14 +157,15 @@ fn running(process: Process) -> Json {
     let data = store.and_then(|(member, _)| Path::new(member).parent());
     let is_deleted = |(_, target): &(PathBuf, String)| target.ends_with("/snap/db (deleted)");
     let has_store = files.iter().any(|(_, target)| target.ends_with("/snap/db"));
-    json!({
+    let described = json!({
         "pid": process.0, "words": words(process, "cmdline"), "variables": variables(process),
         "directory": process.link("cwd"), "unit": process.unit(), "is_in_pod": process.cgroup().contains("kubepods"),
         "root": (identity(&root) != identity("/")).then_some(&root),
         "data": data.and_then(|data| directory(Path::new(&format!("{root}{}", data.display())), data)),
         "data_is_gone": !has_store && files.iter().any(is_deleted) || store.is_some_and(|(member, _)| !member.ends_with("/member")),
         "output": Some(process.link("fd/2")).filter(|path| Path::new(path).is_file()),
-    })
+    });
+    is_member(process).then_some(described)
 }
 
 /// The containers of etcd, each with its first process.

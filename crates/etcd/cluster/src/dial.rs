@@ -97,9 +97,20 @@ pub(crate) async fn open(
     match tokio::time::timeout(deadline, TlsConnector::from(config).connect(name, stream)).await {
         // The kernel has accepted the connection, but the process does not answer: it is frozen, or still starting.
         Err(_elapsed) => Err(EtcdError::Silent { address: address.clone(), after: deadline }),
+        // A member that fails at its start listens for a moment. Its end says nothing about certificates.
+        Ok(Err(error))
+            if error.kind() != io::ErrorKind::InvalidData && is_closed(dialer, endpoint, deadline).await =>
+        {
+            Err(EtcdError::Refused { address: address.clone() })
+        }
         Ok(Err(error)) => Err(tls(plain(&error))),
         Ok(Ok(stream)) => Ok(Box::new(stream)),
     }
+}
+
+async fn is_closed(dialer: &dyn Dialer, endpoint: &Endpoint, deadline: Duration) -> bool {
+    let dialed = tokio::time::timeout(deadline, dialer.dial(endpoint.address())).await;
+    matches!(dialed, Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused)
 }
 
 /// An I/O error as a short message for users.

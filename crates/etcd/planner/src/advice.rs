@@ -3,6 +3,7 @@
 //! Each [`Reason`] has its cures in one table, best first. A request is advised only if the planner accepts it on the
 //! same facts, and has something to do for it.
 
+use crate::facts::Process;
 use crate::state::{Data, Host, State};
 use crate::{Advice, Cure, Facts, Hazard, Inventory, MigrateRefusal, Reason, Request, Restore, findings};
 
@@ -31,7 +32,9 @@ pub(crate) fn for_refusal(
     let reason = state.unless_unknown(reason);
     let advice = if reason.is_about_others() {
         let acute = findings(facts, &inventory).into_iter().filter(|it| it.reason.is_acute());
-        acute.filter_map(|it| it.advice).find(is_other)
+        let is_stuck = matches!(reason, Reason::NoProgress(_));
+        let diagnosis = is_stuck.then(|| state.advice(Some("to find the cause"), Cure::Diagnose));
+        acute.filter_map(|it| it.advice).find(is_other).or(diagnosis)
     } else {
         cure(&state, &reason, refused).ok().filter(is_other)
     };
@@ -47,6 +50,7 @@ pub(crate) fn cure(
     let request = |condition, request: Request| state.advice(condition, Cure::Request(request));
     let other = |condition, cure| vec![state.advice(condition, cure)];
     let recovery = |condition| vec![request(Some(condition), Request::SHOW_RECOVERY)];
+    let diagnosis = || other(Some("to find the cause"), Cure::Diagnose);
     let one = |host: &String| vec![host.clone()];
     let replace = |host, discard_data| Request::Replace { hosts: one(host), discard_data };
     let remove = |host| Request::Remove { hosts: one(host) };
@@ -61,6 +65,8 @@ pub(crate) fn cure(
         Reason::OnlyStopped(_) | Reason::Disconnected(_) if is_moved_node(state) => {
             recovery("since the node has a new address")
         }
+        Reason::OnlyStopped(hosts) if hosts.iter().any(|host| fails_again(state, host)) => diagnosis(),
+        Reason::Stopped { host, .. } if fails_again(state, host) => diagnosis(),
         Reason::NotCreated
         | Reason::OnlyStopped(_)
         | Reason::Stopped { .. }
@@ -113,7 +119,10 @@ pub(crate) fn cure(
         Reason::MajorityLost { .. } => vec![sync, request(None, Request::SHOW_RECOVERY)],
         Reason::NoAnswer(_) => recovery("only if they are lost for good"),
         Reason::NeverStarted(_) => recovery("unless you start that member"),
-        Reason::Disconnected(_) => recovery("if their addresses have changed"),
+        Reason::Disconnected(_) if state.voters_with_data().any(|host| state.has_moved(host)) => {
+            recovery("if their addresses have changed")
+        }
+        Reason::Disconnected(_) => diagnosis(),
         Reason::OldAddresses(_) => other(None, Cure::NewAddresses),
         Reason::NotFenced(_) if state.inventory.rewrites_addresses => other(None, Cure::NewAddresses),
         Reason::NotFenced(silent) => {
@@ -188,6 +197,15 @@ fn is_for_sync(state: &State<'_>) -> bool {
     let sync = state.advice(None, Cure::Request(Request::SYNC));
     state.hosts.iter().filter(differs).count() + strangers > 1
         && matches!(sync.accepted(state), Ok(_) | Err(Some(Reason::DataElsewhere { .. })))
+}
+
+/// Whether a member's last start has failed, and `sync` would only repeat it, since it writes none of its files.
+fn fails_again(state: &State<'_>, host: &str) -> bool {
+    state.host(host).is_some_and(|host| {
+        let has_failed =
+            host.process == Process::Looping || host.facts.is_some_and(|facts| facts.last_error.is_some());
+        has_failed && host.wanted.keeps_files && host.data == Data::Own && !state.has_moved(host)
+    })
 }
 
 /// Whether the cluster is one static pod, and the inventory has another address for it.

@@ -54,7 +54,7 @@ impl Limits {
 
 /// The quota that a full store of this size needs, if its present `values` leave too little room even after a compaction.
 pub fn larger_quota(size: u64, values: u64, quota: u64) -> Option<u64> {
-    (values > quota / 10 * 7).then(|| (size.max(quota) * 2).next_multiple_of(MIB))
+    (values > quota / 10 * 6).then(|| (size.max(quota) * 2).next_multiple_of(MIB))
 }
 
 /// Something that no client notices yet. A `String` is a host.

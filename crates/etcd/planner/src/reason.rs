@@ -217,7 +217,8 @@ impl fmt::Display for Hazard {
             Self::Denied(Denied { path, rights, user, data }) => write!(
                 f,
                 "it would end at once: {path} has the {rights}, so the user {user} cannot write it. Run there: \
-                 chown -R {user}: {data}/member && chmod -R u+rwX {data}/member"
+                 chown -R {user}: {data}/member && chmod -R u+rwX {data}/member{}",
+                if path == data { format!(" && chown {user}: {data}") } else { String::new() }
             ),
         }
     }

@@ -345,6 +345,13 @@ impl FoundCluster {
         format!("{}  vars: {{ {SELECTED_BY}: {} }}\n", self.inventory(None), scalar(options))
     }
 
+    /// Takes the mark of a learner from a host.
+    pub(in crate::etcd::cli) fn make_voter(&mut self, host: &str) {
+        for row in self.rows.iter_mut().filter(|row| row.host == host) {
+            row.vars.retain(|(name, _)| *name != "etcd_learner");
+        }
+    }
+
     /// The text of the inventory. `pki` is the folder of the certificates, if it is not the default.
     pub(super) fn inventory(&self, pki: Option<&Path>) -> String {
         let mut out = format!(

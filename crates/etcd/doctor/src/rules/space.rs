@@ -145,6 +145,9 @@ fn store(cluster: &Cluster) -> Option<Finding> {
                 finding.provided("unless you can delete keys; the members need that much memory and disk");
             set_everywhere(cluster, finding, &[(setting::QUOTA, larger.to_string())])
         }
+        (Some(contents), _) if contents.history < contents.free / 10 => {
+            new("free-pages", ", and has many free pages").operate(cluster, cure(false))
+        }
         (Some(_), _) => {
             let finding = new("history", ", and most of it is history")
                 .shown_by([super::later::compaction_evidence(member)]);
