@@ -30,6 +30,10 @@ again() { # again PLAYBOOK…: it ends well and changes nothing (`play` is the t
   play "$@" >again.out 2>&1; local rc=$?
   no_change again.out && [ $rc = 0 ] || { cat again.out; echo "the second run changed something"; return 1; }
 }
+fails() { # fails WORDS COMMAND…: it fails and says so
+  local words=$1; shift
+  ! "$@" >failed.out 2>&1 && grep -E "$words" failed.out || { cat failed.out; echo "it did not fail with: $words"; return 1; }
+}
 refuses() { # refuses WORDS COMMAND…: it fails, says so, and changed nothing
   local words=$1; shift
   "$@" >refused.out 2>&1 && { cat refused.out; echo "it was not refused"; return 1; }

@@ -1,8 +1,10 @@
 """Which worlds there are: reads a line, draws the world of a seed, and lists simpler worlds."""
 
 import random
+import textwrap
 from collections.abc import Iterator
 from dataclasses import replace
+from itertools import combinations
 
 from access import ACCESS
 from clients import CLIENTS
@@ -31,6 +33,12 @@ OF_EVENT: Choices = {
     # The first command that changes something is killed at this step of its plan, or after these seconds, and is run again.
     "killed": {"never": 14, "1": 2, "2": 1, "3": 1, "4": 0, "5": 0, "1s": 1, "2s": 1, "5s": 0},
 }
+
+
+def all_values() -> str:
+    parts = OF_WORLD | {"event (an operation)": OPERATIONS, "event (a fault)": FAULTS} | {name: OF_EVENT[name] for name in ("on", "killed")}
+    lines = (textwrap.fill(f"  {name}: {' '.join(values)}", 110, subsequent_indent=6 * " ", break_on_hyphens=False) for name, values in parts.items())
+    return "parts of a line, each with its default first (see README.md):\n" + "\n".join(lines)
 
 
 def can_be_built(world: World) -> bool:
@@ -71,13 +79,27 @@ def read_parts(text: str, choices: Choices) -> dict[str, str]:
     return parts
 
 
+def nearest_possible(world: World) -> list[str]:
+    """The fewest other values that make a world possible."""
+    values = [(name, value) for name, all_of_part in OF_WORLD.items() for value in all_of_part]
+    for name in "on", "killed":
+        if is_possible(replace(world, events=tuple(replace(event, **{name: getattr(Event(), name)}) for event in world.events))):
+            return [f"{name}={getattr(Event(), name)}"]
+    for count in 1, 2, 3:
+        if found := [changes for changes in combinations(values, count) if is_possible(replace(world, **dict(changes)))]:
+            found.sort(key=lambda changes: "origin" in dict(changes))
+            return [" ".join(map("=".join, changes)) for changes in found[:3]]
+    return []
+
+
 def parse(line: str) -> World:
     first, *later = line.split(" then ")
     parts = read_parts(first, OF_WORLD | OF_EVENT)
     of_world = {name: parts.pop(name) for name in OF_WORLD if name in parts}
     world = World(**of_world, events=(Event(**parts), *(Event(**read_parts(text, OF_EVENT)) for text in later)))
     if not is_possible(world):
-        raise ValueError(f"`{world}`: these parts do not go together")
+        others = " or ".join(f"`{changes}`" for changes in nearest_possible(world))
+        raise ValueError(f"`{world}`: these parts do not go together" + f"; they would with {others}" * bool(others))
     return world
 
 
