@@ -152,6 +152,10 @@ class Trial:
             site.run(self.hit, "stop; start")
             if not soon(site.all_write, 45):
                 raise Ending("untrue", "all advice was followed, and a member does not survive its restart")
+        for learner in site.learners[:]:
+            if any(command.startswith(f"quorate add {learner} ") for command in self.operator.agreed):
+                site.learners.remove(learner)
+                site.hosts.append(learner)
         if not soon(lambda: all(witness.voters(site, host) == len(site.hosts) for host in site.hosts), 10):
             raise Ending("untrue", f"all advice was followed, and the voters are not {site.hosts}:\n{site.ask('member list').stdout}")
 
