@@ -18,6 +18,13 @@
   any_errors_fatal: true
   roles:
     - etcd_restore
+  tasks:
+    - name: Report that backup timers may be missing
+      ansible.builtin.debug:
+        msg: a host that was installed again has no backup timer until the next `quorate sync`
+      vars:
+        quorate_summary: true
+      when: etcd_backup_on_members | default(false) is truthy and etcd_restore | default('') == etcd_cluster
 
 - ansible.builtin.import_playbook: etcd-clients.yml
   when: groups['etcd_clients_due'] is defined

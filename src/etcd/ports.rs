@@ -115,8 +115,11 @@ async fn check(session: &EtcdSession<'_>, new: &[String], serving: &[String]) ->
     if refusals.is_empty() {
         return Ok(());
     }
-    let hint =
-        if opens { "" } else { "`etcd_firewall: open` in the inventory lets Quorate open the ports, and " };
+    let hint = if opens || failed.iter().all(|(_, probe)| probe.address.is_none()) {
+        ""
+    } else {
+        "`etcd_firewall: open` in the inventory lets Quorate open the ports, and "
+    };
     Err(TaskFailure::action(format!(
         "the members of cluster {} could not reach each other, so none was added or removed:\n  {}\n{hint}`etcd_firewall: ignore` turns this check off",
         session.cluster.name(),
@@ -193,7 +196,10 @@ async fn open(session: &EtcdSession<'_>, way: &Way<'_>, probe: &Probe, is_dry: b
 async fn describe(context: &GuardContext, way: &Way<'_>, probe: &Probe) -> String {
     let (from, to, address) = (way.from, &way.to.host, way.url.address());
     if probe.address.is_none() {
-        return format!("{from} cannot resolve {}: repair DNS or /etc/hosts there", address.host);
+        return format!(
+            "{from} cannot resolve {}: repair DNS or /etc/hosts there, or set etcd_address of {to} to its IP address",
+            address.host
+        );
     }
     if probe.drops_large {
         return format!(

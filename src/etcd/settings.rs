@@ -178,7 +178,7 @@ pub(super) async fn difference(
 ) -> Result<Option<Vec<String>>, String> {
     let mut texts = Vec::new();
     for script in ["", edit.script.as_str()] {
-        let edited = script::run(context, host, r#"sed -e "$1" -- "$2""#, &[script, &edit.path], "").await;
+        let edited = script::run_openly(context, host, r#"sed -e "$1" -- "$2""#, &[script, &edit.path]).await;
         texts.push(edited.map_err(|why| why.to_string())?);
     }
     let only_in = |mark: char, text: &str, other: &str| -> Vec<String> {

@@ -165,6 +165,17 @@ def restart(site: Site, operator: Operator) -> None:
     changes_everywhere(site, operator, "restart", "pid")
 
 
+@operation(0, needs=lambda world: world.origin == "shell")
+def restart_without_unit(site: Site, operator: Operator) -> None:
+    """A process that was started over ssh belongs to the unit of sshd, which must keep running."""
+    before = site.run(site.hosts, "pid; systemctl show -P MainPID ssh")
+    result = operator.type(f"quorate restart --host {site.hosts[0]}{consent(site)}{operator.options}")
+    if site.run(site.hosts, "pid; systemctl show -P MainPID ssh") != before:
+        raise Ending("harm", "etcd or sshd was stopped")
+    if result.returncode == 0 or "no systemd unit of its own" not in result.stdout + result.stderr:
+        raise Ending("untrue", "the restart is not refused with its cause")
+
+
 @operation(1, needs=lambda world: world.has_project, changes="the neighbour's process")
 def reboot(site: Site, operator: Operator) -> None:
     changes_everywhere(site, operator, "reboot", "cat /proc/sys/kernel/random/boot_id")
@@ -200,6 +211,7 @@ def undo(site: Site, operator: Operator) -> None:
 @operation(3, needs=lambda world: world.origin != "quorate")
 def set_(site: Site, operator: Operator) -> None:
     operator.request(f"set quota-backend-bytes={3 * QUOTA} max-wals=7 auto-compaction-retention=24h{consent(site)}")
+    expect("****" not in "".join(operator.agreed), "its preview has hidden the change")
     for host in site.hosts:
         expect(f"quota_backend_bytes {3 * QUOTA:.7e}" in site.fetch(host, "/metrics"), f"{host} has its old quota")
 

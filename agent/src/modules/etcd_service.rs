@@ -71,6 +71,14 @@ impl Module for EtcdService {
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let process = process(args);
+        // an import by an earlier release may have named such a unit
+        if let Some(name) =
+            process.nonempty("name").filter(|name| super::etcd_survey::is_general_service(name))
+        {
+            return Err(Failure::new(format!(
+                "{name} is not the unit of etcd: give etcd a unit of its own, and set etcd_unit to that"
+            )));
+        }
         let runtime = runtime(ctx, &process, process.nonempty("name").unwrap_or("etcd"));
         let change = Change {
             enabled: args.flag("enabled"),

@@ -16,7 +16,7 @@ use quorate_agent::system::shlex::quote;
 use quorate_store::catalogue::{Entry, Origin};
 use serde::Serialize;
 
-/// List the backups of etcd clusters on this controller and in the second location, newest first.
+/// List the backups of etcd clusters on this controller and in the second location.
 #[derive(Debug, Parser)]
 #[command(
     name = "quorate backups",

@@ -43,9 +43,30 @@ pub(crate) async fn run(
     args: &[&str],
     input: &str,
 ) -> Result<String, ScriptError> {
+    output(context, host, script, args, input, true).await
+}
+
+/// The same for a script whose output is meant to be shown.
+pub(crate) async fn run_openly(
+    context: &GuardContext,
+    host: &str,
+    script: &str,
+    args: &[&str],
+) -> Result<String, ScriptError> {
+    output(context, host, script, args, "", false).await
+}
+
+async fn output(
+    context: &GuardContext,
+    host: &str,
+    script: &str,
+    args: &[&str],
+    input: &str,
+    no_log: bool,
+) -> Result<String, ScriptError> {
     let argv: Value = ["sh", "-c", script, "sh"].iter().chain(args).map(|it| Value::from(*it)).collect();
     let args = dict! {"argv" => argv, "expand_argument_vars" => false, "stdin" => input, "stdin_add_newline" => false};
-    let result = module(context, host, "ansible.builtin.command", args, true).await?;
+    let result = module(context, host, "ansible.builtin.command", args, no_log).await?;
     let part = |name| result.get(name).map(str_of).unwrap_or_default();
     match (part("rc").as_str(), part("stderr").lines().last()) {
         ("0", _) => Ok(part("stdout")),

@@ -159,7 +159,8 @@ fn running(process: Process) -> Option<Json> {
     let has_store = files.iter().any(|(_, target)| target.ends_with("/snap/db"));
     let described = json!({
         "pid": process.0, "words": words(process, "cmdline"), "variables": variables(process),
-        "directory": process.link("cwd"), "unit": process.unit(), "is_in_pod": process.cgroup().contains("kubepods"),
+        "directory": process.link("cwd"), "unit": process.unit().filter(|unit| !super::is_general_service(unit)),
+        "is_in_pod": process.cgroup().contains("kubepods"),
         "root": (identity(&root) != identity("/")).then_some(&root),
         "data": data.and_then(|data| directory(Path::new(&format!("{root}{}", data.display())), data)),
         "data_is_gone": !has_store && files.iter().any(is_deleted) || store.is_some_and(|(member, _)| !member.ends_with("/member")),
@@ -233,7 +234,11 @@ fn unit_names(in_use: Vec<String>) -> BTreeSet<String> {
             .filter(|path| file_name(path).contains("etcd")),
     );
     let names = paths.filter_map(|path| Some(file_name(&path).strip_suffix(".service")?.to_owned()));
-    names.filter(|name| !name.ends_with('@')).chain(in_use).collect()
+    names
+        .filter(|name| !name.ends_with('@'))
+        .chain(in_use)
+        .filter(|name| !super::is_general_service(name))
+        .collect()
 }
 
 /// A unit, if it starts etcd, or is masked.

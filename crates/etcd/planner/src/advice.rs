@@ -33,8 +33,7 @@ pub(crate) fn for_refusal(
     let advice = if reason.is_about_others() {
         let acute = findings(facts, &inventory).into_iter().filter(|it| it.reason.is_acute());
         let is_stuck = matches!(reason, Reason::NoProgress(_));
-        let diagnosis = is_stuck.then(|| state.advice(Some("to find the cause"), Cure::Diagnose));
-        acute.filter_map(|it| it.advice).find(is_other).or(diagnosis)
+        acute.filter_map(|it| it.advice).find(is_other).or_else(|| is_stuck.then(|| diagnosis(&state)))
     } else {
         cure(&state, &reason, refused).ok().filter(is_other)
     };
@@ -49,8 +48,6 @@ pub(crate) fn cure(
 ) -> Result<Advice, Option<Reason>> {
     let request = |condition, request: Request| state.advice(condition, Cure::Request(request));
     let other = |condition, cure| vec![state.advice(condition, cure)];
-    let recovery = |condition| vec![request(Some(condition), Request::SHOW_RECOVERY)];
-    let diagnosis = || other(Some("to find the cause"), Cure::Diagnose);
     let one = |host: &String| vec![host.clone()];
     let replace = |host, discard_data| Request::Replace { hosts: one(host), discard_data };
     let remove = |host| Request::Remove { hosts: one(host) };
@@ -63,10 +60,12 @@ pub(crate) fn cure(
     let candidates = match reason {
         // only a recovery writes the address into the manifests and certificates of kubeadm
         Reason::OnlyStopped(_) | Reason::Disconnected(_) if is_moved_node(state) => {
-            recovery("since the node has a new address")
+            vec![request(Some("since the node has a new address"), Request::SHOW_RECOVERY)]
         }
-        Reason::OnlyStopped(hosts) if hosts.iter().any(|host| fails_again(state, host)) => diagnosis(),
-        Reason::Stopped { host, .. } if fails_again(state, host) => diagnosis(),
+        Reason::OnlyStopped(hosts) if hosts.iter().any(|host| fails_again(state, host)) => {
+            vec![diagnosis(state)]
+        }
+        Reason::Stopped { host, .. } if fails_again(state, host) => vec![diagnosis(state)],
         Reason::NotCreated
         | Reason::OnlyStopped(_)
         | Reason::Stopped { .. }
@@ -117,12 +116,6 @@ pub(crate) fn cure(
             vec![request(Some("before kubeadm join"), remove(host))]
         }
         Reason::MajorityLost { .. } => vec![sync, request(None, Request::SHOW_RECOVERY)],
-        Reason::NoAnswer(_) => recovery("only if they are lost for good"),
-        Reason::NeverStarted(_) => recovery("unless you start that member"),
-        Reason::Disconnected(_) if state.voters_with_data().any(|host| state.has_moved(host)) => {
-            recovery("if their addresses have changed")
-        }
-        Reason::Disconnected(_) => diagnosis(),
         Reason::OldAddresses(_) => other(None, Cure::NewAddresses),
         Reason::NotFenced(_) if state.inventory.rewrites_addresses => other(None, Cure::NewAddresses),
         Reason::NotFenced(silent) => {
@@ -150,9 +143,27 @@ pub(crate) fn cure(
         Reason::NoSpace { .. } => {
             vec![state.raise_quota().unwrap_or_else(|| state.advice(None, Cure::FreeSpace))]
         }
-        _ => Vec::new(),
+        _ => Vec::from_iter(for_silence(state, reason)),
     };
     first_accepted(state, reason, candidates)
+}
+
+/// The cure if a majority may still have its data, and does not vote.
+fn for_silence(state: &State<'_>, reason: &Reason) -> Option<Advice> {
+    let condition = match reason {
+        Reason::NoAnswer(_) => "only if they are lost for good",
+        Reason::NeverStarted(_) => "unless you start that member",
+        Reason::Disconnected(_) if state.voters_with_data().any(|host| state.has_moved(host)) => {
+            "if their addresses have changed"
+        }
+        Reason::Disconnected(_) => return Some(diagnosis(state)),
+        _ => return None,
+    };
+    Some(state.advice(Some(condition), Cure::Request(Request::SHOW_RECOVERY)))
+}
+
+fn diagnosis(state: &State<'_>) -> Advice {
+    state.advice(Some("to find the cause"), Cure::Diagnose)
 }
 
 /// If one problem needs `sync`, it also restarts and replaces members for the others. Not if it would remove a member

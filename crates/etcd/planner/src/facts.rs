@@ -188,6 +188,9 @@ pub struct HostFacts {
     pub configured: bool,
     /// Whether it has a container or a manifest for its member.
     pub definition: Definition,
+    /// A person or a service such as cron has started the process, so nothing stops and starts it alone.
+    #[serde(default)]
+    pub lacks_unit: bool,
     /// The settings that the next start would use.
     pub next_start: NextStart,
     /// The member that joined on this host within the last hour.

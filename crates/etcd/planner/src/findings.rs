@@ -139,6 +139,10 @@ impl State<'_> {
             _ if self.has_old_address(host) => None,
             _ if is_joining && host.data != Data::Unknown => Some(Reason::Joining(host.name())),
             (Data::Unknown, Health::Unreachable) => Some(Reason::Unreachable(host.name())),
+            // a firewall on the way may refuse connections for a host that is off
+            (Data::Unknown, Health::Down) if !self.facts.unexamined.contains_key(&host.wanted.name) => {
+                Some(Reason::Unreachable(host.name()))
+            }
             (Data::Unknown, _) if !member.served => Some(Reason::Unreachable(host.name())),
             (Data::Unknown, _) | (Data::Own, Health::Healthy) => by_its_answer(),
             (Data::Own, _) if host.process == Process::Frozen || member.health == Health::Silent => {

@@ -51,7 +51,36 @@ pub(crate) fn plan(mut state: State<'_>, request: &Request) -> Result<Plan, Reas
     if let Some(host) = state.steps.iter().flat_map(crate::Step::hosts).find(is_outside) {
         return Err(Reason::OutsideRun(host.clone()));
     }
+    let lacks_unit = |name: &&String| {
+        state
+            .host(name)
+            .is_some_and(|host| host.wanted.keeps_files && host.facts.is_some_and(|facts| facts.lacks_unit))
+    };
+    if let Some(host) =
+        state.steps.iter().filter(|step| needs_unit(step)).flat_map(crate::Step::hosts).find(lacks_unit)
+    {
+        return Err(Reason::NoUnit(host.clone()));
+    }
     Ok(Plan { steps: state.steps, notes: state.notes, confirm })
+}
+
+/// Whether a step stops a member that has to come back. One that is removed ends by itself.
+fn needs_unit(step: &crate::Step) -> bool {
+    use crate::Step::{
+        Abandon, ForceNew, MoveAside, Pack, Restart, Stop, StopForRestore, UpdateAddress, Upgrade,
+    };
+    matches!(
+        step,
+        Stop(_)
+            | Restart(_)
+            | MoveAside(_)
+            | UpdateAddress { .. }
+            | Abandon(_)
+            | ForceNew { .. }
+            | StopForRestore(_)
+            | Upgrade(_)
+            | Pack(_)
+    )
 }
 
 fn data_elsewhere(host: &Host<'_>, other: &OtherDirectory) -> Reason {

@@ -80,6 +80,7 @@ pub enum Reason {
     },
     FoundsAlone(String),
     NoKubelet(String),
+    NoUnit(String),
     NotMember(String),
     NotInInventory(String),
     Moved(String),
@@ -369,6 +370,10 @@ impl fmt::Display for Reason {
             Self::Hazard { host, hazard } => format!("if etcd on {host} started again, {hazard}"),
             Self::FoundsAlone(host) => format!(
                 "if {host} lost its data, it would create a second cluster: set initial-cluster-state to existing there"
+            ),
+            Self::NoUnit(host) => format!(
+                "etcd on {host} has no systemd unit of its own, so Quorate cannot stop and start it. Start it from a \
+                 unit with the same settings; an inventory names that unit in etcd_unit"
             ),
             Self::NoKubelet(host) => format!(
                 "{host} needs a new member, but no kubelet runs there that would start it. If the machine was installed again or \

@@ -48,7 +48,10 @@ impl State<'_> {
     /// Checks the settings that the member would start with. If the step `configures` it first, those of the inventory
     /// count, as far as Quorate writes them.
     pub(crate) fn check_start(&self, host: &Host<'_>, configures: bool) -> Planned {
-        let Some(facts) = host.facts else { return Ok(()) };
+        // the settings of a unit that does not run the member say nothing
+        let Some(facts) = host.facts.filter(|facts| !(facts.lacks_unit && host.wanted.keeps_files)) else {
+            return Ok(());
+        };
         let mut next = facts.next_start.clone();
         if configures && !host.wanted.keeps_files {
             next.expired_certificate = None;

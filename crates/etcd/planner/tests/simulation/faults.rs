@@ -207,6 +207,7 @@ impl World {
             "full" => host.full = true,
             "own-unit" => (host.keeps_files, host.written_address) = (true, Some(host.address)),
             "keep" => host.keeps_files = true,
+            "no-unit" => (host.keeps_files, host.lacks_unit) = (true, true),
             "official" => host.official = true,
             "pin" => host.pinned = true,
             "container" => host.runtime = Runtime::Podman,

@@ -139,6 +139,7 @@ impl World {
             clock: 0,
             is_outdated: host.outdated && host.runs,
             last_error: None,
+            lacks_unit: host.lacks_unit,
             data: host.disk.as_ref().filter(|_| !host.other_directory).map(data),
             store: host.store_only || host.disk.is_some() && !host.other_directory,
             other_directory: elsewhere.map(|disk| OtherDirectory {

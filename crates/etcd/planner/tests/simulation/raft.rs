@@ -140,6 +140,8 @@ pub(crate) struct Host {
     pub(crate) founds_alone: bool,
     /// Its data belongs to another user than the one that runs etcd.
     pub(crate) denied: bool,
+    /// It was started from a shell.
+    pub(crate) lacks_unit: bool,
     /// The hosts that its configuration names.
     pub(crate) knows: Vec<usize>,
     pub(crate) distrusts: bool,
