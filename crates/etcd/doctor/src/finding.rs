@@ -136,17 +136,34 @@ impl Finding {
 impl Shell {
     /// One command line that runs these commands as root on the host.
     pub(crate) fn line(&self, commands: &[String]) -> String {
+        behind(&self.login, self.script(commands))
+    }
+
+    /// The same as a part of a pipeline, which `reads` the part before it, and `writes` to the next one. The terminal on
+    /// which sudo asks for its password cannot carry data, so that waits in the user's home. It must not be secret.
+    pub(crate) fn piped(&self, reads: bool, commands: &[String], writes: bool) -> String {
+        let Some(target) = self.login.strip_prefix("ssh -t ") else { return self.line(commands) };
+        let plain = |script: &str| behind(&format!("ssh {target}"), script.to_owned());
+        let output = if writes { " >quorate.out" } else { "" };
+        let input = if reads { " <quorate.in && rm quorate.in" } else { "" };
+        let parts = [
+            reads.then(|| plain("cat >quorate.in")),
+            Some(behind(&self.login, format!("({}){output}{input}", self.script(commands)))),
+            writes.then(|| plain("cat quorate.out && rm quorate.out")),
+        ];
+        parts.into_iter().flatten().collect::<Vec<_>>().join(" && ")
+    }
+
+    fn script(&self, commands: &[String]) -> String {
         let mut commands = commands.to_vec();
         commands.dedup();
         let sudo = if self.sudo { "sudo " } else { "" };
-        let script =
-            commands.iter().map(|command| format!("{sudo}{command}")).collect::<Vec<_>>().join(" && ");
-        if self.login.is_empty() {
-            script
-        } else {
-            format!("{} '{}'", self.login, script.replace('\'', "'\\''"))
-        }
+        commands.iter().map(|command| format!("{sudo}{command}")).collect::<Vec<_>>().join(" && ")
     }
+}
+
+fn behind(login: &str, script: String) -> String {
+    if login.is_empty() { script } else { format!("{login} '{}'", script.replace('\'', "'\\''")) }
 }
 
 /// Text as one word for a shell. It has no single quotes if possible, since it will be inside of some.

@@ -120,9 +120,10 @@ fn other_ca(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
         "{} and {} trust {}; this is {}",
         first.label, second.label, theirs.issuer, own.issuer
     ));
-    let read = first.shell.line(&[format!("cat {}", word(&theirs.path))]);
-    obstacle.finding =
-        obstacle.finding.run_here(format!("{read} | {}", member.shell.line(&replace_from_input(&own.path))));
+    let read = first.shell.piped(false, &[format!("cat {}", word(&theirs.path))], true);
+    obstacle.finding = obstacle
+        .finding
+        .run_here(format!("{read} | {}", member.shell.piped(true, &replace_from_input(&own.path), false)));
     Some(Obstacle { is_immediate: !cluster.is_healthy(member), ..obstacle })
 }
 
@@ -181,11 +182,14 @@ fn sign_again(
         .find_map(|it| Some((it, it.state.certificates.iter().find(signs)?)));
     let request =
         format!("openssl x509 -x509toreq -copy_extensions copy -in {} -signkey {}", word(path), word(key));
-    let (read, write) = (member.shell.line(&[request]), member.shell.line(&replace_from_input(path)));
+    let (read, write) = (
+        member.shell.piped(false, &[request], true),
+        member.shell.piped(true, &replace_from_input(path), false),
+    );
     match signer {
         Some((host, ca)) => {
             let sign = sign(&ca.path, ca.found_key.as_deref().unwrap_or_default());
-            finding.run_here(format!("{read} | {} | {write}", host.shell.line(&[sign])))
+            finding.run_here(format!("{read} | {} | {write}", host.shell.piped(true, &[sign], true)))
         }
         None if setup.is_quorates() => {
             let mut there = Cluster { project: crate::Project::default(), ..cluster.clone() };
