@@ -84,7 +84,7 @@ pub(super) fn check(project: &Project, books: &[Playbook], selection: &RunSelect
     let mut found = Vec::new();
     known.tags(selection.tags, &mut found);
     known.start_at(selection.start_at, &mut found);
-    known.limit(selection.limit, &mut found);
+    known.limit(books, selection.limit, &mut found);
     known.hosts(books, &mut found);
     if found.iter().all(|diag| diag.code != "E0302") {
         found.extend(known.empty_limit(books));
@@ -527,9 +527,15 @@ impl<'a> KnownNames<'a> {
             && (self.added_words.contains(name) || !nearest.iter().any(|near| one_typo(name, near)))
     }
 
-    fn limit(&self, parts: &[String], found: &mut Vec<Diag>) {
+    fn limit(&self, books: &[Playbook], parts: &[String], found: &mut Vec<Diag>) {
         let inventory = self.project.shared.inventory();
-        found.extend(unknown_hosts(&inventory, "-l: ", parts, &|name, near| self.may_be_added(name, near)));
+        // such a play runs although the limit matches nothing, so that the run would look successful
+        let mut plays = books.iter().flat_map(|book| &book.plays);
+        let goes_beyond = plays.any(|play| play.vars.contains_key("quorate_beyond_limit"));
+        let may_be_added = |name: &str, near: &[String]| {
+            self.may_be_added(name, near) && (!goes_beyond || self.added_words.contains(name))
+        };
+        found.extend(unknown_hosts(&inventory, "-l: ", parts, &may_be_added));
     }
 
     /// The error if `-l` matches hosts, but no host of any play. Such a run would do nothing, and would look

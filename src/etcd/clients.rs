@@ -42,6 +42,12 @@ pub(crate) fn group(context: &GuardContext, name: &str) -> Vec<String> {
     all.into_iter().map(|id| inventory.host_name(id).to_string()).collect()
 }
 
+/// Whether `sync --clients` updates this file of a host. On other hosts than those of clients, it updates only etcdctl's.
+pub(crate) fn updates(context: &GuardContext, host: &str, file: &str) -> bool {
+    let is_client = |name: &&str| group(context, name).iter().any(|client| client == host);
+    file.starts_with("/etc/profile.d/") || ["pgsql", "etcd_clients"].iter().any(is_client)
+}
+
 /// The cluster that clients use by default: the first one by name.
 fn first_cluster(context: &GuardContext) -> Option<String> {
     group(context, "etcd").iter().filter_map(|host| text(&context.scope(host), "etcd_cluster")).min()

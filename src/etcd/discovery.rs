@@ -241,6 +241,7 @@ async fn members_on(context: &GuardContext, host: &Arc<Host>) -> Vec<Found> {
         let args = dict! {"gather" => "client", "certificates" => known.collect::<Value>()};
         let files: Option<ClientFiles> = host.survey(args, PATIENCE).await.ok().flatten();
         let identity = match &files {
+            _ if setup.signs_itself() => Some(ClientIdentity::unverified()),
             Some(files) if files.pair.is_some() || operator.is_none() => {
                 host.keys(files).await.and_then(|keys| keys.identity().ok())
             }

@@ -13,7 +13,7 @@ use crate::etcd::guard::cluster::{GuardContext, inventories};
 use crate::program;
 use crate::report::Event;
 use crate::run::task::TaskFailure;
-use quorate_etcd::{ClusterSpec, Observation, SeenMember};
+use quorate_etcd::{ClusterSpec, MemberId, Observation, SeenMember};
 use quorate_planner::facts::{Health, Member};
 use quorate_planner::{Facts, Inventory, Operation, Plan, Problem, Removal, Request, Step};
 use quorate_value::{Dict, Value, dict};
@@ -89,6 +89,8 @@ struct Progress {
     facts: Facts,
     collected: Option<Instant>,
     lost: Vec<String>,
+    /// The first URL that each member advertises to clients.
+    client_urls: HashMap<MemberId, String>,
     has_tried_ports: bool,
     /// The notes of all plans so far.
     notes: Vec<String>,
@@ -204,7 +206,7 @@ impl Progress {
             step if step.hosts().is_empty() => on.iter().take(1).cloned().collect(),
             step => step.hosts().to_vec(),
         };
-        add_details(&mut shared, &step, &context, &inventory, &self.facts);
+        add_details(&mut shared, &step, &context, &inventory, self);
         shared.insert("hosts", list(&hosts));
         Ok(Answer { hosts, file: step.name(), report, shared })
     }
@@ -237,6 +239,11 @@ impl Progress {
         let is_lost =
             |member: &&SeenMember| member.host.as_ref().is_none_or(|host| !facts.hosts.contains_key(host));
         self.lost = seen.members.iter().filter(is_lost).map(SeenMember::label).collect();
+        self.client_urls = seen
+            .members
+            .iter()
+            .filter_map(|member| Some((member.id?, member.client_urls.first()?.clone())))
+            .collect();
         let (mut inventory, mut keys, mut namesake) = (inventory.clone(), None, None);
         let (mut files, mut base) = (restore::SavedFiles::default(), salvage::Base::default());
         let may_salvage = match &request {
@@ -331,14 +338,22 @@ fn check_extra_init(session: &EtcdSession<'_>, plan: &Plan) -> Result<(), TaskFa
 }
 
 /// Adds what the file of a step needs besides its hosts.
-fn add_details(result: &mut Dict, step: &Step, context: &GuardContext, inventory: &Inventory, facts: &Facts) {
+fn add_details(
+    result: &mut Dict,
+    step: &Step,
+    context: &GuardContext,
+    inventory: &Inventory,
+    latest: &Progress,
+) {
+    let facts = &latest.facts;
     result.insert("title", step.to_string());
     let details = match step {
         Step::UpdateClients(without) => dict! {"without" => list(without)},
         Step::RemoveMember { id, label, why } => {
             let gone = match why {
                 Removal::NotInInventory { peer, .. } => {
-                    Some(removed_host::describe(context, inventory, *id, label, peer))
+                    let client = latest.client_urls.get(id).map(String::as_str);
+                    Some(removed_host::describe(context, inventory, *id, label, peer, client))
                 }
                 _ => None,
             };

@@ -105,7 +105,7 @@ async fn check(session: &EtcdSession<'_>, new: &[String], serving: &[String]) ->
     }
     let mut refusals = Vec::new();
     for (way, probe) in &failed {
-        let line = describe(context, way, probe).await;
+        let line = describe(context, way, probe, is_new(&way.to.host)).await;
         if *way.url == way.to.peer && (is_new(way.from) || is_new(&way.to.host)) {
             refusals.push(line);
         } else {
@@ -192,8 +192,8 @@ async fn open(session: &EtcdSession<'_>, way: &Way<'_>, probe: &Probe, is_dry: b
     is_open
 }
 
-/// The cause and the cure for a way that fails.
-async fn describe(context: &GuardContext, way: &Way<'_>, probe: &Probe) -> String {
+/// The cause and the cure for a way that fails. It leads to a member that `is_new`, or to one that runs.
+async fn describe(context: &GuardContext, way: &Way<'_>, probe: &Probe, is_new: bool) -> String {
     let (from, to, address) = (way.from, &way.to.host, way.url.address());
     if probe.address.is_none() {
         return format!(
@@ -214,6 +214,10 @@ async fn describe(context: &GuardContext, way: &Way<'_>, probe: &Probe) -> Strin
                 firewall.open(address.port, source).join(" && ")
             )
         }
+        None if probe.refused > 0 && *way.url == way.to.peer && !is_new => format!(
+            "If its member listens only at another address, add {} to its listen-peer-urls, and run `quorate restart {to}`",
+            way.url
+        ),
         None => format!(
             "Check that {to} has this address and listens there, and the firewalls on and between the hosts"
         ),

@@ -10,19 +10,24 @@ use quorate_planner::Inventory;
 use quorate_value::{Dict, dict};
 use std::net::{IpAddr, ToSocketAddrs as _, UdpSocket};
 
-/// Describes the host of a removed member for `add_host`.
+/// Describes the host of a removed member for `add_host`. If the members have a network of their own, ssh finds it
+/// at the address of its `client` URL.
 pub(super) fn describe(
     context: &GuardContext,
     inventory: &Inventory,
     id: MemberId,
     name: &str,
     peer: &str,
+    client: Option<&str>,
 ) -> Dict {
+    let is_apart =
+        inventory.hosts.iter().any(|host| text(&context.scope(&host.name), "etcd_peer_address").is_some());
+    let url = client.filter(|_| is_apart).unwrap_or(peer);
     let has_number = |number: &str| {
         let mut scopes = inventory.hosts.iter().map(|host| context.scope(&host.name));
         scopes.any(|scope| text(&scope, "etcd_seq").as_deref() == Some(number))
     };
-    decide(&inventory.cluster, id, name, peer, |address| is_in_inventory(context, address), has_number)
+    decide(&inventory.cluster, id, name, url, |address| is_in_inventory(context, address), has_number)
 }
 
 /// `is_listed`: whether a host of the inventory has this address. `is_taken`: whether one has this `etcd_seq`.
@@ -30,11 +35,11 @@ fn decide(
     cluster: &str,
     id: MemberId,
     name: &str,
-    peer: &str,
+    url: &str,
     is_listed: impl Fn(&str) -> bool,
     is_taken: impl Fn(&str) -> bool,
 ) -> Dict {
-    let address = peer.parse::<Endpoint>().map(|url| url.address().host.clone()).unwrap_or_default();
+    let address = url.parse::<Endpoint>().map(|url| url.address().host.clone()).unwrap_or_default();
     let is_plain = |c: char| c.is_ascii_alphanumeric() || ".:_-".contains(c);
     let not_purged =
         if address.is_empty() || address.starts_with(['-', '.', '_']) || !address.chars().all(is_plain) {

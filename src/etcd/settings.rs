@@ -126,14 +126,7 @@ async fn change(
     let mode = needs_mode.then(|| Setting { name: "auto-compaction-mode", value: "periodic".to_owned() });
     let settings: Vec<Setting> = mode.into_iter().chain(settings.iter().cloned()).collect();
     let mut change = Change::default();
-    // etcd reads `True` as `true`
-    let is_set = |setting: &Setting| {
-        setup.next(setting.name).is_some_and(|now| {
-            now == setting.value
-                || now.to_lowercase() == setting.value && setting.value.parse::<bool>().is_ok()
-        })
-    };
-    for setting in settings.iter().filter(|setting| !is_set(setting)) {
+    for setting in settings.iter().filter(|setting| !has(setup.next(setting.name), setting)) {
         if setup.has_settings_in_container() {
             change.lines.push(format!("{name}: {launcher}, which is created again"));
             change.lines.extend(setup.next(setting.name).map(|old| format!("  - {}={old}", setting.name)));
@@ -155,7 +148,7 @@ async fn change(
             let written = written.map_err(|why| why.to_string())?.trim().parse::<i64>().ok();
             written > facts.hosts.get(name).and_then(|host| Some(host.started? + 1))
         }
-        None => settings.iter().any(|setting| setup.current(setting.name) != Some(&setting.value)),
+        None => settings.iter().any(|setting| !has(setup.current(setting.name), setting)),
     };
     if change.lines.is_empty() && is_outdated {
         change
@@ -163,6 +156,12 @@ async fn change(
             .push(format!("{name}: the files have these settings, but the member has not restarted since"));
     }
     Ok(change)
+}
+
+/// Whether a member's value is that of the setting. etcd reads `True` as `true`.
+fn has(value: Option<&str>, setting: &Setting) -> bool {
+    let is_flag = setting.value.parse::<bool>().is_ok();
+    value.is_some_and(|value| value == setting.value || is_flag && value.eq_ignore_ascii_case(&setting.value))
 }
 
 /// The end of the name of a file's copy.

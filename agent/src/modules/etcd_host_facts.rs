@@ -34,7 +34,7 @@ static SPEC: Spec = Spec::new(
 ]);
 
 /// What etcd, the file system and the roles create in a data directory.
-const EXPECTED: [&str; 5] = ["member", ".restored", ".moving", ".aside", "lost+found"];
+const EXPECTED: [&str; 6] = ["member", "fixtures", ".restored", ".moving", ".aside", "lost+found"];
 /// How the names begin that a salvage or an interrupted join leaves there.
 const BESIDE_MEMBER: [&str; 3] = ["member.damaged-", "member.salvage-", "member.joining"];
 

@@ -14,6 +14,7 @@ mod log;
 mod members;
 mod network;
 mod ports;
+pub(crate) mod shared;
 
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
@@ -150,20 +151,6 @@ fn entries(directory: impl AsRef<Path>) -> Vec<std::path::PathBuf> {
 /// The last part of a path.
 fn file_name(path: &Path) -> String {
     path.file_name().unwrap_or_default().to_string_lossy().into_owned()
-}
-
-/// Whether a unit starts programs for others. A member may run in it, but stopping it would stop much more.
-pub(crate) fn is_general_service(unit: &str) -> bool {
-    const NAMES: &str = "ssh sshd dropbear getty serial-getty console-getty cron crond atd rc-local cloud-final \
-        supervisor supervisord runit monit docker containerd kubelet salt-minion puppet";
-    let name = unit.trim_end_matches(".service").split('@').next();
-    NAMES.split(' ').any(|known| Some(known) == name)
-}
-
-/// Whether a person or a general service has started this process.
-pub(crate) fn is_detached(pid: i64) -> bool {
-    let process = Process(pid);
-    process.cgroup().contains("/user.slice/") || process.unit().is_some_and(|unit| is_general_service(&unit))
 }
 
 /// A process, as `/proc` shows it.

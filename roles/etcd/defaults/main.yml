@@ -4,10 +4,11 @@
 #   etcd_cluster   name of the host's cluster; all hosts of group `etcd` with the same name form one cluster
 #   etcd_seq       number of the host, unique in its cluster; its member is named <cluster>-<seq>
 #
-# Two are optional:
+# These are optional:
 #
 #   etcd_address   address at which clients and other members connect. Default: ansible_host, or else the host's name
 #   etcd_peer_address   address at which other members connect, if they have a network of their own. Default: etcd_address
+#   etcd_peer_tls  whether the members of an imported cluster use TLS with each other. Default: etcd_tls
 #   etcd_zone      location of the host (a site, a rack): etcd-check.yml reports which of them must not fail. Default: none
 
 # ── The member ──────────────────────────────────────────────────────────────────────────────────────────────

@@ -27,6 +27,9 @@ argument_specs:
       etcd_peer_address:
         type: str
         description: Address at which other members connect, if they have a network of their own. By default `etcd_address`.
+      etcd_peer_tls:
+        type: bool
+        description: Whether the members use TLS with each other. By default `etcd_tls`, from which it may differ only with `etcd_keep`.
       etcd_port:
         type: int
         default: 2379

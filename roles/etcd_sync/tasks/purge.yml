@@ -1,4 +1,5 @@
-# Purges the host of a removed member, unless its data is that of another member. A removed member has stopped by itself.
+# Purges the host of a removed member, unless its data is that of another member. A removed member ends by itself, but its unit
+# may start it again and again.
 - name: Find etcd and its data on the host
   etcd_live:
     endpoint: "{{ etcd_gone_endpoint }}"
@@ -10,7 +11,9 @@
     cert: "{{ etcd_gone_operator.cert }}"
     key: "{{ etcd_gone_operator.key }}"
   register: etcd_gone_seen
-  until: etcd_gone_seen.unreachable | default(false) or etcd_gone_seen.verdict not in ['live', 'unknown']
+  until: >-
+    etcd_gone_seen.unreachable | default(false) or etcd_gone_seen.verdict not in ['live', 'unknown']
+    or etcd_gone_seen.is_between_starts
   retries: 10
   delay: 0.5
   ignore_unreachable: true

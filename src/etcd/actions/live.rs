@@ -117,6 +117,7 @@ pub(super) async fn live(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
         "changed" => false, "live" => verdict == Liveness::Live, "verdict" => verdict.to_string(),
         "wal" => wal, "why" => why,
         "has_process" => seen.unit_active == Some(true) || seen.process_holds_dir == Some(true),
+        "is_between_starts" => seen.unit_active == Some(true) && seen.process_holds_dir == Some(false),
         "process" => facts.get("process").cloned().unwrap_or(Value::Null),
         // the cluster that the data belongs to, according to the log
         "log" => facts.get("log").filter(|_| verdict != Liveness::Absent).cloned().unwrap_or(Value::Null),

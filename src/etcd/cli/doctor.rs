@@ -90,7 +90,21 @@ fn doctor(mut args: Args) -> Result<u8, CommandError> {
         clusters
     });
     runtime.shutdown_timeout(Duration::from_millis(200));
-    show(&args, &project, &clusters?.iter().map(quorate_doctor::diagnose).collect::<Vec<_>>())
+    let clusters = clusters?;
+    record(&clusters)?;
+    show(&args, &project, &clusters.iter().map(quorate_doctor::diagnose).collect::<Vec<_>>())
+}
+
+/// Writes the input of the rules to the file in `QUORATE_FIXTURE`, for `tests/worlds`. Only a debug build does, since
+/// the hosts' files may have secrets.
+fn record(clusters: &[Cluster]) -> Result<(), CommandError> {
+    match std::env::var_os("QUORATE_FIXTURE") {
+        Some(path) if cfg!(debug_assertions) => {
+            let text = serde_json::to_string(clusters).map_err(CommandError::start)?;
+            crate::report::file::write(Path::new(&path), &text).map_err(CommandError::start)
+        }
+        _ => Ok(()),
+    }
 }
 
 async fn examine_all(

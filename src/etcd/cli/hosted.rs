@@ -10,6 +10,7 @@ use crate::cli::common::CommonArgs;
 use crate::cli::error::CommandError;
 use crate::cli::{short, status};
 use crate::etcd::discovery;
+use crate::report::display;
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches as _};
 use quorate_etcd::Endpoint;
 use quorate_value::quote::shell;
@@ -19,8 +20,8 @@ use std::path::PathBuf;
 /// The operations that need nothing but what the hosts have.
 pub(super) const OPERATIONS: [&str; 11] =
     ["sync", "restart", "add", "remove", "replace", "backup", "restore", "recover", "defrag", "set", "renew"];
-/// Those of them that take members out and add them again.
-const REBUILDING: [&str; 5] = ["sync", "add", "replace", "restore", "recover"];
+/// Those of them that take members out of the member list.
+const REBUILDING: [&str; 6] = ["sync", "add", "remove", "replace", "restore", "recover"];
 const OPTIONS: [&str; 2] = ["--host", "--peer-url"];
 
 /// Adds `--host` and `--peer-url` to a command.
@@ -67,14 +68,17 @@ pub(crate) fn has_written(inventories: &[String]) -> bool {
 /// Calls `act` with the command line, in which an inventory has replaced `--host`.
 pub(crate) fn run(words: &[String], act: impl FnOnce(&[String]) -> u8) -> u8 {
     let Some((names, rest, matches)) = parse(words) else { return act(words) };
-    let adds = names.last().is_some_and(|name| name == "add");
-    let done = prepare(&matches, adds).and_then(|site| {
+    let operation = names.last().map_or("", String::as_str);
+    let done = prepare(&matches, operation).and_then(|site| {
+        if let Some(host) = named_hosts(&matches, operation).find(|host| !site.has(host)) {
+            return without_member(&site, operation, host);
+        }
         let rebuilds = REBUILDING.contains(&names[0].as_str()) && !matches.get_flag("check");
         let was_unfinished = site.unfinished.exists();
         if rebuilds {
             write(&site.unfinished, &site.hosts.join("\n"))?;
         }
-        let renews = names.last().is_some_and(|name| name == "renew");
+        let renews = operation == "renew";
         if renews {
             site.forget_keys();
             import::write_keys(&site.pki, site.keys.as_ref())?;
@@ -84,12 +88,46 @@ pub(crate) fn run(words: &[String], act: impl FnOnce(&[String]) -> u8) -> u8 {
             site.forget_keys();
         }
         let is_over = code == status::DONE || code == status::CHANGES_PENDING && !was_unfinished;
-        if is_over && (rebuilds || names[0] == "remove") {
+        if is_over && rebuilds {
             std::fs::remove_file(&site.unfinished).ok();
         }
         Ok(code)
     });
     crate::cli::finish(done, false)
+}
+
+/// The single hosts whose members an operation changes.
+fn named_hosts<'a>(matches: &'a ArgMatches, operation: &str) -> impl Iterator<Item = &'a str> {
+    let given = ["add", "remove", "replace"]
+        .contains(&operation)
+        .then(|| matches.get_many::<String>(operations::POSITIONAL));
+    given
+        .flatten()
+        .into_iter()
+        .flatten()
+        .flat_map(|hosts| hosts.split(','))
+        .filter(|host| discovery::is_host_name(host))
+}
+
+/// The end of an operation on a host that the cluster lacks. That is right only for a removal that was interrupted.
+fn without_member(site: &Site, operation: &str, host: &str) -> Result<u8, CommandError> {
+    if operation == "remove" && site.earlier.iter().any(|earlier| earlier == host) {
+        std::fs::remove_file(&site.unfinished).ok();
+        display::out(&format!("{host} is no longer a member"));
+        return Ok(status::DONE);
+    }
+    let cure = match operation {
+        "add" => format!(
+            "\nIf etcd is set up there for this cluster, name that host in --host, too. A new host needs an inventory: \
+             run `quorate import {}`, give the host a line with `etcd_keep: false`, and run `quorate add {host}`",
+            site.hosts[0]
+        ),
+        _ => String::new(),
+    };
+    let hosts = site.hosts.join(", ");
+    Err(CommandError::start(format!(
+        "{host} is no host of this cluster, which has {hosts}. Nothing was changed{cure}"
+    )))
 }
 
 /// The name of a command with `--host`, such as `plan restart`, its other words, and their meaning. The command itself
@@ -125,14 +163,20 @@ struct Site {
     /// The options that replace `--host`.
     options: Vec<String>,
     hosts: Vec<String>,
-    /// The file with the hosts of an operation that has not ended.
+    /// The file with the hosts of an operation that has not ended, and these hosts.
     unfinished: PathBuf,
+    earlier: Vec<String>,
     pki: PathBuf,
     /// A client's certificate from a host.
     keys: Option<discovery::credentials::ClientKeys>,
 }
 
 impl Site {
+    /// Whether its inventory has a host or a group of this name.
+    fn has(&self, name: &str) -> bool {
+        ["all", "etcd"].contains(&name) || self.hosts.iter().any(|host| host == name)
+    }
+
     fn forget_keys(&self) {
         for name in import::KEY_FILES {
             std::fs::remove_file(self.pki.join(name)).ok();
@@ -140,8 +184,8 @@ impl Site {
     }
 }
 
-/// A learner stays one, unless the command `adds` its host.
-fn prepare(matches: &ArgMatches, adds: bool) -> Result<Site, CommandError> {
+/// A learner stays one, unless the operation adds its host.
+fn prepare(matches: &ArgMatches, operation: &str) -> Result<Site, CommandError> {
     let mut shape = CommonArgs::from_arg_matches(matches).map_err(CommandError::usage)?;
     let mut hosts: Vec<String> = matches.get_many("host").into_iter().flatten().cloned().collect();
     let (peer, had_user) = (matches.get_one::<Endpoint>("peer-url"), shape.user.clone());
@@ -159,16 +203,15 @@ fn prepare(matches: &ArgMatches, adds: bool) -> Result<Site, CommandError> {
     let wanted = import::Wanted { hosts: &hosts, earlier: &earlier, peer, cluster: None, keys: None };
     let (mut found, keys) = import::examine(&shape, wanted)?;
     found.adopted = true;
-    if adds {
-        let named = matches.get_many::<String>(operations::POSITIONAL).into_iter().flatten();
-        named.flat_map(|hosts| hosts.split(',')).for_each(|host| found.make_voter(host));
+    if operation == "add" {
+        named_hosts(matches, operation).for_each(|host| found.make_voter(host));
     }
     let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&folder);
     created.map_err(|error| CommandError::start(format!("cannot create {}: {error}", folder.display())))?;
     write(&inventory, &found.inventory_for(&selecting(&hosts, peer)))?;
     let mut options = vec![format!("--inventory={}", inventory.display())];
     options.extend(shape.user.filter(|_| had_user.is_none()).map(|user| format!("--user={user}")));
-    Ok(Site { options, hosts: found.hosts(), unfinished, pki: folder.join("files/pki"), keys })
+    Ok(Site { options, hosts: found.hosts(), unfinished, earlier, pki: folder.join("files/pki"), keys })
 }
 
 fn write(path: &std::path::Path, text: &str) -> Result<(), CommandError> {

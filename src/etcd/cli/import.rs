@@ -300,7 +300,9 @@ async fn log_in(
     let (on_host, login) = member.credentials().await;
     let (host, is_own) = (&member.label, own_keys.is_some());
     let candidates: Vec<Option<ClientKeys>> = match own_keys {
-        _ if found::client_url(&member.setup).scheme() == Scheme::Http => vec![None],
+        _ if found::client_url(&member.setup).scheme() == Scheme::Http || member.setup.signs_itself() => {
+            vec![None]
+        }
         Some(keys) => vec![Some(keys)],
         None => on_host.into_iter().map(Some).collect(),
     };
@@ -308,6 +310,7 @@ async fn log_in(
     for keys in candidates {
         let identity = keys.as_ref().map(ClientKeys::identity).transpose();
         let identity = identity.map_err(|why| format!("cannot use the operator's certificate: {why}"))?;
+        let identity = identity.or_else(|| member.identity.clone().filter(|_| member.setup.signs_itself()));
         let access = Access { identity, login: login.clone(), ..member.access() };
         let read =
             async { MemberClient::connect(&member.client(), &access).await?.linearizable_read().await };
@@ -327,7 +330,7 @@ async fn log_in(
     best.ok_or_else(|| {
         format!(
             "cannot find a client certificate for the cluster on {host}. Put ca.crt, etcd/root.crt and etcd/root.key \
-             into a folder, and pass it with --pki"
+             into a folder, and run `quorate import {host} --pki FOLDER`"
         )
     })
 }

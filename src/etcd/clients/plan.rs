@@ -6,10 +6,11 @@ use super::{apps, auth, clusters, inspect, postgres_hosts, reboot, review, scrip
 use crate::etcd::actions::patroni::host::Instance;
 use crate::etcd::actions::patroni::keys;
 use crate::etcd::actions::session::EtcdSession;
-use crate::etcd::guard::cluster::{GuardContext, inventories, value};
+use crate::etcd::guard::cluster::{GuardContext, inventories, text, value};
 use crate::run::FailureCause;
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
+use crate::vars::TaskScope;
 use quorate_agent::args::Args;
 use quorate_planner::clients::endpoints::{self, ClientEndpoint, pair};
 use quorate_planner::clients::operations;
@@ -22,7 +23,7 @@ pub(crate) async fn plan(call: &ActionCall<'_>, args: Args) -> Result<Dict, Task
         "secrets" => {
             secrets::check(&context, call.scope, args.nonempty("leaf")).await.map(|()| Dict::new())?
         }
-        "stale" => dict! {"report" => list(&stale(&context, &args))},
+        "stale" => dict! {"report" => list(&stale(&context, call.scope, &args))},
         "reboot" => Box::pin(reboot::plan(&context, call.scope, args.strings("hosts"))).await?,
         request => Box::pin(of_cluster(&mut EtcdSession::open(call).await?, &context, request)).await?,
     };
@@ -172,7 +173,7 @@ async fn upgrade(session: &mut EtcdSession<'_>, context: &GuardContext) -> Resul
 }
 
 /// The lines of a host's files that have the endpoint of a removed member.
-fn stale(context: &GuardContext, args: &Args) -> Vec<String> {
+fn stale(context: &GuardContext, scope: &TaskScope, args: &Args) -> Vec<String> {
     let endpoint = |text: &String| {
         let mut parts = text.rsplitn(3, '|');
         let (endpoint, line) = (pair(parts.next()?), parts.next()?.parse().ok()?);
@@ -191,9 +192,15 @@ fn stale(context: &GuardContext, args: &Args) -> Vec<String> {
     let inventory =
         clusters(context).into_iter().flat_map(|it| it.spec.members).map(|it| pair(&it.client.to_string()));
     let stale = endpoints::stale(&found, &members, &BTreeSet::new(), &inventory.collect());
+    let host = text(scope, "inventory_hostname").unwrap_or_default();
     let line = |it: &&ClientEndpoint| {
+        let first = if super::updates(context, &host, &it.file) {
+            ""
+        } else {
+            "add the host to the group etcd_clients, and "
+        };
         format!(
-            "{}:{} names {}, which is not a member: update it with quorate sync --clients",
+            "{}:{} names {}, which is not a member: {first}update it with quorate sync --clients",
             it.file, it.line, it.endpoint
         )
     };

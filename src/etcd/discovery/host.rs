@@ -6,6 +6,7 @@ use crate::etcd::guard::cluster::GuardContext;
 use base64::Engine as _;
 use futures::future::BoxFuture;
 use quorate_agent::protocol::Job;
+use quorate_agent::system::shlex;
 pub(crate) use quorate_doctor::Unexamined;
 use quorate_doctor::{Shell, survey};
 use quorate_etcd::{Access, Address, BoxStream, ClientIdentity, Deadlines, Dialer};
@@ -105,7 +106,6 @@ fn shell(target: &Target, become_: Option<&Become>) -> Shell {
     match target.kind {
         ConnectionKind::Local => {}
         ConnectionKind::Ssh => {
-            words.extend(become_.and_then(|it| it.password.as_ref()).map(|_| "-t".to_owned()));
             words.extend(
                 target
                     .port
@@ -127,8 +127,16 @@ fn shell(target: &Target, become_: Option<&Become>) -> Shell {
         ConnectionKind::Container(_) => words.extend([&target.address, "sh", "-c"].map(str::to_owned)),
         ConnectionKind::Pod(_) => words.extend([&target.address, "--", "sh", "-c"].map(str::to_owned)),
     }
-    let login = quorate_agent::system::shlex::join(&words);
-    Shell { login, sudo: target.user.as_ref().is_some_and(|user| user != "root") }
+    let asks = matches!(target.kind, ConnectionKind::Ssh) && become_.is_some_and(|it| it.password.is_some());
+    let without_terminal = asks.then(|| shlex::join(&words));
+    if asks {
+        words.insert(1, "-t".to_owned());
+    }
+    Shell {
+        login: shlex::join(&words),
+        without_terminal,
+        sudo: target.user.as_ref().is_some_and(|user| user != "root"),
+    }
 }
 
 /// Connects to each member from its own host, and to any other address from the first of these hosts.

@@ -179,8 +179,10 @@ fn neighbours(context: &GuardContext, host: &str) -> Vec<String> {
 
 fn member(scope: &TaskScope, cluster: &str, host: &str) -> (i64, SpecMember) {
     let naming = Naming::of(host, |name| text(scope, name));
-    let tls = value(scope, "etcd_tls").and_then(|value| value.to_bool_loose()).unwrap_or(true);
-    let scheme = if tls { Scheme::Https } else { Scheme::Http };
+    let scheme_by =
+        |name| Some(if value(scope, name)?.to_bool_loose()? { Scheme::Https } else { Scheme::Http });
+    let scheme = scheme_by("etcd_tls").unwrap_or(Scheme::Https);
+    let peer_scheme = scheme_by("etcd_peer_tls").unwrap_or(scheme);
     // while a member moves to another URL (role `etcd_move`), it is queried at its current one
     let at = value(scope, "etcd_at");
     let now = |part: &str| match &at {
@@ -191,7 +193,8 @@ fn member(scope: &TaskScope, cluster: &str, host: &str) -> (i64, SpecMember) {
         host: host.to_owned(),
         name: naming.name(cluster),
         client: now("endpoint").unwrap_or_else(|| Endpoint::new(scheme, &naming.address, naming.port)),
-        peer: now("peer").unwrap_or_else(|| Endpoint::new(scheme, &naming.peer_address, naming.peer_port)),
+        peer: now("peer")
+            .unwrap_or_else(|| Endpoint::new(peer_scheme, &naming.peer_address, naming.peer_port)),
     };
     (Naming::rank(naming.seq.as_deref()), member)
 }

@@ -242,6 +242,18 @@ struct FromMemberHost {
     memory: Arc<FailedAttempts>,
 }
 
+impl FromMemberHost {
+    /// For a member that the inventory lacks. Its port may be open only to the other members.
+    async fn dial_from_any(&self, to: &Address) -> io::Result<BoxStream> {
+        let mut hosts: Vec<&String> = self.hosts.values().filter(|_| !to.is_loopback()).collect();
+        hosts.sort();
+        let link = hosts.into_iter().find_map(|host| self.context.run.pool.running(host));
+        let link = link.ok_or(io::ErrorKind::NotConnected)?;
+        self.memory.begin_attempt(self.name(), to)?;
+        self.memory.end_attempt(self.name(), to, tunnel(&link, to, false).await)
+    }
+}
+
 impl Dialer for FromMemberHost {
     fn name(&self) -> &'static str {
         "via the member's own host"
@@ -249,7 +261,7 @@ impl Dialer for FromMemberHost {
 
     fn dial<'a>(&'a self, to: &'a Address) -> BoxFuture<'a, io::Result<BoxStream>> {
         Box::pin(async move {
-            let Some(host) = self.hosts.get(&to.host) else { return Err(io::ErrorKind::NotConnected.into()) };
+            let Some(host) = self.hosts.get(&to.host) else { return self.dial_from_any(to).await };
             let link = match self.context.run.pool.running(host) {
                 Some(link) => link,
                 // the member is probably stopped; an observation that doubts it starts the helper

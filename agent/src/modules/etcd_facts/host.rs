@@ -6,7 +6,7 @@ use super::settings::StartSettings;
 use super::{former_data_path, log_end, unit_properties};
 use crate::module::Ctx;
 use crate::modules::etcd_certificate;
-use crate::modules::etcd_survey::{access, is_detached, is_general_service};
+use crate::modules::etcd_survey::{access, shared};
 use crate::system::pki::cert::Certificate;
 use crate::system::salvage::{self, Salvage};
 use crate::system::wal::{self, history};
@@ -54,7 +54,8 @@ pub(super) fn describe(ctx: &Ctx, found: &Found<'_>, verifies: bool) -> Dict {
         Some(_) => "stopped",
     };
     let lacks_unit = found.process.get("runtime").and_then(Value::as_str) == Some("systemd")
-        && (is_general_service(found.unit) || !found.is_active && running.is_some_and(is_detached));
+        && (shared::is_shared(ctx, found.unit)
+            || !found.is_active && running.is_some_and(|pid| shared::is_detached(ctx, pid)));
     let last_error = (verifies && statuses.is_empty()).then(|| last_error(ctx, found)).flatten();
     let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
     let network = std::fs::read_link("/proc/self/ns/net").unwrap_or_default();

@@ -1,5 +1,6 @@
 //! Finds everything that runs etcd or would run it, and the data directories in the usual places.
 
+use super::shared::{is_general_service, is_shared};
 use super::{Process, entries, file_name, now, output, text};
 use crate::module::Ctx;
 use crate::modules::etcd_facts::settings::StartSettings;
@@ -31,7 +32,7 @@ pub(super) fn find(ctx: &Ctx) -> Json {
     let mut processes: Vec<Process> = Process::all().into_iter().filter(|it| is_member(*it)).collect();
     let in_units: Vec<String> = processes.iter().filter_map(|it| it.unit()).collect();
     let mut take = |is_its: &dyn Fn(Process) -> bool| {
-        processes.iter().position(|it| is_its(*it)).and_then(|at| running(processes.remove(at)))
+        processes.iter().position(|it| is_its(*it)).and_then(|at| running(ctx, processes.remove(at)))
     };
     let mut launchers = Vec::new();
     for (mut container, pid) in ["docker", "podman"].into_iter().flat_map(|tool| containers(ctx, tool)) {
@@ -58,7 +59,7 @@ pub(super) fn find(ctx: &Ctx) -> Json {
     launchers.extend(
         processes
             .into_iter()
-            .filter_map(running)
+            .filter_map(|process| running(ctx, process))
             .map(|running| json!({"runtime": "process", "running": running})),
     );
     let mut directories = BTreeSet::new();
@@ -82,7 +83,7 @@ fn words(process: Process, file: &str) -> Vec<String> {
     process.read(file).split_terminator('\0').map(str::to_owned).collect()
 }
 
-fn is_member(process: Process) -> bool {
+pub(super) fn is_member(process: Process) -> bool {
     is_server(process.link("exe").trim_end_matches(" (deleted)"))
         && words(process, "cmdline").get(1).is_none_or(|word| word.starts_with('-') && word != "--version")
 }
@@ -149,7 +150,7 @@ fn pod(path: &str, manifest: &str) -> Json {
 }
 
 /// `None` if the process has ended meanwhile, as that of a member does which fails at each start.
-fn running(process: Process) -> Option<Json> {
+fn running(ctx: &Ctx, process: Process) -> Option<Json> {
     let root = format!("/proc/{}/root", process.0);
     let identity = |path: &str| std::fs::metadata(path).ok().map(|it| (it.dev(), it.ino()));
     let files = process.open_files();
@@ -159,7 +160,7 @@ fn running(process: Process) -> Option<Json> {
     let has_store = files.iter().any(|(_, target)| target.ends_with("/snap/db"));
     let described = json!({
         "pid": process.0, "words": words(process, "cmdline"), "variables": variables(process),
-        "directory": process.link("cwd"), "unit": process.unit().filter(|unit| !super::is_general_service(unit)),
+        "directory": process.link("cwd"), "unit": process.unit().filter(|unit| !is_shared(ctx, unit)),
         "is_in_pod": process.cgroup().contains("kubepods"),
         "root": (identity(&root) != identity("/")).then_some(&root),
         "data": data.and_then(|data| directory(Path::new(&format!("{root}{}", data.display())), data)),
@@ -234,11 +235,7 @@ fn unit_names(in_use: Vec<String>) -> BTreeSet<String> {
             .filter(|path| file_name(path).contains("etcd")),
     );
     let names = paths.filter_map(|path| Some(file_name(&path).strip_suffix(".service")?.to_owned()));
-    names
-        .filter(|name| !name.ends_with('@'))
-        .chain(in_use)
-        .filter(|name| !super::is_general_service(name))
-        .collect()
+    names.filter(|name| !name.ends_with('@')).chain(in_use).filter(|name| !is_general_service(name)).collect()
 }
 
 /// A unit, if it starts etcd, or is masked.

@@ -10,11 +10,13 @@
 //! no token, so it still works after the quorum is lost.
 
 mod keys;
+mod unverified;
 
 use std::fmt;
 use std::sync::Arc;
 
 use rustls::client::WebPkiServerVerifier;
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
@@ -87,6 +89,24 @@ impl ClientIdentity {
         Ok(Self::from_config(Self::builder(ca_pem)?.with_no_client_auth(), false))
     }
 
+    /// Creates an identity that accepts any server, for members with `auto-tls`. Each of them signs its own certificate,
+    /// and a new one with new data, so that no client can verify it.
+    pub fn unverified() -> Self {
+        let provider = Arc::new(keys::provider());
+        let verifier = unverified::AnyServer(provider.signature_verification_algorithms);
+        let builder =
+            Self::with_provider(provider).dangerous().with_custom_certificate_verifier(Arc::new(verifier));
+        Self::from_config(builder.with_no_client_auth(), false)
+    }
+
+    fn with_provider(
+        provider: Arc<CryptoProvider>,
+    ) -> rustls::ConfigBuilder<ClientConfig, rustls::WantsVerifier> {
+        ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .expect("the provider has cipher suites for TLS 1.2 and 1.3")
+    }
+
     fn builder(
         ca_pem: &[u8],
     ) -> Result<rustls::ConfigBuilder<ClientConfig, rustls::client::WantsClientCert>, IdentityError> {
@@ -99,10 +119,7 @@ impl ClientIdentity {
         let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider))
             .build()
             .map_err(|error| IdentityError::Unreadable { what: "CA file", why: error.to_string() })?;
-        Ok(ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .expect("the provider has cipher suites for TLS 1.2 and 1.3")
-            .with_webpki_verifier(verifier))
+        Ok(Self::with_provider(provider).with_webpki_verifier(verifier))
     }
 
     fn from_config(config: ClientConfig, certified: bool) -> Self {

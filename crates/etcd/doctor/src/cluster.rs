@@ -2,14 +2,15 @@
 
 use quorate_planner::facts::{Health, HostFacts, Process};
 use quorate_planner::{Facts, Inventory};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::metrics::Window;
 use crate::setup::Setup;
 use crate::survey::{Line, Load, State};
 
 /// A cluster, with or without a project.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Cluster {
     /// The members that were found on hosts.
     pub members: Vec<Member>,
@@ -22,6 +23,7 @@ pub struct Cluster {
     /// Where operations run.
     pub project: Project,
     /// What is wrong with its clients.
+    #[serde(skip)]
     pub clients: Vec<quorate_planner::clients::Fault>,
     /// What fills the store, if it is full.
     pub contents: Option<Contents>,
@@ -32,7 +34,7 @@ pub struct Cluster {
 }
 
 /// A host that could not be examined.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Unexamined {
     /// Its name.
     pub host: String,
@@ -45,7 +47,8 @@ pub struct Unexamined {
 }
 
 /// Where the commands of Quorate run.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Project {
     /// There is none, so the options name hosts.
     pub is_missing: bool,
@@ -54,22 +57,27 @@ pub struct Project {
     /// The age of the project's newest snapshot, in seconds.
     pub backup: Option<u64>,
     /// What is wrong with its snapshots or their copies, whether a backup is known to have failed, and the cure.
+    #[serde(skip)]
     pub backup_trouble: Option<(String, bool, Option<quorate_planner::Cure>)>,
     /// Those of the options that only say how to log in.
     pub login: String,
 }
 
 /// How the user runs a command as root on a host.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Shell {
     /// Such as `ssh admin@db1`; empty on the controller itself.
     pub login: String,
+    /// The same without a terminal, if `login` opens one on which sudo asks for its password.
+    pub without_terminal: Option<String>,
     /// Whether commands need `sudo`.
     pub sudo: bool,
 }
 
 /// A member on its host.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Member {
     /// Its host, and its name if the host has several members.
     pub label: String,
@@ -88,7 +96,8 @@ pub struct Member {
 }
 
 /// The status of a member.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Status {
     /// Its release of etcd.
     pub release: String,
@@ -101,7 +110,8 @@ pub struct Status {
 }
 
 /// What fills a store, in bytes.
-#[derive(Debug, Clone, Default, Serialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Contents {
     /// The present values of keys.
     pub current: u64,
@@ -146,6 +156,12 @@ impl Cluster {
         let is_starting = self.host(member).is_some_and(|it| it.process == Process::Running)
             && member.last_error().is_none();
         !self.is_healthy(member) && has_ended && !(is_starting && member.setup.pid().is_none())
+    }
+
+    /// Whether it runs with the data of another cluster than the one that has the quorum.
+    pub(crate) fn is_foreign(&self, member: &Member) -> bool {
+        let open = member.setup.launcher.running.as_ref().and_then(|running| running.data.as_ref()?.cluster);
+        self.facts.has_quorum() && open.zip(self.facts.cluster.id).is_some_and(|(own, main)| own != main)
     }
 
     /// Whether a project writes the files of this member.

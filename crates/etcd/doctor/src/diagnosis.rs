@@ -64,6 +64,7 @@ fn row(cluster: &Cluster, member: &Member) -> Row {
     let state = match cluster.health(member) {
         _ if cluster.is_down(member) => "not running",
         _ if cluster.host(member).is_some_and(|it| it.process == Process::Frozen) => "frozen",
+        _ if cluster.is_foreign(member) => "in another cluster",
         _ if entry.is_none() && !cluster.facts.cluster.members.is_empty() => "not a member",
         Health::Healthy if entry.is_some_and(|it| it.learner) => "learner",
         Health::Healthy if entry.map(|it| it.id) == cluster.facts.cluster.leader => "leader",

@@ -142,8 +142,8 @@ impl Shell {
     /// The same as a part of a pipeline, which `reads` the part before it, and `writes` to the next one. The terminal on
     /// which sudo asks for its password cannot carry data, so that waits in the user's home. It must not be secret.
     pub(crate) fn piped(&self, reads: bool, commands: &[String], writes: bool) -> String {
-        let Some(target) = self.login.strip_prefix("ssh -t ") else { return self.line(commands) };
-        let plain = |script: &str| behind(&format!("ssh {target}"), script.to_owned());
+        let Some(login) = &self.without_terminal else { return self.line(commands) };
+        let plain = |script: &str| behind(login, script.to_owned());
         let output = if writes { " >quorate.out" } else { "" };
         let input = if reads { " <quorate.in && rm quorate.in" } else { "" };
         let parts = [

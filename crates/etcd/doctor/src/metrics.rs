@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The series of one reading of `/metrics`.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Metrics(BTreeMap<String, f64>);
 
 impl Metrics {
@@ -32,7 +32,8 @@ impl Metrics {
 }
 
 /// Two readings.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Window {
     /// The first one.
     pub before: Metrics,

@@ -13,6 +13,7 @@ use std::path::Path;
 
 use quorate_planner::endpoint::{Endpoint, Scheme};
 use quorate_settings::{Paths, Settings, Start, from_command};
+use serde::{Deserialize, Serialize};
 
 use crate::survey::{Directory, Launcher, Runtime};
 
@@ -23,7 +24,7 @@ pub(crate) const TLS: [[&str; 3]; 2] = [
 ];
 
 /// A configuration file.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Configuration {
     /// Its path on the host.
     pub path: String,
@@ -34,7 +35,8 @@ pub struct Configuration {
 }
 
 /// One member on its host.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Setup {
     /// What starts it.
     pub launcher: Launcher,
@@ -293,6 +295,13 @@ impl Setup {
             paths.insert(path.clone()) || is_new_pair
         });
         all
+    }
+
+    /// Whether it has `auto-tls` for clients or peers, and no certificate that a CA has signed.
+    pub fn signs_itself(&self) -> bool {
+        let is_on =
+            |name| self.current(name).is_some_and(|value| value.eq_ignore_ascii_case("true") || value == "1");
+        ["auto-tls", "peer-auto-tls"].into_iter().any(is_on) && self.current("cert-file").is_none()
     }
 
     /// The files that the next start reads.

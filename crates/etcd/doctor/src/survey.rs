@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use quorate_planner::id::{ClusterId, MemberId};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 /// What a host has of etcd.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -23,7 +23,7 @@ pub struct Host {
 }
 
 /// A unit, a container, a manifest, or a process without any of these.
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Launcher {
     pub runtime: Runtime,
@@ -41,7 +41,7 @@ pub struct Launcher {
     pub properties: BTreeMap<String, String>,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Runtime {
     Systemd,
@@ -53,14 +53,14 @@ pub enum Runtime {
     Process,
 }
 
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct File {
     pub path: String,
     pub text: String,
 }
 
 /// A process of etcd.
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Running {
     pub pid: i64,
@@ -81,7 +81,7 @@ pub struct Running {
 }
 
 /// A data directory, with what it says about its own member.
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Directory {
     pub path: String,
@@ -105,7 +105,7 @@ pub struct ClientFiles {
 }
 
 /// The surroundings of one member.
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct State {
     /// When the first of kubeadm's other certificates expires, and its file.
@@ -129,7 +129,7 @@ pub struct State {
     pub clock: Clock,
 }
 
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Line {
     pub age: Option<f64>,
     /// etcd ended with this message.
@@ -138,7 +138,7 @@ pub struct Line {
 }
 
 /// A path that the member's user cannot use.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Refusal {
     pub path: String,
     pub problem: Problem,
@@ -152,7 +152,7 @@ pub struct Refusal {
     pub rights: String,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Problem {
     Missing,
@@ -163,7 +163,7 @@ pub enum Problem {
     NotExecutable,
 }
 
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Disk {
     pub path: String,
@@ -177,7 +177,7 @@ pub struct Disk {
 }
 
 /// What the program of the next start says to its flags.
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Trial {
     pub problem: Option<Problem>,
@@ -185,7 +185,7 @@ pub struct Trial {
     pub refusal: Option<String>,
 }
 
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Certificate {
     pub path: String,
@@ -207,14 +207,14 @@ pub struct Certificate {
     pub keys: Vec<String>,
 }
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Listener {
     pub address: IpAddr,
     pub port: u16,
     pub program: Option<Program>,
 }
 
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Program {
     pub pid: i64,
     pub name: String,
@@ -222,7 +222,7 @@ pub struct Program {
 }
 
 /// What competed with the member while it was measured.
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Load {
     /// The process ended meanwhile.
@@ -251,7 +251,7 @@ pub struct Load {
     pub writers: Vec<Consumer>,
 }
 
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Group {
     pub path: String,
@@ -265,7 +265,7 @@ pub struct Group {
     pub frozen: bool,
 }
 
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Consumer {
     pub rate: f64,
     pub program: Program,
@@ -273,7 +273,7 @@ pub struct Consumer {
 }
 
 /// Connections to a URL.
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Probe {
     pub url: String,
@@ -296,7 +296,7 @@ impl Probe {
 }
 
 /// Lines that may drop or delay packets, by the program that prints them.
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Filters {
     /// It needs neither of the two programs below.
@@ -308,7 +308,7 @@ pub struct Filters {
 }
 
 /// Seconds since 1970.
-#[derive(Debug, Clone, Copy, Default, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Clock {
     /// By the controller's clock, when it sent the job.

@@ -48,7 +48,7 @@ fn healthy() -> Cluster {
         };
         cluster.members.push(Member {
             label: host.clone(),
-            shell: Shell { login: format!("ssh {host}"), sudo: false },
+            shell: Shell { login: format!("ssh {host}"), ..Shell::default() },
             setup: Setup::members(vec![Setup::new(launcher(at))], &[stored]).remove(0),
             state: from_value(state).unwrap(),
             clock: Some((-0.1, 0.1)),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use crate::facts::{Member, Store};
 use crate::setting::{QUOTA, Setting};
@@ -16,7 +16,7 @@ const DAY: i64 = 86_400;
 pub const DEFAULT_QUOTA: u64 = 2 << 30;
 
 /// From which values on something is reported. The defaults are those of the role `etcd_check`.
-#[derive(Debug, Clone, Copy, PartialEq, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub struct Limits {
     /// Days that a certificate must still be valid.
     pub days: i64,

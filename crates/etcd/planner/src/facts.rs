@@ -15,7 +15,8 @@ use crate::id::{ClusterId, MemberId};
 pub const CONFIGURATION: &str = "/etc/etcd/etcd.conf";
 
 /// All facts about one cluster at one moment.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Facts {
     /// The answers of the members.
     pub cluster: ClusterFacts,
@@ -26,13 +27,15 @@ pub struct Facts {
 }
 
 /// The answers of the members.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct ClusterFacts {
     /// The cluster whose list `members` is.
     pub id: Option<ClusterId>,
     /// Whether decisions may rely on `members`.
     pub list: ListState,
     /// The member list.
+    #[serde(with = "observed")]
     pub members: Vec<Member>,
     /// What answers at the client URL of each host, also if the host has no member in the list.
     pub ports: BTreeMap<String, Health>,
@@ -57,7 +60,8 @@ pub struct ClusterFacts {
 }
 
 /// The store of a running member, in bytes.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Store {
     /// All of it.
     pub size: u64,
@@ -68,7 +72,7 @@ pub struct Store {
 }
 
 /// Whether the members agree on their list.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ListState {
     /// A quorum returned it.
     Agreed,
@@ -80,7 +84,7 @@ pub enum ListState {
 }
 
 /// An entry of a member list.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
     /// Its ID.
     pub id: MemberId,
@@ -122,8 +126,26 @@ impl Member {
     }
 }
 
+/// Members with the fields that only the controller knows, and that a host's report must not set.
+mod observed {
+    use super::{Health, Member};
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    pub(super) fn serialize<S: Serializer>(members: &[Member], to: S) -> Result<S::Ok, S::Error> {
+        to.collect_seq(members.iter().map(|member| (member, &member.host, &member.health, member.size)))
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Member>, D::Error> {
+        let all = Vec::<(Member, Option<String>, Health, Option<u64>)>::deserialize(from)?;
+        Ok(all
+            .into_iter()
+            .map(|(member, host, health, size)| Member { host, health, size, ..member })
+            .collect())
+    }
+}
+
 /// How a member answers clients.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Health {
     /// A voter that completes reads which need a quorum, or a learner that has a leader.
     Healthy,
@@ -150,7 +172,7 @@ impl Health {
 }
 
 /// The answer of a host.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostFacts {
     /// Identifies the running machine; empty if unknown. A clone has another value.
     pub machine: String,
@@ -188,7 +210,7 @@ pub struct HostFacts {
     pub configured: bool,
     /// Whether it has a container or a manifest for its member.
     pub definition: Definition,
-    /// A person or a service such as cron has started the process, so nothing stops and starts it alone.
+    /// A person has started the process, or a unit that runs other programs, too. So nothing stops and starts it alone.
     #[serde(default)]
     pub lacks_unit: bool,
     /// The settings that the next start would use.
@@ -216,7 +238,7 @@ pub struct HostFacts {
 }
 
 /// What can be rebuilt of damaged data.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Salvage {
     /// What it begins with.
     pub source: SalvageSource,
@@ -237,7 +259,7 @@ pub struct Salvage {
 }
 
 /// What a salvage begins with.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SalvageSource {
     /// The store, which is whole.
@@ -253,7 +275,7 @@ pub enum SalvageSource {
 }
 
 /// What a restore leaves in the data that it creates.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mark {
     /// The SHA-256 of the snapshot.
     pub snapshot: String,
@@ -273,7 +295,7 @@ pub struct Offer {
 }
 
 /// The alarms that are recorded in a store. A member raises them again when it starts.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct StoredAlarms {
     /// NOSPACE.
     pub no_space: bool,
@@ -282,7 +304,7 @@ pub struct StoredAlarms {
 }
 
 /// The state of etcd's process.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Process {
     /// There is none.
@@ -297,7 +319,7 @@ pub enum Process {
 }
 
 /// Whether a host has a container or a manifest for its member.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Definition {
     /// It has none, or its member is a unit.
@@ -310,7 +332,7 @@ pub enum Definition {
 }
 
 /// The data of a member.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DataFacts {
     /// The end of the log; `None` if it cannot be read.
     pub log: Option<LogEnd>,
@@ -331,7 +353,7 @@ pub struct DataFacts {
 }
 
 /// A data directory that is not the one of the inventory.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OtherDirectory {
     /// Its path.
     pub path: String,
@@ -340,7 +362,7 @@ pub struct OtherDirectory {
 }
 
 /// The settings that the next start of a member would use.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NextStart {
     /// The file that sets `force-new-cluster`.
     pub force_new_cluster: Option<String>,
@@ -370,7 +392,7 @@ pub struct NextStart {
 }
 
 /// A file or directory in the data that a member cannot write.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Denied {
     /// Its path.
     pub path: String,

@@ -107,8 +107,7 @@ impl State<'_> {
                 reasons.extend(
                     (founds_alone && self.members.len() > 1).then(|| Reason::FoundsAlone(host.name())),
                 );
-                reasons
-                    .extend((entry.is_healthy() && self.has_moved(host)).then(|| Reason::Moved(host.name())));
+                reasons.extend((entry.is_healthy() && self.has_moved(host)).then(|| self.why_moved(host)));
             }
         }
         reasons.extend(
@@ -152,7 +151,7 @@ impl State<'_> {
                 Health::Rejects(_) if host.has_expired_certificate() => {
                     Some(Reason::CertificatesExpired(vec![host.name()]))
                 }
-                _ if self.has_moved(host) => Some(Reason::Moved(host.name())),
+                _ if self.has_moved(host) => Some(self.why_moved(host)),
                 _ => by_its_answer(),
             },
             (Data::Own, _) => Some(Reason::Stopped {

@@ -1,7 +1,10 @@
 //! What the inventory says about a cluster, and which risks the user accepts.
 
+use serde::{Deserialize, Serialize};
+
 /// A cluster as the inventory describes it.
-#[derive(Debug, Clone, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Inventory {
     /// `etcd_cluster`.
     pub cluster: String,
@@ -30,7 +33,8 @@ pub struct Inventory {
 }
 
 /// A host of the cluster in the inventory.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct WantedHost {
     /// Its name in the inventory.
     pub name: String,
@@ -59,7 +63,7 @@ pub struct WantedHost {
 }
 
 /// What runs a member's process.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Runtime {
     /// A unit.
     #[default]

@@ -35,6 +35,7 @@ pub(crate) fn plan(mut state: State<'_>, request: &Request) -> Result<Plan, Reas
         Request::Restore(_) => state.check_machines()?,
         _ => state.check_identities()?,
     }
+    let other_scheme = state.hosts.iter().find_map(|host| state.other_scheme(host));
     let mut confirm = None;
     match request {
         Request::Add { hosts } => state.add(hosts)?,
@@ -46,6 +47,13 @@ pub(crate) fn plan(mut state: State<'_>, request: &Request) -> Result<Plan, Reas
         Request::Restore(restore) => confirm = state.restore(restore)?,
         Request::Upgrade { hosts, to, downgrade } => state.upgrade(hosts, *to, *downgrade)?,
         Request::Migrate { from, to, with_data } => state.migrate(from, to, *with_data)?,
+    }
+    // any other step may write a peer URL
+    let keeps_urls = |step: &crate::Step| {
+        matches!(step, crate::Step::Start(_) | crate::Step::Stop(_) | crate::Step::Restart(_))
+    };
+    if let Some(reason) = other_scheme.filter(|_| !state.steps.iter().all(keeps_urls)) {
+        return Err(reason);
     }
     let is_outside = |host: &&String| state.host(host).is_some_and(|it| it.wanted.outside_run);
     if let Some(host) = state.steps.iter().flat_map(crate::Step::hosts).find(is_outside) {

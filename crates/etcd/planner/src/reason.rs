@@ -84,6 +84,10 @@ pub enum Reason {
     NotMember(String),
     NotInInventory(String),
     Moved(String),
+    OtherScheme {
+        host: String,
+        has_tls: bool,
+    },
     OldAddresses(Vec<NewAddress>),
     TooSmallToMove(String),
     Joining(String),
@@ -258,6 +262,7 @@ impl Reason {
                 | Self::NotMember(_)
                 | Self::NotInInventory(_)
                 | Self::Moved(_)
+                | Self::OtherScheme { .. }
                 | Self::TooSmallToMove(_)
                 | Self::Joining(_)
                 | Self::Cut(_)
@@ -372,8 +377,8 @@ impl fmt::Display for Reason {
                 "if {host} lost its data, it would create a second cluster: set initial-cluster-state to existing there"
             ),
             Self::NoUnit(host) => format!(
-                "etcd on {host} has no systemd unit of its own, so Quorate cannot stop and start it. Start it from a \
-                 unit with the same settings; an inventory names that unit in etcd_unit"
+                "etcd on {host} has no systemd unit of its own, so Quorate cannot stop and start it alone. Start it from \
+                 a unit that runs nothing else, with the same settings; an inventory names that unit in etcd_unit"
             ),
             Self::NoKubelet(host) => format!(
                 "{host} needs a new member, but no kubelet runs there that would start it. If the machine was installed again or \
@@ -382,6 +387,10 @@ impl fmt::Display for Reason {
             ),
             Self::NotMember(host) => format!("{host} is in the inventory, but not a member"),
             Self::NotInInventory(member) => format!("{member} is a member, but not in the inventory"),
+            Self::OtherScheme { host, has_tls } => format!(
+                "the member on {host} {} TLS for other members, unlike the inventory: set `etcd_peer_tls: {has_tls}` there",
+                if *has_tls { "uses" } else { "does not use" }
+            ),
             Self::Moved(host) => format!("the member list has another address for {host} than the inventory"),
             Self::OldAddresses(moved) => format!(
                 "hosts have new addresses, but the settings or certificates of their members have the old ones: {}",

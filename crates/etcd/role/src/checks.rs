@@ -4,7 +4,7 @@
 
 use crate::cluster::{Listen, is_any};
 use crate::reports::{Cluster, Output};
-use crate::vars::{Result, Vars, is_name, text, unique, without};
+use crate::vars::{Result, Vars, flag, is_name, text, unique, without};
 use quorate_planner::Runtime;
 use quorate_value::to_json;
 use std::net::IpAddr;
@@ -22,8 +22,8 @@ pub(crate) fn inventory_refusal(vars: &Vars<'_>) -> Result<String> {
             lost.join(", ")
         ));
     }
-    let checks: [Check; 10] =
-        [numbers, init, runtime, names, ports, listen, source, timeouts, limits, cipher_suites];
+    let checks: [Check; 11] =
+        [numbers, init, runtime, names, ports, peer_tls, listen, source, timeouts, limits, cipher_suites];
     for check in checks {
         if let Some(mistake) = check(vars)? {
             return Ok(format!("{mistake}. Nothing was changed"));
@@ -116,6 +116,19 @@ fn ports(vars: &Vars<'_>) -> Result<Option<String>> {
     let (client, peer) = (vars.text("etcd_port")?, vars.text("etcd_peer_port")?);
     Ok((ports[0] == ports[1] || !ports.iter().all(|port| (1..=65535).contains(port))).then(|| {
         format!("etcd_port is {client}, and etcd_peer_port is {peer}: expected two different numbers from 1 to 65535")
+    }))
+}
+
+fn peer_tls(vars: &Vars<'_>) -> Result<Option<String>> {
+    let host = vars.host()?;
+    let given =
+        vars.0.of_hosts(std::slice::from_ref(&host), "etcd_peer_tls")?.pop().filter(|value| !value.is_null());
+    let differs = given.is_some_and(|value| Some(flag(&value)) != vars.flag("etcd_tls").ok());
+    Ok((differs && !vars.flag("etcd_keep")?).then(|| {
+        format!(
+            "{host}: etcd_peer_tls differs from etcd_tls, but Quorate sets a member up with TLS on both ports or on \
+             neither. Set it up yourself, and give it `etcd_keep: true`"
+        )
     }))
 }
 

@@ -4,12 +4,14 @@
 //! of the host that they name.
 
 use crate::{Settings, flags, from_command, server_command};
+use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 
 const CONFIG_FILE: &str = "config-file";
 
 /// How the paths that a process uses lead to files of its host.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Paths {
     /// Its working directory.
     pub directory: String,
@@ -44,7 +46,8 @@ impl Paths {
 }
 
 /// The settings of a start.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Start {
     /// etcd's program and its flags; empty if no command names it.
     pub command: Vec<String>,

@@ -20,7 +20,7 @@
     etcd_gone_targets: "{{ etcd_targets }}"
     etcd_gone_operator: "{{ etcd_operator }}"
     etcd_gone_endpoint: "{{ etcd_me.endpoint | regex_replace('//.*', '') }}//{{ item.dialled }}:{{ etcd_port }}"
-    etcd_gone_peer: "{{ etcd_me.endpoint | regex_replace('//.*', '') }}//{{ item.dialled }}:{{ etcd_peer_port }}"
+    etcd_gone_peer: "{{ etcd_me.peer | regex_replace('//.*', '') }}//{{ item.dialled }}:{{ etcd_peer_port }}"
   loop: "{{ etcd_next.gone }}"
   loop_control:
     label: "{{ item.name }}"

@@ -92,7 +92,7 @@ impl FoundMember {
     }
 
     /// The members in the list of `best`. If no data has a list, those in the settings. A host that was `named`
-    /// counts even if its member was removed.
+    /// counts even if its member was removed, and so does a running one from which `best` has split off.
     pub(super) fn all(group: &Group, best: &Found, named: &[String]) -> Vec<Self> {
         let at = |name: &str, peer: &Endpoint| {
             let Some(found) = group.members.iter().find(|it| it.is_at(peer)) else {
@@ -138,7 +138,11 @@ impl FoundMember {
             let is_local = is_loopback(&Endpoint::new(Scheme::Http, &member.address, 1));
             member.seen.is_ok() || !(is_local || is_stuck && member.name.is_empty())
         });
-        for found in group.members.iter().filter(|it| named.contains(&it.host.name)) {
+        let awaits_best = |other: &Found| {
+            let peers = other.listed.iter().filter_map(|entry| entry.peer_urls.first()?.parse().ok());
+            other.answers && peers.into_iter().any(|peer| best.is_at(&peer))
+        };
+        for found in group.members.iter().filter(|it| named.contains(&it.host.name) || awaits_best(it)) {
             if !all.iter().any(|it| it.seen.as_ref().is_ok_and(|(host, _)| *host == found.host.name)) {
                 all.push(at(found.setup.name(), &found.setup.peer()));
             }
@@ -275,8 +279,13 @@ impl FoundCluster {
                         vars.push((variable, value.to_owned()));
                     }
                 }
-                if client_url(setup).scheme() == Scheme::Http {
+                let (client, peer) = (client_url(setup).scheme(), setup.peer().scheme());
+                if client == Scheme::Http {
                     vars.push(("etcd_tls", "false".into()));
+                }
+                // the peer port of a single member at localhost was never used
+                if peer != client && !is_loopback(&setup.peer()) {
+                    vars.push(("etcd_peer_tls", (peer == Scheme::Https).to_string()));
                 }
                 let launcher = &setup.launcher;
                 let (variable, name) = match launcher.runtime {

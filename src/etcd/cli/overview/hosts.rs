@@ -23,6 +23,8 @@ const HOSTS: &str = "etcd:pgsql:etcd_clients";
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct HostAnswer {
     pub(super) client_endpoints: Vec<ClientEndpoint>,
+    /// The files among these that no command updates.
+    pub(super) unmanaged: BTreeSet<String>,
 }
 
 /// For each host, the answer, or the reason why there is none.
@@ -58,7 +60,12 @@ pub(super) async fn run_on_hosts(guard: &GuardContext) -> Result<HostAnswers, Co
     let mut outputs = host_script::run(&guard.run, "status", HOSTS, &script, HOST_TIMEOUT).await?;
     let answers = hosts.into_iter().map(|host| {
         let output = outputs.remove(&host).unwrap_or(Err(ScriptError::Timeout(HOST_TIMEOUT)));
-        (host, output.and_then(|text| read(&text).ok_or(ScriptError::NoAnswer)))
+        let mut answer = output.and_then(|text| read(&text).ok_or(ScriptError::NoAnswer));
+        if let Ok(HostAnswer { client_endpoints, unmanaged }) = &mut answer {
+            let files = client_endpoints.iter().map(|endpoint| endpoint.file.clone());
+            unmanaged.extend(files.filter(|file| !crate::etcd::clients::updates(guard, &host, file)));
+        }
+        (host, answer)
     });
     Ok(HostAnswers(answers.collect()))
 }

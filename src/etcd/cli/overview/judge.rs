@@ -213,14 +213,7 @@ pub(super) fn judge(facts: &ClusterFacts<'_>) -> ClusterStatus {
             facts.problem("the cause is on the hosts; ask them, too:".to_owned(), Some("quorate status")),
         );
     }
-    if !wrong_endpoints.is_empty() {
-        let count = wrong_endpoints.len();
-        let s = if count == 1 { " has" } else { "s have" };
-        next.push(facts.problem(
-            format!("in the configuration of clients, {count} line{s} an endpoint that belongs to no member"),
-            facts.command(Cure::UpdateClients).as_deref(),
-        ));
-    }
+    next.extend(update_of_clients(facts, &wrong_endpoints));
     if quorum {
         next.extend(
             facts
@@ -409,4 +402,26 @@ fn wrong_endpoints(facts: &ClusterFacts<'_>) -> Vec<WrongEndpoint> {
         }));
     }
     wrong
+}
+
+fn update_of_clients(facts: &ClusterFacts<'_>, wrong: &[WrongEndpoint]) -> Option<NextStep> {
+    let (count, s) = match wrong.len() {
+        0 => return None,
+        1 => (1, " has"),
+        count => (count, "s have"),
+    };
+    let why =
+        format!("in the configuration of clients, {count} line{s} an endpoint that belongs to no member");
+    let is_unmanaged = |line: &&WrongEndpoint| matches!(facts.answers.0.get(&line.host), Some(Ok(answer)) if answer.unmanaged.contains(&line.file));
+    let outside: BTreeSet<&str> = wrong.iter().filter(is_unmanaged).map(|line| line.host.as_str()).collect();
+    if outside.is_empty() {
+        return Some(facts.problem(why, facts.command(Cure::UpdateClients).as_deref()));
+    }
+    let hosts = Vec::from_iter(outside).join(", ");
+    Some(facts.problem(
+        format!(
+            "{why}. Edit them, or add {hosts} to the group etcd_clients and run `quorate sync --clients`"
+        ),
+        None,
+    ))
 }

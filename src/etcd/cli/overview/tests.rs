@@ -289,12 +289,16 @@ fn only_former_endpoints_of_this_cluster_are_wrong() {
             endpoint(3, "localhost:2379", "/etc/patroni/x.yml"),
             endpoint(1, "elsewhere:2379", "/etc/other.yml"),
         ],
+        ..HostAnswer::default()
     };
-    let status = judged(&["a", "b", "c"], &[], answers(&[("pg", client)]));
+    let status = judged(&["a", "b", "c"], &[], answers(&[("pg", client.clone())]));
     let wrong: Vec<(u64, &str)> =
         status.wrong_endpoints.iter().map(|wrong| (wrong.line, wrong.endpoint.as_str())).collect();
     assert_eq!(wrong, [(2, "gone:2379")]);
     assert_eq!(runs(&status), ["quorate sync --clients -i prod.yml"]);
+    let outside = HostAnswer { unmanaged: ["/etc/patroni/x.yml".to_owned()].into(), ..client };
+    let status = judged(&["a", "b", "c"], &[], answers(&[("pg", outside)]));
+    assert!(runs(&status).is_empty() && status.next[0].why.contains("add pg to the group"), "{status:?}");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use super::{certificates, set_everywhere};
 use crate::cluster::{Cluster, Member};
 use crate::finding::{Finding, Kind, word};
-use crate::survey::Runtime;
+use crate::survey::{Directory, Runtime};
 use crate::units::{DAY, size, span};
 use quorate_planner::{Cure, Limits};
 
@@ -16,7 +16,9 @@ pub(super) fn findings(cluster: &Cluster, limits: &Limits) -> Vec<Finding> {
     all.extend(cluster.members.iter().filter_map(second_manifest));
     for member in cluster.members.iter().filter(|it| cluster.is_healthy(it)) {
         all.extend(
-            [after_reboot, volatile_data, small_quota].iter().filter_map(|rule| rule(cluster, member)),
+            [abandoned_data, after_reboot, volatile_data, small_quota]
+                .iter()
+                .filter_map(|rule| rule(cluster, member)),
         );
     }
     if cluster.members.iter().any(|it| cluster.is_healthy(it)) {
@@ -28,6 +30,40 @@ pub(super) fn findings(cluster: &Cluster, limits: &Limits) -> Vec<Finding> {
 /// What all members have in common may be meant. What only some have is a mistake.
 fn unless_common(cluster: &Cluster, has: fn(&Member) -> bool) -> Kind {
     if cluster.members.iter().all(has) { Kind::Advice } else { Kind::Later }
+}
+
+/// The member has begun anew after its data or its `data-dir` was moved. With the same URL, it has the same ID again.
+fn abandoned_data(cluster: &Cluster, member: &Member) -> Option<Finding> {
+    /// Each start adds entries, also to a store that nobody uses.
+    const STARTS: u64 = 10;
+    let (setup, own) = (&member.setup, member.setup.stored.as_ref()?);
+    let is_ahead = |other: &&Directory| {
+        own.member.is_some() && other.member == own.member && other.index > own.index + STARTS
+    };
+    let other = setup.spare.iter().find(is_ahead).filter(|_| own.index > 0)?;
+    let cause =
+        format!("it runs with the data in {}, but {} has more of this member's data", own.path, other.path);
+    let finding = Finding::new(Kind::Later, "abandoned-data", cause)
+        .on(member)
+        .shown_by([own, other].map(|data| format!("the log in {} has {} entries", data.path, data.index)));
+    let otherwise = format!("otherwise rename it to {}.old", other.path);
+    // of several members, one must never go back to other data alone
+    let is_simple = cluster.facts.cluster.members.len() == 1
+        && setup.launcher.runtime == Runtime::Systemd
+        && !cluster.manages(&member.label);
+    Some(match setup.set("data-dir", Some(&other.path)).zip(setup.start()).filter(|_| is_simple) {
+        Some((edit, restart)) => finding
+            .provided(format!(
+                "if clients miss their keys: it restarts with that data, and newer writes stay in {}; {otherwise}",
+                own.path
+            ))
+            .run(member, &[edit, restart].concat()),
+        None => finding.look(
+            member,
+            &format!("if clients miss their keys, restore this file with `quorate restore --bare`; {otherwise}"),
+            format!("ls -l {}", word(&format!("{}/member/snap/db", other.path))),
+        ),
+    })
 }
 
 fn after_reboot(cluster: &Cluster, member: &Member) -> Option<Finding> {

@@ -1,6 +1,7 @@
 //! What keeps a member from starting. The same rules say why a stopped member does not start, and what the next restart
 //! of a running one would break.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use quorate_planner::facts::{Health, Process};
@@ -402,13 +403,20 @@ fn conflict(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     // a script may have variables that it does not export
     let has_script = setup.launcher.files.iter().any(|file| file.text.starts_with("#!"));
     let set = setup.launcher.variables.iter().filter(|(_, value)| !value.is_empty()).map(|(name, _)| name);
-    let variable = set
+    let variables: BTreeSet<&String> = set
         .filter(is_flag)
-        .find(|it| if cluster.is_down(member) { is_logged } else { !has_script && !is_running(it) })?;
-    let name = variable.trim_start_matches("ETCD_").to_lowercase().replace('_', "-");
-    let obstacle =
-        Obstacle::new("flag", format!("--{name} is set both as a flag and as the variable {variable}"));
-    Some(obstacle.provided("to keep the value of the variable").fixed_by(setup.set_outside_file(&name, None)))
+        .filter(|it| if cluster.is_down(member) { is_logged } else { !has_script && !is_running(it) })
+        .collect();
+    let name = |variable: &&String| variable.trim_start_matches("ETCD_").to_lowercase().replace('_', "-");
+    let names: Vec<String> = variables.iter().map(name).collect();
+    let cause = match &names[..] {
+        [] => return None,
+        [name] => format!("--{name} is set both as a flag and as the variable {}", variables.first()?),
+        _ => format!("--{} are set both as flags and as variables", names.join(", --")),
+    };
+    let fix: Option<Vec<_>> = names.iter().map(|name| setup.set_outside_file(name, None)).collect();
+    let obstacle = Obstacle::new("flag", cause).provided("to keep the value of the variable");
+    Some(obstacle.fixed_by(fix.map(|all| all.concat())))
 }
 
 fn timing(_: &Cluster, member: &Member) -> Option<Obstacle> {
@@ -440,7 +448,7 @@ fn other_directory(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
                 && open.path != named
                 && !setup.spare.iter().any(|it| it.path == named && it.member == open.member)
         }),
-        Some(own) if own.index > 0 && is_ours(&own) => None,
+        Some(own) if own.index > 0 && is_ours(&own) || cluster.is_foreign(member) => None,
         _ => setup.spare.iter().find(is_ours),
     }?;
     let obstacle =

@@ -67,6 +67,22 @@ impl State<'_> {
         self.new_address(host).is_some_and(|moved| moved.is_stale)
     }
 
+    /// An imported member keeps its files, so the others could not reach it with the inventory's scheme.
+    pub(crate) fn other_scheme(&self, host: &Host<'_>) -> Option<Reason> {
+        let entry =
+            self.entry(&host.wanted.name).filter(|_| host.wanted.keeps_files && self.members.len() > 1)?;
+        let is_https = |url: &String| url.starts_with("https:");
+        let has_tls = !is_https(&host.wanted.peer);
+        let differs =
+            !entry.peer_urls.is_empty() && entry.peer_urls.iter().all(|url| is_https(url) == has_tls);
+        differs.then(|| Reason::OtherScheme { host: host.name(), has_tls })
+    }
+
+    /// The finding for a member whose peer URL is not that of the inventory.
+    pub(crate) fn why_moved(&self, host: &Host<'_>) -> Reason {
+        self.other_scheme(host).unwrap_or_else(|| Reason::Moved(host.name()))
+    }
+
     /// Checks that each member that has moved can start at its new address.
     pub(crate) fn check_addresses(&self) -> Planned {
         let stale: Vec<NewAddress> =

@@ -208,6 +208,7 @@ impl World {
             "own-unit" => (host.keeps_files, host.written_address) = (true, Some(host.address)),
             "keep" => host.keeps_files = true,
             "no-unit" => (host.keeps_files, host.lacks_unit) = (true, true),
+            "list-with-tls" => (host.keeps_files, host.is_listed_with_tls) = (true, true),
             "official" => host.official = true,
             "pin" => host.pinned = true,
             "container" => host.runtime = Runtime::Podman,

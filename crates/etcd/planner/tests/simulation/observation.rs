@@ -36,7 +36,8 @@ impl World {
             name: name(at),
             member: format!("etcd-{}", self.hosts[at].seq.unwrap_or(at)),
             peer: url(at, self.hosts[at].address + usize::from(self.hosts[at].has_next_address), 2380)
-                .to_string(),
+                .to_string()
+                .replace("http:", if self.hosts[at].is_listed_with_tls { "https:" } else { "http:" }),
             data: "/data/etcd".into(),
             quota: Some(if self.low_quota { STORE / 2 } else { self.quota() }),
             learner: self.hosts[at].learner,

@@ -140,6 +140,8 @@ pub(crate) struct Host {
     pub(crate) founds_alone: bool,
     /// Its data belongs to another user than the one that runs etcd.
     pub(crate) denied: bool,
+    /// The inventory has `https` in its peer URL.
+    pub(crate) is_listed_with_tls: bool,
     /// It was started from a shell.
     pub(crate) lacks_unit: bool,
     /// The hosts that its configuration names.
