@@ -4,8 +4,6 @@ use crate::members::kill_and_repeat;
 use crate::site::{SAFE, Site};
 
 pub(crate) const CASES: &[crate::Case] = crate::cases![
-    renewal_restarts_no_member,
-    another_ca,
     another_ca_after_the_old_one_has_expired,
     another_ca_after_the_old_one_has_expired_and_a_kill,
     key_of_the_ca_is_offline,
@@ -16,28 +14,6 @@ pub(crate) const CASES: &[crate::Case] = crate::cases![
 
 const RENEW: &str = "etcd-cert -e etcd_cert=renew";
 const NEW_CA: &str = "etcd-cert -e etcd_cert=ca";
-
-fn renewal_restarts_no_member() {
-    let site = Site::with_cluster(3, "");
-    let on_all = |script: &str| ["$A", "$B", "$C"].map(|host| site.on(host, script).text);
-    let serials = || on_all("openssl x509 -noout -serial -in /etc/etcd/server.crt");
-    let processes = || on_all("systemctl show -P MainPID etcd");
-    let (old, running) = (serials(), processes());
-    site.changes_nothing("etcd-cert");
-    site.refuses("etcd-cert -e etcd_cert=ca_issue", "there is no new CA");
-    site.under_load("$A $B $C", || drop(site.play(RENEW)));
-    assert!(serials().iter().all(|it| !old.contains(it)), "a certificate is the old one");
-    assert_eq!(processes(), running);
-}
-
-fn another_ca() {
-    let site = Site::with_cluster(3, "");
-    site.on("$A", "cp /etc/etcd/ca.crt /tmp/old.crt");
-    site.under_load("$A $B $C", || drop(site.play(NEW_CA)));
-    assert_eq!(site.here("cat files/pki/ca.crt").count("BEGIN"), 1);
-    site.try_on("$A", "ETCDCTL_CACERT=/tmp/old.crt etcdctl endpoint health").fails();
-    site.changes_nothing("etcd -e etcd_init=existing");
-}
 
 const SHORT_LIVED_CA: &str = r#"
 - hosts: localhost
@@ -95,6 +71,7 @@ fn another_ca_after_the_old_one_has_expired_and_a_kill() {
 
 fn key_of_the_ca_is_offline() {
     let site = Site::with_cluster(3, SAFE);
+    site.refuses("etcd-cert -e etcd_cert=ca_issue", "there is no new CA");
     site.here("rm files/pki/ca.key; cp files/pki/ca.crt before.crt");
     site.changes_nothing("etcd-cert");
     site.changes_nothing("etcd -e etcd_init=existing");

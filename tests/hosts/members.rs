@@ -5,12 +5,8 @@ use crate::site::{SAFE, Site};
 
 pub(crate) const CASES: &[crate::Case] = crate::cases![
     add_a_member_behind_a_firewall_and_remove_it,
-    removal_that_costs_the_quorum_is_refused,
-    replace_a_host_that_was_installed_again,
     migrate_with_the_data,
-    sync_grows_from_nothing_to_one_to_three,
     sync_swaps_a_host,
-    sync_removes_two_only_if_told,
     two_dead_members_of_five,
     no_learner_is_waited_for_while_the_voters_are_stopped,
     line_of_a_removed_member_reaches_no_client,
@@ -53,23 +49,6 @@ fn add_a_member_behind_a_firewall_and_remove_it() {
     site.on("$E", "cat /etc/profile.d/etcdctl.sh").lacks("$D");
 }
 
-fn removal_that_costs_the_quorum_is_refused() {
-    let site = Site::with_cluster(3, "");
-    site.refuses("etcd-rm", "would remove all members");
-    site.on("$C", "systemctl stop etcd");
-    site.refuses("etcd-rm -l $B", "without a quorum");
-    site.refuses("etcd-replace -l $C", "still has its data");
-    site.on("$C", "systemctl start etcd");
-    site.is_whole("$A $B $C");
-}
-
-fn replace_a_host_that_was_installed_again() {
-    let site = Site::with_cluster(3, "");
-    site.on("$C", "systemctl stop etcd; rm -r /data/etcd /etc/etcd /etc/systemd/system/etcd.service; systemctl daemon-reload");
-    site.refuses("etcd-add -l $C", "has lost its data");
-    site.under_load("$A $B $C", || drop(site.play_twice("etcd-replace -l $C")));
-}
-
 fn member_id(site: &Site, host: &str) -> String {
     site.etcdctl(&format!("member list | grep {host}:2380 | cut -d, -f1")).says("^[0-9a-f]+$").trimmed()
 }
@@ -89,17 +68,6 @@ fn migrate_with_the_data() {
     assert_eq!(member_id(&site, "$D"), id);
 }
 
-fn sync_grows_from_nothing_to_one_to_three() {
-    let site = Site::boot(3);
-    site.list("$A", "");
-    site.play("etcd-sync");
-    site.put("/app/", 20);
-    site.is_whole("$A");
-    site.list("$A $B $C", "");
-    site.play_twice("etcd-sync");
-    site.is_whole("$A $B $C");
-}
-
 fn sync_swaps_a_host() {
     let site = with_a_client();
     site.list("$A $B $D", "");
@@ -113,16 +81,6 @@ pub(crate) const START_BLANK: &str = r#"systemctl kill -s KILL etcd; systemctl s
     touch /etc/etcd/joining; systemctl reset-failed etcd; systemctl start --no-block etcd
     for i in $(seq 240); do [ "$(systemctl show -P NRestarts etcd)" = 0 ] && ! systemctl is-failed -q etcd || break; sleep 0.25; done
     rm /etc/etcd/joining; ls /data/etcd/member/wal"#;
-
-fn sync_removes_two_only_if_told() {
-    let site = Site::with_cluster(3, "");
-    site.list("$A", "");
-    site.refuses("etcd-sync", "would remove 2 members");
-    site.play("etcd-sync -t etcd_diff -e etcd_sync_destroy=2").says("remove etcd-11");
-    site.is_whole("$A $B $C");
-    site.play("etcd-sync -e etcd_sync_destroy=2");
-    site.is_whole("$A");
-}
 
 /// etcd lets no member in while another one is dead. What the guard would refuse is refused before clients are told.
 fn two_dead_members_of_five() {

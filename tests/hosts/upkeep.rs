@@ -2,28 +2,13 @@
 
 use crate::site::Site;
 
-pub(crate) const CASES: &[crate::Case] = crate::cases![
-    modules_change_only_what_differs,
-    check_names_a_member_that_is_down,
-    defragment,
-    full_store_takes_writes_again,
-    upgrade_host_by_host,
-];
+pub(crate) const CASES: &[crate::Case] =
+    crate::cases![modules_change_only_what_differs, defragment, upgrade_host_by_host,];
 
 fn modules_change_only_what_differs() {
     let site = Site::with_cluster(3, "");
     site.write("modules.yml", include_str!("modules.yml"));
     site.here("quorate play modules.yml -i inventory.yml");
-}
-
-fn check_names_a_member_that_is_down() {
-    let site = Site::with_cluster(3, "");
-    site.changes_nothing("etcd-check");
-    // however slow this disk is
-    site.play("etcd-check -e etcd_check_fail=true -e etcd_check_fsync=5");
-    site.on("$C", "systemctl stop etcd");
-    site.play("etcd-check").says("NONE may fail").says("$C: the member is not healthy");
-    site.try_play("etcd-check -e etcd_check_fail=true -e etcd_check_fsync=5").fails();
 }
 
 fn defragment() {
@@ -37,18 +22,6 @@ fn defragment() {
             .says("changed=[1-9]");
     });
     site.changes_nothing("etcd-defrag");
-}
-
-fn full_store_takes_writes_again() {
-    let site = Site::with_cluster(3, "etcd_quota: 16777216");
-    let fill =
-        "for n in $(seq 40); do base64 -w0 /dev/urandom | head -c 1000000 | etcdctl put big || break; done";
-    site.on("$A", fill).says("space exceeded");
-    site.play("etcd-check").says("ALARM NOSPACE");
-    site.play_twice("etcd-alarm");
-    site.etcdctl("alarm list").lacks("NOSPACE");
-    site.is_whole("$A $B $C");
-    site.put("/small/", 1);
 }
 
 fn upgrade_host_by_host() {

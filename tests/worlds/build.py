@@ -1,5 +1,6 @@
 """Builds a world from its parts, as its owner would have."""
 
+import json
 from functools import partial
 
 import programs
@@ -14,8 +15,10 @@ from origins import ORIGINS
 
 def boot(site: Site) -> None:
     world, lab = site.world, site.lab
-    if any(OPERATIONS[event.event].needs_spare for event in world.events if event.event in OPERATIONS):
-        site.spares = [site.add_machine(30)]
+    needed = grown = 0  # an operation that removes a member leaves its host for the next one
+    for operation in (OPERATIONS[event.event] for event in world.events if event.event in OPERATIONS):
+        needed, grown = max(needed, operation.spares and grown + operation.spares, operation.spares), grown + operation.grows
+    site.spares = [site.add_machine(30 + at) for at in range(needed)]
     lab.up()
     (lab.work / "ssh_config").write_text(f"IdentityFile {lab.paths['KEY']}\nUserKnownHostsFile {lab.paths['KNOWN_HOSTS']}\n")
     site.run([site.client], f"install -D -t {APP} /usr/bin/etcdctl")
@@ -39,6 +42,7 @@ def build(site: Site) -> None:
     boot(site)
     ACCESS[world.access][1](site)
     site.credentials = " ".join(f"--{name}={path}" for name, path in login(site, APP, "cacert cert key").items())
+    site.credentials += "--insecure-skip-tls-verify --insecure-transport=false" * (world.login == "auto")
     ORIGINS[world.origin].build(site)
     wait_for("the cluster", site.try_writes)
     if world.has_password:
@@ -48,5 +52,8 @@ def build(site: Site) -> None:
     if world.beside == "cluster":
         add_neighbour(site)
     CLIENTS[world.clients][1](site)
+    if world.origin == "quorate" and world.has_project and world.clients.startswith("patroni"):
+        with (site.lab.project / site.inventory).open("a") as inventory:
+            inventory.write(f"etcd_clients: {json.dumps({'hosts': dict.fromkeys(site.hosts[:2])})}\n")
     for name, probe in site.probes.items():
         wait_for(name, partial(site.lab.on, site.client, probe))

@@ -1,12 +1,14 @@
 """Which worlds there are: reads a line, draws the world of a seed, and lists simpler worlds."""
 
 import random
+import re
 import textwrap
 from collections.abc import Iterator
 from dataclasses import replace
 from itertools import combinations
 
 from access import ACCESS
+from attempts import ATTEMPTS
 from clients import CLIENTS
 from faults import FAULTS
 from operations import OPERATIONS
@@ -21,7 +23,7 @@ OF_WORLD: Choices = {
     "size": {"1": 10, "2": 1, "3": 10, "5": 1},
     "beside": {"nothing": 10, "cluster": 1, "learner": 1},
     "release": {"packaged": 3, "3.5": 3} | dict.fromkeys(archives(), 3),
-    "login": {"none": 4, "certificates": 4, "password": 1, "both": 2, "server-only": 1},
+    "login": {"none": 4, "certificates": 4, "password": 1, "both": 2, "server-only": 1, "auto": 1, "auto-for-peers": 1, "plain-peers": 1},
     "access": {name: weight for name, (weight, _) in ACCESS.items()},
     "network": {"addresses": 8, "names": 3, "ipv6": 1, "second": 1},
     "project": {"none": 4, "file": 4, "folder": 1, "clone": 1},
@@ -30,13 +32,15 @@ OF_WORLD: Choices = {
 OF_EVENT: Choices = {
     "event": {name: kind.weight for table in (OPERATIONS, FAULTS) for name, kind in table.items()},
     "on": {"one": 4, "most": 2, "all": 2},
-    # The first command that changes something is killed at this step of its plan, or after these seconds, and is run again.
-    "killed": {"never": 14, "1": 2, "2": 1, "3": 1, "4": 0, "5": 0, "1s": 1, "2s": 1, "5s": 0},
+    # The first command that changes something is killed at this step of its plan, or after any seconds, and is run again.
+    "killed": {"never": 14, "1": 2, "2": 1, "3": 1, "4": 0, "5": 0, "2.5s": 2},
+    "tries": {name: attempt.weight for name, attempt in ATTEMPTS.items()},
 }
+DETAILS = ("on", "killed", "tries")
 
 
 def all_values() -> str:
-    parts = OF_WORLD | {"event (an operation)": OPERATIONS, "event (a fault)": FAULTS} | {name: OF_EVENT[name] for name in ("on", "killed")}
+    parts = OF_WORLD | {"event (an operation)": OPERATIONS, "event (a fault)": FAULTS} | {name: OF_EVENT[name] for name in DETAILS}
     lines = (textwrap.fill(f"  {name}: {' '.join(values)}", 110, subsequent_indent=6 * " ", break_on_hyphens=False) for name, values in parts.items())
     return "parts of a line, each with its default first (see README.md):\n" + "\n".join(lines)
 
@@ -45,6 +49,7 @@ def can_be_built(world: World) -> bool:
     return ORIGINS[world.origin].needs(world) and not (
         world.beside == "learner" and (not world.has_units_by_hand or world.origin == "started-first")
         or world.beside == "cluster" and not world.has_units
+        or world.signs_itself and (world.clients not in ("none", "writer") or world.origin == "started-first")
         or world.project == "clone" and not world.has_tls
         or world.clients.startswith("patroni") and world.network == "ipv6"  # vip-manager needs IPv4
         or world.clients == "api-server" and (world.has_password or world.release == "packaged")
@@ -58,7 +63,16 @@ def can_happen(world: World, event: Event) -> bool:
         event.on != "one" and not (fault and fault.spreads and world.has_peers)
         or event.killed.isdigit() and not kind.has_steps
         or event.killed.endswith("s") and (fault or event.event == "none")
+        or event.tries != "nothing" and not can_be_tried(world, event)
     )
+
+
+def can_be_tried(world: World, event: Event) -> bool:
+    attempt, fault = ATTEMPTS[event.tries], FAULTS.get(event.event)
+    if event.says:
+        return attempt.needs(world)
+    leaves_data = fault and not (fault.destroys_data and (event.on == "all" or int(world.size) < 2 + (event.on == "most")))
+    return bool(attempt.weight and leaves_data and event.killed == "never")
 
 
 def is_possible(world: World) -> bool:
@@ -74,7 +88,8 @@ def is_possible(world: World) -> bool:
 def read_parts(text: str, choices: Choices) -> dict[str, str]:
     parts = dict(word.partition("=")[::2] for word in text.split())
     for name, value in parts.items():
-        if name != "finds" and value not in choices.get(name, {}):
+        is_free = name in ("finds", "says") or name == "killed" and re.fullmatch(r"\d+(\.\d+)?s", value)
+        if not is_free and value not in choices.get(name, {}):
             raise ValueError(f"`{name}={value}`: expected one of {', '.join(choices.get(name, choices))}")
     return parts
 
@@ -82,7 +97,7 @@ def read_parts(text: str, choices: Choices) -> dict[str, str]:
 def nearest_possible(world: World) -> list[str]:
     """The fewest other values that make a world possible."""
     values = [(name, value) for name, all_of_part in OF_WORLD.items() for value in all_of_part]
-    for name in "on", "killed":
+    for name in DETAILS:
         if is_possible(replace(world, events=tuple(replace(event, **{name: getattr(Event(), name)}) for event in world.events))):
             return [f"{name}={getattr(Event(), name)}"]
     for count in 1, 2, 3:
@@ -114,7 +129,10 @@ def draw(seed: int) -> World:
     while True:
         name = pick(OF_EVENT)["event"]
         for _ in range(2000):
-            world = World(**pick(OF_WORLD) | {"origin": origin}, events=(Event(**pick(OF_EVENT) | {"event": name}),))
+            event = Event(**pick(OF_EVENT) | {"event": name})
+            if event.killed.endswith("s"):
+                event = replace(event, killed=f"{dice.uniform(0.5, 4):.1f}s")
+            world = World(**pick(OF_WORLD) | {"origin": origin}, events=(event,))
             if is_possible(world):
                 return world
 
@@ -126,6 +144,6 @@ def simpler(world: World) -> Iterator[World]:
     guesses += [replace(world, events=(*earlier[:at], *earlier[at + 1:], last)) for at in range(len(earlier))]
     guesses += [replace(world, **{name: getattr(World(), name)}) for name in OF_WORLD]
     guesses += [replace(world, size=min(world.size, "3"))]
-    for event in Event(), replace(last, on="one"), replace(last, killed="never"):
+    for event in Event(), replace(last, on="one"), replace(last, killed="never"), replace(last, tries="nothing", says=""):
         guesses.append(replace(world, events=(*earlier, event)))
     return (guess for guess in guesses if guess != world and is_possible(guess))

@@ -120,6 +120,11 @@ def started_blank(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "timeout 60 sh -c 'until journalctl -u etcd | grep -q tocommit; do sleep 0.3; done'; rm -f /etc/etcd/joining")
 
 
+@fault(1, needs=lambda world: world.origin == "quorate" and world.has_whole_project and world.can_lose_one, spreads=False, has_steps=True)
+def reinstalled(site: Site, hosts: list[str]) -> None:
+    site.run(hosts, "stop; rm -r $DATA /etc/etcd /etc/systemd/system/etcd.service; systemctl daemon-reload")
+
+
 @fault(4, has_steps=True)
 def log_damaged(site: Site, hosts: list[str]) -> None:
     while_stopped(site, hosts, in_log(site.recent_value(2)) + "printf XXXX | dd of=$log bs=1 seek=$at conv=notrunc")
@@ -242,6 +247,23 @@ def force_new_cluster(site: Site, hosts: list[str]) -> None:
     configure(site, hosts, {"force-new-cluster": "true"})
 
 
+@fault(1, needs=lambda world: world.origin == "package")
+def flags_beside_variables(site: Site, hosts: list[str]) -> None:
+    for host in hosts:
+        start = f"[Service]\nExecStart=\nExecStart=/usr/bin/etcd --name {site.name(host)} --data-dir {site.layout.data}\n"
+        site.install(host, {"/etc/systemd/system/etcd.service.d/override.conf": start})
+    site.run(hosts, "start")
+
+
+@fault(0, needs=lambda world: world.origin == "package" and not world.has_peers and world.clients == "none", is_quiet=True)
+def started_beside_its_data(site: Site, hosts: list[str]) -> None:
+    """`data-dir` is one level off, so etcd founds an empty cluster."""
+    for _ in range(4):
+        site.put_values()
+    configure(site, hosts, {"data-dir": "/var/lib/etcd"})
+    site.run(hosts, "start; sleep 3")
+
+
 @fault(1, needs=lambda world: world.has_units_by_hand, is_quiet=True, strikes_at_restart=True)
 def other_directory(site: Site, hosts: list[str]) -> None:
     configure(site, hosts, {"data-dir": "/var/lib/etcd/new"})
@@ -354,7 +376,7 @@ def expired(site: Site, hosts: list[str]) -> None:
     site.lab.copy(site.client, site.layout.tls, site.lab.work / "tls/ca.key")
 
 
-@fault(2, needs=lambda world: has_own_ca(world) and world.has_peers, is_quiet=True, strikes_at_restart=True)
+@fault(2, needs=lambda world: has_own_ca(world) and world.has_peers and world.has_usual_tls, is_quiet=True, strikes_at_restart=True)
 def expired_for_peers(site: Site, hosts: list[str]) -> None:
     reissue(site, hosts, site.layout.peer_certificate, -1)
     hand_over(site)

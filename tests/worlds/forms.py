@@ -28,9 +28,14 @@ def plain_settings(site: Site, host: str, scheme: str, port: int, data: str) -> 
 def member_settings(site: Site, host: str) -> Settings:
     layout = site.layout
     settings = plain_settings(site, host, site.scheme, layout.port, layout.data)
+    for name in "listen-peer-urls", "initial-advertise-peer-urls", "initial-cluster":
+        settings[name] = settings[name].replace(f"{site.scheme}:", f"{site.peer_scheme}:")
+    if site.world.signs_itself:
+        settings |= {"peer-auto-tls": "true"} | ({"auto-tls": "true"} if site.world.login == "auto" else {})
     if site.world.clients.startswith("patroni"):
         settings["enable-grpc-gateway"] = "true"
-    for side, name in [("", "server"), ("peer-", layout.peer_certificate)] if site.world.has_tls else []:
+    sides = [("", "server")] + [("peer-", layout.peer_certificate)] * (site.peer_scheme == "https")
+    for side, name in sides if site.world.has_tls else []:
         settings |= {f"{side}cert-file": f"{layout.tls}/{name}.crt", f"{side}key-file": f"{layout.tls}/{name}.key"}
         if side or site.world.login != "server-only":
             settings[f"{side}trusted-ca-file"] = f"{layout.tls}/ca.crt"
@@ -55,7 +60,7 @@ def as_variables(settings: Settings, prefix: str = "ETCD", quote: str = '"') -> 
 def as_yaml(settings: Settings) -> str:
     text, sections = "", {"client": "", "peer": ""}
     for name, value in settings.items():
-        if name.endswith(("-file", "cert-auth")):
+        if name.endswith(("-file", "cert-auth", "auto-tls")):
             sections["peer" if name.startswith("peer") else "client"] += f"  {name.removeprefix('peer-')}: {value}\n"
         else:
             text += f"{name}: {value}\n" if value.isdigit() or value in ("true", "false") else f'{name}: "{value}"\n'

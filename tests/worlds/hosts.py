@@ -38,7 +38,8 @@ class Site:
         self.hosts = [self.add_machine(11 + at) for at in range(int(world.size))]
         self.learners = [self.add_machine(20)] if world.beside == "learner" else []
         self.client = self.hosts[0]
-        self.scheme = "https" if world.has_tls else "http"
+        self.scheme = "https" if world.has_tls or world.login == "auto" else "http"
+        self.peer_scheme = "https" if world.signs_itself else "http" if world.login == "plain-peers" else self.scheme
         self.inventory = "inventories/prod/hosts.yml" if world.project == "folder" else "inventory.yml"
         self.credentials = ""  # options of etcdctl
         self.login = ""  # options of Quorate
@@ -69,7 +70,7 @@ class Site:
         return f"{self.scheme}://{with_port(host, self.layout.port)}"
 
     def peer_url(self, host: str) -> str:
-        return f"{self.scheme}://{with_port(self.peer(host), self.layout.port + 1)}"
+        return f"{self.peer_scheme}://{with_port(self.peer(host), self.layout.port + 1)}"
 
     def install(self, host: str, files: Files) -> None:
         self.lab.write(host, files)
@@ -96,6 +97,7 @@ class Site:
 
     def fetch(self, host: str, path: str) -> str:
         files = " ".join(word.replace("=", " ") for word in self.credentials.split() if not word.startswith("--user"))
+        files = "-k" if self.world.signs_itself else files
         return self.lab.on(self.client, f"curl -gsf {files} {self.url(host)}{path}").stdout
 
     def try_writes(self) -> Result:

@@ -8,11 +8,9 @@ from dataclasses import dataclass
 from typing import Any
 
 import programs
-import witness
 from authority import hand_over
 from hosts import APP, PASSWORD, QUOTA, Site
 from lab import must, wait_for
-from origins import share_certificate
 from person import Operator
 from world import Ending, World
 
@@ -26,7 +24,7 @@ class Operation:
     weight: int
     needs: Callable[[World], bool] = lambda _: True
     has_steps: bool = False  # it prints the steps of a plan
-    needs_spare: bool = False
+    spares: int = 0  # the hosts that it needs for new members
     grows: int = 0  # the voters that it adds
     changes: str = "^$"  # a pattern for the files of others that it is meant to change
 
@@ -62,11 +60,7 @@ def twice(site: Site, operator: Operator, command: str) -> None:
     """Runs a command whose goal the inventory describes, so that a second run has nothing to do."""
     operator.request(command)
     if site.world.has_project:
-        before = witness.at_rest(site, is_healthy=True)
-        operator.request(command, may_be_killed=False)
-        before.pop(("the cluster", "its revision"), None)  # the lock of a run is a key
-        changed = witness.differences(before, witness.at_rest(site, is_healthy=True))
-        expect(not changed, f"its second run has changed {changed}")
+        operator.repeat(operator.addressed(command))
 
 
 def leave(site: Site, operator: Operator, command: str) -> None:
@@ -110,7 +104,7 @@ def newest_snapshot(site: Site) -> str:
 
 
 def can_grow(world: World) -> bool:
-    return world.has_whole_project and world.has_units and world.beside != "learner"
+    return world.has_whole_project and world.has_units and world.beside != "learner" and world.has_usual_tls
 
 
 def is_ours(world: World) -> bool:
@@ -165,13 +159,14 @@ def restart(site: Site, operator: Operator) -> None:
     changes_everywhere(site, operator, "restart", "pid")
 
 
-@operation(0, needs=lambda world: world.origin == "shell")
+@operation(0, needs=lambda world: world.origin in ("shell", "supervised"))
 def restart_without_unit(site: Site, operator: Operator) -> None:
-    """A process that was started over ssh belongs to the unit of sshd, which must keep running."""
-    before = site.run(site.hosts, "pid; systemctl show -P MainPID ssh")
-    result = operator.type(f"quorate restart --host {site.hosts[0]}{consent(site)}{operator.options}")
-    if site.run(site.hosts, "pid; systemctl show -P MainPID ssh") != before:
-        raise Ending("harm", "etcd or sshd was stopped")
+    """The process belongs to the unit of sshd or of a supervisor, which must keep running."""
+    processes = "pid; systemctl show -P MainPID ssh $UNIT"
+    before = site.run(site.hosts, processes)
+    result = operator.type(operator.addressed(f"restart{consent(site)}"))
+    if site.run(site.hosts, processes) != before:
+        raise Ending("harm", "etcd, or the service in which it runs, was stopped")
     if result.returncode == 0 or "no systemd unit of its own" not in result.stdout + result.stderr:
         raise Ending("untrue", "the restart is not refused with its cause")
 
@@ -189,8 +184,15 @@ def defrag(site: Site, operator: Operator) -> None:
 @operation(2, needs=lambda world: world.has_whole_project)
 def sync(site: Site, operator: Operator) -> None:
     before = site.run(site.hosts, "pid")
-    operator.request("sync")
+    twice(site, operator, "sync")
     expect(site.run(site.hosts, "pid") == before, "it has restarted a member without a reason")
+
+
+@operation(1, needs=is_ours)
+def converge(_: Site, operator: Operator) -> None:
+    """The playbooks for the members and their certificates find everything as they want it."""
+    for playbook in "etcd.yml -e etcd_init=existing", "etcd-cert.yml":
+        operator.repeat(operator.addressed(f"play playbooks/{playbook}"))
 
 
 @operation(5, has_steps=True)
@@ -228,14 +230,14 @@ def set_that_fails(site: Site, operator: Operator) -> None:
         raise Ending("untrue", "the failure is not reported")
 
 
-@operation(3, needs=lambda world: world.can_lose_one and world.beside != "learner", has_steps=True)
+@operation(3, needs=lambda world: world.can_lose_one and world.beside != "learner", has_steps=True, changes=FILES_OF_CLIENTS)
 def replace(site: Site, operator: Operator) -> None:
     before = must(site.ask("member list"))
     operator.request(f"replace {site.hosts[-1]} --discard-data")
     expect(site.ask("member list").stdout != before, "the members are the same")
 
 
-@operation(4, needs=can_grow, has_steps=True, needs_spare=True, grows=1, changes=FILES_OF_CLIENTS)
+@operation(4, needs=can_grow, has_steps=True, spares=1, grows=1, changes=FILES_OF_CLIENTS)
 def add(site: Site, operator: Operator) -> None:
     new = list_spare(site)
     twice(site, operator, f"add {new}")
@@ -272,7 +274,30 @@ def unlist(site: Site, operator: Operator) -> None:
     site.hosts.pop()
 
 
-@operation(3, needs=can_grow, has_steps=True, needs_spare=True, changes=FILES_OF_CLIENTS)
+@operation(1, needs=lambda world: can_grow(world) and int(world.size) <= 3, has_steps=True, spares=2, grows=2, changes=FILES_OF_CLIENTS)
+def list_two(site: Site, operator: Operator) -> None:
+    new = [list_spare(site), list_spare(site)]
+    twice(site, operator, "sync")
+    site.hosts += new
+
+
+@operation(1, needs=lambda world: world.can_lose_one and world.has_whole_project, grows=-2, changes=FILES_OF_CLIENTS)
+def unlist_two(site: Site, operator: Operator) -> None:
+    """That may be a slip, so `sync` wants to be told the number."""
+    before = must(site.ask("member list"))
+    for host in site.hosts[-2:]:
+        edit_inventory(site, line_of(host), "")
+    if operator.type(operator.addressed("sync")).returncode == 0 or "would remove 2 members" not in operator.printed:
+        raise Ending("untrue", "the removal of two members is not refused with its cause")
+    if is_ours(site.world):
+        operator.request("play playbooks/etcd-sync.yml -t etcd_diff -e etcd_sync_destroy=2", may_be_killed=False)
+        expect(len(set(re.findall(r"remove (etcd-\d+)", operator.printed))) == 2, "its list of changes lacks the removals")
+    expect(site.ask("member list").stdout == before, "the members have changed before that was confirmed")
+    leave(site, operator, "sync -e etcd_sync_destroy=2")
+    del site.hosts[-2:]
+
+
+@operation(3, needs=can_grow, has_steps=True, spares=1, changes=FILES_OF_CLIENTS)
 def move(site: Site, operator: Operator, options: str = "") -> None:
     new = list_spare(site)
     leave(site, operator, f"move {site.hosts[-1]} {new}{options}")
@@ -281,14 +306,14 @@ def move(site: Site, operator: Operator, options: str = "") -> None:
     site.hosts.append(new)
 
 
-@operation(1, needs=lambda world: is_ours(world) and world.can_lose_one, has_steps=True, needs_spare=True, changes=FILES_OF_CLIENTS)
+@operation(1, needs=lambda world: is_ours(world) and world.can_lose_one, has_steps=True, spares=1, changes=FILES_OF_CLIENTS)
 def move_data(site: Site, operator: Operator) -> None:
     before = site.member_id(site.hosts[-1])
     move(site, operator, " --with-data")
     expect(site.member_id(site.hosts[-1]) == before, "the member has another ID")
 
 
-@operation(2, needs=lambda world: can_grow(world) and world.has_peers, has_steps=True, needs_spare=True, changes=FILES_OF_CLIENTS)
+@operation(2, needs=lambda world: can_grow(world) and world.has_peers, has_steps=True, spares=1, changes=FILES_OF_CLIENTS)
 def swap(site: Site, operator: Operator) -> None:
     new = list_spare(site)
     edit_inventory(site, line_of(site.hosts[-1]), "")
@@ -305,10 +330,13 @@ def renew(site: Site, operator: Operator) -> None:
     expect(site.run(site.hosts, "pid") == before, "it has restarted a member without a reason")
 
 
-@operation(1, needs=lambda world: is_ours(world) and world.has_tls and world.clients == "none")
+@operation(1, needs=lambda world: is_ours(world) and world.has_tls and world.clients in ("none", "writer"))
 def new_ca(site: Site, operator: Operator) -> None:
+    """The client uses the files that Quorate keeps for etcdctl on its host."""
+    site.run([site.client], f"cp $TLS/ca.crt {APP}/old-ca.crt; ln -sf -t {APP} $TLS/ca.crt $TLS/client.crt $TLS/client.key")
     changes_everywhere(site, operator, "renew --ca", "cat $TLS/ca.crt")
-    share_certificate(site)
+    expect(must(site.lab.shell("find . -name ca.crt | xargs cat")).count("BEGIN") == 1, "the project still trusts the old CA")
+    expect(site.ask(f"--cacert={APP}/old-ca.crt endpoint health").returncode != 0, "a member still has a certificate of the old CA")
 
 
 @operation(3, needs=lambda world: is_ours(world) and world.release == "packaged", has_steps=True)

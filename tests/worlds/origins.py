@@ -116,6 +116,13 @@ def script(site: Site) -> None:
     by_hand(site, lambda settings: service | {"/opt/kv/start": f"#!/bin/sh\nexec /usr/bin/etcd {as_flags(settings)}\n"})
 
 
+@origin(1, Layout("/opt/kv/data", unit="kv", pid="pidof etcd"), lambda world: world.beside != "cluster")
+def pipeline(site: Site) -> None:
+    """A script that stays, and passes etcd's log on."""
+    service = unit("kv", "ExecStart=/bin/sh /opt/kv/start")
+    by_hand(site, lambda settings: service | {"/opt/kv/start": f"#!/bin/sh\n/usr/bin/etcd {as_flags(settings)} 2>&1 | tee /dev/null\n"})
+
+
 DETACHED = "setsid -f etcd --config-file /srv/etcd.yml </dev/null >/var/log/etcd.log 2>&1"
 
 
@@ -123,6 +130,20 @@ DETACHED = "setsid -f etcd --config-file /srv/etcd.yml </dev/null >/var/log/etcd
 def shell(site: Site) -> None:
     """Processes without units, which Quorate only examines."""
     by_hand(site, lambda settings: {"/srv/etcd.yml": as_yaml(settings)}, "start")
+
+
+SUPERVISOR = """import subprocess
+programs = ["etcd --config-file /srv/store.yml", "python3 -m http.server -b 127.0.0.1 -d /mnt 8080"]
+for process in [subprocess.Popen(program.split()) for program in programs]:
+    process.wait()
+"""
+
+
+@origin(0, Layout("/srv/etcd", unit="apps", user="root", pid="pidof etcd"))
+def supervised(site: Site) -> None:
+    """A supervisor of the owner's own, which also runs a web server."""
+    service = unit("apps", "ExecStart=/usr/bin/python3 /srv/apps.py", user="root") | {"/srv/apps.py": SUPERVISOR}
+    by_hand(site, lambda settings: service | {"/srv/store.yml": as_yaml(settings)})
 
 
 @origin(3, Layout("/srv/etcd", user="root", stop="podman stop -t 0 etcd", start="podman start etcd", pid="pidof etcd"))

@@ -43,6 +43,7 @@ class Operator:
         self.event = Event()
         self.kill = "never"  # the kill that is still to come
         self.agreed: list[str] = []  # commands, and the previews that were confirmed
+        self.printed = ""  # by the last command
         self.options = site.login + " -i inventories/prod" * (site.world.project == "folder")
         if site.world.has_password:
             (site.lab.work / "login.yml").write_text(f"etcd_root_password: {PASSWORD}")
@@ -51,8 +52,8 @@ class Operator:
     def type(self, command: str, wrapped: str = "") -> Result:
         began = time.monotonic()
         result = self.site.lab.shell(wrapped or command)
-        printed = result.stderr if command.endswith("--json") else result.stdout + result.stderr
-        self.site.transcript.append(f"$ {command}\n{printed[-3000:]}[{result.returncode} after {time.monotonic() - began:.0f} s]")
+        self.printed = result.stderr if command.endswith("--json") else result.stdout + result.stderr
+        self.site.transcript.append(f"$ {command}\n{self.printed[-3000:]}[{result.returncode} after {time.monotonic() - began:.0f} s]")
         return result
 
     def known_hosts(self) -> str:
@@ -84,11 +85,14 @@ class Operator:
         self.site.transcript += [f"{one.text} -> {one.command}" for one in advice]
         return Answer(result.returncode == 0, result.returncode in (2, 4), advice)
 
-    def doctor(self) -> Answer:
+    def examination(self) -> str:
         hosts = "" if self.site.world.has_project else f" {self.known_hosts()}"
         haste = " --seconds 1" * (self.event.finds not in MEASURED)
+        return f"quorate doctor{hosts}{haste}{self.options} --json"
+
+    def doctor(self) -> Answer:
         ignored = set(OF_THE_MACHINE) - {"elections" if self.event.finds == "nothing" else self.event.finds}
-        result = self.type(f"quorate doctor{hosts}{haste}{self.options} --json")
+        result = self.type(self.examination())
         if result.returncode not in (0, PENDING):
             raise Ending("stuck", "doctor cannot examine the cluster")
         findings = [finding for cluster in json.loads(result.stdout)["clusters"] for finding in cluster["findings"]]
@@ -101,10 +105,22 @@ class Operator:
         self.site.transcript += [f"{one.code} {' '.join(one.hosts)}: {one.text} -> {one.command}" for one in advice]
         return Answer(not advice, any(finding["kind"] == "down" for finding in findings), advice)
 
+    def addressed(self, words: str) -> str:
+        hosts = "" if self.site.world.has_project else f" --host {self.known_hosts()}{self.which_cluster()}"
+        return f"quorate {words}{hosts}{self.options}"
+
     def request(self, words: str, may_be_killed: bool = True) -> None:
         """Runs an operation that the owner wants."""
-        hosts = "" if self.site.world.has_project else f" --host {self.known_hosts()}{self.which_cluster()}"
-        self.obey(f"quorate {words}{hosts}{self.options}", may_be_killed)
+        self.obey(self.addressed(words), may_be_killed)
+
+    def repeat(self, command: str) -> None:
+        """Runs a command that has nothing left to do."""
+        before = witness.at_rest(self.site, is_healthy=True)
+        self.obey(command, may_be_killed=False)
+        before.pop(revision := ("the cluster", "its revision"), None)  # the lock of a run is a key
+        changed = [thing for thing in witness.differences(before, witness.at_rest(self.site, is_healthy=True)) if thing != revision]
+        if changed or re.search("changed=[1-9]", self.printed):
+            raise Ending("untrue", f"`{command}` had nothing to do, and has changed {changed or 'something, as it says'}")
 
     def obey(self, command: str, may_be_killed: bool = True) -> None:
         if not re.match("(quorate|ssh) ", command):

@@ -10,11 +10,12 @@ import re
 import time
 
 import witness
+from attempts import attempt
 from clients import start_writer, stop_writer
 from faults import FAULTS, Act
 from hosts import Site
 from lab import soon
-from operations import OPERATIONS
+from operations import OPERATIONS, is_ours
 from person import Advice, Answer, Operator
 from world import Ending, Event
 
@@ -31,6 +32,7 @@ class Trial:
         self.hit = site.hosts[-count:]
         self.is_hopeless = bool(self.fault and self.fault.destroys_data and self.hit == site.hosts)
         self.act: Act | None = None
+        self.is_cured = False  # by what the owner has tried
         self.skipped: list[str] = []
 
     def begin(self) -> None:
@@ -51,6 +53,8 @@ class Trial:
         if has_writer:
             start_writer(site)
         try:
+            if self.event.tries != "nothing":
+                self.is_cured = attempt(site, self.operator, self.hit[-1])
             if not self.fault:
                 self.operate()
             self.follow_advice()
@@ -110,14 +114,18 @@ class Trial:
         site, last = self.site, None
         for commands in range(COMMANDS + 1):
             serves = soon(site.all_write, 15 if commands else 0)
-            if serves and not commands and self.fault and not self.fault.is_quiet:
+            if serves and not commands and self.fault and not self.fault.is_quiet and self.event.tries == "nothing":
                 self.skipped.append(f"{self.event.event} has stopped no member")
-            if serves and commands:
+            if serves and (commands or self.is_cured):
                 self.clients_work(CLIENT_SECONDS)
             answers = self.consult(serves and not self.is_quiet() and not self.skipped)
             if self.event.finds:
                 self.check_finding(answers[-1].advice, commands)
-            if self.is_hopeless or all(answer.is_content for answer in answers):
+            if self.is_hopeless:
+                return
+            if all(answer.is_content for answer in answers):
+                if last and is_ours(site.world) and re.match("quorate (sync|replace|defrag)(?!.*--discard-data)", last.command):
+                    self.operator.repeat(last.command)
                 return
             cure = self.choose(answers, serves)
             if cure and cure == last:
@@ -161,7 +169,7 @@ class Trial:
 
     def check_others(self, before: witness.Picture) -> None:
         after, agreed = witness.of_others(self.site), "\n".join(self.operator.agreed)
-        asked_for = [OPERATIONS[name].changes for name in [self.event.event, *re.findall("quorate (renew)", agreed)] if name in OPERATIONS]
+        asked_for = [OPERATIONS[name].changes for name in [self.event.event, *re.findall("quorate (renew|replace)", agreed)] if name in OPERATIONS]
         for host, name in witness.differences(before, after):
             if (host, name) not in before or (host, name) not in after or any(re.search(pattern, name) for pattern in asked_for):
                 continue

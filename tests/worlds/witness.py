@@ -40,6 +40,11 @@ def differences(before: Picture, after: Picture) -> list[tuple[str, str]]:
     return [thing for thing in before | after if thing[0] in hosts and before.get(thing) != after.get(thing)]
 
 
+def serving(site: Site) -> set[str]:
+    """The members that take writes."""
+    return {host for host in site.hosts if site.ask("--command-timeout=3s put /try x", host).returncode == 0}
+
+
 def failing_clients(site: Site) -> list[str]:
     return [name for name, probe in site.probes.items() if site.lab.on(site.client, probe).returncode != 0]
 

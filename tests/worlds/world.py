@@ -8,6 +8,9 @@ class Event:
     event: str = "none"
     on: str = "one"
     killed: str = "never"
+    # What the owner asks for before any diagnosis, and, only in lines that people write, a pattern for its refusal or report.
+    tries: str = "nothing"
+    says: str = ""
     # Only in lines that people write: the code of doctor's first finding, or `nothing`. Its command must be enough, and leave no finding.
     finds: str = ""
 
@@ -30,7 +33,16 @@ class World:
 
     @property
     def has_tls(self) -> bool:
-        return self.login in ("certificates", "both", "server-only")
+        return self.login in ("certificates", "both", "server-only", "plain-peers")
+
+    @property
+    def signs_itself(self) -> bool:
+        return self.login.startswith("auto")
+
+    @property
+    def has_usual_tls(self) -> bool:
+        """On both ports or on neither, and with a CA: as the members that Quorate sets up."""
+        return not self.signs_itself and self.login != "plain-peers"
 
     @property
     def has_password(self) -> bool:
@@ -46,7 +58,7 @@ class World:
 
     @property
     def has_units(self) -> bool:
-        return self.origin not in ("container", "kubeadm", "shell")
+        return self.origin not in ("container", "kubeadm", "shell", "supervised")
 
     @property
     def has_units_by_hand(self) -> bool:

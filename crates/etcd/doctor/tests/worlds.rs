@@ -1,16 +1,22 @@
-//! Reads the reports of real hosts that `tests/worlds/run --record` has saved, and must find the member that was set up there.
+//! Reads the reports of real hosts that `tests/worlds/run --record` has saved. The member that was set up there has to
+//! be found, and the rules have to name the cause and the cure that `finds` has.
 
 use std::collections::BTreeMap;
 use std::fs;
 
 use quorate_doctor::setup::{Configuration, Setup};
 use quorate_doctor::survey::Host;
+use quorate_doctor::{Cluster, diagnose};
 use serde::Deserialize;
 
 #[derive(Deserialize)]
 struct Fixture {
     world: String,
-    expected: Member,
+    /// The first finding, if there is one.
+    finds: Vec<Finding>,
+    cluster: Cluster,
+    /// The member of one host, with that host's files and report.
+    member: Member,
     files: BTreeMap<String, String>,
     report: Host,
 }
@@ -20,6 +26,13 @@ struct Member {
     data: Option<String>,
     peer: String,
     client: String,
+}
+
+#[derive(Debug, PartialEq, Deserialize)]
+struct Finding {
+    code: String,
+    hosts: Vec<String>,
+    command: String,
 }
 
 fn members(fixture: &Fixture) -> Vec<Member> {
@@ -39,12 +52,34 @@ fn members(fixture: &Fixture) -> Vec<Member> {
     Setup::members(setups, &fixture.report.directories).iter().map(describe).collect()
 }
 
+fn fixtures() -> Vec<Fixture> {
+    let files = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/worlds")).expect("the folder");
+    let read = |file: fs::DirEntry| {
+        let text = fs::read(file.path()).expect("a file");
+        serde_json::from_slice(&text).unwrap_or_else(|error| panic!("{}: {error}", file.path().display()))
+    };
+    let all: Vec<Fixture> = files.flatten().map(read).collect();
+    assert!(!all.is_empty());
+    all
+}
+
 #[test]
 fn the_member_of_each_recorded_host_is_found() {
-    for entry in fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/worlds")).unwrap() {
-        let fixture: Fixture = serde_json::from_slice(&fs::read(entry.unwrap().path()).unwrap()).unwrap();
+    for fixture in fixtures() {
         let (found, world) = (members(&fixture), &fixture.world);
-        assert!(found.contains(&fixture.expected), "{world}: {found:?}");
+        assert!(found.contains(&fixture.member), "{world}: {found:?}");
         assert_eq!(found.len(), 1 + usize::from(world.contains("beside=cluster")), "{world}: {found:?}");
+    }
+}
+
+#[test]
+fn each_recorded_cluster_gets_its_cause_and_its_cure() {
+    for Fixture { world, finds, cluster, .. } in fixtures() {
+        let first = diagnose(&cluster).findings.into_iter().take(1).map(|finding| Finding {
+            code: finding.code.to_owned(),
+            hosts: finding.hosts,
+            command: finding.command.join(" && "),
+        });
+        assert_eq!(first.collect::<Vec<_>>(), finds, "{world}");
     }
 }
