@@ -10,7 +10,6 @@ use crate::cli::common::CommonArgs;
 use crate::cli::error::CommandError;
 use crate::cli::{short, status};
 use crate::etcd::discovery;
-use crate::report::display;
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches as _};
 use quorate_etcd::Endpoint;
 use quorate_value::quote::shell;
@@ -70,9 +69,6 @@ pub(crate) fn run(words: &[String], act: impl FnOnce(&[String]) -> u8) -> u8 {
     let Some((names, rest, matches)) = parse(words) else { return act(words) };
     let operation = names.last().map_or("", String::as_str);
     let done = prepare(&matches, operation).and_then(|site| {
-        if let Some(host) = named_hosts(&matches, operation).find(|host| !site.has(host)) {
-            return without_member(&site, operation, host);
-        }
         let rebuilds = REBUILDING.contains(&names[0].as_str()) && !matches.get_flag("check");
         let was_unfinished = site.unfinished.exists();
         if rebuilds {
@@ -97,37 +93,26 @@ pub(crate) fn run(words: &[String], act: impl FnOnce(&[String]) -> u8) -> u8 {
 }
 
 /// The single hosts whose members an operation changes.
-fn named_hosts<'a>(matches: &'a ArgMatches, operation: &str) -> impl Iterator<Item = &'a str> {
-    let given = ["add", "remove", "replace"]
-        .contains(&operation)
-        .then(|| matches.get_many::<String>(operations::POSITIONAL));
-    given
-        .flatten()
-        .into_iter()
-        .flatten()
-        .flat_map(|hosts| hosts.split(','))
-        .filter(|host| discovery::is_host_name(host))
+fn named_hosts<'a>(matches: &'a ArgMatches, operation: &str) -> Vec<&'a str> {
+    if !["add", "remove", "replace"].contains(&operation) {
+        return Vec::new();
+    }
+    let given = matches.get_many::<String>(operations::POSITIONAL).into_iter().flatten();
+    let is_host = |name: &&str| discovery::is_host_name(name) && !["all", "etcd"].contains(name);
+    given.flat_map(|hosts| hosts.split(',')).filter(is_host).collect()
 }
 
-/// The end of an operation on a host that the cluster lacks. That is right only for a removal that was interrupted.
-fn without_member(site: &Site, operation: &str, host: &str) -> Result<u8, CommandError> {
-    if operation == "remove" && site.earlier.iter().any(|earlier| earlier == host) {
-        std::fs::remove_file(&site.unfinished).ok();
-        display::out(&format!("{host} is no longer a member"));
-        return Ok(status::DONE);
+/// The refusal of an operation on a host that is none of the cluster's `hosts`.
+fn without_member(operation: &str, host: &str, hosts: &[String]) -> CommandError {
+    let mut message =
+        format!("{host} is no host of this cluster, which has {}. Nothing was changed", hosts.join(", "));
+    if let ("add", Some(first)) = (operation, hosts.first()) {
+        message = format!(
+            "{message}\nIf etcd is set up there for this cluster, name that host in --host, too. A new host needs an \
+             inventory: run `quorate import {first}`, give the host a line with `etcd_keep: false`, and run `quorate add {host}`"
+        );
     }
-    let cure = match operation {
-        "add" => format!(
-            "\nIf etcd is set up there for this cluster, name that host in --host, too. A new host needs an inventory: \
-             run `quorate import {}`, give the host a line with `etcd_keep: false`, and run `quorate add {host}`",
-            site.hosts[0]
-        ),
-        _ => String::new(),
-    };
-    let hosts = site.hosts.join(", ");
-    Err(CommandError::start(format!(
-        "{host} is no host of this cluster, which has {hosts}. Nothing was changed{cure}"
-    )))
+    CommandError::start(message)
 }
 
 /// The name of a command with `--host`, such as `plan restart`, its other words, and their meaning. The command itself
@@ -163,20 +148,14 @@ struct Site {
     /// The options that replace `--host`.
     options: Vec<String>,
     hosts: Vec<String>,
-    /// The file with the hosts of an operation that has not ended, and these hosts.
+    /// The file with the hosts of an operation that has not ended.
     unfinished: PathBuf,
-    earlier: Vec<String>,
     pki: PathBuf,
     /// A client's certificate from a host.
     keys: Option<discovery::credentials::ClientKeys>,
 }
 
 impl Site {
-    /// Whether its inventory has a host or a group of this name.
-    fn has(&self, name: &str) -> bool {
-        ["all", "etcd"].contains(&name) || self.hosts.iter().any(|host| host == name)
-    }
-
     fn forget_keys(&self) {
         for name in import::KEY_FILES {
             std::fs::remove_file(self.pki.join(name)).ok();
@@ -203,15 +182,22 @@ fn prepare(matches: &ArgMatches, operation: &str) -> Result<Site, CommandError> 
     let wanted = import::Wanted { hosts: &hosts, earlier: &earlier, peer, cluster: None, keys: None };
     let (mut found, keys) = import::examine(&shape, wanted)?;
     found.adopted = true;
-    if operation == "add" {
-        named_hosts(matches, operation).for_each(|host| found.make_voter(host));
+    let (present, mut removed) = (found.hosts(), Vec::new());
+    for host in named_hosts(matches, operation) {
+        let is_in = |hosts: &[String]| hosts.iter().any(|known| known == host);
+        match operation {
+            "add" if is_in(&present) => found.make_voter(host),
+            _ if is_in(&present) => {}
+            "remove" if is_in(&earlier) => removed.push(host.to_owned()),
+            _ => return Err(without_member(operation, host, &present)),
+        }
     }
     let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&folder);
     created.map_err(|error| CommandError::start(format!("cannot create {}: {error}", folder.display())))?;
-    write(&inventory, &found.inventory_for(&selecting(&hosts, peer)))?;
+    write(&inventory, &found.inventory_for(&selecting(&hosts, peer), &removed))?;
     let mut options = vec![format!("--inventory={}", inventory.display())];
     options.extend(shape.user.filter(|_| had_user.is_none()).map(|user| format!("--user={user}")));
-    Ok(Site { options, hosts: found.hosts(), unfinished, earlier, pki: folder.join("files/pki"), keys })
+    Ok(Site { options, hosts: [present, removed].concat(), unfinished, pki: folder.join("files/pki"), keys })
 }
 
 fn write(path: &std::path::Path, text: &str) -> Result<(), CommandError> {

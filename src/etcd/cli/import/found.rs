@@ -349,9 +349,12 @@ impl FoundCluster {
         self.rows.iter().map(|row| row.host.clone()).collect()
     }
 
-    /// The text of an inventory that stands for these options of a command.
-    pub(in crate::etcd::cli) fn inventory_for(&self, options: &str) -> String {
-        format!("{}  vars: {{ {SELECTED_BY}: {} }}\n", self.inventory(None), scalar(options))
+    /// The text of an inventory that stands for these options of a command. It has the hosts that an interrupted run has
+    /// `removed` outside of the cluster, so that the same command may name them again.
+    pub(in crate::etcd::cli) fn inventory_for(&self, options: &str, removed: &[String]) -> String {
+        let removed: Vec<String> = removed.iter().map(|host| format!("{}: {{}}", scalar(host))).collect();
+        let (cluster, options, removed) = (self.inventory(None), scalar(options), removed.join(", "));
+        format!("{cluster}  vars: {{ {SELECTED_BY}: {options} }}\n  hosts: {{ {removed} }}\n")
     }
 
     /// Takes the mark of a learner from a host.
