@@ -189,9 +189,9 @@ def sync(site: Site, operator: Operator) -> None:
 
 
 @operation(1, needs=is_ours)
-def converge(_: Site, operator: Operator) -> None:
+def converge(site: Site, operator: Operator) -> None:
     """The playbooks for the members and their certificates find everything as they want it."""
-    for playbook in "etcd.yml -e etcd_init=existing", "etcd-cert.yml":
+    for playbook in ["etcd.yml -e etcd_init=existing"] + ["etcd-cert.yml"] * site.world.has_tls:
         operator.repeat(operator.addressed(f"play playbooks/{playbook}"))
 
 
