@@ -10,7 +10,7 @@ from person import Operator
 
 FOLDER = ROOT / "crates/etcd/doctor/tests/worlds"
 LOG_LINES = 15
-# The series that doctor's rules read; a member has about 1,300.
+# The series of etcd itself that doctor's rules read. All others would make a fixture much larger.
 METRICS = r"etcd_(disk_(wal_fsync|backend_commit)_dur|server_(quota|slow|proposals_failed|heartbeat)|network_client_grpc_sent|\w+compact_revision)"
 
 

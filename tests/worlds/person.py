@@ -117,8 +117,8 @@ class Operator:
         """Runs a command that has nothing left to do."""
         before = witness.at_rest(self.site, is_healthy=True)
         self.obey(command, may_be_killed=False)
-        before.pop(revision := ("the cluster", "its revision"), None)  # the lock of a run is a key
-        changed = [thing for thing in witness.differences(before, witness.at_rest(self.site, is_healthy=True)) if thing != revision]
+        before.pop(("the cluster", "its revision"), None)  # the lock of a run is a key
+        changed = witness.differences(before, witness.at_rest(self.site, is_healthy=True))
         if changed or re.search("changed=[1-9]", self.printed):
             raise Ending("untrue", f"`{command}` had nothing to do, and has changed {changed or 'something, as it says'}")
 

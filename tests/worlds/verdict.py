@@ -114,7 +114,7 @@ class Trial:
         site, last = self.site, None
         for commands in range(COMMANDS + 1):
             serves = soon(site.all_write, 15 if commands else 0)
-            if serves and not commands and self.fault and not self.fault.is_quiet and self.event.tries == "nothing":
+            if serves and not commands and self.fault and not self.fault.is_quiet and not self.is_cured:
                 self.skipped.append(f"{self.event.event} has stopped no member")
             if serves and (commands or self.is_cured):
                 self.clients_work(CLIENT_SECONDS)
