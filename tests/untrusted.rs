@@ -246,18 +246,22 @@ fn only_the_data_of_the_removed_member_is_purged() {
     etcd_gone_endpoint: http://127.0.0.1:7
     etcd_gone_peer: http://127.0.0.1:9
 ";
-    for (member, purged) in [("cd", false), ("ab", true)] {
+    for (member, purged, is_shared) in [("cd", false, false), ("ab", true, false), ("ab", true, true)] {
         let place = Place::new(HOSTS);
         place.module("etcd_live", &format!(r#"{{"verdict": "dormant", "log": {{"member": "{member}"}}}}"#));
         place.module("etcd_service", "{}");
         for file in ["etc/etcd/etcd.conf", "data/etcd/member/db", "targets/c-9.yml"] {
             place.write(file, "");
         }
+        if is_shared {
+            place.write("data/etcd/saved.db", "");
+        }
         let printed = place.run("admin", "etcd_sync", tasks);
         let left = |name: &str| place.path(name).exists();
+        assert_eq!([left("data/etcd/member"), left("data/etcd/saved.db")], [!purged, is_shared], "{printed}");
         assert_eq!(
             [left("etc/etcd"), left("data/etcd"), left("targets/c-9.yml")],
-            [!purged, !purged, false],
+            [!purged, !purged || is_shared, false],
             "{printed}"
         );
         assert_eq!(printed.contains("no host was purged"), !purged, "{printed}");

@@ -92,6 +92,8 @@ struct Progress {
     /// The first URL that each member advertises to clients.
     client_urls: HashMap<MemberId, String>,
     has_tried_ports: bool,
+    /// The hosts that the previewed restore would check as they are now.
+    checked: Vec<String>,
     /// The notes of all plans so far.
     notes: Vec<String>,
     /// The task that asked last, and its answer.
@@ -192,6 +194,7 @@ impl Progress {
                 );
                 report.push(sentence);
                 shared.insert("confirm", variables);
+                shared.insert("checks", list(&self.checked));
             }
             // in check mode, a later play would find the same facts, and repeat the steps
             if !is_dry || is_shown {
@@ -309,6 +312,9 @@ impl Progress {
         plan.notes.extend(namesake.filter(|_| matches!(plan.steps.first(), Some(Step::Create(_)))));
         plan.notes
             .extend(base.note(&plan).into_iter().chain(files.notes.drain(..)).chain(rewrite.notes.drain(..)));
+        if let Some(Step::PrepareRestore(hosts)) = plan.steps.first() {
+            self.checked = hosts.iter().filter(|host| !files.are_due_on(host)).cloned().collect();
+        }
         self.remaining = plan.steps.iter().rev().cloned().collect();
         (self.facts, self.collected) = (facts, Some(Instant::now()));
         let is_dry = session.call.check && context.run.saved_plan.get().is_none();

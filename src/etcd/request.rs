@@ -1,5 +1,6 @@
 //! The planner's [`Request`], from the arguments of `etcd_plan`.
 
+use super::actions::snapshot::saved_at;
 use crate::etcd::guard::cluster::text;
 use crate::run::task::TaskFailure;
 use crate::vars::TaskScope;
@@ -90,7 +91,8 @@ fn restore(args: &Args, cluster: &str, release: Option<Release>) -> Result<Resto
             file: quote::shell(&path.strip_prefix(here).unwrap_or(path).to_string_lossy()),
             sha256: it.sha256,
             size: it.size,
-            saved: it.saved,
+            // otherwise it is the time of the file, which may be a copy
+            saved: if saved_at(path).is_some() { it.saved } else { it.saved + " or earlier" },
             release: Release::parse(&it.release),
             revision: it.revision,
             members: it.members,

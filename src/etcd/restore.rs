@@ -94,6 +94,10 @@ impl SavedFiles {
         Err(TaskFailure::action(refusal).because(crate::run::FailureCause::Refused))
     }
 
+    pub(super) fn are_due_on(&self, host: &str) -> bool {
+        self.due.iter().any(|(name, _)| name == host)
+    }
+
     /// Returns whether a host has changed.
     pub(super) async fn unpack(&self, context: &GuardContext) -> Result<bool, TaskFailure> {
         for (host, tar) in &self.due {

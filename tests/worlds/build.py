@@ -51,6 +51,9 @@ def build(site: Site) -> None:
         site.credentials += f" --user=root:{PASSWORD}"
     if world.beside == "cluster":
         add_neighbour(site)
+    if world.beside == "files":
+        site.run(site.hosts, "cp $DATA/member/snap/db $DATA/saved.db; mkdir $DATA/notes; hostname >$DATA/notes/host")
+        site.files |= {f"{site.layout.data}/{name}" for name in ("saved.db", "notes/host")}
     CLIENTS[world.clients][1](site)
     if world.origin == "quorate" and world.has_project and world.clients.startswith("patroni"):
         with (site.lab.project / site.inventory).open("a") as inventory:

@@ -21,7 +21,7 @@ Choices = dict[str, dict[str, int]]
 OF_WORLD: Choices = {
     "origin": {name: origin.weight for name, origin in ORIGINS.items()},
     "size": {"1": 10, "2": 1, "3": 10, "5": 1},
-    "beside": {"nothing": 10, "cluster": 1, "learner": 1},
+    "beside": {"nothing": 10, "cluster": 1, "learner": 1, "files": 2},
     "release": {"packaged": 3, "3.5": 3} | dict.fromkeys(archives(), 3),
     "login": {"none": 4, "certificates": 4, "password": 1, "both": 2, "server-only": 1, "auto": 1, "auto-for-peers": 1, "plain-peers": 1},
     "access": {name: weight for name, (weight, _) in ACCESS.items()},

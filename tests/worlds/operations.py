@@ -97,6 +97,12 @@ def list_spare(site: Site) -> str:
     return new
 
 
+def make_way(site: Site, operator: Operator) -> None:
+    """No member can join one that listens for peers only at localhost, so doctor has to begin with the cure for that."""
+    if site.world.origin == "clients-only" and site.hosts == [site.client]:
+        operator.obey(next((one.command for one in operator.doctor().advice if one.cures), ""), may_be_killed=False)
+
+
 def newest_snapshot(site: Site) -> str:
     files = [*site.lab.work.rglob("*Z.db"), *site.lab.work.rglob("*Z.db.gz")]
     expect(files, "there is no snapshot")
@@ -123,6 +129,9 @@ def report(site: Site, operator: Operator) -> None:
     page = site.lab.work / "page.html"
     expect(page.exists() and site.hosts[-1] in page.read_text(), "no page shows the members")
     expect(not re.search(f"vvvv|PRIVATE|{PASSWORD}", page.read_text()), "the page has a value, a key or a password")
+    if site.world.has_password:
+        expect("etcd_root_password" in page.read_text(), "the page does not say that it lacks the password")
+        expect(not re.search(">quorate backup", page.read_text()), "the page advises a backup, which needs the password")
 
 
 @operation(0, needs=lambda world: world.can_lose_one and world.has_units)
@@ -204,6 +213,17 @@ def restore(site: Site, operator: Operator) -> None:
     site.lab.write(site.client, {f"{APP}/written": ""})
 
 
+@operation(0, needs=lambda world: world.has_units and not world.has_peers)
+def restore_beside_a_program(site: Site, operator: Operator) -> None:
+    """Another program has the member's port, so the preview must not offer a command that would be refused."""
+    operator.request("backup", may_be_killed=False)
+    site.run(site.hosts, "stop; systemd-run -u web python3 -m http.server -d /mnt $PEER_PORT; until ss -ltn | grep :$PEER_PORT; do sleep 0.2; done")
+    operator.type(operator.addressed(f"restore {newest_snapshot(site)}"))
+    if "--yes" in operator.printed or "is used by another program" not in operator.printed:
+        raise Ending("untrue", "the preview is not refused with its cause")
+    site.run(site.hosts, "systemctl stop web; start")
+
+
 @operation(2)
 def undo(site: Site, operator: Operator) -> None:
     revision = json.loads(must(site.ask("del /app/ --prefix -w json")))["header"]["revision"]
@@ -240,8 +260,19 @@ def replace(site: Site, operator: Operator) -> None:
 @operation(4, needs=can_grow, has_steps=True, spares=1, grows=1, changes=FILES_OF_CLIENTS)
 def add(site: Site, operator: Operator) -> None:
     new = list_spare(site)
+    make_way(site, operator)
     twice(site, operator, f"add {new}")
     site.hosts.append(new)
+
+
+@operation(0, needs=lambda world: world.has_whole_project and world.has_units and not world.has_usual_tls, spares=1)
+def add_of_another_kind(site: Site, operator: Operator) -> None:
+    """A member that Quorate sets up could not talk to these."""
+    before, new = must(site.ask("member list")), list_spare(site)
+    result = operator.type(operator.addressed(f"add {new}"))
+    if result.returncode == 0 or site.ask("member list").stdout != before or "TLS" not in operator.printed:
+        raise Ending("untrue", "it is not refused with its cause")
+    edit_inventory(site, line_of(new), "")
 
 
 @operation(2, needs=lambda world: world.has_peers, has_steps=True, grows=-1, changes=FILES_OF_CLIENTS)
@@ -277,6 +308,7 @@ def unlist(site: Site, operator: Operator) -> None:
 @operation(1, needs=lambda world: can_grow(world) and int(world.size) <= 3, has_steps=True, spares=2, grows=2, changes=FILES_OF_CLIENTS)
 def list_two(site: Site, operator: Operator) -> None:
     new = [list_spare(site), list_spare(site)]
+    make_way(site, operator)
     twice(site, operator, "sync")
     site.hosts += new
 
@@ -300,6 +332,7 @@ def unlist_two(site: Site, operator: Operator) -> None:
 @operation(3, needs=can_grow, has_steps=True, spares=1, changes=FILES_OF_CLIENTS)
 def move(site: Site, operator: Operator, options: str = "") -> None:
     new = list_spare(site)
+    make_way(site, operator)
     leave(site, operator, f"move {site.hosts[-1]} {new}{options}")
     edit_inventory(site, line_of(site.hosts[-1]), "")
     site.spares.append(site.hosts.pop())

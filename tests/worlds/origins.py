@@ -1,6 +1,7 @@
 """Who has set a cluster up, and how. An origin starts the members, and gives the client its certificate."""
 
 import json
+import re
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -60,6 +61,14 @@ def package(site: Site) -> None:
 def started_first(site: Site) -> None:
     site.run(site.hosts, "systemctl start etcd")
     package(site)
+
+
+@origin(2, Layout("/var/lib/etcd/default"), lambda world: not world.has_peers and world.beside != "learner" and world.login in ("none", "password"))
+def clients_only(site: Site) -> None:
+    """The package with URLs for clients. For peers, it has etcd's defaults, which are at localhost."""
+    def form(settings: Settings) -> Files:
+        return {"/etc/default/etcd": as_variables({name: value for name, value in settings.items() if not re.search("peer|^initial", name)})}
+    by_hand(site, form)
 
 
 @origin(4, Layout("/srv/store", unit="store", user="keeper", port=2579))

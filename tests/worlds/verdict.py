@@ -171,12 +171,12 @@ class Trial:
         after, agreed = witness.of_others(self.site), "\n".join(self.operator.agreed)
         asked_for = [OPERATIONS[name].changes for name in [self.event.event, *re.findall("quorate (renew|replace)", agreed)] if name in OPERATIONS]
         for host, name in witness.differences(before, after):
-            if (host, name) not in before or (host, name) not in after or any(re.search(pattern, name) for pattern in asked_for):
+            if not before.get((host, name)) or (host, name) not in after or any(re.search(pattern, name) for pattern in asked_for):
                 continue
             copies = [state for (where, copy), state in after.items() if where == host and copy.startswith(f"{name}.before-")]
-            # a cure may edit a file of the member that it names; `set` has to keep a copy
-            is_cure = name in agreed and not re.search("^/var|events", name)
-            if not (before[host, name] in copies if "quorate set" in agreed else is_cure):
+            # a cure may edit a file of the member that it names, if it keeps a copy
+            is_cure = "quorate set" in agreed or name in agreed and not re.search("^/var|events", name)
+            if not (is_cure and before[host, name] in copies):
                 raise Ending("harm", f"{name} has changed on {host}")
 
     def check_writes(self) -> None:

@@ -5,11 +5,12 @@ use super::etcd_survey::{access, listening_ports};
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, ParamType, Spec};
-use crate::system::{netlink, pki::times};
+use crate::system::{netlink, pki::times, users};
 use quorate_value::Value;
 use rustix::fs::Access;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 /// The `etcd_host_facts` module.
@@ -26,7 +27,7 @@ static SPEC: Spec = Spec::new(
     ),
     Param::path("configuration")
         .doc("A configuration file of etcd. Returns its data directory as `elsewhere`, if that has data and is not `data`."),
-    Param::str("user").doc("Returns the directory above `data` that this user cannot enter as `closed`."),
+    Param::str("user").doc("Returns the directory above `data` that this user cannot enter as `closed`, and whether `data` has a member or belongs to this user as `is_for_etcd`."),
     Param::list("ports", ParamType::Int).doc("Returns those at which a program listens as `taken`."),
     Param::path("ca").doc("A file with CAs. Returns its text as `trusts`, and the programs of Kubernetes that use it as `ca_users`."),
     Param::list("peers", ParamType::Str)
@@ -49,6 +50,7 @@ impl Module for EtcdHostFacts {
             facts = facts
                 .with("free", free_bytes(data))
                 .with("strangers", list(strangers(data).into_iter().take(3)))
+                .with("is_for_etcd", is_for_etcd(data, args.nonempty("user")))
                 .with("read_only", list(read_only(data)))
                 .with("closed", args.nonempty("user").and_then(|user| closed(user, data)).unwrap_or_default())
                 .with("elsewhere", args.nonempty("configuration").and_then(|file| elsewhere(file, data)));
@@ -82,6 +84,12 @@ fn strangers(data: &Path) -> BTreeSet<String> {
     let is_ours =
         |name: &str| EXPECTED.contains(&name) || BESIDE_MEMBER.iter().any(|start| name.starts_with(start));
     names.filter(|name| !is_ours(name)).collect()
+}
+
+fn is_for_etcd(data: &Path, user: Option<&str>) -> bool {
+    let owner = data.metadata().ok().map(|directory| directory.uid());
+    data.join("member/snap").is_dir()
+        || user.and_then(users::by_name).is_some_and(|user| Some(user.uid) == owner)
 }
 
 fn read_only(data: &Path) -> BTreeSet<String> {

@@ -21,7 +21,7 @@ use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, ParamType, Spec};
 pub(crate) use files::access;
 pub(crate) use members::{file_of_process, launch_of_process, settings_of_process};
-pub(crate) use network::listening_ports;
+pub(crate) use network::{listening_ports, local_ports};
 use quorate_value::Value;
 use serde_json::{Value as Json, json};
 use std::path::Path;

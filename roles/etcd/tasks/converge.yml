@@ -26,6 +26,10 @@
     etcd_keeps_patroni: true    # for the preview: steps/restore keeps the present settings of Patroni
   any_errors_fatal: true
 
+- name: Check the hosts before the preview offers a restore
+  ansible.builtin.include_tasks: steps/restore/check.yml
+  when: inventory_hostname in etcd_next.checks | default([])
+
 - name: Report the plan
   ansible.builtin.debug:
     msg: "{{ etcd_next.report }}"

@@ -19,7 +19,7 @@ pub(super) fn passphrase(args: &Args) -> Result<Option<quorate_vault::VaultPassw
 }
 
 /// The time in a file's name. The time of the file itself changes when it is copied or decrypted.
-pub(super) fn saved_at(path: &Path) -> Option<jiff::Timestamp> {
+pub(crate) fn saved_at(path: &Path) -> Option<jiff::Timestamp> {
     let name = path.file_name()?.to_str()?;
     let stamp = name.split_once(".db")?.0.rsplit('-').next()?;
     jiff::civil::DateTime::strptime("%Y%m%dT%H%M%SZ", stamp)

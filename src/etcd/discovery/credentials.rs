@@ -66,12 +66,16 @@ async fn read(context: &GuardContext, member: &SpecMember) -> Option<Vec<Credent
         // without root, the user of the play may still have some
         Err(_) => Host::behind(name, context.run.pool.running(name)?, Shell::default()).await.ok()?,
     };
-    let found = member_at(context, host, &member.peer).await?;
+    Some(of_host(&member_at(context, host, &member.peer).await?).await)
+}
+
+/// The credentials on the host of a member that was found.
+pub(crate) async fn of_host(found: &Found) -> Vec<Credentials> {
     let (keys, login) = found.credentials().await;
     let unverified = found.setup.signs_itself().then(ClientIdentity::unverified);
     let identities = keys.iter().filter_map(|keys| keys.identity().ok()).chain(unverified);
     let certificates = identities.map(|identity| Credentials { identity: Some(identity), login: None });
-    Some(certificates.chain(login.map(|it| Credentials { identity: None, login: Some(it) })).collect())
+    certificates.chain(login.map(|it| Credentials { identity: None, login: Some(it) })).collect()
 }
 
 impl Found {

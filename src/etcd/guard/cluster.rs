@@ -178,11 +178,9 @@ fn neighbours(context: &GuardContext, host: &str) -> Vec<String> {
 }
 
 fn member(scope: &TaskScope, cluster: &str, host: &str) -> (i64, SpecMember) {
-    let naming = Naming::of(host, |name| text(scope, name));
-    let scheme_by =
-        |name| Some(if value(scope, name)?.to_bool_loose()? { Scheme::Https } else { Scheme::Http });
-    let scheme = scheme_by("etcd_tls").unwrap_or(Scheme::Https);
-    let peer_scheme = scheme_by("etcd_peer_tls").unwrap_or(scheme);
+    let naming = Naming::of(host, |name| text(scope, name), |name| value(scope, name)?.to_bool_loose());
+    let [scheme, peer_scheme] = [naming.has_tls, naming.has_peer_tls]
+        .map(|has_tls| if has_tls { Scheme::Https } else { Scheme::Http });
     // while a member moves to another URL (role `etcd_move`), it is queried at its current one
     let at = value(scope, "etcd_at");
     let now = |part: &str| match &at {

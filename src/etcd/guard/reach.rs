@@ -10,6 +10,7 @@
 use super::cluster::{Cluster, GuardContext, Pki, flag, text};
 use super::routes::{self, CONTROLLER, HelperRoute, access};
 use crate::etcd::discovery::credentials::Credentials;
+use crate::vars::TaskScope;
 use quorate_etcd::endpoint::Scheme;
 use quorate_etcd::observe::ClusterSpec;
 use quorate_etcd::tls::ClientIdentity;
@@ -143,8 +144,7 @@ impl ClusterConnections {
         let mut members = self.spec.members.clone();
         members.retain(|it| has_answered(&it.host) && context.has_host(&it.host));
         let Some(scope) = members.first().map(|it| context.scope(&it.host)) else { return seen };
-        let password = text(&scope, "etcd_root_password").filter(|it| !it.is_empty());
-        let root = password.map(|password| EtcdLogin::new("root", Zeroizing::new(password)));
+        let root = root_login(&scope);
         if seen.is_denied && root.is_some() {
             self.try_credentials(Credentials { identity: None, login: root.clone() }, &mut seen).await;
         }
@@ -169,7 +169,8 @@ impl ClusterConnections {
         seen
     }
 
-    async fn try_credentials(&mut self, credentials: Credentials, seen: &mut Observation) {
+    /// Keeps these credentials if they get further than the present ones, with what they have seen.
+    pub(crate) async fn try_credentials(&mut self, credentials: Credentials, seen: &mut Observation) {
         if standing(seen) == Standing::Accepted {
             return;
         }
@@ -184,6 +185,12 @@ impl ClusterConnections {
             (self.access, *seen) = (access, other);
         }
     }
+}
+
+/// The login with the password in `etcd_root_password`.
+pub(crate) fn root_login(scope: &TaskScope) -> Option<EtcdLogin> {
+    let password = text(scope, "etcd_root_password").filter(|it| !it.is_empty())?;
+    Some(EtcdLogin::new("root", Zeroizing::new(password)))
 }
 
 /// How far credentials get.

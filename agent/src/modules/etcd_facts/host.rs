@@ -6,7 +6,7 @@ use super::settings::StartSettings;
 use super::{former_data_path, log_end, unit_properties};
 use crate::module::Ctx;
 use crate::modules::etcd_certificate;
-use crate::modules::etcd_survey::{access, shared};
+use crate::modules::etcd_survey::{access, local_ports, shared};
 use crate::system::pki::cert::Certificate;
 use crate::system::salvage::{self, Salvage};
 use crate::system::wal::{self, history};
@@ -70,6 +70,9 @@ pub(super) fn describe(ctx: &Ctx, found: &Found<'_>, verifies: bool) -> Dict {
         .then(|| with_salvage(&settings, &found.data.join("member"), |it| Value::from(it.describe())));
     let takes_base = salvage.is_some() && !found.data.join("member").join(salvage::BASE).exists();
     let runs = if takes_base { wal::rewrite::Entries::read(found.log).runs() } else { Vec::new() };
+    let is_alone =
+        running.is_some() && settings.get("initial-cluster").is_none_or(|list| !list.value.contains(','));
+    let local = is_alone.then(local_ports).into_iter().flatten();
     let run = |(first, last): (u64, u64)| Value::list([first as i64, last as i64].map(Value::from));
     dict! {
         "machine" => if boot.is_empty() { String::new() } else { format!("{} {}", boot.trim(), network.display()) },
@@ -82,6 +85,7 @@ pub(super) fn describe(ctx: &Ctx, found: &Found<'_>, verifies: bool) -> Dict {
         "salvage" => salvage.flatten(),
         "log_runs" => runs.into_iter().map(run).collect::<Value>(),
         "lacks_unit" => lacks_unit,
+        "local_ports" => local.map(i64::from).collect::<Value>(),
         "last_error" => last_error,
         "store" => found.data.join("member/snap/db").exists(),
         "other_directory" => other_directory(&settings, found.data).map(Value::from),
@@ -374,6 +378,7 @@ fn next_start(settings: &StartSettings, data: &Path) -> Dict {
         "expired_certificate" => first.filter(|(end, _)| *end <= now()).map(|(_, path)| path),
         "denied" => denied(settings, data).map(Value::from),
         "founds_alone" => names.len() == 1 && value("initial-cluster-state") != "existing",
+        "signs_itself" => settings.enabled("peer-auto-tls").is_some() && settings.get("peer-cert-file").is_none(),
         "members" => names.iter().map(|name| Value::from(*name)).collect::<Vec<Value>>(),
     }
 }

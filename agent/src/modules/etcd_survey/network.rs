@@ -71,6 +71,17 @@ pub(crate) fn listening_ports() -> BTreeSet<u16> {
     socket_tables().lines().filter_map(listener).map(|(_, address)| address.port()).collect()
 }
 
+/// The ports that no other host can reach.
+pub(crate) fn local_ports() -> BTreeSet<u16> {
+    let all = socket_tables();
+    let (local, open): (Vec<SocketAddr>, Vec<SocketAddr>) = all
+        .lines()
+        .filter_map(listener)
+        .map(|(_, address)| address)
+        .partition(|address| address.ip().is_loopback());
+    local.iter().map(SocketAddr::port).filter(|port| open.iter().all(|other| other.port() != *port)).collect()
+}
+
 /// The listening TCP sockets, with their processes.
 pub(super) fn listeners() -> Json {
     let mut sockets: BTreeMap<String, (SocketAddr, Option<Process>)> = socket_tables()

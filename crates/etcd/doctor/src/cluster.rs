@@ -150,6 +150,11 @@ impl Cluster {
         self.facts.hosts.get(&member.label)
     }
 
+    /// The commands that start it, or start it again, unless they would restart other programs, too.
+    pub(crate) fn start(&self, member: &Member) -> Option<Vec<String>> {
+        member.setup.start().filter(|_| self.host(member).is_none_or(|host| !host.lacks_unit))
+    }
+
     /// Whether it has no process, or one that ends again and again.
     pub(crate) fn is_down(&self, member: &Member) -> bool {
         let has_ended = member.load().is_none_or(|load| load.ended);

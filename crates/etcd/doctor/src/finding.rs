@@ -1,9 +1,14 @@
 //! A finding: cause, evidence and command.
 
+use std::collections::BTreeSet;
+
 use quorate_planner::{Advice, Cure, advise};
 use serde::{Serialize, Serializer};
 
 use crate::cluster::{Cluster, Member, Shell};
+
+/// The command that copies a file before it is edited.
+pub(crate) const COPY: &str = "cp -p --backup=numbered";
 
 /// What the user notices. The most urgent kind comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -157,6 +162,9 @@ impl Shell {
     fn script(&self, commands: &[String]) -> String {
         let mut commands = commands.to_vec();
         commands.dedup();
+        // of several edits of a file, only the first one copies it
+        let mut copies = BTreeSet::new();
+        commands.retain(|command| !command.starts_with(COPY) || copies.insert(command.clone()));
         let sudo = if self.sudo { "sudo " } else { "" };
         commands.iter().map(|command| format!("{sudo}{command}")).collect::<Vec<_>>().join(" && ")
     }

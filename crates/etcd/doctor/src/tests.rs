@@ -295,7 +295,9 @@ fn setting_is_changed_where_it_is_written() {
                 settings: Ok([].into()),
             });
         }
-        let filter = setup.set("a-b", value).unwrap()[0].replace("sed -i", "sed").replace(" FILE", "");
+        let filter = setup.set("a-b", value).unwrap()[1]
+            .replace("sed -i --follow-symlinks", "sed")
+            .replace(" FILE", "");
         let output = Command::new("sh")
             .args(["-c", &format!("printf '%s\\n' \"$0\" | {filter}"), text])
             .output()

@@ -5,7 +5,9 @@
 
 use crate::facts::Process;
 use crate::state::{Data, Host, State};
-use crate::{Advice, Cure, Facts, Hazard, Inventory, MigrateRefusal, Reason, Request, Restore, findings};
+use crate::{
+    Advice, Cure, Facts, Hazard, Inventory, MigrateRefusal, Reason, Request, Restore, findings, setting,
+};
 
 /// Something that is wrong, and what to run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -116,6 +118,7 @@ pub(crate) fn cure(
             vec![request(Some("before kubeadm join"), remove(host))]
         }
         Reason::MajorityLost { .. } => vec![sync, request(None, Request::SHOW_RECOVERY)],
+        Reason::ListensLocally(host) => Vec::from_iter(open_to_peers(state, host)),
         Reason::OldAddresses(_) => other(None, Cure::NewAddresses),
         Reason::NotFenced(_) if state.inventory.rewrites_addresses => other(None, Cure::NewAddresses),
         Reason::NotFenced(silent) => {
@@ -160,6 +163,11 @@ fn for_silence(state: &State<'_>, reason: &Reason) -> Option<Advice> {
         _ => return None,
     };
     Some(state.advice(Some(condition), Cure::Request(Request::SHOW_RECOVERY)))
+}
+
+fn open_to_peers(state: &State<'_>, host: &str) -> Option<Advice> {
+    let settings = setting::for_peers(&state.host(host)?.wanted.peer)?;
+    Some(Advice { limit: vec![host.to_owned()], ..state.advice(None, Cure::Set(settings.into())) })
 }
 
 fn diagnosis(state: &State<'_>) -> Advice {

@@ -145,12 +145,22 @@ impl State<'_> {
         {
             return Err(outage);
         }
+        let is_denied = self.facts.cluster.is_denied;
         match cure {
-            // a stop alone cures nothing
-            Cure::Request(request) => operations::plan(self.clone(), request)
-                .map(|plan| plan.steps.iter().any(|step| !matches!(step, Step::Stop(_)))),
+            Cure::Request(request) => match operations::plan(self.clone(), request)?.steps {
+                steps if is_denied && steps.iter().any(needs_root) => Err(Reason::NoLogin),
+                // a stop alone cures nothing
+                steps => Ok(steps.iter().any(|step| !matches!(step, Step::Stop(_)))),
+            },
+            Cure::Backup | Cure::Defrag(_) | Cure::FreeSpace | Cure::Client(_) if is_denied => {
+                Err(Reason::NoLogin)
+            }
             Cure::Configure(variables) => self.check_configure(variables, 1).map(|()| true),
-            Cure::Set(settings) => self.set_order(settings, &hosts).map(|order| !order.is_empty()),
+            Cure::Set(settings) => {
+                let members: Vec<String> =
+                    hosts.into_iter().filter(|host| self.entry(host).is_some()).collect();
+                self.set_order(settings, &members).map(|order| !order.is_empty())
+            }
             Cure::NewAddresses => {
                 let (mut facts, inventory) =
                     (self.facts.clone(), Inventory { rewrites_addresses: true, ..self.inventory.clone() });
@@ -201,6 +211,21 @@ impl State<'_> {
         let hosts: Vec<String> = state.hosts.iter().filter(restarts).map(Host::name).collect();
         state.configure_order(&hosts).map(drop)
     }
+}
+
+/// Whether etcd allows a step only to root, if it has users.
+fn needs_root(step: &Step) -> bool {
+    use Step::{AddLearner, ClearCorrupt, ClearNoSpace, Promote, RemoveMember, Snapshot, UpdateAddress};
+    matches!(
+        step,
+        Snapshot
+            | RemoveMember { .. }
+            | AddLearner(_)
+            | Promote(_)
+            | UpdateAddress { .. }
+            | ClearCorrupt
+            | ClearNoSpace
+    )
 }
 
 impl Advice {

@@ -39,6 +39,8 @@ pub struct ClusterFacts {
     pub members: Vec<Member>,
     /// What answers at the client URL of each host, also if the host has no member in the list.
     pub ports: BTreeMap<String, Health>,
+    /// etcd demands a login, and none is known that it accepts.
+    pub is_denied: bool,
     /// The leader.
     pub leader: Option<MemberId>,
     /// The alarm NOSPACE is raised.
@@ -213,6 +215,9 @@ pub struct HostFacts {
     /// A person has started the process, or a unit that runs other programs, too. So nothing stops and starts it alone.
     #[serde(default)]
     pub lacks_unit: bool,
+    /// If its member was set up alone: the ports at which programs listen only on a loopback address.
+    #[serde(default)]
+    pub local_ports: Vec<u16>,
     /// The settings that the next start would use.
     pub next_start: NextStart,
     /// The member that joined on this host within the last hour.
@@ -387,6 +392,9 @@ pub struct NextStart {
     pub denied: Option<Denied>,
     /// Without data, the member would create a cluster of itself alone.
     pub founds_alone: bool,
+    /// It has `peer-auto-tls`, and no certificate for peers that a CA has signed.
+    #[serde(default)]
+    pub signs_itself: bool,
     /// The names in `initial-cluster`.
     pub members: Vec<String>,
 }

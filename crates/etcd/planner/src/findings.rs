@@ -27,7 +27,10 @@ pub fn findings(facts: &Facts, inventory: &Inventory) -> Vec<Problem> {
         problems.push(Problem { reason: Box::new(reason), advice: cure.ok() });
     }
     // the cures of the others need the members that expired certificates keep out
-    problems.sort_by_key(|it| (!matches!(*it.reason, Reason::CertificatesExpired(_)), !it.reason.is_acute()));
+    problems.sort_by_key(|it| {
+        let keeps_members_out = matches!(*it.reason, Reason::ListensLocally(_));
+        (!matches!(*it.reason, Reason::CertificatesExpired(_)), !it.reason.is_acute(), !keeps_members_out)
+    });
     advice::unite(&state, &mut problems);
     problems
 }

@@ -42,7 +42,11 @@ pub(crate) fn plan(mut state: State<'_>, request: &Request) -> Result<Plan, Reas
         Request::Replace { hosts, discard_data } => state.replace(hosts, *discard_data)?,
         Request::Remove { hosts } => state.remove(hosts)?,
         Request::Restart { hosts, since } => state.restart(hosts, *since)?,
-        Request::Sync { destroy } => drop(state.sync(*destroy)?),
+        Request::Sync { destroy } => {
+            // it ends by writing the files of these hosts
+            state.hosts.iter().try_for_each(|host| state.check_has_ca(host))?;
+            state.sync(*destroy)?;
+        }
         Request::Recover { confirmed, fenced, copy } => confirm = state.recover(*confirmed, fenced, *copy)?,
         Request::Restore(restore) => confirm = state.restore(restore)?,
         Request::Upgrade { hosts, to, downgrade } => state.upgrade(hosts, *to, *downgrade)?,
@@ -164,6 +168,20 @@ impl State<'_> {
         let is_listed = |name: &String| self.hosts.iter().any(|it| it.wanted.member == *name);
         host.next_start.config_file.as_deref() == Some(CONFIGURATION)
             && !host.next_start.members.iter().all(is_listed)
+    }
+
+    /// Checks that the other members would accept the certificate that Quorate gives to a host.
+    fn check_has_ca(&self, host: &Host<'_>) -> Planned {
+        let lacks_ca = |other: &Host<'_>| {
+            other.wanted.peer.starts_with("https:")
+                && other.data == Data::Own
+                && other.facts.is_some_and(|facts| facts.next_start.signs_itself)
+        };
+        if !host.wanted.keeps_files && self.hosts.iter().any(lacks_ca) {
+            Err(Reason::SignsItself(host.name()))
+        } else {
+            Ok(())
+        }
     }
 
     pub(crate) fn check_quorum(&self) -> Planned {

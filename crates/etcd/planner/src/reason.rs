@@ -7,6 +7,7 @@ use std::fmt;
 use crate::facts::{Denied, NextStart};
 use crate::id::ClusterId;
 use crate::quorum::VoterCount;
+use crate::setting::Setting;
 use crate::{Due, MigrateRefusal, NewAddress, RestoreRefusal, Step, UpgradeRefusal};
 
 /// The reason for a refusal, or a finding. A `String` is a host, unless the variant says otherwise.
@@ -81,6 +82,8 @@ pub enum Reason {
     FoundsAlone(String),
     NoKubelet(String),
     NoUnit(String),
+    ListensLocally(String),
+    SignsItself(String),
     NotMember(String),
     NotInInventory(String),
     Moved(String),
@@ -96,6 +99,7 @@ pub enum Reason {
         size: u64,
     },
     JoinsFull(String),
+    NoLogin,
     Corrupt(Vec<String>),
     Cut(Vec<(String, String)>),
     Due(Due),
@@ -106,6 +110,7 @@ pub enum Reason {
         is_new: bool,
     },
     KeepsFiles(String),
+    NotItsUrl(Setting),
     QuotaTooSmall {
         quota: u64,
         size: u64,
@@ -259,6 +264,9 @@ impl Reason {
             self,
             Self::Hazard { .. }
                 | Self::FoundsAlone(_)
+                | Self::ListensLocally(_)
+                | Self::SignsItself(_)
+                | Self::NoLogin
                 | Self::NotMember(_)
                 | Self::NotInInventory(_)
                 | Self::Moved(_)
@@ -375,6 +383,20 @@ impl fmt::Display for Reason {
             Self::Hazard { host, hazard } => format!("if etcd on {host} started again, {hazard}"),
             Self::FoundsAlone(host) => format!(
                 "if {host} lost its data, it would create a second cluster: set initial-cluster-state to existing there"
+            ),
+            Self::ListensLocally(host) => {
+                format!("etcd on {host} listens for other members only at localhost, so none can join it")
+            }
+            Self::SignsItself(host) => format!(
+                "the members use TLS without a CA (peer-auto-tls), so they and a member that Quorate sets up would reject \
+                 each other. Set etcd up on {host} as on the others, and give it `etcd_keep: true`"
+            ),
+            Self::NoLogin => "etcd demands a login: put root's password into the variable etcd_root_password, in the \
+                              inventory or in a file for -e @FILE"
+                .to_owned(),
+            Self::NotItsUrl(Setting { name, value }) => format!(
+                "{name} can be set only for the only member of a cluster, and only to its peer URL in the inventory, \
+                 which {value} is not. For new addresses, there is `quorate recover --new-addresses`"
             ),
             Self::NoUnit(host) => format!(
                 "etcd on {host} has no systemd unit of its own, so Quorate cannot stop and start it alone. Start it from \

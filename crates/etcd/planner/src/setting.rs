@@ -1,25 +1,30 @@
 //! The settings that `quorate set` changes in the files of an imported cluster, and the order of its restarts.
 //!
-//! Only settings are listed in which members may differ for a while, and which keep URLs, data and logins as they are.
+//! Only settings are listed in which members may differ for a while, and which keep data and logins as they are. The only
+//! URLs are those at which an only member expects others.
 
 use std::fmt;
 
+use crate::endpoint::Endpoint;
 use crate::state::State;
 use crate::{Reason, Request, Step, operations};
 
 /// The setting for the size of the store.
 pub const QUOTA: &str = "quota-backend-bytes";
+const LISTENS: &str = "listen-peer-urls";
+const ADVERTISES: &str = "initial-advertise-peer-urls";
 
 #[derive(Clone, Copy)]
 enum Kind {
     Bytes,
     Number,
     Retention,
+    PeerUrl,
     OneOf(&'static [&'static str]),
 }
 
 /// Each flag of etcd, its values, and its variable in an inventory.
-const KNOWN: [(&str, Kind, Option<&str>); 12] = [
+const KNOWN: [(&str, Kind, Option<&str>); 14] = [
     (QUOTA, Kind::Bytes, Some("etcd_quota")),
     ("auto-compaction-retention", Kind::Retention, Some("etcd_compaction")),
     ("auto-compaction-mode", Kind::OneOf(&["periodic", "revision"]), Some("etcd_compaction_mode")),
@@ -32,6 +37,8 @@ const KNOWN: [(&str, Kind, Option<&str>); 12] = [
     ("max-txn-ops", Kind::Number, None),
     ("max-snapshots", Kind::Number, None),
     ("max-wals", Kind::Number, None),
+    (LISTENS, Kind::PeerUrl, None),
+    (ADVERTISES, Kind::PeerUrl, None),
 ];
 
 /// A setting with a value that etcd accepts.
@@ -39,7 +46,7 @@ const KNOWN: [(&str, Kind, Option<&str>); 12] = [
 pub struct Setting {
     /// The name of its flag.
     pub name: &'static str,
-    /// Its value, which has only letters and digits.
+    /// Its value: letters and digits, or a URL.
     pub value: String,
 }
 
@@ -87,6 +94,10 @@ impl Setting {
                     .map(|number| format!("{number}{unit}")),
                 "a time such as 24h, or a number of revisions".to_owned(),
             ),
+            Kind::PeerUrl => (
+                value.parse::<Endpoint>().ok().map(|url| url.to_string()),
+                "a URL such as http://10.0.0.1:2380".to_owned(),
+            ),
             Kind::OneOf(all) => (all.contains(&value).then(|| value.to_owned()), all.join(" or ")),
         };
         Ok(Self { name, value: valid.ok_or(format!("{name} is `{value}`: expected {expected}"))? })
@@ -104,10 +115,27 @@ impl fmt::Display for Setting {
     }
 }
 
+/// The settings with which other members reach a member at this URL. etcd does not listen at a name.
+pub(crate) fn for_peers(url: &str) -> Option<[Setting; 2]> {
+    let url: Endpoint = url.parse().ok()?;
+    let is_address = url.address().host.parse::<std::net::IpAddr>().is_ok();
+    let socket =
+        if is_address { url.clone() } else { Endpoint::new(url.scheme(), "0.0.0.0", url.address().port) };
+    Some([(LISTENS, socket), (ADVERTISES, url)].map(|(name, url)| Setting { name, value: url.to_string() }))
+}
+
 impl State<'_> {
     pub(crate) fn set_order(&self, settings: &[Setting], hosts: &[String]) -> Result<Vec<String>, Reason> {
         if hosts.is_empty() {
             return Ok(Vec::new());
+        }
+        let only =
+            self.members.first().filter(|_| self.members.len() == 1).and_then(|member| self.host_of(member));
+        let own = only.and_then(|host| for_peers(&host.wanted.peer));
+        let is_own = |setting: &Setting| own.iter().flatten().any(|it| it == setting);
+        if let Some(url) = settings.iter().find(|it| [LISTENS, ADVERTISES].contains(&it.name) && !is_own(it))
+        {
+            return Err(Reason::NotItsUrl(url.clone()));
         }
         let mut facts = self.facts.clone();
         if let Some(quota) = settings.iter().find(|setting| setting.name == QUOTA) {

@@ -102,15 +102,13 @@ pub(crate) fn members_of(
         }
         columns.insert(name, column);
     }
-    let (tls, peer_tls) = (vars.0.of_hosts(hosts, "etcd_tls")?, vars.0.of_hosts(hosts, "etcd_peer_tls")?);
     let member = |(at, host): (usize, &String)| {
-        let naming = Naming::of(host, |name| Some(text(&columns.get(name)?[at])));
-        let has_tls = tls[at].is_null() || flag(&tls[at]);
-        let peer_has_tls = if peer_tls[at].is_null() { has_tls } else { flag(&peer_tls[at]) };
+        let value = |name: &str| Some(&columns.get(name)?[at]).filter(|value| !value.is_null());
+        let naming = Naming::of(host, |name| value(name).map(text), |name| value(name).map(flag));
         Member {
             name: naming.name(cluster).unwrap_or_default(),
-            endpoint: url(has_tls, &naming.address, &naming.port.to_string()),
-            peer: url(peer_has_tls, &naming.peer_address, &naming.peer_port.to_string()),
+            endpoint: url(naming.has_tls, &naming.address, &naming.port.to_string()),
+            peer: url(naming.has_peer_tls, &naming.peer_address, &naming.peer_port.to_string()),
             address: naming.address,
         }
     };

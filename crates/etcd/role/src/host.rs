@@ -27,6 +27,8 @@ pub(crate) fn host_refusal(vars: &Vars<'_>) -> Result<String> {
     }
     let (found, seen) = (vars.read::<HostFacts>("etcd_host")?, vars.seen()?);
     let runs = seen.is_live() && seen.has_process;
+    // any other directory would be given to etcd's user
+    let may_share = (found.is_for_etcd || vars.flag("etcd_keep")?) && vars.flag("etcd_spares_strangers")?;
     let (skew, needed) =
         (found.clock.saturating_sub(vars.number("etcd_clock")?), vars.number("etcd_min_free")?);
     let problems = [
@@ -42,8 +44,12 @@ pub(crate) fn host_refusal(vars: &Vars<'_>) -> Result<String> {
         }),
         (!found.read_only.is_empty())
             .then(|| format!("cannot write to {}: the file system is read-only", found.read_only.join(" "))),
-        (!found.strangers.is_empty())
-            .then(|| format!("{data} contains files that do not belong to etcd: {}", found.strangers.join(" "))),
+        (!found.strangers.is_empty() && !may_share).then(|| {
+            format!(
+                "{data} contains files that do not belong to etcd: {}. Move them away, or choose another etcd_data",
+                found.strangers.join(" ")
+            )
+        }),
         found.taken.first().filter(|_| !runs).map(|port| {
             format!("port {} is used by another program: find it with ss -ltnp 'sport = :{port}'", found.taken.join(" "))
         }),

@@ -45,6 +45,7 @@ pub(crate) struct HostFacts {
     pub(crate) clock: i64,
     pub(crate) free: Option<i64>,
     pub(crate) strangers: Vec<String>,
+    pub(crate) is_for_etcd: bool,
     pub(crate) read_only: Vec<String>,
     pub(crate) taken: Vec<String>,
     pub(crate) trusts: String,

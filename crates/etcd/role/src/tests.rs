@@ -355,9 +355,14 @@ fn all_problems_of_a_host_are_named_at_once() {
     let found = json!({"etcd_clock": 1000, "etcd_max_skew": 60, "etcd_min_free": 2, "etcd_host": {
         "clock": 900, "free": 1 << 20, "strangers": ["photos"], "read_only": ["/etc"], "taken": ["2380"],
     }});
-    for words in ["100 s behind", "only 1 MiB", "cannot write to /etc", ": photos; and port 2380 is used"] {
+    for words in
+        ["100 s behind", "only 1 MiB", "cannot write to /etc", ": photos. Move", "; and port 2380 is used"]
+    {
         has(&compute("host_refusal", &[&found]), words);
     }
+    let in_use = json!({"etcd_host": {"strangers": ["photos"], "is_for_etcd": true}});
+    has(&compute("host_refusal", &[&in_use]), "photos");
+    assert_eq!(compute("host_refusal", &[&in_use, &json!({"etcd_spares_strangers": true})]), "");
     let running =
         compute("host_refusal", &[&found, &json!({"etcd_seen": {"verdict": "live", "has_process": true}})]);
     assert!(running.as_str().is_some_and(|it| !it.contains("MiB") && !it.contains("port")), "{running}");

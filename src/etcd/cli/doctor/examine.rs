@@ -6,11 +6,12 @@ use crate::etcd::backups::{self, FOR_REPORT};
 use crate::etcd::cli::clusters::ConfiguredCluster;
 use crate::etcd::cli::store::{self, Progress};
 use crate::etcd::clients;
+use crate::etcd::discovery::credentials::{self, Credentials};
 use crate::etcd::discovery::host::{Host, PATIENCE, Routes};
 use crate::etcd::discovery::{self, Found, Group};
 use crate::etcd::facts::{self, Patience};
 use crate::etcd::guard::cluster::GuardContext;
-use crate::etcd::guard::reach::{ClusterConnections, Fallback};
+use crate::etcd::guard::reach::{ClusterConnections, Fallback, root_login};
 use crate::etcd::inventory;
 use futures::future::join_all;
 use quorate_doctor::metrics::{Metrics, Window};
@@ -104,7 +105,7 @@ pub(super) async fn found(context: &GuardContext, group: Group, window: Duration
     let collect = async {
         let began = Instant::now();
         loop {
-            let (facts, seen) = collect(&group, &mut reach).await;
+            let (facts, seen) = collect(context, &group, &mut reach).await;
             if !facts.is_unsettled() || began.elapsed() > Duration::from_secs(4) {
                 break (facts, seen);
             }
@@ -182,8 +183,32 @@ fn describe(group: &Group) -> Inventory {
     }
 }
 
-async fn collect(group: &Group, reach: &mut ClusterConnections) -> (Facts, Observation) {
-    let seen = reach.observe_with_cuts().await;
+/// Tries what an operation would: root's password, and then what the hosts have.
+async fn log_in(
+    context: &GuardContext,
+    group: &Group,
+    reach: &mut ClusterConnections,
+    seen: &mut Observation,
+) {
+    let login = root_login(&context.scope(&group.members[0].host.name));
+    let root = login.is_some().then_some(Credentials { identity: None, login });
+    let of_hosts = join_all(group.members.iter().filter(|it| it.answers).map(credentials::of_host)).await;
+    for credentials in root.into_iter().chain(of_hosts.into_iter().flatten()) {
+        reach.try_credentials(credentials, seen).await;
+    }
+}
+
+async fn collect(
+    context: &GuardContext,
+    group: &Group,
+    reach: &mut ClusterConnections,
+) -> (Facts, Observation) {
+    let mut seen = reach.observe_with_cuts().await;
+    if seen.is_denied {
+        let cuts = std::mem::take(&mut seen.cuts);
+        Box::pin(log_in(context, group, reach, &mut seen)).await;
+        seen.cuts = cuts;
+    }
     let of = async |found: &Found| {
         let member = seen.find(&TargetMember::host(&found.label));
         let is_healthy = member

@@ -5,7 +5,7 @@ use crate::cluster::{Cluster, Member};
 use crate::finding::{Finding, Kind, word};
 use crate::survey::{Directory, Runtime};
 use crate::units::{DAY, size, span};
-use quorate_planner::{Cure, Limits};
+use quorate_planner::{Cure, Limits, Reason};
 
 /// So many revisions without a compaction show that no client compacts either.
 const LONG_HISTORY: i64 = 100_000;
@@ -22,7 +22,7 @@ pub(super) fn findings(cluster: &Cluster, limits: &Limits) -> Vec<Finding> {
         );
     }
     if cluster.members.iter().any(|it| cluster.is_healthy(it)) {
-        all.extend([compaction, backup].iter().filter_map(|rule| rule(cluster)));
+        all.extend([compaction, login, backup].iter().filter_map(|rule| rule(cluster)));
     }
     all
 }
@@ -51,7 +51,7 @@ fn abandoned_data(cluster: &Cluster, member: &Member) -> Option<Finding> {
     let is_simple = cluster.facts.cluster.members.len() == 1
         && setup.launcher.runtime == Runtime::Systemd
         && !cluster.manages(&member.label);
-    Some(match setup.set("data-dir", Some(&other.path)).zip(setup.start()).filter(|_| is_simple) {
+    Some(match setup.set("data-dir", Some(&other.path)).zip(cluster.start(member)).filter(|_| is_simple) {
         Some((edit, restart)) => finding
             .provided(format!(
                 "if clients miss their keys: it restarts with that data, and newer writes stay in {}; {otherwise}",
@@ -159,6 +159,19 @@ fn compaction(cluster: &Cluster) -> Option<Finding> {
     let mut cured = cluster.clone();
     cured.facts.cluster.no_space = false;
     Some(set_everywhere(&cured, finding, &settings))
+}
+
+fn login(cluster: &Cluster) -> Option<Finding> {
+    let finding = Finding::new(
+        Kind::Advice,
+        "no-login",
+        "its keys were not read, and the data of its members was not compared",
+    );
+    cluster
+        .facts
+        .cluster
+        .is_denied
+        .then(|| finding.provided(Reason::NoLogin.to_string()).show_status(cluster))
 }
 
 fn backup(cluster: &Cluster) -> Option<Finding> {

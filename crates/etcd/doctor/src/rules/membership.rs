@@ -293,6 +293,11 @@ fn other_problem(cluster: &Cluster, problem: &Problem) -> Option<Finding> {
         Reason::Due(Due::MixedReleases(_)) => plain(Kind::Advice, "releases"),
         Reason::Unexamined(_) => plain(Kind::Unknown, "no-ssh"),
         Reason::Cut(_) => plain(Kind::Slow, "cut"),
+        Reason::ListensLocally(_) => plain(Kind::Later, "not-listening"),
+        // no log knows more
+        Reason::NotMember(_) | Reason::NoLogin if problem.advice.is_none() => {
+            Finding::new(Kind::Later, "membership", reason.to_string()).show_status(cluster)
+        }
         _ => plain(if reason.is_acute() { Kind::Down } else { Kind::Later }, "membership"),
     })
 }

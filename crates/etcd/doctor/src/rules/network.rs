@@ -10,7 +10,7 @@ use crate::cluster::{Cluster, Member};
 use crate::finding::{Finding, Kind, word};
 use crate::firewall::Firewall;
 use crate::limits::{far_hosts, longest_round_trip};
-use crate::setup::Setup;
+use crate::setup::{Edit, Setup};
 use crate::survey::Probe;
 use crate::units::{ms, span};
 
@@ -96,7 +96,10 @@ fn cut(cluster: &Cluster, dead: &[Way<'_>]) -> Option<Finding> {
             Some(ip) => finding
                 .shown_by([format!("other members resolve it to {ip}")])
                 .provided("until DNS is repaired")
-                .run(way.from, &[format!("sed -i {} /etc/hosts", word(&format!("$a {ip} {name}")))]),
+                .run(
+                    way.from,
+                    &Edit { path: "/etc/hosts".to_owned(), script: format!("$a {ip} {name}") }.commands(),
+                ),
             None => finding.look(
                 way.from,
                 "repair DNS or /etc/hosts; to try it",

@@ -99,7 +99,8 @@ pub(super) fn obstacles(cluster: &Cluster, member: &Member) -> Vec<Finding> {
             (finding.kind, finding.cause) =
                 (Kind::Later, format!("the next start will fail: {}", finding.cause));
         }
-        let start = member.setup.start().filter(|_| starts && at + 1 == count && finding.kind != Kind::Later);
+        let start =
+            cluster.start(member).filter(|_| starts && at + 1 == count && finding.kind != Kind::Later);
         let is_operation = finding.command.iter().any(|part| part.starts_with("quorate "));
         match (obstacle.fix, obstacle.look) {
             (Some(fix), _) => finding.run(member, &[fix, start.unwrap_or_default()].concat()),
@@ -188,11 +189,19 @@ fn stopped(cluster: &Cluster, member: &Member) -> Finding {
         (Some(_), _) => new("stopped", "etcd has ended with an error, whose cause seems to be gone"),
         (None, _) => new("stopped", "etcd is not running, and its data is intact"),
     };
-    match setup.start() {
+    match cluster.start(member) {
         _ if cluster.manages(&member.label) && accepts_start(cluster, member) => {
             finding.operate(cluster, Cure::Request(Request::SYNC))
         }
         Some(start) => finding.run(member, &start),
+        None if setup.launcher.runtime == Runtime::Systemd => {
+            let purpose = "its unit runs other programs, too, so start only etcd there; to see them";
+            finding.look(
+                member,
+                purpose,
+                format!("systemctl status --no-pager {}", word(&setup.launcher.name)),
+            )
+        }
         None => {
             let data = word(&setup.data().unwrap_or_default());
             let purpose = "no unit, container or manifest starts it; to find out what did";

@@ -4,7 +4,7 @@
 //! while a voter is down or an alarm is raised. So dead members are all removed first, and healthy ones in turn.
 
 use super::Planned;
-use crate::endpoint::same_place;
+use crate::endpoint::{Endpoint, same_place};
 use crate::facts::{Definition, Member, NextStart, Process};
 use crate::state::{Data, Host, State};
 use crate::{Hazard, Reason, Removal, Step};
@@ -46,12 +46,13 @@ impl State<'_> {
                 resumed.push(host);
             } else if !entry.is_healthy() {
                 return Err(Reason::Intact { host: host.name(), is_new: discard_data });
-            } else if self.done.is_empty() && !discard_data {
-                let note = format!(
-                    "the member on {} is healthy, so it is not replaced; --discard-data replaces it all the same",
-                    host.name()
-                );
-                self.notes.push(note);
+            } else if self.done.is_empty() {
+                let why = if discard_data {
+                    "has joined within the last hour, so it is not replaced again; for that, remove it and add it"
+                } else {
+                    "is healthy, so it is not replaced; --discard-data replaces it all the same"
+                };
+                self.notes.push(format!("the member on {} {why}", host.name()));
             }
         }
         self.start(&resumed)?;
@@ -232,6 +233,7 @@ impl State<'_> {
 
     /// Checks that a new member can be configured on the host.
     fn check_new_member(&self, host: &Host<'_>) -> Planned {
+        self.check_has_ca(host)?;
         match host.definition() {
             Definition::NoKubelet => return Err(Reason::NoKubelet(host.name())),
             Definition::Missing if host.wanted.keeps_files => self.check_kept_unit(host)?,
@@ -297,6 +299,7 @@ impl State<'_> {
                 return Err(Reason::Pending { member: other.label(), learner: other.learner });
             }
             self.check_others_healthy()?;
+            self.check_peer_port()?;
             self.push(Step::AddLearner(host.name()));
         }
         if self.entry(name).is_some_and(|it| !it.served) {
@@ -310,6 +313,20 @@ impl State<'_> {
             self.push(Step::Promote(host.name()));
         }
         Ok(())
+    }
+
+    /// etcd's default is to listen for other members only at localhost, which does not matter while it is alone.
+    fn check_peer_port(&self) -> Planned {
+        let [only] = &self.members[..] else { return Ok(()) };
+        let is_closed = |host: &&Host<'_>| {
+            let url = host.wanted.peer.parse::<Endpoint>().ok().filter(|url| !url.address().is_loopback());
+            let is_local = host
+                .facts
+                .zip(url)
+                .is_some_and(|(facts, url)| facts.local_ports.contains(&url.address().port));
+            is_local && host.wanted.keeps_files
+        };
+        self.host_of(only).filter(is_closed).map_or(Ok(()), |host| Err(Reason::ListensLocally(host.name())))
     }
 
     pub(super) fn check_others_healthy(&self) -> Planned {

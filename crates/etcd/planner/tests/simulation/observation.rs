@@ -75,6 +75,7 @@ impl World {
         // each store that differs has a hash of its own
         let differing = if right.len() > 1 || wrong.is_empty() { wrong } else { [wrong, right].concat() };
         let mut cluster = quorate_etcd::facts::cluster_facts(&seen, 1000, self.corrupt.then_some(differing));
+        cluster.is_denied = self.hosts.iter().any(|host| host.demands_login);
         let strangers = self.listed().into_iter().filter(|at| self.hosts[*at].has_strange_learner);
         cluster.ports.extend(strangers.map(|at| (name(at), quorate_planner::facts::Health::Healthy)));
         let is_healthy = |host: &str| {
@@ -141,6 +142,7 @@ impl World {
             is_outdated: host.outdated && host.runs,
             last_error: None,
             lacks_unit: host.lacks_unit,
+            local_ports: Vec::from_iter(host.listens_locally.then_some(2380)),
             data: host.disk.as_ref().filter(|_| !host.other_directory).map(data),
             store: host.store_only || host.disk.is_some() && !host.other_directory,
             other_directory: elsewhere.map(|disk| OtherDirectory {
@@ -171,6 +173,7 @@ impl World {
                     data: "/data/etcd".into(),
                 }),
                 founds_alone: host.founds_alone,
+                signs_itself: host.signs_itself,
                 members: host.knows.iter().map(|at| format!("etcd-{at}")).collect(),
             },
             joined: host.joined.map(MemberId::new),

@@ -145,7 +145,7 @@ impl Operator {
         self.transcript.push(command.to_owned());
         self.world.allows_outage = command.contains("etcd_allow_outage=true");
         let words: Vec<&str> = command.split(' ').collect();
-        if ["renew", "defrag", "reboot"].contains(&words[1]) {
+        if ["renew", "defrag", "reboot", "set"].contains(&words[1]) {
             let mut hosts: Vec<String> = self.world.listed().into_iter().map(crate::raft::name).collect();
             hosts.retain(|host| command.split_once(" -l ").is_none_or(|(_, limit)| limit.contains(host)));
             return self.keep_up(&words, &hosts);

@@ -144,6 +144,12 @@ pub(crate) struct Host {
     pub(crate) is_listed_with_tls: bool,
     /// It was started from a shell.
     pub(crate) lacks_unit: bool,
+    /// Its peer port is open only at localhost.
+    pub(crate) listens_locally: bool,
+    /// It has `peer-auto-tls`.
+    pub(crate) signs_itself: bool,
+    /// Its member demands a password that nobody has given.
+    pub(crate) demands_login: bool,
     /// The hosts that its configuration names.
     pub(crate) knows: Vec<usize>,
     pub(crate) distrusts: bool,

@@ -12,11 +12,17 @@ use serde_json::json;
 type Ran = Result<(), End>;
 
 impl Operator {
-    /// Runs `renew`, `defrag` or `reboot` on these hosts.
+    /// Runs `renew`, `defrag`, `set` or `reboot` on these hosts.
     pub(crate) fn keep_up(&mut self, words: &[&str], hosts: &[String]) -> End {
         let ran = self.log_in(hosts).and_then(|()| match words[1] {
             "renew" => self.renew(words.contains(&"--ca"), hosts),
             "reboot" => self.restart_in_turn(&Upkeep::Reboot, hosts),
+            "set" => {
+                let settings = quorate_planner::setting::Setting::parse_all(words[2]).unwrap();
+                self.restart_in_turn(&Upkeep::Set(settings), hosts)?;
+                self.world.hosts.iter_mut().for_each(|host| host.listens_locally = false);
+                Ok(())
+            }
             _ => self.defragment(words, hosts),
         });
         ran.err().unwrap_or(End::Done)

@@ -1,10 +1,4 @@
 # A member that Quorate did not set up gets new data and nothing else. So it has to start with this data as it is configured.
-- name: Set up the successor of the only node of kubeadm
-  ansible.builtin.include_role:
-    name: etcd_kubeadm
-    tasks_from: rebuild
-  when: etcd_runner.has_manifest and etcd_hosts | length == 1 and not etcd_seen.process.exists
-
 - name: Read the unit, and check where the log is
   ansible.builtin.command:
     argv:

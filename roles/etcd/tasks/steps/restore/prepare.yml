@@ -1,5 +1,11 @@
 - ansible.builtin.import_tasks: ../../place.yml
 - ansible.builtin.import_tasks: ../../look.yml
+- name: Set up the successor of the only node of kubeadm
+  ansible.builtin.include_role:
+    name: etcd_kubeadm
+    tasks_from: rebuild
+  when: etcd_adopted and etcd_runner.has_manifest and etcd_hosts | length == 1 and not etcd_seen.process.exists
+
 - ansible.builtin.import_tasks: adopted.yml
   when: etcd_adopted
 - ansible.builtin.import_role:
