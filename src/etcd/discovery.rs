@@ -115,6 +115,8 @@ pub(crate) async fn from_hosts(context: &GuardContext, given: &[String]) -> Resu
             listed.unwrap_or_default().into_iter().filter(|url| !group.members.iter().any(|it| it.is_at(url)))
         {
             let host = hosts.iter().find(|(name, _)| *name == login_address(&group.members, &url));
+            // a host has one name, and that stands for the member that was found there
+            let host = host.filter(|(name, _)| group.members.iter().all(|it| it.label != *name));
             group.missing.extend(host.map(|(_, host)| (url.clone(), host.clone())));
         }
     }

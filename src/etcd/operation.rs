@@ -92,6 +92,8 @@ struct Progress {
     /// The first URL that each member advertises to clients.
     client_urls: HashMap<MemberId, String>,
     has_tried_ports: bool,
+    /// An earlier play has carried the request out.
+    is_repeated: bool,
     /// The hosts that the previewed restore would check as they are now.
     checked: Vec<String>,
     /// The notes of all plans so far.
@@ -165,8 +167,9 @@ impl Progress {
         } else {
             Plan::default()
         };
+        let is_news = !(self.is_repeated && is_untouched && plan.steps.is_empty());
         let new_notes: Vec<String> =
-            plan.notes.iter().filter(|note| !self.notes.contains(note)).cloned().collect();
+            plan.notes.iter().filter(|note| is_news && !self.notes.contains(note)).cloned().collect();
         self.notes.extend(new_notes.iter().cloned());
         let is_shown = session.args.bool("show") || plan.confirm.is_some();
         let step = self.remaining.pop().filter(|_| !is_shown);
@@ -198,7 +201,7 @@ impl Progress {
             }
             // in check mode, a later play would find the same facts, and repeat the steps
             if !is_dry || is_shown {
-                *self = Self::default();
+                *self = Self { is_repeated: !is_untouched, ..Self::default() };
             }
             return Ok(Answer { hosts: Vec::new(), file: "", report, shared });
         };

@@ -193,9 +193,11 @@ async fn query_peer(peer: Option<&Endpoint>, access: &Access) -> Option<PeerMemb
     Some(PeerMembers { members: placed(answer.members, peer), ..answer })
 }
 
-/// A member list from the host with this peer URL. The loopback URL of an only member means that host.
+/// A member list from the host with this peer URL. The loopback URL of an only member means that host, also beside
+/// voters that have never started.
 pub fn placed(mut list: Vec<ListedMember>, peer: Option<&Endpoint>) -> Vec<ListedMember> {
-    if let ([only], Some(peer)) = (list.as_mut_slice(), peer) {
+    let mut counted = list.iter_mut().filter(|member| member.started() || member.learner);
+    if let (Some(only), None, Some(peer)) = (counted.next(), counted.next(), peer) {
         place(&mut only.peer_urls, peer);
     }
     list

@@ -7,8 +7,7 @@ use serde::{Serialize, Serializer};
 
 use crate::cluster::{Cluster, Member, Shell};
 
-/// The command that copies a file before it is edited.
-pub(crate) const COPY: &str = "cp -p --backup=numbered";
+const COPY: &str = "cp -p --backup=numbered";
 
 /// What the user notices. The most urgent kind comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -168,6 +167,13 @@ impl Shell {
         let sudo = if self.sudo { "sudo " } else { "" };
         commands.iter().map(|command| format!("{sudo}{command}")).collect::<Vec<_>>().join(" && ")
     }
+}
+
+/// The command that copies a file before it is changed, and keeps earlier copies.
+pub(crate) fn keep_copy(path: &str) -> String {
+    // the kubelet would take a visible copy for a second manifest
+    let copy = path.replacen("/kubernetes/manifests/", "/kubernetes/manifests/.", 1) + ".before-fix";
+    format!("{COPY} {} {}", word(path), word(&copy))
 }
 
 fn behind(login: &str, script: String) -> String {

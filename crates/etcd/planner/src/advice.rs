@@ -3,7 +3,7 @@
 //! Each [`Reason`] has its cures in one table, best first. A request is advised only if the planner accepts it on the
 //! same facts, and has something to do for it.
 
-use crate::facts::Process;
+use crate::facts::{Health, Process};
 use crate::state::{Data, Host, State};
 use crate::{
     Advice, Cure, Facts, Hazard, Inventory, MigrateRefusal, Reason, Request, Restore, findings, setting,
@@ -64,9 +64,7 @@ pub(crate) fn cure(
         Reason::OnlyStopped(_) | Reason::Disconnected(_) if is_moved_node(state) => {
             vec![request(Some("since the node has a new address"), Request::SHOW_RECOVERY)]
         }
-        Reason::OnlyStopped(hosts) if hosts.iter().any(|host| fails_again(state, host)) => {
-            vec![diagnosis(state)]
-        }
+        Reason::OnlyStopped(hosts) if needs_diagnosis(state, hosts) => vec![diagnosis(state)],
         Reason::Stopped { host, .. } if fails_again(state, host) => vec![diagnosis(state)],
         Reason::NotCreated
         | Reason::OnlyStopped(_)
@@ -104,7 +102,7 @@ pub(crate) fn cure(
         Reason::LogMissing(host) | Reason::ForeignData { host, .. } | Reason::Clone { host, .. }
             if !state.contested =>
         {
-            let condition = Some("if that data is not needed");
+            let condition = Some(consent_to_discard(state, host));
             let removal = state
                 .entry(host)
                 .filter(|member| !member.is_healthy())
@@ -170,6 +168,18 @@ fn open_to_peers(state: &State<'_>, host: &str) -> Option<Advice> {
     Some(Advice { limit: vec![host.to_owned()], ..state.advice(None, Cure::Set(settings.into())) })
 }
 
+/// Clients that know this host write into whichever cluster serves there.
+fn consent_to_discard(state: &State<'_>, host: &str) -> &'static str {
+    let is_separate = state.host(host).is_some_and(|host| {
+        host.data == Data::Foreign && host.process == Process::Running && !host.is_unused()
+    });
+    if is_separate {
+        "if that data is not needed, since all that clients have written to that cluster is lost"
+    } else {
+        "if that data is not needed"
+    }
+}
+
 fn diagnosis(state: &State<'_>) -> Advice {
     state.advice(Some("to find the cause"), Cure::Diagnose)
 }
@@ -225,6 +235,13 @@ fn fails_again(state: &State<'_>, host: &str) -> bool {
             host.process == Process::Looping || host.facts.is_some_and(|facts| facts.last_error.is_some());
         has_failed && host.wanted.keeps_files && host.data == Data::Own && !state.has_moved(host)
     })
+}
+
+/// Whether `sync` would not start these members. If none answers, the guard cannot tell that a frozen one may stop.
+fn needs_diagnosis(state: &State<'_>, stopped: &[String]) -> bool {
+    stopped.iter().any(|host| fails_again(state, host))
+        || state.hosts.iter().any(|host| host.process == Process::Frozen)
+            && !state.facts.cluster.ports.values().any(Health::answers)
 }
 
 /// Whether the cluster is one static pod, and the inventory has another address for it.

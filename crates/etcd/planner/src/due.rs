@@ -84,8 +84,15 @@ impl Due {
 
     /// Its cures, best first.
     pub(crate) fn cures(&self, state: &State<'_>) -> Vec<Cure> {
+        let is_learner = |host: &str| state.entry(host).is_some_and(|member| member.learner);
         match self {
             Self::LittleRoom { .. } => Vec::new(),
+            // etcd does not defragment a learner, and its successor gets the leader's store
+            Self::NearQuota { host, is_mostly_free: true, .. } | Self::FreePages(host)
+                if is_learner(host) =>
+            {
+                vec![Cure::Request(Request::Replace { hosts: vec![host.clone()], discard_data: true })]
+            }
             Self::Outdated(host) if state.host(host).is_some_and(|host| host.wanted.keeps_files) => {
                 vec![Cure::Request(Request::Restart { hosts: vec![host.clone()], since: None })]
             }

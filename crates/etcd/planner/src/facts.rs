@@ -442,13 +442,26 @@ impl LogEnd {
 }
 
 impl HostFacts {
-    /// The same facts of the host with this peer URL. The loopback URL of an only member in its log means that host.
+    /// The same facts of the host with this peer URL. The loopback URL of an only member in its log means that host,
+    /// also beside voters that have never started.
     #[must_use]
     pub fn placed(mut self, peer: &Endpoint) -> Self {
-        if let Some([only]) = self.data.as_mut().map(|data| data.members.as_mut_slice()) {
+        let members = self.data.iter_mut().flat_map(|data| &mut data.members);
+        let mut members: Vec<&mut Member> = members.collect();
+        if members.len() > 1 {
+            members.retain(|member| !member.name.is_empty() || member.learner);
+        }
+        if let [only] = &mut members[..] {
             place(&mut only.peer_urls, peer);
         }
         self
+    }
+
+    /// Whether its data is that of a cluster which [nobody has used](ClusterId::is_unused).
+    pub(crate) fn is_unused(&self) -> bool {
+        let Some((data, log)) = self.data.as_ref().zip(self.log()) else { return false };
+        data.damage.is_none()
+            && data.revision.is_some_and(|revision| log.cluster.is_unused(data.members.len(), revision))
     }
 
     /// The end of the log, if it has any entry.

@@ -85,6 +85,14 @@ hex_id! {
     ClusterId
 }
 
+impl ClusterId {
+    /// Whether a cluster with so many members and this revision is what a package leaves that starts etcd when it is
+    /// installed: one member that nobody has written to. With etcd's defaults, all such clusters have the same IDs.
+    pub fn is_unused(self, members: usize, revision: i64) -> bool {
+        self == Self::new(0xcdf8_1819_4e3a_8c32) && members == 1 && revision <= 1
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -62,6 +62,10 @@ impl Host<'_> {
         self.process != Process::Stopped
     }
 
+    pub(crate) fn is_unused(&self) -> bool {
+        self.facts.is_some_and(HostFacts::is_unused)
+    }
+
     pub(crate) fn has_expired_certificate(&self) -> bool {
         self.facts.is_some_and(|it| it.next_start.expired_certificate.is_some())
     }
@@ -112,7 +116,7 @@ impl<'a> State<'a> {
         let mut copies: BTreeMap<ClusterId, usize> = BTreeMap::new();
         // clones count once
         let logs: BTreeSet<_> =
-            hosts.iter().filter_map(Host::log).map(|log| (log.cluster, log.member)).collect();
+            with_used_data(&hosts).filter_map(Host::log).map(|log| (log.cluster, log.member)).collect();
         for (cluster, _) in logs {
             *copies.entry(cluster).or_default() += 1;
         }
@@ -203,6 +207,7 @@ impl<'a> State<'a> {
                 Data::CopyOf(crate::operations::address(member))
             }
             Some(member) if entry == Some(member) => damaged(data.damage.as_ref()).unwrap_or(Data::Own),
+            Some(_) if host.is_unused() => Data::Foreign,
             Some(member) => Data::CopyOf(member.label()),
             // a cluster that was forced from this one has the same ID
             None if serves => Data::Foreign,
@@ -401,6 +406,12 @@ impl<'a> State<'a> {
     }
 }
 
+/// The hosts whose data shows which cluster is meant. Unused data counts only if there is no other.
+fn with_used_data<'h, 'a>(hosts: &'h [Host<'a>]) -> impl Iterator<Item = &'h Host<'a>> + Clone {
+    let has_other = hosts.iter().any(|host| host.log().is_some() && !host.is_unused());
+    hosts.iter().filter(move |host| !(has_other && host.is_unused()))
+}
+
 fn is_at(member: &Member, host: &Host<'_>) -> bool {
     member.peer_urls.iter().any(|url| same_place(url, &host.wanted.peer))
 }
@@ -423,7 +434,7 @@ fn assumed_member(host: &WantedHost, index: usize) -> Member {
 /// that running members return, and at last the hosts of the inventory.
 fn list_without_quorum(facts: &Facts, hosts: &[Host<'_>], cluster: Option<ClusterId>) -> Vec<Member> {
     let seen = &facts.cluster;
-    let logs = hosts.iter().filter_map(|host| Some((host.log()?, host.facts?.data.as_ref()?)));
+    let logs = with_used_data(hosts).filter_map(|host| Some((host.log()?, host.facts?.data.as_ref()?)));
     let lists = logs.filter(|(log, data)| Some(log.cluster) == cluster && !data.members.is_empty());
     let Some((_, newest)) = lists.clone().max_by_key(|(log, data)| (log.rank(), data.damage.is_none()))
     else {

@@ -328,9 +328,16 @@ fn state_arguments(group: &Group, found: &Found, window: Duration) -> Dict {
             && it.first().is_some_and(|program| program.starts_with('/'))
             && setup.property("RootDirectory").is_empty()
     });
-    // a variable that is left over has no words, unless a script sets it
-    let command =
-        command.map(|it| it.iter().filter(|word| !word.starts_with('$')).cloned().collect::<Vec<_>>());
+    // a variable that is left over has no words, unless a script sets it, possibly as the value of the flag before it
+    let command = command.map(|words| {
+        let is_variable = |at: usize| words.get(at).is_some_and(|word| word.starts_with('$'));
+        let lacks_value =
+            |at: usize| words[at].starts_with('-') && !words[at].contains('=') && is_variable(at + 1);
+        (0..words.len())
+            .filter(|at| !is_variable(*at) && !lacks_value(*at))
+            .map(|at| words[at].clone())
+            .collect::<Vec<_>>()
+    });
     let command = command.map(|it| {
         if it.iter().all(is_plain) {
             it

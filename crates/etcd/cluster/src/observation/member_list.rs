@@ -45,6 +45,8 @@ struct Answer<'a> {
     reads: bool,
     /// It completed a linearizable read, or has a leader.
     has_quorum: bool,
+    /// See [`ClusterId::is_unused`].
+    is_unused: bool,
 }
 
 struct ReturnedList<'a> {
@@ -64,7 +66,11 @@ impl<'a> Answer<'a> {
         });
         // a member waits for the quorum before it checks the user's permission
         let reads = answers.read.as_ref().err().is_none_or(crate::EtcdError::denies_access);
+        let is_unused = status
+            .zip(list.as_ref())
+            .is_some_and(|(status, list)| status.cluster.is_unused(list.entries.len(), status.revision));
         Some(Self {
+            is_unused,
             label,
             host,
             list,
@@ -141,7 +147,11 @@ pub(super) fn choose(
     let hosts = spec.members.iter().zip(probes);
     let hosts = hosts.filter_map(|(host, probe)| Answer::new(host.host.clone(), Some(host), probe));
     let found = others.iter().filter_map(|(id, probe)| Answer::new(id.to_string(), None, probe));
-    let answers: Vec<Answer<'_>> = hosts.chain(found).collect();
+    let mut answers: Vec<Answer<'_>> = hosts.chain(found).collect();
+    // it has nothing to lose, and may have the IDs of the cluster that is meant
+    if answers.iter().any(|answer| answer.list.is_some() && !answer.is_unused) {
+        answers.retain(|answer| !answer.is_unused);
+    }
     let lists = || answers.iter().filter_map(|answer| Some((answer, answer.list.as_ref()?)));
     let mut best: Option<((bool, bool, usize, u64, usize, usize), usize, usize, &ReturnedList<'_>)> = None;
     for (candidate, list) in lists() {

@@ -2,7 +2,7 @@
 
 use super::start::Obstacle;
 use crate::cluster::{Cluster, Member};
-use crate::finding::{Finding, Kind, word};
+use crate::finding::{Finding, Kind, keep_copy, word};
 use crate::setup::{TLS, is_loopback};
 use crate::survey::{Certificate, Runtime};
 use crate::units::date;
@@ -50,7 +50,9 @@ fn own_problem(cluster: &Cluster, member: &Member, certificate: &Certificate) ->
             other.path == *key || other.key.as_ref() == Some(key) && other.key_matches == Some(true)
         };
         if !member.state.certificates.iter().any(needs_file) {
-            return Some(obstacle.fixed_by(vec![format!("cp --backup {} {}", word(right), word(key))]));
+            return Some(
+                obstacle.fixed_by(vec![keep_copy(key), format!("cp {} {}", word(right), word(key))]),
+            );
         }
         let [_, name, _] =
             TLS.iter().find(|[cert, name, _]| is(cert) && setup.path(name).as_ref() == Some(key))?;
@@ -129,8 +131,13 @@ fn other_ca(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
 
 /// Commands that replace a file with the certificates on standard input, unless there are none.
 fn replace_from_input(path: &str) -> Vec<String> {
-    let (new, path) = (word(&format!("{path}.new")), word(path));
-    vec![format!("dd status=none of={new}"), format!("grep -q CERTIFICATE {new}"), format!("cp {new} {path}")]
+    let (new, copy, path) = (word(&format!("{path}.new")), keep_copy(path), word(path));
+    vec![
+        format!("dd status=none of={new}"),
+        format!("grep -q CERTIFICATE {new}"),
+        copy,
+        format!("cp {new} {path}"),
+    ]
 }
 
 /// Adds the command that renews a certificate, if there is one.

@@ -14,7 +14,9 @@ pub(super) fn findings(cluster: &Cluster, limits: &Limits) -> Vec<Finding> {
     let mut all: Vec<Finding> =
         cluster.members.iter().flat_map(|it| certificates::expiring(cluster, it, limits)).collect();
     all.extend(cluster.members.iter().filter_map(second_manifest));
-    for member in cluster.members.iter().filter(|it| cluster.is_healthy(it)) {
+    for member in
+        cluster.members.iter().filter(|it| cluster.is_healthy(it) && cluster.entry(&it.label).is_some())
+    {
         all.extend(
             [abandoned_data, after_reboot, volatile_data, small_quota]
                 .iter()
@@ -102,7 +104,7 @@ fn volatile_data(cluster: &Cluster, member: &Member) -> Option<Finding> {
 fn small_quota(cluster: &Cluster, member: &Member) -> Option<Finding> {
     let usual = cluster
         .others(member)
-        .filter(|it| cluster.is_healthy(it))
+        .filter(|it| cluster.is_healthy(it) && cluster.entry(&it.label).is_some())
         .map(Member::quota)
         .min()
         .filter(|it| *it > member.quota())?;

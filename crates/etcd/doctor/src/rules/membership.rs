@@ -173,6 +173,9 @@ fn about(host: &str, code: &'static str, cause: &str) -> Finding {
 
 /// The finding for a problem that a new member on the same host cures.
 fn needs_new_member(cluster: &Cluster, problem: &Problem) -> Option<Finding> {
+    let foreign = |host| {
+        (host, "other-cluster", "its data belongs to another cluster", Some("if that data is not needed"))
+    };
     let (host, code, cause, condition) = match &*problem.reason {
         Reason::DataLost(host) => {
             (host, "data-lost", "its data is lost, so it must not start again as the same member", None)
@@ -187,15 +190,16 @@ fn needs_new_member(cluster: &Cluster, problem: &Problem) -> Option<Finding> {
         Reason::Damaged { host, .. } => {
             (host, "data-damaged", "etcd does not start: its data is damaged", None)
         }
-        Reason::ForeignData { host, .. } => {
-            (host, "other-cluster", "its data belongs to another cluster", Some("if that data is not needed"))
-        }
+        Reason::ForeignData { host, .. } => foreign(host),
         Reason::Stopped { host, .. } if has_former_data(cluster, host) => (
             host,
             "removed",
             "it was added again, but has started as a former member: with old data, or with initial-cluster-state new",
             None,
         ),
+        Reason::NotMember(host) if cluster.member(host).is_some_and(|member| cluster.is_healthy(member)) => {
+            foreign(host)
+        }
         Reason::NotMember(host) if cluster.member(host)?.setup.stored.is_some() => (
             host,
             "removed",

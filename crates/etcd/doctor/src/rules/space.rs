@@ -6,7 +6,7 @@ use crate::cluster::{Cluster, Contents, Member, Status};
 use crate::finding::{Finding, Kind, word};
 use crate::survey::Disk;
 use crate::units::{percent, size};
-use quorate_planner::{Cure, DEFAULT_QUOTA, Defrag, Limits, larger_quota, setting};
+use quorate_planner::{Cure, DEFAULT_QUOTA, Defrag, Limits, Request, larger_quota, setting};
 
 /// etcd allocates a file of this size for its log in advance, and ends if it cannot.
 const LOG_FILE: u64 = 64_000_000;
@@ -84,7 +84,7 @@ fn free_disk(disk: &Disk, obstacle: Obstacle) -> Obstacle {
         obstacle.shown_by(format!("{} of {} are free at {}", size(disk.free), size(disk.size), disk.mount));
     let obstacle = obstacle.or_look(
         "delete files, or enlarge the disk; to see what fills it",
-        format!("du -xh -d 3 -t 100M {mount}"),
+        format!("du -axh -d 3 -t {}M {mount}", (disk.size / (20 << 20)).clamp(1, 100)),
     );
     let Some((path, bytes)) = disk.largest.as_ref().filter(|(_, bytes)| *bytes >= 2 * LOG_FILE) else {
         return obstacle;
@@ -123,6 +123,7 @@ fn store(cluster: &Cluster) -> Option<Finding> {
         |code, why: &str| Finding::new(Kind::Full, code, format!("{effect}{why}")).shown_by(evidence.clone());
     let cure =
         |compact| if has_alarm { Cure::FreeSpace } else { Cure::Defrag(Defrag { compact, ..Defrag::ALL }) };
+    let is_learner = cluster.entry(&member.label).is_some_and(|entry| entry.learner);
     let larger = cluster
         .contents
         .as_ref()
@@ -135,6 +136,13 @@ fn store(cluster: &Cluster) -> Option<Finding> {
                 "the cluster refuses writes: the store has room again, but the alarm was not cleared",
             );
             finding.shown_by(evidence.clone()).operate(cluster, Cure::FreeSpace)
+        }
+        _ if !has_alarm && is_learner && status.in_use < quota / 2 => {
+            let replace = Request::Replace { hosts: vec![member.label.clone()], discard_data: true };
+            let finding = new("free-pages", ", and most of it is free pages");
+            finding
+                .provided("since etcd does not defragment a learner")
+                .operate(cluster, Cure::Request(replace))
         }
         _ if status.in_use < quota / 2 => {
             new("free-pages", ", and most of it is free pages").operate(cluster, cure(false))

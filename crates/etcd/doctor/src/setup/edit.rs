@@ -1,7 +1,7 @@
 //! Shell commands for a member's host: they start and stop it, show its log, and change a setting where it is written.
 
 use super::Setup;
-use crate::finding::{COPY, word};
+use crate::finding::{keep_copy, word};
 use crate::survey::{File, Runtime};
 use quorate_settings::variable;
 
@@ -25,15 +25,10 @@ impl Edit {
         sed(&pairs.iter().map(command).collect::<Vec<_>>().join("\n"), path)
     }
 
-    /// They keep a copy of the file, and earlier copies. The kubelet would take a visible copy for a second manifest.
     pub(crate) fn commands(self) -> Vec<String> {
         let reload = self.path.contains("/systemd/").then(|| "systemctl daemon-reload".to_owned());
-        let copy = self.path.replacen(&format!("{MANIFESTS}/"), &format!("{MANIFESTS}/."), 1) + ".before-fix";
-        let (path, copy, script) = (word(&self.path), word(&copy), word(&self.script));
-        [format!("{COPY} {path} {copy}"), format!("sed -i --follow-symlinks {script} {path}")]
-            .into_iter()
-            .chain(reload)
-            .collect()
+        let edit = format!("sed -i --follow-symlinks {} {}", word(&self.script), word(&self.path));
+        [keep_copy(&self.path), edit].into_iter().chain(reload).collect()
     }
 }
 

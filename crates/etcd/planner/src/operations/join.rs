@@ -180,11 +180,14 @@ impl State<'_> {
     /// Checks that the host can get its member, and that what is on it may be moved aside.
     pub(super) fn check_arrival(&self, host: &Host<'_>, replaces: Replaces) -> Planned {
         let entry = self.entry(&host.wanted.name);
+        if entry.is_none() {
+            self.check_peer_port()?;
+        }
         if entry.is_none() && self.members.iter().any(|it| it.name == host.wanted.member) {
             return Err(Reason::NameTaken { host: host.name(), name: host.wanted.member.clone() });
         }
         let is_idle = !host.has_process();
-        let may_discard = replaces == Replaces::Always && (is_idle || entry.is_some());
+        let may_discard = replaces == Replaces::Always && (is_idle || entry.is_some() || host.is_unused());
         match &host.data {
             Data::Unknown => return Err(Reason::Unreachable(host.name())),
             Data::Own if !self.is_replaced(host, replaces)? => {
@@ -299,7 +302,6 @@ impl State<'_> {
                 return Err(Reason::Pending { member: other.label(), learner: other.learner });
             }
             self.check_others_healthy()?;
-            self.check_peer_port()?;
             self.push(Step::AddLearner(host.name()));
         }
         if self.entry(name).is_some_and(|it| !it.served) {

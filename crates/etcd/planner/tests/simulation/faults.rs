@@ -131,6 +131,7 @@ impl World {
             "no-ssh" => host.no_ssh = true,
             "refuse-login" => (host.hidden, host.refuses_login) = (true, true),
             "next-address" => host.has_next_address = true,
+            "thaw" => host.frozen = false,
             "heal" => {
                 (host.cut, host.hidden) = (false, false);
                 self.cuts.retain(|(one, other)| *one != at && *other != at);

@@ -165,6 +165,15 @@ impl Operator {
         if matches!(advice.cure, Cure::Restore(_)) {
             return None;
         }
+        let frozen: Vec<usize> =
+            (0..self.world.hosts.len()).filter(|at| self.world.hosts[*at].frozen).collect();
+        if advice.cure == Cure::Diagnose && !frozen.is_empty() {
+            // doctor prints one command for all of them
+            for host in frozen {
+                self.fault(&format!("thaw h{host}"));
+            }
+            return Some(End::Done);
+        }
         let end = self.complete(&advice.to_string(), None);
         match (&advice.cure, &end) {
             (_, End::Refused(_, 0)) => self.world.violations.push("the advised command is refused".into()),
@@ -225,8 +234,8 @@ impl Operator {
                 )
             );
             let commands = &mut commands[usize::from(problems.iter().any(|it| it.reason.is_acute()))];
-            // a full store, and each thing that is due, has a command of its own
-            let is_upkeep = advice.cure == Cure::FreeSpace
+            // a full store, a diagnosis, and each thing that is due, has a command of its own
+            let is_upkeep = matches!(advice.cure, Cure::FreeSpace | Cure::Diagnose)
                 || problems
                     .iter()
                     .find(|problem| problem.advice.is_some())
