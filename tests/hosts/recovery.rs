@@ -17,7 +17,6 @@ pub(crate) const CASES: &[crate::Case] = crate::cases![
     standing_learner_beside_a_dead_voter_and_a_lost_site,
     standing_learner_and_one_voter_are_left,
     learner_is_ahead_of_the_last_voter,
-    newest_write_is_in_the_log_of_one_follower,
     survivor_is_the_one_with_the_last_entry,
 ];
 
@@ -215,20 +214,6 @@ fn learner_is_ahead_of_the_last_voter() {
     site.asked = "$D";
     site.is_whole("$C $D");
     site.has("/paid/", 20);
-}
-
-/// A write is acknowledged, and the power fails everywhere: the only copy that is left does not say that it is committed.
-fn newest_write_is_in_the_log_of_one_follower() {
-    let site = Site::with_cluster(3, SAFE);
-    site.here("quorate run $A -i inventory.yml -m etcd_leader -a to=$B");
-    site.put("/paid/", 1);
-    site.here(
-        "for host in $A $B $C; do ssh $host 'systemctl kill -s KILL etcd; systemctl stop etcd' & done; wait",
-    );
-    site.on("$B $C", "rm -r /data/etcd/member");
-    site.play(RECOVER);
-    site.is_whole("$A $B $C");
-    site.has("/paid/", 1);
 }
 
 /// A member that was alone for a while has seen higher terms, and fewer entries.

@@ -32,6 +32,7 @@ ATTEMPTS = {
     "status-there": Attempt("status --host {hit}", 0, lambda world: not world.has_project),
     "replace": Attempt("replace {hit}", 0),
     "remove-another": Attempt("remove {sound}", 0, lambda world: world.has_peers),
+    "remove-both": Attempt("remove {hit} {sound}", 0, lambda world: world.can_lose_one),
     "remove-all": Attempt("play playbooks/etcd-rm.yml", 0, is_ours),
     "check": Attempt("play playbooks/etcd-check.yml", 0, is_ours, only_shows=True),
     "strict-check": Attempt("play playbooks/etcd-check.yml -e etcd_check_fail=true -e etcd_check_fsync=5", 0, is_ours),

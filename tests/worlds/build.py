@@ -6,6 +6,7 @@ from functools import partial
 import programs
 from access import ACCESS, at_each_boot
 from clients import CLIENTS, login
+from faults import FAULTS
 from forms import as_flags, plain_settings, unit
 from hosts import APP, NEIGHBOUR, PASSWORD, Site
 from lab import must, wait_for
@@ -18,6 +19,7 @@ def boot(site: Site) -> None:
     needed = grown = 0  # an operation that removes a member leaves its host for the next one
     for operation in (OPERATIONS[event.event] for event in world.events if event.event in OPERATIONS):
         needed, grown = max(needed, operation.spares and grown + operation.spares, operation.spares), grown + operation.grows
+    needed = max([needed, *(FAULTS[event.event].spares for event in world.events if event.event in FAULTS)])
     site.spares = [site.add_machine(30 + at) for at in range(needed)]
     lab.up()
     (lab.work / "ssh_config").write_text(f"IdentityFile {lab.paths['KEY']}\nUserKnownHostsFile {lab.paths['KNOWN_HOSTS']}\n")

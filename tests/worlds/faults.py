@@ -1,6 +1,7 @@
 """What goes wrong. A fault is a function of the site and the hosts that it hits."""
 
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
@@ -35,6 +36,7 @@ class Fault:
     strikes_at_restart: bool = False
     destroys_data: bool = False
     is_of_cluster: bool = False  # it belongs to no host
+    spares: int = 0  # the other hosts that it needs
 
 
 FAULTS: dict[str, Fault] = {}
@@ -109,6 +111,16 @@ def lost(site: Site, hosts: list[str]) -> None:
     # without data, a majority that starts would found an empty cluster
     if len(hosts) * 2 < len(site.hosts):
         site.run(hosts, "start")
+
+
+@fault(1, needs=lambda world: world.has_units and world.can_lose_one, has_steps=True, destroys_data=True)
+def lost_in_a_power_cut(site: Site, hosts: list[str]) -> None:
+    """All members end right after a write, and the leader is among those that lose their disk."""
+    site.make_leader(hosts[-1])
+    site.put_values()
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda host: site.run([host], "stop"), site.hosts))
+    site.run(hosts, "rm -r $DATA/member")
 
 
 @fault(1, needs=lambda world: world.origin == "quorate" and world.can_lose_one, spreads=False, has_steps=True)
@@ -299,6 +311,25 @@ def added_with_own_store(site: Site, hosts: list[str]) -> None:
 @fault(2, needs=lambda world: not world.has_peers and world.beside != "learner", has_steps=True, is_of_cluster=True)
 def added_by_mistake(site: Site, _: list[str]) -> None:
     announce(site, "https://localhost:22379")
+
+
+@fault(1, needs=lambda world: not world.has_peers and world.beside != "learner", has_steps=True, is_of_cluster=True)
+def added_on_its_own_host(site: Site, hosts: list[str]) -> None:
+    announce(site, site.peer_url(hosts[0]).rpartition(":")[0] + ":22380")
+    while_stopped(site, hosts, "true")
+
+
+def start_with_defaults(site: Site, host: str) -> None:
+    """As the package does. All such members have the same IDs."""
+    urls = f"ETCD_LISTEN_CLIENT_URLS={site.url('0.0.0.0')}\nETCD_ADVERTISE_CLIENT_URLS={site.url(host)}\n"
+    site.lab.write(host, {"/etc/default/etcd": urls})
+    site.run([host], "systemctl start etcd")
+
+
+@fault(1, needs=lambda world: world.origin in ("clients-only", "started-first"), has_steps=True, is_of_cluster=True, spares=1)
+def added_host_has_defaults(site: Site, _: list[str]) -> None:
+    start_with_defaults(site, site.spares[-1])
+    announce(site, site.peer_url(site.spares[-1]))
 
 
 @fault(1, needs=lambda world: world.origin == "yaml")

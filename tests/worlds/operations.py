@@ -1,5 +1,6 @@
 """What the owner asks Quorate for. An operation runs its command, and checks from outside that this had its effect."""
 
+import base64
 import json
 import re
 import time
@@ -9,6 +10,7 @@ from typing import Any
 
 import programs
 from authority import hand_over
+from faults import start_with_defaults
 from hosts import APP, PASSWORD, QUOTA, Site
 from lab import must, wait_for
 from person import Operator
@@ -213,6 +215,29 @@ def restore(site: Site, operator: Operator) -> None:
     site.lab.write(site.client, {f"{APP}/written": ""})
 
 
+def restore_from_host(site: Site, operator: Operator, path: str, options: str = "") -> None:
+    (site.lab.work / "their copy.db").write_bytes(base64.b64decode(site.run([site.client], f"base64 {path}")))
+    operator.request(f"restore '../their copy.db'{options}")
+    site.lab.write(site.client, {f"{APP}/written": ""})
+
+
+@operation(2, needs=lambda world: world.has_units, has_steps=True)
+def restore_of_etcdctl(site: Site, operator: Operator) -> None:
+    """All other members are down, and the owner has saved a snapshot of the first one."""
+    time.sleep(0.5)  # etcd writes its store every 100 ms
+    must(site.ask(f"snapshot save {APP}/saved.db"))
+    site.run(site.hosts[1:], "stop")
+    restore_from_host(site, operator, f"{APP}/saved.db")
+
+
+@operation(2, needs=lambda world: world.has_units, has_steps=True)
+def restore_of_store(site: Site, operator: Operator) -> None:
+    """All members are down, and the owner has only a copy of one store."""
+    time.sleep(0.5)
+    site.run(site.hosts, "stop")
+    restore_from_host(site, operator, "$DATA/member/snap/db", " --bare")
+
+
 @operation(0, needs=lambda world: world.has_units and not world.has_peers)
 def restore_beside_a_program(site: Site, operator: Operator) -> None:
     """Another program has the member's port, so the preview must not offer a command that would be refused."""
@@ -265,6 +290,19 @@ def add(site: Site, operator: Operator) -> None:
     site.hosts.append(new)
 
 
+@operation(1, needs=lambda world: can_grow(world) and world.origin in ("package", "started-first", "clients-only") and not world.has_tls, has_steps=True, spares=1, grows=1, changes=FILES_OF_CLIENTS)
+def add_host_with_defaults(site: Site, operator: Operator) -> None:
+    """The owner has installed the package there, which has started a cluster of its own in the same directory."""
+    start_with_defaults(site, site.spares[-1])
+    new = list_spare(site)
+    for _ in range(3):
+        if operator.type(operator.addressed(f"add {new}")).returncode == 0:
+            break
+        cure = re.search("quorate (set|replace) .*", operator.printed)
+        operator.obey(cure[0] + site.login + " -e @../login.yml" * site.world.has_password if cure else "")
+    site.hosts.append(new)
+
+
 @operation(0, needs=lambda world: world.has_whole_project and world.has_units and not world.has_usual_tls, spares=1)
 def add_of_another_kind(site: Site, operator: Operator) -> None:
     """A member that Quorate sets up could not talk to these."""
@@ -281,6 +319,14 @@ def remove(site: Site, operator: Operator) -> None:
     site.spares.append(old := site.hosts.pop())
     if site.world.has_project:
         edit_inventory(site, line_of(old), "")
+
+
+@operation(1, needs=lambda world: world.size == "5", has_steps=True, grows=-2, changes=FILES_OF_CLIENTS)
+def remove_two(site: Site, operator: Operator) -> None:
+    leave(site, operator, f"remove {' '.join(site.hosts[-2:])}")
+    for old in site.hosts[-2:] * site.world.has_project:
+        edit_inventory(site, line_of(old), "")
+    del site.hosts[-2:]
 
 
 @operation(1, needs=lambda world: world.has_peers, has_steps=True, grows=-1, changes=FILES_OF_CLIENTS)

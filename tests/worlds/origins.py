@@ -105,7 +105,7 @@ def yaml(site: Site) -> None:
 def short_yaml(site: Site) -> None:
     """The package's unit, with a file that says nothing about compaction."""
     def form(settings: Settings) -> Files:
-        kept = {name: value for name, value in settings.items() if not name.startswith("auto")}
+        kept = {name: value for name, value in settings.items() if not name.startswith("auto-compaction")}
         return {"/etc/default/etcd": "DAEMON_ARGS=--config-file=/etc/store.yml\n", "/etc/store.yml": as_yaml(kept)}
     by_hand(site, form)
 
@@ -122,7 +122,8 @@ def archive(site: Site) -> None:
 @origin(2, Layout("/opt/kv/data", unit="kv"))
 def script(site: Site) -> None:
     service = unit("kv", "ExecStart=/bin/sh /opt/kv/start")
-    by_hand(site, lambda settings: service | {"/opt/kv/start": f"#!/bin/sh\nexec /usr/bin/etcd {as_flags(settings)}\n"})
+    start = "#!/bin/sh\nOPS=$((2 * 128))\nexec /usr/bin/etcd --max-txn-ops $OPS"
+    by_hand(site, lambda settings: service | {"/opt/kv/start": f"{start} {as_flags(settings)}\n"})
 
 
 @origin(1, Layout("/opt/kv/data", unit="kv", pid="pidof etcd"), lambda world: world.beside != "cluster")
@@ -192,6 +193,7 @@ def kubeadm(site: Site) -> None:
 def quorate(site: Site) -> None:
     hosts = "".join(f'    "{host}": {{ etcd_seq: {at + 1}{site.peer_variable(host)} }}\n' for at, host in enumerate(site.hosts))
     settings = {"cluster": "etcd", "safeguard": True, "source": "package", "tls": site.world.has_tls, "quota": QUOTA}
+    settings |= {"sans": ["DNS:store.example"]} if site.world.clients == "patroni-alias" else {}
     variables = json.dumps({f"etcd_{name}": value for name, value in settings.items()})
     must(site.lab.shell(f"quorate init --host {site.client} && rm inventory.yml && mkdir -p $(dirname {site.inventory})"))
     (site.lab.project / site.inventory).write_text(f"etcd:\n  hosts:\n{hosts}  vars: {variables}\n")

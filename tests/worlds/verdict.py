@@ -33,6 +33,7 @@ class Trial:
         self.is_hopeless = bool(self.fault and self.fault.destroys_data and self.hit == site.hosts)
         self.act: Act | None = None
         self.is_cured = False  # by what the owner has tried
+        self.gives_up_writes = False  # those of the writer, which cannot tell which of two clusters has taken them
         self.skipped: list[str] = []
 
     def begin(self) -> None:
@@ -63,7 +64,10 @@ class Trial:
         finally:
             # harm counts more than any other ending
             if has_writer:
+                own = dict(site.confirmed)
                 stop_writer(site, is_planned=not self.fault and self.event.event != "undo")
+                if self.gives_up_writes:
+                    site.confirmed = own
             self.check_others(before)
         if not self.is_hopeless:
             self.check_writes()
@@ -116,9 +120,8 @@ class Trial:
             serves = soon(site.all_write, 15 if commands else 0)
             if serves and not commands and self.fault and not self.fault.is_quiet and not self.is_cured:
                 self.skipped.append(f"{self.event.event} has stopped no member")
-            if serves and (commands or self.is_cured):
-                self.clients_work(CLIENT_SECONDS)
-            answers = self.consult(serves and not self.is_quiet() and not self.skipped)
+            is_healthy = serves and (not commands and not self.is_cured or self.clients_work(CLIENT_SECONDS))
+            answers = self.consult(is_healthy and not self.is_quiet() and not self.skipped)
             if self.event.finds:
                 self.check_finding(answers[-1].advice, commands)
             if self.is_hopeless:
@@ -138,6 +141,7 @@ class Trial:
                 self.act = None
             elif last := cure:
                 self.operator.obey(last.command)
+                self.gives_up_writes |= "all that clients have written to that cluster is lost" in last.text
             else:
                 break
         if not soon(site.all_write, 5) or not self.clients_work(CLIENT_SECONDS):
@@ -169,7 +173,7 @@ class Trial:
 
     def check_others(self, before: witness.Picture) -> None:
         after, agreed = witness.of_others(self.site), "\n".join(self.operator.agreed)
-        asked_for = [OPERATIONS[name].changes for name in [self.event.event, *re.findall("quorate (renew|replace)", agreed)] if name in OPERATIONS]
+        asked_for = [OPERATIONS[name].changes for name in [self.event.event, *re.findall("quorate (renew|replace|add)", agreed)] if name in OPERATIONS]
         for host, name in witness.differences(before, after):
             if not before.get((host, name)) or (host, name) not in after or any(re.search(pattern, name) for pattern in asked_for):
                 continue
