@@ -194,9 +194,11 @@ async fn query_peer(peer: Option<&Endpoint>, access: &Access) -> Option<PeerMemb
 }
 
 /// A member list from the host with this peer URL. The loopback URL of an only member means that host, also beside
-/// voters that have never started.
+/// voters of other hosts that have never started.
 pub fn placed(mut list: Vec<ListedMember>, peer: Option<&Endpoint>) -> Vec<ListedMember> {
-    let mut counted = list.iter_mut().filter(|member| member.started() || member.learner);
+    let own = peer.map(Endpoint::to_string).unwrap_or_default();
+    let is_here = |member: &ListedMember| member.peer_urls.iter().any(|url| same_place(url, &own));
+    let mut counted = list.iter_mut().filter(|member| member.started() || member.learner || is_here(member));
     if let (Some(only), None, Some(peer)) = (counted.next(), counted.next(), peer) {
         place(&mut only.peer_urls, peer);
     }

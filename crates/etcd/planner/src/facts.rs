@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::Release;
-use crate::endpoint::{Endpoint, place};
+use crate::endpoint::{Endpoint, place, same_place};
 use crate::id::{ClusterId, MemberId};
 
 /// Main configuration file of the members that Quorate sets up.
@@ -443,13 +443,15 @@ impl LogEnd {
 
 impl HostFacts {
     /// The same facts of the host with this peer URL. The loopback URL of an only member in its log means that host,
-    /// also beside voters that have never started.
+    /// also beside voters of other hosts that have never started.
     #[must_use]
     pub fn placed(mut self, peer: &Endpoint) -> Self {
         let members = self.data.iter_mut().flat_map(|data| &mut data.members);
         let mut members: Vec<&mut Member> = members.collect();
         if members.len() > 1 {
-            members.retain(|member| !member.name.is_empty() || member.learner);
+            let is_here =
+                |member: &Member| member.peer_urls.iter().any(|url| same_place(url, &peer.to_string()));
+            members.retain(|member| !member.name.is_empty() || member.learner || is_here(member));
         }
         if let [only] = &mut members[..] {
             place(&mut only.peer_urls, peer);
