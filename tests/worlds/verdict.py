@@ -177,6 +177,8 @@ class Trial:
         for host, name in witness.differences(before, after):
             if not before.get((host, name)) or (host, name) not in after or any(re.search(pattern, name) for pattern in asked_for):
                 continue
+            if name.endswith(".before-fix") and before[host, name] in after.values():
+                continue  # an earlier copy has got a number
             copies = [state for (where, copy), state in after.items() if where == host and copy.startswith(f"{name}.before-")]
             # a cure may edit a file of the member that it names, if it keeps a copy
             is_cure = "quorate set" in agreed or name in agreed and not re.search("^/var|events", name)

@@ -239,6 +239,13 @@ impl Advice {
     pub(crate) fn accepted(self, state: &State<'_>) -> Result<Self, Option<Reason>> {
         let instead =
             |condition, request| state.advice(Some(condition), Cure::Request(request)).accepted(state);
+        // it would raise the alarm again, and no member can be replaced meanwhile
+        let why = "since etcd does not defragment a learner; add it again afterwards";
+        if let Some(host) = state.full_learner().filter(|_| self.cure == Cure::FreeSpace)
+            && let Ok(removal) = instead(why, Request::Remove { hosts: vec![host] })
+        {
+            return Ok(removal);
+        }
         match state.check_cure(&self.cure) {
             Ok(true) => Ok(self),
             Ok(false) => Err(None),

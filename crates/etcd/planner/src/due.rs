@@ -194,6 +194,23 @@ impl State<'_> {
         (first.runtime != Runtime::StatefulSet).then(|| self.advice(Some("current values fill it"), set))
     }
 
+    /// Whether a member's store is near its quota, or beyond it; `None` if that is unknown.
+    fn is_full(&self, member: &Member) -> Option<bool> {
+        let quota = self.host_of(member)?.facts?.next_start.quota.unwrap_or(DEFAULT_QUOTA);
+        Some(self.inventory.limits.high_use(self.facts.cluster.stores.get(&member.id)?.size, quota).is_some())
+    }
+
+    pub(crate) fn voters_have_room(&self) -> bool {
+        self.voters().all(|voter| self.is_full(voter) == Some(false))
+    }
+
+    /// The host of a learner, if only its store is full.
+    pub(crate) fn full_learner(&self) -> Option<String> {
+        let learner =
+            self.members.iter().find(|member| member.learner && self.is_full(member) == Some(true))?;
+        learner.host.clone().filter(|_| self.voters_have_room())
+    }
+
     fn due_in_store(&self, member: &Member) -> Option<Due> {
         let Store { size, in_use, quota } = *self.facts.cluster.stores.get(&member.id)?;
         // a setting below the size is not that of the process, which would have raised the alarm

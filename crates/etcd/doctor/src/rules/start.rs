@@ -121,8 +121,14 @@ pub(super) fn obstacles(cluster: &Cluster, member: &Member) -> Vec<Finding> {
 /// The members that are down for no reason that another finding names.
 pub(super) fn unexplained(cluster: &Cluster, known: &[Finding]) -> Vec<Finding> {
     let is_lost = known.iter().any(|it| ["majority-lost", "two-clusters"].contains(&it.code));
+    // a host that has no member yet, or has been purged, is not down
+    let is_vacant = |member: &Member| {
+        cluster.facts.has_quorum() && cluster.entry(&member.label).is_none() && member.setup.stored.is_none()
+    };
     let is_open = |member: &&Member| {
-        !is_lost && !known.iter().any(|it| it.kind <= Kind::Full && it.concerns(&member.label))
+        !is_lost
+            && !is_vacant(member)
+            && !known.iter().any(|it| it.kind <= Kind::Full && it.concerns(&member.label))
     };
     let mut down: Vec<&Member> =
         cluster.members.iter().filter(|it| cluster.is_down(it)).filter(is_open).collect();

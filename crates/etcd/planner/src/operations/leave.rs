@@ -45,6 +45,10 @@ impl State<'_> {
             };
             self.notes.push(format!("WARNING: {} is not purged: {kept}", host.name()));
         }
+        let had_learner = self.named(hosts).iter().any(|host| host.wanted.learner);
+        if had_learner && self.facts.cluster.no_space && self.voters_have_room() {
+            self.push_once(Step::ClearNoSpace);
+        }
         Ok(())
     }
 
