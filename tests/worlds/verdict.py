@@ -165,7 +165,8 @@ class Trial:
             if not soon(site.all_write, 45):
                 raise Ending("untrue", "all advice was followed, and a member does not survive its restart")
         for learner in site.learners[:]:
-            if any(command.startswith(f"quorate add {learner} ") for command in self.operator.agreed):
+            # one that was removed comes back as a learner
+            if re.findall(f"^quorate (add|remove) {learner} ", "\n".join(self.operator.agreed), re.MULTILINE) == ["add"]:
                 site.learners.remove(learner)
                 site.hosts.append(learner)
         if not soon(lambda: all(witness.voters(site, host) == len(site.hosts) for host in site.hosts), 10):
