@@ -96,6 +96,8 @@ struct Progress {
     is_repeated: bool,
     /// The hosts that the previewed restore would check as they are now.
     checked: Vec<String>,
+    /// The CA that it would unpack before.
+    saved_ca: String,
     /// The notes of all plans so far.
     notes: Vec<String>,
     /// The task that asked last, and its answer.
@@ -198,6 +200,7 @@ impl Progress {
                 report.push(sentence);
                 shared.insert("confirm", variables);
                 shared.insert("checks", list(&self.checked));
+                shared.insert("saved_ca", self.saved_ca.as_str());
             }
             // in check mode, a later play would find the same facts, and repeat the steps
             if !is_dry || is_shown {
@@ -317,6 +320,7 @@ impl Progress {
             .extend(base.note(&plan).into_iter().chain(files.notes.drain(..)).chain(rewrite.notes.drain(..)));
         if let Some(Step::PrepareRestore(hosts)) = plan.steps.first() {
             self.checked = hosts.iter().filter(|host| !files.are_due_on(host)).cloned().collect();
+            self.saved_ca = keys.as_ref().and_then(restore::SavedKeys::ca).unwrap_or_default();
         }
         self.remaining = plan.steps.iter().rev().cloned().collect();
         (self.facts, self.collected) = (facts, Some(Instant::now()));

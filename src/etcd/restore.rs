@@ -25,6 +25,14 @@ use std::path::{Path, PathBuf};
 pub(super) struct SavedKeys(Keys, Vec<(&'static str, PathBuf)>);
 
 impl SavedKeys {
+    /// The certificate of the CA, if the project lacks it.
+    pub(super) fn ca(&self) -> Option<String> {
+        let (_, folder) = self.1.iter().find(|(name, _)| *name == "pki")?;
+        let (_, pem) =
+            self.0.missing(&self.1).into_iter().find(|(path, _)| *path == folder.join("ca.crt"))?;
+        Some(String::from_utf8_lossy(pem).into_owned())
+    }
+
     pub(super) fn unpack(&self) -> Result<(), TaskFailure> {
         let failed = |error| {
             TaskFailure::action(format!("cannot unpack the project's keys: {error}. No host was changed"))

@@ -181,7 +181,7 @@ etcd_unchanged_test: "{{ lookup('quorate.etcd', 'unchanged_test') }}"
 
 etcd_clock: "{{ now(utc=true).timestamp() | int }}"
 etcd_distrusts: "{{ lookup('quorate.etcd', 'distrusts') }}"    # the member trusts none of the CAs on the controller
-etcd_ca_here: "{{ lookup('ansible.builtin.file', pki_dir ~ '/ca.crt', errors='ignore') | default('', true) }}"
+etcd_ca_here: "{{ etcd_saved_ca | default('') or lookup('ansible.builtin.file', pki_dir ~ '/ca.crt', errors='ignore') | default('', true) }}"
 
 # ── Its programs ────────────────────────────────────────────────────────────────────────────────────────────
 etcd_released_program: /opt/etcd/current/bin/etcd

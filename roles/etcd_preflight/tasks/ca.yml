@@ -10,7 +10,8 @@
 
 - name: Read the CA
   community.crypto.x509_certificate_info:
-    path: "{{ pki_dir }}/ca.crt"
+    path: "{{ omit if etcd_saved_ca | default('') else pki_dir ~ '/ca.crt' }}"
+    content: "{{ etcd_saved_ca | default('') or omit }}"
   register: etcd_ca_cert
   failed_when: false
 

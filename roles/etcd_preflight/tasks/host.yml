@@ -1,5 +1,17 @@
 # Checks the host and the CA. Changes nothing.
-- ansible.builtin.import_tasks: machine.yml
+- name: Read the clock, the free space and the used ports of the host
+  etcd_host_facts:
+    data: "{{ etcd_data }}"
+    ports: ["{{ etcd_port }}", "{{ etcd_peer_port }}"]
+    user: etcd
+    ca: "{{ etcd_paths.ca | first | default('/etc/etcd/ca.crt') }}"
+  register: etcd_host
+
+- name: Check the host
+  ansible.builtin.assert:
+    that: etcd_refusal.host == ''
+    fail_msg: "{{ etcd_refusal.host }}"
+    quiet: true
 
 - when: etcd_tls | bool
   block:
@@ -26,4 +38,4 @@
         tasks_from: cert_issue
         apply:
           tags: always
-      when: pki_ca_file | default('') != ''
+      when: pki_ca_file | default('') != '' and etcd_saved_ca | default('') == ''
