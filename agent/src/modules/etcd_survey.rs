@@ -10,7 +10,7 @@
 mod certificates;
 mod files;
 mod load;
-mod log;
+pub(crate) mod log;
 mod members;
 mod network;
 mod ports;

@@ -6,12 +6,12 @@ use super::settings::StartSettings;
 use super::{former_data_path, log_end, unit_properties};
 use crate::module::Ctx;
 use crate::modules::etcd_certificate;
-use crate::modules::etcd_survey::{access, local_ports, shared};
+use crate::modules::etcd_survey::{access, local_ports, log, shared};
 use crate::system::pki::cert::Certificate;
 use crate::system::salvage::{self, Salvage};
 use crate::system::wal::{self, history};
 use crate::system::{alarms, bolt, revision, users};
-use quorate_value::{Dict, Value, dict, from_json_str, str_of};
+use quorate_value::{Dict, Value, dict, str_of};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt as _;
@@ -24,8 +24,6 @@ const JOINED: &str = "/etc/etcd/joined";
 const CONFIGURATION: &str = "/etc/etcd/etcd.conf";
 /// Where the role installs an official release.
 const OFFICIAL_RELEASE: &str = "/opt/etcd/current/bin/etcd";
-/// The longest error message that is returned, in characters.
-const LONGEST_ERROR: usize = 300;
 
 /// What `etcd_facts` has found out already.
 pub(super) struct Found<'a> {
@@ -259,46 +257,16 @@ fn member_result(id: u64, member: &history::LoggedMember) -> Value {
 /// The last error that etcd has logged before it ended, unless it was stopped.
 fn last_error(ctx: &Ctx, found: &Found<'_>) -> Option<String> {
     let text = |name: &str| found.process.get(name).map(str_of).unwrap_or_default();
-    let output = |words: &[&str]| {
-        let output = ctx.run(&ctx.command(words.iter().copied()).env("LC_ALL", "C")).ok()?;
-        Some(output.stdout_text() + &output.stderr_text())
+    let (runtime, name) = (text("runtime"), text("name"));
+    let (name, has_failed) = match runtime.as_str() {
+        "systemd" => (
+            found.unit,
+            found.is_active || !unit_properties(ctx, found.unit, &["Result"])?.contains("=success"),
+        ),
+        "staticpod" => (name.as_str(), found.is_active),
+        _ => (name.as_str(), true),
     };
-    let log = match text("runtime").as_str() {
-        "systemd" => {
-            let has_failed = !unit_properties(ctx, found.unit, &["Result"])?.contains("=success");
-            (has_failed || found.is_active)
-                .then(|| output(&["journalctl", "-u", found.unit, "-n", "300", "-o", "cat", "-q"]))??
-        }
-        "staticpod" => {
-            let newest =
-                r#"tail -n 300 "$(ls -t /var/log/pods/*_etcd-*/*/*.log | head -n 1)" | cut -d ' ' -f 4-"#;
-            found.is_active.then(|| output(&["sh", "-c", newest]))??
-        }
-        program => output(&[program, "logs", "--tail", "100", &text("name")])?,
-    };
-    fatal_message(&log)
-}
-
-/// The last message of a log with which etcd has ended.
-fn fatal_message(log: &str) -> Option<String> {
-    let message = |line: &str| {
-        if let Ok(entry) = from_json_str(line) {
-            let part = |name: &str| entry.get(name).map(str_of);
-            part("level").filter(|level| ["fatal", "panic"].contains(&level.as_str()))?;
-            return Some([part("msg"), part("error")].into_iter().flatten().collect::<Vec<_>>().join(": "));
-        }
-        let is_fatal = ["panic: ", "flag provided but not defined", "the data of this member is gone"]
-            .iter()
-            .any(|start| line.starts_with(start));
-        line.split_once(" C | ").map(|(_, rest)| rest).or(is_fatal.then_some(line)).map(str::to_owned)
-    };
-    let since_last_success = log.rsplit("ready to serve client requests").next().unwrap_or(log);
-    let printable = |c: char| if c.is_control() { ' ' } else { c };
-    since_last_success
-        .lines()
-        .rev()
-        .find_map(message)
-        .map(|text| text.chars().take(LONGEST_ERROR).map(printable).collect())
+    has_failed.then(|| log::last_error(ctx, &runtime, name))?
 }
 
 fn other_directory(settings: &StartSettings, data: &Path) -> Option<Dict> {
@@ -386,15 +354,6 @@ fn next_start(settings: &StartSettings, data: &Path) -> Dict {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn last_fatal_message_is_found_in_every_format() {
-        let zap = "{\"level\":\"warn\",\"msg\":\"a\"}\n{\"level\":\"fatal\",\"msg\":\"discovery failed\",\"error\":\"port in use\"}\nexit";
-        assert_eq!(fatal_message(zap).as_deref(), Some("discovery failed: port in use"));
-        assert_eq!(fatal_message("2020-01-01 C | etcdmain: denied\n").as_deref(), Some("etcdmain: denied"));
-        assert_eq!(fatal_message("panic: bad page\n\ngoroutine 1\n").as_deref(), Some("panic: bad page"));
-        assert_eq!(fatal_message("panic: old\nready to serve client requests\n"), None);
-    }
 
     #[test]
     fn disk_that_is_not_mounted_is_found() {

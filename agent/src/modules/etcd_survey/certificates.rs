@@ -61,7 +61,7 @@ pub(super) fn describe(wanted: &Args) -> Option<Json> {
         // a file with several CAs works until the last one ends
         "not_after": if is_ca(first) { all.iter().map(|it| it.not_after).max() } else { Some(first.not_after) },
         "names": names.unwrap_or_default().iter().map(|name| name.display(Encoding::AsIs)).collect::<Vec<_>>(),
-        "for_clients": is_for_clients(first), "key_matches": matches, "key": wanted.nonempty("key"),
+        "is_ca": is_ca(first), "for_clients": is_for_clients(first), "key_matches": matches, "key": wanted.nonempty("key"),
         "found_key": found_key.map(|path| path.display().to_string()),
         "trusted": roots.map(|roots| is_signed(&all, &roots)),
         "keys": all.iter().map(|it| blake3::hash(&it.public.der).to_hex().to_string()).collect::<Vec<_>>(),

@@ -15,9 +15,30 @@ const TAIL: u64 = 1 << 20;
 /// The longest message, in characters.
 const LONGEST: usize = 300;
 
+/// The time of a line, whether etcd ended with it, and its message.
+type Line = (Option<f64>, bool, String);
+
 /// The ages of the lines count from `now`.
 pub(super) fn read(ctx: &Ctx, args: &Args, now: f64) -> Json {
-    let name = args.text("name");
+    lines(ctx, args.text("runtime"), args.text("name"), &args.strings("logs"))
+        .into_iter()
+        .map(|(time, fatal, text)| json!({"age": time.map(|time| now - time), "fatal": fatal, "text": text}))
+        .collect()
+}
+
+/// The last message with which etcd has ended, unless it has served clients since.
+pub(crate) fn last_error(ctx: &Ctx, runtime: &str, name: &str) -> Option<String> {
+    last_fatal(lines(ctx, runtime, name, &[]))
+}
+
+fn last_fatal(lines: Vec<Line>) -> Option<String> {
+    let mut since =
+        lines.into_iter().rev().take_while(|(.., text)| !text.contains("ready to serve client requests"));
+    since.find(|(_, fatal, _)| *fatal).map(|(.., text)| text.replace(char::is_control, " "))
+}
+
+/// The lines that the runtime has, and those of these files, in the order of their times.
+fn lines(ctx: &Ctx, runtime: &str, name: &str, files: &[String]) -> Vec<Line> {
     let journal = |options: &[&str]| {
         output(
             ctx,
@@ -26,7 +47,7 @@ pub(super) fn read(ctx: &Ctx, args: &Args, now: f64) -> Json {
     };
     // the old logger of etcd gives its level only to the journal
     let mut critical = String::new();
-    let mut log = match args.text("runtime") {
+    let mut log = match runtime {
         "systemd" => {
             critical = journal(&["-n", "20", "--priority", "crit"]);
             journal(&["-n", LINES])
@@ -37,7 +58,7 @@ pub(super) fn read(ctx: &Ctx, args: &Args, now: f64) -> Json {
         "staticpod" => pod_logs().iter().map(|path| tail(path)).collect(),
         _ => String::new(),
     };
-    log.extend(args.strings("logs").iter().map(|path| tail(Path::new(path))));
+    log.extend(files.iter().map(|path| tail(Path::new(path))));
     let mut lines: Vec<_> = log.lines().filter_map(parse).collect();
     for (time, _, text) in critical.lines().filter_map(parse) {
         lines.iter_mut().filter(|it| it.0 == time && it.2 == text).for_each(|it| it.1 = true);
@@ -48,9 +69,6 @@ pub(super) fn read(ctx: &Ctx, args: &Args, now: f64) -> Json {
     }
     lines.sort_by(|a, b| a.0.unwrap_or(0.0).total_cmp(&b.0.unwrap_or(0.0)));
     lines
-        .into_iter()
-        .map(|(time, fatal, text)| json!({"age": time.map(|time| now - time), "fatal": fatal, "text": text}))
-        .collect()
 }
 
 /// The logs of the last two containers of the static pod.
@@ -78,8 +96,7 @@ fn timestamp(text: &str) -> Option<f64> {
     Some(text.parse::<jiff::Timestamp>().ok()?.as_millisecond() as f64 / 1000.0)
 }
 
-/// The time of a line, whether etcd ended with it, and its message.
-fn parse(line: &str) -> Option<(Option<f64>, bool, String)> {
+fn parse(line: &str) -> Option<Line> {
     let (first, rest) = line.split_once(' ').unwrap_or((line, ""));
     let (mut time, line) = match (first.parse::<f64>(), timestamp(first)) {
         (Ok(time), _) => (Some(time), rest.split_once(": ").map_or(rest, |(_, message)| message)),
@@ -120,7 +137,7 @@ fn parse(line: &str) -> Option<(Option<f64>, bool, String)> {
     let is_noise = message.trim().is_empty()
         || line.starts_with([' ', '\t'])
         || message.contains("and used environment variable");
-    let has_keys = message.contains("key:") || message.contains("request \"");
+    let has_keys = message.replace(".key: ", "").contains("key:") || message.contains("request \"");
     (fatal && !has_keys || !(is_probe || is_noise || has_keys))
         .then(|| (time, fatal, message.chars().take(LONGEST).collect()))
 }
@@ -128,6 +145,18 @@ fn parse(line: &str) -> Option<(Option<f64>, bool, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn last_fatal_message_is_found_in_every_format() {
+        let fatal_message = |log: &str| last_fatal(log.lines().filter_map(parse).collect());
+        let zap = "{\"level\":\"warn\",\"msg\":\"a\"}\n{\"level\":\"fatal\",\"msg\":\"discovery failed\",\"error\":\"port in use\"}\nexit";
+        assert_eq!(fatal_message(zap).as_deref(), Some("discovery failed: port in use"));
+        assert_eq!(fatal_message("2020-01-01 C | etcdmain: denied\n").as_deref(), Some("etcdmain: denied"));
+        assert_eq!(fatal_message("panic: bad page\n\ngoroutine 1\n").as_deref(), Some("panic: bad page"));
+        let denied = "open /etc/etcd/server.key: permission denied";
+        assert_eq!(fatal_message(&format!("2020-01-01 C | {denied}")).as_deref(), Some(denied));
+        assert_eq!(fatal_message("panic: old\nready to serve client requests\n"), None);
+    }
 
     #[test]
     fn lines_of_all_runtimes_and_releases_get_one_form() {
