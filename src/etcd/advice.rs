@@ -1,15 +1,16 @@
-//! The planner's advice for refusals that were decided without the facts of all hosts: those of the guard, of `etcd.yml`,
-//! of a move and of a change of certificates.
+//! The planner's advice for checks and refusals that were decided without the facts of all hosts: those of the guard, of
+//! `etcd.yml`, of a move and of a change of certificates.
 
 use super::backups::Backups;
 use super::facts::{self, Patience};
-use super::{inventory, next_command};
+use super::{inventory, next_command, salvage};
+use crate::etcd::cli::doctor::contents;
 use crate::etcd::guard::cluster::{Cluster, GuardContext, inventories};
 use crate::etcd::guard::reach::ClusterConnections;
 use crate::run::actions::ActionCall;
-use quorate_etcd::{Refusal, RefusalReason};
+use quorate_etcd::{Observation, Refusal, RefusalReason};
 use quorate_planner::clients::Fault;
-use quorate_planner::{Reason, Request};
+use quorate_planner::{Facts, Inventory, Reason, Request};
 use std::time::Duration;
 
 /// The guard has waited already, and a host that is off must not delay the refusal much.
@@ -22,6 +23,27 @@ fn may_ask(context: &GuardContext) -> bool {
         && (crate::vars::shipped::are_used() || std::path::Path::new("playbooks/etcd-sync.yml").is_file())
 }
 
+/// What the planner needs to name the same cures as `status`.
+pub(crate) async fn known(
+    context: &GuardContext,
+    cluster: &Cluster,
+    reach: &mut ClusterConnections,
+    patience: Patience,
+) -> (Facts, Inventory, Observation) {
+    let (mut facts, seen) = Box::pin(facts::collect(context, cluster, reach, patience)).await;
+    salvage::consider(context, cluster, &mut facts).await;
+    facts.cluster.values = values(&facts, reach, &seen).await;
+    let inventory = Backups::of(context, cluster).complete(inventory::of(context, cluster), &facts).await;
+    (facts, inventory, seen)
+}
+
+/// The bytes that the present values need, if the store is full. Its cure depends on them.
+pub(crate) async fn values(facts: &Facts, reach: &ClusterConnections, seen: &Observation) -> Option<u64> {
+    let store = facts.cluster.stores.values().max_by_key(|it| it.size).filter(|_| facts.cluster.no_space)?;
+    let contents = tokio::time::timeout(Patience::REPORT.host, Box::pin(contents(reach, seen))).await;
+    Some(contents.ok()??.needed(store.size, store.in_use))
+}
+
 /// Why the planner would refuse a request now, with the command that leads on; `None` if it accepts the request.
 pub(crate) async fn objection(
     request: &Request,
@@ -32,8 +54,7 @@ pub(crate) async fn objection(
         return None;
     }
     let mut reach = ClusterConnections::new(context, cluster, None);
-    let (facts, _) = Box::pin(facts::collect(context, cluster, &mut reach, PATIENCE)).await;
-    let inventory = Backups::of(context, cluster).complete(inventory::of(context, cluster), &facts).await;
+    let (facts, inventory, _) = Box::pin(known(context, cluster, &mut reach, PATIENCE)).await;
     let problem = quorate_planner::plan(&facts, &inventory, request).err()?;
     Some(format!("{}{}", problem.reason, next_command(&problem, &inventories(context))))
 }
@@ -97,8 +118,8 @@ pub(crate) async fn add(
     if !is_about_state || !may_ask(context) {
         return;
     }
-    let (facts, _) = Box::pin(facts::collect(context, cluster, reach, PATIENCE)).await;
-    let problems = quorate_planner::findings(&facts, &inventory::of(context, cluster));
+    let (facts, inventory, _) = Box::pin(known(context, cluster, reach, PATIENCE)).await;
+    let problems = quorate_planner::findings(&facts, &inventory);
     let options = inventories(context);
     let advised = problems.iter().filter(|problem| problem.reason.is_acute() && problem.advice.is_some());
     for problem in advised {

@@ -110,6 +110,7 @@ fn assemble(cluster: &Cluster, seen: &Observation, hosts: &[&str], answers: &[An
         .zip(answers)
         .filter_map(|(host, answer)| Some(((*host).to_owned(), answer.as_ref().err()?.clone()?)));
     Facts {
+        is_diagnosed: false,
         cluster: quorate_etcd::facts::cluster_facts(seen, cluster.policy.max_lag, None),
         hosts: answered.collect(),
         unexamined: unexamined.collect(),

@@ -43,6 +43,7 @@ pub(crate) fn of(context: &GuardContext, cluster: &Cluster) -> Inventory {
         allow_outage: cluster.policy.allow_outage,
         allow_degraded: cluster.policy.allow_degraded,
         limits: first.as_ref().map(limits).unwrap_or_default(),
+        lacks_ca: !cluster.pki.ca.exists(),
         lacks_ca_key: !cluster.pki.ca.with_extension("key").exists()
             && first.as_ref().and_then(|scope| text(scope, "pki_ca_file")).is_none_or(|file| file.is_empty()),
         has_neighbours: super::clients::group(context, "etcd").len() > cluster.spec.members.len(),

@@ -3,8 +3,8 @@
 //! It is right if it takes a write and all its voters are healthy. Otherwise the task fails with the planner's findings,
 //! and with the command that leads on. The hosts are asked only then.
 
-use super::facts::{self, Patience};
-use super::{inventory, next_command};
+use super::facts::Patience;
+use super::{advice, next_command};
 use crate::etcd::actions::session::{EtcdSession, PAUSE};
 use crate::etcd::guard::cluster::{Cluster, GuardContext, inventories};
 use crate::etcd::guard::reach::ClusterConnections;
@@ -67,8 +67,8 @@ pub(crate) async fn diagnose(
     reach: &mut ClusterConnections,
 ) -> Option<String> {
     let patience = Patience { settle: Duration::ZERO, ..Patience::OPERATION };
-    let (facts, _) = facts::collect(context, cluster, reach, patience).await;
-    let mut problems = quorate_planner::findings(&facts, &inventory::of(context, cluster));
+    let (facts, inventory, _) = Box::pin(advice::known(context, cluster, reach, patience)).await;
+    let mut problems = quorate_planner::findings(&facts, &inventory);
     problems.retain(|problem| problem.reason.is_acute());
     let reasons: Vec<String> = problems.iter().map(|problem| problem.reason.to_string()).collect();
     let next = problems

@@ -4,9 +4,9 @@
 
 use super::cluster::differing_voters;
 use super::session::EtcdSession;
-use crate::etcd::facts::{self, Patience};
+use crate::etcd::advice;
+use crate::etcd::facts::Patience;
 use crate::etcd::guard::cluster::{GuardContext, inventories};
-use crate::etcd::inventory;
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
 use quorate_doctor::check::{Known, Measured};
@@ -20,19 +20,18 @@ pub(super) async fn check(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
             .map_err(|error| TaskFailure::action(format!("measured: {error}")))?;
     let limit = (session.args.int("compare").unwrap_or(0).max(0) as u64).saturating_mul(1 << 20);
     let context = GuardContext::of(call);
-    let (facts, seen) =
-        Box::pin(facts::collect(&context, &session.cluster, &mut session.reach, Patience::REPORT)).await;
+    let (facts, inventory, seen) =
+        Box::pin(advice::known(&context, &session.cluster, &mut session.reach, Patience::REPORT)).await;
     let mut differing = Vec::new();
     if measured.largest_store().is_some_and(|size| size < limit) {
         let ids = differing_voters(&session.reach, &seen).await.unwrap_or_default();
         differing.extend(ids.into_iter().filter_map(|id| Some(seen.find(&TargetMember::Id(id))?.label())));
     }
-    let (inventory, options) = (inventory::of(&context, &session.cluster), inventories(&context));
     let report = measured.judge(&Known {
         facts,
         inventory,
         differing,
-        options,
+        options: inventories(&context),
         now: jiff::Timestamp::now().as_second(),
     });
     let mut findings = Dict::new();

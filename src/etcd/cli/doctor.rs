@@ -9,7 +9,7 @@
 
 mod examine;
 
-pub(super) use examine::contents;
+pub(crate) use examine::contents;
 
 use super::clusters::{self, ConfiguredCluster};
 use super::{hosted, operations};

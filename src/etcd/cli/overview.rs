@@ -210,12 +210,8 @@ async fn examine(one: &mut Watched, guard: &GuardContext, settle: Duration) -> O
         host.salvage = host.salvage.or(before.and_then(|before| before.salvage));
     }
     etcd::salvage::consider(guard, &one.cluster, &mut facts).await;
-    // the cure of a full store depends on what fills it
-    let largest =
-        facts.cluster.stores.values().max_by_key(|store| store.size).filter(|_| facts.cluster.no_space);
-    if let Some(store) = largest.filter(|_| one.seen.is_none()) {
-        let contents = tokio::time::timeout(HOST_TIMEOUT, super::doctor::contents(&one.reach, &seen)).await;
-        one.values = contents.ok().flatten().map(|contents| contents.needed(store.size, store.in_use));
+    if one.seen.is_none() {
+        one.values = etcd::advice::values(&facts, &one.reach, &seen).await;
     }
     facts.cluster.values = one.values;
     one.known = (facts, one.backups.inform(inventory::of(guard, &one.cluster)));

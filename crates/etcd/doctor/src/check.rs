@@ -273,7 +273,8 @@ fn certificates(host: &Host, survey: &State, known: &Known) -> Vec<String> {
     let line = |certificate: &crate::survey::Certificate| {
         let end = host.limits.early_end(certificate.not_after, known.now)?;
         let verb = if end <= known.now { "EXPIRED" } else { "expires" };
-        Some(format!("{} {verb} on {}{}", certificate.path, date(end), known.next(Cure::Renew)))
+        let cure = if certificate.is_ca { Cure::RenewCa } else { Cure::Renew };
+        Some(format!("{} {verb} on {}{}", certificate.path, date(end), known.next(cure)))
     };
     survey.certificates.iter().filter_map(line).collect()
 }

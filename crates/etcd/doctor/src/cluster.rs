@@ -1,7 +1,7 @@
 //! All that is known about one cluster: the input of the rules.
 
 use quorate_planner::facts::{Health, HostFacts, Process};
-use quorate_planner::{Facts, Inventory};
+use quorate_planner::{Advice, Facts, Inventory, Problem};
 use serde::{Deserialize, Serialize};
 
 use crate::metrics::Window;
@@ -61,6 +61,12 @@ pub struct Project {
     pub backup_trouble: Option<(String, bool, Option<quorate_planner::Cure>)>,
     /// Those of the options that only say how to log in.
     pub login: String,
+}
+
+impl Project {
+    pub(crate) fn command(&self, advice: &Advice) -> String {
+        format!("{advice}{}", self.options)
+    }
 }
 
 /// How the user runs a command as root on a host.
@@ -130,6 +136,11 @@ pub struct Contents {
 }
 
 impl Cluster {
+    /// The planner's findings.
+    pub(crate) fn problems(&self) -> Vec<Problem> {
+        quorate_planner::findings(&self.facts, &self.inventory)
+    }
+
     pub(crate) fn member(&self, label: &str) -> Option<&Member> {
         self.members.iter().find(|it| it.label == label)
     }

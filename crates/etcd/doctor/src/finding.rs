@@ -120,7 +120,7 @@ impl Finding {
             self.condition.as_deref().into_iter().chain(advice.condition).collect();
         conditions.dedup();
         self.condition = Some(conditions.join("; ")).filter(|all| !all.is_empty());
-        self.run_here(format!("{advice}{}", cluster.project.options))
+        self.run_here(cluster.project.command(advice))
     }
 
     pub(crate) fn show_status(self, cluster: &Cluster) -> Self {

@@ -1,5 +1,6 @@
 //! Applies all rules, and puts their findings in order.
 
+mod agreement;
 mod certificates;
 mod clients;
 mod later;
@@ -19,11 +20,20 @@ pub(crate) use load::elections;
 
 /// The findings of a cluster, causes first.
 pub(crate) fn findings(cluster: &Cluster) -> Vec<Finding> {
+    let mut cluster = cluster.clone();
+    let largest = cluster.facts.cluster.stores.values().max_by_key(|store| store.size);
+    cluster.facts.cluster.values =
+        cluster.contents.as_ref().zip(largest).map(|(it, store)| it.needed(store.size, store.in_use));
+    let of_status = cluster.problems();
+    cluster.facts.is_diagnosed = true;
+    let cluster = &cluster;
     if let Some(finding) = membership::separate_stores(cluster).or_else(|| network::new_addresses(cluster)) {
         return vec![printable(finding)];
     }
     let limits = cluster.inventory.limits;
-    let mut all: Vec<Finding> = cluster.members.iter().flat_map(|it| start::obstacles(cluster, it)).collect();
+    let obstacles =
+        |member| start::obstacles(cluster, member, agreement::start(&of_status, &member.label).is_some());
+    let mut all: Vec<Finding> = cluster.members.iter().flat_map(obstacles).collect();
     all.extend(network::findings(cluster, &limits));
     all.extend(cluster.members.iter().filter_map(|it| load::finding(cluster, it)));
     all.extend(space::findings(cluster, &limits));
@@ -36,7 +46,7 @@ pub(crate) fn findings(cluster: &Cluster) -> Vec<Finding> {
     all.extend(clients::findings(cluster, &all));
     all.sort_by_key(|it| it.kind);
     let mut merged: Vec<Finding> = Vec::new();
-    for finding in all.into_iter().map(printable) {
+    for finding in all.into_iter().map(|it| agreement::same_cure(cluster, &of_status, it)) {
         match merged.iter_mut().find(|it| is_alike(it, &finding)) {
             Some(first) => {
                 add_new(&mut first.hosts, finding.hosts);
@@ -46,7 +56,8 @@ pub(crate) fn findings(cluster: &Cluster) -> Vec<Finding> {
             None => merged.push(finding),
         }
     }
-    merged
+    agreement::start_after_repairs(cluster, &of_status, &mut merged);
+    merged.into_iter().map(printable).collect()
 }
 
 /// Whether two findings can be one. Commands that change the member list are each safe only alone.

@@ -108,7 +108,12 @@ impl Setup {
         all.sort_by_key(|it| (it.pid().is_none(), !it.has_peers(), !it.is_wanted(), it.stored.is_none()));
         let mut members: Vec<Self> = Vec::new();
         for setup in all {
-            let is_another = setup.has_peers() && members.iter().all(|it| it.peer() != setup.peer());
+            // an only member needs no peers
+            let serves_alone = setup.stored.is_some()
+                && !is_loopback(&setup.client())
+                && members.iter().all(|it| it.client() != setup.client());
+            let is_another =
+                (setup.has_peers() || serves_alone) && members.iter().all(|it| it.peer() != setup.peer());
             let is_first =
                 members.iter().all(|it| it.pid().is_some() && !it.has_peers() && setup.has_peers());
             let is_used = setup.stored.is_some() || setup.is_wanted();

@@ -196,6 +196,7 @@ pub struct Certificate {
     /// Such as `IP:10.0.0.1`.
     pub names: Vec<String>,
     pub for_clients: bool,
+    pub is_ca: bool,
     /// The file that the settings name as its key.
     pub key: Option<String>,
     pub key_matches: Option<bool>,

@@ -206,7 +206,7 @@ fn database_is_never_stopped_for_etcd() {
 
 #[test]
 fn member_starts_only_with_its_own_data_and_harmless_settings() {
-    expect(&["stopped h2: ssh h2 'systemctl restart --no-block etcd'"], |it| _ = stop(it, 1));
+    expect(&["stopped h2: quorate sync --host h1"], |it| _ = stop(it, 1));
     let faults: [fn(&mut HostFacts); 4] = [
         |host| (host.data, host.store) = (None, false),
         |host| host.data.as_mut().unwrap().damage = Some("bad page".to_owned()),
@@ -230,6 +230,53 @@ fn member_starts_only_with_its_own_data_and_harmless_settings() {
             all.iter().filter(starts).all(|it| has_quorum && it.contains("member remove 2 &&")),
             "{all:#?}"
         );
+    }
+}
+
+/// The commands that the planner advises, which `status` prints, and those of doctor.
+fn cures(change: impl Fn(&mut Cluster)) -> (Vec<String>, Vec<String>) {
+    let mut cluster = healthy();
+    change(&mut cluster);
+    let of_status = cluster.problems().into_iter().filter_map(|it| it.advice).map(|it| it.to_string());
+    let command = |line: &String| line.split_once(": ").unwrap().1.replace(" --host h1", "");
+    (of_status.collect(), found(change).iter().map(command).collect())
+}
+
+#[test]
+fn status_names_the_cure_of_doctor_or_refers_to_it() {
+    let check = |of_status: &str, of_doctor: &str, change: &dyn Fn(&mut Cluster)| {
+        assert_eq!(cures(change), (vec![of_status.to_owned()], vec![of_doctor.to_owned()]));
+    };
+    let hang = |it: &mut Cluster, process| {
+        it.facts.cluster.members[0].health = Health::Silent;
+        it.facts.cluster.ports.insert("h1".to_owned(), Health::Silent);
+        it.facts.hosts.get_mut("h1").unwrap().process = process;
+        load(it).stopped = f64::from(process == Process::Frozen);
+    };
+    let deny_key = |it: &mut Cluster| {
+        it.members[1].state.access =
+            from_value(json!([{"path": "/key", "at": "/key", "problem": "denied"}])).unwrap();
+    };
+    let (sync, restart, doctor) = ("quorate sync", "quorate restart h1", "quorate doctor");
+    check(sync, sync, &|it| _ = stop(it, 1));
+    check(restart, restart, &|it| hang(it, Process::Frozen));
+    check(doctor, restart, &|it| hang(it, Process::Running));
+    check(doctor, restart, &|it| it.facts.hosts.get_mut("h1").unwrap().is_outdated = true);
+    check(sync, "ssh h2 'chown root /key && chmod u+r /key' && quorate sync", &|it| {
+        stop(it, 1);
+        deny_key(it);
+    });
+    for keeps_files in [true, false] {
+        let fail = |it: &mut Cluster| {
+            it.inventory.hosts[1].keeps_files = keeps_files;
+            stop(it, 1).last_error = Some("permission denied".to_owned());
+        };
+        check(doctor, sync, &fail);
+        let repair = "ssh h2 'chown root /key && chmod u+r /key && systemctl restart --no-block etcd'";
+        check(doctor, repair, &|it| {
+            fail(it);
+            deny_key(it);
+        });
     }
 }
 
@@ -262,6 +309,8 @@ fn text_of_a_host_stays_text() {
     let mut cluster = healthy();
     stop(&mut cluster, 0);
     cluster.members[0].setup.launcher.name = name.to_owned();
+    // no operation would start it
+    cluster.inventory.hosts.clear();
     let diagnosis = diagnose(&cluster);
     assert!(!page(std::slice::from_ref(&diagnosis), NOW).contains("<b>'"));
     let functions = "ssh() { eval \"$2\"; }; systemctl() { printf %s \"$3\"; }";

@@ -6,7 +6,8 @@
 use crate::facts::{Health, Process};
 use crate::state::{Data, Host, State};
 use crate::{
-    Advice, Cure, Facts, Hazard, Inventory, MigrateRefusal, Reason, Request, Restore, findings, setting,
+    Advice, Cure, Due, Facts, Hazard, Inventory, MigrateRefusal, Reason, Request, Restore, Runtime, findings,
+    setting,
 };
 
 /// Something that is wrong, and what to run.
@@ -64,8 +65,7 @@ pub(crate) fn cure(
         Reason::OnlyStopped(_) | Reason::Disconnected(_) if is_moved_node(state) => {
             vec![request(Some("since the node has a new address"), Request::SHOW_RECOVERY)]
         }
-        Reason::OnlyStopped(hosts) if needs_diagnosis(state, hosts) => vec![diagnosis(state)],
-        Reason::Stopped { host, .. } if fails_again(state, host) => vec![diagnosis(state)],
+        _ if needs_diagnosis(state, reason) => vec![diagnosis(state)],
         Reason::NotCreated
         | Reason::OnlyStopped(_)
         | Reason::Stopped { .. }
@@ -228,25 +228,44 @@ fn is_for_sync(state: &State<'_>) -> bool {
         && matches!(sync.accepted(state), Ok(_) | Err(Some(Reason::DataElsewhere { .. })))
 }
 
-/// Whether a member's last start has failed, and `sync` would only repeat it, since it writes none of its files.
-fn fails_again(state: &State<'_>, host: &str) -> bool {
+/// Whether a member has its data, and its last start has failed.
+fn has_failed(state: &State<'_>, host: &str) -> bool {
     state.host(host).is_some_and(|host| {
-        let has_failed =
+        let has_ended =
             host.process == Process::Looping || host.facts.is_some_and(|facts| facts.last_error.is_some());
-        has_failed && host.wanted.keeps_files && host.data == Data::Own && !state.has_moved(host)
+        has_ended && host.data == Data::Own && !state.has_moved(host)
     })
 }
 
-/// Whether `sync` would not start these members. If none answers, the guard cannot tell that a frozen one may stop.
-fn needs_diagnosis(state: &State<'_>, stopped: &[String]) -> bool {
-    stopped.iter().any(|host| fails_again(state, host))
-        || state.hosts.iter().any(|host| host.process == Process::Frozen)
-            && !state.facts.cluster.ports.values().any(Health::answers)
+/// Whether the usual cure may fail on a cause that only `doctor` sees, and for which it would name another one.
+fn needs_diagnosis(state: &State<'_>, reason: &Reason) -> bool {
+    let is_frozen = |host: &Host<'_>| host.process == Process::Frozen;
+    match reason {
+        // if no member answers, the guard cannot tell that a frozen one may stop
+        Reason::OnlyStopped(_)
+            if state.hosts.iter().any(is_frozen)
+                && !state.facts.cluster.ports.values().any(Health::answers) =>
+        {
+            true
+        }
+        // `sync` creates no cluster in the files of others
+        Reason::NotCreated => state.hosts.iter().any(|host| host.wanted.keeps_files),
+        _ if state.facts.is_diagnosed => false,
+        Reason::OnlyStopped(hosts) => hosts.iter().any(|host| has_failed(state, host)),
+        Reason::Stopped { host, .. } => has_failed(state, host),
+        // its disk may hang, or it may lack memory; and podman does not stop a paused container
+        Reason::Frozen(host) => {
+            state.host(host).is_some_and(|host| !is_frozen(host) || host.wanted.runtime == Runtime::Podman)
+        }
+        // etcd may not start with what somebody has written there
+        Reason::Due(Due::Outdated(host)) => state.host(host).is_some_and(|host| host.wanted.keeps_files),
+        _ => false,
+    }
 }
 
 /// Whether the cluster is one static pod, and the inventory has another address for it.
 fn is_moved_node(state: &State<'_>) -> bool {
-    matches!(&state.hosts[..], [only] if only.wanted.runtime == crate::Runtime::StaticPod && state.has_moved(only))
+    matches!(&state.hosts[..], [only] if only.wanted.runtime == Runtime::StaticPod && state.has_moved(only))
 }
 
 /// The refused restore, or else a recovery, with the confirmation that these hosts are off.

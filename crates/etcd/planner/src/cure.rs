@@ -2,8 +2,9 @@
 
 use std::fmt;
 
+use crate::facts::HostFacts;
 use crate::setting::Setting;
-use crate::state::{Host, State};
+use crate::state::{Data, Host, State};
 use crate::{Defrag, Facts, Inventory, Reason, Request, Runtime, Step, operations};
 
 /// A command.
@@ -147,10 +148,15 @@ impl State<'_> {
         }
         let is_denied = self.facts.cluster.is_denied;
         match cure {
+            _ if self.lacks_keys_for(cure) => Ok(false),
             Cure::Request(request) => match operations::plan(self.clone(), request)?.steps {
                 steps if is_denied && steps.iter().any(needs_root) => Err(Reason::NoLogin),
-                // a stop alone cures nothing
-                steps => Ok(steps.iter().any(|step| !matches!(step, Step::Stop(_)))),
+                steps if steps.iter().any(|step| !matches!(step, Step::Stop(_))) => Ok(true),
+                // a stop alone cures nothing, and `sync` has a reason why it ends there
+                _ => match request {
+                    Request::Sync { destroy } => self.clone().sync(*destroy)?.map_or(Ok(false), Err),
+                    _ => Ok(false),
+                },
             },
             Cure::Backup | Cure::Defrag(_) | Cure::FreeSpace | Cure::Client(_) if is_denied => {
                 Err(Reason::NoLogin)
@@ -190,6 +196,25 @@ impl State<'_> {
             Cure::RenewExpiring | Cure::Schedule(_) => self.check_machines().map(|()| true),
             // both only show
             Cure::Restore(_) | Cure::Diagnose => Ok(true),
+        }
+    }
+
+    /// Whether the command would issue certificates, and the project lacks the CA that the members trust.
+    fn lacks_keys_for(&self, cure: &Cure) -> bool {
+        use Request::{Add, Replace, Sync};
+        let mut own = self
+            .hosts
+            .iter()
+            .filter(|it| it.data == Data::Own && !it.wanted.keeps_files)
+            .filter_map(|it| it.facts);
+        let lacks_ca = |host: &HostFacts| self.inventory.lacks_ca && !host.next_start.certified.is_empty();
+        match cure {
+            Cure::Request(Sync { .. }) | Cure::Configure(_) | Cure::Renew => {
+                own.any(|host| host.distrusts || lacks_ca(host))
+            }
+            // only the new member gets one
+            Cure::Request(Add { .. } | Replace { .. }) => own.any(lacks_ca),
+            _ => false,
         }
     }
 

@@ -196,8 +196,14 @@ impl State<'_> {
 
     /// Whether a member's store is near its quota, or beyond it; `None` if that is unknown.
     fn is_full(&self, member: &Member) -> Option<bool> {
-        let quota = self.host_of(member)?.facts?.next_start.quota.unwrap_or(DEFAULT_QUOTA);
-        Some(self.inventory.limits.high_use(self.facts.cluster.stores.get(&member.id)?.size, quota).is_some())
+        let size = self.facts.cluster.stores.get(&member.id)?.size;
+        Some(self.inventory.limits.high_use(size, self.quota_of(member)?).is_some())
+    }
+
+    /// The quota that a member reports, or else that of its settings.
+    fn quota_of(&self, member: &Member) -> Option<u64> {
+        let reported = self.facts.cluster.stores.get(&member.id)?.quota.filter(|quota| *quota > 0);
+        reported.or_else(|| Some(self.host_of(member)?.facts?.next_start.quota.unwrap_or(DEFAULT_QUOTA)))
     }
 
     pub(crate) fn voters_have_room(&self) -> bool {
@@ -212,13 +218,10 @@ impl State<'_> {
     }
 
     fn due_in_store(&self, member: &Member) -> Option<Due> {
-        let Store { size, in_use, quota } = *self.facts.cluster.stores.get(&member.id)?;
+        let Store { size, in_use, quota: reported } = *self.facts.cluster.stores.get(&member.id)?;
         // a setting below the size is not that of the process, which would have raised the alarm
-        let set = || {
-            let facts = self.host_of(member)?.facts?;
-            Some(facts.next_start.quota.unwrap_or(DEFAULT_QUOTA)).filter(|quota| *quota >= size)
-        };
-        let near = quota.filter(|quota| *quota > 0).or_else(set).and_then(|quota| {
+        let quota = self.quota_of(member).filter(|quota| *quota >= size || reported == Some(*quota));
+        let near = quota.and_then(|quota| {
             let percent = self.inventory.limits.high_use(size, quota)?;
             Some(Due::NearQuota { host: member.label(), percent, is_mostly_free: in_use < quota / 2 })
         });

@@ -24,6 +24,8 @@ pub struct Facts {
     pub hosts: BTreeMap<String, HostFacts>,
     /// Those of the missing hosts that are not off, each with the reason why it could not be examined.
     pub unexamined: BTreeMap<String, String>,
+    /// `quorate doctor` has looked for the causes that these facts do not show, so no advice refers to it for them.
+    pub is_diagnosed: bool,
 }
 
 /// The answers of the members.
@@ -412,6 +414,19 @@ pub struct Denied {
     pub data: String,
 }
 
+impl Denied {
+    /// The commands that give the member its data, and leave other files there alone. `word` quotes for a shell.
+    pub fn repair(&self, word: fn(&str) -> String) -> Vec<String> {
+        let (user, member) = (word(&self.user), word(&format!("{}/member", self.data)));
+        let mut commands = vec![format!("chown -R {user}: {member}"), format!("chmod -R u+rwX {member}")];
+        if self.path == self.data {
+            let data = word(&self.data);
+            commands.extend([format!("chown {user}: {data}"), format!("chmod u+rwx {data}")]);
+        }
+        commands
+    }
+}
+
 /// The member and cluster that a write-ahead log belongs to, and its last entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogEnd {
@@ -485,12 +500,18 @@ impl ClusterFacts {
 }
 
 impl Facts {
-    /// The index of a host's store, if no log reaches it. Its member reads, but skips new writes until then.
+    /// The index of a host's store, if no log that it can get reaches it. Its member reads, but skips new writes until then.
     pub fn skips_until(&self, host: &str) -> Option<u64> {
         let own = self.hosts.get(host)?;
         let is_of_cluster = |log: &LogEnd| own.log().is_none_or(|own| own.cluster == log.cluster);
         let logs = self.hosts.values().filter_map(HostFacts::log).filter(is_of_cluster);
-        own.store_ahead.filter(|applied| logs.clone().all(|log| log.index < *applied))
+        // a majority with short logs can elect one of its own, and then a longer log is of no use
+        let leader =
+            logs.clone().find(|log| Some(log.member) == self.cluster.leader && self.cluster.commits());
+        own.store_ahead.filter(|applied| match leader {
+            Some(log) => log.index < *applied,
+            None => logs.clone().all(|log| log.index < *applied),
+        })
     }
 
     /// Whether a quorum serves clients. Reads do not show that, if too many voters skip writes.

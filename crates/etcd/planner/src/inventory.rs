@@ -24,6 +24,8 @@ pub struct Inventory {
     pub limits: crate::Limits,
     /// The controller cannot sign certificates with the cluster's CA.
     pub lacks_ca_key: bool,
+    /// It does not even have the CA's certificate, as in a fresh clone.
+    pub lacks_ca: bool,
     /// The inventory has other clusters, too.
     pub has_neighbours: bool,
     /// The newest snapshot of the cluster as a word of a command, unless the cluster was purged on purpose.

@@ -224,11 +224,10 @@ impl fmt::Display for Hazard {
                 mib(*size)
             ),
             Self::Expired(file) => write!(f, "the other members would reject it: {file} has expired"),
-            Self::Denied(Denied { path, rights, user, data }) => write!(
+            Self::Denied(denied @ Denied { path, rights, user, .. }) => write!(
                 f,
-                "it would end at once: {path} has the {rights}, so the user {user} cannot write it. Run there: \
-                 chown -R {user}: {data}/member && chmod -R u+rwX {data}/member{}",
-                if path == data { format!(" && chown {user}: {data}") } else { String::new() }
+                "it would end at once: {path} has the {rights}, so the user {user} cannot write it. Run there: {}",
+                denied.repair(str::to_owned).join(" && ")
             ),
         }
     }

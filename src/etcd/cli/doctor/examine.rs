@@ -262,10 +262,7 @@ async fn complete(mut cluster: Cluster, reach: &ClusterConnections, seen: &Obser
 }
 
 /// What fills the store, from a snapshot.
-pub(in crate::etcd::cli) async fn contents(
-    reach: &ClusterConnections,
-    seen: &Observation,
-) -> Option<Contents> {
+pub(crate) async fn contents(reach: &ClusterConnections, seen: &Observation) -> Option<Contents> {
     let sender = Sender::all(reach, seen, None).await.ok()?.swap_remove(0);
     let (database, _) = store::download(&sender).await.ok()?;
     let progress = Progress::new("reading the keys");

@@ -17,7 +17,7 @@ pub(super) const CHANGES_MEMBERS: [&str; 7] =
 
 pub(super) fn findings(cluster: &Cluster, known: &[Finding]) -> Vec<Finding> {
     let mut all: Vec<Finding> = Vec::new();
-    for problem in quorate_planner::findings(&cluster.facts, &cluster.inventory) {
+    for problem in cluster.problems() {
         let acute: Vec<&Finding> = known.iter().chain(&all).filter(|it| is_acute(it)).collect();
         // a restart would fail on what another rule has found
         let is_blocked = matches!(&*problem.reason, Reason::Due(Due::Outdated(host)) if known.iter().any(|it| it.concerns(host)));
@@ -230,6 +230,11 @@ fn other_problem(cluster: &Cluster, problem: &Problem) -> Option<Finding> {
     let plain = |kind, code| advised(cluster, problem, Finding::new(kind, code, reason.to_string()));
     let data = cluster.members.iter().map(|it| format!("{}: {}", it.label, data_evidence(cluster, it)));
     Some(match reason {
+        // a recovery may have left it out, and then it must stay off
+        Reason::Unreachable(host) if cluster.facts.has_quorum() && cluster.entry(host).is_none() => {
+            Finding { kind: Kind::Later, ..about(host, "host-down", &reason.to_string()) }
+                .show_status(cluster)
+        }
         Reason::Unreachable(host) => host_down(
             cluster,
             problem,

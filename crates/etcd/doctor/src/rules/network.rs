@@ -164,7 +164,7 @@ pub(super) fn new_addresses(cluster: &Cluster) -> Option<Finding> {
         let condition = "give the hosts their old addresses again, or put the new ones into the inventory";
         return Some(finding.provided(condition).show_status(cluster));
     }
-    let problems = quorate_planner::findings(&cluster.facts, &cluster.inventory);
+    let problems = cluster.problems();
     let is_stale = problems.iter().any(|problem| matches!(*problem.reason, Reason::OldAddresses(_)));
     let first =
         problems.iter().find(|problem| problem.advice.is_some()).filter(|_| is_stale || !moved.is_empty())?;

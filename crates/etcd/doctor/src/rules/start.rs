@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use quorate_planner::facts::{Health, Process};
-use quorate_planner::{Cure, Hazard, Request, Step, endpoint::Endpoint};
+use quorate_planner::{Cure, Hazard, endpoint::Endpoint};
 
-use super::{certificates, describe, is_acute, space};
+use super::{agreement, certificates, describe, is_acute, space};
 use crate::cluster::{Cluster, Member};
 use crate::finding::{Finding, Kind, word};
 use crate::setup::{TLS, is_loopback, urls};
@@ -78,7 +78,8 @@ const RULES: [Rule; 18] = [
 /// Parts of errors whose causes the rules would find if they still existed.
 const CHECKED: [&str; 5] = ["permission denied", "no space", "bind:", "no such file", "read-only"];
 
-pub(super) fn obstacles(cluster: &Cluster, member: &Member) -> Vec<Finding> {
+/// If an operation `is_advised` for the member's start, their cures leave that out.
+pub(super) fn obstacles(cluster: &Cluster, member: &Member, is_advised: bool) -> Vec<Finding> {
     let all: Vec<Obstacle> = RULES.iter().filter_map(|rule| rule(cluster, member)).collect();
     let (is_down, is_healthy) = (cluster.is_down(member), cluster.is_healthy(member));
     // a member that only rejects clients still votes
@@ -87,6 +88,7 @@ pub(super) fn obstacles(cluster: &Cluster, member: &Member) -> Vec<Finding> {
     let brings_data = all.iter().any(|it| ["unmounted", "other-directory"].contains(&it.finding.code));
     let has_fixes = all.iter().all(|it| it.fix.is_some() || it.finding.cures);
     let starts = (is_down || may_restart) && has_fixes && (brings_data || has_usable_data(cluster, member));
+    let starts = starts && !is_advised;
     let count = all.len();
     let finish = |(at, obstacle): (usize, Obstacle)| {
         let mut finding = obstacle.finding.on(member);
@@ -192,13 +194,18 @@ fn stopped(cluster: &Cluster, member: &Member) -> Finding {
         (_, Runtime::StaticPod) if !setup.launcher.name.contains("/manifests/") => {
             new("stopped", &format!("etcd is not running: its manifest was moved to {}", setup.launcher.name))
         }
+        _ if setup.stored.is_none() && cluster.facts.cluster.members.is_empty() => {
+            new("stopped", "etcd is not running, and no host has data").provided(
+                "if a new, empty cluster is wanted; otherwise restore a snapshot with `quorate restore`",
+            )
+        }
         (Some(_), _) => new("stopped", "etcd has ended with an error, whose cause seems to be gone"),
         (None, _) => new("stopped", "etcd is not running, and its data is intact"),
     };
+    if let Some(advice) = agreement::start(&cluster.problems(), &member.label) {
+        return finding.follow(cluster, advice);
+    }
     match cluster.start(member) {
-        _ if cluster.manages(&member.label) && accepts_start(cluster, member) => {
-            finding.operate(cluster, Cure::Request(Request::SYNC))
-        }
         Some(start) => finding.run(member, &start),
         None if setup.launcher.runtime == Runtime::Systemd => {
             let purpose = "its unit runs other programs, too, so start only etcd there; to see them";
@@ -214,15 +221,6 @@ fn stopped(cluster: &Cluster, member: &Member) -> Finding {
             finding.look(member, purpose, format!("grep -rlsF -e {data} /etc /opt /root /usr/local"))
         }
     }
-}
-
-/// Whether `quorate sync` would start the member, and change no membership.
-fn accepts_start(cluster: &Cluster, member: &Member) -> bool {
-    let plan = quorate_planner::plan(&cluster.facts, &cluster.inventory, &Request::SYNC);
-    plan.is_ok_and(|plan| {
-        plan.steps.iter().any(|step| matches!(step, Step::Start(hosts) if hosts.contains(&member.label)))
-            && !plan.steps.iter().any(|step| matches!(step, Step::RemoveMember { .. } | Step::AddLearner(_)))
-    })
 }
 
 /// Whether the member may start: with its own whole data, or without any because it has never run.
@@ -513,7 +511,7 @@ fn access(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
             let mut fix: Vec<String> = all
                 .iter()
                 .filter(|it| it.problem == Problem::Denied)
-                .flat_map(|it| grant(member, it, user))
+                .flat_map(|it| grant(cluster, member, it, user))
                 .collect();
             let mut seen = std::collections::BTreeSet::new();
             fix.retain(|it| seen.insert(it.clone()));
@@ -528,7 +526,11 @@ fn access(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     Some(Obstacle { is_immediate: !cluster.is_healthy(member), ..obstacle })
 }
 
-fn grant(member: &Member, refusal: &Refusal, user: &str) -> Vec<String> {
+fn grant(cluster: &Cluster, member: &Member, refusal: &Refusal, user: &str) -> Vec<String> {
+    let denied = cluster.host(member).filter(|host| host.store).and_then(|it| it.next_start.denied.as_ref());
+    if let Some(denied) = denied.filter(|denied| refusal.at.starts_with(&denied.data)) {
+        return denied.repair(word);
+    }
     let (user, at) = (word(user), word(&refusal.at));
     let mut own = ["data-dir", "wal-dir"].into_iter().filter_map(|name| member.setup.path(name));
     match own.find(|data| refusal.at.starts_with(data)).map(|data| word(&data)) {

@@ -70,6 +70,8 @@ impl State<'_> {
         // a restore leaves data of the first term, too
         let is_restored = self.hosts.iter().any(|host| host.facts.is_some_and(|it| it.restored.is_some()));
         self.hosts.iter().all(is_unused)
+            // others have created it, and only their files say how
+            && !self.hosts.iter().any(|host| host.wanted.keeps_files)
             && !is_restored
             && (is_begun || is_absent)
             && self.inventory.snapshot.is_none()

@@ -3,7 +3,7 @@
 use crate::operator::{End, Operator, cuts_of};
 use crate::raft::{Disk, FIRST_CLUSTER, Host, SeededRandom, index, name};
 use quorate_etcd::{Claims, ClusterChange, GuardPolicy, TargetMember, check_step};
-use quorate_planner::{Advice, Cure, Due, Hazard, Problem, Reason, Request, Step};
+use quorate_planner::{Advice, Cure, Due, Facts, Hazard, Problem, Reason, Request, Step, findings};
 
 #[rustfmt::skip] // a list of words
 const FAULTS: [&str; 36] = [
@@ -173,6 +173,19 @@ impl Operator {
                 self.fault(&format!("thaw h{host}"));
             }
             return Some(End::Done);
+        }
+        if advice.cure == Cure::Diagnose {
+            // the simulated hosts have no cause that the planner does not see
+            let facts = Facts { is_diagnosed: true, ..self.world.facts() };
+            let problems = findings(&facts, &self.world.inventory(&[]));
+            if problems.iter().any(|problem| self.repair(&problem.reason)) {
+                return Some(End::Done);
+            }
+            if let Some(cure) =
+                problems.into_iter().filter_map(|it| it.advice).find(|it| it.cure != Cure::Diagnose)
+            {
+                return self.obey(&cure);
+            }
         }
         let end = self.complete(&advice.to_string(), None);
         match (&advice.cure, &end) {

@@ -89,6 +89,7 @@ impl World {
             .filter_map(|at| Some((name(at), self.host_facts(at, !is_healthy(&name(at)))?)));
         let refusing = self.listed().into_iter().filter(|at| self.hosts[*at].refuses_login);
         Facts {
+            is_diagnosed: false,
             hosts: hosts.collect(),
             unexamined: refusing.map(|at| (name(at), "Permission denied".into())).collect(),
             cluster,
