@@ -5,17 +5,13 @@
 use crate::site::{Output, Site};
 use std::process::{Child, Stdio};
 
-/// A script with which a member loses its data.
-pub(crate) const LOSE_DATA: &str =
-    "systemctl kill -s KILL etcd; systemctl stop etcd; rm -r /data/etcd/member";
-
 /// The newest snapshot on the controller, as a word of the shell.
 pub(crate) const SNAPSHOT: &str = "$(ls files/backup/etcd/*Z.db | tail -n 1)";
 
 impl Site {
     #[track_caller]
     pub(crate) fn etcdctl(&self, arguments: &str) -> Output {
-        self.on(self.asked, &format!("etcdctl {arguments}"))
+        self.on("$A", &format!("etcdctl {arguments}"))
     }
 
     /// Writes so many keys with a prefix. A write that meets an election is repeated.
@@ -24,7 +20,7 @@ impl Site {
         let put = format!(
             "for try in $(seq 20); do etcdctl put {prefix}$i yes && continue 2; sleep 0.2; done; exit 1"
         );
-        self.on(self.asked, &format!("for i in $(seq {count}); do {put}; done"));
+        self.on("$A", &format!("for i in $(seq {count}); do {put}; done"));
     }
 
     #[track_caller]
@@ -35,26 +31,17 @@ impl Site {
 
     #[track_caller]
     pub(crate) fn wait_for_quorum(&self) {
-        self.on(self.asked, "for i in $(seq 60); do etcdctl get /none && exit; sleep 0.5; done; exit 1");
-    }
-
-    /// The member list has these voters and these learners, and nobody else.
-    #[track_caller]
-    pub(crate) fn has_members(&self, voters: &str, learners: &str) {
-        let mut list = self.etcdctl("member list");
-        for (hosts, is_learner) in [(voters, false), (learners, true)] {
-            for host in hosts.split_whitespace() {
-                list = list.says(&format!(", started, .*//{host}:[0-9]+, {is_learner}$"));
-            }
-        }
-        let wanted = voters.split_whitespace().chain(learners.split_whitespace()).count();
-        assert_eq!(list.count("started, "), wanted, "{}", list.text);
+        self.on("$A", "for i in $(seq 60); do etcdctl get /none && exit; sleep 0.5; done; exit 1");
     }
 
     /// These hosts are the members, each is healthy, and the 20 keys of [`Site::with_cluster`] are there.
     #[track_caller]
     pub(crate) fn is_whole(&self, voters: &str) {
-        self.has_members(voters, "");
+        let mut list = self.etcdctl("member list");
+        for host in voters.split(' ') {
+            list = list.says(&format!(", started, .*//{host}:[0-9]+, false$"));
+        }
+        assert_eq!(list.count("started, "), voters.split(' ').count(), "{}", list.text);
         self.etcdctl("endpoint health --cluster");
         self.has("/app/", 20);
     }

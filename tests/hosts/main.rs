@@ -1,15 +1,12 @@
-//! Operations on lab hosts, one test each. They need root, so they are ignored without `./test`.
+//! What no line of `tests/worlds` can express, on lab hosts, one test each. They need root, so they are ignored without `./test`.
 
-mod certificates;
 mod client;
 mod creation;
 mod members;
-mod mistakes;
 mod moves;
 mod recovery;
 mod scenarios;
 mod site;
-mod unit;
 mod upkeep;
 
 use libtest_mimic::{Arguments, Trial};
@@ -42,16 +39,7 @@ fn trial(name: &str, run: impl FnOnce() + Send + 'static) -> Trial {
 }
 
 fn main() -> ExitCode {
-    let modules = [
-        certificates::CASES,
-        creation::CASES,
-        members::CASES,
-        mistakes::CASES,
-        moves::CASES,
-        recovery::CASES,
-        unit::CASES,
-        upkeep::CASES,
-    ];
+    let modules = [creation::CASES, members::CASES, moves::CASES, recovery::CASES, upkeep::CASES];
     let cases =
         modules.concat().into_iter().map(|(path, run)| trial(path.trim_start_matches("hosts::"), run));
     let scenarios = scenarios::all().map(|(name, text)| {

@@ -1,102 +1,16 @@
-//! Members come and go: add, remove, replace, migrate, restart and sync.
+//! What the modules and the playbooks for clients do while members come and go, and a member with another address.
 
-use crate::client::LOSE_DATA;
 use crate::site::{SAFE, Site};
 
 pub(crate) const CASES: &[crate::Case] = crate::cases![
-    add_a_member_behind_a_firewall_and_remove_it,
-    migrate_with_the_data,
-    sync_swaps_a_host,
-    two_dead_members_of_five,
     no_learner_is_waited_for_while_the_voters_are_stopped,
     line_of_a_removed_member_reaches_no_client,
     one_address_has_changed,
     two_runs_exclude_each_other,
 ];
 
-/// `$E` is a client whose `etcdctl` Quorate sets up.
-fn with_a_client() -> Site {
-    let mut site = Site::boot(5);
-    site.add_groups("infra: { hosts: { $E: } }");
-    site.list("$A $B $C", "");
-    site.play("etcd");
-    site.asked = "$E";
-    site.put("/app/", 20);
-    site
-}
-
-fn add_a_member_behind_a_firewall_and_remove_it() {
-    let site = with_a_client();
-    site.list("$A $B $C $D", "");
-    site.under_load("$A $B $C $D", || {
-        // it dials the others, and they cannot dial it
-        site.on("$D", "ip rule add ipproto tcp sport 2380 blackhole");
-        site.refuses("etcd-add -l $D", "$A cannot connect to $D:2380");
-        site.try_play("etcd-add -l $D -e etcd_firewall=ignore")
-            .fails()
-            .says("cannot connect to .*$D:2380.*run the same command again");
-        site.on("$D", "ip rule del ipproto tcp sport 2380 blackhole");
-        site.here("ls files/backup/etcd/*.db");
-        site.play_twice("etcd-add -l $D");
-    });
-    site.on("$E", "cat /etc/profile.d/etcdctl.sh").says("$D");
-    site.on("$A", "cat /etc/etcd/etcd.conf").says("^initial-cluster:.*$D");
-    let writer = site.writer("removal", "https://{$A,$B,$C,$D}:2379");
-    site.play_twice("etcd-rm -l $D");
-    writer.verify("https://{$A,$B,$C}:2379");
-    site.is_whole("$A $B $C");
-    site.on("$D", "! test -e /etc/etcd/etcd.conf");
-    site.on("$E", "cat /etc/profile.d/etcdctl.sh").lacks("$D");
-}
-
 fn member_id(site: &Site, host: &str) -> String {
     site.etcdctl(&format!("member list | grep {host}:2380 | cut -d, -f1")).says("^[0-9a-f]+$").trimmed()
-}
-
-fn migrate_with_the_data() {
-    let site = Site::with_cluster(4, "");
-    let id = member_id(&site, "$C");
-    site.list("$A $B $C $D", "");
-    // what a run leaves that was killed before the cluster heard of the new address
-    site.here(
-        "ssh $C 'systemctl stop etcd; tar -S -C /data/etcd -c member' |
-         ssh $D 'mkdir -p -m 700 /data/etcd/.moving; tar -S -C /data/etcd/.moving -x'",
-    );
-    site.under_load("$A $B $D", || {
-        drop(site.play_twice("etcd-migrate -e etcd_from=$C -e etcd_to=$D -e etcd_by=data"));
-    });
-    assert_eq!(member_id(&site, "$D"), id);
-}
-
-fn sync_swaps_a_host() {
-    let site = with_a_client();
-    site.list("$A $B $D", "");
-    site.under_load("$A $B $D", || drop(site.play_twice("etcd-sync")));
-    site.on("$C", "! test -e /etc/etcd/etcd.conf");
-    site.on("$E", "cat /etc/profile.d/etcdctl.sh").lacks("$C");
-}
-
-/// The member starts without its data, which its unit would refuse. That leaves a log without an entry.
-pub(crate) const START_BLANK: &str = r#"systemctl kill -s KILL etcd; systemctl stop etcd; rm -r /data/etcd/member
-    touch /etc/etcd/joining; systemctl reset-failed etcd; systemctl start --no-block etcd
-    for i in $(seq 240); do [ "$(systemctl show -P NRestarts etcd)" = 0 ] && ! systemctl is-failed -q etcd || break; sleep 0.25; done
-    rm /etc/etcd/joining; ls /data/etcd/member/wal"#;
-
-/// etcd lets no member in while another one is dead. What the guard would refuse is refused before clients are told.
-fn two_dead_members_of_five() {
-    let site = Site::boot(5);
-    site.list("$A $B $C $D $E", SAFE);
-    site.play("etcd");
-    site.put("/app/", 20);
-    site.on("$C", LOSE_DATA);
-    site.wait_for_quorum();
-    site.refuses("etcd-rm -l $B", "while others are not healthy");
-    site.on("$A", "cat /etc/profile.d/etcdctl.sh").says("$B");
-    site.on("$D", LOSE_DATA);
-    site.wait_for_quorum();
-    site.refuses("etcd-replace -l $C", "others are not healthy .$D");
-    site.play("etcd-sync -e etcd_sync_destroy=2");
-    site.is_whole("$A $B $C $D $E");
 }
 
 fn no_learner_is_waited_for_while_the_voters_are_stopped() {
@@ -151,13 +65,4 @@ fn two_runs_exclude_each_other() {
     site.try_here(script).fails().says("another run is working on cluster").says("held by .*process");
     // nobody waits for the lease of an owner that is dead
     site.here("quorate play want.yml -i inventory.yml");
-}
-
-/// Kills the controller within seven seconds, at a time that `QUORATE_SEED` changes, and runs the playbook again.
-#[track_caller]
-pub(crate) fn kill_and_repeat(site: &Site, line: &str) {
-    let seed: u32 = std::env::var("QUORATE_SEED").map_or(11, |seed| seed.parse().expect("a number"));
-    let delay = line.bytes().fold(seed, |hash, byte| hash.wrapping_mul(31) ^ u32::from(byte)) % 7000;
-    site.kill_at(line, "", delay);
-    site.play(line);
 }

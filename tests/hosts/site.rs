@@ -2,7 +2,7 @@
 //!
 //! In commands, inventories and patterns, `$A` to `$F` stand for the addresses of the hosts.
 
-use quorate_lab::fault::{Direction, FaultTarget, Peer};
+use quorate_lab::fault::{Direction, Peer};
 use quorate_lab::{HostSpec, Lab, UpOptions};
 use regex::Regex;
 use std::fmt::Write as _;
@@ -87,9 +87,6 @@ impl Output {
 pub(crate) struct Site {
     pub(crate) lab: Lab,
     project: TempDir,
-    hosts: Vec<HostSpec>,
-    /// The host on which [`Site::etcdctl`] runs.
-    pub(crate) asked: &'static str,
 }
 
 impl Site {
@@ -98,16 +95,13 @@ impl Site {
         static COUNT: AtomicUsize = AtomicUsize::new(0);
         let name = format!("s{}-{}", COUNT.fetch_add(1, Ordering::Relaxed), std::process::id());
         let helper = [program().into(), "lab".into(), "helper".into()];
+        let hosts: Vec<HostSpec> =
+            names.enumerate().map(|(at, name)| HostSpec::new(name, address(at).parse().ok())).collect();
         let site = Self {
             lab: Lab::open(&name).expect("a lab").with_helper(helper.into()),
             project: TempDir::new().expect("a folder"),
-            hosts: names
-                .enumerate()
-                .map(|(at, name)| HostSpec::new(name, address(at).parse().ok()))
-                .collect(),
-            asked: "$A",
         };
-        site.power_on();
+        site.lab.up(&hosts, &UpOptions::default(), &mut |_| ()).expect("hosts that boot");
         site.here(r#"cp -r "$SOURCE/playbooks" "$SOURCE/roles" "$SOURCE/ansible.cfg" ."#);
         site
     }
@@ -233,35 +227,9 @@ impl Site {
         self.try_here(&script).says(&format!("TASK .*{task}"));
     }
 
-    /// Switches all hosts on that are off.
-    pub(crate) fn power_on(&self) {
-        self.lab.up(&self.hosts, &UpOptions::default(), &mut |_| ()).expect("hosts that boot");
-    }
-
-    pub(crate) fn power_off(&self, hosts: &str) {
-        for host in hosts.split(' ') {
-            self.lab
-                .kill(&expand(host), &FaultTarget::Host, "KILL".parse().expect("a signal"))
-                .expect("a host");
-        }
-    }
-
     /// Cuts a host off from all others, and from the controller.
     pub(crate) fn cut(&self, host: &str) {
         self.lab.cut(&expand(host), &Peer::Everyone, Direction::Both).expect("a host");
-    }
-
-    pub(crate) fn shift_clocks(&self, hosts: &str, hours: i64) {
-        hosts.split(' ').for_each(|host| self.lab.clock(&expand(host), hours * 3_600_000).expect("a host"));
-    }
-
-    pub(crate) fn fill(&self, host: &str, path: &str) {
-        self.lab.fill(&expand(host), path).expect("a disk");
-    }
-
-    /// Removes all cuts, shifts of clocks and fillings.
-    pub(crate) fn heal(&self) {
-        self.lab.heal(None).expect("a lab that runs");
     }
 }
 

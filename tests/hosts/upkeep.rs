@@ -1,27 +1,17 @@
-//! The modules, the check, defragmentation, alarms and upgrades.
+//! The modules, the order of the tasks of an upgrade, and playbooks without a cluster.
 
 use crate::site::Site;
 
-pub(crate) const CASES: &[crate::Case] =
-    crate::cases![modules_change_only_what_differs, defragment, upgrade_host_by_host,];
+pub(crate) const CASES: &[crate::Case] = crate::cases![
+    modules_change_only_what_differs,
+    upgrade_host_by_host,
+    every_playbook_says_that_nobody_answers
+];
 
 fn modules_change_only_what_differs() {
     let site = Site::with_cluster(3, "");
     site.write("modules.yml", include_str!("modules.yml"));
     site.here("quorate play modules.yml -i inventory.yml");
-}
-
-fn defragment() {
-    let site = Site::with_cluster(3, "");
-    site.refuses(
-        "etcd-defrag -e etcd_room=999999999999999",
-        "$A: .* needs [0-9]* MiB on the disk of /data/etcd",
-    );
-    site.under_load("$A $B $C", || {
-        site.play("etcd-defrag -e etcd_defrag_percent=0 -e etcd_defrag_bytes=0 -e etcd_compact=true")
-            .says("changed=[1-9]");
-    });
-    site.changes_nothing("etcd-defrag");
 }
 
 fn upgrade_host_by_host() {
@@ -58,4 +48,20 @@ fn upgrade_host_by_host() {
     site.is_whole("$A $B $C");
     site.play(&format!("etcd-add -l $D {packages}"));
     site.is_whole("$A $B $C $D");
+}
+
+fn every_playbook_says_that_nobody_answers() {
+    let site = Site::with_cluster(3, "");
+    site.play("etcd -t etcd_purge");
+    for (line, words) in [
+        ("etcd-restart", "no host .*has .*data"),
+        ("etcd-check", "no quorum.*connection refused"),
+        ("etcd-alarm", "no quorum"),
+        ("etcd-defrag", "no member .*answers"),
+        ("etcd-cert", "has no etcd"),
+        ("etcd-upgrade -e etcd_version=3.5", "no host .*has .*data"),
+        ("etcd-backup", "no member answers"),
+    ] {
+        site.refuses(line, words);
+    }
 }

@@ -10,6 +10,7 @@ from faults import FAULTS
 from forms import as_flags, plain_settings, unit
 from hosts import APP, NEIGHBOUR, PASSWORD, Site
 from lab import must, wait_for
+from mistakes import MISTAKES
 from operations import OPERATIONS
 from origins import ORIGINS
 
@@ -17,9 +18,9 @@ from origins import ORIGINS
 def boot(site: Site) -> None:
     world, lab = site.world, site.lab
     needed = grown = 0  # an operation that removes a member leaves its host for the next one
-    for operation in (OPERATIONS[event.event] for event in world.events if event.event in OPERATIONS):
+    for operation in (OPERATIONS[name] for event in world.events for name in event.names if name in OPERATIONS):
         needed, grown = max(needed, operation.spares and grown + operation.spares, operation.spares), grown + operation.grows
-    needed = max([needed, *(FAULTS[event.event].spares for event in world.events if event.event in FAULTS)])
+    needed = max([needed, *(kind.spares for event in world.events if (kind := (FAULTS | MISTAKES).get(event.event)))])
     site.spares = [site.add_machine(30 + at) for at in range(needed)]
     lab.up()
     (lab.work / "ssh_config").write_text(f"IdentityFile {lab.paths['KEY']}\nUserKnownHostsFile {lab.paths['KNOWN_HOSTS']}\n")

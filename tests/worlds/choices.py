@@ -11,7 +11,8 @@ from access import ACCESS
 from attempts import ATTEMPTS
 from clients import CLIENTS
 from faults import FAULTS
-from operations import OPERATIONS
+from mistakes import MISTAKES
+from operations import OPERATIONS, is_ours
 from origins import ORIGINS
 from programs import archives
 from world import Event, World
@@ -21,7 +22,7 @@ Choices = dict[str, dict[str, int]]
 OF_WORLD: Choices = {
     "origin": {name: origin.weight for name, origin in ORIGINS.items()},
     "size": {"1": 10, "2": 1, "3": 10, "5": 1},
-    "beside": {"nothing": 10, "cluster": 1, "learner": 1, "files": 2},
+    "beside": {"nothing": 10, "cluster": 1, "learner": 1, "files": 2, "admin-host": 1},
     "release": {"packaged": 3, "3.5": 3} | dict.fromkeys(archives(), 3),
     "login": {"none": 4, "certificates": 4, "password": 1, "both": 2, "server-only": 1, "auto": 1, "auto-for-peers": 1, "plain-peers": 1},
     "access": {name: weight for name, (weight, _) in ACCESS.items()},
@@ -30,24 +31,27 @@ OF_WORLD: Choices = {
     "clients": {name: weight for name, (weight, _) in CLIENTS.items()},
 }
 OF_EVENT: Choices = {
-    "event": {name: kind.weight for table in (OPERATIONS, FAULTS) for name, kind in table.items()},
-    "on": {"one": 4, "most": 2, "all": 2},
+    "event": {name: kind.weight for table in (OPERATIONS, FAULTS, MISTAKES) for name, kind in table.items()},
+    "on": {"one": 4, "two": 1, "most": 2, "all": 2},
     # The first command that changes something is killed at this step of its plan, or after any seconds, and is run again.
     "killed": {"never": 14, "1": 2, "2": 1, "3": 1, "4": 0, "5": 0, "2.5s": 2},
     "tries": {name: attempt.weight for name, attempt in ATTEMPTS.items()},
 }
+# No seed draws these parts.
+OF_LINES: Choices = {"rest": dict.fromkeys(FAULTS, 0), "also": dict.fromkeys(FAULTS, 0), "does": dict.fromkeys(OPERATIONS, 0)}
 DETAILS = ("on", "killed", "tries")
 
 
 def all_values() -> str:
-    parts = OF_WORLD | {"event (an operation)": OPERATIONS, "event (a fault)": FAULTS} | {name: OF_EVENT[name] for name in DETAILS}
+    parts = OF_WORLD | {"event (an operation)": OPERATIONS, "event (a fault)": FAULTS, "event (a mistake)": MISTAKES} | {name: OF_EVENT[name] for name in DETAILS}
     lines = (textwrap.fill(f"  {name}: {' '.join(values)}", 110, subsequent_indent=6 * " ", break_on_hyphens=False) for name, values in parts.items())
     return "parts of a line, each with its default first (see README.md):\n" + "\n".join(lines)
 
 
 def can_be_built(world: World) -> bool:
     return ORIGINS[world.origin].needs(world) and not (
-        world.beside == "learner" and (not world.has_units_by_hand or world.origin == "started-first")
+        world.beside == "learner" and (not (world.has_units_by_hand or is_ours(world)) or world.origin == "started-first")
+        or world.beside == "admin-host" and not is_ours(world)
         or world.beside == "cluster" and not world.has_units
         or world.signs_itself and (world.clients not in ("none", "writer") or world.origin == "started-first")
         or world.project == "clone" and not world.has_tls
@@ -57,22 +61,24 @@ def can_be_built(world: World) -> bool:
 
 
 def can_happen(world: World, event: Event) -> bool:
-    fault = FAULTS.get(event.event)
-    kind = fault or OPERATIONS[event.event]
-    return kind.needs(world) and not (
+    fault, kinds = FAULTS.get(event.event), [(OPERATIONS | FAULTS | MISTAKES)[name] for name in event.names]
+    return all(kind.needs(world) for kind in kinds) and not (
         event.on != "one" and not (fault and fault.spreads and world.has_peers)
-        or event.killed.isdigit() and not kind.has_steps
-        or event.killed.endswith("s") and (fault or event.event == "none")
+        or event.on == "two" and world.size != "5"
+        or (event.rest or event.also) and not (fault and world.has_peers)
+        or event.does and event.event in OPERATIONS
+        or event.killed.isdigit() and not kinds[-1].has_steps
+        or event.killed.endswith("s") and not event.does and (fault or event.event == "none")
         or event.tries != "nothing" and not can_be_tried(world, event)
     )
 
 
 def can_be_tried(world: World, event: Event) -> bool:
-    attempt, fault = ATTEMPTS[event.tries], FAULTS.get(event.event)
+    attempts, fault = [ATTEMPTS[name] for name in event.tries.split(",")], FAULTS.get(event.event)
     if event.says:
-        return attempt.needs(world)
+        return all(attempt.needs(world) for attempt in attempts)
     leaves_data = fault and not (fault.destroys_data and (event.on == "all" or int(world.size) < 2 + (event.on == "most")))
-    return bool(attempt.weight and leaves_data and event.killed == "never")
+    return bool(all(attempt.weight for attempt in attempts) and leaves_data and event.killed == "never")
 
 
 def is_possible(world: World) -> bool:
@@ -80,8 +86,8 @@ def is_possible(world: World) -> bool:
     for event in world.events:
         if not can_happen(now, event):
             return False
-        if event.event in OPERATIONS:
-            now = replace(now, size=str(int(now.size) + OPERATIONS[event.event].grows))
+        if operation := OPERATIONS.get(event.does or event.event):
+            now = replace(now, size=str(int(now.size) + operation.grows))
     return can_be_built(world)
 
 
@@ -89,7 +95,7 @@ def read_parts(text: str, choices: Choices) -> dict[str, str]:
     parts = dict(word.partition("=")[::2] for word in text.split())
     for name, value in parts.items():
         is_free = name in ("finds", "says") or name == "killed" and re.fullmatch(r"\d+(\.\d+)?s", value)
-        if not is_free and value not in choices.get(name, {}):
+        if not is_free and not set(value.split(",") if name == "tries" else [value]) <= set(choices.get(name, {})):
             raise ValueError(f"`{name}={value}`: expected one of {', '.join(choices.get(name, choices))}")
     return parts
 
@@ -109,9 +115,9 @@ def nearest_possible(world: World) -> list[str]:
 
 def parse(line: str) -> World:
     first, *later = line.split(" then ")
-    parts = read_parts(first, OF_WORLD | OF_EVENT)
+    parts = read_parts(first, OF_WORLD | OF_EVENT | OF_LINES)
     of_world = {name: parts.pop(name) for name in OF_WORLD if name in parts}
-    world = World(**of_world, events=(Event(**parts), *(Event(**read_parts(text, OF_EVENT)) for text in later)))
+    world = World(**of_world, events=(Event(**parts), *(Event(**read_parts(text, OF_EVENT | OF_LINES)) for text in later)))
     if not is_possible(world):
         others = " or ".join(f"`{changes}`" for changes in nearest_possible(world))
         raise ValueError(f"`{world}`: these parts do not go together" + f"; they would with {others}" * bool(others))
@@ -144,6 +150,6 @@ def simpler(world: World) -> Iterator[World]:
     guesses += [replace(world, events=(*earlier[:at], *earlier[at + 1:], last)) for at in range(len(earlier))]
     guesses += [replace(world, **{name: getattr(World(), name)}) for name in OF_WORLD]
     guesses += [replace(world, size=min(world.size, "3"))]
-    for event in Event(), replace(last, on="one"), replace(last, killed="never"), replace(last, tries="nothing", says=""):
+    for event in Event(), replace(last, on="one"), replace(last, killed="never"), replace(last, tries="nothing", says=""), replace(last, rest="", also=""):
         guesses.append(replace(world, events=(*earlier, event)))
     return (guess for guess in guesses if guess != world and is_possible(guess))

@@ -6,12 +6,13 @@ from dataclasses import dataclass
 from typing import Any
 
 from authority import hand_over, issue
-from clients import VIRTUAL_IP
+from clients import VIRTUAL_IP, certificates
 from forms import member_settings
-from hosts import QUOTA, Settings, Site
+from hosts import APP, QUOTA, Settings, Site
+from inventory import edit_inventory, line_of
 from lab import must, wait_for
 from programs import install_nft
-from world import World
+from world import Ending, World
 
 
 @dataclass(frozen=True)
@@ -73,10 +74,14 @@ def frozen(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "kill -STOP $(pid)")
 
 
+@fault(1, needs=lambda world: world.has_units)
+def unit_frozen(site: Site, hosts: list[str]) -> None:
+    site.run(hosts, "systemctl freeze $UNIT")
+
+
 @fault(3, needs=lambda world: world.has_peers, spreads=False)
 def host_off(site: Site, hosts: list[str]) -> Act:
-    site.lab.hang_up(hosts[0])
-    must(site.lab.do("kill", hosts[0]))
+    site.switch_off(hosts[0])
     return Act(r"(?i)\b(power|switch|start|boot|bring)\b[^.;\n]*\b(on|hosts?|back)\b", site.lab.up)
 
 
@@ -121,6 +126,83 @@ def lost_in_a_power_cut(site: Site, hosts: list[str]) -> None:
     with ThreadPoolExecutor() as pool:
         list(pool.map(lambda host: site.run([host], "stop"), site.hosts))
     site.run(hosts, "rm -r $DATA/member")
+
+
+@fault(1, needs=lambda world: world.has_units and world.can_lose_one, has_steps=True, destroys_data=True)
+def lost_after_a_snapshot(site: Site, hosts: list[str]) -> None:
+    """From then on, the member list is in the store, and no longer only in the log."""
+    for host in site.hosts + site.learners:
+        if site.world.origin == "quorate":
+            site.run([host], "echo 'snapshot-count: 10' >>/etc/etcd/etcd.conf")
+        else:
+            configure(site, [host], {"snapshot-count": "10"})
+        site.run([host], "start; sleep 1")
+        wait_for("the members", site.try_writes)
+    for _ in range(4):
+        site.put_values()
+    site.run(site.hosts, "ls $DATA/member/snap/*.snap; sleep 0.3")
+    lost(site, hosts)
+
+
+@fault(0, needs=lambda world: world.origin == "quorate" and world.size == "3", spreads=False)
+def newest_member_is_off(site: Site, hosts: list[str]) -> Act:
+    """One member is stale, and one has lost its disk. If that came back under its old name, the two would elect the stale one."""
+    stale, newest = site.hosts[:2]
+    site.run([stale], "for end in dport sport; do ip rule add ipproto tcp $end $PEER_PORT blackhole; done")
+    site.put_values(newest)
+    act = host_off(site, [newest])
+    while_stopped(site, hosts, "rm -r $DATA")
+    site.run([stale], "for end in dport sport; do ip rule del ipproto tcp $end $PEER_PORT blackhole; done")
+    return act
+
+
+@fault(0, needs=lambda world: world.origin == "quorate" and world.size == "5", spreads=False)
+def stale_with_a_higher_term(site: Site, hosts: list[str]) -> None:
+    """Only the first member has the last writes. The other one that is left has stood for election again and again."""
+    site.run(hosts, "stop")
+    site.put_values()
+    site.run(site.hosts[1:-1], "stop; rm -r $DATA/member")
+    site.run([site.client], "systemctl stop $UNIT")
+    site.run(hosts, "sed -i 's/^pre-vote: .*/pre-vote: false/' /etc/etcd/etcd.conf; start; sleep 12; systemctl stop $UNIT")
+
+
+def burn(site: Site, voters: list[str]) -> Act:
+    """These hosts are lost for good. The client moves to the learner, which has to get a vote."""
+    learner = site.learners.pop()
+    site.install(learner, certificates(site, APP))
+    site.run([learner], f"install -D -t {APP} /usr/bin/etcdctl")
+    for host in voters:
+        site.switch_off(host)
+    site.client, site.hosts = learner, [learner, *(host for host in site.hosts if host not in voters)]
+    return Act("keep it off", lambda: [edit_inventory(site, line_of(host), "") for host in voters])
+
+
+def has_second_site(world: World) -> bool:
+    return (world.origin, world.size, world.beside, world.clients) == ("quorate", "3", "learner", "none")
+
+
+@fault(0, needs=has_second_site, spreads=False)
+def site_burns(site: Site, _: list[str]) -> Act:
+    return burn(site, site.hosts)
+
+
+@fault(0, needs=has_second_site, spreads=False)
+def site_burns_beside_a_stale_voter(site: Site, hosts: list[str]) -> Act:
+    """The learner has the last writes, and the voter that is left does not."""
+    site.run(hosts, "stop")
+    site.put_values()
+    act = burn(site, site.hosts[:-1])
+    site.run([site.client], "systemctl kill -s KILL $UNIT")
+    site.run(hosts, "start")
+    return act
+
+
+@fault(0, needs=lambda world: world.origin == "quorate" and world.can_lose_one, spreads=False)
+def move_interrupted(site: Site, hosts: list[str]) -> None:
+    """The data has reached the new host, and the cluster has not heard of that."""
+    site.run(hosts, "systemctl stop $UNIT")
+    unpack = f"mkdir -p -m 700 {site.layout.data}/.moving; tar -S -C {site.layout.data}/.moving -x"
+    must(site.lab.shell(f"ssh {hosts[0]} tar -S -C {site.layout.data} -c member | ssh {site.spares[-1]} '{unpack}'"))
 
 
 @fault(1, needs=lambda world: world.origin == "quorate" and world.can_lose_one, spreads=False, has_steps=True)
@@ -287,6 +369,15 @@ def removed(site: Site, hosts: list[str]) -> None:
     wait_for("the removal", lambda: site.ask(f"member remove {member}"))
 
 
+@fault(1, needs=lambda world: world.can_lose_one and world.origin == "quorate", spreads=False, has_steps=True)
+def removed_and_started(site: Site, hosts: list[str]) -> None:
+    """systemd waits five seconds before it starts a unit again. About one start in ten ends with a status that makes it do so."""
+    removed(site, hosts)
+    site.run(hosts, "while systemctl is-active -q $UNIT; do sleep 1; done; start; sleep 12")
+    if int(site.run(hosts, "systemctl show -P NRestarts $UNIT")) > 1:
+        raise Ending("untrue", "the unit starts a removed member again and again")
+
+
 def announce(site: Site, url: str) -> None:
     wait_for("a new entry", lambda: site.ask(f"member add new --peer-urls={url}"))
 
@@ -439,6 +530,28 @@ def wrong_names(site: Site, hosts: list[str]) -> Act:
 @fault(1, needs=lambda world: world.has_tls and world.has_units and world.origin != "archive", is_quiet=True, strikes_at_restart=True)
 def unreadable_key(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "chown root: $TLS/server.key")
+
+
+def has_our_ca(world: World) -> bool:
+    return world.has_tls and world.origin == "quorate" and world.has_whole_project and world.clients in ("none", "writer")
+
+
+@fault(0, needs=has_our_ca, spreads=False, is_of_cluster=True)
+def ca_expired(site: Site, hosts: list[str]) -> None:
+    """The client uses the files that Quorate keeps for etcdctl on its host."""
+    pem = must(site.lab.shell("cd files/pki; openssl x509 -in ca.crt -key ca.key -days -1 -out old.crt; mv old.crt ca.crt; cat ca.crt"))
+    for host in site.hosts:
+        site.lab.write(host, {f"{site.layout.tls}/ca.crt": pem})
+    site.run([site.client], f"ln -sf -t {APP} $TLS/ca.crt $TLS/client.crt $TLS/client.key")
+    site.run(hosts, "start")
+
+
+@fault(0, needs=lambda world: has_our_ca(world) and world.can_lose_one, spreads=False)
+def other_ca(site: Site, hosts: list[str]) -> None:
+    """The member has got the certificates of another project."""
+    site.lab.write(hosts[0], issue(site, f"{site.layout.tls}/server"))
+    must(site.lab.shell("rm -r ../tls"))
+    site.run(hosts, "start")
 
 
 # The network

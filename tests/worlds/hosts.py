@@ -37,6 +37,7 @@ class Site:
         self.world, self.lab, self.layout = world, lab, layout
         self.hosts = [self.add_machine(11 + at) for at in range(int(world.size))]
         self.learners = [self.add_machine(20)] if world.beside == "learner" else []
+        self.admins = [self.add_machine(40)] if world.beside == "admin-host" else []
         self.client = self.hosts[0]
         self.scheme = "https" if world.has_tls or world.login == "auto" else "http"
         self.peer_scheme = "https" if world.signs_itself else "http" if world.login == "plain-peers" else self.scheme
@@ -83,6 +84,10 @@ class Site:
         known += f"stop() {{ {layout.stop}; }}; start() {{ {layout.start}; }}; pid() {{ {layout.pid}; }}\n"
         return "".join(must(self.lab.on(host, known + script)) for host in hosts)
 
+    def switch_off(self, host: str) -> None:
+        self.lab.hang_up(host)
+        must(self.lab.do("kill", host))
+
     def etcdctl(self, *hosts: str) -> str:
         return f"{APP}/etcdctl --endpoints={','.join(map(self.url, hosts))} {self.credentials}"
 
@@ -107,11 +112,11 @@ class Site:
     def all_write(self) -> bool:
         return self.try_writes().returncode == 0
 
-    def put_values(self) -> None:
+    def put_values(self, host: str = "") -> None:
         """Six more writes. Each is longer than a sector, and begins with a word that faults can find in files."""
         first = len(self.confirmed)
         values = {f"/app/{number}": f"value-{number}-" + "v" * 600 for number in range(first, first + 6)}
-        script = "; ".join(f"{self.etcdctl(self.hosts[0])} put {key} {value}" for key, value in values.items())
+        script = "; ".join(f"{self.etcdctl(host or self.hosts[0])} put {key} {value}" for key, value in values.items())
         wait_for("writes", lambda: self.lab.on(self.client, script), 30)
         self.confirmed |= values
 

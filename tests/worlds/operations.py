@@ -12,6 +12,7 @@ import programs
 from authority import hand_over
 from faults import start_with_defaults
 from hosts import APP, PASSWORD, QUOTA, Site
+from inventory import edit_inventory, line_of
 from lab import must, wait_for
 from person import Operator
 from world import Ending, World
@@ -79,18 +80,6 @@ def leave(site: Site, operator: Operator, command: str) -> None:
         expect(before <= left, "it has deleted files of others")
 
 
-def edit_inventory(site: Site, pattern: str, replacement: str) -> None:
-    file = site.lab.project / site.inventory
-    text, count = re.subn(pattern, replacement, file.read_text(), count=1, flags=re.MULTILINE)
-    if not count:
-        raise Ending("not built", f"the inventory lacks `{pattern}`:\n{text}")
-    file.write_text(text)
-
-
-def line_of(host: str) -> str:
-    return rf"""^( +)["']?{re.escape(host)}["']?: .*etcd_seq.*\n"""
-
-
 def list_spare(site: Site) -> str:
     hand_over(site)
     site.added.append(new := site.spares.pop())
@@ -102,7 +91,7 @@ def list_spare(site: Site) -> str:
 def make_way(site: Site, operator: Operator) -> None:
     """No member can join one that listens for peers only at localhost, so doctor has to begin with the cure for that."""
     if site.world.origin == "clients-only" and site.hosts == [site.client]:
-        operator.obey(next((one.command for one in operator.doctor().advice if one.cures), ""), may_be_killed=False)
+        operator.obey(cure.command if (cure := operator.doctor().cure) else "", may_be_killed=False)
 
 
 def newest_snapshot(site: Site) -> str:
@@ -190,6 +179,24 @@ def reboot(site: Site, operator: Operator) -> None:
 @operation(3)
 def defrag(site: Site, operator: Operator) -> None:
     changes_everywhere(site, operator, "defrag --all", "stat -c %i,%w $DATA/member/snap/db")
+
+
+@operation(1, needs=lambda world: world.clients in ("none", "writer"))
+def compact(site: Site, operator: Operator) -> None:
+    changes_everywhere(site, operator, "defrag --all --compact", "stat -c %i,%w $DATA/member/snap/db")
+    expect("compacted" in site.ask("get /try --rev 2").stderr, "the history is still there")
+    operator.repeat(operator.addressed("defrag"))
+
+
+@operation(1, needs=is_ours)
+def reconfigure(site: Site, operator: Operator) -> None:
+    """As with Pigsty: first the files, then a restart, then the clients."""
+    edit_inventory(site, "vars: {", "vars: {etcd_log_level: warn, ")
+    operator.request("play playbooks/etcd.yml -e etcd_init=existing -t etcd_conf", may_be_killed=False)
+    expect(site.run(site.hosts, "grep -c 'log-level: warn' /etc/etcd/etcd.conf || true").split() == ["1"] * len(site.hosts), "a file lacks it")
+    changes_everywhere(site, operator, "play playbooks/etcd-restart.yml", "pid")
+    for playbook in "etcd.yml -e etcd_init=existing -t etcd_env", "etcd-clients.yml":
+        operator.request(f"play playbooks/{playbook}")
 
 
 @operation(2, needs=lambda world: world.has_whole_project)
@@ -290,6 +297,23 @@ def add(site: Site, operator: Operator) -> None:
     site.hosts.append(new)
 
 
+@operation(1, needs=lambda world: can_grow(world) and world.can_lose_one and world.network == "addresses", spares=1, grows=1, changes=FILES_OF_CLIENTS)
+def add_behind_a_firewall(site: Site, operator: Operator) -> None:
+    """The new host reaches the others, and they cannot reach it."""
+    before, new = must(site.ask("member list")), list_spare(site)
+    site.run([new], "ip rule add ipproto tcp sport $PEER_PORT blackhole")
+    refusal = f"{site.hosts[0]} cannot connect to {new}"
+    if operator.type(operator.addressed(f"add {new}")).returncode == 0 or refusal not in operator.printed or site.ask("member list").stdout != before:
+        raise Ending("untrue", "it is not refused with its cause")
+    result = operator.type(operator.addressed(f"add {new} -e etcd_firewall=ignore"))
+    if result.returncode == 0 or not re.search(f"cannot connect to .*{new}.*run the same command again", operator.printed):
+        raise Ending("untrue", "the failure is not reported with its cause")
+    newest_snapshot(site)
+    site.run([new], "ip rule del ipproto tcp sport $PEER_PORT blackhole")
+    twice(site, operator, f"add {new}")
+    site.hosts.append(new)
+
+
 @operation(1, needs=lambda world: can_grow(world) and world.origin in ("package", "started-first", "clients-only") and not world.has_tls, has_steps=True, spares=1, grows=1, changes=FILES_OF_CLIENTS)
 def add_host_with_defaults(site: Site, operator: Operator) -> None:
     """The owner has installed the package there, which has started a cluster of its own in the same directory."""
@@ -321,6 +345,21 @@ def remove(site: Site, operator: Operator) -> None:
         edit_inventory(site, line_of(old), "")
 
 
+@operation(1, needs=lambda world: is_ours(world) and world.can_lose_one and world.beside != "learner" and world.clients in ("none", "writer"), has_steps=True, grows=-1, changes=FILES_OF_CLIENTS)
+def voter_becomes_learner(site: Site, operator: Operator) -> None:
+    """The manifest of an API server lists it, and a member that is long gone."""
+    manifest = "/etc/kubernetes/manifests/kube-apiserver.yaml"
+    leave(site, operator, f"remove {site.hosts[-1]}")
+    servers = ",".join(map(site.url, [*site.hosts, "10.79.0.99"]))
+    site.lab.write(site.client, {manifest: f"spec:\n  containers:\n  - command:\n    - kube-apiserver\n    - --etcd-servers={servers}\n"})
+    edit_inventory(site, r"\Z", f'etcd_clients: {{ hosts: {{ "{site.client}": }} }}\n')
+    site.learners.append(host := site.hosts.pop())
+    edit_inventory(site, rf'"{re.escape(host)}": {{', r"\g<0> etcd_learner: true,")
+    twice(site, operator, f"play playbooks/etcd-learner.yml -l {host} -e etcd_client_ready=false")
+    listed = site.run([site.client], f"sed -n 's/.*--etcd-servers=//p' {manifest}; rm {manifest}").strip()
+    expect(listed == ",".join(map(site.url, site.hosts)), f"the API server has the endpoints {listed}")
+
+
 @operation(1, needs=lambda world: world.size == "5", has_steps=True, grows=-2, changes=FILES_OF_CLIENTS)
 def remove_two(site: Site, operator: Operator) -> None:
     leave(site, operator, f"remove {' '.join(site.hosts[-2:])}")
@@ -337,9 +376,7 @@ def remove_leader(site: Site, operator: Operator) -> None:
 
 @operation(1, needs=lambda world: world.can_lose_one and world.has_project, has_steps=True, grows=-1, changes=FILES_OF_CLIENTS)
 def remove_lost_host(site: Site, operator: Operator) -> None:
-    lost = site.hosts.pop()
-    site.lab.hang_up(lost)
-    must(site.lab.do("kill", lost))
+    site.switch_off(lost := site.hosts.pop())
     operator.request(f"remove {lost}")
     edit_inventory(site, line_of(lost), "")
 

@@ -191,12 +191,14 @@ def kubeadm(site: Site) -> None:
 
 @origin(9, Layout("/data/etcd", tls="/etc/etcd"), lambda world: world.login in ("none", "certificates"))
 def quorate(site: Site) -> None:
-    hosts = "".join(f'    "{host}": {{ etcd_seq: {at + 1}{site.peer_variable(host)} }}\n' for at, host in enumerate(site.hosts))
+    own = {host: site.peer_variable(host) + ", etcd_learner: true" * (host in site.learners) for host in site.hosts + site.learners}
+    hosts = "".join(f'    "{host}": {{ etcd_seq: {at + 1}{own[host]} }}\n' for at, host in enumerate(own))
     settings = {"cluster": "etcd", "safeguard": True, "source": "package", "tls": site.world.has_tls, "quota": QUOTA}
     settings |= {"sans": ["DNS:store.example"]} if site.world.clients == "patroni-alias" else {}
+    admins = "".join(f'infra: {{ hosts: {{ "{host}": }} }}\n' for host in site.admins)
     variables = json.dumps({f"etcd_{name}": value for name, value in settings.items()})
     must(site.lab.shell(f"quorate init --host {site.client} && rm inventory.yml && mkdir -p $(dirname {site.inventory})"))
-    (site.lab.project / site.inventory).write_text(f"etcd:\n  hosts:\n{hosts}  vars: {variables}\n")
+    (site.lab.project / site.inventory).write_text(f"etcd:\n  hosts:\n{hosts}  vars: {variables}\n{admins}")
     result = site.lab.shell(f"quorate sync -i {site.inventory.removesuffix('/hosts.yml')}{site.login}")
     if result.returncode != 0:
         raise Ending("stuck", f"the cluster cannot be created: {result.stdout}{result.stderr}")

@@ -36,6 +36,10 @@ class Answer:
     reports_outage: bool
     advice: list[Advice]
 
+    @property
+    def cure(self) -> Advice | None:
+        return next((one for one in self.advice if one.cures), None)
+
 
 class Operator:
     def __init__(self, site: Site) -> None:
@@ -62,7 +66,8 @@ class Operator:
         return ",".join(self.site.hosts + self.site.learners) if needs_all else self.site.hosts[0]
 
     def which_cluster(self) -> str:
-        return f" --peer-url {self.site.peer_url(self.site.hosts[0])}" * (self.site.world.beside == "cluster")
+        url = "http://localhost:2380" if self.site.world.origin == "clients-only" else self.site.peer_url(self.site.hosts[0])
+        return f" --peer-url {url}" * (self.site.world.beside == "cluster")
 
     def adopt(self) -> None:
         site, world = self.site, self.site.world
@@ -77,7 +82,7 @@ class Operator:
             must(site.lab.shell("rm -rf files"))
 
     def status(self) -> Answer:
-        result = self.type(f"quorate status{self.options} --json")
+        result = self.type(f"{self.addressed('status')} --json")
         if not result.stdout:
             raise Ending("stuck", "status cannot examine the cluster")
         steps = [step for cluster in json.loads(result.stdout)["clusters"] for step in cluster["next"] if not step["advice"]]

@@ -2,7 +2,7 @@
 
 harm: an acknowledged write is lost, a neighbour or a file of others has changed, or an operation has broken a client.
 untrue: status 0 while a client cannot write, an outage reported on a healthy cluster, a printed command that fails or changes
-nothing, a command that should only show has changed something, or status and doctor advise different operations.
+nothing, a command that should only show has changed something, or status and doctor advise different cures.
 stuck: not all members and clients work after three commands, although the data would allow it.
 """
 
@@ -15,7 +15,8 @@ from clients import start_writer, stop_writer
 from faults import FAULTS, Act
 from hosts import Site
 from lab import soon
-from operations import OPERATIONS, is_ours
+from mistakes import MISTAKES, Undo
+from operations import OPERATIONS, Operation, is_ours
 from person import Advice, Answer, Operator
 from world import Ending, Event
 
@@ -24,14 +25,21 @@ COMMANDS = 3
 CLIENT_SECONDS = 75
 
 
+def without_options(command: str) -> str:
+    """Without a project, a cluster can be named by any of its hosts."""
+    return re.sub(r" --(host|peer-url) \S+", "", command)
+
+
 class Trial:
     def __init__(self, site: Site, operator: Operator, event: Event) -> None:
         self.site, self.operator, self.event = site, operator, event
         self.fault = FAULTS.get(event.event)
-        count = {"one": 1, "most": len(site.hosts) // 2 + 1, "all": len(site.hosts)}[event.on]
+        count = {"one": 1, "two": 2, "most": len(site.hosts) // 2 + 1, "all": len(site.hosts)}[event.on]
         self.hit = site.hosts[-count:]
-        self.is_hopeless = bool(self.fault and self.fault.destroys_data and self.hit == site.hosts)
+        self.is_hopeless = bool(self.fault and self.fault.destroys_data and self.hit == site.hosts and not site.learners)
+        self.operation = OPERATIONS.get(event.does or event.event)
         self.act: Act | None = None
+        self.undo: Undo = lambda: None
         self.is_cured = False  # by what the owner has tried
         self.gives_up_writes = False  # those of the writer, which cannot tell which of two clusters has taken them
         self.skipped: list[str] = []
@@ -44,8 +52,15 @@ class Trial:
         site.put_values()
         if self.fault:
             time.sleep(0.5)  # etcd writes its store every 100 ms
+            others = site.hosts[:-len(self.hit)]
+            if self.event.rest:
+                FAULTS[self.event.rest].plant(site, others)
             self.act = self.fault.plant(site, self.hit)
+            if self.event.also:
+                FAULTS[self.event.also].plant(site, others[-1:])
             time.sleep(2)
+        elif self.event.event in MISTAKES:
+            self.undo = MISTAKES[self.event.event].make(site)
 
     def judge(self) -> None:
         site, has_writer = self.site, self.site.world.clients == "writer"
@@ -54,10 +69,11 @@ class Trial:
         if has_writer:
             start_writer(site)
         try:
-            if self.event.tries != "nothing":
-                self.is_cured = attempt(site, self.operator, self.hit[-1])
-            if not self.fault:
-                self.operate()
+            for name in self.event.tries.split(",") if self.event.tries != "nothing" else []:
+                self.is_cured = attempt(site, self.operator, name, self.hit[-1])
+            if self.operation:
+                self.operate(self.operation)
+            self.undo()
             self.follow_advice()
             if not self.is_hopeless:
                 self.check_members()
@@ -77,9 +93,10 @@ class Trial:
     def clients_work(self, seconds: int) -> bool:
         return soon(lambda: not witness.failing_clients(self.site), seconds)
 
-    def operate(self) -> None:
+    def operate(self, operation: Operation) -> None:
+        self.is_cured |= bool(self.fault)
         try:
-            OPERATIONS[self.event.event].perform(self.site, self.operator)
+            operation.perform(self.site, self.operator)
         finally:
             if not self.clients_work(CLIENT_SECONDS):
                 raise Ending("harm", f"{witness.failing_clients(self.site)} worked before the operation, and does not now")
@@ -93,6 +110,7 @@ class Trial:
         answers = [self.operator.status()] if site.world.has_project else []
         if not (answers and answers[0].is_content) or self.event.finds or self.event.event == "none" or self.is_quiet():
             answers.append(self.operator.doctor())
+            self.compare(answers)
         if changed := witness.differences(before, witness.at_rest(site, is_healthy)):
             raise Ending("untrue", f"status or doctor has changed {changed}")
         if is_healthy and any(answer.reports_outage for answer in answers) and site.all_write():
@@ -106,12 +124,17 @@ class Trial:
     def is_quiet(self) -> bool:
         return bool(self.fault and self.fault.is_quiet)
 
-    def choose(self, answers: list[Answer], serves: bool) -> Advice | None:
+    def compare(self, answers: list[Answer]) -> None:
+        """Doctor has the first cure of status, too. It may know a repair that has to come before it."""
+        of_doctor = [without_options(one.command) for one in answers[-1].advice if one.cures]
+        if of_doctor:
+            status = answers[0] if self.site.world.has_project else self.operator.status()
+            if status.cure and not any(command.endswith(without_options(status.cure.command)) for command in of_doctor):
+                raise Ending("untrue", f"status advises `{status.cure.command}`, and doctor `{of_doctor[0]}`")
+
+    def choose(self, answers: list[Answer]) -> Advice | None:
         """The first cure of status, else the first one of doctor."""
-        cures = [cure for answer in answers if (cure := next((one for one in answer.advice if one.cures), None))]
-        operations = {cure.command for cure in cures if cure.command.startswith("quorate")}
-        if len(operations) > 1 and not serves:
-            raise Ending("untrue", f"status advises `{cures[0].command}`, and doctor `{cures[1].command}`")
+        cures = [answer.cure for answer in answers if answer.cure]
         return cures[-1 if self.event.finds else 0] if cures else None
 
     def follow_advice(self) -> None:
@@ -130,7 +153,7 @@ class Trial:
                 if last and is_ours(site.world) and re.match("quorate (sync|replace|defrag)(?!.*--discard-data)", last.command):
                     self.operator.repeat(last.command)
                 return
-            cure = self.choose(answers, serves)
+            cure = self.choose(answers)
             if cure and cure == last:
                 raise Ending("untrue", f"`{cure.command}` has changed nothing: the advice is the same")
             if commands == COMMANDS:
@@ -165,16 +188,21 @@ class Trial:
             if not soon(site.all_write, 45):
                 raise Ending("untrue", "all advice was followed, and a member does not survive its restart")
         for learner in site.learners[:]:
-            # one that was removed comes back as a learner
-            if re.findall(f"^quorate (add|remove) {learner} ", "\n".join(self.operator.agreed), re.MULTILINE) == ["add"]:
+            # one that was removed comes back as a learner, and one from which a cluster is recovered has a vote
+            agreed = "\n".join(self.operator.agreed)
+            if re.findall(f"^quorate (add|remove) {learner} ", agreed, re.MULTILINE) == ["add"] or f"newest data: {learner}" in agreed:
                 site.learners.remove(learner)
                 site.hosts.append(learner)
         if not soon(lambda: all(witness.voters(site, host) == len(site.hosts) for host in site.hosts), 10):
             raise Ending("untrue", f"all advice was followed, and the voters are not {site.hosts}:\n{site.ask('member list').stdout}")
+        if is_ours(site.world) and site.ask("member list").stdout.count(", true") != len(site.learners):
+            raise Ending("untrue", f"all advice was followed, and the learners are not {site.learners}")
+        if is_ours(site.world) and (files := witness.wrong_lists(site)):
+            raise Ending("untrue", f"all advice was followed, and {files} do not list the voters")
 
     def check_others(self, before: witness.Picture) -> None:
         after, agreed = witness.of_others(self.site), "\n".join(self.operator.agreed)
-        asked_for = [OPERATIONS[name].changes for name in [self.event.event, *re.findall("quorate (renew|replace|add)", agreed)] if name in OPERATIONS]
+        asked_for = [OPERATIONS[name].changes for name in [*self.event.names, *re.findall("quorate (renew|replace|add)", agreed)] if name in OPERATIONS]
         for host, name in witness.differences(before, after):
             if not before.get((host, name)) or (host, name) not in after or any(re.search(pattern, name) for pattern in asked_for):
                 continue

@@ -34,6 +34,11 @@ def at_rest(site: Site, is_healthy: bool = False) -> Picture:
     return seen
 
 
+def with_keys(site: Site) -> Picture:
+    """The same, and the project's keys."""
+    return at_rest(site) | {("the controller", "files/pki"): site.lab.shell("find files/pki -type f | sort | xargs -r cksum").stdout}
+
+
 def differences(before: Picture, after: Picture) -> list[tuple[str, str]]:
     """On the hosts that both pictures show."""
     hosts = {host for host, _ in before} & {host for host, _ in after}
@@ -59,3 +64,16 @@ def lost_writes(site: Site, host: str) -> list[str] | None:
 
 def voters(site: Site, host: str) -> int:
     return sum(", started," in line and line.endswith("false") for line in site.ask("member list", host).stdout.splitlines())
+
+
+def wrong_lists(site: Site) -> list[str]:
+    """Which of the files that Quorate writes for members and for etcdctl lack a voter, or send a client to another host."""
+    wrong = []
+    for host in site.hosts + site.admins:
+        for_clients, for_members = (site.lab.on(host, f"cat {path}").stdout for path in ("/etc/profile.d/etcdctl.sh", "/etc/etcd/etcd.conf"))
+        if {machine for machine in site.lab.machines if site.url(machine) in for_clients} != set(site.hosts):
+            wrong.append(f"etcdctl.sh on {host}")
+        # an event may have changed the address for peers
+        if host in site.hosts and site.world.network != "second" and not all(site.peer_url(voter) in for_members for voter in site.hosts):
+            wrong.append(f"etcd.conf on {host}")
+    return wrong

@@ -7,12 +7,22 @@ from dataclasses import dataclass, fields
 class Event:
     event: str = "none"
     on: str = "one"
+    # Only in lines that people write: a fault that hits all other members before, and one that hits another member afterwards.
+    rest: str = ""
+    also: str = ""
     killed: str = "never"
     # What the owner asks for before any diagnosis, and, only in lines that people write, a pattern for its refusal or report.
     tries: str = "nothing"
     says: str = ""
     # Only in lines that people write: the code of doctor's first finding, or `nothing`. Its command must be enough, and leave no finding.
     finds: str = ""
+    # Only in lines that people write: an operation that the owner runs after the fault, and that must succeed.
+    does: str = ""
+
+    @property
+    def names(self) -> list[str]:
+        """Of its faults and operations."""
+        return [name for name in (self.rest, self.event, self.also, self.does) if name]
 
 
 @dataclass(frozen=True)
