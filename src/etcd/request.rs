@@ -17,6 +17,8 @@ struct VerifiedSnapshot {
     src: String,
     sha256: String,
     size: u64,
+    /// Without the room that etcd has allocated in advance, which a copy of a store has.
+    store_size: Option<u64>,
     saved: String,
     release: String,
     revision: Option<i64>,
@@ -90,7 +92,7 @@ fn restore(args: &Args, cluster: &str, release: Option<Release>) -> Result<Resto
         snapshot: Snapshot {
             file: quote::shell(&path.strip_prefix(here).unwrap_or(path).to_string_lossy()),
             sha256: it.sha256,
-            size: it.size,
+            size: it.store_size.unwrap_or(it.size),
             // otherwise it is the time of the file, which may be a copy
             saved: if saved_at(path).is_some() { it.saved } else { it.saved + " or earlier" },
             release: Release::parse(&it.release),

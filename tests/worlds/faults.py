@@ -547,6 +547,13 @@ def ca_expired(site: Site, hosts: list[str]) -> None:
 
 
 @fault(0, needs=lambda world: has_our_ca(world) and world.can_lose_one, spreads=False)
+def reinstalled_without_keys(site: Site, hosts: list[str]) -> None:
+    """The project has no certificate for it either, as for a host with another address."""
+    reinstalled(site, hosts)
+    must(site.lab.shell(f"rm files/pki/etcd/{hosts[0]}[.-]*"))
+
+
+@fault(0, needs=lambda world: has_our_ca(world) and world.can_lose_one, spreads=False)
 def other_ca(site: Site, hosts: list[str]) -> None:
     """The member has got the certificates of another project."""
     site.lab.write(hosts[0], issue(site, f"{site.layout.tls}/server"))

@@ -5,6 +5,7 @@
 #   pki_cn      common name; if authentication is on in etcd, this is the user. Empty: none
 #   pki_usage   extended key usages; a member of etcd needs both, since it is server and client
 #   pki_sans    subject alternative names, each with the prefix `IP:` or `DNS:`; a client needs none
+#   pki_only_checks   true: only refuse if it could not be issued
 #
 # A key that a host uses is not created again because this copy of the project lacks it, unless pki_new_keys is true.
 - name: Check that a missing key is not in use
@@ -60,6 +61,7 @@
         format: pkcs8
         regenerate: never
         mode: "0600"
+      when: not pki_only_checks | default(false)
 
     - name: Create the signing request
       community.crypto.openssl_csr_pipe:
@@ -74,6 +76,7 @@
       register: pki_request
       changed_when: false
       check_mode: false
+      when: not pki_only_checks | default(false)
 
     - name: Sign the certificate
       community.crypto.x509_certificate:
@@ -87,4 +90,4 @@
         force: "{{ pki_present.valid_at is defined and not pki_present.valid_at.renewal }}"
         mode: "0644"
       vars: *away
-      when: pki_signs
+      when: pki_signs and not pki_only_checks | default(false)

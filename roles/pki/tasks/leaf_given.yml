@@ -27,7 +27,7 @@
     format: pkcs8
     regenerate: never
     mode: "0600"
-  when: pki_key_file == ''
+  when: pki_key_file == '' and not pki_only_checks | default(false)
 
 - name: Write the signing request
   community.crypto.openssl_csr:
@@ -42,7 +42,7 @@
     key_usage_critical: true
     extended_key_usage: "{{ pki_usage }}"
     mode: "0644"
-  when: pki_key_file == ''
+  when: pki_key_file == '' and not pki_only_checks | default(false)
 
 - name: Check whether the signed certificate exists
   ansible.builtin.stat:

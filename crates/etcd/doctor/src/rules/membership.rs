@@ -215,7 +215,12 @@ fn needs_new_member(cluster: &Cluster, problem: &Problem) -> Option<Finding> {
     let log = member.and_then(Member::last_error).map(|line| format!("its log: {}", line.text));
     let finding =
         about(host, code, cause).shown_by(member.map(|it| data_evidence(cluster, it))).shown_by(log);
-    let finding = Finding { condition: condition.map(str::to_owned), ..finding };
+    // `remove` leaves a host so
+    let is_retired = code == "removed"
+        && member.is_some_and(|it| it.setup.stored.is_none() && !it.setup.is_wanted())
+        && cluster.entry(host).is_none();
+    let kind = if is_retired { Kind::Advice } else { finding.kind };
+    let finding = Finding { kind, condition: condition.map(str::to_owned), ..finding };
     let is_advised = problem.advice.as_ref().is_some_and(|advice| {
         cluster.manages(host) || !matches!(advice.cure, Cure::Request(Request::Remove { .. }))
     });

@@ -186,7 +186,16 @@ fn stopped(cluster: &Cluster, member: &Member) -> Finding {
                 .on(member)
                 .shown_by(launcher_evidence(member).skip(1))
                 .shown_by(setup.sources().iter().map(|path| format!("it has settings in {path}")));
-            return finding.look(member, "to read the rest of its log", setup.show_log());
+            let problems = cluster.problems();
+            return match agreement::start(&problems, &member.label).filter(|_| cluster.manages(&member.label))
+            {
+                Some(advice) => finding
+                    .provided(
+                        "if a file on the host is the cause, since that writes those of the inventory again",
+                    )
+                    .follow(cluster, advice),
+                None => finding.look(member, "to read the rest of its log", setup.show_log()),
+            };
         }
         (_, Runtime::StaticPod) if setup.property("kubelet") != "active" => {
             new("stopped", "etcd is not running, because kubelet is not")

@@ -7,6 +7,7 @@
 - check_mode: true
   vars:
     etcd_saved_ca: "{{ etcd_next.saved_ca }}"
+    pki_only_checks: true
   block:
     - ansible.builtin.import_role:
         name: etcd_preflight
