@@ -17,6 +17,7 @@
     state: directory
     mode: "0700"
   loop: [requests, signed]
+  when: not pki_only_checks | default(false)
 
 - name: Create the key
   community.crypto.openssl_privatekey:
