@@ -13,6 +13,7 @@ pub(crate) mod advice;
 pub(crate) mod backups;
 pub(crate) mod cli;
 pub(crate) mod clients;
+mod contents;
 pub(crate) mod discovery;
 pub(crate) mod facts;
 pub mod guard;

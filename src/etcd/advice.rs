@@ -3,8 +3,7 @@
 
 use super::backups::Backups;
 use super::facts::{self, Patience};
-use super::{inventory, next_command, salvage};
-use crate::etcd::cli::doctor::contents;
+use super::{contents, inventory, next_command, salvage};
 use crate::etcd::guard::cluster::{Cluster, GuardContext, inventories};
 use crate::etcd::guard::reach::ClusterConnections;
 use crate::run::actions::ActionCall;
@@ -40,7 +39,8 @@ pub(crate) async fn known(
 /// The bytes that the present values need, if the store is full. Its cure depends on them.
 pub(crate) async fn values(facts: &Facts, reach: &ClusterConnections, seen: &Observation) -> Option<u64> {
     let store = facts.cluster.stores.values().max_by_key(|it| it.size).filter(|_| facts.cluster.no_space)?;
-    let contents = tokio::time::timeout(Patience::REPORT.host, Box::pin(contents(reach, seen))).await;
+    let contents =
+        tokio::time::timeout(Patience::REPORT.host, Box::pin(contents::of(reach, seen, &|_| ()))).await;
     Some(contents.ok()??.needed(store.size, store.in_use))
 }
 

@@ -9,8 +9,6 @@
 
 mod examine;
 
-pub(crate) use examine::contents;
-
 use super::clusters::{self, ConfiguredCluster};
 use super::{hosted, operations};
 use crate::cli::common::{self, CommonArgs, Project};

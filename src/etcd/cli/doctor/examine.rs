@@ -1,11 +1,9 @@
 //! Examines one cluster: the planner's facts, and at the same time the measurements of all its members.
 
-use crate::etcd::actions::backup::Sender;
 use crate::etcd::actions::cluster::differing_voters;
 use crate::etcd::backups::{self, FOR_REPORT};
 use crate::etcd::cli::clusters::ConfiguredCluster;
-use crate::etcd::cli::store::{self, Progress};
-use crate::etcd::clients;
+use crate::etcd::cli::store::Progress;
 use crate::etcd::discovery::credentials::{self, Credentials};
 use crate::etcd::discovery::host::{Host, PATIENCE, Routes};
 use crate::etcd::discovery::{self, Found, Group};
@@ -13,11 +11,12 @@ use crate::etcd::facts::{self, Patience};
 use crate::etcd::guard::cluster::GuardContext;
 use crate::etcd::guard::reach::{ClusterConnections, Fallback, root_login};
 use crate::etcd::inventory;
+use crate::etcd::{clients, contents};
 use futures::future::join_all;
 use quorate_doctor::metrics::{Metrics, Window};
 use quorate_doctor::setup::{is_loopback, urls};
 use quorate_doctor::survey::{Runtime, State};
-use quorate_doctor::{Cluster, Contents, Member, Status};
+use quorate_doctor::{Cluster, Member, Status};
 use quorate_etcd::observation::Alarm;
 use quorate_etcd::{
     ClusterSpec, Endpoint, GuardPolicy, MemberCondition, MemberRole, Observation, SpecMember, TargetMember,
@@ -255,35 +254,11 @@ async fn complete(mut cluster: Cluster, reach: &ClusterConnections, seen: &Obser
             differing.into_iter().filter_map(|id| Some(seen.find(&TargetMember::Id(id))?.label())).collect();
     }
     if cluster.is_store_full() {
-        cluster.contents = contents(reach, seen).await;
+        let progress = Progress::new("reading the keys");
+        cluster.contents = contents::of(reach, seen, &|bytes| progress.bytes(bytes)).await;
     }
     cluster.now = jiff::Timestamp::now().as_second();
     cluster
-}
-
-/// What fills the store, from a snapshot.
-pub(crate) async fn contents(reach: &ClusterConnections, seen: &Observation) -> Option<Contents> {
-    let sender = Sender::all(reach, seen, None).await.ok()?.swap_remove(0);
-    let (database, _) = store::download(&sender).await.ok()?;
-    let progress = Progress::new("reading the keys");
-    let usage = quorate_store::usage::measure(&database, b"", 2, 6, &|bytes| progress.bytes(bytes)).ok()?;
-    Some(Contents {
-        current: usage.total.current_bytes,
-        history: usage.total.history_bytes,
-        free: usage.free_bytes,
-        keys: usage.total.keys,
-        leases: usage.leases,
-        prefixes: usage
-            .prefixes
-            .into_iter()
-            .map(|it| (it.name, it.amount.current_bytes, it.amount.history_bytes))
-            .collect(),
-        most_rewritten: usage
-            .most_rewritten
-            .into_iter()
-            .next()
-            .map(|it| (it.name, it.amount.history_changes)),
-    })
 }
 
 async fn measure(group: &Group, window: Duration) -> Vec<Member> {
