@@ -197,7 +197,9 @@ class Trial:
             raise Ending("untrue", f"all advice was followed, and the voters are not {site.hosts}:\n{site.ask('member list').stdout}")
         if is_ours(site.world) and site.ask("member list").stdout.count(", true") != len(site.learners):
             raise Ending("untrue", f"all advice was followed, and the learners are not {site.learners}")
-        if is_ours(site.world) and (files := witness.wrong_lists(site)):
+        # the inventory still calls it a learner, so the files leave it out
+        has_promoted = site.world.beside == "learner" and not site.learners
+        if is_ours(site.world) and not has_promoted and (files := witness.wrong_lists(site)):
             raise Ending("untrue", f"all advice was followed, and {files} do not list the voters")
 
     def check_others(self, before: witness.Picture) -> None:

@@ -25,6 +25,7 @@
         that: etcd_refusal.trust == ''
         fail_msg: "{{ etcd_refusal.trust }}"
         quiet: true
+      when: not etcd_keep | bool or etcd_ca_here != ''    # it keeps its certificates, and the controller can use them
 
     - ansible.builtin.import_tasks: ca.yml
       delegate_to: localhost

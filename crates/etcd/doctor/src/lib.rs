@@ -33,3 +33,7 @@ pub use diagnosis::{Diagnosis, diagnose};
 pub use finding::{Finding, Kind};
 pub use html::page;
 pub use text::{Emphasis, text};
+
+/// What to say about a host of the inventory that is off and has no member, after its name.
+pub const LEFT_OUT: &str = "does not answer. If a recovery or a restore has left it out, keep it off until its disk is empty: \
+                            old members that start again would form a second cluster";

@@ -155,7 +155,7 @@ impl Setup {
     }
 
     /// Whether something starts it, or has tried to.
-    pub(crate) fn is_wanted(&self) -> bool {
+    fn is_wanted(&self) -> bool {
         match self.launcher.runtime {
             Runtime::Systemd => {
                 self.property("UnitFileState") == "enabled"

@@ -282,11 +282,7 @@ impl ClusterFacts<'_> {
             && self.seen.commits()
             && !is_member(host)
         {
-            let why = format!(
-                "{host} does not answer. If a recovery or a restore has left it out, keep it off until its disk is \
-                 empty: old members that start again would form a second cluster"
-            );
-            return self.problem(why, None);
+            return self.problem(format!("{host} {}", quorate_doctor::LEFT_OUT), None);
         }
         let condition = problem.advice.as_ref().and_then(|advice| advice.condition);
         let why = problem.reason.to_string()

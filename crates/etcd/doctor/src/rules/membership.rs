@@ -6,6 +6,7 @@ use quorate_planner::facts::{self, ClusterFacts, Health, ListState, Process};
 use quorate_planner::{Cure, Due, Problem, Reason, Request};
 
 use super::is_acute;
+use crate::LEFT_OUT;
 use crate::cluster::{Cluster, Member, Unexamined};
 use crate::finding::{Finding, Kind, word};
 use crate::setup::{is_loopback, urls};
@@ -217,7 +218,8 @@ fn needs_new_member(cluster: &Cluster, problem: &Problem) -> Option<Finding> {
         about(host, code, cause).shown_by(member.map(|it| data_evidence(cluster, it))).shown_by(log);
     // `remove` leaves a host so
     let is_retired = code == "removed"
-        && member.is_some_and(|it| it.setup.stored.is_none() && !it.setup.is_wanted())
+        && member
+            .is_some_and(|it| it.setup.stored.is_none() && it.setup.property("UnitFileState") == "disabled")
         && cluster.entry(host).is_none();
     let kind = if is_retired { Kind::Advice } else { finding.kind };
     let finding = Finding { kind, condition: condition.map(str::to_owned), ..finding };
@@ -235,9 +237,8 @@ fn other_problem(cluster: &Cluster, problem: &Problem) -> Option<Finding> {
     let plain = |kind, code| advised(cluster, problem, Finding::new(kind, code, reason.to_string()));
     let data = cluster.members.iter().map(|it| format!("{}: {}", it.label, data_evidence(cluster, it)));
     Some(match reason {
-        // a recovery may have left it out, and then it must stay off
         Reason::Unreachable(host) if cluster.facts.has_quorum() && cluster.entry(host).is_none() => {
-            Finding { kind: Kind::Later, ..about(host, "host-down", &reason.to_string()) }
+            Finding { kind: Kind::Later, ..about(host, "host-down", &format!("it {LEFT_OUT}")) }
                 .show_status(cluster)
         }
         Reason::Unreachable(host) => host_down(

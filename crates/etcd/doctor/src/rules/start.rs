@@ -174,6 +174,7 @@ fn stopped(cluster: &Cluster, member: &Member) -> Finding {
             setup.show_log(),
         );
     }
+    let is_empty = setup.stored.is_none() && cluster.facts.cluster.members.is_empty();
     let finding = match (member.last_error(), setup.launcher.runtime) {
         (Some(error), _)
             if is_looping
@@ -203,11 +204,7 @@ fn stopped(cluster: &Cluster, member: &Member) -> Finding {
         (_, Runtime::StaticPod) if !setup.launcher.name.contains("/manifests/") => {
             new("stopped", &format!("etcd is not running: its manifest was moved to {}", setup.launcher.name))
         }
-        _ if setup.stored.is_none() && cluster.facts.cluster.members.is_empty() => {
-            new("stopped", "etcd is not running, and no host has data").provided(
-                "if a new, empty cluster is wanted; otherwise restore a snapshot with `quorate restore`",
-            )
-        }
+        _ if is_empty => new("stopped", "etcd is not running, and no host has data"),
         (Some(_), _) => new("stopped", "etcd has ended with an error, whose cause seems to be gone"),
         (None, _) => new("stopped", "etcd is not running, and its data is intact"),
     };
@@ -215,6 +212,9 @@ fn stopped(cluster: &Cluster, member: &Member) -> Finding {
         return finding.follow(cluster, advice);
     }
     match cluster.start(member) {
+        _ if is_empty => finding
+            .provided("start it only if you want a new, empty cluster; to see whether a snapshot is known")
+            .show_status(cluster),
         Some(start) => finding.run(member, &start),
         None if setup.launcher.runtime == Runtime::Systemd => {
             let purpose = "its unit runs other programs, too, so start only etcd there; to see them";
