@@ -64,7 +64,7 @@ for (const [name, limit] of Object.entries(limits)) {
   await page.keyboard.press("Tab");
   check("keyboard: first comes the way past the header", await page.evaluate(() => document.activeElement.className === "skip"));
   await page.keyboard.press("Enter");
-  check("keyboard: it leads to the report", page.url().endsWith("#main"));
+  check("keyboard: it leads to the report", await page.waitForURL(/#main$/).then(() => true, () => false));
   const names = [];
   for (let n = 0; n < 40; n += 1) {
     await page.keyboard.press("Tab");
