@@ -1,6 +1,7 @@
 //! The commands for etcd clusters. `src/cli` has those of the engine, and the table of all commands.
 
 pub(crate) mod backups;
+mod client_files;
 pub(crate) mod clusters;
 pub(crate) mod doctor;
 pub(crate) mod du;

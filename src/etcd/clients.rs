@@ -22,13 +22,14 @@ pub(super) use review::review;
 
 use crate::etcd::actions::patroni::host::Instance;
 use crate::etcd::actions::patroni::keys;
-use crate::etcd::guard::cluster::{Cluster, GuardContext, expression, text, value};
+use crate::etcd::guard::cluster::{Cluster, GuardContext, expression, flag, text, value};
 use crate::etcd::guard::lease::endpoints;
 use crate::etcd::guard::reach::ClusterConnections;
 use futures::future::join_all;
 use quorate_etcd::rbac::AuthState;
 use quorate_etcd::{EtcdError, MemberClient, Observation};
 use quorate_planner::clients::auth::AuthFacts;
+use quorate_planner::clients::endpoints::Keeper;
 use quorate_planner::clients::kubernetes::ApiServer;
 use quorate_planner::clients::{Clients, Patroni, Timer, WantedClients};
 use quorate_value::{Value, str_of};
@@ -42,10 +43,15 @@ pub(crate) fn group(context: &GuardContext, name: &str) -> Vec<String> {
     all.into_iter().map(|id| inventory.host_name(id).to_string()).collect()
 }
 
-/// Whether `sync --clients` updates this file of a host. On other hosts than those of clients, it updates only etcdctl's.
-pub(crate) fn updates(context: &GuardContext, host: &str, file: &str) -> bool {
-    let is_client = |name: &&str| group(context, name).iter().any(|client| client == host);
-    file.starts_with("/etc/profile.d/") || ["pgsql", "etcd_clients"].iter().any(is_client)
+/// Who updates the endpoints in this file of a host.
+pub(crate) fn keeper(context: &GuardContext, host: &str, file: &str) -> Keeper {
+    let is_in = |name: &str| group(context, name).iter().any(|other| other == host);
+    match file.strip_prefix("/etc/profile.d/") {
+        Some("etcdctl.sh") if !flag(&context.scope(host), "etcd_keep") => Keeper::Quorate,
+        Some(_) => Keeper::Owner,
+        None if is_in("pgsql") || is_in("etcd_clients") => Keeper::Quorate,
+        None => Keeper::Unlisted,
+    }
 }
 
 /// The cluster that clients use by default: the first one by name.
@@ -82,7 +88,7 @@ pub(crate) fn hosts(context: &GuardContext, cluster: &str) -> Vec<String> {
 }
 
 /// All clusters of the inventory.
-fn clusters(context: &GuardContext) -> Vec<Cluster> {
+pub(crate) fn clusters(context: &GuardContext) -> Vec<Cluster> {
     let mut names = BTreeSet::new();
     let mut hosts = group(context, "etcd");
     hosts.retain(|host| names.insert(text(&context.scope(host), "etcd_cluster")));

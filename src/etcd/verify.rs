@@ -4,18 +4,21 @@
 //! and with the command that leads on. The hosts are asked only then.
 
 use super::facts::Patience;
-use super::{advice, next_command};
+use super::{advice, inventory, next_command};
 use crate::etcd::actions::session::{EtcdSession, PAUSE};
 use crate::etcd::guard::cluster::{Cluster, GuardContext, inventories};
 use crate::etcd::guard::reach::ClusterConnections;
 use crate::run::FailureCause;
 use crate::run::task::TaskFailure;
 use quorate_etcd::{EtcdError, Observation};
+use quorate_planner::DEFAULT_QUOTA;
 use quorate_value::{Dict, dict};
 use std::time::{Duration, Instant};
 
 /// How long a member that was just started or restarted may take to be healthy.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a member may take to apply a write, and to raise an alarm for it.
+const ALARM_DELAY: Duration = Duration::from_secs(1);
 
 pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     if session.call.check {
@@ -26,7 +29,14 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
         let seen = session.look().await;
         let count = seen.count_voters(session.cluster.policy.max_lag);
         let is_whole = count.healthy == count.voters || session.cluster.policy.allow_degraded;
-        let why = match write(session, &seen).await {
+        let written = write(session, &seen).await;
+        let seen = if is_beyond_quota(session, &seen) {
+            tokio::time::sleep(ALARM_DELAY).await;
+            session.look().await
+        } else {
+            seen
+        };
+        let why = match written {
             Ok(()) if is_whole && seen.alarms.is_empty() => {
                 let spare = if count.spare() == 0 {
                     "none may fail".to_owned()
@@ -58,6 +68,15 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
         diagnose(&GuardContext::of(session.call), &session.cluster, &mut session.reach).await.unwrap_or(why);
     Err(TaskFailure::action(format!("cluster {name} is not healthy: {problems}"))
         .because(FailureCause::Refused))
+}
+
+/// Whether the next write raises the alarm. etcd does not defragment a learner, and a new member may replay the history that
+/// has once filled the store.
+fn is_beyond_quota(session: &EtcdSession<'_>, seen: &Observation) -> bool {
+    let inventory = inventory::of(&GuardContext::of(session.call), &session.cluster);
+    let wanted = inventory.hosts.iter().filter_map(|host| host.quota).filter(|quota| *quota > 0).min();
+    let mut stores = seen.members.iter().filter_map(|member| member.status.as_ref());
+    stores.any(|store| store.db_size >= store.db_quota.or(wanted).unwrap_or(DEFAULT_QUOTA))
 }
 
 /// The acute problems of the cluster, with the first command that leads on; `None` if the planner finds none.

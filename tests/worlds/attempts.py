@@ -25,6 +25,7 @@ ATTEMPTS = {
     "sync": Attempt("sync", 2),
     "restart": Attempt("restart", 3),
     "defrag": Attempt("defrag --all", 1),
+    "clear-alarm": Attempt("defrag --clear-alarm", 1),
     # If these were carried out, the world would have other members. So only lines that expect their refusal have them.
     "add": Attempt("add {hit}", 0),
     "add-unknown": Attempt("add db.example", 0),

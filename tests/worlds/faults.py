@@ -599,6 +599,19 @@ def vip_manager_stopped(site: Site, _: list[str]) -> None:
     site.run(site.hosts[:2], f"systemctl stop vip-manager; ip address flush to {VIRTUAL_IP}")
 
 
+@fault(1, spreads=False, is_quiet=True, is_of_cluster=True)
+def former_member_for_etcdctl(site: Site, _: list[str]) -> Act:
+    path, former = "/etc/profile.d/etcdctl.sh", f"10.79.0.99:{site.layout.port}"
+    site.run(site.hosts[:1], f"echo 'ENDPOINTS={site.url(site.hosts[0])},{site.scheme}://{former}' >>{path}")
+    return Act("Edit that", lambda: site.run(site.hosts[:1], f"sed -i /{former}/d {path}"))
+
+
+@fault(1, needs=lambda world: world.clients == "patroni", spreads=False, is_quiet=True, is_of_cluster=True)
+def former_member_for_patroni(site: Site, _: list[str]) -> None:
+    site.run(site.hosts[:1], f"""sed -i 's/^  hosts: "/&10.79.0.99:{site.layout.port},/' /etc/patroni/patroni.yml""")
+    site.files.remove("/etc/patroni/patroni.yml")
+
+
 def has_patroni(world: World) -> bool:
     return world.clients.startswith("patroni")
 

@@ -35,6 +35,7 @@ class Answer:
     is_content: bool
     reports_outage: bool
     advice: list[Advice]
+    commands: list[str]  # also those that are only recommended
 
     @property
     def cure(self) -> Advice | None:
@@ -85,10 +86,17 @@ class Operator:
         result = self.type(f"{self.addressed('status')} --json")
         if not result.stdout:
             raise Ending("stuck", "status cannot examine the cluster")
-        steps = [step for cluster in json.loads(result.stdout)["clusters"] for step in cluster["next"] if not step["advice"]]
-        advice = [Advice(step["why"], step["run"] or "", bool(step["run"]) and "doctor" not in step["run"]) for step in steps]
+        steps = [step for cluster in json.loads(result.stdout)["clusters"] for step in cluster["next"]]
+        advice = [
+            Advice(step["why"], step["run"] or "", bool(step["run"]) and "doctor" not in step["run"]) for step in steps if not step["advice"]
+        ]
         self.site.transcript += [f"{one.text} -> {one.command}" for one in advice]
-        return Answer(result.returncode == 0, result.returncode in (2, 4), advice)
+        return Answer(result.returncode == 0, result.returncode in (2, 4), advice, [step["run"] for step in steps if step["run"]])
+
+    def check(self) -> list[str]:
+        """The cures that `etcd-check.yml` names."""
+        self.type(self.addressed("play playbooks/etcd-check.yml"))
+        return re.findall(r'Next[^:\n]*: (quorate (?!doctor|status)[^";\n]*)', self.printed)
 
     def examination(self) -> str:
         hosts = "" if self.site.world.has_project else f" {self.known_hosts()}"
@@ -108,7 +116,7 @@ class Operator:
             for found in findings if found["code"] not in ignored
         ]
         self.site.transcript += [f"{one.code} {' '.join(one.hosts)}: {one.text} -> {one.command}" for one in advice]
-        return Answer(not advice, any(finding["kind"] == "down" for finding in findings), advice)
+        return Answer(not advice, any(found["kind"] == "down" for found in findings), advice, [found["command"] for found in findings])
 
     def addressed(self, words: str) -> str:
         hosts = "" if self.site.world.has_project else f" --host {self.known_hosts()}{self.which_cluster()}"

@@ -2,7 +2,7 @@
 
 harm: an acknowledged write is lost, a neighbour or a file of others has changed, or an operation has broken a client.
 untrue: status 0 while a client cannot write, an outage reported on a healthy cluster, a printed command that fails or changes
-nothing, a command that should only show has changed something, or status and doctor advise different cures.
+nothing, a command that should only show has changed something, or status, doctor and etcd-check.yml advise different cures.
 stuck: not all members and clients work after three commands, although the data would allow it.
 """
 
@@ -111,6 +111,8 @@ class Trial:
         if not (answers and answers[0].is_content) or self.event.finds or self.event.event == "none" or self.is_quiet():
             answers.append(self.operator.doctor())
             self.compare(answers)
+        if site.world.has_project and self.fault:
+            self.compare_with_check(answers)
         if changed := witness.differences(before, witness.at_rest(site, is_healthy)):
             raise Ending("untrue", f"status or doctor has changed {changed}")
         if is_healthy and any(answer.reports_outage for answer in answers) and site.all_write():
@@ -131,6 +133,14 @@ class Trial:
             status = answers[0] if self.site.world.has_project else self.operator.status()
             if status.cure and not any(command.endswith(without_options(status.cure.command)) for command in of_doctor):
                 raise Ending("untrue", f"status advises `{status.cure.command}`, and doctor `{of_doctor[0]}`")
+
+    def compare_with_check(self, answers: list[Answer]) -> None:
+        """The playbook has no cure of its own. It leaves out most faults of clients, which are quiet."""
+        of_check, known, cure = self.operator.check(), [one for answer in answers for one in answer.commands], answers[0].cure
+        if other := [command for command in of_check if not any(one.endswith(command) for one in known)]:
+            raise Ending("untrue", f"only etcd-check.yml advises `{other[0]}`")
+        if cure and not self.is_quiet() and cure.command not in of_check:
+            raise Ending("untrue", f"status advises `{cure.command}`, and etcd-check.yml {of_check or 'nothing'}")
 
     def choose(self, answers: list[Answer]) -> Advice | None:
         """The first cure of status, else the first one of doctor."""
@@ -167,7 +177,8 @@ class Trial:
                 self.gives_up_writes |= "all that clients have written to that cluster is lost" in last.text
             else:
                 break
-        if not soon(site.all_write, 5) or not self.clients_work(CLIENT_SECONDS):
+        # a member beyond its quota takes one more write
+        if not soon(lambda: site.all_write() and site.all_write(), 5) or not self.clients_work(CLIENT_SECONDS):
             raise Ending("stuck", f"a member or a client takes no write after {commands} commands")
 
     def check_finding(self, advice: list[Advice], commands: int) -> None:

@@ -3,17 +3,17 @@
 //! In: an inventory. Out: a block of text for each cluster, or JSON. The exit status shows whether anything is wrong.
 //!
 //! Problems and their commands come from the planner, on the facts that operations use. At the same time, a script on
-//! each host reports the endpoints in the configuration of clients (`hosts`).
+//! each host reports the endpoints in the configuration of clients (`client_files`).
 //!
 //! **Invariant:** a host that does not answer delays the output by seconds, and never hides the answers of others.
 //!
 //! Not here: measurements of disks, clocks and the network, which `quorate doctor` makes on the hosts.
 
 mod clients;
-mod hosts;
 mod judge;
 mod show;
 
+use super::client_files::{self, HostAnswers};
 use super::clusters::{self, ConfiguredCluster};
 use super::operations;
 use crate::cli::common::{self, CommonArgs, Project};
@@ -127,7 +127,7 @@ async fn show_states(args: &Args, project: &Project, run: &Arc<Run>) -> Result<u
     let guard = clusters::context(run);
     let mut watched = watched_clusters(args, project, &guard)?;
     let inventory = inventories(&guard);
-    let mut answers = hosts::HostAnswers::default();
+    let mut answers = HostAnswers::default();
     let mut hosts_queried: Option<Instant> = None;
     loop {
         let members = futures::future::join_all(watched.iter_mut().map(|one| async {
@@ -148,7 +148,7 @@ async fn show_states(args: &Args, project: &Project, run: &Arc<Run>) -> Result<u
         }));
         if !args.members_only && hosts_queried.is_none_or(|at| at.elapsed() >= HOSTS_INTERVAL) {
             hosts_queried = Some(Instant::now());
-            let (_, from_hosts) = tokio::join!(members, hosts::run_on_hosts(&guard));
+            let (_, from_hosts) = tokio::join!(members, client_files::of_inventory(&guard));
             answers = from_hosts?;
         } else {
             members.await;
@@ -247,7 +247,7 @@ fn may_be_electing(cluster: &Cluster, seen: &Observation) -> bool {
     !seen.commits() && running >= quorate_etcd::quorum(cluster.spec.members.len())
 }
 
-fn cluster_states(watched: &[Watched], answers: &hosts::HostAnswers, inventory: &str) -> Vec<ClusterStatus> {
+fn cluster_states(watched: &[Watched], answers: &HostAnswers, inventory: &str) -> Vec<ClusterStatus> {
     let all_clusters: Vec<&Observation> = watched.iter().filter_map(|one| one.seen.as_ref()).collect();
     let one = |one: &Watched| {
         let seen = one.seen.as_ref()?;

@@ -6,14 +6,14 @@ use super::{apps, auth, clusters, inspect, postgres_hosts, reboot, review, scrip
 use crate::etcd::actions::patroni::host::Instance;
 use crate::etcd::actions::patroni::keys;
 use crate::etcd::actions::session::EtcdSession;
-use crate::etcd::guard::cluster::{GuardContext, inventories, text, value};
+use crate::etcd::advice;
+use crate::etcd::guard::cluster::{Cluster, GuardContext, inventories, value};
 use crate::run::FailureCause;
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
-use crate::vars::TaskScope;
 use quorate_agent::args::Args;
-use quorate_planner::clients::endpoints::{self, ClientEndpoint, pair};
-use quorate_planner::clients::operations;
+use quorate_planner::clients::endpoints::{self, ClientEndpoint, Stale, pair};
+use quorate_planner::clients::{Fault, operations};
 use quorate_value::{Dict, Value, dict, str_of};
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ pub(crate) async fn plan(call: &ActionCall<'_>, args: Args) -> Result<Dict, Task
         "secrets" => {
             secrets::check(&context, call.scope, args.nonempty("leaf")).await.map(|()| Dict::new())?
         }
-        "stale" => dict! {"report" => list(&stale(&context, call.scope, &args))},
+        "stale" => dict! {"report" => list(&Box::pin(stale(&context, call.host, &args)).await)},
         "reboot" => Box::pin(reboot::plan(&context, call.scope, args.strings("hosts"))).await?,
         request => Box::pin(of_cluster(&mut EtcdSession::open(call).await?, &context, request)).await?,
     };
@@ -173,11 +173,18 @@ async fn upgrade(session: &mut EtcdSession<'_>, context: &GuardContext) -> Resul
 }
 
 /// The lines of a host's files that have the endpoint of a removed member.
-fn stale(context: &GuardContext, scope: &TaskScope, args: &Args) -> Vec<String> {
+async fn stale(context: &GuardContext, host: &str, args: &Args) -> Vec<String> {
     let endpoint = |text: &String| {
         let mut parts = text.rsplitn(3, '|');
         let (endpoint, line) = (pair(parts.next()?), parts.next()?.parse().ok()?);
-        Some(ClientEndpoint { file: parts.next()?.to_owned(), line, endpoint })
+        let file = parts.next()?.to_owned();
+        Some(ClientEndpoint {
+            host: host.to_owned(),
+            keeper: super::keeper(context, host, &file),
+            file,
+            line,
+            endpoint,
+        })
     };
     let found: Vec<ClientEndpoint> = args.strings("found").iter().filter_map(endpoint).collect();
     // a plan has the members of afterwards, but the files are those of now
@@ -189,20 +196,27 @@ fn stale(context: &GuardContext, scope: &TaskScope, args: &Args) -> Vec<String> 
     let agreed = args.list("seen").iter().filter(|it| it.get("quorum").is_some_and(Value::is_truthy));
     let urls = agreed.flat_map(|it| items(it, "members")).flat_map(|it| items(&it, "client_urls"));
     let members = urls.map(|url| pair(&str_of(&url))).collect();
-    let inventory =
-        clusters(context).into_iter().flat_map(|it| it.spec.members).map(|it| pair(&it.client.to_string()));
-    let stale = endpoints::stale(&found, &members, &BTreeSet::new(), &inventory.collect());
-    let host = text(scope, "inventory_hostname").unwrap_or_default();
-    let line = |it: &&ClientEndpoint| {
-        let first = if super::updates(context, &host, &it.file) {
-            ""
-        } else {
-            "add the host to the group etcd_clients, and "
-        };
-        format!(
-            "{}:{} names {}, which is not a member: {first}update it with quorate sync --clients",
-            it.file, it.line, it.endpoint
-        )
+    let clusters = clusters(context);
+    let urls = |cluster: &Cluster| {
+        cluster.spec.members.iter().map(|it| pair(&it.client.to_string())).collect::<Vec<_>>()
     };
-    stale.iter().map(line).collect()
+    let stale =
+        endpoints::stale(&found, &members, &BTreeSet::new(), &clusters.iter().flat_map(urls).collect());
+    let has_quorum = |cluster: &&Cluster| urls(cluster).iter().any(|url| members.contains(url));
+    let Some(cluster) = clusters.iter().find(has_quorum).or(clusters.first()) else { return Vec::new() };
+    let faults = Stale::faults(&stale.into_iter().cloned().collect::<Vec<_>>());
+    let mut lines = Vec::new();
+    for (fault, next) in faults.iter().zip(advice::for_faults(context, cluster, &faults).await) {
+        let Fault::Stale(stale) = fault else { continue };
+        lines.extend(stale.lines.iter().map(|it| {
+            format!(
+                "{}:{} names {}, which is not a member{}{next}",
+                it.file,
+                it.line,
+                it.endpoint,
+                stale.by_hand()
+            )
+        }));
+    }
+    lines
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_planner::clients::Fault;
 use quorate_planner::{Cure, Due, Facts, Inventory, Limits, Problem, Reason, Request, advise};
 use serde::Deserialize;
 
@@ -84,6 +85,11 @@ impl Known {
     fn next(&self, cure: Cure) -> String {
         let advice = advise(&self.facts, &self.inventory, cure);
         advice.map(|advice| advice.sentence(&self.options)).unwrap_or_default()
+    }
+
+    fn fault(&self, fault: &Fault) -> String {
+        let next = fault.next(&|cure| advise(&self.facts, &self.inventory, cure), &self.options);
+        format!("{fault}{}", next.sentence())
     }
 
     fn line(&self, problem: &Problem) -> String {
@@ -184,6 +190,7 @@ impl Measured {
     fn member(&self, host: &Host, known: &Known) -> Vec<String> {
         let name = &host.name;
         let health = match self.entry(host) {
+            None if self.state.members.is_empty() => Some("no member answers".to_owned()),
             None => Some("the host is not in the cluster's member list".to_owned()),
             Some(it) => {
                 (!it.healthy && !it.learner).then(|| format!("the member is not healthy: {}", it.condition))
@@ -191,15 +198,12 @@ impl Measured {
         };
         let found = [
             health,
-            host.lacks_authentication.then(|| {
-                format!("authentication is off, although etcd_auth is true{}", known.next(Cure::Authenticate))
-            }),
+            host.lacks_authentication.then(|| known.fault(&Fault::AuthOff)),
             known.differing.contains(name).then(|| {
                 let replace = Request::Replace { hosts: vec![name.clone()], discard_data: true };
-                format!(
-                    "ITS DATA DIFFERS from that of the other members{}",
-                    known.next(Cure::Request(replace))
-                )
+                // for the alarm, the planner has a finding with its own cure
+                let next = (!known.facts.cluster.corrupt).then(|| known.next(Cure::Request(replace)));
+                format!("ITS DATA DIFFERS from that of the other members{}", next.unwrap_or_default())
             }),
         ];
         found.into_iter().flatten().collect()

@@ -5,8 +5,8 @@ use quorate_planner::{Advice, Facts, Inventory, Problem};
 use serde::{Deserialize, Serialize};
 
 use crate::metrics::Window;
-use crate::setup::Setup;
-use crate::survey::{Line, Load, State};
+use crate::setup::{Setup, is_loopback, urls};
+use crate::survey::{Group, Line, Load, Runtime, State};
 
 /// A cluster, with or without a project.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -161,9 +161,21 @@ impl Cluster {
         self.facts.hosts.get(&member.label)
     }
 
-    /// The commands that start it, or start it again, unless they would restart other programs, too.
-    pub(crate) fn start(&self, member: &Member) -> Option<Vec<String>> {
-        member.setup.start().filter(|_| self.host(member).is_none_or(|host| !host.lacks_unit))
+    /// Whether the member may start: with its own whole data, or without any because it has never run.
+    pub(crate) fn has_usable_data(&self, member: &Member) -> bool {
+        let log = |it: &Member| self.host(it)?.data.as_ref()?.log.filter(|log| log.index > 0);
+        let Some(facts) = self.host(member) else { return false };
+        let entry = self.entry(&member.label);
+        let Some(own) = log(member) else {
+            let is_new = self.unexamined.is_empty()
+                && self.members.iter().all(|it| it.setup.stored.is_none() && it.setup.spare.is_empty());
+            return !facts.store && entry.map_or(is_new, |it| !it.served);
+        };
+        let alike = self.members.iter().filter_map(log).filter(|it| it.cluster == own.cluster).count();
+        let is_listed = entry.map_or(self.facts.cluster.members.is_empty(), |it| it.id == own.member);
+        facts.data.as_ref().is_some_and(|it| it.damage.is_none())
+            && is_listed
+            && alike * 2 > self.members.iter().filter_map(log).count()
     }
 
     /// Whether it has no process, or one that ends again and again.
@@ -194,6 +206,18 @@ impl Cluster {
 impl Member {
     pub(crate) fn load(&self) -> Option<&Load> {
         self.state.load.as_ref()
+    }
+
+    pub(crate) fn frozen_group(&self) -> Option<&Group> {
+        self.load()?.groups.iter().find(|group| group.frozen)
+    }
+
+    /// Whether a package has started it as a cluster of its own, before it was configured for one with others.
+    pub(crate) fn has_founded_alone(&self) -> bool {
+        let stored = urls(self.setup.stored.as_ref().and_then(|data| data.peer.as_deref()));
+        stored.first().is_some_and(is_loopback)
+            && self.setup.first_peers().len() > 1
+            && self.setup.launcher.runtime == Runtime::Systemd
     }
 
     pub(crate) fn metric(&self, name: &str) -> Option<f64> {

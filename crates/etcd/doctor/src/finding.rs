@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use quorate_planner::clients::Fault;
 use quorate_planner::{Advice, Cure, advise};
 use serde::{Serialize, Serializer};
 
 use crate::cluster::{Cluster, Member, Shell};
+use crate::repair::{self, Repair};
 
 const COPY: &str = "cp -p --backup=numbered";
 
@@ -60,6 +62,9 @@ pub struct Finding {
     pub command: Vec<String>,
     /// Whether the command removes the cause. Otherwise it shows what only the user can change.
     pub cures: bool,
+    /// The command restarts a member that votes, so it is safe only alone.
+    #[serde(skip)]
+    pub(crate) interrupts: bool,
 }
 
 fn one_line<S: Serializer>(parts: &[String], serializer: S) -> Result<S::Ok, S::Error> {
@@ -69,7 +74,8 @@ fn one_line<S: Serializer>(parts: &[String], serializer: S) -> Result<S::Ok, S::
 impl Finding {
     pub(crate) fn new(kind: Kind, code: &'static str, cause: impl Into<String>) -> Self {
         let (hosts, evidence, command) = (Vec::new(), Vec::new(), Vec::new());
-        Self { kind, code, hosts, cause: cause.into(), evidence, condition: None, command, cures: false }
+        let (cause, condition) = (cause.into(), None);
+        Self { kind, code, hosts, cause, evidence, condition, command, cures: false, interrupts: false }
     }
 
     pub(crate) fn on(mut self, member: &Member) -> Self {
@@ -87,13 +93,28 @@ impl Finding {
         self
     }
 
-    /// Adds a part of the cure that runs on a member's host.
-    pub(crate) fn run(self, member: &Member, commands: &[String]) -> Self {
-        self.run_here(member.shell.line(commands))
+    /// Adds repairs of a member's host to the cure, if all of them are accepted.
+    pub(crate) fn repair(mut self, cluster: &Cluster, member: &Member, repairs: &[Repair]) -> Self {
+        if let Err(why) = repairs.iter().try_for_each(|repair| repair.check(cluster, member)) {
+            let purpose = format!("no command is safe now, since {why}; its log may say more");
+            return self.look(member, &purpose, member.setup.show_log());
+        }
+        self.interrupts |= repairs.iter().any(|repair| repair.interrupts(cluster, member));
+        repair::lines(cluster, member, repairs).into_iter().fold(self, Self::add_to_cure)
     }
 
-    /// Adds a part of the cure that runs on the controller.
-    pub(crate) fn run_here(mut self, command: String) -> Self {
+    /// Sets the command that `status` has for a fault of a client.
+    pub(crate) fn follow_status(self, cluster: &Cluster, fault: &Fault) -> Self {
+        let next =
+            fault.next(&|cure| advise(&cluster.facts, &cluster.inventory, cure), &cluster.project.options);
+        let finding = Self { condition: next.remark, ..self };
+        match next.command {
+            Some(command) => Self { command: vec![command], cures: fault.cure().is_some(), ..finding },
+            None => finding.show_status(cluster),
+        }
+    }
+
+    fn add_to_cure(mut self, command: String) -> Self {
         if !self.cures {
             self.command.clear();
         }
@@ -120,7 +141,7 @@ impl Finding {
             self.condition.as_deref().into_iter().chain(advice.condition).collect();
         conditions.dedup();
         self.condition = Some(conditions.join("; ")).filter(|all| !all.is_empty());
-        self.run_here(cluster.project.command(advice))
+        self.add_to_cure(cluster.project.command(advice))
     }
 
     pub(crate) fn show_status(self, cluster: &Cluster) -> Self {

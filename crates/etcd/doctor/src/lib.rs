@@ -5,7 +5,7 @@
 //! **Invariants.** Pure: no clock, no I/O.
 //!
 //! * A command starts a member only if its data is its own and whole, and its settings harm no other member.
-//! * An operation is advised only if the planner accepts it on the same facts.
+//! * An operation is advised only if the planner accepts it on the same facts. Every other cure is a checked `Repair`.
 //! * Causes come before their symptoms, and a symptom whose cause is known is left out.
 //! * Text from a host is quoted in commands, and escaped in the page.
 //!
@@ -19,6 +19,7 @@ pub mod firewall;
 mod html;
 mod limits;
 pub mod metrics;
+mod repair;
 mod rules;
 pub mod setup;
 pub mod survey;

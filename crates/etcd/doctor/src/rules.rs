@@ -60,13 +60,14 @@ pub(crate) fn findings(cluster: &Cluster) -> Vec<Finding> {
     merged.into_iter().map(printable).collect()
 }
 
-/// Whether two findings can be one. Commands that change the member list are each safe only alone.
+/// Whether two findings can be one.
 fn is_alike(one: &Finding, other: &Finding) -> bool {
+    let is_safe_only_alone = |it: &Finding| it.interrupts || membership::CHANGES_MEMBERS.contains(&it.code);
     let is_local = |it: &Finding| it.command.len() == 1 || one.command == other.command;
     (one.kind, one.code, &one.cause, &one.condition, one.cures)
         == (other.kind, other.code, &other.cause, &other.condition, other.cures)
         && is_local(other)
-        && (!membership::CHANGES_MEMBERS.contains(&one.code) || one.command == other.command)
+        && (!is_safe_only_alone(one) && !is_safe_only_alone(other) || one.command == other.command)
 }
 
 fn add_new(to: &mut Vec<String>, items: Vec<String>) {
@@ -90,17 +91,6 @@ fn printable(mut finding: Finding) -> Finding {
 fn describe(program: &Program) -> String {
     let unit = program.unit.as_ref().map(|unit| format!(", unit {unit}")).unwrap_or_default();
     format!("{} (process {}{unit})", program.name, program.pid)
-}
-
-/// The command that ends another program, if it is a known tool that copies files or makes load. Any other one may have
-/// data or users.
-fn stop(program: &Program, pids: &[i64]) -> Option<String> {
-    let tools = ["dd", "fio", "stress", "yes", "rsync", "updatedb", "du"];
-    if !tools.contains(&program.name.split(['-', '.']).next()?) {
-        return None;
-    }
-    // the unit of such a tool may be a database, which has only started it
-    Some(format!("kill {}", pids.iter().map(i64::to_string).collect::<Vec<_>>().join(" ")))
 }
 
 /// Adds the cure that changes settings of all members, and restarts them one by one.

@@ -9,7 +9,7 @@ use serde_json::{from_value, json};
 
 use crate::metrics::{Metrics, Window};
 use crate::setup::{Configuration, Setup};
-use crate::survey::{Directory, Launcher, Line, Load};
+use crate::survey::{Directory, Launcher, Line, Load, Runtime};
 use crate::{Cluster, Member, Shell, diagnose, page};
 
 const NOW: i64 = 1_800_000_000;
@@ -233,6 +233,43 @@ fn member_starts_only_with_its_own_data_and_harmless_settings() {
     }
 }
 
+#[test]
+fn data_directory_changes_its_owner_without_the_files_of_others() {
+    let denied = |data: &'static str| {
+        move |it: &mut Cluster| {
+            stop(it, 1).last_error = Some("permission denied".to_owned());
+            let mut launcher = launcher(2);
+            (launcher.commands[0][4], launcher.running) = (data.to_owned(), None);
+            it.members[1].setup = Setup::new(launcher);
+            it.members[1].state.access =
+                from_value(json!([{"path": data, "at": data, "problem": "denied"}])).unwrap();
+        }
+    };
+    expect(&["permissions h2: ssh h2 'chown root: /data && chmod u+rwX /data &&"], denied("/data"));
+    expect(&["permissions h2: ssh h2 'journalctl"], denied("/var/lib"));
+}
+
+#[test]
+fn manifests_are_edited_one_at_a_time_and_only_if_the_quorum_stays() {
+    let forced = |it: &mut Cluster, at: usize| {
+        let path = "/etc/kubernetes/manifests/etcd.yaml";
+        let launcher = &mut it.members[at].setup.launcher;
+        (launcher.runtime, launcher.name) = (Runtime::StaticPod, path.to_owned());
+        launcher.files = from_value(json!([{"path": path, "text": "    - --force-new-cluster\n"}])).unwrap();
+        it.facts.hosts.get_mut(&format!("h{}", at + 1)).unwrap().next_start.force_new_cluster =
+            Some(path.to_owned());
+    };
+    expect(&["force-new-cluster h1: ssh h1 'cp", "force-new-cluster h2: ssh h2 'cp"], |it| {
+        forced(it, 0);
+        forced(it, 1);
+    });
+    let all = found(|it| {
+        forced(it, 0);
+        stop(it, 2);
+    });
+    assert!(all.iter().any(|it| it.starts_with("force-new-cluster h1") && !it.contains("sed")), "{all:#?}");
+}
+
 /// The commands that the planner advises, which `status` prints, and those of doctor.
 fn cures(change: impl Fn(&mut Cluster)) -> (Vec<String>, Vec<String>) {
     let mut cluster = healthy();
@@ -344,7 +381,7 @@ fn setting_is_changed_where_it_is_written() {
                 settings: Ok([].into()),
             });
         }
-        let filter = setup.set("a-b", value).unwrap()[1]
+        let filter = setup.edit("a-b", value).unwrap().commands()[1]
             .replace("sed -i --follow-symlinks", "sed")
             .replace(" FILE", "");
         let output = Command::new("sh")

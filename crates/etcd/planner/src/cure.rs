@@ -38,8 +38,14 @@ pub enum Cure {
     UpdateClients,
     /// Give this application its user and its files.
     Client(String),
-    /// Turn authentication on.
-    Authenticate,
+    /// On this host, start this unit of a client.
+    StartUnit(String, String),
+    /// The same for one that runs.
+    RestartUnit(String, String),
+    /// Start the API server on this host, which an operation has stopped.
+    StartApiServer(String),
+    /// Start the backup timer with this name, on the controller.
+    StartTimer(String),
     /// Install Patroni and vip-manager.
     SetUpPostgres,
     /// Move Patroni away from the v2 API.
@@ -83,7 +89,12 @@ impl fmt::Display for Cure {
                 )
             }
             Self::NewAddresses => f.write_str("quorate recover --new-addresses"),
-            Self::Authenticate => f.write_str("quorate auth"),
+            Self::StartUnit(host, unit) => write!(f, "quorate run {host} -b -a 'systemctl start {unit}'"),
+            Self::RestartUnit(host, unit) => write!(f, "quorate run {host} -b -a 'systemctl restart {unit}'"),
+            Self::StartApiServer(host) => {
+                write!(f, "quorate run {host} -b -m etcd_apiserver -a state=started")
+            }
+            Self::StartTimer(unit) => write!(f, "systemctl start {unit}.timer"),
             Self::Renew => f.write_str("quorate renew"),
             Self::RenewCa => f.write_str("quorate renew --ca"),
             Self::Defrag(defrag) => defrag.fmt(f),
@@ -122,6 +133,10 @@ impl State<'_> {
             cure,
             Cure::Request(Add { .. } | Replace { .. } | Remove { .. } | Restart { .. } | Migrate { .. })
                 | Cure::UpdateClients
+                | Cure::StartUnit(..)
+                | Cure::RestartUnit(..)
+                | Cure::StartApiServer(_)
+                | Cure::StartTimer(_)
                 | Cure::SetUpPostgres
                 | Cure::Schedule(_)
         );
@@ -187,13 +202,17 @@ impl State<'_> {
                 .check_defrag(Defrag::ALL, &hosts)
                 .map(|_| self.voters().all(|voter| voter.host.is_some())),
             Cure::Backup => Ok(!self.facts.cluster.stores.is_empty()),
-            Cure::Authenticate
+            Cure::StartUnit(..)
+            | Cure::RestartUnit(..)
+            | Cure::StartApiServer(_)
             | Cure::UpdateClients
             | Cure::Client(_)
             | Cure::SetUpPostgres
             | Cure::MoveToEtcd3 => self.check_quorum().map(|()| true),
             // they need neither a quorum nor a key on the controller
-            Cure::RenewExpiring | Cure::Schedule(_) => self.check_machines().map(|()| true),
+            Cure::RenewExpiring | Cure::Schedule(_) | Cure::StartTimer(_) => {
+                self.check_machines().map(|()| true)
+            }
             // both only show
             Cure::Restore(_) | Cure::Diagnose => Ok(true),
         }
@@ -264,13 +283,6 @@ impl Advice {
     pub(crate) fn accepted(self, state: &State<'_>) -> Result<Self, Option<Reason>> {
         let instead =
             |condition, request| state.advice(Some(condition), Cure::Request(request)).accepted(state);
-        // it would raise the alarm again, and no member can be replaced meanwhile
-        let why = "since etcd does not defragment a learner; add it again afterwards";
-        if let Some(host) = state.full_learner().filter(|_| self.cure == Cure::FreeSpace)
-            && let Ok(removal) = instead(why, Request::Remove { hosts: vec![host] })
-        {
-            return Ok(removal);
-        }
         match state.check_cure(&self.cure) {
             Ok(true) => Ok(self),
             Ok(false) => Err(None),

@@ -184,14 +184,27 @@ impl State<'_> {
         let quotas =
             self.hosts.iter().filter_map(|host| Some(host.facts?.next_start.quota.unwrap_or(DEFAULT_QUOTA)));
         let size = self.facts.cluster.stores.values().map(|store| store.size).max()?;
-        let value = larger_quota(size, self.facts.cluster.values?, quotas.min()?)?.to_string();
+        let is_full = |member: &Member| member.learner && self.is_full(member) == Some(true);
+        let has_full_learner = self.members.iter().any(is_full);
+        let kept = if has_full_learner { size } else { self.facts.cluster.values? };
         let first = self.inventory.hosts.first()?;
+        let wanted = first.quota.filter(|_| !first.keeps_files).unwrap_or(0);
+        let value = larger_quota(size, kept, quotas.min()?)?.max(wanted).to_string();
         if !first.keeps_files {
-            let condition = "current values fill it; put the same quota into the inventory";
+            let condition = if has_full_learner {
+                "since etcd does not defragment a learner; put the same quota into the inventory"
+            } else {
+                "current values fill it; put the same quota into the inventory"
+            };
             return Some(self.advice(Some(condition), Cure::Configure(vec![("etcd_quota", value)])));
         }
         let set = Cure::Set(vec![Setting { name: QUOTA, value }]);
-        (first.runtime != Runtime::StatefulSet).then(|| self.advice(Some("current values fill it"), set))
+        let why = if has_full_learner {
+            "since etcd does not defragment a learner"
+        } else {
+            "current values fill it"
+        };
+        (first.runtime != Runtime::StatefulSet).then(|| self.advice(Some(why), set))
     }
 
     /// Whether a member's store is near its quota, or beyond it; `None` if that is unknown.
@@ -208,13 +221,6 @@ impl State<'_> {
 
     pub(crate) fn voters_have_room(&self) -> bool {
         self.voters().all(|voter| self.is_full(voter) == Some(false))
-    }
-
-    /// The host of a learner, if only its store is full.
-    pub(crate) fn full_learner(&self) -> Option<String> {
-        let learner =
-            self.members.iter().find(|member| member.learner && self.is_full(member) == Some(true))?;
-        learner.host.clone().filter(|_| self.voters_have_room())
     }
 
     fn due_in_store(&self, member: &Member) -> Option<Due> {

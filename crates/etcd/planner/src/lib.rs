@@ -72,3 +72,11 @@ pub fn plan(facts: &Facts, inventory: &Inventory, request: &Request) -> Result<P
 pub fn check_machines(facts: &Facts, inventory: &Inventory) -> Result<(), Reason> {
     state::State::new(facts, inventory, &[]).check_machines()
 }
+
+/// Checks that the cluster can do without the member of a host for a moment. With one or two voters, any restart is an
+/// outage, which is the caller's to announce.
+pub fn check_absence(facts: &Facts, inventory: &Inventory, host: &str) -> Result<(), Reason> {
+    let inventory = Inventory { allow_outage: true, ..inventory.clone() };
+    let state = state::State::new(facts, &inventory, &[]);
+    state.host(host).map_or(Ok(()), |host| state.check_absence(host))
+}

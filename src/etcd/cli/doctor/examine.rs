@@ -2,6 +2,7 @@
 
 use crate::etcd::actions::cluster::differing_voters;
 use crate::etcd::backups::{self, FOR_REPORT};
+use crate::etcd::cli::client_files;
 use crate::etcd::cli::clusters::ConfiguredCluster;
 use crate::etcd::cli::store::Progress;
 use crate::etcd::discovery::credentials::{self, Credentials};
@@ -21,6 +22,7 @@ use quorate_etcd::observation::Alarm;
 use quorate_etcd::{
     ClusterSpec, Endpoint, GuardPolicy, MemberCondition, MemberRole, Observation, SpecMember, TargetMember,
 };
+use quorate_planner::clients::endpoints::{Keeper, Stale};
 use quorate_planner::clients::{WantedClients, faults};
 use quorate_planner::facts::HostFacts;
 use quorate_planner::{Facts, Inventory, WantedHost};
@@ -51,9 +53,13 @@ pub(super) async fn configured(context: &GuardContext, of: &ConfiguredCluster, w
         settle: Duration::from_secs(3),
     };
     let mut backups = of.backups.clone();
-    let ((mut facts, seen), members, ()) = tokio::join!(
+    let with_files = client_files::hosts(context);
+    let ((mut facts, seen), members, files, ()) = tokio::join!(
         facts::collect(context, &of.cluster, &mut reach, patience),
         measure(&group, window),
+        Box::pin(client_files::of_hosts(context, &with_files, |host, file| clients::keeper(
+            context, host, file
+        ))),
         backups.list_copies(FOR_REPORT)
     );
     crate::etcd::salvage::consider(context, &of.cluster, &mut facts).await;
@@ -62,11 +68,14 @@ pub(super) async fn configured(context: &GuardContext, of: &ConfiguredCluster, w
     let backup_trouble = backups.report(&saved);
     let inspected = Box::pin(clients::inspect(context, of.cluster.name(), &[], patience.host)).await;
     let found = Box::pin(inspected.complete(context, &of.cluster, &reach, &seen, patience.host)).await;
+    let others = clients::clusters(context).into_iter().filter(|it| it.name() != of.cluster.name());
+    let others: Vec<String> = others.flat_map(|it| it.spec.members).map(|it| it.client.to_string()).collect();
+    let stale = Stale::faults(&files.stale(&of.cluster.spec, &seen, &others));
     let project = quorate_doctor::Project { backup, backup_trouble, ..Default::default() };
     let cluster = Cluster {
         members,
         unexamined: group.unexamined,
-        clients: faults(&found, &clients::wanted(context, &of.cluster)),
+        clients: [faults(&found, &clients::wanted(context, &of.cluster)), stale].concat(),
         facts,
         inventory: backups.inform(inventory::of(context, &of.cluster)),
         project,
@@ -128,7 +137,16 @@ pub(super) async fn found(context: &GuardContext, group: Group, window: Duration
     let hosts: Vec<String> =
         group.members.iter().map(|member| member.host.name.clone()).chain(group.idle.clone()).collect();
     let inspected = Box::pin(clients::inspect(context, &inventory.cluster, &hosts, PATIENCE)).await;
-    let clients = faults(&Box::pin(inspected.with_keys(&reach, &seen)).await, &WantedClients::default());
+    let found = Box::pin(inspected.with_keys(&reach, &seen)).await;
+    // the clients that `--host` imports
+    let keeper = |host: &str, file: &str| {
+        let has_patroni =
+            found.patronis.iter().any(|it| it.host == host) && !file.starts_with("/etc/profile.d/");
+        if has_patroni || file.starts_with("/etc/kubernetes/") { Keeper::Quorate } else { Keeper::Owner }
+    };
+    let stale =
+        Box::pin(client_files::of_hosts(context, &hosts, keeper)).await.stale(&reach.spec, &seen, &[]);
+    let clients = [faults(&found, &WantedClients::default()), Stale::faults(&stale)].concat();
     complete(
         Cluster { members, clients, unexamined, facts, inventory, project, ..Cluster::default() },
         &reach,

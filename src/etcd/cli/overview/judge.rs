@@ -3,17 +3,17 @@
 //! In: [`ClusterFacts`]. Out: [`ClusterStatus`], with the fields of `quorate status --json` (see `docs/how-to/check.md`).
 
 use super::clients::ClientsStatus;
-use super::hosts::HostAnswers;
 use crate::cli::check::count;
+use crate::etcd::cli::client_files::{HostAnswers, client_urls};
 use crate::etcd::guard::cluster::Cluster;
 use quorate_etcd::{MemberCondition, MemberRole, Observation, SeenMember};
-use quorate_planner::clients::endpoints::{pair, stale};
+use quorate_planner::clients::endpoints::{ClientEndpoint, Stale};
 use quorate_planner::clients::{Adviser, Clients, Fault, Severity, WantedClients, faults};
 use quorate_planner::endpoint::same_place;
 use quorate_planner::facts::{HostFacts, Process};
 use quorate_planner::{Cure, Due, Problem, Reason};
 use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// Seconds after which the newest backup is reported as old.
 const OLD_BACKUP: u64 = 7 * 86400;
@@ -50,7 +50,7 @@ pub(super) struct ClusterStatus {
     pub(super) backup: Option<Backup>,
     #[serde(flatten)]
     pub(super) clients: ClientsStatus,
-    pub(super) wrong_endpoints: Vec<WrongEndpoint>,
+    pub(super) wrong_endpoints: Vec<ClientEndpoint>,
     /// Hosts that did not answer over ssh.
     pub(super) not_checked: Vec<NotChecked>,
     pub(super) next: Vec<NextStep>,
@@ -90,14 +90,6 @@ pub(super) struct Backup {
     pub(super) file: String,
     /// Age in seconds.
     pub(super) age: u64,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(super) struct WrongEndpoint {
-    pub(super) host: String,
-    pub(super) file: String,
-    pub(super) line: u64,
-    pub(super) endpoint: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -160,7 +152,8 @@ pub(super) fn judge(facts: &ClusterFacts<'_>) -> ClusterStatus {
         member.slow = member.answer_ms.is_some_and(|ms| ms > fastest + max_delay);
     }
     let quorate_etcd::VoterCount { voters, healthy, need } = tally;
-    let wrong_endpoints = wrong_endpoints(facts);
+    let others: Vec<String> = facts.all_clusters.iter().flat_map(|seen| client_urls(seen)).collect();
+    let wrong_endpoints = answers.stale(&cluster.spec, seen, &others);
     let belongs = |host: &String| {
         cluster.spec.members.iter().any(|member| member.host == *host)
             || !facts
@@ -213,7 +206,7 @@ pub(super) fn judge(facts: &ClusterFacts<'_>) -> ClusterStatus {
             facts.problem("the cause is on the hosts; ask them, too:".to_owned(), Some("quorate status")),
         );
     }
-    next.extend(update_of_clients(facts, &wrong_endpoints));
+    next.extend(Stale::faults(&wrong_endpoints).iter().map(|fault| facts.fault(fault)));
     if quorum {
         next.extend(
             facts
@@ -370,54 +363,4 @@ fn speed_and_backups(facts: &ClusterFacts<'_>, members: &[MemberStatus], next: &
 pub(super) fn now() -> i64 {
     let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     since.map_or(0, |since| since.as_secs() as i64)
-}
-
-/// Endpoints of clients that belong to no member, but once belonged to this cluster.
-fn wrong_endpoints(facts: &ClusterFacts<'_>) -> Vec<WrongEndpoint> {
-    // without a quorum, the member list may be out of date
-    if !facts.seen.commits() {
-        return Vec::new();
-    }
-    let urls = |seen: &'_ Observation| -> BTreeSet<String> {
-        let members = seen.members.iter().filter(|member| member.role != MemberRole::Unlisted);
-        members.flat_map(|member| &member.client_urls).map(|url| pair(url)).collect()
-    };
-    let own = urls(facts.seen);
-    let all: BTreeSet<String> = facts.all_clusters.iter().flat_map(|seen| urls(seen)).collect();
-    let spec = facts.cluster.spec.members.iter().map(|member| pair(&member.client.to_string())).collect();
-    let mut wrong = Vec::new();
-    for (host, answer) in &facts.answers.0 {
-        let Ok(answer) = answer else { continue };
-        wrong.extend(stale(&answer.client_endpoints, &own, &all, &spec).into_iter().map(|it| {
-            WrongEndpoint {
-                host: host.clone(),
-                file: it.file.clone(),
-                line: it.line,
-                endpoint: it.endpoint.clone(),
-            }
-        }));
-    }
-    wrong
-}
-
-fn update_of_clients(facts: &ClusterFacts<'_>, wrong: &[WrongEndpoint]) -> Option<NextStep> {
-    let (count, s) = match wrong.len() {
-        0 => return None,
-        1 => (1, " has"),
-        count => (count, "s have"),
-    };
-    let why =
-        format!("in the configuration of clients, {count} line{s} an endpoint that belongs to no member");
-    let is_unmanaged = |line: &&WrongEndpoint| matches!(facts.answers.0.get(&line.host), Some(Ok(answer)) if answer.unmanaged.contains(&line.file));
-    let outside: BTreeSet<&str> = wrong.iter().filter(is_unmanaged).map(|line| line.host.as_str()).collect();
-    if outside.is_empty() {
-        return Some(facts.problem(why, facts.command(Cure::UpdateClients).as_deref()));
-    }
-    let hosts = Vec::from_iter(outside).join(", ");
-    Some(facts.problem(
-        format!(
-            "{why}. Edit them, or add {hosts} to the group etcd_clients and run `quorate sync --clients`"
-        ),
-        None,
-    ))
 }

@@ -96,8 +96,7 @@ fn block(cluster: &ClusterStatus, look: OutputStyle) -> String {
         line(label, &text);
     }
     for wrong in cluster.wrong_endpoints.iter().take(MAX_LISTED) {
-        let text = format!("{}: {}:{} names {}", wrong.host, wrong.file, wrong.line, wrong.endpoint);
-        line("client", &format!("{text}, which is not a member"));
+        line("client", &format!("{wrong}, which is not a member"));
     }
     for host in cluster.not_checked.iter().take(MAX_LISTED) {
         line("no ssh", &format!("{}: {}", host.host, host.why));

@@ -1,12 +1,12 @@
-use super::hosts::{HostAnswer, HostAnswers};
 use super::judge::{Backup, ClusterFacts, ClusterState, ClusterStatus, judge, now};
 use super::show;
 use crate::cli::status;
+use crate::etcd::cli::client_files::HostAnswers;
 use crate::etcd::guard::cluster::{Cluster, ELECTION, Pki};
 use crate::report::display::OutputStyle;
 use quorate_etcd::observation::{EndpointProbe, ListedMember, StatusResponse};
 use quorate_etcd::{ClusterId, ClusterSpec, EtcdError, GuardPolicy, MemberId, Observation, SpecMember};
-use quorate_planner::clients::endpoints::ClientEndpoint;
+use quorate_planner::clients::endpoints::{ClientEndpoint, Keeper};
 use quorate_planner::clients::{Clients, Patroni, UnitState, WantedClients};
 use quorate_planner::facts::{HostFacts, NextStart, Process};
 use quorate_planner::{Advice, Cure, Facts, Inventory, Problem, Reason, Request, WantedHost};
@@ -144,10 +144,6 @@ fn with_host(host: HostFacts) -> ClusterStatus {
     })
 }
 
-fn answers(hosts: &[(&str, HostAnswer)]) -> HostAnswers {
-    HostAnswers(hosts.iter().map(|(host, answer)| ((*host).to_owned(), Ok(answer.clone()))).collect())
-}
-
 fn runs(status: &ClusterStatus) -> Vec<&str> {
     status.next.iter().filter_map(|next| next.run.as_deref()).collect()
 }
@@ -277,28 +273,26 @@ fn worst_cluster_decides_the_exit_status() {
 
 #[test]
 fn only_former_endpoints_of_this_cluster_are_wrong() {
-    let endpoint = |line, endpoint: &str, file: &str| ClientEndpoint {
-        file: file.into(),
-        line,
-        endpoint: endpoint.into(),
+    let kept_by = |keeper| {
+        let lines =
+            [(1, "a:2379", "x"), (2, "gone:2379", "x"), (3, "localhost:2379", "x"), (1, "other:2379", "y")];
+        let found = lines.map(|(line, endpoint, file)| ClientEndpoint {
+            host: "pg".into(),
+            file: file.into(),
+            line,
+            endpoint: endpoint.into(),
+            keeper,
+        });
+        judged(&["a", "b", "c"], &[], HostAnswers([("pg".to_owned(), Ok(found.into()))].into()))
     };
-    let client = HostAnswer {
-        client_endpoints: vec![
-            endpoint(1, "a:2379", "/etc/patroni/x.yml"),
-            endpoint(2, "gone:2379", "/etc/patroni/x.yml"),
-            endpoint(3, "localhost:2379", "/etc/patroni/x.yml"),
-            endpoint(1, "elsewhere:2379", "/etc/other.yml"),
-        ],
-        ..HostAnswer::default()
-    };
-    let status = judged(&["a", "b", "c"], &[], answers(&[("pg", client.clone())]));
-    let wrong: Vec<(u64, &str)> =
-        status.wrong_endpoints.iter().map(|wrong| (wrong.line, wrong.endpoint.as_str())).collect();
-    assert_eq!(wrong, [(2, "gone:2379")]);
+    let status = kept_by(Keeper::Quorate);
+    let wrong = serde_json::json!([{"host": "pg", "file": "x", "line": 2, "endpoint": "gone:2379"}]);
+    assert_eq!(serde_json::json!(status.wrong_endpoints), wrong);
     assert_eq!(runs(&status), ["quorate sync --clients -i prod.yml"]);
-    let outside = HostAnswer { unmanaged: ["/etc/patroni/x.yml".to_owned()].into(), ..client };
-    let status = judged(&["a", "b", "c"], &[], answers(&[("pg", outside)]));
-    assert!(runs(&status).is_empty() && status.next[0].why.contains("add pg to the group"), "{status:?}");
+    for (keeper, hint) in [(Keeper::Unlisted, "add pg to the group"), (Keeper::Owner, "Edit that on pg")] {
+        let status = kept_by(keeper);
+        assert!(runs(&status).is_empty() && status.next[0].why.contains(hint), "{status:?}");
+    }
 }
 
 #[test]

@@ -2,7 +2,8 @@
 
 use super::start::Obstacle;
 use crate::cluster::{Cluster, Member};
-use crate::finding::{Finding, Kind, keep_copy, word};
+use crate::finding::{Finding, Kind, word};
+use crate::repair::{FileRepair, Repair, Source};
 use crate::setup::{TLS, is_loopback};
 use crate::survey::{Certificate, Runtime};
 use crate::units::date;
@@ -32,7 +33,7 @@ fn own_problem(cluster: &Cluster, member: &Member, certificate: &Certificate) ->
     if end <= cluster.now {
         let mut obstacle = Obstacle::new("expired", format!("{path} has expired"))
             .shown_by(format!("it ended on {}", date(end)));
-        obstacle.finding = renew(cluster, member, certificate, obstacle.finding);
+        (obstacle.finding, obstacle.fix) = renew(cluster, member, certificate, obstacle.finding);
         return Some(obstacle.or_look(
             "have the cluster's CA issue a new one; to see the present one",
             format!("openssl x509 -noout -text -in {}", word(path)),
@@ -51,7 +52,7 @@ fn own_problem(cluster: &Cluster, member: &Member, certificate: &Certificate) ->
         };
         if !member.state.certificates.iter().any(needs_file) {
             return Some(
-                obstacle.fixed_by(vec![keep_copy(key), format!("cp {} {}", word(right), word(key))]),
+                obstacle.fixed_by(vec![FileRepair::Copy { from: right.clone(), to: key.clone() }.into()]),
             );
         }
         let [_, name, _] =
@@ -122,64 +123,38 @@ fn other_ca(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
         "{} and {} trust {}; this is {}",
         first.label, second.label, theirs.issuer, own.issuer
     ));
-    let read = first.shell.piped(false, &[format!("cat {}", word(&theirs.path))], true);
-    obstacle.finding = obstacle
-        .finding
-        .run_here(format!("{read} | {}", member.shell.piped(true, &replace_from_input(&own.path), false)));
+    let source = Source::File { host: first.label.clone(), path: theirs.path.clone() };
+    let obstacle = obstacle.fixed_by(vec![Repair::Certify(own.path.clone(), source)]);
     Some(Obstacle { is_immediate: !cluster.is_healthy(member), ..obstacle })
 }
 
-/// Commands that replace a file with the certificates on standard input, unless there are none.
-fn replace_from_input(path: &str) -> Vec<String> {
-    let (new, copy, path) = (word(&format!("{path}.new")), keep_copy(path), word(path));
-    vec![
-        format!("dd status=none of={new}"),
-        format!("grep -q CERTIFICATE {new}"),
-        copy,
-        format!("cp {new} {path}"),
-    ]
-}
+/// A finding with its operation, or else with the repairs that it still needs, if there are any.
+type Renewal = (Finding, Option<Vec<Repair>>);
 
-/// Adds the command that renews a certificate, if there is one.
-fn renew(cluster: &Cluster, member: &Member, certificate: &Certificate, finding: Finding) -> Finding {
+fn renew(cluster: &Cluster, member: &Member, certificate: &Certificate, finding: Finding) -> Renewal {
     let (setup, path) = (&member.setup, &certificate.path);
     let is = |name: &str| setup.path(name).as_ref() == Some(path);
     let side =
         ["", "peer-", "client-", "peer-client-"].into_iter().find(|side| is(&format!("{side}cert-file")));
     let is_ca = side.is_none();
-    let can_sign = !is_ca && !cluster.project.is_missing && !cluster.inventory.lacks_ca_key;
-    if cluster.manages(&member.label) || can_sign {
-        return finding.operate(cluster, if is_ca { Cure::RenewCa } else { Cure::Renew });
-    }
-    if is_ca {
-        return finding;
-    }
-    if setup.launcher.runtime == Runtime::StaticPod && path.starts_with("/etc/kubernetes/pki/etcd/") {
-        return finding.operate(cluster, Cure::Renew);
+    let can_sign = !cluster.project.is_missing && !cluster.inventory.lacks_ca_key
+        || setup.launcher.runtime == Runtime::StaticPod && path.starts_with("/etc/kubernetes/pki/etcd/");
+    if cluster.manages(&member.label) || !is_ca && can_sign {
+        return (finding.operate(cluster, if is_ca { Cure::RenewCa } else { Cure::Renew }), None);
     }
     match side.and_then(|side| setup.path(&format!("{side}key-file"))) {
-        Some(key) => sign_again(cluster, member, certificate, &key, finding),
-        None => finding,
+        Some(key) => sign_again(cluster, member, certificate, key, finding),
+        None => (finding, None),
     }
 }
 
-/// Adds the commands that give a certificate new dates, with the same names, usages and key. They need OpenSSL 3.
 fn sign_again(
     cluster: &Cluster,
     member: &Member,
     certificate: &Certificate,
-    key: &str,
-    finding: Finding,
-) -> Finding {
-    let (setup, path) = (&member.setup, &certificate.path);
-    let sign = |ca: &str, key: &str| {
-        format!(
-            "openssl x509 -req -copy_extensions copy -days 365 -set_serial {} -CA {} -CAkey {}",
-            cluster.now,
-            word(ca),
-            word(key)
-        )
-    };
+    key: String,
+    mut finding: Finding,
+) -> Renewal {
     let signs = |it: &&Certificate| {
         it.issuer == certificate.issuer && it.key_matches.is_none() && it.found_key.is_some()
     };
@@ -187,29 +162,26 @@ fn sign_again(
         .into_iter()
         .chain(cluster.others(member))
         .find_map(|it| Some((it, it.state.certificates.iter().find(signs)?)));
-    let request =
-        format!("openssl x509 -x509toreq -copy_extensions copy -in {} -signkey {}", word(path), word(key));
-    let (read, write) = (
-        member.shell.piped(false, &[request], true),
-        member.shell.piped(true, &replace_from_input(path), false),
-    );
-    match signer {
+    let (host, ca, ca_key) = match signer {
         Some((host, ca)) => {
-            let sign = sign(&ca.path, ca.found_key.as_deref().unwrap_or_default());
-            finding.run_here(format!("{read} | {} | {write}", host.shell.piped(true, &[sign], true)))
+            (Some(host.label.clone()), ca.path.clone(), ca.found_key.clone().unwrap_or_default())
         }
-        None if setup.is_quorates() => {
+        None if member.setup.is_quorates() => {
             let mut there = Cluster { project: crate::Project::default(), ..cluster.clone() };
             there.inventory.lacks_ca_key = false;
-            finding.provided("in the folder of its project, which has the CA").operate(&there, Cure::Renew)
+            let finding = finding.provided("in the folder of its project, which has the CA");
+            return (finding.operate(&there, Cure::Renew), None);
         }
-        None => finding
-            .provided("in a folder with the CA as ca.crt and ca.key")
-            .run_here(format!("{read} | {} | {write}", sign("ca.crt", "ca.key"))),
-    }
+        None => {
+            finding = finding.provided("in a folder with the CA as ca.crt and ca.key");
+            (None, "ca.crt".to_owned(), "ca.key".to_owned())
+        }
+    };
+    (finding, Some(vec![Repair::Certify(certificate.path.clone(), Source::Signed { key, host, ca, ca_key })]))
 }
 
 pub(super) fn expiring(cluster: &Cluster, member: &Member, limits: &Limits) -> Vec<Finding> {
+    let repaired = |(finding, fix): Renewal| finding.repair(cluster, member, &fix.unwrap_or_default());
     let finding = |certificate: &Certificate| {
         let (path, end) = (
             &certificate.path,
@@ -221,7 +193,7 @@ pub(super) fn expiring(cluster: &Cluster, member: &Member, limits: &Limits) -> V
             "in {} days, members and clients will reject it",
             (end - cluster.now) / crate::units::DAY
         );
-        let finding = renew(cluster, member, certificate, finding.shown_by([left]));
+        let finding = repaired(renew(cluster, member, certificate, finding.shown_by([left])));
         let purpose = "replace the CA, and all certificates that it has signed; to see the present one";
         Some(if finding.cures {
             finding
@@ -233,7 +205,7 @@ pub(super) fn expiring(cluster: &Cluster, member: &Member, limits: &Limits) -> V
         let cause = format!("{} has expired, so the clients that use it are rejected", certificate.path);
         let finding =
             Finding::new(Kind::Later, "expired", cause).on(member).provided("unless no client uses it");
-        Some(sign_again(cluster, member, certificate, certificate.key.as_ref()?, finding))
+        Some(repaired(sign_again(cluster, member, certificate, certificate.key.clone()?, finding)))
     };
     // `renew` includes those of Quorate and of kubeadm
     let is_by_hand = !member.setup.is_quorates() && member.setup.launcher.runtime != Runtime::StaticPod;

@@ -1,6 +1,5 @@
 //! The planner's faults of clients, with the same cures as `quorate status` prints.
 
-use quorate_planner::advise;
 use quorate_planner::clients::{Fault, Severity};
 
 use crate::cluster::Cluster;
@@ -22,14 +21,10 @@ pub(super) fn findings(cluster: &Cluster, known: &[Finding]) -> Vec<Finding> {
         } else {
             "client"
         };
-        let next =
-            fault.next(&|cure| advise(&cluster.facts, &cluster.inventory, cure), &cluster.project.options);
-        let finding = Finding { condition: next.remark, ..Finding::new(kind, code, fault.to_string()) };
-        Some(match next.command {
-            Some(command) => {
-                Finding { cures: !matches!(fault, Fault::TimerFailed(_)), ..finding.run_here(command) }
-            }
-            None => finding.show_status(cluster),
+        let finding = Finding::new(kind, code, fault.to_string()).follow_status(cluster, fault);
+        Some(match fault {
+            Fault::Stale(stale) => finding.shown_by(stale.lines.iter().take(3).map(ToString::to_string)),
+            _ => finding,
         })
     };
     let is_new = |new: &Finding| known.iter().all(|other| other.cause != new.cause);

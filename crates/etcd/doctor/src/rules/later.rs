@@ -3,6 +3,7 @@
 use super::{certificates, set_everywhere};
 use crate::cluster::{Cluster, Member};
 use crate::finding::{Finding, Kind, word};
+use crate::repair::Repair;
 use crate::survey::{Directory, Runtime};
 use crate::units::{DAY, size, span};
 use quorate_planner::{Cure, Limits, Reason};
@@ -52,14 +53,15 @@ fn abandoned_data(cluster: &Cluster, member: &Member) -> Option<Finding> {
     // of several members, one must never go back to other data alone
     let is_simple = cluster.facts.cluster.members.len() == 1
         && setup.launcher.runtime == Runtime::Systemd
-        && !cluster.manages(&member.label);
-    Some(match setup.set("data-dir", Some(&other.path)).zip(cluster.start(member)).filter(|_| is_simple) {
-        Some((edit, restart)) => finding
+        && !cluster.manages(&member.label)
+        && Repair::START.check(cluster, member).is_ok();
+    Some(match setup.set("data-dir", Some(&other.path)).filter(|_| is_simple) {
+        Some(edit) => finding
             .provided(format!(
                 "if clients miss their keys: it restarts with that data, and newer writes stay in {}; {otherwise}",
                 own.path
             ))
-            .run(member, &[edit, restart].concat()),
+            .repair(cluster, member, &[edit, vec![Repair::START]].concat()),
         None => finding.look(
             member,
             &format!("if clients miss their keys, restore this file with `quorate restore --bare`; {otherwise}"),
@@ -74,8 +76,7 @@ fn after_reboot(cluster: &Cluster, member: &Member) -> Option<Finding> {
         Finding::new(unless_common(cluster, is_disabled), "disabled", "etcd will not start after a reboot")
             .on(member);
     let finding = finding.shown_by([format!("the {} is disabled", member.setup.launcher_name())]);
-    is_disabled(member)
-        .then(|| finding.run(member, &[format!("systemctl enable {}", word(&member.setup.launcher.name))]))
+    is_disabled(member).then(|| finding.repair(cluster, member, &[Repair::Enable]))
 }
 
 /// Of several manifests for one pod, the kubelet runs any.

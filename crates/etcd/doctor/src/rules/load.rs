@@ -7,10 +7,11 @@ use std::collections::BTreeMap;
 
 use quorate_planner::facts::Process;
 
-use super::{describe, is_acute, set_everywhere, stop};
+use super::{describe, is_acute, set_everywhere};
 use crate::cluster::{Cluster, Member};
 use crate::finding::{Finding, Kind, word};
 use crate::metrics::{Percentiles, Window};
+use crate::repair::{FileRepair, Limit, Repair};
 use crate::setup::Setup;
 use crate::survey::{Consumer, Group, Load, Runtime};
 use crate::units::{MIB, ms, percent, size, span};
@@ -49,22 +50,9 @@ fn symptoms(cluster: &Cluster, member: &Member) -> Vec<String> {
     counted.iter().filter_map(grown).chain(elections).collect()
 }
 
-/// The command that lifts a limit of a cgroup.
-fn lift(member: &Member, group: &Group, properties: &str, file: &str, value: &str) -> String {
-    let (name, launcher) = (group.path.rsplit('/').next().unwrap_or_default(), &member.setup.launcher);
-    match launcher.runtime {
-        _ if [".service", ".slice"].iter().any(|end| name.ends_with(end))
-            && !properties.is_empty()
-            && !group.path.contains("kubepods") =>
-        {
-            format!("systemctl set-property {} {properties}", word(name))
-        }
-        _ => format!("sh -c {}", word(&format!("echo {value} >{}", word(&format!("{}/{file}", group.path))))),
-    }
-}
-
 /// A limit of a container comes back with its next start.
-fn until_restart(member: &Member, finding: Finding) -> Finding {
+fn lift(cluster: &Cluster, member: &Member, finding: Finding, limit: Limit, group: &Group) -> Finding {
+    let finding = finding.repair(cluster, member, &[Repair::Lift(limit, group.path.clone())]);
     match member.setup.launcher.runtime {
         Runtime::Systemd | Runtime::Process => finding,
         _ => finding.provided("until its next start; remove the limit from its container or manifest, too"),
@@ -81,27 +69,20 @@ fn frozen(cluster: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
         return (load.stopped > 0.15)
             .then(|| finding.look(member, "to find the program that does it", "ps -ef --forest".to_owned()));
     }
-    let (cause, command) = match (load.groups.iter().find(|it| it.frozen), member.setup.launcher.runtime) {
-        (Some(_), _) if member.setup.property("FreezerState") == "frozen" => {
-            ("its unit is frozen", format!("systemctl thaw {}", word(&member.setup.launcher.name)))
-        }
-        (Some(_), Runtime::Docker) => {
-            ("its container is paused", format!("docker unpause {}", word(&member.setup.launcher.name)))
-        }
-        (Some(_), Runtime::Podman) => {
-            ("its container is paused", format!("podman unpause {}", word(&member.setup.launcher.name)))
-        }
-        (Some(group), _) => ("its cgroup is frozen", lift(member, group, "", "cgroup.freeze", "0")),
-        (None, _) => ("a signal has suspended its process", format!("kill -CONT {}", member.setup.pid()?)),
+    let cause = match (member.frozen_group(), member.setup.launcher.runtime) {
+        (Some(_), _) if member.setup.property("FreezerState") == "frozen" => "its unit is frozen",
+        (Some(_), Runtime::Docker | Runtime::Podman) => "its container is paused",
+        (Some(_), _) => "its cgroup is frozen",
+        (None, _) => "a signal has suspended its process",
     };
     Some(
         Finding::new(Kind::Down, "frozen", format!("etcd does not answer: {cause}"))
             .shown_by([evidence])
-            .run(member, &[command]),
+            .repair(cluster, member, &[Repair::Thaw]),
     )
 }
 
-fn open_files(_: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
+fn open_files(cluster: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
     let is_refusing =
         load.open_files > load.file_limit * 0.7 && !member.logged(60.0, &["too many open files"]).is_empty();
     let finding = Finding::new(
@@ -113,13 +94,12 @@ fn open_files(_: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
     let finding = finding.provided(
         "until its next start; raise LimitNOFILE, too, and look for a client that leaks connections",
     );
-    let command =
-        format!("prlimit --pid {} --nofile={}", member.setup.pid()?, (load.file_limit * 4.0).max(16_384.0));
+    let more = Repair::AllowFiles((load.file_limit as u64 * 4).max(16_384));
     (load.file_limit > 0.0 && (load.open_files >= load.file_limit * 0.9 || is_refusing))
-        .then(|| finding.run(member, &[command]))
+        .then(|| finding.repair(cluster, member, &[more]))
 }
 
-fn memory(_: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
+fn memory(cluster: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
     let is_tight = |it: &&Group| {
         it.memory_limit.is_some_and(|limit| it.memory > limit as f64 * 0.9 || it.memory_stall > 0.2)
     };
@@ -134,9 +114,7 @@ fn memory(_: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
             size(group.memory as u64),
             percent(group.memory_stall)
         );
-        let lifted = ["memory.high", "memory.max"]
-            .map(|file| lift(member, group, "MemoryHigh=infinity MemoryMax=infinity", file, "max"));
-        return Some(until_restart(member, finding.shown_by([evidence]).run(member, &lifted)));
+        return Some(lift(cluster, member, finding.shown_by([evidence]), Limit::Memory, group));
     }
     let stall = load.groups.first().map_or(0.0, |it| it.memory_stall);
     let cause = if load.swapped > 0.0 {
@@ -159,7 +137,7 @@ fn memory(_: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
     })
 }
 
-fn throttled(_: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
+fn throttled(cluster: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
     let group = load.groups.iter().find(|it| it.cpu_limit.is_some() && it.throttled > 0.2)?;
     let (quota, period) = group.cpu_limit.as_ref()?.split_once(' ')?;
     let share = percent(quota.parse::<f64>().ok()? / period.parse::<f64>().ok()?);
@@ -170,7 +148,7 @@ fn throttled(_: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
         group.path,
         percent(group.throttled)
     )]);
-    Some(until_restart(member, finding.run(member, &[lift(member, group, "CPUQuota=", "cpu.max", "max")])))
+    Some(lift(cluster, member, finding, Limit::Cpu, group))
 }
 
 fn stolen(cluster: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
@@ -210,41 +188,34 @@ fn disk(cluster: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
     if let Some(group) = load.groups.iter().find(|it| it.io_limit.is_some()).filter(|_| hangs || worst > 50.0)
     {
         let limit = group.io_limit.as_deref()?.lines().next()?;
-        let value = format!("{} rbps=max wbps=max riops=max wiops=max", limit.split(' ').next()?);
-        let reset = lift(
-            member,
-            group,
-            "IOReadBandwidthMax= IOWriteBandwidthMax= IOReadIOPSMax= IOWriteIOPSMax=",
-            "io.max",
-            &value,
-        );
+        let device = limit.split(' ').next()?.to_owned();
         let finding = new("io-limit", "a limit on its I/O slows etcd down".to_owned())
             .shown_by([format!("{}/io.max: {limit}", group.path)]);
-        return Some(until_restart(
-            member,
-            finding.run(member, &[reset, lift(member, group, "", "io.max", &value)]),
-        ));
+        return Some(lift(cluster, member, finding, Limit::Io { device }, group));
     }
     let suffers = hangs || worst > 20.0 || fsync.is_none() && load.io_pressure > 0.2;
     if let Some(writer) = load.writers.first().filter(|it| it.rate > (10 * MIB) as f64 && suffers) {
         let finding = new("busy-disk", format!("{} keeps the disk of etcd busy", describe(&writer.program)));
         let finding = finding.shown_by([format!("it writes {} in a second", size(writer.rate as u64))]);
         return Some(yield_to_etcd(
+            cluster,
             member,
             finding,
             writer,
             "give etcd a disk of its own; until then",
-            "ionice -c 3 -p",
+            Repair::LowerDiskPriority,
         ));
     }
-    let mount = word(member.state.disks.last().map_or("/", |it| &it.mount));
+    let mount = member.state.disks.last().map_or("/", |it| &it.mount);
     if hangs {
         let finding = new("disk-hangs", "its disk does not complete writes".to_owned())
             .shown_by(["a thread of etcd waited for it all the time".to_owned()]);
         return Some(
-            finding
-                .provided("if a snapshot of the disk has left it frozen; otherwise see `dmesg`")
-                .run(member, &[format!("fsfreeze --unfreeze {mount}")]),
+            finding.provided("if a snapshot of the disk has left it frozen; otherwise see `dmesg`").repair(
+                cluster,
+                member,
+                &[FileRepair::Unfreeze(mount.to_owned()).into()],
+            ),
         );
     }
     let others = cluster
@@ -264,26 +235,26 @@ fn disk(cluster: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
         finding.look(
             member,
             "move its data to a faster disk; to see the present one",
-            format!("findmnt {mount}"),
+            format!("findmnt {}", word(mount)),
         )
     })
 }
 
 /// Adds the command that stops a program, or lowers its priority if it is needed.
 fn yield_to_etcd(
+    cluster: &Cluster,
     member: &Member,
     finding: Finding,
     other: &Consumer,
     otherwise: &str,
-    lower: &str,
+    lower: fn(Consumer) -> Repair,
 ) -> Finding {
-    let pids: Vec<String> = other.pids.iter().map(i64::to_string).collect();
-    match stop(&other.program, &other.pids) {
-        Some(command) => {
-            finding.provided(format!("if that {} can wait", other.program.name)).run(member, &[command])
-        }
-        None => finding.provided(otherwise).run(member, &[format!("{lower} {}", pids.join(" "))]),
-    }
+    let end = Repair::End(other.clone());
+    let (condition, repair) = match end.check(cluster, member) {
+        Ok(()) => (format!("if that {} can wait", other.program.name), end),
+        Err(_) => (otherwise.to_owned(), lower(other.clone())),
+    };
+    finding.provided(condition).repair(cluster, member, &[repair])
 }
 
 fn starved(cluster: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
@@ -306,7 +277,9 @@ fn starved(cluster: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
             ms(load.cpu_wait * 1000.0)
         ),
     ]);
-    is_starved.then(|| yield_to_etcd(member, finding, other, "add processors; until then", "renice -n 19 -p"))
+    is_starved.then(|| {
+        yield_to_etcd(cluster, member, finding, other, "add processors; until then", Repair::LowerCpuPriority)
+    })
 }
 
 fn overloaded(_: &Cluster, member: &Member, load: &Load) -> Option<Finding> {

@@ -8,8 +8,8 @@ use quorate_planner::{Cure, Due, Problem, Reason, Request};
 use super::is_acute;
 use crate::LEFT_OUT;
 use crate::cluster::{Cluster, Member, Unexamined};
-use crate::finding::{Finding, Kind, word};
-use crate::setup::{is_loopback, urls};
+use crate::finding::{Finding, Kind};
+use crate::repair::Repair;
 use crate::survey::Runtime;
 
 /// The codes of findings whose commands add or remove a member.
@@ -66,15 +66,9 @@ pub(super) fn findings(cluster: &Cluster, known: &[Finding]) -> Vec<Finding> {
 
 /// Each host has founded a cluster of its own, because a package has started etcd before it was configured.
 pub(super) fn separate_stores(cluster: &Cluster) -> Option<Finding> {
-    let is_alone = |member: &Member| {
-        let stored = urls(member.setup.stored.as_ref().and_then(|data| data.peer.as_deref()));
-        stored.first().is_some_and(is_loopback)
-            && member.setup.first_peers().len() > 1
-            && member.setup.launcher.runtime == Runtime::Systemd
-    };
     let index = |member: &Member| member.setup.stored.as_ref().map_or(0, |data| data.index);
     let kept = cluster.members.iter().rev().max_by_key(|member| index(member))?;
-    if cluster.members.len() < 2 || !cluster.members.iter().all(is_alone) {
+    if cluster.members.len() < 2 || !cluster.members.iter().all(Member::has_founded_alone) {
         return None;
     }
     let cause = "each host has a store of its own: etcd was started before it was configured, and ignores initial-cluster since";
@@ -85,11 +79,8 @@ pub(super) fn separate_stores(cluster: &Cluster) -> Option<Finding> {
         .shown_by(evidence)
         .provided(format!("if only the keys on {} are needed; the other stores are moved aside", kept.label));
     for member in cluster.others(kept) {
-        let (unit, data) = (word(&member.setup.launcher.name), member.setup.data()?);
-        let aside = word(&format!("{data}.aside-{}", cluster.now));
-        let commands =
-            [format!("systemctl stop {unit}"), format!("mv -T {} {aside}", word(&format!("{data}/member")))];
-        finding = finding.run(member, &commands);
+        member.setup.data()?;
+        finding = finding.repair(cluster, member, &[Repair::MoveDataAside]);
     }
     let add = Request::Add { hosts: cluster.others(kept).map(|member| member.label.clone()).collect() };
     Some(finding.operate(&with_only(cluster, kept)?, Cure::Request(add)))
@@ -165,7 +156,7 @@ fn is_explained(cluster: &Cluster, reason: &Reason, acute: &[&Finding]) -> bool 
 /// Whether a member that was added cannot join, because its host has the data of another one.
 fn has_former_data(cluster: &Cluster, host: &str) -> bool {
     cluster.entry(host).is_some_and(|entry| !entry.served)
-        && cluster.member(host).is_some_and(|member| !super::start::has_usable_data(cluster, member))
+        && cluster.member(host).is_some_and(|member| !cluster.has_usable_data(member))
 }
 
 fn about(host: &str, code: &'static str, cause: &str) -> Finding {
@@ -272,14 +263,8 @@ fn other_problem(cluster: &Cluster, problem: &Problem) -> Option<Finding> {
             let finding = finding.shown_by(why.iter().cloned()).provided(
                 "with a client's files as ca.crt, etcd/root.crt and etcd/root.key in the folder pki",
             );
-            Finding {
-                cures: false,
-                ..finding.run_here(format!(
-                    "quorate doctor {} -e pki_dir=pki{}",
-                    hosts.join(" "),
-                    cluster.project.login
-                ))
-            }
+            let again = format!("quorate doctor {} -e pki_dir=pki{}", hosts.join(" "), cluster.project.login);
+            Finding { command: vec![again], ..finding }
         }
         Reason::NotServing { member: host, why } => not_serving(
             cluster,
@@ -301,7 +286,7 @@ fn other_problem(cluster: &Cluster, problem: &Problem) -> Option<Finding> {
             } else {
                 finding
             }
-            .run(member, &fix)
+            .repair(cluster, member, &fix)
         }
         Reason::Due(Due::FreePages(_)) => plain(Kind::Full, "free-pages"),
         Reason::Due(Due::Outdated(_)) => plain(Kind::Later, "outdated"),
@@ -377,7 +362,7 @@ fn replace(cluster: &Cluster, host: &str, finding: Finding) -> Finding {
         (Ok(plan), Some(member)) if plan.steps.is_empty() => {
             let mut after = cluster.clone();
             after.facts.hosts.entry(host.to_owned()).and_modify(|facts| facts.joined = None);
-            finding.run(member, &["rm /etc/etcd/joined".to_owned()]).operate(&after, Cure::Request(request))
+            finding.repair(cluster, member, &[Repair::ForgetJoin]).operate(&after, Cure::Request(request))
         }
         (Ok(_), _) => finding.operate(cluster, Cure::Request(request)),
         (Err(reason), Some(member)) => {

@@ -10,6 +10,7 @@ use crate::cluster::{Cluster, Member};
 use crate::finding::{Finding, Kind, word};
 use crate::firewall::Firewall;
 use crate::limits::{far_hosts, longest_round_trip};
+use crate::repair::{PacketRule, Repair};
 use crate::setup::{Edit, Setup};
 use crate::survey::Probe;
 use crate::units::{ms, span};
@@ -96,9 +97,13 @@ fn cut(cluster: &Cluster, dead: &[Way<'_>]) -> Option<Finding> {
             Some(ip) => finding
                 .shown_by([format!("other members resolve it to {ip}")])
                 .provided("until DNS is repaired")
-                .run(
+                .repair(
+                    cluster,
                     way.from,
-                    &Edit { path: "/etc/hosts".to_owned(), script: format!("$a {ip} {name}") }.commands(),
+                    &[Repair::Edit(Edit {
+                        path: "/etc/hosts".to_owned(),
+                        script: format!("$a {ip} {name}"),
+                    })],
                 ),
             None => finding.look(
                 way.from,
@@ -124,7 +129,7 @@ fn cut(cluster: &Cluster, dead: &[Way<'_>]) -> Option<Finding> {
     });
     let finding = Finding::new(kind, "cut", "members cannot connect to each other").shown_by(evidence);
     Some(
-        filtered(dead, &finding, "blocks connections between members")
+        filtered(cluster, dead, &finding, "blocks connections between members")
             .or_else(|| opened(cluster, dead, finding.clone()))
             .unwrap_or_else(|| {
                 let way = dead.iter().find(|it| it.touches(member)).unwrap_or(&dead[0]);
@@ -191,7 +196,7 @@ fn loss(cluster: &Cluster, alive: &[Way<'_>]) -> Option<Finding> {
     )]);
     let way = lossy.iter().find(|it| it.touches(member)).filter(|_| lost >= 3)?;
     Some(
-        filtered(&lossy, &finding, "drops packets between members")
+        filtered(cluster, &lossy, &finding, "drops packets between members")
             .unwrap_or_else(|| trace(finding.on(member), way)),
     )
 }
@@ -234,7 +239,7 @@ fn distance(cluster: &Cluster, alive: &[Way<'_>]) -> Option<Finding> {
         .iter()
         .flat_map(|it| [it.from, it.to])
         .find_map(|it| Some((it, shaper(it)?)))
-        .map(|(member, rule)| remove(finding.clone(), member, &[rule], "delays packets"))
+        .map(|(member, rule)| remove(cluster, finding.clone(), member, &[rule], "delays packets"))
     {
         return Some(finding);
     }
@@ -278,17 +283,17 @@ fn closed_client_port(cluster: &Cluster) -> Option<Finding> {
     let finding = finding
         .shown_by([format!("the other hosts reach each other's client port, but not {}", dead[0].probe.url)]);
     Some(
-        filtered(&dead, &finding, "blocks its client port")
+        filtered(cluster, &dead, &finding, "blocks its client port")
             .or_else(|| opened(cluster, &dead, finding.clone()))
             .unwrap_or_else(|| trace(finding.on(member), &dead[0])),
     )
 }
 
-/// A line of a host's packet filter, and the command that deletes it.
-type Rule = (String, String);
+/// A line of a host's packet filter, and what to delete for it.
+type Rule = (String, PacketRule);
 
 /// The finding with the rules that explain these ways, if a host at one of their ends has any.
-fn filtered(ways: &[Way<'_>], finding: &Finding, effect: &str) -> Option<Finding> {
+fn filtered(cluster: &Cluster, ways: &[Way<'_>], finding: &Finding, effect: &str) -> Option<Finding> {
     let ends = ways.iter().map(|it| it.to).chain(ways.iter().map(|it| it.from));
     ends.into_iter().find_map(|member| {
         let own = ways.iter().filter(|it| it.touches(member));
@@ -298,24 +303,24 @@ fn filtered(ways: &[Way<'_>], finding: &Finding, effect: &str) -> Option<Finding
         let addresses: Vec<String> =
             others.filter(|it| !member.state.addresses.contains(it)).map(IpAddr::to_string).collect();
         let rules = rules(member, ways[0].port, &addresses);
-        (!rules.is_empty()).then(|| remove(finding.clone(), member, &rules, effect))
+        (!rules.is_empty()).then(|| remove(cluster, finding.clone(), member, &rules, effect))
     })
 }
 
-fn remove(mut finding: Finding, member: &Member, rules: &[Rule], effect: &str) -> Finding {
+fn remove(cluster: &Cluster, mut finding: Finding, member: &Member, rules: &[Rule], effect: &str) -> Finding {
     finding.cause = format!("a rule on the host {effect}");
-    let commands: Vec<String> = rules.iter().map(|(_, command)| command.clone()).collect();
+    let repairs: Vec<Repair> = rules.iter().map(|(_, rule)| Repair::Delete(rule.clone())).collect();
     let finding = finding.on(member).shown_by(rules.iter().map(|(line, _)| format!("the rule: {line}")));
     finding
         .provided("until the next boot; change the file that the rule comes from, too")
-        .run(member, &commands)
+        .repair(cluster, member, &repairs)
 }
 
 fn shaper(member: &Member) -> Option<Rule> {
     let line = member.state.filters.tc.first()?;
     Some((
         line.clone(),
-        format!("tc qdisc del dev {} root", word(line.split(" dev ").nth(1)?.split(' ').next()?)),
+        PacketRule::Shaper { device: line.split(" dev ").nth(1)?.split(' ').next()?.to_owned() },
     ))
 }
 
@@ -325,15 +330,17 @@ fn opened(cluster: &Cluster, ways: &[Way<'_>], mut finding: Finding) -> Option<F
     for member in &cluster.members {
         let inbound = ways.iter().filter(|it| it.to.label == member.label);
         let Some(firewall) = Firewall::of(&member.state.filters) else { continue };
-        let commands: Vec<String> =
-            inbound.filter_map(|way| Some(firewall.open(way.port, way.probe.source?))).flatten().collect();
-        if commands.is_empty() {
+        let open = |way: &Way<'_>| {
+            Some(Repair::Open { firewall: firewall.clone(), port: way.port, from: way.probe.source? })
+        };
+        let repairs: Vec<Repair> = inbound.filter_map(open).collect();
+        if repairs.is_empty() {
             continue;
         }
         finding.cause =
             format!("the firewall ({}) does not allow port {}, so {effect}", firewall.name(), ways[0].port);
         finding.condition = firewall.caveat().map(str::to_owned);
-        finding = finding.on(member).run(member, &commands);
+        finding = finding.on(member).repair(cluster, member, &repairs);
     }
     Some(finding).filter(|it| it.cures)
 }
@@ -352,10 +359,9 @@ fn rules(member: &Member, port: u16, addresses: &[String]) -> Vec<Rule> {
                 if has_port { it == port.to_string() } else { addresses.iter().any(|address| address == it) }
             })
     };
-    let words = |line: &str| line.split(' ').map(word).collect::<Vec<_>>().join(" ");
     let appended = filters.iptables.iter().filter(|it| applies(it) && !it.contains('"'));
     let mut all: Vec<Rule> = appended
-        .filter_map(|line| Some((line.clone(), format!("iptables -D {}", words(line.strip_prefix("-A ")?)))))
+        .filter_map(|line| Some((line.clone(), PacketRule::Iptables(line.strip_prefix("-A ")?.to_owned()))))
         .collect();
     // iptables may keep its rules in nftables
     let nft = if all.is_empty() { filters.nft.as_slice() } else { &[] };
@@ -366,10 +372,7 @@ fn rules(member: &Member, port: u16, addresses: &[String]) -> Vec<Rule> {
             (Some(name), ..) => table = name,
             (_, Some(name), _) => chain = name,
             (_, _, Some((rule, handle))) if applies(rule) => {
-                all.push((
-                    rule.to_owned(),
-                    format!("nft delete rule {}", words(&format!("{table} {chain} handle {handle}"))),
-                ));
+                all.push((rule.to_owned(), PacketRule::Nftables(format!("{table} {chain} handle {handle}"))));
             }
             _ => {}
         }
@@ -379,7 +382,7 @@ fn rules(member: &Member, port: u16, addresses: &[String]) -> Vec<Rule> {
             .routes
             .iter()
             .filter(|it| applies(it))
-            .map(|line| (line.clone(), format!("ip route del {}", words(line)))),
+            .map(|line| (line.clone(), PacketRule::Route(line.clone()))),
     );
     all.extend(shaper(member).filter(|(line, _)| line.contains(" loss ")));
     all
@@ -403,11 +406,9 @@ fn clock(cluster: &Cluster, member: &Member, limits: &Limits) -> Option<Finding>
     );
     let evidence =
         "with more than a second, logs mislead, and certificates may count as not valid".to_owned();
-    let command = if member.state.has_chrony { "chronyc makestep" } else { "timedatectl set-ntp true" };
-    Some(
-        Finding::new(Kind::Slow, "clock", cause)
-            .on(member)
-            .shown_by([evidence])
-            .run(member, &[command.to_owned()]),
-    )
+    Some(Finding::new(Kind::Slow, "clock", cause).on(member).shown_by([evidence]).repair(
+        cluster,
+        member,
+        &[Repair::SetClock],
+    ))
 }

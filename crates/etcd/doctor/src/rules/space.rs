@@ -4,6 +4,7 @@ use super::set_everywhere;
 use super::start::Obstacle;
 use crate::cluster::{Cluster, Contents, Member, Status};
 use crate::finding::{Finding, Kind, word};
+use crate::repair::FileRepair;
 use crate::survey::Disk;
 use crate::units::{percent, size};
 use quorate_planner::{Cure, DEFAULT_QUOTA, Defrag, Limits, Request, larger_quota, setting};
@@ -50,10 +51,11 @@ pub(super) fn findings(cluster: &Cluster, limits: &Limits) -> Vec<Finding> {
         let obstacle = free_disk(
             disk,
             Obstacle::new("disk-almost-full", format!("the disk of {} is almost full", disk.path)),
-        );
+        )
+        .checked(cluster, member);
         let finding = Finding { kind: Kind::Later, ..obstacle.finding.on(member) };
         match obstacle.fix {
-            Some(fix) => Some(finding.run(member, &fix)),
+            Some(fix) => Some(finding.repair(cluster, member, &fix)),
             None => obstacle.look.map(|(purpose, command)| finding.look(member, &purpose, command)),
         }
     };
@@ -90,21 +92,9 @@ fn free_disk(disk: &Disk, obstacle: Obstacle) -> Obstacle {
         return obstacle;
     };
     let obstacle = obstacle.shown_by(format!("the largest file there is {path}, with {}", size(*bytes)));
-    // deleting a file that a program has open would free nothing
     obstacle
         .provided("if the content of that file is not needed")
-        .fixed_by(is_text_log(path).then(|| vec![format!("truncate -s 0 {}", word(path))]))
-}
-
-/// Whether a file is certainly a log for people. Databases and queues have data in files named `.log`, too, but not in
-/// `/var/log`; binary logs and the journal there have other names.
-fn is_text_log(path: &str) -> bool {
-    let name = path.rsplit('/').next().unwrap_or_default();
-    let name = name.trim_end_matches(|c: char| c.is_ascii_digit() || ".-".contains(c));
-    let is_log = name.strip_suffix(".log").is_some_and(|stem| stem.contains(char::is_alphabetic));
-    path.starts_with("/var/log/")
-        && !path.contains("audit")
-        && (is_log || ["syslog", "messages"].contains(&name))
+        .fixed_by(vec![FileRepair::Empty(path.clone()).into()])
 }
 
 fn store(cluster: &Cluster) -> Option<Finding> {
@@ -200,25 +190,4 @@ fn contents(contents: &Contents) -> Vec<String> {
             .map(|(key, changes)| format!("most rewritten: {key}, {changes} times")),
     );
     lines
-}
-
-#[cfg(test)]
-mod tests {
-    use super::is_text_log;
-
-    #[test]
-    fn only_logs_for_people_may_be_emptied() {
-        assert!(
-            ["/var/log/huge.log", "/var/log/syslog.1", "/var/log/a/b.log-20260101"]
-                .into_iter()
-                .all(is_text_log)
-        );
-        let data = [
-            "/data/mongodb/collection-7.wt",
-            "/var/log/mysql/binlog.000007",
-            "/var/log/kafka/t-0/0000.log",
-            "/backup/dump.log",
-        ];
-        assert!(!data.into_iter().any(is_text_log));
-    }
 }

@@ -10,6 +10,7 @@ use quorate_planner::{Cure, Hazard, endpoint::Endpoint};
 use super::{agreement, certificates, describe, is_acute, space};
 use crate::cluster::{Cluster, Member};
 use crate::finding::{Finding, Kind, word};
+use crate::repair::{FileRepair, Limit, Repair};
 use crate::setup::{TLS, is_loopback, urls};
 use crate::survey::{Listener, Problem, Refusal, Runtime};
 use crate::units::{size, span};
@@ -19,8 +20,8 @@ use quorate_settings::flags;
 pub(super) struct Obstacle {
     /// The finding, without kind, host and start.
     pub(super) finding: Finding,
-    /// The commands on the member's host that remove it.
-    pub(super) fix: Option<Vec<String>>,
+    /// The repairs that remove it.
+    pub(super) fix: Option<Vec<Repair>>,
     /// Otherwise: what the user has to do, and the command that helps with it.
     pub(super) look: Option<(String, String)>,
     /// It harms a running member, too.
@@ -42,8 +43,14 @@ impl Obstacle {
         self
     }
 
-    pub(super) fn fixed_by(self, fix: impl Into<Option<Vec<String>>>) -> Self {
+    pub(super) fn fixed_by(self, fix: impl Into<Option<Vec<Repair>>>) -> Self {
         Self { fix: fix.into(), ..self }
+    }
+
+    /// Without its fix, if that is not accepted.
+    pub(super) fn checked(self, cluster: &Cluster, member: &Member) -> Self {
+        let is_accepted = |fix: &Vec<Repair>| fix.iter().all(|repair| repair.check(cluster, member).is_ok());
+        Self { fix: self.fix.filter(is_accepted), ..self }
     }
 
     pub(super) fn or_look(self, purpose: &str, command: String) -> Self {
@@ -80,15 +87,16 @@ const CHECKED: [&str; 5] = ["permission denied", "no space", "bind:", "no such f
 
 /// If an operation `is_advised` for the member's start, their cures leave that out.
 pub(super) fn obstacles(cluster: &Cluster, member: &Member, is_advised: bool) -> Vec<Finding> {
-    let all: Vec<Obstacle> = RULES.iter().filter_map(|rule| rule(cluster, member)).collect();
+    let all: Vec<Obstacle> =
+        RULES.iter().filter_map(|rule| Some(rule(cluster, member)?.checked(cluster, member))).collect();
     let (is_down, is_healthy) = (cluster.is_down(member), cluster.is_healthy(member));
     // a member that only rejects clients still votes
     let may_restart =
         !is_healthy && !matches!(cluster.health(member), Health::Rejects(_) | Health::Unreachable);
-    let brings_data = all.iter().any(|it| ["unmounted", "other-directory"].contains(&it.finding.code));
+    let finds_data = all.iter().any(|it| ["unmounted", "other-directory"].contains(&it.finding.code));
     let has_fixes = all.iter().all(|it| it.fix.is_some() || it.finding.cures);
-    let starts = (is_down || may_restart) && has_fixes && (brings_data || has_usable_data(cluster, member));
-    let starts = starts && !is_advised;
+    let start = Repair::Start { finds_data };
+    let starts = (is_down || may_restart) && has_fixes && !is_advised && start.check(cluster, member).is_ok();
     let count = all.len();
     let finish = |(at, obstacle): (usize, Obstacle)| {
         let mut finding = obstacle.finding.on(member);
@@ -101,14 +109,11 @@ pub(super) fn obstacles(cluster: &Cluster, member: &Member, is_advised: bool) ->
             (finding.kind, finding.cause) =
                 (Kind::Later, format!("the next start will fail: {}", finding.cause));
         }
-        let start =
-            cluster.start(member).filter(|_| starts && at + 1 == count && finding.kind != Kind::Later);
-        let is_operation = finding.command.iter().any(|part| part.starts_with("quorate "));
+        let is_last = starts && at + 1 == count && finding.kind != Kind::Later;
+        let start = Vec::from_iter(is_last.then(|| start.clone()));
         match (obstacle.fix, obstacle.look) {
-            (Some(fix), _) => finding.run(member, &[fix, start.unwrap_or_default()].concat()),
-            _ if finding.cures => {
-                start.filter(|_| !is_operation).into_iter().fold(finding, |it, start| it.run(member, &start))
-            }
+            (Some(fix), _) => finding.repair(cluster, member, &[fix, start].concat()),
+            _ if finding.cures => finding,
             (None, Some((purpose, command))) => finding.look(member, &purpose, command),
             (None, None) => finding.look(
                 member,
@@ -134,7 +139,7 @@ pub(super) fn unexplained(cluster: &Cluster, known: &[Finding]) -> Vec<Finding> 
     };
     let mut down: Vec<&Member> =
         cluster.members.iter().filter(|it| cluster.is_down(it)).filter(is_open).collect();
-    down.sort_by_key(|it| !has_usable_data(cluster, it));
+    down.sort_by_key(|it| !cluster.has_usable_data(it));
     let mut all: Vec<Finding> = down.into_iter().map(|member| stopped(cluster, member)).collect();
     let is_killed = |it: &&Member| {
         !cluster.is_down(it) && !known.iter().any(|other| is_acute(other) && other.concerns(&it.label))
@@ -163,7 +168,7 @@ fn stopped(cluster: &Cluster, member: &Member) -> Finding {
         Finding::new(Kind::Down, code, cause).on(member).shown_by(launcher_evidence(member))
     };
     let is_looping = setup.property("SubState").starts_with("auto-restart") || setup.pid().is_some();
-    if !has_usable_data(cluster, member) {
+    if !cluster.has_usable_data(member) {
         let finding =
             new("data-unusable", "etcd is not running, and must not start with the data that it has");
         let purpose =
@@ -211,12 +216,12 @@ fn stopped(cluster: &Cluster, member: &Member) -> Finding {
     if let Some(advice) = agreement::start(&cluster.problems(), &member.label) {
         return finding.follow(cluster, advice);
     }
-    match cluster.start(member) {
+    match Repair::START.check(cluster, member) {
         _ if is_empty => finding
             .provided("start it only if you want a new, empty cluster; to see whether a snapshot is known")
             .show_status(cluster),
-        Some(start) => finding.run(member, &start),
-        None if setup.launcher.runtime == Runtime::Systemd => {
+        Ok(()) => finding.repair(cluster, member, &[Repair::START]),
+        Err(_) if setup.launcher.runtime == Runtime::Systemd => {
             let purpose = "its unit runs other programs, too, so start only etcd there; to see them";
             finding.look(
                 member,
@@ -224,29 +229,12 @@ fn stopped(cluster: &Cluster, member: &Member) -> Finding {
                 format!("systemctl status --no-pager {}", word(&setup.launcher.name)),
             )
         }
-        None => {
+        Err(_) => {
             let data = word(&setup.data().unwrap_or_default());
             let purpose = "no unit, container or manifest starts it; to find out what did";
             finding.look(member, purpose, format!("grep -rlsF -e {data} /etc /opt /root /usr/local"))
         }
     }
-}
-
-/// Whether the member may start: with its own whole data, or without any because it has never run.
-pub(super) fn has_usable_data(cluster: &Cluster, member: &Member) -> bool {
-    let log = |it: &Member| cluster.host(it)?.data.as_ref()?.log.filter(|log| log.index > 0);
-    let Some(facts) = cluster.host(member) else { return false };
-    let entry = cluster.entry(&member.label);
-    let Some(own) = log(member) else {
-        let is_new = cluster.unexamined.is_empty()
-            && cluster.members.iter().all(|it| it.setup.stored.is_none() && it.setup.spare.is_empty());
-        return !facts.store && entry.map_or(is_new, |it| !it.served);
-    };
-    let alike = cluster.members.iter().filter_map(log).filter(|it| it.cluster == own.cluster).count();
-    let is_listed = entry.map_or(cluster.facts.cluster.members.is_empty(), |it| it.id == own.member);
-    facts.data.as_ref().is_some_and(|it| it.damage.is_none())
-        && is_listed
-        && alike * 2 > cluster.members.iter().filter_map(log).count()
 }
 
 fn launcher_evidence(member: &Member) -> impl Iterator<Item = String> {
@@ -265,27 +253,19 @@ fn launcher_evidence(member: &Member) -> impl Iterator<Item = String> {
 
 fn unmounted(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     let point = cluster.host(member)?.unmounted.as_ref().filter(|_| !cluster.is_healthy(member))?;
-    let data = member.setup.data()?;
-    let stop = (member.setup.launcher.runtime == Runtime::Systemd)
-        .then(|| format!("systemctl stop {}", word(&member.setup.launcher.name)));
-    let fix = stop
-        .into_iter()
-        .chain([format!("mount {}", word(point)), format!("test -d {}", word(&format!("{data}/member")))]);
+    member.setup.data()?;
     let obstacle = Obstacle::new("unmounted", format!("the disk of its data is not mounted at {point}"));
     Some(Obstacle {
         is_immediate: true,
         ..obstacle
             .shown_by(format!("/etc/fstab has {point}, and /proc/mounts does not"))
-            .fixed_by(fix.collect::<Vec<_>>())
+            .fixed_by(vec![Repair::Mount(point.clone())])
     })
 }
 
 fn masked(_: &Cluster, member: &Member) -> Option<Obstacle> {
     let name = Some(&member.setup.launcher.name).filter(|_| member.setup.is_masked())?;
-    Some(
-        Obstacle::new("masked", format!("its unit {name} is masked"))
-            .fixed_by(vec![format!("systemctl unmask {}", word(name))]),
-    )
+    Some(Obstacle::new("masked", format!("its unit {name} is masked")).fixed_by(vec![Repair::Unmask]))
 }
 
 fn program(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
@@ -294,12 +274,11 @@ fn program(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     match trial.problem {
         Some(Problem::NotExecutable) => Some(
             Obstacle::new("program", format!("{path} is not executable"))
-                .fixed_by(vec![format!("chmod 755 {}", word(path))]),
+                .fixed_by(vec![FileRepair::MakeExecutable(path.clone()).into()]),
         ),
         Some(_) => {
             let obstacle = Obstacle::new("program", format!("its program {path} does not exist"));
-            let fix = member.setup.pid().map(|pid| vec![format!("install /proc/{pid}/exe {}", word(path))]);
-            Some(obstacle.fixed_by(fix).or_look(
+            Some(obstacle.fixed_by(vec![Repair::Reinstall(path.clone())]).or_look(
                 "install it again; to find another copy",
                 "find / -xdev -name \"etcd*\" -type f -perm -100".to_owned(),
             ))
@@ -503,7 +482,7 @@ fn access(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
         (&first.path, Some(setup.property("User")).filter(|it| !it.is_empty()).unwrap_or("root"));
     let obstacle = match first.problem {
         Problem::NoUser => Obstacle::new("permissions", format!("its user {path} does not exist"))
-            .fixed_by(vec![format!("useradd --system {}", word(path))]),
+            .fixed_by(vec![FileRepair::AddUser { name: path.clone() }.into()]),
         Problem::ReadOnly => {
             let mount = &member.state.disks.first()?.mount;
             let obstacle = Obstacle::new("read-only", format!("the file system at {mount} is read-only"));
@@ -511,41 +490,46 @@ fn access(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
                 .provided("unless `dmesg` shows errors of that disk, after which the kernel does this");
             obstacle
                 .shown_by(format!("{path} cannot be written"))
-                .fixed_by(vec![format!("mount -o remount,rw {}", word(mount))])
+                .fixed_by(vec![FileRepair::Remount(mount.clone()).into()])
         }
         Problem::Immutable => Obstacle::new("permissions", format!("{path} is marked as immutable"))
-            .fixed_by(vec![format!("chattr -i {}", word(path))]),
+            .fixed_by(vec![FileRepair::MakeMutable(path.clone()).into()]),
         Problem::Missing => missing(cluster, member, path),
         Problem::Denied | Problem::NotExecutable => {
-            let mut fix: Vec<String> = all
-                .iter()
-                .filter(|it| it.problem == Problem::Denied)
-                .flat_map(|it| grant(cluster, member, it, user))
-                .collect();
-            let mut seen = std::collections::BTreeSet::new();
-            fix.retain(|it| seen.insert(it.clone()));
+            let mut fix = Vec::new();
+            for refusal in all.iter().filter(|it| it.problem == Problem::Denied) {
+                let grant = grant(cluster, member, refusal, user.to_owned());
+                if !fix.contains(&grant) {
+                    fix.push(grant);
+                }
+            }
             let cause =
                 format!("its user {user} may not {} {path}", if first.writes { "write to" } else { "read" });
             Obstacle::new("permissions", cause)
                 .shown_by(format!("{} has {}", first.at, first.rights))
-                .fixed_by(fix)
+                .fixed_by(fix.into_iter().map(Repair::File).collect::<Vec<_>>())
         }
     };
     // etcd reads its certificate for each connection
     Some(Obstacle { is_immediate: !cluster.is_healthy(member), ..obstacle })
 }
 
-fn grant(cluster: &Cluster, member: &Member, refusal: &Refusal, user: &str) -> Vec<String> {
+fn grant(cluster: &Cluster, member: &Member, refusal: &Refusal, user: String) -> FileRepair {
     let denied = cluster.host(member).filter(|host| host.store).and_then(|it| it.next_start.denied.as_ref());
     if let Some(denied) = denied.filter(|denied| refusal.at.starts_with(&denied.data)) {
-        return denied.repair(word);
+        return FileRepair::OwnData(denied.clone());
     }
-    let (user, at) = (word(user), word(&refusal.at));
-    let mut own = ["data-dir", "wal-dir"].into_iter().filter_map(|name| member.setup.path(name));
-    match own.find(|data| refusal.at.starts_with(data)).map(|data| word(&data)) {
-        Some(data) => vec![format!("chown -RH {user}: {data}"), format!("chmod -R u+rwX {data}")],
-        None if refusal.at != refusal.path => vec![format!("chmod a+x {at}")],
-        None => vec![format!("chown {user} {at}"), format!("chmod u+r {at}")],
+    let (setup, path) = (&member.setup, refusal.at.clone());
+    // the data directory itself may have files of others
+    let mut own =
+        setup.path("data-dir").map(|data| format!("{data}/member")).into_iter().chain(setup.path("wal-dir"));
+    match own.find(|own| path.starts_with(own)) {
+        Some(path) => FileRepair::OwnDirectory { user, path, all: true },
+        None if setup.path("data-dir").as_ref() == Some(&path) => {
+            FileRepair::OwnDirectory { user, path, all: false }
+        }
+        None if path != refusal.path => FileRepair::Enter(path),
+        None => FileRepair::OwnFile { user, path },
     }
 }
 
@@ -692,7 +676,7 @@ fn out_of_memory(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
             "memory",
             format!("the kernel kills it at the unit's memory limit of {}", size(limit)),
         )
-        .fixed_by(vec![format!("systemctl set-property {} MemoryMax=infinity", word(&setup.launcher.name))]),
+        .fixed_by(vec![Repair::Lift(Limit::OfUnit, setup.launcher.name.clone())]),
         None => Obstacle::new("memory", "the kernel kills it for lack of memory".to_owned()),
     };
     let obstacle = obstacle.shown_by(format!("the {} has ended with oom-kill", setup.launcher_name()));

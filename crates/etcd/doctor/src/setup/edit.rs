@@ -2,6 +2,7 @@
 
 use super::Setup;
 use crate::finding::{keep_copy, word};
+use crate::repair::Repair;
 use crate::survey::{File, Runtime};
 use quorate_settings::variable;
 
@@ -25,7 +26,7 @@ impl Edit {
         sed(&pairs.iter().map(command).collect::<Vec<_>>().join("\n"), path)
     }
 
-    pub(crate) fn commands(self) -> Vec<String> {
+    pub(crate) fn commands(&self) -> Vec<String> {
         let reload = self.path.contains("/systemd/").then(|| "systemctl daemon-reload".to_owned());
         let edit = format!("sed -i --follow-symlinks {} {}", word(&self.script), word(&self.path));
         [keep_copy(&self.path), edit].into_iter().chain(reload).collect()
@@ -34,9 +35,9 @@ impl Edit {
 
 impl Setup {
     /// Starts it, or starts it again. It does not wait, since a member without a quorum never becomes ready.
-    pub(crate) fn start(&self) -> Option<Vec<String>> {
+    pub(crate) fn start(&self) -> Vec<String> {
         let name = word(&self.launcher.name);
-        Some(match self.launcher.runtime {
+        match self.launcher.runtime {
             Runtime::Systemd => {
                 let reload = (self.property("NeedDaemonReload") == "yes")
                     .then(|| "systemctl daemon-reload".to_owned());
@@ -54,8 +55,8 @@ impl Setup {
             Runtime::StaticPod if !self.is_wanted() => vec![format!("mv -n {name} {MANIFESTS}/etcd.yaml")],
             // kubelet waits up to five minutes before it tries a failed pod again, unless it is restarted
             Runtime::StaticPod => vec!["systemctl restart kubelet".to_owned()],
-            Runtime::Process => return None,
-        })
+            Runtime::Process => Vec::new(),
+        }
     }
 
     pub(crate) fn show_log(&self) -> String {
@@ -92,8 +93,8 @@ impl Setup {
     }
 
     /// Changes a setting for the next start; `None` as value deletes it. Returns `None` if no file has the settings.
-    pub(crate) fn set(&self, name: &str, value: Option<&str>) -> Option<Vec<String>> {
-        self.edit(name, value).map(Edit::commands)
+    pub(crate) fn set(&self, name: &str, value: Option<&str>) -> Option<Vec<Repair>> {
+        self.edit(name, value).map(|edit| vec![Repair::Edit(edit)])
     }
 
     /// The same as data.
@@ -116,8 +117,8 @@ impl Setup {
     }
 
     /// The same for a flag or a variable.
-    pub(crate) fn set_outside_file(&self, name: &str, value: Option<&str>) -> Option<Vec<String>> {
-        self.edit_outside_file(name, value).map(Edit::commands)
+    pub(crate) fn set_outside_file(&self, name: &str, value: Option<&str>) -> Option<Vec<Repair>> {
+        self.edit_outside_file(name, value).map(|edit| vec![Repair::Edit(edit)])
     }
 
     fn edit_outside_file(&self, name: &str, value: Option<&str>) -> Option<Edit> {

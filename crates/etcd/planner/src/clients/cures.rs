@@ -1,5 +1,6 @@
 //! The command that leads out of a fault of a client. An operation is advised only if the planner accepts it.
 
+use super::endpoints::{Keeper, Stale};
 use super::{Fault, Obstacle};
 use crate::setting::Setting;
 use crate::{Advice, Cure, Reason};
@@ -37,13 +38,18 @@ fn for_run(host: &str, options: &str) -> String {
 }
 
 impl Fault {
-    /// The operation that cures it.
+    /// The command that cures it.
     pub fn cure(&self) -> Option<Cure> {
         Some(match self {
             Self::LostEtcd { .. }
             | Self::Address { managed: true, .. }
             | Self::LeftPaused(_)
+            | Self::Stale(Stale { keeper: Keeper::Quorate, .. })
             | Self::Outdated(_) => Cure::UpdateClients,
+            Self::Stopped { host, unit } => Cure::StartUnit(host.clone(), unit.clone()),
+            Self::Address { host, unit, .. } => Cure::RestartUnit(host.clone(), unit.clone()),
+            Self::ApiServerLeftStopped(host) => Cure::StartApiServer(host.clone()),
+            Self::TimerStopped(unit) => Cure::StartTimer(unit.clone()),
             Self::Blocked { obstacle: Obstacle::NoGateway, .. } => {
                 Cure::Set(vec![Setting { name: "enable-grpc-gateway", value: "true".to_owned() }])
             }
@@ -61,26 +67,29 @@ impl Fault {
         })
     }
 
-    /// The command for a fault that no operation cures. It does not depend on the state of the cluster.
-    fn plain_command(&self, options: &str) -> Option<String> {
-        let on = |host: &str, arguments: &str| {
-            format!("quorate run {host} -b {arguments}{}", for_run(host, options))
-        };
-        Some(match self {
-            Self::Stopped { host, unit } => on(host, &format!("-a 'systemctl start {unit}'")),
-            Self::Address { host, unit, .. } => on(host, &format!("-a 'systemctl restart {unit}'")),
-            Self::ControlPlaneCertificate { host, .. } => on(host, "-a 'kubeadm certs check-expiration'"),
-            Self::ApiServerLeftStopped(host) => on(host, "-m etcd_apiserver -a state=started"),
-            Self::TimerStopped(unit) => format!("systemctl start {unit}.timer"),
-            Self::TimerFailed(unit) => format!("journalctl -u {unit}.service"),
-            _ => return None,
-        })
+    /// The command that shows more about a fault without a cure.
+    fn closer_look(&self, options: &str) -> Option<String> {
+        match self {
+            Self::ControlPlaneCertificate { host, .. } => Some(format!(
+                "quorate run {host} -b -a 'kubeadm certs check-expiration'{}",
+                for_run(host, options)
+            )),
+            Self::TimerFailed(unit) => Some(format!("journalctl -u {unit}.service")),
+            _ => None,
+        }
     }
 
     /// What leads on. `options` select the inventory.
     pub fn next(&self, advise: Adviser<'_>, options: &str) -> Next {
         let Some(cure) = self.cure() else {
-            return Next { command: self.plain_command(options), remark: None };
+            return Next { command: self.closer_look(options), remark: None };
+        };
+        let options = match &cure {
+            Cure::StartUnit(host, _) | Cure::RestartUnit(host, _) | Cure::StartApiServer(host) => {
+                for_run(host, options)
+            }
+            Cure::StartTimer(_) => String::new(),
+            _ => options.to_owned(),
         };
         let (command, remark) = match advise(cure.clone()) {
             Ok(accepted) => (Some(format!("{accepted}{options}")), accepted.condition.map(str::to_owned)),

@@ -3,6 +3,11 @@
 //! Endpoints are `host:port`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde::Serialize;
+
+use super::Fault;
 
 /// Hosts that mean the machine of the file.
 const LOCAL: [&str; 5] = ["127.0.0.1", "localhost", "0.0.0.0", "[::1]", "[::]"];
@@ -60,14 +65,78 @@ impl Known {
 }
 
 /// An endpoint in a file on a host.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ClientEndpoint {
+    /// The host.
+    pub host: String,
     /// The path of the file.
     pub file: String,
     /// The number of the line.
     pub line: u64,
     /// `host:port`.
     pub endpoint: String,
+    /// Who updates the file.
+    #[serde(skip)]
+    pub keeper: Keeper,
+}
+
+impl fmt::Display for ClientEndpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}:{} names {}", self.host, self.file, self.line, self.endpoint)
+    }
+}
+
+/// Who updates the endpoints in a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Keeper {
+    /// `sync --clients`.
+    Quorate,
+    /// The same, once its host is in the group `etcd_clients`.
+    Unlisted,
+    /// Only the one who has written it.
+    Owner,
+}
+
+/// Endpoints that belong to no member, in files with the same keeper.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Stale {
+    /// The endpoints.
+    pub lines: Vec<ClientEndpoint>,
+    /// Who updates them.
+    pub keeper: Keeper,
+}
+
+impl Stale {
+    /// A fault for each keeper of these endpoints.
+    pub fn faults(lines: &[ClientEndpoint]) -> Vec<Fault> {
+        let of = |keeper| {
+            let lines: Vec<ClientEndpoint> = lines.iter().filter(|it| it.keeper == keeper).cloned().collect();
+            (!lines.is_empty()).then_some(Fault::Stale(Self { lines, keeper }))
+        };
+        [Keeper::Quorate, Keeper::Unlisted, Keeper::Owner].into_iter().filter_map(of).collect()
+    }
+
+    /// The sentence that says what to do without a command, after a full stop.
+    pub fn by_hand(&self) -> String {
+        let hosts: BTreeSet<&str> = self.lines.iter().map(|line| line.host.as_str()).collect();
+        let hosts = Vec::from_iter(hosts).join(", ");
+        match self.keeper {
+            Keeper::Quorate => String::new(),
+            Keeper::Unlisted => format!(". Edit that, or add {hosts} to the group etcd_clients"),
+            Keeper::Owner => format!(". Edit that on {hosts}, or update the project that has written it"),
+        }
+    }
+}
+
+impl fmt::Display for Stale {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (count, by_hand) = (self.lines.len(), self.by_hand());
+        let lines = if count == 1 { "line has" } else { "lines have" };
+        write!(
+            f,
+            "in the configuration of clients, {count} {lines} an endpoint that belongs to no member{by_hand}"
+        )
+    }
 }
 
 /// The endpoints of a host's files that belong to no member, but once belonged to the cluster: the `inventory` has the

@@ -100,6 +100,8 @@ pub enum Fault {
     Gateway(Gateway),
     #[error("Patroni on {0} runs with other endpoints or another login than its configuration has")]
     Outdated(String),
+    #[error("{0}")]
+    Stale(super::endpoints::Stale),
     #[error("PostgreSQL on {host} {why}; Patroni's log there shows why")]
     Postgres { host: String, why: String },
     #[error("the backup timer is stopped")]
@@ -152,6 +154,7 @@ impl Fault {
             | Self::AppCertificate { .. }
             | Self::AppUser(_)
             | Self::Outdated(_)
+            | Self::Stale(_)
             | Self::Postgres { .. }
             | Self::TimerStopped(_)
             | Self::TimerFailed(_) => Severity::Attention,

@@ -144,6 +144,11 @@ impl Operator {
     pub(crate) fn run(&mut self, command: &str, cut: Option<usize>) -> End {
         self.transcript.push(command.to_owned());
         self.world.allows_outage = command.contains("etcd_allow_outage=true");
+        if command.contains("etcd_quota=") {
+            // the members have a smaller quota than the inventory from now on
+            (self.world.low_quota, self.world.has_long_history) = (false, false);
+            self.world.hosts.iter_mut().for_each(|host| host.low_quota = true);
+        }
         let words: Vec<&str> = command.split(' ').collect();
         if ["renew", "defrag", "reboot", "set"].contains(&words[1]) {
             let mut hosts: Vec<String> = self.world.listed().into_iter().map(crate::raft::name).collect();
