@@ -186,18 +186,27 @@ impl Work<'_> {
         Ok(())
     }
 
-    /// Waits until each running Patroni that has a key reports the pause in it.
+    /// Waits until each running Patroni that has a key reports the pause in it. One with an outdated token still renews
+    /// its key and sees the pause, but cannot write, so the settings on its host count, too.
     pub(super) async fn wait_for_pause(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
-        let began = Instant::now();
+        let (began, mut aware) = (Instant::now(), Vec::new());
         loop {
             let keys = self.store.read(&instances[0].prefix).await?;
             let is_unaware = |it: &&Instance| {
                 it.runs()
+                    && !aware.contains(&&it.name)
                     && keys.members.get(&it.name).is_some_and(|key| !key.paused && !keys.is_overdue(&it.name))
             };
             let Some(unaware) = instances.iter().find(is_unaware).filter(|_| keys.pause().is_some()) else {
                 return Ok(());
             };
+            if began.elapsed() > 2 * keys.loop_wait()
+                && let Ok(now) = unaware.again(&self.context).await
+                && now.settings.is_some_and(|settings| settings.pause.is_some())
+            {
+                aware.push(&unaware.name);
+                continue;
+            }
             if self.is_over(began, self.timeout) {
                 return Err(does_not_pause(unaware));
             }
