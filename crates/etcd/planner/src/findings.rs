@@ -8,8 +8,11 @@ use crate::{Facts, Inventory, Problem, Reason, Runtime, advice};
 /// what the user has to repair before its cure.
 pub fn findings(facts: &Facts, inventory: &Inventory) -> Vec<Problem> {
     let state = State::new(facts, inventory, &[]);
-    let blocking =
-        state.check_identities().and_then(|()| state.check_quorum()).and_then(|()| state.check_one_cluster());
+    let blocking = state
+        .check_identities()
+        .and_then(|()| state.check_urls())
+        .and_then(|()| state.check_quorum())
+        .and_then(|()| state.check_one_cluster());
     let mut reasons =
         blocking.map_or_else(|reason| vec![state.unless_never_started(reason)], |()| state.problems());
     let obstacles = state.obstacles(&reasons);

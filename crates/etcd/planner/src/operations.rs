@@ -44,6 +44,7 @@ pub(crate) fn plan(mut state: State<'_>, request: &Request) -> Result<Plan, Reas
         Request::Restart { hosts, since } => state.restart(hosts, *since)?,
         Request::Sync { destroy } => {
             // it ends by writing the files of these hosts
+            state.check_urls()?;
             state.hosts.iter().try_for_each(|host| state.check_has_ca(host))?;
             state.sync(*destroy)?;
         }

@@ -91,6 +91,7 @@ pub enum Reason {
         host: String,
         has_tls: bool,
     },
+    OtherUrls(Vec<String>),
     OldAddresses(Vec<NewAddress>),
     TooSmallToMove(String),
     Joining(String),
@@ -270,6 +271,7 @@ impl Reason {
                 | Self::NotInInventory(_)
                 | Self::Moved(_)
                 | Self::OtherScheme { .. }
+                | Self::OtherUrls(_)
                 | Self::TooSmallToMove(_)
                 | Self::Joining(_)
                 | Self::Cut(_)
@@ -411,6 +413,11 @@ impl fmt::Display for Reason {
             Self::OtherScheme { host, has_tls } => format!(
                 "the member on {host} {} TLS for other members, unlike the inventory: set `etcd_peer_tls: {has_tls}` there",
                 if *has_tls { "uses" } else { "does not use" }
+            ),
+            Self::OtherUrls(hosts) => format!(
+                "etcd on {} runs with other URLs than the inventory has (etcd_tls, etcd_peer_port). If that is a mistake, \
+                 correct the inventory. To change the URLs of a running cluster without an outage, run quorate move",
+                list(hosts)
             ),
             Self::Moved(host) => format!("the member list has another address for {host} than the inventory"),
             Self::OldAddresses(moved) => format!(

@@ -1,6 +1,7 @@
-//! Imported members whose hosts have new addresses, while their own files still have the old ones.
+//! Members whose URLs are not those of the inventory.
 //!
-//! Such a member cannot start, or is rejected. `quorate recover --new-addresses` rewrites the files before its first step.
+//! An imported member whose host has a new address, while its own files have the old one, cannot start, or is rejected.
+//! `quorate recover --new-addresses` rewrites the files before its first step.
 
 use super::Planned;
 use crate::endpoint::Endpoint;
@@ -81,6 +82,21 @@ impl State<'_> {
     /// The finding for a member whose peer URL is not that of the inventory.
     pub(crate) fn why_moved(&self, host: &Host<'_>) -> Reason {
         self.other_scheme(host).unwrap_or_else(|| Reason::Moved(host.name()))
+    }
+
+    /// Checks that each running member of Quorate's own has the scheme and the port for peers that the inventory has.
+    /// If not, the controller asks it at the wrong URL, too.
+    pub(crate) fn check_urls(&self) -> Planned {
+        let kind = |url: &String| url.parse::<Endpoint>().ok().map(|it| (it.scheme(), it.address().port));
+        let differs = |host: &&Host<'_>| {
+            let is_own = host.has_process() && host.data == Data::Own && !host.wanted.keeps_files;
+            let urls = host.facts.filter(|it| is_own && it.configured).map(|it| &it.next_start.urls);
+            urls.is_some_and(|urls| {
+                !urls.is_empty() && urls.iter().all(|url| kind(url) != kind(&host.wanted.peer))
+            })
+        };
+        let hosts: Vec<String> = self.hosts.iter().filter(differs).map(Host::name).collect();
+        if hosts.is_empty() { Ok(()) } else { Err(Reason::OtherUrls(hosts)) }
     }
 
     /// Checks that each member that has moved can start at its new address.

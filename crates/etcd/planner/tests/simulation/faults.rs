@@ -213,6 +213,7 @@ impl World {
             "auto-tls" => (host.keeps_files, host.is_listed_with_tls, host.signs_itself) = (true, true, true),
             "password" => host.demands_login = true,
             "list-with-tls" => (host.keeps_files, host.is_listed_with_tls) = (true, true),
+            "want-tls" => (host.is_listed_with_tls, host.written_address) = (true, Some(host.address)),
             "official" => host.official = true,
             "pin" => host.pinned = true,
             "container" => host.runtime = Runtime::Podman,
