@@ -352,6 +352,17 @@ impl Forecast {
         if item.outlook == ExpectedStatus::Change && texts.iter().any(|text| text.contains(ANNOUNCED)) {
             item.outlook = ExpectedStatus::Unknown;
         }
+        // check mode has seen the old content of a source that an earlier task replaces
+        let has_new_source = |call: &PlannedCall| {
+            let source = call.args.get("src").map(str_of).filter(|_| is_write(&call.module));
+            source.is_some_and(|path| inner.created.get("*").is_some_and(|paths| paths.contains(&path)))
+        };
+        if calls.into_iter().flatten().any(has_new_source) {
+            item.after = None;
+            if item.outlook == ExpectedStatus::Same {
+                item.outlook = ExpectedStatus::Unknown;
+            }
+        }
         if item.outlook == ExpectedStatus::Unknown
             && (done.register.is_some() || step.task.register.is_some())
         {
@@ -403,6 +414,7 @@ impl Forecast {
             // the module `fetch` writes to the controller
             for call in calls.iter().filter(|call| short_name(&call.module) == "fetch") {
                 let path = call.args.get("dest").map(str_of);
+                inner.created.entry("*".into()).or_default().extend(path.clone());
                 inner.planned.entry("localhost".into()).or_default().recreated.extend(path);
             }
             for call in calls.iter().filter(|call| matches!(short_name(&call.module), "command" | "shell")) {
