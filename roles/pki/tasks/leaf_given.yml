@@ -63,7 +63,8 @@
          ~ pki_dir ~ '/signed, under the name of its request but ending in .crt' if pki_key_file == '' else 'Check pki_cert_file and pki_key_file' }}
     quiet: true
 
-- when: pki_given.results[0].stat.exists and pki_given.results[1].stat.exists
+# New requests are needed above all when the present certificates are wrong or have expired.
+- when: not pki_request_only and pki_given.results[0].stat.exists and pki_given.results[1].stat.exists
   block:
     - name: Read the certificate
       community.crypto.x509_certificate_info:
