@@ -55,7 +55,7 @@ impl Cluster {
             learner: None,
         };
         cluster.write_inventory();
-        cluster.site.play("etcd");
+        cluster.site.here("quorate play playbooks/etcd.yml -i inventory.yml");
         cluster.on(0, &format!("for i in $(seq {KEYS}); do etcdctl put /app/$i GOODGOOD || exit; done"));
         cluster
     }
@@ -129,10 +129,9 @@ impl Cluster {
         let name = |at: usize| format!("h{at}");
         match (what, hosts.as_slice()) {
             ("backup", []) => {
-                self.site.here(&format!(
-                    "quorate backup -i inventory.yml; cp {} last.db",
-                    crate::client::SNAPSHOT
-                ));
+                self.site.here(
+                    "quorate backup -i inventory.yml; cp $(ls files/backup/etcd/*Z.db | tail -n 1) last.db",
+                );
             }
             ("list", [host]) => self.listed.push((*host, *host)),
             ("list-learner", [host]) => {

@@ -17,13 +17,29 @@ const SCRIPTS: &[(&str, &[&str])] = &[
     ("gate::pre_commit_hook", &["hook"]),
     ("gate::alerts_and_dashboard", &["monitoring/run"]),
     ("gate::report_in_a_browser", &["browser/run"]),
-    ("gate::hosts::create_a_cluster", &["lab/run", "create: three voters"]),
-    ("gate::hosts::conf_again_changes_nothing", &["lab/run", "-t etcd_conf again"]),
-    ("gate::hosts::rolling_restart_keeps_the_quorum", &["lab/run", "rolling restart, a client"]),
-    ("gate::hosts::restart_that_breaks_the_quorum_is_refused", &["lab/run", "restart refused"]),
-    ("gate::hosts::grow_from_one_to_three", &["lab/run", "1 to 3 members"]),
-    ("gate::hosts::killed_controller_finishes_the_second_time", &["lab/run", "controller killed"]),
-    ("gate::hosts::writer_follows_a_move_of_etcd", &["lab/clients"]),
+    (
+        "gate::hosts::rolling_restart_keeps_the_quorum",
+        &[
+            "worlds/run",
+            "origin=quorate size=3 login=certificates project=file clients=writer event=converge then event=restart-ad-hoc \
+             then event=stopped tries=restart-another says=without.a.quorum.*nothing.was.changed",
+        ],
+    ),
+    (
+        "gate::hosts::cluster_grows_is_restored_and_survives_a_killed_creation",
+        &[
+            "worlds/run",
+            "origin=quorate login=certificates project=file event=add-by-hand then event=add-by-hand \
+             then event=restore-only-a-whole-file then event=create killed=Start.etcd",
+        ],
+    ),
+    (
+        "gate::hosts::application_follows_a_new_cluster",
+        &[
+            "worlds/run",
+            "origin=quorate login=certificates project=file clients=pgsql event=create-on-another-host",
+        ],
+    ),
     ("gate::hosts::hostile_host_changes_no_connection_file_or_command", &["lab/hostile"]),
     (
         "gate::hosts::imported_member_is_salvaged_over_ssh",
@@ -37,7 +53,7 @@ const SCRIPTS: &[(&str, &[&str])] = &[
         "gate::hosts::restore_through_a_bastion_spares_the_neighbour",
         &["worlds/run", "origin=flags beside=cluster access=bastion event=restore"],
     ),
-    ("soak::worlds", &["worlds/run", "--jobs=3", "--again"]),
+    ("soak::worlds", &["worlds/run", "--jobs=4", "--again"]),
     ("soak::heavy_worlds", &["worlds/run", "heavy.txt"]),
     ("soak::new_worlds", &["worlds/run", "--shrink", "--new=50"]),
     ("soak::report_in_a_browser", &["browser/run"]),

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 import witness
 from hosts import Site
 from lab import soon
-from operations import consent, is_ours
+from operations import CONVERGE, consent, is_ours
 from person import Operator
 from world import Ending, World
 
@@ -18,6 +18,7 @@ class Attempt:
     weight: int
     needs: Callable[[World], bool] = lambda _: True
     only_shows: bool = False
+    status: int | None = None  # with `says`, if it has to be a certain one
 
 
 ATTEMPTS = {
@@ -34,27 +35,37 @@ ATTEMPTS = {
     "replace": Attempt("replace {hit}", 0),
     "remove-another": Attempt("remove {sound}", 0, lambda world: world.has_peers),
     "remove-both": Attempt("remove {hit} {sound}", 0, lambda world: world.can_lose_one),
-    "remove-all": Attempt("play playbooks/etcd-rm.yml", 0, is_ours),
-    "create": Attempt("play playbooks/etcd.yml", 0, is_ours),
+    "remove-all": Attempt("etcd-rm.yml", 0, is_ours),
+    "create": Attempt("etcd.yml", 0, is_ours),
+    "create-without-cleaning": Attempt("etcd.yml -e etcd_safeguard=false -e etcd_clean=false", 0, is_ours),
+    "clean": Attempt("etcd.yml -t etcd_clean", 0, is_ours),
+    "create-namesake": Attempt("etcd.yml -i other/inventory.yml", 0, is_ours),
+    "clean-namesake": Attempt("etcd.yml -i other/inventory.yml -t etcd_clean", 0, is_ours),
+    "purge-another": Attempt("etcd.yml -t etcd_purge -l {sound}", 0, is_ours),
+    "restart-another": Attempt("run {sound} -b -a 'systemctl restart etcd'", 0, is_ours, status=6),
+    "stop-both": Attempt("run etcd -l {hit},{sound} -b -a 'systemctl stop etcd'", 0, is_ours),
+    "reinstall-another": Attempt("run {sound} -b -a 'apt-get install --reinstall -y etcd-server'", 0, is_ours),
+    "write-files": Attempt(f"{CONVERGE} -t etcd_conf", 0, is_ours),
+    "status": Attempt("status", 0, status=10),
     "add-new": Attempt("add {new}", 0, is_ours),
-    "create-new": Attempt("play playbooks/etcd.yml -i new.yml -l {new}", 0, is_ours),
-    "add-as-new-cluster": Attempt("play playbooks/etcd-add.yml -l {new} -e etcd_init=new", 0, is_ours),
-    "move-without-source": Attempt("play playbooks/etcd-migrate.yml -e etcd_to={new}", 0, is_ours),
-    "learner-without-host": Attempt("play playbooks/etcd-learner.yml", 0, is_ours),
-    "learner-without-variable": Attempt("play playbooks/etcd-learner.yml -l {new}", 0, is_ours),
-    "converge": Attempt("play playbooks/etcd.yml -e etcd_init=existing", 0, is_ours),
-    "join": Attempt("play playbooks/etcd.yml -e etcd_init=existing -l {hit}", 0, is_ours),
+    "create-new": Attempt("etcd.yml -i new.yml -l {new}", 0, is_ours),
+    "add-as-new-cluster": Attempt("etcd-add.yml -l {new} -e etcd_init=new", 0, is_ours),
+    "move-without-source": Attempt("etcd-migrate.yml -e etcd_to={new}", 0, is_ours),
+    "learner-without-host": Attempt("etcd-learner.yml", 0, is_ours),
+    "learner-without-variable": Attempt("etcd-learner.yml -l {new}", 0, is_ours),
+    "converge": Attempt(CONVERGE, 0, is_ours),
+    "join": Attempt("etcd.yml -e etcd_init=existing -l {hit}", 0, is_ours),
     "start": Attempt("run {hit} -b -m service -a 'name=etcd state=started'", 0, is_ours),
-    "copy-certificates": Attempt("play playbooks/etcd.yml -e etcd_init=existing -t etcd_cert", 0, is_ours),
-    "certificates": Attempt("play playbooks/etcd-cert.yml", 0, is_ours),
+    "copy-certificates": Attempt(f"{CONVERGE} -t etcd_cert", 0, is_ours),
+    "certificates": Attempt("etcd-cert.yml", 0, is_ours),
     "renew": Attempt("renew", 0, is_ours),
-    "issue-with-new-ca": Attempt("play playbooks/etcd-cert.yml -e etcd_cert=ca_issue", 0, is_ours),
-    "defrag-without-room": Attempt("play playbooks/etcd-defrag.yml -e etcd_room=999999999999999", 0, is_ours),
+    "issue-with-new-ca": Attempt("etcd-cert.yml -e etcd_cert=ca_issue", 0, is_ours),
+    "defrag-without-room": Attempt("etcd-defrag.yml -e etcd_room=999999999999999", 0, is_ours),
     "recover": Attempt("recover --yes", 0),
-    "show-recovery": Attempt("play playbooks/etcd-recover.yml", 0, is_ours, only_shows=True),
+    "show-recovery": Attempt("etcd-recover.yml", 0, is_ours, only_shows=True),
     "show-restore": Attempt("restore $(ls files/backup/etcd/*Z.db | tail -n 1)", 0, is_ours),
-    "check": Attempt("play playbooks/etcd-check.yml", 0, is_ours, only_shows=True),
-    "strict-check": Attempt("play playbooks/etcd-check.yml -e etcd_check_fail=true -e etcd_check_fsync=5", 0, is_ours),
+    "check": Attempt("etcd-check.yml", 0, is_ours, only_shows=True),
+    "strict-check": Attempt("etcd-check.yml -e etcd_check_fail=true -e etcd_check_fsync=5", 0, is_ours),
 }
 
 
@@ -68,7 +79,8 @@ def attempt(site: Site, operator: Operator, name: str, hit: str) -> bool:
     if not soon(lambda: witness.serving(site) >= served, 45):
         raise Ending("harm", f"{served - witness.serving(site)} took writes before `{command}`, and does not now")
     if says:
-        if (result.returncode == 0) != wish.only_shows or not re.search(says, result.stdout + result.stderr, re.DOTALL):
+        has_its_status = result.returncode == wish.status if wish.status else (result.returncode == 0) == wish.only_shows
+        if not has_its_status or not re.search(says, result.stdout + result.stderr, re.DOTALL):
             raise Ending("untrue", f"`{command}` ends with {result.returncode}, and the line expects that it says {says}")
         if changed := witness.differences(before, witness.with_keys(site)):
             raise Ending("untrue", f"`{command}` has changed {changed}")

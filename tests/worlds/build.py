@@ -28,6 +28,8 @@ def boot(site: Site) -> None:
     for host in lab.machines:
         if world.release != "packaged" and world.origin != "kubeadm":
             lab.copy(host, "/usr/bin", *programs.etcd(world.release))
+        if world.beside == "mount-point":
+            site.run([host], "mkdir -p $DATA; mount -t tmpfs -o size=1500m none $DATA; mkdir $DATA/lost+found")
         if world.network == "second":
             at_each_boot(site, host, "backend", f"/bin/ip address add {site.peer(host)}/24 dev eth0")
 

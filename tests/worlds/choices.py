@@ -1,7 +1,6 @@
 """Which worlds there are: reads a line, draws the world of a seed, and lists simpler worlds."""
 
 import random
-import re
 import textwrap
 from collections.abc import Iterator
 from dataclasses import replace
@@ -11,6 +10,7 @@ from access import ACCESS
 from attempts import ATTEMPTS
 from clients import CLIENTS
 from faults import FAULTS
+from kills import is_seconds
 from mistakes import MISTAKES
 from operations import OPERATIONS, is_ours
 from origins import ORIGINS
@@ -22,7 +22,7 @@ Choices = dict[str, dict[str, int]]
 OF_WORLD: Choices = {
     "origin": {name: origin.weight for name, origin in ORIGINS.items()},
     "size": {"1": 10, "2": 1, "3": 10, "5": 1},
-    "beside": {"nothing": 10, "cluster": 1, "learner": 1, "files": 2, "admin-host": 1},
+    "beside": {"nothing": 10, "cluster": 1, "learner": 1, "files": 2, "admin-host": 1, "mount-point": 0},
     "release": {"packaged": 3, "3.5": 3} | dict.fromkeys(archives(), 3),
     "login": {"none": 4, "certificates": 4, "password": 1, "both": 2, "server-only": 1, "auto": 1, "auto-for-peers": 1, "plain-peers": 1},
     "access": {name: weight for name, (weight, _) in ACCESS.items()},
@@ -33,13 +33,14 @@ OF_WORLD: Choices = {
 OF_EVENT: Choices = {
     "event": {name: kind.weight for table in (OPERATIONS, FAULTS, MISTAKES) for name, kind in table.items()},
     "on": {"one": 4, "two": 1, "most": 2, "all": 2},
-    # The first command that changes something is killed at this step of its plan, or after any seconds, and is run again.
+    # The first command that changes something is killed at this step of its plan, or after any seconds, or at any task, and is run again.
     "killed": {"never": 14, "1": 2, "2": 1, "3": 1, "4": 0, "5": 0, "2.5s": 2},
+    "via": {"command": 9, "plan": 1},
     "tries": {name: attempt.weight for name, attempt in ATTEMPTS.items()},
 }
 # No seed draws these parts.
 OF_LINES: Choices = {"rest": dict.fromkeys(FAULTS, 0), "also": dict.fromkeys(FAULTS, 0), "does": dict.fromkeys(OPERATIONS, 0)}
-DETAILS = ("on", "killed", "tries")
+DETAILS = ("on", "killed", "via", "tries")
 
 
 def all_values() -> str:
@@ -51,7 +52,8 @@ def all_values() -> str:
 def can_be_built(world: World) -> bool:
     return ORIGINS[world.origin].needs(world) and not (
         world.beside == "learner" and (not (world.has_units_by_hand or is_ours(world)) or world.origin == "started-first")
-        or world.beside == "admin-host" and not is_ours(world)
+        or world.beside in ("admin-host", "mount-point") and not is_ours(world)
+        or world.clients == "pgsql" and not (is_ours(world) and world.network == "addresses" and world.access == "root")
         or world.beside == "cluster" and not world.has_units
         or world.signs_itself and (world.clients not in ("none", "writer") or world.origin == "started-first")
         or world.project == "clone" and not world.has_tls
@@ -68,9 +70,15 @@ def can_happen(world: World, event: Event) -> bool:
         or (event.rest or event.also) and not (fault and world.has_peers)
         or event.does and event.event in OPERATIONS
         or event.killed.isdigit() and not kinds[-1].has_steps
-        or event.killed.endswith("s") and not event.does and (fault or event.event == "none")
+        or is_seconds(event.killed) and not event.does and (fault or event.event == "none")
+        or event.via == "plan" and not can_be_planned(world, event)
         or event.tries != "nothing" and not can_be_tried(world, event)
     )
+
+
+def can_be_planned(world: World, event: Event) -> bool:
+    operation = OPERATIONS.get(event.does or event.event)
+    return bool(operation and (operation.has_steps or event.says) and world.has_whole_project and event.killed == "never")
 
 
 def can_be_tried(world: World, event: Event) -> bool:
@@ -87,14 +95,15 @@ def is_possible(world: World) -> bool:
         if not can_happen(now, event):
             return False
         if operation := OPERATIONS.get(event.does or event.event):
-            now = replace(now, size=str(int(now.size) + operation.grows))
+            now = replace(now, size=str(int(now.size) + operation.grows), **operation.becomes)
     return can_be_built(world)
 
 
 def read_parts(text: str, choices: Choices) -> dict[str, str]:
     parts = dict(word.partition("=")[::2] for word in text.split())
     for name, value in parts.items():
-        is_free = name in ("finds", "says") or name == "killed" and re.fullmatch(r"\d+(\.\d+)?s", value)
+        are_moments = all(is_seconds(moment) or moment[:1].isupper() for moment in value.split(","))
+        is_free = name in ("finds", "says") or name == "killed" and are_moments
         if not is_free and not set(value.split(",") if name == "tries" else [value]) <= set(choices.get(name, {})):
             raise ValueError(f"`{name}={value}`: expected one of {', '.join(choices.get(name, choices))}")
     return parts
@@ -136,7 +145,7 @@ def draw(seed: int) -> World:
         name = pick(OF_EVENT)["event"]
         for _ in range(2000):
             event = Event(**pick(OF_EVENT) | {"event": name})
-            if event.killed.endswith("s"):
+            if is_seconds(event.killed):
                 event = replace(event, killed=f"{dice.uniform(0.5, 4):.1f}s")
             world = World(**pick(OF_WORLD) | {"origin": origin}, events=(event,))
             if is_possible(world):
@@ -150,6 +159,7 @@ def simpler(world: World) -> Iterator[World]:
     guesses += [replace(world, events=(*earlier[:at], *earlier[at + 1:], last)) for at in range(len(earlier))]
     guesses += [replace(world, **{name: getattr(World(), name)}) for name in OF_WORLD]
     guesses += [replace(world, size=min(world.size, "3"))]
-    for event in Event(), replace(last, on="one"), replace(last, killed="never"), replace(last, tries="nothing", says=""), replace(last, rest="", also=""):
+    plainer = {"on": "one"}, {"killed": "never"}, {"via": "command"}, {"tries": "nothing", "says": ""}, {"rest": "", "also": ""}
+    for event in Event(), *(replace(last, **parts) for parts in plainer):
         guesses.append(replace(world, events=(*earlier, event)))
     return (guess for guess in guesses if guess != world and is_possible(guess))

@@ -1,17 +1,18 @@
 """The programs that depend on a cluster, set up by hand. Each leaves a probe: a command that writes through it, and reads old data."""
 
 import json
+import shlex
+import zlib
 from collections.abc import Callable
 from functools import partial
 from typing import Any
 
+import postgres
 import programs
 from forms import as_flags, as_variables, unit
-from hosts import APP, PASSWORD, Settings, Site, with_port
+from hosts import APP, PASSWORD, VIRTUAL_IP, Settings, Site, with_port
 from lab import Files, wait_for
 from world import Ending
-
-VIRTUAL_IP = "10.79.0.100"
 
 
 def block(mapping: dict[str, Any], indent: str = "") -> str:
@@ -42,12 +43,13 @@ def start_writer(site: Site) -> None:
     loop = f"""exec >/dev/null 2>&1; while sleep 0.5; do
         key=/app/at/$(date +%s%N); {etcdctl} put $key x && echo $key >>{APP}/written &&
         found=$({etcdctl} get $key) && [ -z "$found" ] && echo stale >>{APP}/written; done"""
-    site.lab.write(site.client, {f"{APP}/writer": loop, f"{APP}/written": ""})
-    site.run([site.client], f"systemd-run -u writer sh {APP}/writer")
+    name = f"writer-{zlib.crc32(loop.encode())}"  # while URLs change, one runs for the old and one for the new
+    script = f"printf %s {shlex.quote(loop)} >{APP}/{name}; systemd-run -u {name} sh {APP}/{name}"
+    site.run([site.client], f"touch {APP}/written; systemctl is-active {name} || {{ {script}; }}")
 
 
 def stop_writer(site: Site, is_planned: bool) -> None:
-    keys = site.run([site.client], f"systemctl stop writer || true; cat {APP}/written").split()
+    keys = site.run([site.client], f"systemctl stop 'writer-*'; cat {APP}/written; rm {APP}/written").split()
     # after a fault, a member that has lost its data may answer as an empty cluster
     if "stale" in keys and is_planned:
         raise Ending("harm", "a read has missed an acknowledged write")
@@ -131,5 +133,6 @@ CLIENTS: dict[str, tuple[int, Callable[[Site], None]]] = {
     "patroni-variables": (1, partial(patroni, "variables")),
     "patroni-alias": (1, partial(patroni, "alias")),
     "patroni-local": (1, partial(patroni, "local")),
+    "pgsql": (0, postgres.set_up),
     "api-server": (3, api_server),
 }

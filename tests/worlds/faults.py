@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from authority import hand_over, issue
-from clients import VIRTUAL_IP, certificates
+from clients import certificates
 from forms import member_settings
-from hosts import APP, QUOTA, Settings, Site
+from hosts import APP, QUOTA, VIRTUAL_IP, Settings, Site
 from inventory import edit_inventory, line_of
 from lab import must, wait_for
 from programs import install_nft
@@ -331,9 +331,26 @@ def unknown_flag(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "start")
 
 
+@fault(1, needs=lambda world: world.origin == "kubeadm")
+def parked(site: Site, hosts: list[str]) -> None:
+    site.run(hosts, "cd /etc/kubernetes; mv manifests/etcd.yaml etcd.yaml.parked; while pidof etcd; do sleep 1; done")
+
+
+@fault(1, needs=lambda world: world.origin == "kubeadm")
+def unknown_flag_in_manifest(site: Site, hosts: list[str]) -> None:
+    site.run(hosts, r"""sed -i '/- --data-dir/a\    - --no-such-flag=1' /etc/kubernetes/manifests/etcd.yaml
+        timeout 180 sh -c 'until grep -rq "not defined" /var/log/pods/*etcd*; do sleep 1; done'""")
+
+
 @fault(1, needs=lambda world: world.origin == "quorate" and world.has_whole_project)
 def broken_file(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "echo 'name: [' >>/etc/etcd/etcd.conf; start")
+
+
+@fault(1, needs=lambda world: world.origin == "quorate" and world.has_whole_project, is_quiet=True)
+def edited_file(site: Site, hosts: list[str]) -> None:
+    """No member has read it yet."""
+    site.run(hosts, "echo 'snapshot-count: 5000' >>/etc/etcd/etcd.conf")
 
 
 @fault(1, needs=lambda world: world.has_units_by_hand and world.has_peers, is_quiet=True, strikes_at_restart=True)

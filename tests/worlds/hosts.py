@@ -9,6 +9,7 @@ from world import World
 PASSWORD = "password-of-root"
 QUOTA = 16 << 20
 APP = "/home/app"
+VIRTUAL_IP = "10.79.0.100"
 NEIGHBOUR = f"{APP}/etcdctl --endpoints=127.0.0.1:2479"
 Settings = dict[str, str]
 
@@ -45,6 +46,9 @@ class Site:
         self.credentials = ""  # options of etcdctl
         self.login = ""  # options of Quorate
         self.spares: list[str] = []  # hosts for new members
+        self.addresses: dict[str, str] = {}  # of the members that have got another one than their host's
+        self.databases: list[str] = []  # the hosts that pgsql.yml has set up
+        self.patroni_file = "/etc/patroni/config.yml"
         self.added: list[str] = []  # the hosts that were spare
         self.form: Callable[[Settings], Files] = lambda _: {}
         self.files: set[str] = set()  # those of others
@@ -62,13 +66,13 @@ class Site:
         return f"n{self.lab.machines[host][-2:]}"
 
     def peer(self, host: str) -> str:
-        return host.replace("10.79.", "10.80.") if self.world.network == "second" else host
+        return host.replace("10.79.", "10.80.") if self.world.network == "second" else self.addresses.get(host, host)
 
     def peer_variable(self, host: str) -> str:
         return f", etcd_peer_address: {self.peer(host)}" * (self.world.network == "second")
 
     def url(self, host: str) -> str:
-        return f"{self.scheme}://{with_port(host, self.layout.port)}"
+        return f"{self.scheme}://{with_port(self.addresses.get(host, host), self.layout.port)}"
 
     def peer_url(self, host: str) -> str:
         return f"{self.peer_scheme}://{with_port(self.peer(host), self.layout.port + 1)}"
@@ -77,12 +81,15 @@ class Site:
         self.lab.write(host, files)
         self.files |= set(files)
 
-    def run(self, hosts: list[str], script: str) -> str:
+    def try_on(self, host: str, script: str) -> Result:
         """Runs a script of the owner, which has the layout as variables and functions."""
         layout = self.layout
         known = f"UNIT={layout.unit} DATA={layout.data} TLS={layout.tls} PEER_PORT={layout.port + 1}\n"
         known += f"stop() {{ {layout.stop}; }}; start() {{ {layout.start}; }}; pid() {{ {layout.pid}; }}\n"
-        return "".join(must(self.lab.on(host, known + script)) for host in hosts)
+        return self.lab.on(host, known + script)
+
+    def run(self, hosts: list[str], script: str) -> str:
+        return "".join(must(self.try_on(host, script)) for host in hosts)
 
     def switch_off(self, host: str) -> None:
         self.lab.hang_up(host)
@@ -104,6 +111,9 @@ class Site:
         files = " ".join(word.replace("=", " ") for word in self.credentials.split() if not word.startswith("--user"))
         files = "-k" if self.world.signs_itself else files
         return self.lab.on(self.client, f"curl -gsf {files} {self.url(host)}{path}").stdout
+
+    def release(self, host: str) -> str:
+        return self.fetch(host, "/version").partition('"etcdserver":"')[2].partition('"')[0]
 
     def try_writes(self) -> Result:
         writes = [f"{self.etcdctl(host)} --command-timeout=3s put /try x" for host in reversed(self.hosts)]

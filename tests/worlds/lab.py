@@ -53,7 +53,8 @@ class Lab:
         return execute(QUORATE, "lab", verb, "-n", self.name, *words)
 
     def up(self, *options: str) -> None:
-        """Boots the machines that are off."""
+        """Boots the machines that are off. QUORATE_DEBIAN names another release for them, such as trixie."""
+        options += (f"--release={debian}",) if (debian := os.environ.get("QUORATE_DEBIAN")) else ()
         must(result := self.do("up", *options, *(f"--host={name}={address}" for name, address in self.machines.items())))
         self.image = self.image or (result.stdout + result.stderr).partition("base image: ")[2].split("\n")[0]
         self.paths = dict(line.removeprefix("QUORATE_LAB_").split("=", 1) for line in must(self.do("env")).splitlines())

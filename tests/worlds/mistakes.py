@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from authority import KEY
 from faults import has_our_ca
 from hosts import Site
-from inventory import edit_inventory, line_of
+from inventory import edit_inventory, line_of, set_variables
 from lab import must
 from operations import is_ours
 from world import Ending, World
@@ -78,6 +78,20 @@ def log_file_of_root(site: Site) -> Undo:
     setting = "etcd_log_outputs: [/var/log/etcd.log], "
     edit_inventory(site, "vars: {", "vars: {" + setting)
     return lambda: edit_inventory(site, r"etcd_log_outputs: .*?, ", "")
+
+
+@mistake(is_ours)
+def other_data_directory(site: Site) -> Undo:
+    set_variables(site, site.client, etcd_data="/data/other")
+    return lambda: set_variables(site, site.client, etcd_data=None)
+
+
+@mistake(is_ours, spares=1)
+def namesake_project(site: Site) -> Undo:
+    """Another project calls its cluster `etcd`, too, and has one host in common."""
+    hosts = f'"{site.hosts[-1]}": {{ etcd_seq: {len(site.hosts)} }}, "{site.spares[-1]}": {{ etcd_seq: 30 }}'
+    must(site.lab.shell(f"mkdir other; echo 'etcd: {{ hosts: {{ {hosts} }}, vars: {{ etcd_cluster: etcd }} }}' >other/inventory.yml"))
+    return lambda: must(site.lab.shell("rm -r other"))
 
 
 # What keeps a new host from getting a member

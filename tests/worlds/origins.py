@@ -10,7 +10,8 @@ from authority import issue
 from forms import as_flags, as_variables, as_yaml, member_settings, unit
 from hosts import APP, QUOTA, Layout, Settings, Site
 from lab import Files, must, wait_for
-from world import Ending, World
+from programs import ENGINE, IMAGE
+from world import Ending, World, having
 
 Build = Callable[[Site], None]
 
@@ -110,6 +111,21 @@ def short_yaml(site: Site) -> None:
     by_hand(site, form)
 
 
+@origin(1, Layout("/srv/kv/data", unit="kv", user="kv", tls="/opt/kv"), having(login="certificates", network="addresses"))
+def windows_yaml(site: Site) -> None:
+    """A byte-order mark, CR LF, no end of the last line, an anchor, relative paths, keys of RSA, and no URL at localhost."""
+    def form(settings: Settings) -> Files:
+        tls = ", ".join(f"{name}: {settings[name]}" for name in ("cert-file", "key-file", "trusted-ca-file", "client-cert-auth"))
+        plain = {name: value for name, value in settings.items() if not name.endswith(("-file", "cert-auth", "data-dir"))}
+        plain |= {"listen-client-urls": plain["advertise-client-urls"], "auto-compaction-mode": "revision", "auto-compaction-retention": "x"}
+        text = as_yaml(plain).replace('"x"', '"5000"') + f"client-transport-security: &tls {{ {tls} }}\npeer-transport-security: *tls\n"
+        text += f"data-dir: {settings['data-dir'].removeprefix('/srv/kv/')}"
+        service = unit("kv", "WorkingDirectory=/srv/kv", "ExecStart=/usr/bin/etcd --config-file ../../opt/kv/kv.yml", user="kv")
+        return service | {"/opt/kv/kv.yml": "\ufeff" + text.replace("\n", "\r\n")}
+    site.run(site.hosts + site.learners, "useradd -r -u 52034 -g users kv")
+    by_hand(site, form, "chgrp adm $DATA; chmod 750 $DATA; systemctl enable --no-reload $UNIT; start")
+
+
 @origin(4, Layout(user="root", tls="/etc/ssl/etcd/ssl"))
 def archive(site: Site) -> None:
     """The shape of kubespray: programs without a package, run by root, and one file of variables for etcd and etcdctl."""
@@ -122,7 +138,7 @@ def archive(site: Site) -> None:
 @origin(2, Layout("/opt/kv/data", unit="kv"))
 def script(site: Site) -> None:
     service = unit("kv", "ExecStart=/bin/sh /opt/kv/start")
-    start = "#!/bin/sh\nOPS=$((2 * 128))\nexec /usr/bin/etcd --max-txn-ops $OPS"
+    start = "#!/bin/sh\nOPS=$((2 * 128))\nexec /usr/bin/etcd --max-txn-ops $OPS --heartbeat-interval 150 --election-timeout 1500 --initial-cluster-token=shop"
     by_hand(site, lambda settings: service | {"/opt/kv/start": f"{start} {as_flags(settings)}\n"})
 
 
@@ -142,6 +158,12 @@ def shell(site: Site) -> None:
     by_hand(site, lambda settings: {"/srv/etcd.yml": as_yaml(settings)}, "start")
 
 
+@origin(0, Layout("/srv/etcd", unit="solo", user="root"))
+def transient(site: Site) -> None:
+    """A unit without a file."""
+    by_hand(site, lambda settings: {"/root/create": f"systemd-run -u solo /usr/bin/etcd {as_flags(settings)}"}, "sh create")
+
+
 SUPERVISOR = """import subprocess
 programs = ["etcd --config-file /srv/store.yml", "python3 -m http.server -b 127.0.0.1 -d /mnt 8080"]
 for process in [subprocess.Popen(program.split()) for program in programs]:
@@ -156,18 +178,42 @@ def supervised(site: Site) -> None:
     by_hand(site, lambda settings: service | {"/srv/store.yml": as_yaml(settings)})
 
 
-@origin(3, Layout("/srv/etcd", user="root", stop="podman stop -t 0 etcd", start="podman start etcd", pid="pidof etcd"))
+def in_container(data: str, tls: str = "/etc/ssl/etcd") -> Layout:
+    return Layout(data, user="root", tls=tls, stop=f"{ENGINE} stop -t 0 etcd", start=f"{ENGINE} start etcd", pid="pidof etcd")
+
+
+def prepare_for_containers(site: Site) -> None:
+    for host in site.hosts + site.spares:
+        programs.install_engine(site.lab, host)
+        programs.make_image(site.lab, host, IMAGE)
+
+
+@origin(3, in_container("/srv/etcd"))
 def container(site: Site) -> None:
-    """The image has no shell, the host has no etcd, and the data has another path inside."""
+    """The data has another path inside."""
     for host in site.hosts:
-        programs.install_podman(site.lab, host)
-    site.run(site.hosts, r"""install -D -t image/usr/local/bin /usr/bin/etcd*; mkdir image/tmp
-        ldd /usr/bin/etcd | grep -o '/\S*' | xargs -r cp -L --parents -t image
-        tar -C image -c . | podman import -q --change ENV=PATH=/usr/local/bin - lab/etcd
-        dpkg -P etcd-server etcd-client; rm -rf image /usr/bin/etcd*""")
+        programs.install_engine(site.lab, host)
+        programs.make_image(site.lab, host, "lab/etcd", "ENV PATH=/usr/local/bin")
     mounts = f"-v {site.layout.data}:/etcd-data -v {site.layout.tls}:{site.layout.tls}:ro"
-    start = f"podman run -d --name etcd --network host --restart always {mounts} lab/etcd /usr/local/bin/etcd"
+    start = f"{ENGINE} run -d --name etcd --network host --restart always {mounts} lab/etcd /usr/local/bin/etcd"
     by_hand(site, lambda settings: {"/root/create": f"{start} {as_flags(settings | {'data-dir': '/etcd-data'})}"}, "sh create")
+
+
+@origin(0, in_container("/var/lib/etcd", "/etc/kubernetes/ssl"), having(login="certificates", network="addresses", beside="nothing"))
+def rke(site: Site) -> None:
+    """Its label, mounts and names of certificates, and a user of the container's own, as in its guide for hardening."""
+    prepare_for_containers(site)
+    site.install(site.client, issue(site, f"{APP}/client"))
+    options = "--user=52034:52035 --label=io.rancher.rke.container.name=etcd --env=ETCDCTL_API=3 --entrypoint=/usr/local/bin/etcd"
+    options += " --volume=/var/lib/etcd:/var/lib/rancher/etcd/:z --volume=/etc/kubernetes:/etc/kubernetes:z"
+    for host in site.hosts:
+        stem = f"kube-etcd-{host.replace('.', '-')}"
+        names = {"server.crt": f"{stem}.pem", "server.key": f"{stem}-key.pem", "ca.crt": "kube-ca.pem"}
+        settings = member_settings(site, host) | {"data-dir": "/var/lib/rancher/etcd/", "election-timeout": "5000", "heartbeat-interval": "500"}
+        flags = re.sub(r"(server|ca)\.(crt|key)", lambda found, names=names: names[found[0]], as_flags(settings))
+        site.lab.write(host, {f"{site.layout.tls}/{names[path[1:]]}": text for path, text in issue(site, "/server").items()})
+        site.run([host], f"""install -d -m 700 $DATA; chown 52034:52035 $DATA $TLS/kube-etcd*
+            {ENGINE} run -d --name=etcd --network=host --restart=always {options} {IMAGE} {flags}""")
 
 
 def suits_kubeadm(world: World) -> bool:
@@ -186,18 +232,21 @@ def kubeadm(site: Site) -> None:
     programs.kubernetes()
     must(site.lab.do("up", "--kubeadm", *(f"--host={host}" for host in site.hosts)))
     site.files |= {f"/etc/kubernetes/{name}" for name in ("manifests/kube-apiserver.yaml", "pki/ca.crt", "pki/etcd/ca.crt")}
+    site.files |= {f"{site.layout.tls}/{name}.{ending}" for name in ("server", "peer") for ending in ("crt", "key")}
+    # one controller manager and one scheduler are enough, and leave the processors to etcd
+    site.run(site.hosts[1:], "rm -f /etc/kubernetes/manifests/kube-{scheduler,controller-manager}.yaml")
     share_certificate(site, "healthcheck-client")
 
 
 @origin(9, Layout("/data/etcd", tls="/etc/etcd"), lambda world: world.login in ("none", "certificates"))
-def quorate(site: Site) -> None:
+def quorate(site: Site, **more: str) -> None:
     own = {host: site.peer_variable(host) + ", etcd_learner: true" * (host in site.learners) for host in site.hosts + site.learners}
     hosts = "".join(f'    "{host}": {{ etcd_seq: {at + 1}{own[host]} }}\n' for at, host in enumerate(own))
-    settings = {"cluster": "etcd", "safeguard": True, "source": "package", "tls": site.world.has_tls, "quota": QUOTA}
+    settings = {"cluster": "etcd", "safeguard": True, "source": "package", "tls": site.world.has_tls, "quota": QUOTA} | more
     settings |= {"sans": ["DNS:store.example"]} if site.world.clients == "patroni-alias" else {}
     admins = "".join(f'infra: {{ hosts: {{ "{host}": }} }}\n' for host in site.admins)
     variables = json.dumps({f"etcd_{name}": value for name, value in settings.items()})
-    must(site.lab.shell(f"quorate init --host {site.client} && rm inventory.yml && mkdir -p $(dirname {site.inventory})"))
+    must(site.lab.shell(f"quorate init --host {site.client} && mv inventory.yml ../first.yml && mkdir -p $(dirname {site.inventory})"))
     (site.lab.project / site.inventory).write_text(f"etcd:\n  hosts:\n{hosts}  vars: {variables}\n{admins}")
     result = site.lab.shell(f"quorate sync -i {site.inventory.removesuffix('/hosts.yml')}{site.login}")
     if result.returncode != 0:
@@ -206,3 +255,9 @@ def quorate(site: Site) -> None:
         share_certificate(site)
     if not site.world.has_project:
         must(site.lab.shell("rm -r ./*"))
+
+
+@origin(0, in_container("/data/etcd", "/etc/etcd"), lambda world: world.login in ("none", "certificates"))
+def quorate_containers(site: Site) -> None:
+    prepare_for_containers(site)
+    quorate(site, runtime=ENGINE, image=IMAGE)

@@ -1,14 +1,19 @@
 """The operator, who knows nothing about the fault: asks `status` and `doctor`, runs what they print, and confirms when asked."""
 
 import json
+import os
 import re
 import shlex
+import signal
 import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
 import witness
 from access import SUDO_PASSWORD
 from hosts import PASSWORD, Site
+from kills import KILLED, killing
 from lab import HERE, Result, must
 from world import Ending, Event
 
@@ -72,7 +77,7 @@ class Operator:
 
     def adopt(self) -> None:
         site, world = self.site, self.site.world
-        if world.has_project and world.origin != "quorate":
+        if world.has_project and not world.is_by_quorate:
             if self.type(f"quorate import {site.client}{site.login}{self.which_cluster()} -o {site.inventory}").returncode != 0:
                 raise Ending("stuck", "the cluster cannot be imported")
         if world.project == "folder":
@@ -95,7 +100,7 @@ class Operator:
 
     def check(self) -> list[str]:
         """The cures that `etcd-check.yml` names."""
-        self.type(self.addressed("play playbooks/etcd-check.yml"))
+        self.type(self.addressed("etcd-check.yml"))
         return re.findall(r'Next[^:\n]*: (quorate (?!doctor|status)[^";\n]*)', self.printed)
 
     def examination(self) -> str:
@@ -119,12 +124,35 @@ class Operator:
         return Answer(not advice, any(found["kind"] == "down" for found in findings), advice, [found["command"] for found in findings])
 
     def addressed(self, words: str) -> str:
+        """The whole command. If the first word is the name of a playbook of the project, it is played."""
+        words = re.sub(r"^[\w-]+\.yml", r"play playbooks/\g<0>", words)
         hosts = "" if self.site.world.has_project else f" --host {self.known_hosts()}{self.which_cluster()}"
         return f"quorate {words}{hosts}{self.options}"
 
     def request(self, words: str, may_be_killed: bool = True) -> None:
         """Runs an operation that the owner wants."""
-        self.obey(self.addressed(words), may_be_killed)
+        command = self.addressed(words)
+        self.obey(self.planned(command) if may_be_killed and self.event.via == "plan" else command, may_be_killed)
+
+    def planned(self, command: str) -> str:
+        """Saves the plan of a command, and returns the command that does only what it has. No plan has the values of `-e`."""
+        def state() -> witness.Picture:
+            return witness.at_rest(self.site) | {("the cluster", "its members"): self.site.ask("--command-timeout=1s member list").stdout}
+
+        before = state()
+        result = self.type(planning := re.sub("^quorate( play)?", "quorate plan --brief --out ../plan.json", command))
+        if confirmation := re.search(r"To carry out these steps:( -e \S+)", self.printed):
+            return self.planned(command + confirmation[1])
+        if result.returncode != 0 or not re.search(self.event.says, self.printed, re.DOTALL):
+            raise Ending("untrue", f"`{planning}` ends with {result.returncode}, and the line expects that it says {self.event.says}")
+        if changed := witness.differences(before, state()):
+            raise Ending("untrue", f"`{planning}` has changed {changed}")
+        self.agreed += [command, self.printed]
+        given, password = ("".join(re.findall(rf" {option} (?:'[^']*'|\S+)", command)) for option in ("-e", "--become-password-file"))
+        return "".join(re.findall("`(quorate play --plan .*)`", self.printed)[-1:]).replace(" -e …", given) + password
+
+    def again(self, words: str) -> None:
+        self.repeat(self.addressed(words))
 
     def repeat(self, command: str) -> None:
         """Runs a command that has nothing left to do."""
@@ -159,11 +187,50 @@ class Operator:
             return self.type(command, shlex.join(["python3", str(HERE / "terminal.py"), SUDO_PASSWORD, command]))
         if self.kill == "never" or not may_be_killed or not command.startswith("quorate"):
             return self.type(command)
-        at_step = f"""while read -r line; do echo "$line"; [[ $line != 'step {self.kill}:'* ]] || kill -9 $$; done"""
-        killing = f"exec {command} > >({at_step})" if self.kill.isdigit() else f"timeout --foreground -s KILL {self.kill} {command}"
-        result = self.type(command, killing)
-        if result.returncode in (-9, 137):
+        moment, _, later = self.kill.partition(",")
+        result = self.type(command, killing(command, moment))
+        if result.returncode in KILLED:
+            if later:
+                self.kill = later
+                return self.run(command, may_be_killed)
             result = self.type(command)
             if result.returncode != PENDING:
                 self.kill = "never"
         return result
+
+    def interrupt(self, words: str, moment: str | Callable[[], object]) -> None:
+        """Kills a command at a moment of `killing`, or as soon as something holds, and does not run it again."""
+        command = self.addressed(words)
+        if isinstance(moment, str):
+            result = self.type(command, killing(command, moment))
+        else:
+            with ThreadPoolExecutor() as pool:
+                running = pool.submit(self.type, command, f"echo $$ >../pid; exec {command}")
+                while not running.done() and not moment():
+                    time.sleep(0.1)
+                if not running.done():
+                    os.kill(int((self.site.lab.work / "pid").read_text()), signal.SIGKILL)
+            result = running.result()
+        if result.returncode not in KILLED:
+            raise Ending("untrue" if result.returncode else "skipped", f"`{command}` has ended with {result.returncode} before its kill")
+
+    def shows(self, words: str, *patterns: str, status: int | None = 0) -> str:
+        """The command prints all patterns, and ends with this status. `None` stands for any failure."""
+        ended = self.type(command := self.addressed(words)).returncode
+        if ended == 0 if status is None else ended != status:
+            raise Ending("untrue", f"`{command}` ends with {ended}")
+        if missing := [pattern for pattern in patterns if not re.search(pattern, self.printed, re.MULTILINE)]:
+            raise Ending("untrue", f"`{command}` does not say: {missing[0]}")
+        return self.printed
+
+    def fails(self, words: str, *patterns: str) -> str:
+        return self.shows(words, *patterns, status=None)
+
+    def refuses(self, words: str, *patterns: str, may_write_keys: bool = False) -> str:
+        """The command fails with these words, and changes no member's host."""
+        before = witness.at_rest(self.site)
+        printed = self.fails(words, *patterns)
+        changed = witness.differences(before, witness.at_rest(self.site))
+        if changed or re.search(r"^changed: \[[0-9.]*\]" if may_write_keys else "changed=[1-9]", printed, re.MULTILINE):
+            raise Ending("untrue", f"`{words}` is refused, and has changed {changed or 'something, as it says'}")
+        return printed

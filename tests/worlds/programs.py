@@ -10,6 +10,8 @@ from world import Ending
 
 CACHE = Path(os.environ.get("QUORATE_LAB_DIR", "/var/lib/quorate-lab"))
 ASSETS = ROOT / "crates/lab/assets/kubeadm"
+ENGINE = os.environ.get("QUORATE_LAB_RUNTIME", "podman")  # or docker
+IMAGE = "localhost/lab/etcd:first"
 
 
 def archives() -> dict[str, Path]:
@@ -41,6 +43,27 @@ def etcd(release: str) -> list[Path]:
     return list(unpacked(sources[-1].stem, sources).glob("*/etcd*" if archive else "usr/bin/etcd*"))
 
 
+def release_page() -> tuple[Path, list[str]]:
+    """A folder that is laid out as etcd's release page, and its newest release of each minor. Without archives, it is made of packages."""
+    folder = Path(os.environ.get("QUORATE_ETCD_RELEASES", CACHE / "releases/mirror")).absolute()
+    if not archives():
+        script = '[ ! -e "$0" ] || exit 0; mkdir -p "$0.new"; cd "$0.new"; . "$1"; mirror /usr/bin; mirror "$2"; mv "$0.new" "$0"'
+        alone("bash", "-ec", script, folder.parent, ROOT / "tests/lab/mirror.sh", etcd("3.5")[0].parent)
+    releases = sorted((path.name[1:] for path in folder.glob("v3.*")), key=lambda release: [int(part) for part in release.split(".")])
+    return folder, list({release.split(".")[1]: release for release in releases}.values())
+
+
+def install_patroni(lab: Lab, hosts: list[str]) -> None:
+    """The release in QUORATE_PATRONI, a number or `newest`, takes the place of the package's."""
+    if release := os.environ.get("QUORATE_PATRONI"):
+        wanted = "patroni[etcd3]" + f"=={release}" * (release != "newest")
+        must(execute("sh", "-ec", 'cd "$0"; python3 -m venv venv; venv/bin/pip install -q --target patroni "$1"', lab.work, wanted))
+        for host in hosts:
+            lab.copy(host, "/opt", lab.work / "patroni")
+            must(lab.on(host, """for it in patroni patronictl; do
+                sed '1c #!/usr/bin/python3\\nimport sys; sys.path.insert(0, "/opt/patroni")' /opt/patroni/bin/$it >/usr/bin/$it; done"""))
+
+
 def kubernetes() -> Path:
     if not (CACHE / "kubernetes/releases").exists() and not shutil.which("micromamba"):
         raise Ending("skipped", "micromamba is not installed, which gets Kubernetes")
@@ -48,9 +71,15 @@ def kubernetes() -> Path:
     return CACHE / "kubernetes/conda/bin"
 
 
-def install_podman(lab: Lab, host: str) -> None:
-    folder = CACHE / f"podman-{Path(lab.image).name}"
-    alone("sh", ASSETS / "container-packages", lab.image, folder, "podman")
+def install_engine(lab: Lab, host: str) -> None:
+    package = {"podman": "podman", "docker": "docker.io"}[ENGINE]
+    folder = CACHE / f"{package}-{Path(lab.image).name}"
+    alone("sh", ASSETS / "container-packages", lab.image, folder, package)
+    if ENGINE == "docker":
+        lab.copy(host, "/tmp/debs", *folder.glob("*.deb"))
+        settings = (ROOT / "tests/lab/docker.sh").read_text()
+        must(lab.on(host, f"{settings}\ndpkg -i --force-unsafe-io /tmp/debs/*.deb; systemctl daemon-reload; systemctl restart containerd docker"))
+        return
     lab.copy(host, "/", *unpacked(f"{folder.name}-files", list(folder.glob("*.deb"))).iterdir())
     # a lab host has an overlay as its root, and may make neither keyrings nor cgroups
     lab.write(host, {
@@ -58,6 +87,14 @@ def install_podman(lab: Lab, host: str) -> None:
         "/etc/containers/containers.conf": '[containers]\nkeyring=false\ncgroups="disabled"\n',
     })
     must(lab.on(host, "systemctl enable podman-restart"))
+
+
+def make_image(lab: Lab, host: str, name: str, instruction: str = 'ENTRYPOINT ["/usr/local/bin/etcd"]') -> None:
+    """Of the host's etcd, which the host then loses. The image has no shell."""
+    must(lab.on(host, rf"""install -D -t image/usr/local/bin /usr/bin/etcd*; mkdir image/tmp image/etc
+        ldd /usr/bin/etcd | grep -o '/\S*' | xargs -r cp -L --parents -t image
+        tar -C image -c . | {ENGINE} import --change '{instruction}' - {name}
+        dpkg -P etcd-server etcd-client; rm -rf image /usr/bin/etcd*"""))
 
 
 def install_nft(lab: Lab, host: str) -> None:

@@ -8,7 +8,10 @@ stuck: not all members and clients work after three commands, although the data 
 
 import re
 import time
+from dataclasses import replace
 
+import control_plane
+import postgres
 import witness
 from attempts import attempt
 from clients import start_writer, stop_writer
@@ -23,6 +26,8 @@ from world import Ending, Event
 COMMANDS = 3
 # Patroni needs its ttl and some loops to have a primary again.
 CLIENT_SECONDS = 75
+# A kubelet that has restarted needs a while to start its pods.
+KUBELET_SECONDS = 90
 
 
 def without_options(command: str) -> str:
@@ -43,6 +48,7 @@ class Trial:
         self.is_cured = False  # by what the owner has tried
         self.gives_up_writes = False  # those of the writer, which cannot tell which of two clusters has taken them
         self.skipped: list[str] = []
+        self.databases = postgres.state(site)
 
     def begin(self) -> None:
         site = self.site
@@ -87,6 +93,8 @@ class Trial:
             self.check_others(before)
         if not self.is_hopeless:
             self.check_writes()
+            if site.world.origin == "kubeadm":
+                control_plane.judge(site)
         if self.operator.kill != "never":
             self.skipped.append(f"no command ran long enough for killed={self.event.killed}")
 
@@ -95,13 +103,21 @@ class Trial:
 
     def operate(self, operation: Operation) -> None:
         self.is_cured |= bool(self.fault)
+        keeps_serving = self.site.world.origin == "kubeadm" and len(self.site.hosts) > 2 and not re.search("restore|reboot", " ".join(self.event.names))
+        if keeps_serving:
+            control_plane.start_creating(self.site)
         try:
             operation.perform(self.site, self.operator)
+            self.site.world = replace(self.site.world, **operation.becomes)
         finally:
             if not self.clients_work(CLIENT_SECONDS):
                 raise Ending("harm", f"{witness.failing_clients(self.site)} worked before the operation, and does not now")
         if not soon(self.site.all_write, 5):
             raise Ending("untrue", "the operation has ended with 0, and a member takes no write")
+        if keeps_serving:
+            control_plane.stop_creating(self.site)
+        if self.site.databases:
+            postgres.judge(self.site, None if operation.moves_primary else self.databases)
 
     def consult(self, is_healthy: bool) -> list[Answer]:
         """The answer of status, if there is a project, and that of doctor, unless status has rightly found nothing."""
@@ -150,7 +166,7 @@ class Trial:
     def follow_advice(self) -> None:
         site, last = self.site, None
         for commands in range(COMMANDS + 1):
-            serves = soon(site.all_write, 15 if commands else 0)
+            serves = soon(site.all_write, (KUBELET_SECONDS if site.world.origin == "kubeadm" else 15) if commands else 0)
             if serves and not commands and self.fault and not self.fault.is_quiet and not self.is_cured:
                 self.skipped.append(f"{self.event.event} has stopped no member")
             is_healthy = serves and (not commands and not self.is_cured or self.clients_work(CLIENT_SECONDS))

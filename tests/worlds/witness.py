@@ -1,6 +1,7 @@
 """Looks at a world without Quorate. A picture maps things to their states, so that two pictures show what has changed."""
 
 from hosts import NEIGHBOUR, Site
+from programs import ENGINE
 
 Picture = dict[tuple[str, str], str]
 
@@ -12,10 +13,14 @@ def picture(site: Site, script: str) -> Picture:
 
 
 def of_others(site: Site) -> Picture:
-    """The files that Quorate has not written, the copies that it has kept of them, and the neighbour."""
+    """The files that Quorate has not written, the copies that it has kept of them, what defines a container of others, and the neighbour."""
     files = " ".join(f"{file} {file}.before-*" for file in site.files)
     state = "$(stat -c %s $file && head -c 1M $file | cksum)"
     script = rf"""shopt -s nullglob; for file in {files}; do echo $file$'\t'{state}; done"""
+    if site.world.has_containers and not site.world.is_by_quorate:
+        parts = ".Name .Config.Image .Config.User .Config.Labels .HostConfig.NetworkMode .HostConfig.RestartPolicy.Name .Path"
+        shape = "".join(f"{{{{{part}}}}} " for part in parts.split()) + "{{range .Mounts}}{{.Source}}:{{.Destination}} {{end}}"
+        script += f"""; echo "its container\t$({ENGINE} inspect etcd --format '{shape}' | xargs -n 1 | sort | xargs)" """
     if site.world.beside == "cluster":
         script += f"""
             echo "the neighbour's process\t$(systemctl show -P MainPID etcd-events)"

@@ -1,5 +1,6 @@
 """A world and its line of text. `choices.py` has the values that each part can have."""
 
+from collections.abc import Callable
 from dataclasses import dataclass, fields
 
 
@@ -11,7 +12,8 @@ class Event:
     rest: str = ""
     also: str = ""
     killed: str = "never"
-    # What the owner asks for before any diagnosis, and, only in lines that people write, a pattern for its refusal or report.
+    via: str = "command"
+    # What the owner asks for before any diagnosis, and, only in lines that people write, a pattern for its refusal or report, or for a plan.
     tries: str = "nothing"
     says: str = ""
     # Only in lines that people write: the code of doctor's first finding, or `nothing`. Its command must be enough, and leave no finding.
@@ -68,7 +70,15 @@ class World:
 
     @property
     def has_units(self) -> bool:
-        return self.origin not in ("container", "kubeadm", "shell", "supervised")
+        return self.origin not in ("kubeadm", "shell", "supervised") and not self.has_containers
+
+    @property
+    def has_containers(self) -> bool:
+        return self.origin in ("container", "rke", "quorate-containers")
+
+    @property
+    def is_by_quorate(self) -> bool:
+        return self.origin.startswith("quorate")
 
     @property
     def has_units_by_hand(self) -> bool:
@@ -81,6 +91,11 @@ class World:
     @property
     def has_whole_project(self) -> bool:
         return self.project in ("file", "folder")
+
+
+def having(**parts: str) -> Callable[[World], bool]:
+    """Whether a world has these parts. `|` stands between several values."""
+    return lambda world: all(getattr(world, name) in values.split("|") for name, values in parts.items())
 
 
 def words(parts: World | Event) -> str:

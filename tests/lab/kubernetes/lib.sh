@@ -47,4 +47,3 @@ killed() {
   until grep -qE "$words" killed.out; do kill -0 $job 2>/dev/null || { cat killed.out; echo "it ended before: $words"; return 1; }; sleep 0.05; done
   kill -9 "$(cat killed.pid)"; wait $job 2>/dev/null; cat killed.out; q "$@"
 }
-whole() { shift; q "$@"; } # as `killed`, without the kill

@@ -10,12 +10,12 @@
         - { etcd_key: { name: /m/, prefix: true, state: absent }, register: r3 }
         - { etcd_key: { name: /m/, prefix: true, state: absent }, register: r4 }
         - assert: { that: [r0 is changed, r1 is changed, r2 is not changed, r3 is changed, r3.deleted == 1, r4 is not changed] }
-        - { etcd_leader: { to: $C } }
-        - { etcd_leader: { to: $C }, register: r1 }
-        - { etcd_leader: { away_from: [$C] }, check_mode: true, register: r2 }
-        - { etcd_leader: { away_from: [$C] }, register: r3 }
+        - { etcd_leader: { to: 10.79.0.13 } }
+        - { etcd_leader: { to: 10.79.0.13 }, register: r1 }
+        - { etcd_leader: { away_from: [10.79.0.13] }, check_mode: true, register: r2 }
+        - { etcd_leader: { away_from: [10.79.0.13] }, register: r3 }
         - { etcd_info: , register: info }
-        - assert: { that: [r1 is not changed, r2 is changed, r3 is changed, r3.leader != '$C', info.quorum, "info.members | selectattr('leader') | map(attribute='host') | list == [r3.leader]"] }
+        - assert: { that: [r1 is not changed, r2 is changed, r3 is changed, r3.leader != '10.79.0.13', info.quorum, "info.members | selectattr('leader') | map(attribute='host') | list == [r3.leader]"] }
         - { etcd_role: { name: app, permissions: [{ key: /app/, recursive: true, permission: readwrite }] }, register: r1 }
         - { etcd_role: { name: app, permissions: [{ key: /app/, recursive: true, permission: readwrite }] }, register: r2 }
         - { etcd_user: { name: app, password: first, roles: [app] }, register: r3 }
@@ -42,7 +42,7 @@
         - { etcd_lock: { name: mine, state: absent }, register: r3 }
         - { etcd_lock: { name: mine, state: absent }, register: r4 }
         - assert: { that: [r1 is changed, r2 is not changed, r3 is changed, r4 is not changed] }
-        - { etcd_info: { endpoints: ["https://$B:2379"] }, register: r1 }
+        - { etcd_info: { endpoints: ["https://10.79.0.12:2379"] }, register: r1 }
         - assert: { that: [r1.members | length == 3, r1.quorum] }
     - { etcd_member: { state: present }, register: r1 }
     - { etcd_member: { state: promoted }, register: r2 }

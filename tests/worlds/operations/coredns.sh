@@ -1,6 +1,6 @@
 #!/bin/bash
 # A client that Quorate knows as CoreDNS: it reads its endpoints from the Corefile at its start and at a reload. It writes a
-# number every 0.1 s, and notes each that no endpoint takes within three tries.
+# number every 0.25 s, and notes each that no endpoint takes within three tries.
 read_endpoints() { endpoints=$(sed -n 's/^ *endpoint //p' /etc/coredns/Corefile); }
 put() {
   local url
@@ -11,4 +11,4 @@ put() {
   echo "$1 $endpoints" >>/run/app.lost
 }
 trap read_endpoints HUP; read_endpoints; touch /run/app.lost /run/app.written
-for ((n = 1; ; n++)); do put $n; sleep 0.1; done
+for ((n = 1; ; n++)); do put $n; sleep 0.25; done

@@ -1,0 +1,7 @@
+"""What the owner asks Quorate for. An operation runs its command, and checks from outside that this had its effect."""
+
+from . import upkeep  # noqa: F401 (first, since it has the simplest one)
+from . import certificates, containers, creation, handmade, imports, logins, members, patroni, plans, playbooks, snapshots, upgrades, urls  # noqa: F401
+from .common import CONVERGE, OPERATIONS, Operation, consent, is_ours
+
+__all__ = ["CONVERGE", "OPERATIONS", "Operation", "consent", "is_ours"]

@@ -1,0 +1,118 @@
+"""A cluster is created on hosts with empty disks, or is built again."""
+
+from dataclasses import replace
+
+from hosts import Site
+from inventory import set_variables
+from person import Operator
+from world import World, having
+
+from .common import CONVERGE, REBUILD, forget_writes, holds, is_ours, operation, reinstall, restoring
+
+
+def can_be_rebuilt(world: World) -> bool:
+    return is_ours(world) and world.clients in ("none", "pgsql") and world.beside in ("nothing", "mount-point")
+
+
+can_be_reinstalled = having(
+    origin="quorate", project="file", clients="none", beside="nothing", access="root", release="packaged", network="addresses",
+)
+THREE_ALONE = having(origin="quorate", size="3", login="certificates", project="file", clients="none", beside="nothing", access="root")
+
+
+@operation(2, needs=can_be_reinstalled)
+def create(site: Site, operator: Operator) -> None:
+    reinstall(site)
+    operator.request(REBUILD)
+    forget_writes(site)
+
+
+@operation(0, needs=THREE_ALONE)
+def create_after_a_kill(site: Site, operator: Operator) -> None:
+    """One member has lost what it had begun, and the safeguard is on."""
+    reinstall(site)
+    operator.interrupt("etcd.yml", "Start.etcd")
+    site.run(site.hosts[1:2], "systemctl stop etcd; rm -rf $DATA/member")
+    operator.request("etcd.yml")
+    forget_writes(site)
+
+
+@operation(0, needs=THREE_ALONE)
+def create_after_half_a_copy(site: Site, operator: Operator) -> None:
+    """Keys are copied before their certificates and the CA."""
+    site.run(site.hosts[1:2], "rm $TLS/ca.crt $TLS/server.crt")
+    site.run(site.hosts[2:], "cp $TLS/client.key $TLS/server.key")
+    site.run(site.hosts, "systemctl stop etcd; rm -r $DATA")
+    operator.request(REBUILD)
+    forget_writes(site)
+
+
+@operation(0, needs=THREE_ALONE)
+def create_and_serve_unseen(site: Site, operator: Operator) -> None:
+    """The run fails, and the members then find each other. Without their disks, they must not count as a new cluster."""
+    reinstall(site)
+    site.run(site.hosts, "ip rule add ipproto tcp dport $PEER_PORT blackhole")
+    operator.fails("etcd.yml -e etcd_launch_timeout=0 -e etcd_firewall=ignore")
+    site.run(site.hosts, "ip rule del ipproto tcp dport $PEER_PORT blackhole")
+    forget_writes(site)
+    site.put_values()
+    holds(site, site.hosts, "grep 'state: new' /etc/etcd/etcd.conf; systemctl stop etcd; mv $DATA /unmounted")
+    operator.refuses("etcd.yml", "was a member of an existing one, whose data is on no host of this run")
+    site.run(site.hosts, "rm -rf $DATA; mv /unmounted $DATA")
+    operator.request("etcd.yml")
+    operator.again("etcd.yml -t etcd_conf")
+
+
+def keeps_old_data(site: Site, value: str) -> None:
+    holds(site, [site.client], f"grep -las {value} $DATA{{,/.aside/etcd}}.purged-*/member/snap/db | grep .")
+
+
+@operation(1, needs=can_be_rebuilt)
+def rebuild(site: Site, operator: Operator) -> None:
+    operator.request(REBUILD)
+    keeps_old_data(site, site.recent_value(1))
+    forget_writes(site)
+    if site.databases:
+        operator.request("etcd-verify.yml", may_be_killed=False)
+
+
+@operation(0, needs=THREE_ALONE)
+def rebuild_while_stopped(site: Site, operator: Operator) -> None:
+    """No snapshot can be saved, so the copies of later, empty clusters must not push out the only one with data."""
+    site.run(site.hosts, "systemctl stop etcd")
+    for _ in range(5):
+        operator.request(REBUILD)
+    keeps_old_data(site, site.recent_value(1))
+    forget_writes(site)
+
+
+@operation(0, needs=THREE_ALONE)
+def rebuild_elsewhere(site: Site, operator: Operator) -> None:
+    set_variables(site, etcd_data="/data/other")
+    site.layout = replace(site.layout, data="/data/other")
+    operator.request(REBUILD)
+    holds(site, site.hosts, "test -d $DATA/member")
+    forget_writes(site)
+
+
+@operation(0, needs=THREE_ALONE)
+def purge_and_return(site: Site, operator: Operator) -> None:
+    """The snapshot from before several rebuilds outlasts a purge, which the safeguard does not stop."""
+    for _ in range(4):
+        operator.request(REBUILD)
+    operator.request("etcd.yml -t etcd_purge")
+    holds(site, site.hosts, "! test -e /etc/etcd && ! systemctl is-active etcd")
+    for playbook, cause in {
+        "restart.yml": "no host .*has .*data", "upgrade.yml -e etcd_version=3.5": "no host .*has .*data", "alarm.yml": "no quorum",
+        "check.yml": "no quorum.*connection refused", "defrag.yml": "no member .*answers", "cert.yml": "has no etcd",
+        "backup.yml": "no member answers",
+    }.items():
+        operator.refuses(f"etcd-{playbook}", cause)
+    operator.request(restoring(site, f"$(grep -la {site.recent_value(1)} files/backup/etcd/etcd-purged-*.db | head -n 1)"))
+
+
+@operation(0, needs=is_ours)
+def each_tag(_: Site, operator: Operator) -> None:
+    operator.shows("etcd.yml --list-tags", "etcd_cert_issue")
+    for tag in "assert install check dir config conf cert cert_issue cert_copy env launch register".split():
+        operator.request(f"{CONVERGE} -t etcd_{tag}")

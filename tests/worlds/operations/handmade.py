@@ -1,0 +1,143 @@
+"""The Patroni and vip-manager of pgsql.yml get files and units as a person would write them. Quorate then has to ask first."""
+
+import json
+import re
+
+import postgres
+from authority import KEY
+from hosts import Site
+from inventory import edit_inventory, set_variables
+from lab import must, soon, wait_for
+from person import Operator
+
+from .common import WITH_PATRONI, expect, follow_certificate, operation, twice, value_of
+from .patroni import module, overrides, status_comes
+
+FILE, VIP_FILE = "/etc/ha.yml", "/etc/default/vip-manager.yml"
+
+
+@operation(0, needs=lambda world: WITH_PATRONI(world) and world.release == "packaged")
+def patroni_from_the_old_api(site: Site, operator: Operator) -> None:
+    """All other operations of this file follow this one, which leaves a Patroni that was set up by hand."""
+    def comes_up(host: str, role: str) -> None:
+        site.run([host], "systemctl enable --now ha")
+        expect(soon(lambda: re.search(f"{postgres.name(site, host)} .*{role}", postgres.patronictl(site, "list").stdout)), f"{host} is no {role}")
+
+    primary, replica, old = postgres.primary(site), postgres.replica(site), site.patroni_file
+    set_variables(site, etcd_extra_config={"enable-v2": True})
+    operator.request("etcd-sync.yml")
+    must(postgres.patronictl(site, "pause --wait"))
+    site.run(site.databases, f"""systemctl kill -s KILL --kill-who=main patroni vip-manager; systemctl disable --now patroni vip-manager
+        sed -i 1d {VIP_FILE}; sed -e 1d -e 's/^etcd3:/etcd:/' {old} >{FILE}; rm {old}
+        sed 's#{old}#{FILE}#; /^Alias/d' /lib/systemd/system/patroni.service >/etc/systemd/system/ha.service; systemctl daemon-reload""")
+    site.patroni_file = FILE
+    edit_inventory(site, r"(?s)^pgsql:.*", f"etcd_clients: {json.dumps({'hosts': dict.fromkeys(site.databases)})}\n")
+    must(site.ask("del --prefix /pg/"))
+    comes_up(primary, "Leader")
+    comes_up(replica, "Replica")
+    # the leader writes the pause into the empty store only in its next loop
+    wait_for("the end of the pause", lambda: postgres.patronictl(site, "resume --wait"))
+    operator.shows("status", "uses etcd's v2 API", "quorate play playbooks/pgsql-etcd3.yml")
+    operator.interrupt("pgsql-etcd3.yml", lambda: value_of(site, "/pg/pg-test/leader"))
+    operator.shows("status", "only some Patronis", status=10)
+    twice(site, operator, "pgsql-etcd3.yml")
+    site.run(site.databases, "systemctl enable --now vip-manager")
+    soon(lambda: postgres.leads(site, primary))
+
+
+@operation(0, needs=WITH_PATRONI)
+def handmade_follows_members(site: Site, operator: Operator) -> None:
+    """And certificates."""
+    def mentions() -> int:
+        return site.run([first], f"sed -n '/^etcd3:/,/^restapi/p' {FILE}; cat {VIP_FILE}").count(f"{member}:")
+
+    def marks() -> set[str]:
+        return set(site.run([first], "cksum /etc/patroni/tls/patroni.crt; systemctl show -p InvocationID vip-manager").splitlines())
+
+    (first, second), member = site.databases, site.hosts[-1]
+    operator.shows(f"import {site.client} --pki files/pki -o imported.yml --cluster etcd", f"Patroni on {first}, {second}")
+    expect(second in (site.lab.project / "imported.yml").read_text().partition("etcd_clients:")[2], "the inventory lacks a client")
+    operator.again("etcd-clients.yml")
+    before = marks()
+    operator.request(f"etcd-rm.yml -l {member}")
+    expect(mentions() == 0 and marks() != before, "a client still uses the member")
+    operator.refuses("etcd-cert.yml -e etcd_cert=renew", f"{member} is in the inventory, but not a member")
+    operator.request(f"etcd-add.yml -l {member}")
+    expect(mentions() == 2, "a client lacks the member")
+    before = marks()
+    operator.request("etcd-cert.yml -e etcd_cert=renew")
+    expect(marks().isdisjoint(before), "a client has its old certificate")
+    operator.again("etcd-cert.yml")
+
+
+@operation(0, needs=WITH_PATRONI)
+def handmade_has_wrong_endpoints(site: Site, operator: Operator) -> None:
+    """A stopped vip-manager has its only member from a variable. Then a Patroni loses all members."""
+    def use_port(old: int, new: int) -> None:
+        site.run([replica], f"sed -i 's/:{old}/:{new}/g' {FILE}; kill -9 $(systemctl show -P MainPID ha); sleep 1; systemctl start ha")
+
+    replica, member = postgres.replica(site), site.hosts[-1]
+    overrides(site, replica, "vip-manager", f"Environment=VIP_DCS_ENDPOINTS={site.url(member)}")
+    site.run([replica], "systemctl stop vip-manager")
+    operator.shows("status", f"vip-manager is not running on {replica}", status=10)
+    operator.refuses(f"etcd-rm.yml -l {member}", f"vip-manager on {replica} knows only {member}:2379")
+    overrides(site, replica, "vip-manager", None)
+    site.run([replica], "systemctl start vip-manager")
+    operator.shows("status")
+    use_port(2379, 2999)
+    must(site.ask(f"del /pg/pg-test/members/{postgres.name(site, replica)}"))
+    operator.shows("status", f"Patroni on {replica} runs, but does not use this cluster", status=10)
+    operator.fails("etcd-clients.yml", f"Patroni on {replica} was not restarted")
+    use_port(2999, 2379)
+    status_comes(operator, bool)
+
+
+def give(site: Site, files: dict[str, str]) -> None:
+    for host in site.databases:
+        site.lab.write(host, {f"/etc/patroni/tls/{name}": (site.lab.project / source).read_text() for name, source in files.items()})
+
+
+def certify(site: Site) -> None:
+    """Without a common name, as authentication needs it. Patroni's REST API has the same files."""
+    must(site.lab.shell(f"""openssl req -new {KEY} -keyout own.key -subj /O=db -addext subjectAltName=IP:{",IP:".join(site.databases)} |
+        openssl x509 -req -CA files/pki/ca.crt -CAkey files/pki/ca.key -copy_extensions copyall -days 700 -out own.crt"""))
+    give(site, {"patroni.key": "own.key", "patroni.crt": "own.crt"})
+    site.run(site.databases, "systemctl reload ha")
+
+
+@operation(0, needs=WITH_PATRONI)
+def handmade_gets_a_new_ca(site: Site, operator: Operator) -> None:
+    """Each stage waits until the owner has done its part."""
+    (first, second), stage = site.databases, "etcd-cert.yml -e etcd_cert={}".format
+    follow_certificate(site)
+    must(site.lab.shell("mv files/pki ../kept"))
+    operator.refuses(stage("ca"), f"vip-manager on {first}, {second} would not get the new CA: it is locked out")
+    must(site.lab.shell("rm -rf files/pki; mv ../kept files/pki"))
+    operator.request(stage("ca_trust"))
+    operator.refuses(stage("ca_issue"), f"Patroni on {first} does not trust the new CA")
+    give(site, {"ca.crt": "files/pki/ca.crt"})
+    operator.refuses(stage("ca_issue"), f"vip-manager on {first} has started before")
+    site.run(site.databases, "systemctl restart vip-manager")
+    operator.request(stage("ca_issue"))
+    operator.refuses(stage("ca_drop"), f"Patroni on {first} has no certificate of the new CA")
+    certify(site)
+    site.run(site.databases, "systemctl restart vip-manager")
+    operator.request(stage("ca_drop"))
+
+
+@operation(0, needs=WITH_PATRONI)
+def handmade_keeps_its_login(site: Site, operator: Operator) -> None:
+    def with_user(**values: str) -> str:
+        set_variables(site, etcd_auth=True, etcd_users=[{"name": "db", "roles": ["root"], **values}])
+        return "etcd-auth.yml"
+
+    first, second = site.databases
+    operator.refuses(with_user(password="first-word"), f"vip-manager on {first} has not started with a login")
+    certify(site)
+    site.run(site.databases, rf"""sed -i '/^etcd3:/a\  username: db\n  password: first-word' {FILE}
+        printf 'etcd-user: db\netcd-password: first-word\n' >>{VIP_FILE}""")
+    operator.request(module(site, "restart=true adopt=true"))
+    operator.request(with_user(password="first-word"))
+    operator.refuses(with_user(password="second-word"), f"Patroni on {first} logs in as db, which would get another password")
+    operator.refuses(with_user(state="absent"), f"vip-manager on {second} logs in as db, which would be deleted")
+    operator.request(with_user(password="first-word"))

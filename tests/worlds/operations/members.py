@@ -1,0 +1,236 @@
+"""Members come and go."""
+
+import re
+import time
+
+from faults import start_with_defaults
+from hosts import Site
+from inventory import edit_inventory, edited, line_of, set_variables
+from lab import must, wait_for
+from person import Operator
+from world import Ending
+
+from .common import (
+    CONVERGE, FILES_OF_CLIENTS, THREE, can_grow, expect, holds, is_ours, leave, list_spare, make_way, newest_snapshot, operation, twice,
+)
+
+
+@operation(3, needs=lambda world: world.can_lose_one and world.beside != "learner", has_steps=True, changes=FILES_OF_CLIENTS)
+def replace(site: Site, operator: Operator) -> None:
+    before = must(site.ask("member list"))
+    operator.request(f"replace {site.hosts[-1]} --discard-data")
+    expect(site.ask("member list").stdout != before, "the members are the same")
+
+
+@operation(4, needs=can_grow, has_steps=True, spares=1, grows=1, changes=FILES_OF_CLIENTS)
+def add(site: Site, operator: Operator) -> None:
+    new = list_spare(site)
+    make_way(site, operator)
+    twice(site, operator, f"add {new}")
+    site.hosts.append(new)
+
+
+@operation(1, needs=lambda world: can_grow(world) and world.can_lose_one and world.network == "addresses", spares=1, grows=1, changes=FILES_OF_CLIENTS)
+def add_behind_a_firewall(site: Site, operator: Operator) -> None:
+    """The new host reaches the others, and they cannot reach it."""
+    before, new = must(site.ask("member list")), list_spare(site)
+    site.run([new], "ip rule add ipproto tcp sport $PEER_PORT blackhole")
+    refusal = f"{site.hosts[0]} cannot connect to {new}"
+    if operator.type(operator.addressed(f"add {new}")).returncode == 0 or refusal not in operator.printed or site.ask("member list").stdout != before:
+        raise Ending("untrue", "it is not refused with its cause")
+    result = operator.type(operator.addressed(f"add {new} -e etcd_firewall=ignore"))
+    if result.returncode == 0 or not re.search(f"cannot connect to .*{new}.*run the same command again", operator.printed):
+        raise Ending("untrue", "the failure is not reported with its cause")
+    newest_snapshot(site)
+    site.run([new], "ip rule del ipproto tcp sport $PEER_PORT blackhole")
+    twice(site, operator, f"add {new}")
+    site.hosts.append(new)
+
+
+@operation(1, needs=lambda world: can_grow(world) and world.origin in ("package", "started-first", "clients-only") and not world.has_tls, has_steps=True, spares=1, grows=1, changes=FILES_OF_CLIENTS)
+def add_host_with_defaults(site: Site, operator: Operator) -> None:
+    """The owner has installed the package there, which has started a cluster of its own in the same directory."""
+    start_with_defaults(site, site.spares[-1])
+    new = list_spare(site)
+    for _ in range(3):
+        if operator.type(operator.addressed(f"add {new}")).returncode == 0:
+            break
+        cure = re.search("quorate (set|replace) .*", operator.printed)
+        operator.obey(cure[0] + site.login + " -e @../login.yml" * site.world.has_password if cure else "")
+    site.hosts.append(new)
+
+
+@operation(0, needs=lambda world: world.has_whole_project and world.has_units and not world.has_usual_tls, spares=1)
+def add_of_another_kind(site: Site, operator: Operator) -> None:
+    """A member that Quorate sets up could not talk to these."""
+    before, new = must(site.ask("member list")), list_spare(site)
+    result = operator.type(operator.addressed(f"add {new}"))
+    if result.returncode == 0 or site.ask("member list").stdout != before or "TLS" not in operator.printed:
+        raise Ending("untrue", "it is not refused with its cause")
+    edit_inventory(site, line_of(new), "")
+
+
+@operation(2, needs=lambda world: world.has_peers, has_steps=True, grows=-1, changes=FILES_OF_CLIENTS)
+def remove(site: Site, operator: Operator) -> None:
+    leave(site, operator, f"remove {site.hosts[-1]}")
+    if is_ours(site.world) and site.hosts[-1] in site.added:
+        expect(f"etcd-{31 + site.added.index(site.hosts[-1])}" not in site.ask("user list").stdout, "its user is still there")
+    site.spares.append(old := site.hosts.pop())
+    if site.world.has_project:
+        edit_inventory(site, line_of(old), "")
+
+
+@operation(1, needs=lambda world: is_ours(world) and world.can_lose_one and world.beside != "learner" and world.clients in ("none", "writer"), has_steps=True, grows=-1, changes=FILES_OF_CLIENTS)
+def voter_becomes_learner(site: Site, operator: Operator) -> None:
+    """The manifest of an API server lists it, and a member that is long gone."""
+    manifest = "/etc/kubernetes/manifests/kube-apiserver.yaml"
+    leave(site, operator, f"remove {site.hosts[-1]}")
+    servers = ",".join(map(site.url, [*site.hosts, "10.79.0.99"]))
+    site.lab.write(site.client, {manifest: f"spec:\n  containers:\n  - command:\n    - kube-apiserver\n    - --etcd-servers={servers}\n"})
+    edit_inventory(site, r"\Z", f'etcd_clients: {{ hosts: {{ "{site.client}": }} }}\n')
+    site.learners.append(host := site.hosts.pop())
+    edit_inventory(site, rf'"{re.escape(host)}": {{', r"\g<0> etcd_learner: true,")
+    twice(site, operator, f"etcd-learner.yml -l {host} -e etcd_client_ready=false")
+    listed = site.run([site.client], f"sed -n 's/.*--etcd-servers=//p' {manifest}; rm {manifest}").strip()
+    expect(listed == ",".join(map(site.url, site.hosts)), f"the API server has the endpoints {listed}")
+
+
+@operation(1, needs=lambda world: world.size == "5", has_steps=True, grows=-2, changes=FILES_OF_CLIENTS)
+def remove_two(site: Site, operator: Operator) -> None:
+    leave(site, operator, f"remove {' '.join(site.hosts[-2:])}")
+    for old in site.hosts[-2:] * site.world.has_project:
+        edit_inventory(site, line_of(old), "")
+    del site.hosts[-2:]
+
+
+@operation(1, needs=lambda world: world.has_peers, has_steps=True, grows=-1, changes=FILES_OF_CLIENTS)
+def remove_leader(site: Site, operator: Operator) -> None:
+    site.make_leader(site.hosts[-1])
+    remove(site, operator)
+
+
+@operation(1, needs=lambda world: world.can_lose_one and world.has_project, has_steps=True, grows=-1, changes=FILES_OF_CLIENTS)
+def remove_lost_host(site: Site, operator: Operator) -> None:
+    site.switch_off(lost := site.hosts.pop())
+    operator.request(f"remove {lost}")
+    edit_inventory(site, line_of(lost), "")
+
+
+@operation(1, needs=lambda world: world.has_peers and world.has_whole_project, grows=-1, changes=FILES_OF_CLIENTS)
+def unlist(site: Site, operator: Operator) -> None:
+    edit_inventory(site, line_of(site.hosts[-1]), "")
+    leave(site, operator, "sync")
+    site.hosts.pop()
+
+
+@operation(1, needs=lambda world: can_grow(world) and int(world.size) <= 3, has_steps=True, spares=2, grows=2, changes=FILES_OF_CLIENTS)
+def list_two(site: Site, operator: Operator) -> None:
+    new = [list_spare(site), list_spare(site)]
+    make_way(site, operator)
+    twice(site, operator, "sync")
+    site.hosts += new
+
+
+@operation(1, needs=lambda world: world.can_lose_one and world.has_whole_project, grows=-2, changes=FILES_OF_CLIENTS)
+def unlist_two(site: Site, operator: Operator) -> None:
+    """That may be a slip, so `sync` wants to be told the number."""
+    before = must(site.ask("member list"))
+    for host in site.hosts[-2:]:
+        edit_inventory(site, line_of(host), "")
+    if operator.type(operator.addressed("sync")).returncode == 0 or "would remove 2 members" not in operator.printed:
+        raise Ending("untrue", "the removal of two members is not refused with its cause")
+    if is_ours(site.world):
+        operator.request("etcd-sync.yml -t etcd_diff -e etcd_sync_destroy=2", may_be_killed=False)
+        expect(len(set(re.findall(r"remove (etcd-\d+)", operator.printed))) == 2, "its list of changes lacks the removals")
+    expect(site.ask("member list").stdout == before, "the members have changed before that was confirmed")
+    leave(site, operator, "sync -e etcd_sync_destroy=2")
+    del site.hosts[-2:]
+
+
+@operation(3, needs=can_grow, has_steps=True, spares=1, changes=FILES_OF_CLIENTS)
+def move(site: Site, operator: Operator, options: str = "") -> None:
+    new = list_spare(site)
+    make_way(site, operator)
+    leave(site, operator, f"move {site.hosts[-1]} {new}{options}")
+    edit_inventory(site, line_of(site.hosts[-1]), "")
+    site.spares.append(site.hosts.pop())
+    site.hosts.append(new)
+    if site.databases:
+        operator.again("etcd-clients.yml")
+
+
+@operation(1, needs=lambda world: is_ours(world) and world.can_lose_one, has_steps=True, spares=1, changes=FILES_OF_CLIENTS)
+def move_data(site: Site, operator: Operator) -> None:
+    before = site.member_id(site.hosts[-1])
+    move(site, operator, " --with-data")
+    expect(site.member_id(site.hosts[-1]) == before, "the member has another ID")
+
+
+@operation(2, needs=lambda world: can_grow(world) and world.has_peers, has_steps=True, spares=1, changes=FILES_OF_CLIENTS)
+def swap(site: Site, operator: Operator) -> None:
+    new = list_spare(site)
+    edit_inventory(site, line_of(site.hosts[-1]), "")
+    leave(site, operator, "sync")
+    site.spares.append(site.hosts.pop())
+    site.hosts.append(new)
+
+
+@operation(0, needs=THREE, spares=1)
+def add_learner(site: Site, operator: Operator) -> None:
+    set_variables(site, new := list_spare(site), etcd_learner=True)
+    twice(site, operator, f"etcd-learner.yml -l {new}")
+    site.learners.append(new)
+
+
+@operation(0, needs=THREE, spares=1, grows=-1)
+def remove_and_keep_its_line(site: Site, operator: Operator) -> None:
+    """No client gets the endpoint of that line."""
+    old, database = site.hosts.pop(), site.spares[-1]
+    operator.request(f"etcd-rm.yml -l {old}")
+    operator.request(f"{CONVERGE} -t etcd_env -l {site.client}")
+    holds(site, [old], "! systemctl is-failed etcd")
+    holds(site, [site.client], f"! grep {old} /etc/profile.d/etcdctl.sh")
+    variables = "pg_seq: 1, pg_role: primary, pg_cluster: pg-test, pg_etcd_user: app, pg_etcd_password: secret"
+    with edited(site, r"\Z", f'pgsql: {{ hosts: {{ "{database}": {{ {variables} }} }} }}\n'):
+        site.run([database], "mkdir -p /etc/patroni")
+        operator.request("pgsql.yml -t pg_conf")
+    holds(site, [database], f"""cd /etc/patroni; grep {site.client}:2379 config.yml; grep 'username: "app"' config.yml; ! grep {old}: config.yml""")
+    edit_inventory(site, line_of(old), "")
+
+
+# The documented steps with etcdctl
+
+
+def tell_the_others(site: Site, operator: Operator) -> None:
+    operator.request(f"{CONVERGE} -t etcd_conf,etcd_env", may_be_killed=False)
+    if not site.databases:
+        return
+    for tag, file in ("pg_conf", site.patroni_file), ("pg_vip_config", "/etc/default/vip-manager.yml"):
+        expect(len(re.findall("changed=1 .*failed=0", operator.shows(f"pgsql.yml -t {tag}"))) == 2, "not one file has changed on each host")
+        endpoints = re.findall(r"([\d.]+):2379", site.run(site.databases, f"cat {file}"))
+        expect(endpoints == 2 * site.hosts, f"{file} names {endpoints}")
+    for command in "reload patroni", "restart vip-manager":
+        operator.request(f"run pgsql -f 1 -b -a 'systemctl {command}'")
+    time.sleep(5)
+    holds(site, site.databases, "systemctl is-active patroni && systemctl is-active vip-manager")
+
+
+@operation(1, needs=lambda world: is_ours(world) and can_grow(world) and world.clients in ("none", "writer", "pgsql"), spares=1, grows=1)
+def add_by_hand(site: Site, operator: Operator) -> None:
+    new = list_spare(site)
+    wait_for("a new entry", lambda: site.ask(f"member add etcd-{30 + len(site.added)} --learner --peer-urls={site.peer_url(new)}"))
+    operator.request(f"{CONVERGE} -l {new}")
+    wait_for("the promotion", lambda: site.ask(f"member promote {site.member_id(new)}"))
+    site.hosts.append(new)
+    tell_the_others(site, operator)
+
+
+@operation(1, needs=lambda world: is_ours(world) and world.can_lose_one and world.clients in ("none", "writer", "pgsql"), grows=-1)
+def remove_by_hand(site: Site, operator: Operator) -> None:
+    member = site.member_id(old := site.hosts.pop())
+    wait_for("the removal", lambda: site.ask(f"member remove {member}"))
+    operator.request(f"etcd.yml -t etcd_purge -l {old}")
+    holds(site, [old], "! test -e /etc/etcd/etcd.conf")
+    edit_inventory(site, line_of(old), "")
+    site.spares.append(old)
+    tell_the_others(site, operator)
