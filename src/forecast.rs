@@ -938,10 +938,15 @@ pub fn plan_differences(plan: &Plan, now: &[PlanItem]) -> Vec<String> {
             // a later release may skip a check that it no longer needs
             Some(planned)
                 if (planned.outlook, item.outlook) == (ExpectedStatus::Same, ExpectedStatus::Skip) => {}
+            // a later release may know less in advance; the task is still compared with the plan when it runs
+            Some(planned)
+                if (planned.outlook, item.outlook) == (ExpectedStatus::Same, ExpectedStatus::Unknown) => {}
             Some(planned) if planned.outlook != item.outlook => {
                 out.push(say(&format!("planned: {}; now: {}", planned.outlook, item.outlook)));
             }
-            Some(planned) if (&planned.before, &planned.after) != (&item.before, &item.after) => {
+            Some(planned)
+                if planned.before != item.before || item.after.is_some() && planned.after != item.after =>
+            {
                 out.push(say("the change differs from the planned one"));
             }
             Some(_) => {}

@@ -27,7 +27,7 @@ def imported(site: Site, operator: Operator) -> None:
     wanted += [f"etcd_port: {layout.port}", f"etcd_peer_port: {layout.port + 1}"] * (layout.port != 2379)
     expect(all(words in text for words in wanted), f"the inventory lacks one of {wanted}:\n{text}")
     expect(site.peer_scheme == "https" or site.world.has_tls or not (site.lab.project / "files/pki").exists(), "the project has keys")
-    operator.shows("check")
+    expect(operator.type("quorate check").returncode == 0, "the inventory has a mistake")
     operator.again("etcd-sync.yml")
     operator.refuses(REBUILD, "etcd_keep is on")
 
