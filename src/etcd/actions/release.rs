@@ -27,7 +27,7 @@ use error::{ReadError, ReleaseError};
 /// Programs of a release. Releases before 3.5 have no `etcdutl`.
 const PROGRAMS: &[&str] = &["etcd", "etcdctl", "etcdutl"];
 const SUMS: &str = "SHA256SUMS";
-/// For each minor release, the last patch release that passed `upgrade-to-releases` in `tests/worlds`. A release page has no way to find
+/// For each minor release, the last patch release that passed an upgrade on lab hosts. A release page has no way to find
 /// the newest one, so `3.6` means this one there.
 pub(crate) const TESTED: &[&str] = &["3.5.33", "3.6.14", "3.7.1"];
 
