@@ -19,6 +19,7 @@ pub(crate) fn of(context: &GuardContext, cluster: &Cluster) -> Inventory {
         WantedHost {
             name: member.host.clone(),
             member: member.name.clone().unwrap_or_default(),
+            client: member.client.to_string(),
             peer: member.peer.to_string(),
             data: data(&scope),
             runtime: runtime(&scope),

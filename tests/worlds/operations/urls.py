@@ -71,7 +71,10 @@ def to_tls(site: Site, operator: Operator) -> None:
 
 @operation(1, needs=can_move)
 def to_other_ports(site: Site, operator: Operator) -> None:
-    want(site, site.world.has_tls, {2379: 3379, 3379: 2379}[site.layout.port])
+    port = {2379: 3379, 3379: 2379}[site.layout.port]
+    set_variables(site, etcd_port=port)
+    operator.fails("status", "runs with other URLs than the inventory has.*run quorate move")
+    want(site, site.world.has_tls, port)
     twice(site, operator, MOVE)
     serves_only_the_wanted(site)
 

@@ -42,6 +42,9 @@ pub struct WantedHost {
     pub name: String,
     /// The name that Quorate gives its member.
     pub member: String,
+    /// The client URL of its member; empty if it is not known.
+    #[serde(default)]
+    pub client: String,
     /// The peer URL of its member.
     pub peer: String,
     /// `etcd_data`.

@@ -415,8 +415,8 @@ impl fmt::Display for Reason {
                 if *has_tls { "uses" } else { "does not use" }
             ),
             Self::OtherUrls(hosts) => format!(
-                "etcd on {} runs with other URLs than the inventory has (etcd_tls, etcd_peer_port). If that is a mistake, \
-                 correct the inventory. To change the URLs of a running cluster without an outage, run quorate move",
+                "etcd on {} runs with other URLs than the inventory has (etcd_tls, etcd_port, etcd_peer_port). If that is a \
+                 mistake, correct the inventory. To change the URLs of a running cluster without an outage, run quorate move",
                 list(hosts)
             ),
             Self::Moved(host) => format!("the member list has another address for {host} than the inventory"),

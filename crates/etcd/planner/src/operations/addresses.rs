@@ -84,15 +84,16 @@ impl State<'_> {
         self.other_scheme(host).unwrap_or_else(|| Reason::Moved(host.name()))
     }
 
-    /// Checks that each running member of Quorate's own has the scheme and the port for peers that the inventory has.
+    /// Checks that each running member of Quorate's own has the schemes and the ports that the inventory has.
     /// If not, the controller asks it at the wrong URL, too.
     pub(crate) fn check_urls(&self) -> Planned {
         let kind = |url: &String| url.parse::<Endpoint>().ok().map(|it| (it.scheme(), it.address().port));
         let differs = |host: &&Host<'_>| {
             let is_own = host.has_process() && host.data == Data::Own && !host.wanted.keeps_files;
             let urls = host.facts.filter(|it| is_own && it.configured).map(|it| &it.next_start.urls);
+            let mut wanted = [&host.wanted.client, &host.wanted.peer].into_iter().filter_map(kind);
             urls.is_some_and(|urls| {
-                !urls.is_empty() && urls.iter().all(|url| kind(url) != kind(&host.wanted.peer))
+                !urls.is_empty() && wanted.any(|it| urls.iter().all(|url| kind(url) != Some(it)))
             })
         };
         let hosts: Vec<String> = self.hosts.iter().filter(differs).map(Host::name).collect();
