@@ -541,6 +541,7 @@ impl Guard {
             run: request.call.run.clone(),
             cluster: request.cluster.name().to_owned(),
             db_size: member.status.as_ref().map_or(0, |status| status.db_size),
+            runtime: super::inventory::runtime(request.call.scope),
             afterwards,
             cluster_lock: request.cluster_lock,
             reach: request.reach,

@@ -17,6 +17,7 @@ use quorate_etcd::settle::{ExpectedState, UnmetCondition};
 use quorate_etcd::{
     Claim, IdleConnection, MemberId, MemberRole, Observation, SettleTiming, TargetMember, wait_settled,
 };
+use quorate_planner::Runtime;
 use quorate_value::{Dict, Value};
 use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
@@ -31,6 +32,8 @@ const END_TIMEOUT: Duration = Duration::from_secs(30);
 const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 /// Time to wait for a member that may not become healthy: its step failed, or the user has overridden the guard.
 const UNPROMISED_RETURN_TIMEOUT: Duration = Duration::from_secs(15);
+/// Additional time for a static pod. A kubelet reads its manifests every 20 s, and pauses before it starts a container again.
+const KUBELET_TIME: Duration = Duration::from_mins(2);
 
 /// Permission to stop a member.
 pub struct Permit {
@@ -88,6 +91,8 @@ pub(super) struct StoppedMember {
     pub(super) cluster: String,
     /// Size of the member's database in bytes.
     pub(super) db_size: u64,
+    /// What starts the member again.
+    pub(super) runtime: Runtime,
     pub(super) afterwards: SettleCondition,
     /// When it was first seen healthy after the step.
     pub(super) healthy_since: Option<Instant>,
@@ -174,6 +179,9 @@ impl StoppedMember {
             }
         };
         let mut timing = SettleTiming::for_database(self.db_size);
+        if self.runtime == Runtime::StaticPod {
+            timing.deadline += KUBELET_TIME;
+        }
         timing.deadline = limit.unwrap_or(timing.deadline);
         let began = Instant::now();
         let mut next = Duration::from_secs(5);
