@@ -725,8 +725,9 @@ impl PlannedState {
             }
         }
         self.packages |= matches!(base_name(module), "apt" | "dnf" | "yum" | "package" | "apk" | "zypper");
-        let state = args.get("state").map(str_of).unwrap_or_default();
-        self.record_member_state(unit_of(module, args).as_deref(), &state);
+        if controls_member(module, args) {
+            self.record_member_state(&args.get("state").map(str_of).unwrap_or_default());
+        }
     }
 
     fn is_removed(&self, thing: &str) -> bool {
@@ -783,6 +784,12 @@ fn unit_of(module: &str, args: &Dict) -> Option<String> {
         _ => return None,
     };
     Some(format!("unit {}", str_of(name).trim_end_matches(".service")))
+}
+
+/// Whether a module starts or stops the member of its host. The unit or container of an imported one can have any name.
+fn controls_member(module: &str, args: &Dict) -> bool {
+    short_name(module) == "quorate.etcd.etcd_service"
+        || unit_of(module, args).is_some_and(|it| it == "unit etcd")
 }
 
 fn digest(value: Option<&Value>) -> Option<String> {

@@ -2,7 +2,7 @@
 //!
 //! In: an observation from before the run, and the planned changes. Out: [`ClusterEffects`], for the summary of a plan.
 
-use super::{Forecast, MemberChange, PlannedCall, unit_of};
+use super::{Forecast, MemberChange, PlannedCall, controls_member};
 use quorate_etcd::observe::ClusterSpec;
 use quorate_etcd::{MemberRole, Observation, SeenMember};
 use quorate_value::str_of;
@@ -21,9 +21,10 @@ impl Turn {
     /// The stop or start that a call makes. The guard records restarts, also those by commands.
     pub(super) fn of(call: &PlannedCall) -> Option<Self> {
         let state = call.args.get("state").map(str_of).filter(|_| call.changes)?;
-        match (unit_of(&call.module, &call.args)?.as_str(), state.as_str()) {
-            ("unit etcd", "started") => Some(Turn::Start),
-            ("unit etcd", "stopped" | "absent") => Some(Turn::Stop),
+        match state.as_str() {
+            _ if !controls_member(&call.module, &call.args) => None,
+            "started" => Some(Turn::Start),
+            "stopped" | "absent" => Some(Turn::Stop),
             _ => None,
         }
     }

@@ -207,10 +207,7 @@ fn update_leader(seen: &mut Observation, is_new_cluster: bool) {
 
 impl PlannedState {
     /// Records a planned start or stop of the host's member.
-    pub(super) fn record_member_state(&mut self, unit: Option<&str>, state: &str) {
-        if unit != Some("unit etcd") {
-            return;
-        }
+    pub(super) fn record_member_state(&mut self, state: &str) {
         match state {
             "started" | "restarted" => self.member_runs = Some(true),
             "stopped" | "absent" => self.member_runs = Some(false),

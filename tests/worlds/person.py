@@ -149,7 +149,7 @@ class Operator:
             raise Ending("untrue", f"`{planning}` has changed {changed}")
         self.agreed += [command, self.printed]
         given, password = ("".join(re.findall(rf" {option} (?:'[^']*'|\S+)", command)) for option in ("-e", "--become-password-file"))
-        return "".join(re.findall("`(quorate play --plan .*)`", self.printed)[-1:]).replace(" -e …", given) + password
+        return re.sub("( -e …)+", lambda _: given, "".join(re.findall("`(quorate play --plan .*)`", self.printed)[-1:])) + password
 
     def again(self, words: str) -> None:
         self.repeat(self.addressed(words))

@@ -33,12 +33,15 @@
 - when: etcd_is_purged
   block:
     # A removed member has stopped by itself. Its unit is disabled all the same: systemd takes links that are left in
-    # /etc/rc*.d for an enabled unit, a later run would not enable it, and it would not start at the next boot.
+    # /etc/rc*.d for an enabled unit, a later run would not enable it, and it would not start at the next boot. An imported unit
+    # would start an empty cluster then.
     - name: Stop etcd
       etcd_service:
         state: "{{ etcd_do.purge.state }}"
         process: "{{ etcd_process }}"
         data: "{{ etcd_data }}"
+      register: etcd_disabled
+      failed_when: etcd_disabled is failed and not (etcd_keeps_unit and 'Could not find the requested service' in etcd_disabled.msg)
       when: etcd_do.purge.stops == 'first'
 
     - name: Stop the leader, after the others
@@ -47,16 +50,6 @@
         process: "{{ etcd_process }}"
         data: "{{ etcd_data }}"
       when: etcd_do.purge.stops == 'last'
-
-    # Without its data, it would start an empty cluster at the next boot.
-    - name: Disable the unit of an imported member
-      etcd_service:
-        state: absent
-        process: "{{ etcd_process }}"
-        data: "{{ etcd_data }}"
-      register: etcd_disabled
-      failed_when: etcd_disabled is failed and 'Could not find the requested service' not in etcd_disabled.msg
-      when: etcd_do.purge.stops == 'never' and etcd_removing and etcd_keeps_unit
 
     # Stopping the unit does not stop an etcd that was started by hand. Its data must not be moved while it runs.
     - name: Wait until no member answers

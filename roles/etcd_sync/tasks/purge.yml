@@ -1,5 +1,5 @@
 # Purges the host of a removed member, unless its data is that of another member. A removed member ends by itself, but its unit
-# may start it again and again.
+# may start it again and again. In check mode, it has not been removed, and still runs.
 - name: Find etcd and its data on the host
   etcd_live:
     endpoint: "{{ etcd_gone_endpoint }}"
@@ -13,7 +13,7 @@
   register: etcd_gone_seen
   until: >-
     etcd_gone_seen.unreachable | default(false) or etcd_gone_seen.verdict not in ['live', 'unknown']
-    or etcd_gone_seen.is_between_starts
+    or etcd_gone_seen.is_between_starts or ansible_check_mode
   retries: 10
   delay: 0.5
   ignore_unreachable: true

@@ -112,13 +112,21 @@ pub(super) async fn live(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
         Liveness::Absent => false,
         _ => true,
     };
+    let mut runs_as = facts.get("process").cloned().unwrap_or(Value::Null);
+    if let Some(mut planned) =
+        runs_as.as_dict().filter(|_| verdict == Liveness::Absent && verdict != now).cloned()
+    {
+        // an earlier task of the plan moves the data aside
+        planned.insert("used", false);
+        runs_as = planned.into();
+    }
     let why: Value = why.iter().map(Value::from).collect();
     Ok(dict! {
         "changed" => false, "live" => verdict == Liveness::Live, "verdict" => verdict.to_string(),
         "wal" => wal, "why" => why,
         "has_process" => seen.unit_active == Some(true) || seen.process_holds_dir == Some(true),
         "is_between_starts" => seen.unit_active == Some(true) && seen.process_holds_dir == Some(false),
-        "process" => facts.get("process").cloned().unwrap_or(Value::Null),
+        "process" => runs_as,
         // the cluster that the data belongs to, according to the log
         "log" => facts.get("log").filter(|_| verdict != Liveness::Absent).cloned().unwrap_or(Value::Null),
         "aside" => facts.get("aside").cloned().unwrap_or(Value::Null),

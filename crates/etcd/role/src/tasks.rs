@@ -199,8 +199,12 @@ pub(crate) struct Purge {
 pub(crate) fn purge(vars: &Vars<'_>) -> Result<Purge> {
     let (here, seen, last_copies) = (vars.texts("etcd_here")?, vars.seen()?, vars.setup()?.last_copies);
     let hosts = if vars.is_speaker()? { vars.hosts_with(&here, "etcd_is_purged", flag)? } else { Vec::new() };
-    let has_process =
-        seen.is_live() || !vars.is_unit()? || seen.files.is_none() || seen.file("etcd.service").is_some();
+    // A removed member ends by itself. A plan is made before that, so its tasks must not depend on whether it runs or leads.
+    let has_process = seen.is_live()
+        || !vars.is_unit()?
+        || seen.files.is_none()
+        || seen.file("etcd.service").is_some()
+        || vars.flag("etcd_removing")? && vars.flag("etcd_keeps_unit")?;
     let data = vars.text("etcd_data")?;
     let ends_cluster = !hosts.is_empty() && last_copies && vars.known()?.live;
     Ok(Purge {
@@ -209,7 +213,7 @@ pub(crate) fn purge(vars: &Vars<'_>) -> Result<Purge> {
             && !vars.flag("etcd_removing")?
             && !vars.texts("etcd_postgres")?.is_empty(),
         hosts,
-        stops: match (has_process, here.len() > 1 && leads(vars)?) {
+        stops: match (has_process, last_copies && here.len() > 1 && leads(vars)?) {
             (false, _) => "never",
             (true, false) => "first",
             (true, true) => "last",

@@ -270,7 +270,9 @@ fn host_with_another_ca_or_clock_is_refused() {
 #[test]
 fn leader_stops_and_restarts_last() {
     let state = json!({"etcd_seen": {"verdict": "live"}, "hostvars": {"b": {"etcd_stale": true, "etcd_leads": true}, "d": {"etcd_stale": true}}});
-    assert_eq!(compute("purge", &[&running(&[1, 2, 3]), &state])["stops"], "last");
+    let whole = json!({"etcd_setup": {"last_copies": true}});
+    assert_eq!(compute("purge", &[&running(&[1, 2, 3]), &state, &whole])["stops"], "last");
+    assert_eq!(compute("purge", &[&running(&[1, 2, 3]), &state])["stops"], "first");
     assert_eq!(compute("defrag", &[&running(&[1, 2, 3])])["order"], json!(["a", "d", "b"]));
     assert_eq!(compute("launch", &[&running(&[1, 2, 3]), &state])["turns"], json!(["d", "b"]));
     assert_eq!(
