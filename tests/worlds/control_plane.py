@@ -28,6 +28,11 @@ def stop_creating(site: Site) -> None:
         raise Ending("harm", f"of {len(names)} objects, these were refused by all API servers or are lost: {lost}")
 
 
+def is_ready(site: Site) -> bool:
+    """An API server that has lost its member may end, and the kubelet starts it again only after a pause."""
+    return all(site.try_on(host, "curl -ksf -m 5 https://127.0.0.1:6443/readyz").returncode == 0 for host in site.hosts)
+
+
 def judge(site: Site) -> None:
     """Each API server still uses the member on its own node."""
     def succeeds(host: str, script: str) -> bool:

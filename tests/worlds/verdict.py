@@ -103,7 +103,7 @@ class Trial:
 
     def operate(self, operation: Operation) -> None:
         self.is_cured |= bool(self.fault)
-        keeps_serving = self.site.world.origin == "kubeadm" and len(self.site.hosts) > 2 and not re.search("restore|reboot", " ".join(self.event.names))
+        keeps_serving = self.site.world.origin == "kubeadm" and len(self.site.hosts) > 2 and not operation.interrupts
         if keeps_serving:
             control_plane.start_creating(self.site)
         try:
@@ -170,6 +170,8 @@ class Trial:
             if serves and not commands and self.fault and not self.fault.is_quiet and not self.is_cured:
                 self.skipped.append(f"{self.event.event} has stopped no member")
             is_healthy = serves and (not commands and not self.is_cured or self.clients_work(CLIENT_SECONDS))
+            if is_healthy and commands and site.world.origin == "kubeadm":
+                is_healthy = soon(lambda: control_plane.is_ready(site), 2 * KUBELET_SECONDS)
             answers = self.consult(is_healthy and not self.is_quiet() and not self.skipped)
             if self.event.finds:
                 self.check_finding(answers[-1].advice, commands)

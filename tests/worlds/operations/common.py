@@ -33,6 +33,7 @@ class Operation:
     changes: str = "^$"  # a pattern for the files of others that it is meant to change
     becomes: dict[str, str] = field(default_factory=dict)  # the parts of the world that it changes
     moves_primary: bool = False
+    interrupts: bool = False  # clients may fail meanwhile, even if the cluster has three members
 
 
 OPERATIONS: dict[str, Operation] = {}

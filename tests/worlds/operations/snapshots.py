@@ -23,7 +23,7 @@ def backup(site: Site, operator: Operator) -> None:
     expect(found.stdout, "no snapshot has the last write")
 
 
-@operation(5, has_steps=True)
+@operation(5, has_steps=True, interrupts=True)
 def restore(site: Site, operator: Operator) -> None:
     operator.request("backup", may_be_killed=False)
     must(site.ask("del /app/ --prefix"))

@@ -72,7 +72,7 @@ def restart_without_unit(site: Site, operator: Operator) -> None:
         raise Ending("untrue", "the restart is not refused with its cause")
 
 
-@operation(1, needs=lambda world: world.has_project, changes="the neighbour's process")
+@operation(1, needs=lambda world: world.has_project, changes="the neighbour's process", interrupts=True)
 def reboot(site: Site, operator: Operator) -> None:
     changes_everywhere(site, operator, "reboot", "cat /proc/sys/kernel/random/boot_id")
 
