@@ -934,17 +934,17 @@ impl PlanEnforcer {
 /// Describes the differences between a plan and the current expected results on the same hosts.
 pub fn plan_differences(plan: &Plan, now: &[PlanItem]) -> Vec<String> {
     let then: HashMap<&PlanKey, &PlanItem> = plan.items.iter().map(|item| (&item.key, item)).collect();
+    let is_idle = |item: &PlanItem| matches!(item.outlook, ExpectedStatus::Same | ExpectedStatus::Skip);
     let mut seen = HashSet::new();
     let mut out = Vec::new();
     for item in now {
         seen.insert(&item.key);
         let say = |why: &str| format!("{} on {}: {why}", item.title, item.key.host);
         match then.get(&item.key) {
-            None if matches!(item.outlook, ExpectedStatus::Same | ExpectedStatus::Skip) => {}
+            None if is_idle(item) => {}
             None => out.push(say("not in the plan")),
-            // a later release may skip a check that it no longer needs
-            Some(planned)
-                if (planned.outlook, item.outlook) == (ExpectedStatus::Same, ExpectedStatus::Skip) => {}
+            // a later release may skip a check, and a report may have something to say only now
+            Some(planned) if is_idle(planned) && is_idle(item) => {}
             // a later release may know less in advance; the task is still compared with the plan when it runs
             Some(planned)
                 if (planned.outlook, item.outlook) == (ExpectedStatus::Same, ExpectedStatus::Unknown) => {}
@@ -960,7 +960,7 @@ pub fn plan_differences(plan: &Plan, now: &[PlanItem]) -> Vec<String> {
         }
     }
     for item in &plan.items {
-        if !seen.contains(&item.key) && !matches!(item.outlook, ExpectedStatus::Same | ExpectedStatus::Skip) {
+        if !seen.contains(&item.key) && !is_idle(item) {
             out.push(format!("{} on {}: the run would not reach this task now", item.title, item.key.host));
         }
     }
@@ -1137,6 +1137,7 @@ mod tests {
         );
         let none = plan(Status::Ok, "", "");
         assert_eq!(plan_differences(&before, &none.items), ["Write on a: planned: a change; now: no change"]);
+        assert!(plan_differences(&plan(Status::Skipped, "", ""), &none.items).is_empty());
         assert_eq!(plan_differences(&before, &[]), ["Write on a: the run would not reach this task now"]);
     }
 
