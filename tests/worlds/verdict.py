@@ -217,9 +217,10 @@ class Trial:
             if not soon(site.all_write, 45):
                 raise Ending("untrue", "all advice was followed, and a member does not survive its restart")
         for learner in site.learners[:]:
-            # one that was removed comes back as a learner, and one from which a cluster is recovered has a vote
+            # one that a removal or a restore has taken out comes back as a learner; one from which a cluster is recovered has a vote
             agreed = "\n".join(self.operator.agreed)
-            if re.findall(f"^quorate (add|remove) {learner} ", agreed, re.MULTILINE) == ["add"] or f"newest data: {learner}" in agreed:
+            changes = re.findall(f"^quorate (add {learner}|remove {learner}|restore) ", agreed, re.MULTILINE)
+            if changes == [f"add {learner}"] or f"newest data: {learner}" in agreed:
                 site.learners.remove(learner)
                 site.hosts.append(learner)
         if not soon(lambda: all(witness.voters(site, host) == len(site.hosts) for host in site.hosts), 10):
