@@ -23,6 +23,11 @@ leave() {
   [ -n "${QUORATE_LAB_KEEP:-}" ] || { "$quorate" lab down -n "$lab" >/dev/null 2>&1; rm -rf "$work"; }
 }
 
+from_conda() { # PACKAGE PREFIX: links the programs of a package of conda-forge whose names begin so into bin/
+  local programs=${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/${1%>*}
+  [ -d "$programs/bin" ] || micromamba create -q -y -p "$programs" -c conda-forge "$1" || return 1
+  mkdir -p "$work/bin" && ln -sf "$programs/bin/$2"* "$work/bin/"
+}
 in_lab() { "$quorate" lab exec -n "$lab" -- "$@"; }
 on() { local host=$1; shift; "$quorate" lab ssh -n "$lab" "$host" "$@"; }
 no_change() { grep -q 'failed=0' "$1" && ! grep -E 'changed=[1-9]|failed=[1-9]|unreachable=[1-9]' "$1"; }
