@@ -19,6 +19,9 @@ use std::path::{Path, PathBuf};
 /// The field of a request with which a member publishes its name and its URLs.
 const PUBLISHES: u64 = 1301;
 
+/// The field of a request with which etcd 3.6 and later set the release of their cluster.
+const SETS_RELEASE: u64 = 1300;
+
 /// The entries of a log that can be read.
 #[derive(Debug, Default)]
 pub struct Entries {
@@ -29,6 +32,11 @@ pub struct Entries {
     places: BTreeMap<u64, u64>,
     /// The index of the last snapshot that a leader has sent. Entries up to it may never have been committed.
     pub(super) received: u64,
+    /// The last release that an entry has set in the way of 3.6.
+    release: Option<String>,
+    /// The index of the last request of the v2 API, and of each snapshot that the log records.
+    last_v2: u64,
+    snapshots: Vec<u64>,
 }
 
 impl Entries {
@@ -37,6 +45,7 @@ impl Entries {
         let files = segments(log).unwrap_or_default();
         let (mut end, mut places, mut index, mut term) = (WalEnd::default(), BTreeMap::new(), 0, 1);
         let (mut is_restored, mut received) = (false, 0);
+        let (mut release, mut last_v2, mut snapshots) = (None, 0, Vec::new());
         let _infallible = for_each_record(&files, 0, |place, record| {
             // only a restore makes a snapshot before the first election
             is_restored |= record.kind == SNAPSHOT && end.term == 1 && end.index > 0;
@@ -44,6 +53,7 @@ impl Entries {
                 let snapshot = fields(record.data);
                 let (index, term) = (number(&snapshot, 1).unwrap_or(0), number(&snapshot, 2).unwrap_or(0));
                 received = if index > end.index || term > end.term { index } else { received };
+                snapshots.push(index);
             }
             end.apply(record);
             (index, term) = (end.index.max(index), end.term.max(term));
@@ -53,6 +63,14 @@ impl Entries {
                     places.pop_last();
                 }
                 places.insert(end.index, place);
+                let entry = fields(record.data);
+                let request =
+                    if number(&entry, 1).unwrap_or(0) == 0 { fields(bytes(&entry, 4)) } else { Vec::new() };
+                last_v2 = v2_path(&request).map_or(last_v2, |_| end.index);
+                let set = bytes(&fields(bytes(&request, SETS_RELEASE)), 1);
+                release = Some(String::from_utf8_lossy(set).into_owned())
+                    .filter(|it| !it.is_empty())
+                    .or(release.take());
             }
             Ok(())
         });
@@ -60,7 +78,13 @@ impl Entries {
             // its log begins at 1, but its store did not begin empty
             places.remove(&1);
         }
-        Self { seen: WalEnd { term, index, ..end }, files, places, received }
+        Self { seen: WalEnd { term, index, ..end }, files, places, received, release, last_v2, snapshots }
+    }
+
+    /// Whether a start would replay a request of the v2 API. Each start of 3.5 writes one, and 3.7 cannot read them.
+    pub fn replays_v2(&self) -> bool {
+        self.last_v2
+            > self.snapshots.iter().copied().filter(|index| *index <= self.seen.commit).max().unwrap_or(0)
     }
 
     /// The last entry that follows this index without a gap.
@@ -105,6 +129,11 @@ impl Entries {
         if let Some(store) = store {
             write(SNAPSHOT, &write_snapshot(store, term, earlier.as_ref(), &member.join("snap"))?)?;
         }
+        let stored = store.and_then(|it| it.bucket("cluster").find(|(key, _)| *key == b"clusterVersion"));
+        let release =
+            stored.map(|(_, release)| String::from_utf8_lossy(release).into_owned()).or(self.release.clone());
+        let has_v2 =
+            release.and_then(|it| it.split('.').nth(1)?.parse::<u32>().ok()).is_none_or(|minor| minor < 6);
         let mut last = applied;
         let mut append = |kind, data: &[u8]| {
             last += 1;
@@ -117,10 +146,11 @@ impl Entries {
             let entry = fields(record.data);
             let (kind, index) = (number(&entry, 1).unwrap_or(0), number(&entry, 3).unwrap_or(0));
             let request = if kind == 0 { fields(bytes(&entry, 4)) } else { Vec::new() };
-            // etcd panics if a member that it does not know publishes its name; each does so again when it starts
+            // etcd panics if a member that it does not know publishes its name; each does so again when it starts. The
+            // leader sets the release again, too, and 3.7 cannot read how 3.5 has done so
             let is_wanted = match v2_path(&request) {
                 Some(path) => {
-                    !path.starts_with(b"/0/members") && earlier.as_ref().is_none_or(|it| index > it.index)
+                    has_v2 && !path.starts_with(b"/0/") && earlier.as_ref().is_none_or(|it| index > it.index)
                 }
                 None => index > applied && request.iter().all(|(tag, _)| *tag != PUBLISHES),
             };
@@ -151,6 +181,13 @@ fn create(directory: &Path, member: u64, cluster: u64) -> io::Result<(BufWriter<
 /// `initial-…`, and waits for the leader.
 pub fn write_empty(directory: &Path, member: u64, cluster: u64) -> io::Result<()> {
     create(directory, member, cluster)?.0.into_inner()?.sync_all()
+}
+
+/// Writes the data of a cluster that has one member and no keys into the directory `member`, which it creates.
+pub fn write_alone(member: &Path) -> io::Result<()> {
+    ["wal", "snap"].into_iter().try_for_each(|name| std::fs::create_dir_all(member.join(name)))?;
+    let seen = WalEnd { member: 1, cluster: 1, term: 1, ..WalEnd::default() };
+    Entries { seen, ..Entries::default() }.write(None, member, member)
 }
 
 /// Visits the sound records at the beginning of each file from the `first` on, and numbers them.
