@@ -2,9 +2,10 @@
 
 use crate::Settings;
 
-/// Flags that are switches, so the next word is not their value.
-const SWITCHES: [&str; 4] =
-    ["force-new-cluster", "client-cert-auth", "peer-client-cert-auth", "enable-grpc-gateway"];
+/// Whether a flag takes no value from the next word.
+pub fn is_switch(flag: &str) -> bool {
+    crate::releases::known(flag).is_some_and(|row| row.1 == crate::releases::Kind::Bool)
+}
 
 /// The environment variable for a flag.
 pub fn variable(flag: &str) -> String {
@@ -56,9 +57,7 @@ pub fn flags(command: &[String]) -> Settings {
         let (name, value) = flag.split_once('=').unwrap_or_else(|| {
             (
                 flag,
-                words
-                    .next_if(|it| !it.starts_with('-') && !SWITCHES.contains(&flag))
-                    .map_or("true", String::as_str),
+                words.next_if(|it| !it.starts_with('-') && !is_switch(flag)).map_or("true", String::as_str),
             )
         });
         flags.insert(name.to_owned(), value.to_owned());

@@ -6,6 +6,7 @@
 //! byte-order mark, any line ends, and keys that it does not know.
 
 use crate::Settings;
+use crate::releases::{Kind, known};
 use quorate_value::{FileId, Value, encoding, str_of};
 use quorate_yaml::{Node, ParseOptions};
 use std::collections::BTreeMap;
@@ -93,6 +94,9 @@ fn entries(node: &Node) -> impl Iterator<Item = (String, &Node)> {
 }
 
 fn value(name: &str, node: &Node) -> Option<String> {
+    if known(name).is_some_and(|row| row.1 == Kind::List) {
+        return Some(node.to_value().as_list()?.iter().map(str_of).collect::<Vec<_>>().join(","));
+    }
     node.as_scalar().filter(|_| !node.is_null())?;
     let text = match node.to_value() {
         Value::Bool(flag) => flag.to_string(),

@@ -7,9 +7,11 @@
 
 mod command;
 mod file;
+pub mod releases;
 mod start;
+pub mod trial;
 
-pub use command::{flags, from_command, is_server, server_command, variable};
+pub use command::{flags, from_command, is_server, is_switch, server_command, variable};
 pub use file::{FileError, from_file, readable_part};
 pub use start::{Paths, Start};
 
@@ -24,3 +26,16 @@ pub const URLS: [&str; 5] = [
 
 /// Settings by the names of their flags.
 pub type Settings = std::collections::BTreeMap<String, String>;
+
+/// New values of settings by the names of their flags; `None` removes one.
+pub type Changes = Vec<(String, Option<String>)>;
+
+/// Whether the value of a switch turns it on.
+pub fn is_true(value: &str) -> bool {
+    ["true", "t", "1", "yes", "y", "on"].contains(&value.to_lowercase().as_str())
+}
+
+/// Whether a value is only text in a unit, a script and a file with variables, also without quotes.
+pub fn is_plain(value: &str) -> bool {
+    value.chars().all(|c| c.is_alphanumeric() || "/:.,=_-+@[]".contains(c))
+}

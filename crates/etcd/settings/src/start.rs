@@ -84,7 +84,8 @@ impl Start {
         self.configured = Some(settings);
     }
 
-    fn settings(&self) -> &Settings {
+    /// All settings that count, also those that a script computes.
+    pub fn settings(&self) -> &Settings {
         self.configured.as_ref().unwrap_or(&self.launched)
     }
 
@@ -104,9 +105,7 @@ impl Start {
 
     /// Whether a switch is on.
     pub fn is_on(&self, name: &str) -> bool {
-        self.get(name).is_some_and(|value| {
-            ["true", "t", "1", "yes", "y", "on"].contains(&value.to_lowercase().as_str())
-        })
+        self.get(name).is_some_and(crate::is_true)
     }
 
     /// A setting that is a path, as the host has it.
