@@ -51,6 +51,8 @@ mock_modules:
   - etcd_plan
   - etcd_release
   - etcd_release_facts
+  - etcd_setting
+  - etcd_trial
   - etcd_restore
   - etcd_role
   - etcd_service

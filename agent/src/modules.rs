@@ -34,8 +34,10 @@ pub mod etcd_host_facts;
 pub mod etcd_log;
 pub mod etcd_release_facts;
 pub mod etcd_service;
+pub mod etcd_setting;
 pub mod etcd_survey;
 pub mod etcd_timer;
+pub mod etcd_trial;
 pub mod expect;
 pub mod fetch;
 pub mod file;
@@ -173,8 +175,10 @@ pub const MODULES: &[&dyn Module] = &[
     &etcd_log::EtcdLog,
     &etcd_release_facts::EtcdReleaseFacts,
     &etcd_service::EtcdService,
+    &etcd_setting::EtcdSetting,
     &etcd_survey::EtcdSurvey,
     &etcd_timer::EtcdTimer,
+    &etcd_trial::EtcdTrial,
     &expect::Expect,
     &fetch::Fetch,
     &file::FileModule,

@@ -27,6 +27,7 @@ pub mod regex;
 pub mod resolve;
 pub mod revision;
 pub mod salvage;
+pub mod sandbox;
 pub mod scratch;
 pub mod shadow;
 pub mod shlex;

@@ -14,7 +14,7 @@ use crate::modules::etcd_service::{self, PROCESS};
 use crate::modules::etcd_survey::{file_of_process, settings_of_process};
 use crate::spec::{Param, ParamType, Spec};
 use crate::system::wal;
-pub(crate) use host::{free_bytes, with_salvage};
+pub(crate) use host::{free_bytes, started, with_salvage};
 use quorate_value::{Dict, Value, dict, str_of};
 use settings::StartSettings;
 use std::collections::BTreeSet;
@@ -39,8 +39,8 @@ static SPEC: Spec =
                 "Paths of programs to check. `programs` in the result has those that exist, each with the path to which it resolves.",
             ),
             Param::list("files", ParamType::Path).doc("Text files to read. `files` in the result has those that exist."),
-            Param::str("inspect").choices(&["settings", "data"]).doc(
-                "Also return `host`, with the facts on which operations are planned: the machine, the process, and the settings of the next start. `data` reads the whole log and the whole store, too, to find damage and the member list.",
+            Param::str("inspect").choices(&["settings", "data", "replay"]).doc(
+                "Also return `host`, with the facts on which operations are planned: the machine, the process, and the settings of the next start. `data` reads the whole log and the whole store, too, to find damage and the member list. `replay` returns `replays_v2` instead: whether a start would replay a request of the v2 API.",
             ),
         ]);
 
@@ -64,6 +64,9 @@ impl Module for EtcdFacts {
         let member = std::fs::canonicalize(data).unwrap_or_else(|_| data.to_path_buf()).join("member");
         let db = exists(&member.join("snap/db"));
         let log_dir = log_directory(ctx, &member, &process, args.text("unit"));
+        if args.nonempty("inspect") == Some("replay") {
+            return Ok(Outcome::ok().with("replays_v2", wal::rewrite::Entries::read(&log_dir).replays_v2()));
+        }
         let (wal, log) = (has_log(&log_dir), read_log_end(&log_dir));
         // a log in another directory counts, too
         let blank = is_blank(&wal, &log)
@@ -126,7 +129,7 @@ fn gateway(pid: i64, settings: &quorate_settings::Settings) -> Value {
     let path =
         settings.get("client-cert-file").or(settings.get("cert-file")).map(|path| file_of_process(pid, path));
     Value::from(dict! {
-        "is_off" => settings.get("enable-grpc-gateway").is_some_and(|value| value.eq_ignore_ascii_case("false")),
+        "is_off" => settings.get("enable-grpc-gateway").is_some_and(|value| !quorate_settings::is_true(value)),
         "certificate" => path.map(|path| super::etcd_host_facts::certificates(&path)),
     })
 }

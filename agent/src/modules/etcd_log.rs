@@ -5,8 +5,10 @@ use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::modules::etcd_facts::{self, settings::StartSettings};
 use crate::modules::etcd_service::{self, PROCESS};
+use crate::modules::etcd_trial::{Member, Wishes, next_start};
 use crate::spec::{Param, ParamType, Spec};
 use crate::system::{patroni, revision, salvage, wal};
+use quorate_settings::trial::{Trial, doubt};
 use quorate_value::{Dict, Value};
 use std::path::Path;
 
@@ -88,7 +90,11 @@ impl Module for EtcdLog {
                 if ctx.check {
                     return Ok(outcome);
                 }
-                let ((_, end), kept) = left.carry_out(|new| leave_alone(new, &new.join("wal")))?;
+                let ((end, trial), kept) = left.carry_out(|new| {
+                    let (_, end) = leave_alone(new, &new.join("wal"))?;
+                    Ok((end, try_salvaged(args, ctx, new)?))
+                })?;
+                let outcome = trial.into_iter().fold(outcome, Outcome::warn);
                 Ok(outcome.with("log", etcd_facts::log_end(&end)).with("damaged", kept.display().to_string()))
             });
             return salvaged.unwrap_or_else(|| Err(std::io::Error::other("too little can be read"))).map_err(
@@ -109,6 +115,22 @@ impl Module for EtcdLog {
         Ok(Outcome::changed_if(before != after)
             .with("before", etcd_facts::log_end(&before))
             .with("log", etcd_facts::log_end(&after)))
+    }
+}
+
+/// Checks that etcd starts with salvaged data. Returns a warning if that is not known.
+fn try_salvaged(args: &Args, ctx: &Ctx, member: &Path) -> std::io::Result<Option<String>> {
+    let (process, wishes) =
+        (etcd_service::process(args), Wishes { copy_of: Some(member), ..Wishes::default() });
+    let found =
+        Member::find(ctx, &process, args.nonempty("data")).map_err(|failure| failure.message().to_owned());
+    match found.map_or_else(Trial::Inconclusive, |found| next_start(ctx, &found, &wishes)) {
+        Trial::Refused(refusal) => Err(std::io::Error::other(format!(
+            "etcd does not start with what is left, so the files stay as they are: {}",
+            refusal.words
+        ))),
+        Trial::Inconclusive(why) => Ok(Some(doubt(&why))),
+        Trial::NotNeeded | Trial::Starts => Ok(None),
     }
 }
 

@@ -43,7 +43,7 @@ pub const PROCESS: &[Param] = &[
     Param::list("like_most", ParamType::Dict).doc(
         "Processes of members on other hosts, each as `process.shape` in the result of `etcd_live`. If this host has no container or manifest yet, the new one gets what most of them have in common: image, flags, network, limits, and mounts of directories of etcd and its certificates. `swap` in a process contains words to replace, each with its value for this host.",
     ),
-    Param::new("flags", ParamType::Dict).doc("Flags to set for etcd, in containers and pods that Quorate did not create."),
+    Param::new("flags", ParamType::Dict).doc("Flags to set for etcd, in containers and pods that Quorate did not create. An empty value removes its flag."),
     Param::str("mark").doc("Shell command that prints the settings with which etcd starts. Its output is written to `/run/etcd/started`."),
 ];
 

@@ -19,6 +19,7 @@ pub(crate) mod shared;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, ParamType, Spec};
+pub(crate) use certificates::last_end;
 pub(crate) use files::access;
 pub(crate) use members::{file_of_process, launch_of_process, settings_of_process};
 pub(crate) use network::{listening_ports, local_ports};
@@ -51,7 +52,7 @@ static SPEC: Spec = Spec::new(
     Param::list("reads", ParamType::Path).doc("Files that the member must be able to read."),
     Param::list("sources", ParamType::Path).doc("Files in which its settings are written."),
     Param::list("logs", ParamType::Path).doc("Files to which the member logs."),
-    Param::list("command", ParamType::Str).doc("The program and the flags of the next start. They are tried with `--version`."),
+    Param::list("command", ParamType::Str).doc("The command of the next start. Its program is asked for its release."),
     Param::list("certificates", ParamType::Dict)
         .options(&[
             Param::path("path").required().doc("File with a certificate."),

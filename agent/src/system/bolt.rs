@@ -8,6 +8,7 @@
 //! Not here: the content of etcd's buckets.
 
 mod build;
+pub mod live;
 pub mod remains;
 
 use std::cell::Cell;

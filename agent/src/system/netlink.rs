@@ -2,7 +2,7 @@
 //!
 //! In: requests. Out: [`InterfaceAddress`]es and [`Route`]s. This replaces a dozen runs of `ip`, which need not be installed.
 //!
-//! **Invariant:** reads only. A reply that is truncated or invalid is skipped.
+//! **Invariant:** only [`open_loopback`] changes anything. A reply that is truncated or invalid is skipped.
 
 use rustix::net::{
     AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType, netlink, recv, sendto, socket_with,
@@ -10,9 +10,13 @@ use rustix::net::{
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+const SET_LINK: u16 = 19;
+const NEW_ADDRESS: u16 = 20;
 const GET_ADDRESSES: u16 = 22;
 const GET_ROUTE: u16 = 26;
 const REQUEST: u16 = 1;
+const ACKNOWLEDGE: u16 = 4;
+const CREATE: u16 = 0x400;
 const DUMP: u16 = 0x300;
 const ERROR: u16 = 2;
 const DONE: u16 = 3;
@@ -88,6 +92,27 @@ pub fn route_to(destination: IpAddr) -> io::Result<Route> {
     payload.extend_from_slice(&bytes);
     let replies = request(GET_ROUTE, 0, &payload)?;
     replies.iter().find_map(|message| parse_route(message)).ok_or_else(|| io::Error::from_raw_os_error(101))
+}
+
+/// In a new network namespace: brings the loopback interface up, and gives it these addresses, too.
+pub(super) fn open_loopback(addresses: &[IpAddr]) -> io::Result<()> {
+    const NO_DUPLICATE_DETECTION: u8 = 2;
+    let one = 1u32.to_ne_bytes();
+    // the family and the type, the interface, the flag "up", and the mask of the flags
+    request(SET_LINK, ACKNOWLEDGE, &[[0; 4], one, one, one].concat())?;
+    for address in addresses.iter().filter(|address| !address.is_loopback() && !address.is_unspecified()) {
+        let (family, bytes) = match address {
+            IpAddr::V4(address) => (Family::V4, address.octets().to_vec()),
+            IpAddr::V6(address) => (Family::V6, address.octets().to_vec()),
+        };
+        let header = [family.number(), bytes.len() as u8 * 8, NO_DUPLICATE_DETECTION, 0];
+        let local = [(bytes.len() as u16 + 4).to_ne_bytes(), 2u16.to_ne_bytes()].concat();
+        match request(NEW_ADDRESS, ACKNOWLEDGE | CREATE, &[&header[..], &one, &local, &bytes].concat()) {
+            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 /// The number of an interface.

@@ -391,6 +391,11 @@
 - name: Get the release in the image of a member
   etcd_release_facts: {process: {runtime: docker, name: etcd}}
   register: image
+- name: Ask etcd whether the member would start again
+  etcd_trial: {process: {name: etcd}}
+  register: trial
+- name: Give a setting its new name, without a restart
+  etcd_setting: {settings: {experimental-corrupt-check-time: "", corrupt-check-time: 12h}}
 - name: Stop the control plane that uses this etcd
   etcd_apiserver: {state: stopped, endpoints: ["127.0.0.1:2379"]}
 - name: Keep the newest entries of the surviving member

@@ -6,11 +6,13 @@ use super::settings::StartSettings;
 use super::{former_data_path, log_end, unit_properties};
 use crate::module::Ctx;
 use crate::modules::etcd_certificate;
-use crate::modules::etcd_survey::{access, local_ports, log, shared};
+use crate::modules::etcd_survey::{access, last_end, local_ports, log, shared};
 use crate::system::pki::cert::Certificate;
 use crate::system::salvage::{self, Salvage};
 use crate::system::wal::{self, history};
 use crate::system::{alarms, bolt, revision, users};
+use quorate_settings::is_plain;
+use quorate_settings::releases::is_dated;
 use quorate_value::{Dict, Value, dict, str_of};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
@@ -78,6 +80,7 @@ pub(super) fn describe(ctx: &Ctx, found: &Found<'_>, verifies: bool) -> Dict {
         "clock" => now(),
         "is_outdated" => settings.config_file() == Some(CONFIGURATION) && is_outdated(),
         "started" => statuses.iter().filter_map(|(_, started)| *started).min(),
+        "running_quota" => running.and_then(|pid| running_quota(pid, &settings)),
         "data" => data.map(Value::from),
         "store_ahead" => ahead.map(|index| index as i64),
         "salvage" => salvage.flatten(),
@@ -137,6 +140,25 @@ fn age(path: &Path) -> Option<Duration> {
 
 fn now() -> i64 {
     SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |since| since.as_secs() as i64)
+}
+
+/// The quota of a process; 0 for etcd's default. `None` if it is in a file that has changed since the start.
+fn running_quota(pid: i64, next: &StartSettings) -> Option<i64> {
+    const NAME: &str = "quota-backend-bytes";
+    let launched = crate::modules::etcd_survey::launch_of_process(pid)?.0;
+    let quota = match launched.get("config-file") {
+        None => launched.get(NAME).cloned(),
+        Some(_) if std::fs::metadata(next.config_file()?).ok()?.mtime() <= started(pid)? => {
+            next.get(NAME).map(|it| it.value)
+        }
+        Some(_) => return None,
+    };
+    Some(quota.and_then(|quota| quota.parse().ok()).unwrap_or(0).max(0))
+}
+
+/// When an etcd process started, in seconds since 1970.
+pub(crate) fn started(pid: i64) -> Option<i64> {
+    process_status(pid)?.1
 }
 
 /// Whether an etcd process is suspended, and when it started. `None` for other programs, such as a backup.
@@ -333,6 +355,13 @@ fn next_start(settings: &StartSettings, data: &Path) -> Dict {
         && settings.path("wal-dir").is_none();
     let has_files = settings.certificates().iter().all(|path| Path::new(path).is_file());
     let cluster = value("initial-cluster");
+    let cas = ["trusted-ca-file", "peer-trusted-ca-file"].into_iter().filter_map(|name| settings.path(name));
+    let mut dated = Dict::new();
+    for (name, value) in
+        settings.all().iter().filter(|(name, value)| is_dated(name) && is_plain(value) && !value.is_empty())
+    {
+        dated.insert(name.as_str(), value);
+    }
     let names: BTreeSet<&str> =
         cluster.split(',').filter_map(|entry| Some(entry.split_once('=')?.0.trim())).collect();
     dict! {
@@ -343,6 +372,9 @@ fn next_start(settings: &StartSettings, data: &Path) -> Dict {
         "certified" => certified.collect::<Value>(),
         "config_file" => settings.config_file(),
         "certificate_ends" => first.as_ref().map(|(end, _)| *end),
+        "ca_ends" => cas.filter_map(|path| last_end(Path::new(&path))).min(),
+        "dated" => dated,
+        "dated_flags" => settings.flag_names().into_iter().filter(|name| is_dated(name)).collect::<Value>(),
         "expired_certificate" => first.filter(|(end, _)| *end <= now()).map(|(_, path)| path),
         "denied" => denied(settings, data).map(Value::from),
         "founds_alone" => names.len() == 1 && value("initial-cluster-state") != "existing",

@@ -4,11 +4,30 @@
 //!
 //! Not here: which of them counts ([`Start`]).
 
+mod written;
+
 use super::unit_properties;
 use crate::module::Ctx;
 use crate::modules::etcd_service::container::ContainerSpec;
-use quorate_settings::{Paths, Start, flags, readable_part};
+use crate::modules::etcd_service::manifest::Manifest;
+use quorate_settings::{Paths, Settings, Start, flags, is_server, readable_part, variable};
 use quorate_value::{Dict, Value, str_of};
+use std::collections::BTreeMap;
+
+const UNIT_PROPERTIES: [&str; 12] = [
+    "ExecStart",
+    "Environment",
+    "EnvironmentFiles",
+    "NeedDaemonReload",
+    "FragmentPath",
+    "DropInPaths",
+    "User",
+    "DynamicUser",
+    "Group",
+    "SupplementaryGroups",
+    "WorkingDirectory",
+    "RootDirectory",
+];
 
 /// The value of a setting, and where it is written.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,6 +35,17 @@ pub(crate) struct Setting {
     pub(crate) value: String,
     pub(crate) source: String,
 }
+
+/// Which version of a unit counts if systemd has not read its files since they have changed.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum UnitVersion {
+    #[default]
+    Loaded,
+    Written,
+}
+
+/// The words of etcd's command, and its variables.
+type Invocation = (Vec<String>, Vec<(String, String)>);
 
 #[derive(Debug, Default)]
 pub(crate) struct StartSettings {
@@ -30,6 +60,13 @@ pub(crate) struct StartSettings {
     pub(crate) user: Option<(String, Vec<String>)>,
     /// The unit's files have changed, and systemd has not reloaded them: both versions are in these settings.
     pub(super) is_reload_pending: bool,
+    /// The files that have its flags and variables, or may get them.
+    pub(crate) sources: Vec<String>,
+    pub(crate) is_manifest: bool,
+    /// The command of a unit, before its variables are replaced.
+    unit_command: Option<String>,
+    /// The lines of a unit that have no settings of etcd.
+    other_lines: Vec<String>,
 }
 
 impl StartSettings {
@@ -40,30 +77,50 @@ impl StartSettings {
 
     /// The same. What a script computes is taken from the `running` process.
     pub(super) fn beside(ctx: &Ctx, process: &Dict, unit: &str, running: Option<i64>) -> Self {
+        Self::load(ctx, process, unit, running, None, &BTreeMap::new())
+    }
+
+    /// The same for one version of a unit, and as if these files had these texts.
+    pub(crate) fn exactly(
+        ctx: &Ctx,
+        process: &Dict,
+        unit: &str,
+        running: Option<i64>,
+        version: UnitVersion,
+        texts: &BTreeMap<String, String>,
+    ) -> Self {
+        Self::load(ctx, process, unit, running, Some(version), texts)
+    }
+
+    fn load(
+        ctx: &Ctx,
+        process: &Dict,
+        unit: &str,
+        running: Option<i64>,
+        version: Option<UnitVersion>,
+        texts: &BTreeMap<String, String>,
+    ) -> Self {
+        let bytes =
+            |path: &str| texts.get(path).map(|text| text.clone().into_bytes()).or_else(|| bytes(path));
+        let read = |path: &str| bytes(path).map(|bytes| as_text(&bytes));
         let name = process.get("name").map(str_of).unwrap_or_default();
-        let mut settings = Self::default();
+        let mut settings = Self { is_manifest: process.contains_key("manifest"), ..Self::default() };
         if let Some(shape) = process.get("shape").and_then(Value::as_dict) {
-            let source = if process.contains_key("manifest") { name } else { format!("container {name}") };
-            let spec = ContainerSpec::from_dict(shape);
+            let edited = texts.get(&name).map(|text| Manifest::read(text).unwrap_or_default().spec);
+            let spec = edited.unwrap_or_else(|| ContainerSpec::from_dict(shape));
+            settings.sources.extend(settings.is_manifest.then(|| name.clone()));
+            let source = if settings.is_manifest { name } else { format!("container {name}") };
             settings.add_variables(spec.env.iter().map(String::as_str), &source);
             settings.commands.push((spec.argv.clone(), source));
             settings.start.paths = spec.paths();
         } else if process.get("runtime").is_some_and(|runtime| str_of(runtime) == "systemd") {
-            let names = [
-                "ExecStart",
-                "Environment",
-                "EnvironmentFiles",
-                "NeedDaemonReload",
-                "FragmentPath",
-                "DropInPaths",
-                "User",
-                "DynamicUser",
-                "Group",
-                "SupplementaryGroups",
-                "WorkingDirectory",
-                "RootDirectory",
-            ];
-            settings.add_unit(&unit_properties(ctx, unit, &names).unwrap_or_default(), unit, read);
+            let mut properties = unit_properties(ctx, unit, &UNIT_PROPERTIES).unwrap_or_default();
+            if version == Some(UnitVersion::Written) {
+                (properties, settings.other_lines) = written::properties(&properties, unit, read);
+            } else if version.is_some() {
+                properties = properties.replace("NeedDaemonReload=yes", "NeedDaemonReload=no");
+            }
+            settings.add_unit(&properties, unit, read);
         }
         settings.resolve(running, bytes);
         settings
@@ -71,9 +128,7 @@ impl StartSettings {
 
     fn resolve(&mut self, running: Option<i64>, read: impl Fn(&str) -> Option<Vec<u8>>) {
         let commands: Vec<_> = self.commands.iter().map(|(words, _)| words.clone()).collect();
-        let variables: Vec<_> =
-            self.variables.iter().map(|(name, set)| (name.clone(), set.value.clone())).collect();
-        self.start = Start::new(&commands, &variables, self.start.paths.clone());
+        self.start = Start::new(&commands, &self.variable_pairs(), self.start.paths.clone());
         if let Some((settings, directory)) = running.and_then(crate::modules::etcd_survey::launch_of_process)
         {
             self.start.complete(&settings);
@@ -109,8 +164,10 @@ impl StartSettings {
             values("User").find(|user| !user.is_empty() && values("DynamicUser").all(|it| it != "yes"));
         self.user = user.map(|user| (user.to_owned(), groups.map(str::to_owned).collect()));
         self.is_reload_pending = values("NeedDaemonReload").any(|value| value == "yes");
-        let changed = values("FragmentPath").chain(values("DropInPaths")).flat_map(str::split_whitespace);
-        for path in changed.filter(|_| self.is_reload_pending).collect::<Vec<_>>() {
+        let files = values("FragmentPath").chain(values("DropInPaths")).flat_map(str::split_whitespace);
+        self.sources.extend(files.clone().map(str::to_owned));
+        self.unit_command = commands.last().map(|(command, _)| command.clone());
+        for path in files.filter(|_| self.is_reload_pending).collect::<Vec<_>>() {
             let text = read(path).unwrap_or_default().replace("\\\n", " ");
             for line in text.lines().map(str::trim) {
                 commands.extend(
@@ -122,6 +179,7 @@ impl StartSettings {
         }
         for path in values("EnvironmentFiles").filter_map(|line| line.split(" (ignore_errors").next()) {
             self.add_variables(read(path).unwrap_or_default().replace("\\\n", " ").lines(), path);
+            self.sources.push(path.to_owned());
         }
         for (command, source) in commands {
             let words = self.words(&command);
@@ -148,6 +206,7 @@ impl StartSettings {
         read: &impl Fn(&str) -> Option<String>,
         follows: bool,
     ) {
+        self.sources.push(path.to_owned());
         for line in script.lines().map(|line| line.trim().trim_start_matches("export ")) {
             let line = self.expanded(line.split(" #").next().unwrap_or(line).trim_end_matches('\\'));
             let is_name =
@@ -199,7 +258,7 @@ impl StartSettings {
 
     /// A setting by the name of its flag.
     pub(crate) fn get(&self, name: &str) -> Option<Setting> {
-        let variable = quorate_settings::variable(name);
+        let variable = variable(name);
         let flag = || {
             self.commands.iter().rfind(|(words, _)| flags(words).contains_key(name)).map(|(_, source)| source)
         };
@@ -212,6 +271,84 @@ impl StartSettings {
             .or_else(variable)
             .or(self.commands.last().map(|(_, source)| source));
         Some(Setting { value: self.start.get(name)?.to_owned(), source: source?.clone() })
+    }
+
+    /// All settings that count.
+    pub(crate) fn all(&self) -> &Settings {
+        self.start.settings()
+    }
+
+    pub(crate) fn paths(&self) -> &Paths {
+        &self.start.paths
+    }
+
+    /// etcd's program, as the command names it.
+    pub(crate) fn program(&self) -> Option<String> {
+        self.start.command.first().cloned()
+    }
+
+    /// The flags of etcd's command. It ends if it does not know one of them, unlike with variables and keys.
+    pub(crate) fn flag_names(&self) -> Vec<String> {
+        flags(&self.start.command).into_keys().collect()
+    }
+
+    pub(crate) fn variable_pairs(&self) -> Vec<(String, String)> {
+        self.variables.iter().map(|(name, set)| (name.clone(), set.value.clone())).collect()
+    }
+
+    /// Whether the unit's command is etcd itself, and no script.
+    fn is_direct(&self) -> bool {
+        matches!(&self.commands[..], [(words, _)] if words.first().is_some_and(|word| is_server(word)))
+    }
+
+    /// Whether each flag and variable that a process has is still set, as far as that is known.
+    pub(crate) fn has_same_settings(&self, launched: &Settings) -> bool {
+        let next = self.launch().map(|(words, variables)| quorate_settings::from_command(&words, &variables));
+        !self.is_direct() || next.is_ok_and(|next| launched.keys().all(|name| next.contains_key(name)))
+    }
+
+    /// What a unit gives etcd; otherwise why that is not known.
+    pub(crate) fn launch(&self) -> Result<Invocation, String> {
+        let mut variables = self.variable_pairs();
+        if let Some(command) = self.unit_command.as_ref().filter(|_| self.is_direct()) {
+            // systemd splits `$NAME` into words, and `${NAME}` not; it takes a variable that is not set for an empty one
+            let expand = |word: &str| match word.strip_prefix('$').filter(|name| !name.starts_with('{')) {
+                Some(_) => self.words(word).into_iter().filter(|word| !word.starts_with('$')).collect(),
+                None => vec![without_variables(&self.expanded(word))],
+            };
+            return Ok((command.split_whitespace().flat_map(expand).collect(), variables));
+        }
+        let (flags, mut words) = (flags(&self.start.command), Vec::from_iter(self.program()));
+        for name in flags.keys() {
+            let value = self.start.get(name).ok_or(format!("a script computes its flag --{name}"))?;
+            words.push(format!("--{name}={value}"));
+        }
+        // a script may have variables that it does not export
+        variables.retain(|(name, value)| {
+            !value.contains(['$', '`']) && flags.keys().all(|flag| variable(flag) != *name)
+        });
+        Ok((words, variables))
+    }
+
+    /// Whether a setting is both a flag and a variable, which etcd refuses.
+    pub(crate) fn conflicts(&self, name: &str) -> bool {
+        let is_variable = self.variables.iter().rfind(|(other, _)| *other == variable(name));
+        self.is_direct()
+            && flags(&self.start.command).contains_key(name)
+            && is_variable.is_some_and(|(_, set)| !set.value.is_empty())
+    }
+
+    /// Whether all that is not a setting of etcd is as in other settings: the program, the other words of its command, and
+    /// the other lines of its unit.
+    pub(crate) fn has_same_frame(&self, other: &Self) -> bool {
+        let frame = |settings: &Self| {
+            let words = settings.commands.first().map_or(&[][..], |(words, _)| words);
+            let is_value =
+                |at: usize| at > 0 && words[at - 1].starts_with('-') && !words[at - 1].contains('=');
+            let plain = (0..words.len()).filter(|at| !words[*at].starts_with(['-', '$']) && !is_value(*at));
+            (plain.map(|at| words[at].clone()).collect::<Vec<_>>(), settings.other_lines.clone())
+        };
+        frame(self) == frame(other)
     }
 
     /// The source of a boolean setting, if it is true.
@@ -243,7 +380,7 @@ impl StartSettings {
         self.start.certificates().into_iter().rev().map(|(path, ..)| path).collect()
     }
 
-    pub(super) fn config_file(&self) -> Option<&str> {
+    pub(crate) fn config_file(&self) -> Option<&str> {
         self.config.as_deref()
     }
 }
@@ -255,9 +392,18 @@ fn bytes(path: &str) -> Option<Vec<u8>> {
 }
 
 /// Its text, without the marks that editors of other systems add.
-fn read(path: &str) -> Option<String> {
-    let text = String::from_utf8_lossy(&bytes(path)?).replace("\r\n", "\n");
-    Some(text.trim_start_matches('\u{feff}').to_owned())
+fn as_text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).replace("\r\n", "\n").trim_start_matches('\u{feff}').to_owned()
+}
+
+/// A word without each `${NAME}`.
+fn without_variables(word: &str) -> String {
+    let mut parts = word.split("${");
+    parts
+        .next()
+        .into_iter()
+        .chain(parts.map(|part| part.split_once('}').map_or(part, |(_, rest)| rest)))
+        .collect()
 }
 
 fn unquoted(value: &str) -> &str {

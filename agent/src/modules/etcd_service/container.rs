@@ -7,7 +7,7 @@
 //! **Invariant:** a container that is recreated keeps everything that was not requested to change: name, image,
 //! command, environment, mounts, network, published ports, log settings, labels and limits.
 
-use quorate_settings::{Paths, variable};
+use quorate_settings::{Paths, is_switch, variable};
 use quorate_value::{Dict, Value, dict, from_json_str, str_of};
 
 /// The configuration file of etcd in containers that the role `etcd` creates.
@@ -282,6 +282,7 @@ impl ContainerSpec {
     /// both a flag and an environment variable.
     pub(crate) fn set_flag(&mut self, name: &str, value: &str) {
         let prefix = format!("{}=", variable(name));
+        self.env.retain(|pair| !(value.is_empty() && pair.starts_with(&prefix)));
         if let Some(pair) = self.env.iter_mut().find(|pair| pair.starts_with(&prefix)) {
             *pair = format!("{prefix}{value}");
             return;
@@ -403,24 +404,19 @@ pub(crate) fn flag(argv: &[String], name: &str) -> Option<String> {
     quorate_settings::flags(argv).remove(name)
 }
 
-/// Sets a flag. If it is not among the arguments, it is appended.
+/// Sets a flag, or removes it if the value is empty. If it is not among the arguments, it is appended.
 pub(crate) fn set_flag(argv: &mut Vec<String>, name: &str, value: &str) {
+    let mut new = (!value.is_empty()).then(|| format!("--{name}={value}"));
     for at in (0..argv.len()).rev() {
         let Some(bare) = argv[at].strip_prefix("--").or_else(|| argv[at].strip_prefix('-')) else { continue };
-        if bare.starts_with(&format!("{name}=")) {
-            argv[at] = format!("--{name}={value}");
-            return;
-        }
-        if bare == name {
-            if argv.get(at + 1).is_some_and(|next| !next.starts_with('-')) {
-                value.clone_into(&mut argv[at + 1]);
-            } else {
-                argv[at] = format!("--{name}={value}");
-            }
-            return;
+        if bare.split('=').next() == Some(name) {
+            let has_word = bare == name
+                && !is_switch(name)
+                && argv.get(at + 1).is_some_and(|next| !next.starts_with('-'));
+            argv.splice(at..=at + usize::from(has_word), new.take());
         }
     }
-    argv.push(format!("--{name}={value}"));
+    argv.extend(new);
 }
 
 /// Replaces a text only if it is a whole word: `10.0.0.1` in `10.0.0.12` is not replaced.

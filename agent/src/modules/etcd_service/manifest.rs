@@ -94,8 +94,8 @@ fn local_probe(probe: &Value, ports: &[Value]) -> Option<Value> {
     Some(Value::from(kept))
 }
 
-/// Sets flags and the image. `None` if the manifest does not have one line for each of them.
-pub(super) fn change(text: &str, flags: &[(String, String)], image: Option<&str>) -> Option<String> {
+/// Sets flags and the image; an empty value removes its flag. `None` if the manifest does not have one line for each of them.
+pub(crate) fn change(text: &str, flags: &[(String, String)], image: Option<&str>) -> Option<String> {
     let before = Manifest::read(text)?.spec;
     let mut lines: Vec<String> = text.split_inclusive('\n').map(str::to_owned).collect();
     // the line with another content, and with its indentation and its end
@@ -112,10 +112,11 @@ pub(super) fn change(text: &str, flags: &[(String, String)], image: Option<&str>
             .is_some_and(|word| word.trim().trim_start_matches(['"', '\'']).starts_with(start))
     };
     let mut wanted = before.clone();
-    for (flag, value) in flags.iter().filter(|(flag, value)| before.flag(flag).as_ref() != Some(value)) {
+    for (flag, value) in flags.iter().filter(|(flag, value)| before.flag(flag).unwrap_or_default() != *value)
+    {
         let item = format!("- --{flag}={value}");
         if let Some(at) = lines.iter().position(|line| begins(line, &format!("--{flag}="))) {
-            lines[at] = like(&lines[at], &item);
+            lines[at] = if value.is_empty() { String::new() } else { like(&lines[at], &item) };
         } else {
             // etcd does not start if a setting is also in its environment
             before.flag(flag).is_none().then_some(())?;

@@ -159,34 +159,28 @@ impl<'a> Pod<'a> {
                 || has_sandbox(&pod) && noticed.get_or_insert_with(Instant::now).elapsed() > CONTAINER_TIMEOUT
         })
     }
+}
 
-    /// Runs a program of an image of containerd. Its `ctr` cannot run a container with the kubelet's settings, but it can
-    /// mount the image, and etcd's programs need nothing else of it.
-    fn run_mounted(&self, image: &str, program: &str, arguments: &[&str]) -> Option<Output> {
-        let run =
-            |words: &[&str]| self.ctx.run(&self.ctx.command(words.iter().copied())).ok().filter(Output::ok);
-        let images = |words: &[&str]| run(&[&["ctr", "-n", "k8s.io", "images"], words].concat());
-        let known = images(&["ls", "-q"])?.stdout_text();
-        let image = known.lines().find(|name| same_image(name, image))?;
-        let config = run(&["containerd", "config", "dump"]).map(|it| it.stdout_text()).unwrap_or_default();
-        let set = config.lines().filter_map(|line| line.trim().strip_prefix("snapshotter = "));
-        let mut snapshotters = set.map(|name| name.trim_matches(['"', '\''])).filter(|name| !name.is_empty());
-        let options = ["--snapshotter", snapshotters.next().unwrap_or("overlayfs")];
-        let root = "/run/quorate-etcd-programs";
-        let unmount = || images(&[&["unmount", "--rm"], &options[..], &[root]].concat());
-        // an interrupted run may have left it
-        unmount();
-        std::fs::create_dir_all(root).ok()?;
-        let output = images(&[&["mount"], &options[..], &[image, root]].concat()).and_then(|_| {
-            let paths = ["usr/local/bin", "usr/bin"].map(|folder| format!("{root}/{folder}/{program}"));
-            paths
-                .iter()
-                .find_map(|path| self.ctx.run(&self.ctx.command([path]).args(arguments.iter().copied())).ok())
-        });
-        unmount();
-        drop(std::fs::remove_dir(root));
-        output
-    }
+/// Does work with the files of an image of containerd. Its `ctr` cannot run a container with the kubelet's settings, but it
+/// can mount the image, and etcd's programs need nothing else of it.
+pub(crate) fn with_mounted<T>(ctx: &Ctx, image: &str, work: impl FnOnce(&str) -> Option<T>) -> Option<T> {
+    let run = |words: &[&str]| ctx.run(&ctx.command(words.iter().copied())).ok().filter(Output::ok);
+    let images = |words: &[&str]| run(&[&["ctr", "-n", "k8s.io", "images"], words].concat());
+    let known = images(&["ls", "-q"])?.stdout_text();
+    let image = known.lines().find(|name| same_image(name, image))?;
+    let config = run(&["containerd", "config", "dump"]).map(|it| it.stdout_text()).unwrap_or_default();
+    let set = config.lines().filter_map(|line| line.trim().strip_prefix("snapshotter = "));
+    let mut snapshotters = set.map(|name| name.trim_matches(['"', '\''])).filter(|name| !name.is_empty());
+    let options = ["--snapshotter", snapshotters.next().unwrap_or("overlayfs")];
+    let root = "/run/quorate-etcd-programs";
+    let unmount = || images(&[&["unmount", "--rm"], &options[..], &[root]].concat());
+    // an interrupted run may have left it
+    unmount();
+    std::fs::create_dir_all(root).ok()?;
+    let result = images(&[&["mount"], &options[..], &[image, root]].concat()).and_then(|_| work(root));
+    unmount();
+    drop(std::fs::remove_dir(root));
+    result
 }
 
 /// The member's data directory on the host: that of the task, or else that of the manifest.
@@ -264,8 +258,13 @@ impl Runtime for Pod<'_> {
         let (image, program) = (self.process.nonempty("image").unwrap_or(&own), program.rsplit('/').next()?);
         // podman has the images of CRI-O
         let by_engine = |engine: &&str| run_in_image(self.ctx, engine, image, program, arguments);
-        self.run_mounted(image, program, arguments)
-            .or_else(|| ["podman", "docker"].iter().find_map(by_engine))
+        let run = |path: String| self.ctx.run(&self.ctx.command([path]).args(arguments.iter().copied())).ok();
+        let mounted = |root: &str| {
+            ["usr/local/bin", "usr/bin"]
+                .into_iter()
+                .find_map(|folder| run(format!("{root}/{folder}/{program}")))
+        };
+        with_mounted(self.ctx, image, mounted).or_else(|| ["podman", "docker"].iter().find_map(by_engine))
     }
 }
 

@@ -41,6 +41,11 @@ fn is_signed(shown: &[Certificate], roots: &[Certificate]) -> bool {
     shown.first().into_iter().chain(shown.last()).any(|it| roots.iter().any(|root| signs(root, it)))
 }
 
+/// When a file with CAs stops working: it works until the last one ends.
+pub(crate) fn last_end(path: &Path) -> Option<i64> {
+    load(path).iter().map(|it| it.not_after).max()
+}
+
 /// Describes a file with certificates, if it exists.
 pub(super) fn describe(wanted: &Args) -> Option<Json> {
     let path = Path::new(wanted.text("path"));
@@ -58,8 +63,7 @@ pub(super) fn describe(wanted: &Args) -> Option<Json> {
     let found_key = searched.and_then(|directory| entries(directory).into_iter().take(200).find(is_own_key));
     Some(json!({
         "path": wanted.text("path"), "not_before": first.not_before, "issuer": first.issuer.display(),
-        // a file with several CAs works until the last one ends
-        "not_after": if is_ca(first) { all.iter().map(|it| it.not_after).max() } else { Some(first.not_after) },
+        "not_after": if is_ca(first) { last_end(path) } else { Some(first.not_after) },
         "names": names.unwrap_or_default().iter().map(|name| name.display(Encoding::AsIs)).collect::<Vec<_>>(),
         "is_ca": is_ca(first), "for_clients": is_for_clients(first), "key_matches": matches, "key": wanted.nonempty("key"),
         "found_key": found_key.map(|path| path.display().to_string()),

@@ -140,7 +140,7 @@ fn largest_file(near: &Path, mount: &Path, data: &[String]) -> Option<(u64, Path
 
 /// What etcd prints for `--version` before these flags: its release, or the flag that it refuses. It does not start.
 pub(super) fn try_program(ctx: &Ctx, command: &[String]) -> Json {
-    let Some((program, flags)) = command.split_first() else { return Json::Null };
+    let Some(program) = command.first() else { return Json::Null };
     let Ok(real) = std::fs::canonicalize(program) else { return json!({"problem": "missing"}) };
     if !crate::system::process::is_executable(&real) {
         return json!({"problem": "not_executable"});
@@ -151,17 +151,8 @@ pub(super) fn try_program(ctx: &Ctx, command: &[String]) -> Json {
     if !real.ancestors().all(is_roots) {
         return Json::Null;
     }
-    let real = real.to_string_lossy();
-    let flags =
-        flags.iter().map(String::as_str).filter(|flag| !flag.trim_start_matches('-').starts_with("version"));
-    let printed = output(ctx, &[&*real, "--version"].into_iter().chain(flags).collect::<Vec<_>>());
-    let is_refusal = |line: &&str| {
-        ["flag provided but not defined", "invalid value", "invalid boolean"]
-            .iter()
-            .any(|start| line.starts_with(start))
-    };
+    let printed = output(ctx, &[&real.to_string_lossy(), "--version"]);
     json!({
         "release": printed.lines().find_map(|line| line.strip_prefix("etcd Version: ")),
-        "refusal": printed.lines().find(is_refusal),
     })
 }

@@ -31,6 +31,13 @@ pub(crate) fn last_error(ctx: &Ctx, runtime: &str, name: &str) -> Option<String>
     last_fatal(lines(ctx, runtime, name, &[]))
 }
 
+/// The message with which a process that has printed this has ended.
+pub(crate) fn last_words(printed: &str) -> Option<String> {
+    let lines: Vec<Line> = printed.lines().filter_map(parse).collect();
+    let first_fatal = lines.iter().find(|(_, fatal, _)| *fatal);
+    first_fatal.or(lines.last()).map(|(.., text)| text.replace(char::is_control, " "))
+}
+
 fn last_fatal(lines: Vec<Line>) -> Option<String> {
     let mut since =
         lines.into_iter().rev().take_while(|(.., text)| !text.contains("ready to serve client requests"));

@@ -86,6 +86,7 @@ fn words(process: Process, file: &str) -> Vec<String> {
 pub(super) fn is_member(process: Process) -> bool {
     is_server(process.link("exe").trim_end_matches(" (deleted)"))
         && words(process, "cmdline").get(1).is_none_or(|word| word.starts_with('-') && word != "--version")
+        && words(process, "cmdline").first().is_none_or(|name| name != crate::modules::etcd_trial::NAME)
 }
 
 fn is_setting(name: &str) -> bool {

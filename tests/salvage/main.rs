@@ -6,6 +6,8 @@
 //! `QUORATE_ETCD` is a folder with another `etcd` and `etcdctl`, `QUORATE_SEED` the first seed of the long test.
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic, as tests do")]
 
+mod trial;
+
 use quorate_agent::module::{NoContent, run_local};
 use quorate_agent::protocol::Job;
 use quorate_agent::system::process::Cancel;
