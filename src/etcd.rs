@@ -28,7 +28,9 @@ mod restore;
 pub(crate) mod salvage;
 mod settings;
 mod staged;
+pub(crate) mod trial;
 mod turns;
+mod upgrade;
 mod verify;
 
 pub(crate) use operation::Operations;

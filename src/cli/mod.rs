@@ -265,7 +265,8 @@ fn command(words: &[String]) -> u8 {
     {
         return command(&words);
     }
-    hosted::run(words, |with_inventory| dispatch(with_inventory, words))
+    crate::etcd::cli::set::only(words)
+        .unwrap_or_else(|| hosted::run(words, |with_inventory| dispatch(with_inventory, words)))
 }
 
 /// Runs the command that the first word names. `typed` is the command line to repeat in messages.

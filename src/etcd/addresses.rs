@@ -10,7 +10,7 @@ use super::clients::script;
 use super::discovery::host::{Host, PATIENCE};
 use super::discovery::{self, Found};
 use super::inventory::process_arguments;
-use super::settings::{copy_suffix, difference};
+use super::settings::copy_suffix;
 use crate::connect::Target;
 use crate::etcd::guard::cluster::{Cluster, GuardContext};
 use futures::future::join_all;
@@ -281,4 +281,21 @@ async fn sign(
             hosts::field(&answer, "msg")
         )
     })
+}
+
+/// The lines that an edit would change, below the name of its file; `None` if there are none.
+async fn difference(context: &GuardContext, host: &str, edit: &Edit) -> Result<Option<Vec<String>>, String> {
+    let mut texts = Vec::new();
+    for script in ["", edit.script.as_str()] {
+        let edited = script::run_openly(context, host, r#"sed -e "$1" -- "$2""#, &[script, &edit.path]).await;
+        texts.push(edited.map_err(|why| why.to_string())?);
+    }
+    let only_in = |mark: char, text: &str, other: &str| -> Vec<String> {
+        let lines = text.lines().filter(|line| !other.lines().any(|kept| kept == *line));
+        lines.map(|line| format!("  {mark} {}", line.trim())).collect()
+    };
+    let (old, new) = (&texts[0], &texts[1]);
+    Ok((old != new).then(|| {
+        [vec![format!("{host}: {}", edit.path)], only_in('-', old, new), only_in('+', new, old)].concat()
+    }))
 }

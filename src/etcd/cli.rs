@@ -12,5 +12,6 @@ pub(crate) mod import;
 pub(crate) mod init;
 pub(crate) mod operations;
 pub(crate) mod overview;
+pub(crate) mod set;
 pub(crate) mod store;
 pub(crate) mod undo;

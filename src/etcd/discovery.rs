@@ -367,6 +367,13 @@ impl Found {
         probes.iter().all(|probe| !probe.ms.is_empty())
     }
 
+    /// The arguments by which `etcd_trial` and `etcd_setting` find it; `None` if nothing starts it.
+    pub(crate) fn trial_arguments(&self) -> Option<quorate_value::Dict> {
+        let launcher = Some(&self.setup.launcher).filter(|launcher| launcher.runtime != Runtime::Process)?;
+        let process = dict! {"runtime" => self.setup.runtime().name(), "name" => &launcher.name};
+        Some(dict! {"process" => process, "data" => self.setup.data()})
+    }
+
     /// Its backup timer.
     pub(crate) async fn timer(&self) -> Option<HostTimer> {
         let name = &self.setup.launcher.name;

@@ -89,6 +89,7 @@ pub(crate) async fn collect(
     });
     join_all(verified).await;
     let mut facts = assemble(cluster, &seen, &hosts, &answers);
+    add_quotas(&mut facts, reach).await;
     // with a certificate from a host, the controller's CA is no reason why members do not answer
     facts.hosts.values_mut().for_each(|host| host.distrusts &= reach.borrows.is_none());
     if seen.member_with_alarm(Alarm::Corrupt).is_some() {
@@ -98,6 +99,25 @@ pub(crate) async fn collect(
     context.run.guard.record_skipping(cluster.name(), facts.cluster.commits() && !facts.has_quorum());
     context.run.record_cluster(cluster.name(), &seen, cluster.policy.max_lag);
     (facts, seen)
+}
+
+/// Asks the members whose quota neither their status nor their hosts show: before 3.6, only their metrics have it.
+async fn add_quotas(facts: &mut Facts, reach: &ClusterConnections) {
+    for member in &reach.spec.members {
+        let entry = facts.cluster.members.iter().find(|entry| entry.host.as_ref() == Some(&member.host));
+        let store =
+            entry.and_then(|entry| facts.cluster.stores.get(&entry.id)).filter(|store| store.quota.is_none());
+        if let Some(host) =
+            facts.hosts.get_mut(&member.host).filter(|host| store.is_some() && host.running_quota.is_none())
+            && let Ok(answer) = quorate_etcd::peer_http::get(&member.client, &reach.access, "/metrics").await
+        {
+            let metrics = String::from_utf8_lossy(&answer.body);
+            let quota = metrics
+                .lines()
+                .find_map(|line| line.strip_prefix("etcd_server_quota_backend_bytes ")?.parse::<f64>().ok());
+            host.running_quota = quota.map(|quota| quota as u64);
+        }
+    }
 }
 
 fn assemble(cluster: &Cluster, seen: &Observation, hosts: &[&str], answers: &[Answer]) -> Facts {

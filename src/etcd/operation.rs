@@ -6,7 +6,7 @@
 use super::addresses::Rewrite;
 use super::backups::Backups;
 use super::facts::{self, Patience};
-use super::{inventory, next_command, removed_host, request, restore, salvage};
+use super::{inventory, next_command, removed_host, request, restore, salvage, trial, upgrade};
 use crate::etcd::actions::session::EtcdSession;
 use crate::etcd::guard::RefusedStep;
 use crate::etcd::guard::cluster::{GuardContext, inventories};
@@ -208,6 +208,9 @@ impl Progress {
             }
             return Ok(Answer { hosts: Vec::new(), file: "", report, shared });
         };
+        if step.name().is_empty() && !is_dry {
+            Box::pin(upgrade::carry_out(session, &step)).await.inspect_err(|_| *self = Self::default())?;
+        }
         // before the steps that they are about, and again at the end
         report.splice(0..0, new_notes);
         let hosts = match &step {
@@ -310,6 +313,11 @@ impl Progress {
         }
         if is_untouched {
             Box::pin(super::clients::review(session, &mut plan)).await?;
+        }
+        if is_untouched && !inventory.override_guard {
+            let restarts = plan.steps.iter().filter(|step| matches!(step, Step::Restart(_)));
+            let hosts: Vec<String> = restarts.flat_map(Step::hosts).cloned().collect();
+            Box::pin(trial::check_restarts(&context, &hosts, false)).await?;
         }
         if !self.has_tried_ports && super::ports::are_due(operation.request(), &plan) {
             self.has_tried_ports = true;

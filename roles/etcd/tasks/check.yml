@@ -33,25 +33,17 @@
     - ansible.builtin.import_tasks: settings.yml
 
     - name: Test the configuration of the new cluster
-      ansible.builtin.command:
-        argv:
-          - sh
-          - -c
-          - conf=$(mktemp) || exit 0; cat >"$conf"; sh -c "$1" sh "$conf" "$2" "$3"; rc=$?; rm -f "$conf"; exit $rc
-          - sh
-          - "{{ lookup('ansible.builtin.file', role_path ~ '/files/try.sh') }}"
-          - "{{ etcd_program }}"
-          - "{{ etcd_owner }}"
-        stdin: "{{ etcd_conf_text }}"
+      etcd_trial:
+        configuration: "{{ etcd_conf_text }}"
+        program: "{{ etcd_program }}"
+        user: "{{ etcd_owner }}"
       register: etcd_trial
-      changed_when: false
-      failed_when: false
       when: etcd_do.check.tests
 
     - name: Check that etcd starts with the new configuration
       ansible.builtin.assert:
-        that: etcd_trial.rc | default(0) == 0
+        that: etcd_trial.refusal | default('') == ''
         fail_msg: >-
-          {{ inventory_hostname }}: etcd does not start with the new configuration: {{ etcd_trial.stderr | default('') | trim }}. Nothing was changed. Correct the variable that
+          {{ inventory_hostname }}: etcd does not start with the new configuration: {{ etcd_trial.refusal | default('') }}. Nothing was changed. Correct the variable that
           sets this value (etcd_extra_config, or another one in roles/etcd/defaults/main.yml)
         quiet: true

@@ -39,6 +39,23 @@
     mode: "0644"
   when: etcd_do.conf.founds_unit
 
+# With a value that etcd refuses, the member would not come back after a restart.
+- name: Try the configuration
+  etcd_trial:
+    configuration: "{{ etcd_conf_text }}"
+    program: "{{ etcd_program }}"
+    user: "{{ etcd_owner }}"
+  register: etcd_trial
+  when: etcd_runner.is_unit and not etcd_adopted
+
+- name: Check that etcd starts with this configuration
+  ansible.builtin.assert:
+    that: etcd_trial.refusal | default('') == ''
+    fail_msg: >-
+      {{ inventory_hostname }}: etcd does not start with the new configuration: {{ etcd_trial.refusal | default('') }}. /etc/etcd/etcd.conf was not changed, and no
+      member has restarted. Correct the variable that sets this value (etcd_extra_config, or another one in roles/etcd/defaults/main.yml)
+    quiet: true
+
 - name: Write etcd.conf
   ansible.builtin.template:
     src: etcd.conf.j2
@@ -46,20 +63,7 @@
     owner: root
     group: "{{ etcd_owner }}"
     mode: "0640"
-    validate: "{{ etcd_do.conf.validate | default(omit, true) }}"
-  vars:
-    etcd_trial_script: "{{ lookup('ansible.builtin.file', role_path ~ '/files/try.sh') }}"
   register: etcd_conf_file
-  failed_when: etcd_conf_file.failed | default(false) and etcd_conf_file.exit_status is not defined
   when: not etcd_adopted
-
-# `validate` above has started etcd with this configuration: with an invalid value, the member would not come back after a restart.
-- name: Check that etcd starts with this configuration
-  ansible.builtin.assert:
-    that: etcd_conf_file.exit_status | default(0) == 0
-    fail_msg: >-
-      {{ inventory_hostname }}: etcd does not start with the new configuration: {{ etcd_conf_file.stderr | default('') | trim }}. /etc/etcd/etcd.conf was not changed, and no
-      member has restarted. Correct the variable that sets this value (etcd_extra_config, or another one in roles/etcd/defaults/main.yml)
-    quiet: true
 
 - ansible.builtin.import_tasks: joined.yml

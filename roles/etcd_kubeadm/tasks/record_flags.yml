@@ -25,9 +25,12 @@
         stdin: "{{ {'data': {'ClusterConfiguration': changed | to_nice_yaml(indent=2)}} | to_json }}"
       vars:
         settings: "{{ etcd_kubeadm_has.stdout | from_yaml or {} }}"
+        present: "{{ settings.etcd.local.extraArgs | default({}) }}"
+        # an empty value removes its flag
+        new: "{{ etcd_new_flags | dict2items(key_name='name') | selectattr('value') | list }}"
         # a mapping up to v1beta3, and a list since
         flags: >-
-          {{ etcd_new_flags if settings.apiVersion is search('v1beta[123]$') else
-             settings.etcd.local.extraArgs | default([]) | rejectattr('name', 'in', etcd_new_flags) | list + etcd_new_flags | dict2items(key_name='name') }}
-        changed: "{{ settings | combine({'etcd': {'local': {'extraArgs': flags}}}, recursive=true) }}"
+          {{ (present | dict2items(key_name='name') | rejectattr('name', 'in', etcd_new_flags) | list + new) | items2dict(key_name='name')
+             if settings.apiVersion is search('v1beta[123]$') else present | rejectattr('name', 'in', etcd_new_flags) | list + new }}
+        changed: "{{ settings | combine({'etcd': settings.etcd | combine({'local': settings.etcd.local | combine({'extraArgs': flags})})}) }}"
       when: settings.etcd.local is defined and changed != settings

@@ -6,7 +6,7 @@ argument_specs:
     options:
       etcd_settings:
         type: str
-        description: The settings as NAME=VALUE, separated by commas, such as quota-backend-bytes=8G.
+        description: The settings as NAME=VALUE, separated by commas, such as quota-backend-bytes=8G. An empty value removes its setting.
       etcd_set:
         type: str
         description: The name of the cluster, to confirm the change.

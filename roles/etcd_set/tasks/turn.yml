@@ -11,18 +11,12 @@
 - when: inventory_hostname == etcd_turn and not etcd_runner.has_manifest
   block:
     - name: Copy the file, and change the setting
-      ansible.builtin.command:
-        argv:
-          - sh
-          - -c
-          - '{ [ -e "$1$2" ] || cp -p -- "$1" "$1$2"; } && sed -i --follow-symlinks -e "$3" -- "$1"'
-          - sh
-          - "{{ item.path }}"
-          - "{{ etcd_set_plan.suffix }}"
-          - "{{ item.script }}"
-        expand_argument_vars: false
-      loop: "{{ etcd_set_plan.edits[etcd_turn] }}"
-      changed_when: true
+      etcd_setting:
+        settings: "{{ etcd_set_plan.settings[etcd_turn] }}"
+        suffix: "{{ etcd_set_plan.suffix }}"
+        process: "{{ etcd_process }}"
+        data: "{{ etcd_data }}"
+      when: etcd_set_plan.edits[etcd_turn] != []
 
     - name: Copy the definition of the container
       ansible.builtin.command:
@@ -38,6 +32,7 @@
       changed_when: true
       when: not etcd_runner.is_unit
 
+    # an interrupted run may have changed the unit
     - name: Reload the units
       ansible.builtin.systemd_service:
         daemon_reload: true

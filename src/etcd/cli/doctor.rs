@@ -64,22 +64,46 @@ pub(crate) fn main(args: &[String]) -> u8 {
     crate::cli::run(crate::cli::parsed_with(command(), args, &["events", "junit"]), doctor)
 }
 
-fn doctor(mut args: Args) -> Result<u8, CommandError> {
-    args.hosts.append(&mut args.host);
-    hosted::split_user(&mut args.hosts, &mut args.shape)?;
+/// The project of this folder, or one that has only these hosts.
+pub(super) fn project(shape: &CommonArgs, hosts: &[String]) -> Result<Project, CommandError> {
     let playbook = operations::find_playbook(Path::new("."), "etcd-check.yml");
     let has_inventory =
-        playbook.is_some() || !args.shape.inventory.is_empty() || Path::new("inventory.yml").exists();
-    if args.hosts.is_empty() && !has_inventory && !Path::new("ansible.cfg").exists() {
+        playbook.is_some() || !shape.inventory.is_empty() || Path::new("inventory.yml").exists();
+    if hosts.is_empty() && !has_inventory && !Path::new("ansible.cfg").exists() {
         return Err(CommandError::usage(
             "no host was given, and this folder has no project: quorate doctor HOST [-u USER]",
         ));
     }
-    let mut shape = CommonArgs { become_: true, report: None, ..args.shape.clone() };
-    if !has_inventory && !args.hosts.is_empty() {
-        shape.inventory.push(format!("{},", args.hosts.join(",")));
+    let mut shape = CommonArgs { become_: true, report: None, ..shape.clone() };
+    if !has_inventory && !hosts.is_empty() {
+        shape.inventory.push(format!("{},", hosts.join(",")));
     }
-    let project = common::project(&shape, playbook.as_deref(), false, (&[], &[]))?;
+    common::project(&shape, playbook.as_deref(), false, (&[], &[]))
+}
+
+/// Examines the clusters of these hosts for another command.
+pub(super) async fn examine_hosts(
+    project: &Project,
+    context: &GuardContext,
+    shape: &CommonArgs,
+    hosts: &[String],
+    peer_url: Option<quorate_etcd::Endpoint>,
+) -> Result<Vec<Cluster>, CommandError> {
+    let args = Args {
+        hosts: hosts.to_vec(),
+        host: Vec::new(),
+        peer_url,
+        seconds: 1,
+        json: false,
+        shape: shape.clone(),
+    };
+    examine_all(&args, project, context).await
+}
+
+fn doctor(mut args: Args) -> Result<u8, CommandError> {
+    args.hosts.append(&mut args.host);
+    hosted::split_user(&mut args.hosts, &mut args.shape)?;
+    let project = project(&args.shape, &args.hosts)?;
     let runtime = common::runtime()?;
     let clusters = runtime.block_on(async {
         let run = common::start_silent(&project);

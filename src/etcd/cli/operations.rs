@@ -239,6 +239,7 @@ impl Flag {
         let arg = Arg::new(self.name).long(self.name).help(self.help);
         match self.effect {
             Effect::Sets(_) | Effect::Runs(_) | Effect::Confirms(_) => arg.action(ArgAction::SetTrue),
+            Effect::Direct => arg.value_name("HOST"),
             Effect::Hosts(_) => arg.value_name("HOST").action(ArgAction::Append),
             Effect::Value { what, convert, .. } => arg.value_name(what).value_parser(convert),
         }
@@ -260,6 +261,7 @@ impl Flag {
         Ok(match self.effect {
             Effect::Sets(settings) => vec!["-e".into(), settings.into()],
             Effect::Runs(_) => Vec::new(),
+            Effect::Direct => return Err(CommandError::usage(format!("write --{} in full", self.name))),
             Effect::Confirms(name) => variable(name, &cluster()?),
             Effect::Hosts(name) | Effect::Value { variable: name, .. } => variable(name, &values()),
         })

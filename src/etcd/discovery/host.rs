@@ -54,7 +54,19 @@ impl Host {
 
     /// The result of a module.
     pub(crate) async fn run(&self, module: &str, args: Dict, limit: Duration) -> Result<Dict, String> {
-        let job = self.link.run(Job { module: module.to_owned(), args, ..Job::default() }, Vec::new(), None);
+        self.run_in_mode(module, args, false, limit).await
+    }
+
+    /// The same, in check mode if `check`.
+    pub(crate) async fn run_in_mode(
+        &self,
+        module: &str,
+        args: Dict,
+        check: bool,
+        limit: Duration,
+    ) -> Result<Dict, String> {
+        let job =
+            self.link.run(Job { module: module.to_owned(), args, check, ..Job::default() }, Vec::new(), None);
         let result = tokio::time::timeout(limit, job)
             .await
             .map_err(|_| format!("no answer within {} s", limit.as_secs()))?;

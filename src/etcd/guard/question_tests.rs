@@ -60,6 +60,7 @@ pub(in crate::etcd::guard) fn seen(words: &str) -> Observation {
                 db_size: 1,
                 db_in_use: 1,
                 db_quota: None,
+                downgrade: None,
                 learner: role == MemberRole::Learner,
                 errors: Vec::new(),
                 took: std::time::Duration::ZERO,

@@ -3,6 +3,7 @@
 //! * The member has lost its data. It would vote without knowing its earlier votes, and confirmed writes could be lost.
 //! * Its settings have `force-new-cluster`, a quota below the size of its store, or a certificate that has expired,
 //!   while the cluster has a quorum. Without one, `force-new-cluster` may be just what the playbook is for.
+//! * It runs, and etcd ends in a trial of its next start.
 //!
 //! In: a task that starts etcd. Out: nothing, or a [`RefusedStep`]. The host is queried first, and the cluster only if
 //! something is suspicious.
@@ -14,16 +15,55 @@ use super::routes::HelperRoute;
 use super::shell::DetectedAction;
 use super::{Observation, RefusedStep};
 use crate::etcd::actions::host;
-use crate::etcd::advice;
+use crate::etcd::{advice, inventory, trial};
 use crate::run::actions::ActionCall;
 use quorate_etcd::observation::Alarm;
 use quorate_etcd::{MemberRole, TargetMember};
 use quorate_planner::facts::{NextStart, Process};
-use quorate_planner::{Hazard, Reason, Request};
-use quorate_value::{Value, dict};
+use quorate_planner::{Hazard, Reason, Request, Runtime};
+use quorate_value::{Key, Value, dict, str_of};
 
-/// Returns the reason why the member on this host must not start with its current data.
+/// Returns the reason why the member on this host must not start.
 pub(super) async fn refusal(
+    call: &ActionCall<'_>,
+    context: &GuardContext,
+    cluster: &Cluster,
+    action: &DetectedAction,
+    name: &str,
+) -> Option<RefusedStep> {
+    if let Some(refused) = harm(call, context, cluster, action, name).await {
+        return Some(refused);
+    }
+    // in check mode, earlier tasks have not written their files; packages and files of the task itself come with the restart
+    if call.check
+        || action.kind != DetectedEffect::Restart
+        || matches!(action.subject, Subject::Packages(_) | Subject::Path(_))
+    {
+        return None;
+    }
+    let mut args = trial::arguments(context, name);
+    match (&action.subject, call.args.get("process")) {
+        (_, Some(process)) if call.module.ends_with("etcd_service") => {
+            args.insert("process", process.clone());
+        }
+        (Subject::Unit(unit), _)
+            if inventory::runtime(&context.scope(name)) == Runtime::Systemd
+                && !unit.contains(['*', '?', '[']) =>
+        {
+            args = dict! {"process" => dict! {"name" => unit}};
+        }
+        _ => {}
+    }
+    let reloads = |(key, value): (&Key, &Value)| {
+        key.json_text().replace('-', "_") == "daemon_reload" && quorate_settings::is_true(&str_of(value))
+            || value.as_str().is_some_and(|command| command.contains("daemon-reload"))
+    };
+    args.insert("reload", action.subject == Subject::Host || call.args.iter().any(reloads));
+    trial::refusal(context, name, args).await
+}
+
+/// The reason why a start with its present data and settings would harm the cluster.
+async fn harm(
     call: &ActionCall<'_>,
     context: &GuardContext,
     cluster: &Cluster,

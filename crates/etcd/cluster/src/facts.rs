@@ -36,6 +36,9 @@ pub fn cluster_facts(seen: &Observation, max_lag: u64, differing: Option<Vec<Mem
             .map(|it| (it.id, Store { size: it.db_size, in_use: it.db_in_use, quota: it.db_quota }))
             .collect(),
         values: None,
+        downgrade: answers
+            .clone()
+            .find_map(|it| Some(Release { patch: None, ..Release::parse(it.downgrade.as_ref()?)? })),
         is_denied: seen.is_denied,
         revision: answers.map(|it| it.revision).max(),
         list: match &seen.view {

@@ -125,6 +125,7 @@ fn probe(word: &Word<'_>, all: &[Word<'_>]) -> EndpointProbe {
             db_size: 1 << 20,
             db_in_use: 1 << 19,
             db_quota: None,
+            downgrade: None,
             took: std::time::Duration::ZERO,
             learner: word.learner,
             errors: match word.does {

@@ -76,6 +76,8 @@ pub struct StatusResponse {
     pub db_in_use: u64,
     /// The quota in bytes, from releases that report it.
     pub db_quota: Option<u64>,
+    /// The release to which a downgrade was begun and not finished.
+    pub downgrade: Option<String>,
     /// Whether the member is a learner.
     pub learner: bool,
     /// The errors that it reports, including alarms.

@@ -86,6 +86,10 @@ impl MemberClient {
             db_size: bytes(answer.db_size()),
             db_in_use: bytes(answer.raft_used_db_size()),
             db_quota: Some(bytes(answer.db_size_quota())).filter(|quota| *quota != 0),
+            downgrade: answer
+                .downgrade_info()
+                .filter(|it| it.enabled())
+                .map(|it| one_line(it.target_version())),
             learner: answer.is_learner(),
             errors: answer.errors().iter().map(|error| one_line(error)).collect(),
             took: asked.elapsed(),
@@ -252,6 +256,13 @@ impl MemberClient {
             Some((MemberId::new(raised.member_id()), alarm))
         });
         Ok(known.collect())
+    }
+
+    /// Ends a downgrade that was begun. The members keep their releases.
+    pub async fn cancel_downgrade(&self) -> Result<(), EtcdError> {
+        let mut client = self.raw().maintenance_client();
+        let cancel = client.downgrade(etcd_client::DowngradeOptions::Cancel);
+        self.call("Downgrade", self.deadlines().write, cancel).await.map(drop)
     }
 
     /// Disarms an alarm on one member, or on all members that have it. Returns these members.

@@ -120,7 +120,7 @@ impl Measured {
         for problem in quorate_planner::findings(&known.facts, &known.inventory) {
             match &*problem.reason {
                 // each certificate gets a line below, also those of the CA and of etcdctl
-                Reason::Due(Due::Expiring { .. }) => {}
+                Reason::Due(Due::Expiring { .. } | Due::CaExpiring { .. }) => {}
                 Reason::Due(one) if one.host().is_some() => {
                     due.extend(one.host().map(|host| (host.to_owned(), known.line(&problem))));
                 }

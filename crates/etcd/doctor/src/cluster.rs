@@ -93,6 +93,8 @@ pub struct Member {
     pub setup: Setup,
     /// Its surroundings.
     pub state: State,
+    /// Whether its next start would work.
+    pub trial: quorate_settings::trial::Trial,
     /// Its metrics.
     pub metrics: Option<Window>,
     /// Its answer to a request for its status.

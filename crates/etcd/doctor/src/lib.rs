@@ -33,7 +33,8 @@ pub use cluster::{Cluster, Contents, Member, Project, Shell, Status, Unexamined}
 pub use diagnosis::{Diagnosis, diagnose};
 pub use finding::{Finding, Kind};
 pub use html::page;
-pub use text::{Emphasis, text};
+pub use repair::objection_to_edit;
+pub use text::{Emphasis, one_line, text};
 
 /// What to say about a host of the inventory that is off and has no member, after its name.
 pub const LEFT_OUT: &str = "does not answer. If a recovery or a restore has left it out, keep it off until its disk is empty: \

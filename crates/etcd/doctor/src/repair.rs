@@ -11,6 +11,7 @@ pub(crate) use commands::lines;
 use std::net::IpAddr;
 
 use quorate_planner::facts::{Denied, Health};
+use quorate_planner::setting::Setting;
 use quorate_planner::{Reason, check_absence};
 
 use crate::cluster::{Cluster, Member};
@@ -34,6 +35,10 @@ pub(crate) enum Repair {
     Enable,
     Unmask,
     Edit(Edit),
+    /// Change settings in the member's files.
+    Set(Vec<Setting>),
+    /// Make this other program of the host the member's.
+    UseProgram(String),
     /// Stop the member, and mount the disk of its data there.
     Mount(String),
     /// Stop the member, and move its data aside.
@@ -192,11 +197,19 @@ impl Repair {
         let launcher = &member.setup.launcher;
         let restarts = match self {
             Self::Start { .. } => true,
-            Self::Edit(edit) => launcher.runtime == Runtime::StaticPod && edit.path == launcher.name,
+            Self::Set(_) => launcher.runtime == Runtime::StaticPod && member.setup.configuration.is_none(),
             _ => false,
         };
         restarts && (cluster.is_healthy(member) || matches!(cluster.health(member), Health::Rejects(_)))
     }
+}
+
+/// Why the settings of the member with this label must not be changed now.
+pub fn objection_to_edit(cluster: &Cluster, label: &str) -> Option<String> {
+    Repair::Set(Vec::new())
+        .check(cluster, cluster.member(label)?)
+        .err()
+        .map(|objection| objection.to_string())
 }
 
 /// Whether a file is certainly a log for people. Databases and queues have data in files named `.log`, too, but not in

@@ -9,6 +9,7 @@ mod membership;
 mod network;
 mod space;
 mod start;
+mod trial;
 
 use crate::cluster::{Cluster, Member};
 use crate::finding::{Finding, Kind};
@@ -97,7 +98,7 @@ fn describe(program: &Program) -> String {
 fn set_everywhere(cluster: &Cluster, finding: Finding, settings: &[(&'static str, String)]) -> Finding {
     let Some(first) = cluster.members.first() else { return finding };
     let settings: Vec<Setting> =
-        settings.iter().cloned().map(|(name, value)| Setting { name, value }).collect();
+        settings.iter().cloned().map(|(name, value)| Setting::new(name, value)).collect();
     if cluster.manages(&first.label) {
         let variables = settings.into_iter().filter_map(|setting| Some((setting.variable()?, setting.value)));
         let condition = finding.condition.as_ref().map(|it| format!("{it}; ")).unwrap_or_default();
@@ -105,10 +106,7 @@ fn set_everywhere(cluster: &Cluster, finding: Finding, settings: &[(&'static str
             .provided(format!("{condition}put the same values into the inventory"))
             .operate(cluster, Cure::Configure(variables.collect()));
     }
-    let is_written = |member: &Member| {
-        member.setup.has_settings_in_container()
-            || settings.iter().all(|it| member.setup.edit(it.name, Some(&it.value)).is_some())
-    };
+    let is_written = |member: &Member| member.setup.has_settings_in_container() || member.setup.has_files();
     if cluster.members.iter().all(is_written) {
         return finding.operate(cluster, Cure::Set(settings));
     }

@@ -113,7 +113,7 @@ pub struct State {
     pub log: Vec<Line>,
     pub access: Vec<Refusal>,
     pub disks: Vec<Disk>,
-    pub program: Option<Trial>,
+    pub program: Option<Executable>,
     pub certificates: Vec<Certificate>,
     /// Certificates of clients beside these that have expired lately.
     pub expired_clients: Vec<Certificate>,
@@ -176,13 +176,12 @@ pub struct Disk {
     pub largest: Option<(String, u64)>,
 }
 
-/// What the program of the next start says to its flags.
+/// The program of the next start.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Trial {
+pub struct Executable {
     pub problem: Option<Problem>,
     pub release: Option<String>,
-    pub refusal: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

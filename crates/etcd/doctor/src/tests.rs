@@ -8,7 +8,7 @@ use quorate_planner::id::{ClusterId, MemberId};
 use serde_json::{from_value, json};
 
 use crate::metrics::{Metrics, Window};
-use crate::setup::{Configuration, Setup};
+use crate::setup::Setup;
 use crate::survey::{Directory, Launcher, Line, Load, Runtime};
 use crate::{Cluster, Member, Shell, diagnose, page};
 
@@ -259,15 +259,24 @@ fn manifests_are_edited_one_at_a_time_and_only_if_the_quorum_stays() {
         it.facts.hosts.get_mut(&format!("h{}", at + 1)).unwrap().next_start.force_new_cluster =
             Some(path.to_owned());
     };
-    expect(&["force-new-cluster h1: ssh h1 'cp", "force-new-cluster h2: ssh h2 'cp"], |it| {
-        forced(it, 0);
-        forced(it, 1);
-    });
+    expect(
+        &[
+            "force-new-cluster h1: quorate set force-new-cluster= --only h1 --yes",
+            "force-new-cluster h2: quorate set force-new-cluster= --only h2 --yes",
+        ],
+        |it| {
+            forced(it, 0);
+            forced(it, 1);
+        },
+    );
     let all = found(|it| {
         forced(it, 0);
         stop(it, 2);
     });
-    assert!(all.iter().any(|it| it.starts_with("force-new-cluster h1") && !it.contains("sed")), "{all:#?}");
+    assert!(
+        all.iter().any(|it| it.starts_with("force-new-cluster h1") && !it.contains("quorate set")),
+        "{all:#?}"
+    );
 }
 
 /// The commands that the planner advises, which `status` prints, and those of doctor.
@@ -356,40 +365,6 @@ fn text_of_a_host_stays_text() {
         .output()
         .unwrap();
     assert_eq!(String::from_utf8_lossy(&output.stdout), name.replace('\n', " "));
-}
-
-#[test]
-fn setting_is_changed_where_it_is_written() {
-    for (text, value, expected) in [
-        ("ExecStart=etcd --a-b-c=1 --a-b 2 --d", Some("x|&"), "ExecStart=etcd --a-b-c=1 --a-b=x|& --d"),
-        ("ExecStart=etcd \\\n --a-b \\\n --d", None, "ExecStart=etcd \\\n  \\\n --d"),
-        ("# ETCD_A_B=0\nETCD_A_B=\"1 2\"\nETCD_D=1", Some("3"), "# ETCD_A_B=0\nETCD_A_B=3\nETCD_D=1"),
-        ("Environment=ETCD_D=1\nEnvironment=\"ETCD_A_B=true\"", None, "Environment=ETCD_D=1"),
-        ("ETCD_D=1", Some("3"), "ETCD_D=1\nETCD_A_B=3"),
-        ("[Service]\nUser=etcd", Some("3"), "[Service]\nEnvironment=ETCD_A_B=3\nUser=etcd"),
-        ("    - --a-b=1\n    - --d", None, "    - --d"),
-        ("name: a\na-b: 1", Some("3"), "name: a\na-b: 3"),
-        ("name: a", Some("3"), "name: a\na-b: 3"),
-    ] {
-        let mut setup = Setup::new(
-            from_value(json!({"runtime": "systemd", "files": [{"path": "FILE", "text": text}]})).unwrap(),
-        );
-        if text.starts_with("name:") {
-            setup.configure(Configuration {
-                path: "FILE".to_owned(),
-                text: text.to_owned(),
-                settings: Ok([].into()),
-            });
-        }
-        let filter = setup.edit("a-b", value).unwrap().commands()[1]
-            .replace("sed -i --follow-symlinks", "sed")
-            .replace(" FILE", "");
-        let output = Command::new("sh")
-            .args(["-c", &format!("printf '%s\\n' \"$0\" | {filter}"), text])
-            .output()
-            .unwrap();
-        assert_eq!(String::from_utf8_lossy(&output.stdout).trim_end(), expected);
-    }
 }
 
 #[test]

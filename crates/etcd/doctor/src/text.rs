@@ -51,7 +51,7 @@ fn details(finding: &Finding) -> impl Iterator<Item = String> {
 }
 
 /// Replaces the characters that end a line, control a terminal or change the direction of text.
-pub(crate) fn one_line(text: &str) -> String {
+pub fn one_line(text: &str) -> String {
     text.replace(
         |c: char| c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}'),
         " ",

@@ -126,6 +126,9 @@ pub(crate) fn cure(
             let in_place = Request::Recover { confirmed: false, fenced, copy: false };
             vec![request(Some("to do without the copy"), in_place)]
         }
+        Reason::Upgrade(crate::UpgradeRefusal::SettingsFirst { changes, .. }) => {
+            other(None, Cure::Set(changes.clone()))
+        }
         Reason::Migrate(MigrateRefusal::BothMembers(old)) => vec![request(None, remove(old))],
         Reason::NothingLeft(file) => other(Some("if the data is lost"), Cure::Restore(file.clone())),
         Reason::CertificatesExpired(_) | Reason::Hazard { hazard: Hazard::Expired(_), .. } => {

@@ -249,7 +249,9 @@ impl State<'_> {
         let is_started =
             |host: &Host<'_>| state.steps.iter().any(|step| step.hosts().contains(&host.wanted.name));
         let restarts = |host: &&Host<'_>| {
-            let is_outdated = !variables.is_empty() || host.facts.is_some_and(|facts| facts.is_outdated);
+            let is_outdated = !variables.is_empty()
+                || host.facts.is_some_and(|facts| facts.is_outdated)
+                || !self.renamed(host).is_empty();
             is_outdated && !host.wanted.keeps_files && !is_started(host)
         };
         let hosts: Vec<String> = state.hosts.iter().filter(restarts).map(Host::name).collect();

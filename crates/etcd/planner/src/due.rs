@@ -5,7 +5,10 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::facts::{Member, Store};
+use quorate_settings::Changes;
+use quorate_settings::releases::carry_over;
+
+use crate::facts::{Member, NextStart, Store};
 use crate::setting::{QUOTA, Setting};
 use crate::state::{Data, Host, State};
 use crate::{Advice, Cure, Defrag, Release, Request, Runtime};
@@ -64,6 +67,9 @@ pub enum Due {
     LittleRoom { host: String, free: u64 },
     Outdated(String),
     Expiring { host: String, seconds: i64 },
+    CaExpiring { host: String, seconds: i64 },
+    Ignored { host: String, names: Vec<String> },
+    OpenDowngrade(Release),
     NearQuota { host: String, percent: u32, is_mostly_free: bool },
     FreePages(String),
     MixedReleases(BTreeSet<Release>),
@@ -76,15 +82,23 @@ impl Due {
             Self::LittleRoom { host, .. }
             | Self::Outdated(host)
             | Self::Expiring { host, .. }
+            | Self::CaExpiring { host, .. }
+            | Self::Ignored { host, .. }
             | Self::NearQuota { host, .. }
             | Self::FreePages(host) => Some(host),
-            Self::MixedReleases(_) => None,
+            Self::MixedReleases(_) | Self::OpenDowngrade(_) => None,
         }
     }
 
     /// Its cures, best first.
     pub(crate) fn cures(&self, state: &State<'_>) -> Vec<Cure> {
         let is_learner = |host: &str| state.entry(host).is_some_and(|member| member.learner);
+        let keeps_files = |host: &str| state.host(host).is_some_and(|host| host.wanted.keeps_files);
+        let upgrade = |release: &Release, downgrade| {
+            let (hosts, to) =
+                (state.hosts.iter().map(Host::name).collect(), Release { patch: None, ..*release });
+            Cure::Request(Request::Upgrade { hosts, to, downgrade })
+        };
         match self {
             Self::LittleRoom { .. } => Vec::new(),
             // etcd does not defragment a learner, and its successor gets the leader's store
@@ -93,24 +107,32 @@ impl Due {
             {
                 vec![Cure::Request(Request::Replace { hosts: vec![host.clone()], discard_data: true })]
             }
-            Self::Outdated(host) if state.host(host).is_some_and(|host| host.wanted.keeps_files) => {
+            Self::NearQuota { host, .. } if state.gets_larger_quota(host) => {
+                Self::Outdated(host.clone()).cures(state)
+            }
+            Self::Ignored { host, .. } if keeps_files(host) => state
+                .host(host)
+                .map(|host| Cure::Set(Setting::all(state.renamed(host))))
+                .into_iter()
+                .collect(),
+            Self::Outdated(host) if keeps_files(host) => {
                 vec![Cure::Request(Request::Restart { hosts: vec![host.clone()], since: None })]
             }
             // not a restart: etcd may not start with that configuration, so `sync` first writes that of the inventory
-            Self::Outdated(_) => vec![Cure::Configure(Vec::new())],
+            Self::Outdated(_) | Self::Ignored { .. } => vec![Cure::Configure(Vec::new())],
             Self::Expiring { .. } => vec![Cure::Renew, Cure::Diagnose],
+            Self::CaExpiring { host, .. } if keeps_files(host) => vec![Cure::Diagnose],
+            Self::CaExpiring { .. } => vec![Cure::RenewCa, Cure::Diagnose],
             Self::NearQuota { is_mostly_free: true, .. } => vec![Cure::Defrag(Defrag::ALL)],
             // only a look at the keys tells history from values
             Self::NearQuota { .. } => vec![Cure::Diagnose],
             Self::FreePages(_) => vec![Cure::Defrag(Defrag::USUAL), Cure::Defrag(Defrag::ALL)],
-            Self::MixedReleases(all) => {
-                let hosts = || state.hosts.iter().map(Host::name).collect();
-                let upgrade = |newest: &Release| Request::Upgrade {
-                    hosts: hosts(),
-                    to: Release { patch: None, ..*newest },
-                    downgrade: false,
-                };
-                all.last().map(upgrade).map(Cure::Request).into_iter().collect()
+            Self::MixedReleases(all) => Vec::from_iter(all.last().map(|newest| upgrade(newest, false))),
+            // once a member has gone back, the owner has meant it
+            Self::OpenDowngrade(target) => {
+                let releases = state.facts.cluster.releases.values();
+                let finish = releases.clone().any(|runs| target.covers(*runs)).then(|| upgrade(target, true));
+                finish.into_iter().chain(releases.max().map(|newest| upgrade(newest, false))).collect()
             }
         }
     }
@@ -127,11 +149,21 @@ impl fmt::Display for Due {
             Self::Outdated(host) => {
                 write!(f, "{host} runs with an older configuration than the one on its disk")
             }
-            Self::Expiring { seconds, .. } => match seconds / DAY {
-                0 => f.write_str("a certificate expires today"),
-                1 => f.write_str("a certificate expires in 1 day"),
-                days => write!(f, "a certificate expires in {days} days"),
-            },
+            Self::Expiring { seconds, .. } => write!(f, "a certificate expires {}", when(*seconds)),
+            Self::CaExpiring { seconds, .. } if *seconds <= 0 => f.write_str("the CA has expired"),
+            Self::CaExpiring { seconds, .. } => write!(f, "the CA expires {}", when(*seconds)),
+            Self::Ignored { host, names } => {
+                write!(
+                    f,
+                    "the release of etcd on {host} has other names for these settings, so they have no effect: {}",
+                    names.join(", ")
+                )
+            }
+            Self::OpenDowngrade(target) => write!(
+                f,
+                "a downgrade to {target} was begun and not finished, so no member can join. An upgrade to the present release \
+                 cancels it, and one to {target} with --downgrade finishes it"
+            ),
             Self::NearQuota { host, percent, .. } => {
                 write!(f, "the database of {host} uses {percent} % of its quota")
             }
@@ -141,6 +173,14 @@ impl fmt::Display for Due {
                 write!(f, "the members run different releases of etcd: {}", all.join(", "))
             }
         }
+    }
+}
+
+fn when(seconds: i64) -> String {
+    match seconds / DAY {
+        0 => "today".to_owned(),
+        1 => "in 1 day".to_owned(),
+        days => format!("in {days} days"),
     }
 }
 
@@ -161,22 +201,46 @@ impl State<'_> {
         all.extend(
             members().filter(|(_, facts)| facts.is_outdated).map(|(host, _)| Due::Outdated(host.name())),
         );
-        let ends = members().filter_map(|(host, facts)| {
-            Some((
-                limits.early_end(facts.next_start.certificate_ends, facts.clock)? - facts.clock,
-                host.name(),
-            ))
-        });
+        let early = |end: fn(&NextStart) -> Option<i64>| {
+            members().filter_map(move |(host, facts)| {
+                Some((limits.early_end(end(&facts.next_start), facts.clock)? - facts.clock, host.name()))
+            })
+        };
+        // a new CA comes with new certificates
+        all.extend(early(|next| next.ca_ends).min().map(|(seconds, host)| Due::CaExpiring { host, seconds }));
         // one that has expired is a hazard
-        let first = ends.filter(|(seconds, _)| *seconds > 0).min();
+        let first = early(|next| next.certificate_ends).filter(|(seconds, _)| *seconds > 0).min();
         all.extend(first.map(|(seconds, host)| Due::Expiring { host, seconds }));
+        all.extend(self.facts.cluster.downgrade.map(Due::OpenDowngrade));
+        all.extend(members().filter(|(_, facts)| !facts.is_outdated).find_map(|(host, _)| {
+            let names: Vec<String> =
+                self.renamed(host).into_iter().filter(|it| it.1.is_none()).map(|it| it.0).collect();
+            (!names.is_empty()).then(|| Due::Ignored { host: host.name(), names })
+        }));
         if !self.facts.cluster.no_space {
             let stores = self.members.iter().filter_map(|member| self.due_in_store(member));
             all.extend(stores.min_by_key(|due| matches!(due, Due::FreePages(_))));
         }
         let releases: BTreeSet<Release> = self.facts.cluster.releases.values().copied().collect();
-        all.extend((releases.len() > 1).then_some(Due::MixedReleases(releases)));
+        all.extend(
+            (releases.len() > 1 && self.facts.cluster.downgrade.is_none())
+                .then_some(Due::MixedReleases(releases)),
+        );
         all
+    }
+
+    /// The changes that give a member's settings the names that its release reads.
+    pub(crate) fn renamed(&self, host: &Host<'_>) -> Changes {
+        let known = host.facts.zip(self.release_of(host));
+        known.map(|(facts, runs)| carry_over(&facts.next_start.dated, runs.minor).changes).unwrap_or_default()
+    }
+
+    /// Whether a restart gives a member a quota with which its store is no longer too full.
+    fn gets_larger_quota(&self, host: &str) -> bool {
+        let next = self.host(host).and_then(|host| host.facts?.next_start.quota);
+        let store = self.entry(host).and_then(|member| self.facts.cluster.stores.get(&member.id));
+        next.zip(store)
+            .is_some_and(|(quota, store)| self.inventory.limits.high_use(store.size, quota).is_none())
     }
 
     /// The advice to raise the quota, if only that helps.
@@ -198,7 +262,7 @@ impl State<'_> {
             };
             return Some(self.advice(Some(condition), Cure::Configure(vec![("etcd_quota", value)])));
         }
-        let set = Cure::Set(vec![Setting { name: QUOTA, value }]);
+        let set = Cure::Set(vec![Setting::new(QUOTA, value)]);
         let why = if has_full_learner {
             "since etcd does not defragment a learner"
         } else {
@@ -213,10 +277,22 @@ impl State<'_> {
         Some(self.inventory.limits.high_use(size, self.quota_of(member)?).is_some())
     }
 
-    /// The quota that a member reports, or else that of its settings.
-    fn quota_of(&self, member: &Member) -> Option<u64> {
+    /// The quota of a member's process, as it or its host reports it.
+    fn running_quota(&self, member: &Member) -> Option<u64> {
         let reported = self.facts.cluster.stores.get(&member.id)?.quota.filter(|quota| *quota > 0);
-        reported.or_else(|| Some(self.host_of(member)?.facts?.next_start.quota.unwrap_or(DEFAULT_QUOTA)))
+        let of_host = || {
+            self.host_of(member)?
+                .facts?
+                .running_quota
+                .map(|quota| if quota == 0 { DEFAULT_QUOTA } else { quota })
+        };
+        reported.or_else(of_host)
+    }
+
+    /// The same, or else that of its settings.
+    fn quota_of(&self, member: &Member) -> Option<u64> {
+        self.running_quota(member)
+            .or_else(|| Some(self.host_of(member)?.facts?.next_start.quota.unwrap_or(DEFAULT_QUOTA)))
     }
 
     pub(crate) fn voters_have_room(&self) -> bool {
@@ -224,9 +300,10 @@ impl State<'_> {
     }
 
     fn due_in_store(&self, member: &Member) -> Option<Due> {
-        let Store { size, in_use, quota: reported } = *self.facts.cluster.stores.get(&member.id)?;
+        let Store { size, in_use, .. } = *self.facts.cluster.stores.get(&member.id)?;
         // a setting below the size is not that of the process, which would have raised the alarm
-        let quota = self.quota_of(member).filter(|quota| *quota >= size || reported == Some(*quota));
+        let quota =
+            self.quota_of(member).filter(|quota| *quota >= size || self.running_quota(member).is_some());
         let near = quota.and_then(|quota| {
             let percent = self.inventory.limits.high_use(size, quota)?;
             Some(Due::NearQuota { host: member.label(), percent, is_mostly_free: in_use < quota / 2 })

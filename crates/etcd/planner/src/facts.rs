@@ -61,6 +61,8 @@ pub struct ClusterFacts {
     pub stores: BTreeMap<MemberId, Store>,
     /// The bytes that a full store would need without its history; `None` if its keys were not read.
     pub values: Option<u64>,
+    /// The minor release to which a downgrade was begun and not finished.
+    pub downgrade: Option<Release>,
 }
 
 /// The store of a running member, in bytes.
@@ -187,6 +189,9 @@ pub struct HostFacts {
     /// The process has started with another configuration than the one that is on the host now.
     #[serde(default)]
     pub is_outdated: bool,
+    /// The quota of the process, or 0 for etcd's default; `None` if the host does not know it.
+    #[serde(default)]
+    pub running_quota: Option<u64>,
     /// The host's time, in seconds since 1970.
     #[serde(default)]
     pub clock: i64,
@@ -387,6 +392,15 @@ pub struct NextStart {
     pub config_file: Option<String>,
     /// When the first of its certificates expires, in seconds since 1970.
     pub certificate_ends: Option<i64>,
+    /// When the first of its files with CAs expires.
+    #[serde(default)]
+    pub ca_ends: Option<i64>,
+    /// Its settings that only some releases read.
+    #[serde(default)]
+    pub dated: quorate_settings::Settings,
+    /// Those of such settings that are flags. etcd ends if it does not know one.
+    #[serde(default)]
+    pub dated_flags: Vec<String>,
     /// A certificate that has expired, by the host's clock.
     pub expired_certificate: Option<String>,
     /// A part of the data that the member's user cannot write.

@@ -60,6 +60,12 @@ pub(crate) fn plan(mut state: State<'_>, request: &Request) -> Result<Plan, Reas
     if let Some(reason) = other_scheme.filter(|_| !state.steps.iter().all(keeps_urls)) {
         return Err(reason);
     }
+    // a new member gets the release of the others, which the cluster rejects meanwhile
+    if let Some(target) = state.facts.cluster.downgrade.filter(|_| state.facts.has_quorum())
+        && state.steps.iter().any(|step| matches!(step, crate::Step::AddLearner(_)))
+    {
+        return Err(Reason::Due(crate::Due::OpenDowngrade(target)));
+    }
     let is_outside = |host: &&String| state.host(host).is_some_and(|it| it.wanted.outside_run);
     if let Some(host) = state.steps.iter().flat_map(crate::Step::hosts).find(is_outside) {
         return Err(Reason::OutsideRun(host.clone()));

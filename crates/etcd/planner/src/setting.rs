@@ -1,9 +1,13 @@
 //! The settings that `quorate set` changes in the files of an imported cluster, and the order of its restarts.
 //!
-//! Only settings are listed in which members may differ for a while, and which keep data and logins as they are. The only
-//! URLs are those at which an only member expects others.
+//! A change of all members is limited to settings in which they may differ for a while, and which keep data and logins as
+//! they are. The only URLs are those at which an only member expects others. Whether etcd accepts a value is left to a trial
+//! start.
 
 use std::fmt;
+
+use quorate_settings::releases::{Kind as FileKind, known};
+use quorate_settings::{Changes, is_plain, is_true};
 
 use crate::endpoint::Endpoint;
 use crate::state::State;
@@ -23,7 +27,24 @@ enum Kind {
     OneOf(&'static [&'static str]),
 }
 
-/// Each flag of etcd, its values, and its variable in an inventory.
+/// Parts of the names of settings that say who a member is, where its data is, and whom it trusts.
+const OF_ONE_MEMBER: [&str; 11] = [
+    "-dir",
+    "-urls",
+    "initial-cluster",
+    "discovery",
+    "-file",
+    "auto-tls",
+    "cert-auth",
+    "allowed-",
+    "auth-token",
+    "cipher",
+    "tls-m",
+];
+/// Switches that can only be turned off.
+const HARMFUL: [&str; 2] = ["force-new-cluster", "unsafe-no-fsync"];
+
+/// The flags of etcd whose values users type in other forms, each with its variable in an inventory.
 const KNOWN: [(&str, Kind, Option<&str>); 14] = [
     (QUOTA, Kind::Bytes, Some("etcd_quota")),
     ("auto-compaction-retention", Kind::Retention, Some("etcd_compaction")),
@@ -41,37 +62,96 @@ const KNOWN: [(&str, Kind, Option<&str>); 14] = [
     (ADVERTISES, Kind::PeerUrl, None),
 ];
 
-/// A setting with a value that etcd accepts.
+/// A setting with its new value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Setting {
     /// The name of its flag.
-    pub name: &'static str,
-    /// Its value: letters and digits, or a URL.
+    pub name: String,
+    /// Its value, which needs no quotes; empty if the setting is removed.
     pub value: String,
 }
 
 impl Setting {
-    /// Reads `NAME=VALUE,…`. A name may be written as a flag, as a variable of etcd, or as one of the inventory.
+    /// A setting with this value.
+    pub fn new(name: &str, value: impl Into<String>) -> Self {
+        Self { name: name.to_owned(), value: value.into() }
+    }
+
+    /// Changes as settings.
+    pub fn all(changes: Changes) -> Vec<Self> {
+        changes.into_iter().map(|(name, value)| Self { name, value: value.unwrap_or_default() }).collect()
+    }
+
+    /// Reads `NAME=VALUE,…` for all members. A name may be written as a flag, as a variable of etcd, or as one of the
+    /// inventory.
     pub fn parse_all(text: &str) -> Result<Vec<Self>, String> {
-        let all: Vec<Self> = text.split(',').map(Self::parse).collect::<Result<_, _>>()?;
+        let all = Self::parse_for_member(text)?;
+        let is_own = |it: &&Self| {
+            let is_peer_url = [LISTENS, ADVERTISES].contains(&it.name.as_str()) && !it.value.is_empty();
+            !is_peer_url && (it.name == "name" || OF_ONE_MEMBER.iter().any(|part| it.name.contains(part)))
+        };
+        match all.iter().find(is_own) {
+            Some(Self { name, .. }) => Err(format!(
+                "`{name}` is not one of the settings that can be changed in a running cluster. To repair the files of one \
+                 member, add --only HOST"
+            )),
+            None => Ok(all),
+        }
+    }
+
+    /// The same for one member, with the settings that are its own.
+    pub fn parse_for_member(text: &str) -> Result<Vec<Self>, String> {
+        let mut typed: Vec<String> = Vec::new();
+        for part in text.split(',') {
+            // a value may be a list, also of pairs
+            let is_list = |last: &String| {
+                last.split_once('=').is_some_and(|(name, value)| {
+                    let flag = Self::flag(name);
+                    !value.is_empty()
+                        && KNOWN.iter().all(|row| row.0 != flag || matches!(row.1, Kind::PeerUrl))
+                        && known(&flag).is_some_and(|row| matches!(row.1, FileKind::Text | FileKind::List))
+                })
+            };
+            let begins = part
+                .split_once('=')
+                .is_some_and(|(name, value)| value.is_empty() || known(&Self::flag(name)).is_some());
+            match typed.last_mut().filter(|last| !begins && is_list(last)) {
+                Some(last) => *last = format!("{last},{part}"),
+                None => typed.push(part.to_owned()),
+            }
+        }
+        let all: Vec<Self> = typed.iter().map(|text| Self::parse(text)).collect::<Result<_, _>>()?;
         match all.iter().find(|one| all.iter().filter(|other| other.name == one.name).count() > 1) {
             Some(twice) => Err(format!("{} is given twice", twice.name)),
             None => Ok(all),
         }
     }
 
+    /// The flag for a name as it was typed.
+    fn flag(typed: &str) -> String {
+        let of_inventory = KNOWN.iter().find(|row| row.2 == Some(typed.trim())).map(|row| row.0.to_owned());
+        of_inventory.unwrap_or_else(|| {
+            typed.trim().trim_start_matches('-').trim_start_matches("ETCD_").to_lowercase().replace('_', "-")
+        })
+    }
+
     fn parse(text: &str) -> Result<Self, String> {
         let (typed, value) =
             text.split_once('=').ok_or(format!("expected NAME=VALUE, such as {QUOTA}=8G, not `{text}`"))?;
-        let (typed, value) = (typed.trim(), value.trim());
-        let flag = typed.trim_start_matches('-').trim_start_matches("ETCD_").to_lowercase().replace('_', "-");
-        let known = KNOWN.into_iter().find(|(name, _, variable)| *name == flag || *variable == Some(typed));
-        let (name, kind, _) = known.ok_or_else(|| {
-            format!(
-                "`{typed}` is not one of the settings that can be changed: {}",
-                KNOWN.map(|row| row.0).join(", ")
-            )
-        })?;
+        let (name, value) = (Self::flag(typed), value.trim());
+        let is_name = !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+        // a misspelt flag can be removed, too
+        if !(known(&name).is_some_and(|row| !matches!(row.1, FileKind::Dict | FileKind::Security))
+            || is_name && value.is_empty())
+        {
+            return Err(format!("`{}` is not one of the settings of etcd", typed.trim()));
+        } else if HARMFUL.contains(&name.as_str()) && is_true(value) {
+            return Err(format!("{name} can lose data, so it can only be removed: {name}="));
+        }
+        let Some((_, kind, _)) = KNOWN.into_iter().find(|row| row.0 == name && !value.is_empty()) else {
+            let wrong = format!("{name} is `{value}`: expected letters, digits, and any of /:.,=_-+@[]");
+            return if is_plain(value) { Ok(Self::new(&name, value)) } else { Err(wrong) };
+        };
         let (digits, unit) = value.split_at(value.find(|c: char| !c.is_ascii_digit()).unwrap_or(value.len()));
         let number = digits.parse::<i64>().ok();
         let positive = number.filter(|number| *number > 0);
@@ -95,12 +175,16 @@ impl Setting {
                 "a time such as 24h, or a number of revisions".to_owned(),
             ),
             Kind::PeerUrl => (
-                value.parse::<Endpoint>().ok().map(|url| url.to_string()),
+                value
+                    .split(',')
+                    .map(|url| Some(url.parse::<Endpoint>().ok()?.to_string()))
+                    .collect::<Option<Vec<_>>>()
+                    .map(|urls| urls.join(",")),
                 "a URL such as http://10.0.0.1:2380".to_owned(),
             ),
             Kind::OneOf(all) => (all.contains(&value).then(|| value.to_owned()), all.join(" or ")),
         };
-        Ok(Self { name, value: valid.ok_or(format!("{name} is `{value}`: expected {expected}"))? })
+        Ok(Self::new(&name, valid.ok_or(format!("{name} is `{value}`: expected {expected}"))?))
     }
 
     /// Its variable in an inventory.
@@ -121,7 +205,7 @@ pub(crate) fn for_peers(url: &str) -> Option<[Setting; 2]> {
     let is_address = url.address().host.parse::<std::net::IpAddr>().is_ok();
     let socket =
         if is_address { url.clone() } else { Endpoint::new(url.scheme(), "0.0.0.0", url.address().port) };
-    Some([(LISTENS, socket), (ADVERTISES, url)].map(|(name, url)| Setting { name, value: url.to_string() }))
+    Some([(LISTENS, socket), (ADVERTISES, url)].map(|(name, url)| Setting::new(name, url.to_string())))
 }
 
 impl State<'_> {
@@ -133,7 +217,8 @@ impl State<'_> {
             self.members.first().filter(|_| self.members.len() == 1).and_then(|member| self.host_of(member));
         let own = only.and_then(|host| for_peers(&host.wanted.peer));
         let is_own = |setting: &Setting| own.iter().flatten().any(|it| it == setting);
-        if let Some(url) = settings.iter().find(|it| [LISTENS, ADVERTISES].contains(&it.name) && !is_own(it))
+        if let Some(url) =
+            settings.iter().find(|it| [LISTENS, ADVERTISES].contains(&it.name.as_str()) && !is_own(it))
         {
             return Err(Reason::NotItsUrl(url.clone()));
         }
@@ -152,6 +237,22 @@ mod tests {
     use super::*;
 
     #[test]
+    fn values_may_be_lists_and_empty_ones_remove() {
+        let text = "feature-gates=A=true,B=false,max-wal=,listen-client-urls=http://a:1,http://b:1,name=a";
+        let all: Vec<String> =
+            Setting::parse_for_member(text).unwrap().iter().map(Setting::to_string).collect();
+        assert_eq!(
+            all,
+            [
+                "feature-gates=A=true,B=false",
+                "max-wal=",
+                "listen-client-urls=http://a:1,http://b:1",
+                "name=a"
+            ]
+        );
+    }
+
+    #[test]
     fn settings_are_read_as_users_type_them() {
         for typed in [
             "quota-backend-bytes=8G",
@@ -159,10 +260,7 @@ mod tests {
             "ETCD_QUOTA_BACKEND_BYTES=8589934592",
             "etcd_quota = 8 gb",
         ] {
-            assert_eq!(
-                Setting::parse_all(typed),
-                Ok(vec![Setting { name: QUOTA, value: "8589934592".into() }])
-            );
+            assert_eq!(Setting::parse_all(typed), Ok(vec![Setting::new(QUOTA, "8589934592")]));
         }
         for (typed, error) in [
             ("data-dir=/x", "not one of the settings"),
@@ -172,6 +270,9 @@ mod tests {
             ("etcd_compaction=1d", "expected a time"),
             ("max-wals=1;id", "expected a whole number"),
             ("max-wals=1,max-wals=2", "twice"),
+            ("max-wal=1", "not one of the settings of etcd"),
+            ("metrics=$(id)", "expected letters"),
+            ("force-new-cluster=1", "only be removed"),
         ] {
             assert!(Setting::parse_all(typed).is_err_and(|why| why.contains(error)), "{typed}");
         }

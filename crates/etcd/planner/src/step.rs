@@ -1,4 +1,4 @@
-//! The steps of a plan. Each has a file in `roles/etcd/tasks/steps`, and can be repeated safely.
+//! The steps of a plan. Each can be repeated safely, and nearly all have a file in `roles/etcd/tasks/steps`.
 
 use std::fmt;
 
@@ -105,6 +105,10 @@ pub enum Step {
     CheckV2(Vec<String>),
     /// Let the members remove the data that this older minor release cannot read.
     EnableDowngrade(u32),
+    /// End a downgrade that was begun.
+    CancelDowngrade,
+    /// Write empty entries, until the logs of these members have a snapshot after their last request of the v2 API.
+    RetireV2(Vec<String>),
     /// Install the programs of the new release. The member keeps running.
     Install {
         /// Its host.
@@ -146,7 +150,7 @@ pub enum Removal {
 }
 
 impl Step {
-    /// The name of its file.
+    /// The name of its file; empty if `etcd_plan` carries it out itself.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Create(_) => "create",
@@ -178,6 +182,7 @@ impl Step {
             Self::FindPatch(_) => "upgrade/find_patch",
             Self::CheckV2(_) => "upgrade/check_v2",
             Self::EnableDowngrade(_) => "upgrade/enable_downgrade",
+            Self::CancelDowngrade | Self::RetireV2(_) => "",
             Self::Install { .. } => "upgrade/install",
             Self::Upgrade(_) => "upgrade/restart",
             Self::Pack(_) => "migrate/pack",
@@ -203,6 +208,7 @@ impl Step {
             | Self::StartRestored(hosts)
             | Self::CheckUpgrade(hosts)
             | Self::FindPatch(hosts)
+            | Self::RetireV2(hosts)
             | Self::CheckV2(hosts) => hosts,
             Self::Stop(host)
             | Self::StopOtherCluster(host)
@@ -226,6 +232,7 @@ impl Step {
             | Self::RemoveMember { .. }
             | Self::FinishRestore
             | Self::EnableDowngrade(_)
+            | Self::CancelDowngrade
             | Self::ClearCorrupt
             | Self::ClearNoSpace => &[],
         }
@@ -284,6 +291,10 @@ impl fmt::Display for Step {
             Self::FindPatch(_) => write!(f, "look for a newer patch release for {hosts}"),
             Self::CheckV2(_) => write!(f, "check that there is no v2 data on {hosts}"),
             Self::EnableDowngrade(minor) => write!(f, "convert the data for 3.{minor}"),
+            Self::CancelDowngrade => f.write_str("cancel the downgrade"),
+            Self::RetireV2(_) => {
+                write!(f, "let {hosts} save a snapshot of the log, if it has entries of 3.5")
+            }
             Self::Install { .. } => write!(f, "install the new release on {hosts}"),
             Self::Upgrade(_) => write!(f, "restart {hosts} with the new release"),
             Self::Pack(_) => write!(f, "stop {hosts}, and copy its data to the controller"),

@@ -104,6 +104,18 @@ pub(crate) fn corruption_checks(vars: &Vars<'_>) -> Result<Vec<&'static str>> {
         let earlier = vars.texts("etcd_checks_written")?;
         CHECKS.into_iter().filter(|known| earlier.iter().any(|line| line == known)).collect()
     };
+    // 3.6 reads both forms, 3.5 only the first, and 3.7 only the second
+    let runs = vars.entry()?.map(|entry| entry.status.version).unwrap_or_default();
+    let others = match minor(&vars.text("etcd_checks_release")?).or(minor(&runs).filter(|_| given.is_none()))
+    {
+        Some(..=5) => &CHECKS[..2],
+        Some(7..) => &CHECKS[2..],
+        _ => &[],
+    };
+    for line in &mut lines {
+        *line =
+            CHECKS.iter().position(|known| known == line).and_then(|at| others.get(at % 2)).unwrap_or(line);
+    }
     lines.retain(|line| !keys.iter().any(|key| line.split(':').next() == Some(key)));
     Ok(lines)
 }
@@ -127,7 +139,7 @@ pub(crate) struct Conf {
     founds_unit: bool,
     /// The files that get the ID of a member which joins.
     id_files: &'static [&'static str],
-    /// The command that starts etcd with the new file, for a unit.
+    /// For copies of the role from 0.4.0 and before: the command that starts etcd with the new file, for a unit.
     validate: Option<String>,
     /// `None` leaves it to others whether the member starts when its host boots.
     enabled: Option<bool>,

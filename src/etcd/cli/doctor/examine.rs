@@ -297,8 +297,18 @@ async fn measure(group: &Group, window: Duration) -> Vec<Member> {
             )
         };
         let ((clock, state), metrics) = tokio::join!(state, metrics(found, window));
+        // after the measurements, which it would disturb
+        let trial = match found.trial_arguments().filter(|_| clock.is_some()) {
+            Some(mut args) => {
+                args.insert("cure", true);
+                // its cures read the unit again
+                args.insert("reload", true);
+                crate::etcd::trial::of_result(found.host.run("etcd_trial", args, PATIENCE).await)
+            }
+            None => quorate_settings::trial::Trial::NotNeeded,
+        };
         let (label, shell, setup) = (found.label.clone(), found.host.shell.clone(), found.setup.clone());
-        Member { label, shell, setup, state, metrics, status: None, clock }
+        Member { label, shell, setup, state, metrics, status: None, clock, trial }
     };
     join_all(group.members.iter().map(one)).await
 }
@@ -312,29 +322,12 @@ fn state_arguments(group: &Group, found: &Found, window: Duration) -> Dict {
         list(all.filter(|url| !is_loopback(url)).map(|url| url.to_string()).collect())
     };
     let is_unit = setup.launcher.runtime == Runtime::Systemd;
-    let is_plain = |word: &String| !word.contains(['$', '`']);
-    let command = Some(&setup.command).filter(|it| {
-        is_unit
-            && it.first().is_some_and(|program| program.starts_with('/'))
-            && setup.property("RootDirectory").is_empty()
-    });
-    // a variable that is left over has no words, unless a script sets it, possibly as the value of the flag before it
-    let command = command.map(|words| {
-        let is_variable = |at: usize| words.get(at).is_some_and(|word| word.starts_with('$'));
-        let lacks_value =
-            |at: usize| words[at].starts_with('-') && !words[at].contains('=') && is_variable(at + 1);
-        (0..words.len())
-            .filter(|at| !is_variable(*at) && !lacks_value(*at))
-            .map(|at| words[at].clone())
-            .collect::<Vec<_>>()
-    });
-    let command = command.map(|it| {
-        if it.iter().all(is_plain) {
-            it
-        } else {
-            it[..1].iter().filter(|word| is_plain(word)).cloned().collect()
-        }
-    });
+    let is_plain = |program: &&String| program.starts_with('/') && !program.contains(['$', '`']);
+    let program = setup
+        .command
+        .first()
+        .filter(is_plain)
+        .filter(|_| is_unit && setup.property("RootDirectory").is_empty());
     let outputs =
         setup.current("log-outputs").unwrap_or_default().split(',').filter(|it| it.starts_with('/'));
     let logs =
@@ -350,7 +343,7 @@ fn state_arguments(group: &Group, found: &Found, window: Duration) -> Dict {
         "user" => if setup.property("DynamicUser") == "yes" { "" } else { setup.property("User") },
         "groups" => groups.collect::<Value>(), "data" => list(setup.data().into_iter().chain(setup.path("wal-dir")).collect()),
         "sources" => list(setup.sources()),
-        "reads" => list(setup.reads()), "logs" => logs.collect::<Value>(), "command" => list(command.unwrap_or_default()),
+        "reads" => list(setup.reads()), "logs" => logs.collect::<Value>(), "command" => list(program.into_iter().cloned().collect()),
         "certificates" => setup.certificates().into_iter().map(certificate).collect::<Value>(),
         "peers" => others(|it| it.setup.peer()), "ports" => others(|it| it.setup.client()),
     }

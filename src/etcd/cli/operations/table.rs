@@ -26,6 +26,8 @@ pub(super) enum Effect {
     Sets(&'static str),
     /// Runs this playbook instead of the operation's.
     Runs(&'static str),
+    /// Names a host. No playbook runs then, since `set.rs` takes the whole command line.
+    Direct,
     /// Sets this variable to the name of the cluster.
     Confirms(&'static str),
     /// Sets this variable to the flag's hosts, separated by commas.
@@ -99,9 +101,12 @@ pub(super) const OPERATIONS: &[Operation] = &[
     ),
     operation!("set", "etcd-set.yml",
         about: "Change settings of an imported cluster in its own files, and restart its members one by one",
-        argument: Argument::Value { variable: "etcd_settings", what: "SETTING", help: "One or more of NAME=VALUE, such as quota-backend-bytes=8G or auto-compaction-retention=24h" },
-        flags: &[flag("yes", Effect::Confirms("etcd_set"), "Change them. Without this flag, the command shows the lines that it would change")],
-        details: "A copy of each file stays beside it. If a member does not come back, it gets its old file again, and the command ends. If the run is interrupted, the same command finishes it. For a cluster that Quorate has set up, change the inventory and run `quorate sync`.",
+        argument: Argument::Value { variable: "etcd_settings", what: "SETTING", help: "One or more of NAME=VALUE, such as quota-backend-bytes=8G or auto-compaction-retention=24h. NAME= removes a setting" },
+        flags: &[
+            flag("yes", Effect::Confirms("etcd_set"), "Change them. Without this flag, the command shows the lines that it would change"),
+            flag("only", Effect::Direct, "Repair the files of this member alone, and do not restart it. This needs no quorum"),
+        ],
+        details: "etcd first has to accept the settings in a trial start. A copy of each file stays beside it. If a member does not come back, it gets its old file again, and the command ends. If the run is interrupted, the same command finishes it. For a cluster that Quorate has set up, change the inventory and run `quorate sync`.",
     ),
     operation!("reboot", "etcd-reboot.yml",
         about: "Reboot the machines of etcd and PostgreSQL one by one, for example for a new kernel",

@@ -69,6 +69,7 @@ fn seen(hosts: &[&str], down: &[&str]) -> Observation {
             db_size: 25 * 1024,
             db_in_use: 20 * 1024,
             db_quota: None,
+            downgrade: None,
             learner: false,
             errors: Vec::new(),
             took: std::time::Duration::ZERO,

@@ -7,14 +7,30 @@ use crate::survey::{Consumer, Runtime};
 
 /// The lines for the controller that make these repairs in their order. The steps on the host share a login.
 pub(crate) fn lines(cluster: &Cluster, member: &Member, repairs: &[Repair]) -> Vec<String> {
-    let is_local = |repair: &Repair| !matches!(repair, Repair::Certify(..));
+    let is_local = |repair: &Repair| !matches!(repair, Repair::Certify(..) | Repair::Set(_));
     let line = |repairs: &[Repair]| match repairs {
         [Repair::Certify(path, source)] => pipeline(cluster, member, path, source),
+        [Repair::Set(settings)] => {
+            let words: Vec<String> = settings.iter().map(|setting| word(&setting.to_string())).collect();
+            format!(
+                "quorate set {} --only {} --yes{}",
+                words.join(" "),
+                word(&member.label),
+                cluster.project.options
+            )
+        }
         _ => {
             member.shell.line(&repairs.iter().flat_map(|it| on_host(cluster, member, it)).collect::<Vec<_>>())
         }
     };
-    repairs.chunk_by(|one, next| is_local(one) && is_local(next)).map(line).collect()
+    let lines: Vec<String> =
+        repairs.chunk_by(|one, next| is_local(one) && is_local(next)).map(line).collect();
+    // a finding for several members has one line for each
+    if repairs.iter().any(|repair| matches!(repair, Repair::Set(_))) {
+        vec![lines.join(" && ")]
+    } else {
+        lines
+    }
 }
 
 fn on_host(cluster: &Cluster, member: &Member, repair: &Repair) -> Vec<String> {
@@ -27,6 +43,17 @@ fn on_host(cluster: &Cluster, member: &Member, repair: &Repair) -> Vec<String> {
         Repair::Enable => format!("systemctl enable {name}"),
         Repair::Unmask => format!("systemctl unmask {name}"),
         Repair::Edit(edit) => return edit.commands(),
+        Repair::Set(_) => return Vec::new(),
+        Repair::UseProgram(other) => {
+            let own = setup.command.first().map_or("", String::as_str);
+            // the role has a folder for each release, and a link to the present one
+            match own.strip_suffix("/current/bin/etcd").zip(other.strip_suffix("/bin/etcd")) {
+                Some((folder, release)) => {
+                    format!("ln -sfn {} {}", word(release), word(&format!("{folder}/current")))
+                }
+                None => return vec![keep_copy(own), format!("install {} {}", word(other), word(own))],
+            }
+        }
         Repair::Mount(point) => {
             let stop = Some(stop).filter(|_| setup.launcher.runtime == Runtime::Systemd);
             return stop

@@ -146,7 +146,12 @@ fn is_explained(cluster: &Cluster, reason: &Reason, acute: &[&Finding]) -> bool 
         }
         Reason::NotCreated => !cluster.members.is_empty(),
         // other rules add what they have measured; the last one only says why a command would be refused
-        Reason::Due(Due::LittleRoom { .. } | Due::Expiring { .. } | Due::NearQuota { .. })
+        Reason::Due(
+            Due::LittleRoom { .. }
+            | Due::Expiring { .. }
+            | Due::CaExpiring { seconds: 1.., .. }
+            | Due::NearQuota { .. },
+        )
         | Reason::NoSpace { .. }
         | Reason::KeepsFiles(_) => true,
         _ => false,
@@ -290,6 +295,9 @@ fn other_problem(cluster: &Cluster, problem: &Problem) -> Option<Finding> {
         }
         Reason::Due(Due::FreePages(_)) => plain(Kind::Full, "free-pages"),
         Reason::Due(Due::Outdated(_)) => plain(Kind::Later, "outdated"),
+        Reason::Due(Due::Ignored { .. }) => plain(Kind::Later, "ignored-setting"),
+        Reason::Due(Due::OpenDowngrade(_)) => plain(Kind::Later, "open-downgrade"),
+        Reason::Due(Due::CaExpiring { .. }) => plain(Kind::Later, "expired"),
         Reason::Due(Due::MixedReleases(_)) => plain(Kind::Advice, "releases"),
         Reason::Unexamined(_) => plain(Kind::Unknown, "no-ssh"),
         Reason::Cut(_) => plain(Kind::Slow, "cut"),

@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use quorate_planner::facts::{Health, Process};
+use quorate_planner::setting::Setting;
 use quorate_planner::{Cure, Hazard, endpoint::Endpoint};
 
-use super::{agreement, certificates, describe, is_acute, space};
+use super::{agreement, certificates, describe, is_acute, space, trial};
 use crate::cluster::{Cluster, Member};
 use crate::finding::{Finding, Kind, word};
 use crate::repair::{FileRepair, Limit, Repair};
@@ -61,13 +62,11 @@ impl Obstacle {
 type Rule = fn(&Cluster, &Member) -> Option<Obstacle>;
 
 /// In the order in which a start meets them.
-const RULES: [Rule; 18] = [
+const RULES: [Rule; 17] = [
     unmounted,
     masked,
     program,
     configuration,
-    refused_flag,
-    refused_variable,
     refused_in_file,
     conflict,
     timing,
@@ -77,6 +76,7 @@ const RULES: [Rule; 18] = [
     address,
     port,
     unheard,
+    other_scheme,
     space::full_disk,
     out_of_memory,
     hazard,
@@ -87,8 +87,15 @@ const CHECKED: [&str; 5] = ["permission denied", "no space", "bind:", "no such f
 
 /// If an operation `is_advised` for the member's start, their cures leave that out.
 pub(super) fn obstacles(cluster: &Cluster, member: &Member, is_advised: bool) -> Vec<Finding> {
-    let all: Vec<Obstacle> =
+    let mut all: Vec<Obstacle> =
         RULES.iter().filter_map(|rule| Some(rule(cluster, member)?.checked(cluster, member))).collect();
+    // a trial knows more about releases than the rule, and less about other causes
+    if all.iter().all(|it| it.finding.code == "release")
+        && let Some(refused) =
+            trial::obstacle(cluster, member).filter(|it| all.is_empty() || it.finding.code == "release")
+    {
+        all = vec![refused.checked(cluster, member)];
+    }
     let (is_down, is_healthy) = (cluster.is_down(member), cluster.is_healthy(member));
     // a member that only rejects clients still votes
     let may_restart =
@@ -315,43 +322,6 @@ fn configuration(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     Some(obstacle.or_look(purpose, format!("ls -l {}", word(path.rsplit_once('/').map_or(".", |it| it.0)))))
 }
 
-fn refused_flag(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
-    let logged = || member.last_error().filter(|_| cluster.is_down(member)).map(|line| &line.text);
-    let refusal = member.state.program.as_ref().map_or_else(logged, |trial| trial.refusal.as_ref())?;
-    let (cause, rest) =
-        match (refusal.split_once("flag provided but not defined: -"), refusal.split_once(" for flag -")) {
-            (Some((_, rest)), _) => ("this release does not know the flag", rest),
-            (_, Some((_, rest))) => ("it refuses the value of the flag", rest),
-            _ => return None,
-        };
-    let name =
-        rest.split([':', ' ']).next().filter(|name| flags(&member.setup.command).contains_key(*name))?;
-    let mut obstacle = Obstacle::new("flag", format!("{cause} --{name}"));
-    obstacle.finding.evidence.extend(member.setup.source(name).map(|file| format!("{file} sets it")));
-    let value = member.setup.current(name).filter(|value| member.setup.next(name) != Some(value));
-    let obstacle = obstacle.provided(if value.is_some() {
-        "to keep the value that it runs with"
-    } else {
-        "to do without that flag"
-    });
-    Some(obstacle.fixed_by(member.setup.set_outside_file(name, value)))
-}
-
-fn refused_variable(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
-    let error = &member.last_error().filter(|_| cluster.is_down(member))?.text;
-    let (value, rest) = error.split_once("invalid value \"")?.1.split_once("\" for ETCD_")?;
-    let variable = rest.split(':').next()?;
-    let name = Some(variable.to_lowercase().replace('_', "-"))
-        .filter(|name| member.setup.next(name) == Some(value))?;
-    let mut obstacle = Obstacle::new("flag", format!("it refuses the value of ETCD_{variable}"));
-    obstacle.finding.evidence.extend(member.setup.source(&name).map(|file| format!("{file} sets it")));
-    let fix = member
-        .setup
-        .set_outside_file(&name, None)
-        .filter(|_| !name.contains("url") && !name.contains("cluster"));
-    Some(obstacle.provided("to use the default instead; or correct the value there").fixed_by(fix))
-}
-
 /// A configuration file that is valid YAML, but has a value of the wrong type, or lacks one.
 fn refused_in_file(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     let (setup, error) = (&member.setup, &member.last_error().filter(|_| cluster.is_down(member))?.text);
@@ -367,14 +337,12 @@ fn refused_in_file(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     let name = field.rsplit('.').next().filter(|_| !is_edited_since_error(member))?;
     let is_plain = |value: &&str| ["true", "false"].contains(value) || value.parse::<u64>().is_ok();
     let (expected, value) = match setup.next(name) {
-        value if kind.starts_with("string") => {
-            ("one text in quotes", value.map(|value| format!("\"{value}\"")))
-        }
-        value => ("a number or a boolean, without quotes", value.filter(is_plain).map(str::to_owned)),
+        value if kind.starts_with("string") => ("one text in quotes", value),
+        value => ("a number or a boolean, without quotes", value.filter(is_plain)),
     };
-    // a setting in a section has another line than one at the top
+    // the error does not name the section of a setting
     let is_at_top = !field.contains("security") && !field.contains("Security");
-    let fix = value.filter(|_| is_at_top).and_then(|value| setup.set(name, Some(&value)));
+    let fix = value.filter(|_| is_at_top).and_then(|value| setup.set(name, Some(value)));
     let obstacle = Obstacle::new("configuration", format!("{name} in {path} has to be {expected}"));
     Some(
         obstacle
@@ -415,9 +383,13 @@ fn conflict(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
         [name] => format!("--{name} is set both as a flag and as the variable {}", variables.first()?),
         _ => format!("--{} are set both as flags and as variables", names.join(", --")),
     };
-    let fix: Option<Vec<_>> = names.iter().map(|name| setup.set_outside_file(name, None)).collect();
-    let obstacle = Obstacle::new("flag", cause).provided("to keep the value of the variable");
-    Some(obstacle.fixed_by(fix.map(|all| all.concat())))
+    // with a file, neither counts
+    let value =
+        |name: &String| setup.next(name).filter(|_| setup.configuration.is_none()).unwrap_or_default();
+    let fix = setup.set_all(names.iter().map(|name| Setting::new(name, value(name))).collect());
+    Some(
+        Obstacle::new("flag", cause).provided("to keep the value of the flag, in the variable").fixed_by(fix),
+    )
 }
 
 fn timing(_: &Cluster, member: &Member) -> Option<Obstacle> {
@@ -662,6 +634,26 @@ fn unheard(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     let kept = setup.next(name).filter(|_| local).map(|it| format!(",{it}")).unwrap_or_default();
     let obstacle = obstacle.shown_by(format!("{name} is {}", setup.next(name).unwrap_or("not set")));
     Some(Obstacle { is_immediate, ..obstacle.fixed_by(setup.set(name, Some(&format!("{wanted}{kept}")))) })
+}
+
+/// The others speak to it in the scheme of the member list, which a change of its settings does not reach.
+fn other_scheme(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
+    let (setup, name) = (&member.setup, "listen-peer-urls");
+    let listed: Endpoint = cluster.entry(&member.label)?.peer_urls.first()?.parse().ok()?;
+    let mut own = urls(setup.next(name));
+    own.retain(|url| url.address().port == listed.address().port);
+    let is_alone = cluster.inventory.hosts.len() == 1 || cluster.manages(&member.label);
+    let first = own.first().filter(|_| !is_alone && own.iter().all(|url| url.scheme() != listed.scheme()))?;
+    let with_scheme =
+        |url: &Endpoint| Endpoint::new(listed.scheme(), &url.address().host, url.address().port).to_string();
+    let former: Vec<String> = urls(setup.next(name)).iter().map(with_scheme).collect();
+    let cause =
+        format!("it listens for other members at {first}, but they use {listed}, as in the member list");
+    let condition = "to bring it back first; `etcdctl member update` then changes one member's URL at a time, before its files";
+    let obstacle = Obstacle::new("peer-scheme", cause)
+        .provided(condition)
+        .fixed_by(setup.set(name, Some(&former.join(","))));
+    Some(Obstacle { is_immediate: !cluster.facts.has_quorum(), ..obstacle })
 }
 
 fn out_of_memory(cluster: &Cluster, member: &Member) -> Option<Obstacle> {

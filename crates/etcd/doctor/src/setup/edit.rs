@@ -1,14 +1,15 @@
-//! Shell commands for a member's host: they start and stop it, show its log, and change a setting where it is written.
+//! Shell commands for a member's host: they start it and show its log. Also where its settings are written.
 
 use super::Setup;
 use crate::finding::{keep_copy, word};
 use crate::repair::Repair;
 use crate::survey::{File, Runtime};
+use quorate_planner::setting::Setting;
 use quorate_settings::variable;
 
 const MANIFESTS: &str = "/etc/kubernetes/manifests";
 
-/// A change of a file.
+/// A replacement of text in a file. Settings are changed by `quorate set` instead.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Edit {
     /// The file.
@@ -27,9 +28,8 @@ impl Edit {
     }
 
     pub(crate) fn commands(&self) -> Vec<String> {
-        let reload = self.path.contains("/systemd/").then(|| "systemctl daemon-reload".to_owned());
         let edit = format!("sed -i --follow-symlinks {} {}", word(&self.script), word(&self.path));
-        [keep_copy(&self.path), edit].into_iter().chain(reload).collect()
+        vec![keep_copy(&self.path), edit]
     }
 }
 
@@ -92,71 +92,23 @@ impl Setup {
             || self.written(name).is_some_and(|(.., value)| value.contains(text) || is_in_variable(value))
     }
 
+    /// Whether its settings are in files, which `quorate set` can change.
+    pub(crate) fn has_files(&self) -> bool {
+        self.configuration.is_some() || !self.launcher.files.is_empty()
+    }
+
     /// Changes a setting for the next start; `None` as value deletes it. Returns `None` if no file has the settings.
     pub(crate) fn set(&self, name: &str, value: Option<&str>) -> Option<Vec<Repair>> {
-        self.edit(name, value).map(|edit| vec![Repair::Edit(edit)])
+        value.or_else(|| self.source(name))?;
+        self.set_all(vec![Setting::new(name, value.unwrap_or_default())])
     }
 
-    /// The same as data.
-    pub fn edit(&self, name: &str, value: Option<&str>) -> Option<Edit> {
-        let Some(configuration) = &self.configuration else { return self.edit_outside_file(name, value) };
-        // etcd refuses a number here
-        let quoted = value
-            .filter(|value| name == "auto-compaction-retention" && !value.starts_with('"'))
-            .map(|value| format!("\"{value}\""));
-        let value = quoted.as_deref().or(value);
-        let is_set = configuration.text.lines().any(|line| line.starts_with(&format!("{name}:")));
-        let script = match value {
-            _ if configuration.text.trim_start().starts_with('{') => return None,
-            Some(value) if is_set => format!("s|^{name}:.*|{name}: {}|", replacement(value)),
-            Some(value) => format!("$a {name}: {}", replacement(value)),
-            None if is_set => format!("/^{name}:/d"),
-            None => return None,
-        };
-        Some(sed(&script, &configuration.path))
-    }
-
-    /// The same for a flag or a variable.
-    pub(crate) fn set_outside_file(&self, name: &str, value: Option<&str>) -> Option<Vec<Repair>> {
-        self.edit_outside_file(name, value).map(|edit| vec![Repair::Edit(edit)])
-    }
-
-    fn edit_outside_file(&self, name: &str, value: Option<&str>) -> Option<Edit> {
-        let Some((file, line, old)) = self.written(name) else { return self.add(name, value?) };
-        let lead = if old.starts_with('-') { format!("--{name}") } else { variable(name) };
-        let rest = line.replacen(old, "", 1).replace("Environment=", "").replace("export", "");
-        let script = match value {
-            Some(value) => format!("s|{}|{lead}={}|", pattern(old), replacement(value)),
-            // an empty `Environment=` would delete all variables
-            None if rest.trim_matches(|c: char| c.is_whitespace() || "-\"'".contains(c)).is_empty()
-                && line.trim() != old
-                || line.trim_end() == old =>
-            {
-                format!("\\|{}|d", pattern(old))
-            }
-            None => format!("s|{}||", pattern(old)),
-        };
-        Some(sed(&script, &file.path))
-    }
-
-    fn add(&self, name: &str, value: &str) -> Option<Edit> {
-        let (files, value) = (&self.launcher.files, replacement(value));
-        if self.launcher.runtime == Runtime::StaticPod {
-            return Some(sed(
-                &format!("s|^\\( *- \\)--listen-peer-urls.*|&\\n\\1--{name}={value}|"),
-                &files.first()?.path,
-            ));
-        }
-        let is_unit = |file: &&File| file.text.contains("[Service]");
-        let has_variables =
-            |file: &&File| !is_unit(file) && !file.text.starts_with("#!") && file.text.contains("ETCD_");
-        Some(match files.iter().rfind(has_variables) {
-            Some(file) => sed(&format!("$a {}={value}", variable(name)), &file.path),
-            None => sed(
-                &format!("/^\\[Service]/a Environment={}={value}", variable(name)),
-                &files.iter().rfind(is_unit)?.path,
-            ),
-        })
+    /// The same for several settings, if `quorate set` takes them.
+    pub(crate) fn set_all(&self, settings: Vec<Setting>) -> Option<Vec<Repair>> {
+        let typed: Vec<String> = settings.iter().map(Setting::to_string).collect();
+        let is_taken =
+            Setting::parse_for_member(&typed.join(",")).is_ok_and(|parsed| parsed.len() == settings.len());
+        (self.has_files() && is_taken).then(|| vec![Repair::Set(settings)])
     }
 
     /// The file, the line and the text of a flag or else a variable, with its value.

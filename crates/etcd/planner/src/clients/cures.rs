@@ -51,7 +51,7 @@ impl Fault {
             Self::ApiServerLeftStopped(host) => Cure::StartApiServer(host.clone()),
             Self::TimerStopped(unit) => Cure::StartTimer(unit.clone()),
             Self::Blocked { obstacle: Obstacle::NoGateway, .. } => {
-                Cure::Set(vec![Setting { name: "enable-grpc-gateway", value: "true".to_owned() }])
+                Cure::Set(vec![Setting::new("enable-grpc-gateway", "true")])
             }
             Self::ControlPlaneCertificate { expiry, .. } if !expiry.is_of_ca() => Cure::RenewExpiring,
             Self::Certificate { .. } | Self::AppCertificate { .. } => Cure::Renew,

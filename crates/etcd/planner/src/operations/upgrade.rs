@@ -7,8 +7,10 @@ use std::fmt;
 
 use super::Planned;
 use crate::facts::Offer;
+use crate::setting::Setting;
 use crate::state::{Host, State};
 use crate::{Reason, Release, Runtime, Step};
+use quorate_settings::releases::{Carried, carry_over, is_read};
 
 /// Why the release is not changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,6 +27,7 @@ pub enum UpgradeRefusal {
     PatchFirst { runs: Release, needed: Release, from_packages: bool },
     NotOffered { host: String, has: Release, wanted: Release, image: Option<String> },
     StillRuns { host: String, runs: Release },
+    SettingsFirst { host: String, to: u32, changes: Vec<Setting> },
 }
 
 impl fmt::Display for UpgradeRefusal {
@@ -68,6 +71,11 @@ impl fmt::Display for UpgradeRefusal {
                 "{host} would run etcd {has}, not {wanted}, which the image {image} does not have. Set etcd_image to \
                  an image of that release"
             ),
+            Self::SettingsFirst { host, to, changes } => {
+                let old: Vec<&str> = changes.iter().filter(|it| it.value.is_empty()).map(|it| it.name.as_str()).collect();
+                let then = if old.len() < changes.len() { "Give them the names of that release" } else { "Remove them" };
+                format!("{host} has settings that etcd 3.{to} does not read: {}. {then}, and run this command again", old.join(", "))
+            }
             Self::StillRuns { host, runs } => format!(
                 "{host} still runs {runs} after its restart: find out which program its unit or container starts"
             ),
@@ -92,6 +100,15 @@ fn is_outdated(host: &Host<'_>, release: Release, wanted: Release) -> bool {
 impl State<'_> {
     pub(super) fn upgrade(&mut self, names: &[String], to: Release, downgrade: bool) -> Planned {
         let mut hosts = self.named(names);
+        // also while a member is down, since none of the present release can join until then
+        if self.facts.cluster.downgrade.is_some_and(|target| target.minor < to.minor) {
+            self.check_quorum()?;
+            self.push(Step::CancelDowngrade);
+        }
+        let is_over = self.done.iter().chain(&self.steps).any(|step| *step == Step::CancelDowngrade);
+        if is_over && self.facts.cluster.releases.values().all(|runs| to.covers(*runs)) {
+            return Ok(());
+        }
         hosts.iter().try_for_each(check_upgradable)?;
         self.check_quorum()?;
         hosts.retain(|host| self.entry(&host.wanted.name).is_some());
@@ -99,6 +116,7 @@ impl State<'_> {
         if let Some(host) = hosts.iter().find(|host| host.facts.is_none()) {
             return Err(Reason::Unreachable(host.name()));
         }
+        hosts.iter().try_for_each(|host| self.check_settings(host, to.minor))?;
         self.look_before_upgrade(&hosts, to);
         let mut due = Vec::new();
         for host in hosts {
@@ -116,16 +134,14 @@ impl State<'_> {
         }
         due.sort_by_key(|host| self.entry(&host.wanted.name).map(|it| it.id) == self.facts.cluster.leader);
         self.push_once(Step::Snapshot);
-        for host in &due {
-            self.check_restart(host)?;
-            // 3.7 cannot read what 3.5 has written to the log, and does not have to after a restart on 3.6;
-            // once 3.7 is installed, it is too late for that
-            if to.minor == 7
-                && self.release_of(host).is_some_and(|it| it.minor == 6)
-                && offer(host).installed.is_none_or(|it| it.minor != to.minor)
-            {
-                self.push_once(Step::Restart(host.name()));
-            }
+        due.iter().try_for_each(|host| self.check_restart(host))?;
+        // 3.7 cannot replay what 3.5 has written to the log
+        let has_past =
+            |host: &&Host<'_>| to.minor == 7 && self.release_of(host).is_some_and(|it| it.minor == 6);
+        let mut with_past: Vec<String> = due.iter().filter(has_past).map(Host::name).collect();
+        with_past.sort();
+        if !with_past.is_empty() && !self.done.iter().any(|step| matches!(step, Step::RetireV2(_))) {
+            self.push(Step::RetireV2(with_past));
         }
         if self.facts.cluster.releases.values().all(|it| it.minor > to.minor) {
             self.push_once(Step::EnableDowngrade(to.minor));
@@ -133,7 +149,40 @@ impl State<'_> {
         due.iter().try_for_each(|host| self.upgrade_member(host, to))
     }
 
-    fn release_of(&self, host: &Host<'_>) -> Option<Release> {
+    /// Checks that the settings in the files of others stay in effect, and notes those that end.
+    fn check_settings(&mut self, host: &Host<'_>, to: u32) -> Planned {
+        let runs = self.release_of(host).filter(|runs| runs.minor != to && host.wanted.keeps_files);
+        let Some((runs, next)) = runs.zip(host.facts.map(|facts| &facts.next_start)) else { return Ok(()) };
+        let mut present = next.dated.clone();
+        present.retain(|name, _| is_read(name, runs.minor) == Some(true));
+        let Carried { mut changes, mut ended } = carry_over(&present, to);
+        // the member restarts with its present release first
+        if changes.iter().any(|(name, _)| is_read(name, runs.minor) == Some(false)) {
+            ended.extend(changes.drain(..).filter(|(_, value)| value.is_none()).map(|(name, _)| name));
+        }
+        let refused = next.dated_flags.iter().filter(|name| is_read(name, to) == Some(false));
+        let refused: Vec<_> =
+            refused.map(|name| (name.clone(), None)).filter(|it| !changes.contains(it)).collect();
+        changes.extend(refused);
+        if !changes.is_empty() {
+            return Err(UpgradeRefusal::SettingsFirst {
+                host: host.name(),
+                to,
+                changes: Setting::all(changes),
+            }
+            .into());
+        }
+        self.notes.extend((!ended.is_empty()).then(|| {
+            format!(
+                "{}: etcd 3.{to} has nothing for these settings, so they end: {}",
+                host.name(),
+                ended.join(", ")
+            )
+        }));
+        Ok(())
+    }
+
+    pub(crate) fn release_of(&self, host: &Host<'_>) -> Option<Release> {
         self.facts.cluster.releases.get(&self.entry(&host.wanted.name)?.id).copied()
     }
 

@@ -31,6 +31,7 @@ impl World {
             }
             ("lose-keys", []) => self.circumstances.keys = ProjectKeys::NewCa,
             ("measure-disks", []) => self.knows_disks = true,
+            ("begin-downgrade", []) => self.downgrade = Some(6),
             ("fragment", []) => self.fragmented = true,
             ("near-quota", []) => self.near_quota = true,
             ("second-cluster", []) => self.has_neighbours = true,
@@ -197,6 +198,10 @@ impl World {
             "correct-settings" => (host.forces_new, host.low_quota) = (false, false),
             "outdate" => host.outdated = true,
             "expire-soon" => host.expiring = true,
+            "ca-expires-soon" => host.ca_expiring = true,
+            "old-name" => host.has_old_name = true,
+            "raise-quota-in-file" => host.gets_more_room = true,
+            "v2-entry" => host.replays_v2 = true,
             "low-quota" => host.low_quota = true,
             "expire" => host.expired = host.configured,
             "founds-alone" => host.founds_alone = true,

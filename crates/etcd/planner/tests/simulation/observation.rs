@@ -96,6 +96,40 @@ impl World {
         }
     }
 
+    fn next_start(&self, at: usize, host: &Host) -> NextStart {
+        NextStart {
+            force_new_cluster: host.forces_new.then(|| CONFIGURATION.into()),
+            quota: Some(match host {
+                Host { low_quota: true, .. } => STORE / 2,
+                Host { gets_more_room: true, .. } => STORE * 8,
+                _ if self.near_quota => STORE / 9 * 10,
+                _ => self.quota(),
+            }),
+            ca_ends: host.ca_expiring.then_some(5 * 86_400),
+            dated: host
+                .has_old_name
+                .then(|| ("experimental-corrupt-check-time".into(), "5m".into()))
+                .into_iter()
+                .collect(),
+            dated_flags: Vec::new(),
+            config_file: (host.configured && !host.keeps_files).then(|| CONFIGURATION.into()),
+            certificate_ends: host.expiring.then_some(10 * 86_400),
+            peer: host.written_address.map(|address| url(at, address, 2380).to_string()),
+            urls: Vec::from_iter(host.written_address.map(|address| url(at, address, 2380).to_string())),
+            certified: Vec::new(),
+            expired_certificate: host.expired.then(|| "/etc/etcd/server.crt".into()),
+            denied: (host.denied && host.disk.is_some()).then(|| Denied {
+                path: "/data/etcd/member/snap/db".into(),
+                rights: "owner root and the mode 0600".into(),
+                user: "etcd".into(),
+                data: "/data/etcd".into(),
+            }),
+            founds_alone: host.founds_alone,
+            signs_itself: host.signs_itself,
+            members: host.knows.iter().map(|at| format!("etcd-{at}")).collect(),
+        }
+    }
+
     pub(crate) fn host_facts(&self, at: usize, verifies: bool) -> Option<HostFacts> {
         let machine = self.hosts[at].alias_of.unwrap_or(at);
         let host: &Host = &self.hosts[machine];
@@ -140,6 +174,7 @@ impl World {
             },
             started: None,
             clock: 0,
+            running_quota: host.gets_more_room.then_some(STORE / 9 * 10),
             is_outdated: host.outdated && host.runs,
             last_error: None,
             lacks_unit: host.lacks_unit,
@@ -158,25 +193,7 @@ impl World {
             }),
             configured: host.configured,
             definition: host.pod.unwrap_or_default(),
-            next_start: NextStart {
-                force_new_cluster: host.forces_new.then(|| CONFIGURATION.into()),
-                quota: Some(if host.low_quota { STORE / 2 } else { self.quota() }),
-                config_file: (host.configured && !host.keeps_files).then(|| CONFIGURATION.into()),
-                certificate_ends: host.expiring.then_some(10 * 86_400),
-                peer: host.written_address.map(|address| url(at, address, 2380).to_string()),
-                urls: Vec::from_iter(host.written_address.map(|address| url(at, address, 2380).to_string())),
-                certified: Vec::new(),
-                expired_certificate: host.expired.then(|| "/etc/etcd/server.crt".into()),
-                denied: (host.denied && host.disk.is_some()).then(|| Denied {
-                    path: "/data/etcd/member/snap/db".into(),
-                    rights: "owner root and the mode 0600".into(),
-                    user: "etcd".into(),
-                    data: "/data/etcd".into(),
-                }),
-                founds_alone: host.founds_alone,
-                signs_itself: host.signs_itself,
-                members: host.knows.iter().map(|at| format!("etcd-{at}")).collect(),
-            },
+            next_start: self.next_start(at, host),
             joined: host.joined.map(MemberId::new),
             distrusts: host.distrusts,
             restored: host.disk.as_ref().and_then(Disk::mark),
@@ -264,6 +281,7 @@ impl World {
             db_size: STORE,
             db_in_use: if self.fragmented { STORE / 4 } else { STORE },
             db_quota: self.near_quota.then_some(STORE / 9 * 10),
+            downgrade: self.downgrade.map(|minor| format!("3.{minor}.0")),
             learner,
             errors: alarms
                 .iter()

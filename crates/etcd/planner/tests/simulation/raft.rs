@@ -136,6 +136,14 @@ pub(crate) struct Host {
     pub(crate) low_quota: bool,
     pub(crate) outdated: bool,
     pub(crate) expiring: bool,
+    /// The CA that it trusts expires soon.
+    pub(crate) ca_expiring: bool,
+    /// Its files have a setting under the name that ends with 3.6.
+    pub(crate) has_old_name: bool,
+    /// Its process has the quota that it is near, and its files have a larger one.
+    pub(crate) gets_more_room: bool,
+    /// Its log has an entry of 3.5 after the last snapshot.
+    pub(crate) replays_v2: bool,
     pub(crate) expired: bool,
     pub(crate) founds_alone: bool,
     /// Its data belongs to another user than the one that runs etcd.
@@ -232,7 +240,7 @@ pub(crate) struct World {
     pub(crate) moved: Option<(u64, usize)>,
     /// The release in the package repositories, and in the image.
     pub(crate) offered: Release,
-    pub(crate) may_downgrade: bool,
+    pub(crate) downgrade: Option<u32>,
 }
 
 pub(crate) fn name(host: usize) -> String {
@@ -275,7 +283,7 @@ impl World {
             archive: None,
             moved: None,
             offered: RELEASE,
-            may_downgrade: false,
+            downgrade: None,
         }
     }
 

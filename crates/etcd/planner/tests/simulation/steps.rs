@@ -87,7 +87,9 @@ impl World {
                     self.change_programs(step, *host);
                 }
             }
-            Step::EnableDowngrade(_) => self.may_downgrade = true,
+            Step::EnableDowngrade(minor) => self.downgrade = Some(*minor),
+            Step::CancelDowngrade => self.downgrade = None,
+            Step::RetireV2(_) => hosts.iter().for_each(|host| self.hosts[*host].replays_v2 = false),
             Step::Pack(_) => {
                 self.stop(host);
                 (self.archive, self.hosts[host].configured) = (self.hosts[host].disk.clone(), false);
@@ -241,11 +243,18 @@ impl World {
         if self.hosts[host].pinned || new == self.hosts[host].release {
             return;
         }
-        if oldest.is_some_and(|oldest| minor(new) > oldest + 1 || minor(new) < oldest && !self.may_downgrade)
+        if oldest
+            .is_some_and(|oldest| minor(new) > oldest + 1 || minor(new) < oldest && self.downgrade.is_none())
         {
             self.violations.push(format!("h{host} starts with a release that the cluster does not accept"));
         }
+        if minor(new) >= 7 && self.hosts[host].replays_v2 {
+            self.violations.push(format!("h{host} starts with a release that cannot read its log"));
+        }
         self.hosts[host].release = new;
+        if self.members().iter().all(|it| Some(minor(self.hosts[it.host].release)) == self.downgrade) {
+            self.downgrade = None;
+        }
     }
 
     pub(crate) fn stop(&mut self, host: usize) {

@@ -20,7 +20,10 @@ impl Operator {
             "set" => {
                 let settings = quorate_planner::setting::Setting::parse_all(words[2]).unwrap();
                 self.restart_in_turn(&Upkeep::Set(settings), hosts)?;
-                self.world.hosts.iter_mut().for_each(|host| host.listens_locally = false);
+                self.world
+                    .hosts
+                    .iter_mut()
+                    .for_each(|host| (host.listens_locally, host.has_old_name) = (false, false));
                 Ok(())
             }
             _ => self.defragment(words, hosts),

@@ -57,6 +57,21 @@
         state: raised
         revision: "{{ etcd_next.revision }}"
 
+    - name: Try the start with a copy of the new data
+      etcd_trial:
+        process: "{{ etcd_process }}"
+        data: "{{ etcd_data }}"
+        program: "{{ etcd_program if etcd_runner.is_unit and not etcd_adopted else omit }}"
+        copy_of: "{{ etcd_restore_staged }}"
+      register: etcd_trial
+      when: not ansible_check_mode
+
+    - name: Check that etcd starts with the new data
+      ansible.builtin.assert:
+        that: etcd_trial.refusal | default('') == ''
+        fail_msg: "{{ inventory_hostname }}: etcd does not start with the restored data: {{ etcd_trial.refusal | default('') }}. No member was stopped"
+        quiet: true
+
     - ansible.builtin.import_tasks: guard.yml
 
     - name: Record that the new data is complete

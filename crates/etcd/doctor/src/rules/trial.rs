@@ -1,0 +1,80 @@
+//! What a trial start has found: the settings or the data that etcd refuses, and with what it does start.
+
+use quorate_planner::Cure;
+use quorate_planner::setting::Setting;
+use quorate_settings::flags;
+use quorate_settings::trial::{OtherRelease, Trial};
+
+use super::start::Obstacle;
+use crate::cluster::{Cluster, Member};
+use crate::finding::word;
+use crate::repair::Repair;
+
+pub(super) fn obstacle(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
+    let (setup, Trial::Refused(refusal)) = (&member.setup, &member.trial) else { return None };
+    let evidence = format!("a trial start ends with: {}", refusal.words);
+    if let Some(release) = &refusal.release {
+        return Some(other_release(member, release).shown_by(evidence));
+    }
+    let has_flag = refusal.cure.iter().any(|(name, _)| flags(&setup.command).contains_key(name));
+    let is_in_file = setup.configuration.is_some() && !has_flag;
+    let is_rewritten = is_in_file && cluster.manages(&member.label);
+    // its log says the same, and its start has a finding of its own
+    if cluster.is_down(member) && (refusal.cure.is_empty() || is_rewritten) {
+        return None;
+    }
+    let refused: Vec<&str> = refusal
+        .cure
+        .iter()
+        .map(|it| it.0.as_str())
+        .filter(|name| {
+            setup.source(name).is_some()
+                && (setup.next(name).is_some() || flags(&setup.command).contains_key(*name))
+        })
+        .collect();
+    let cause = if refused.is_empty() {
+        "it refuses its settings".to_owned()
+    } else {
+        format!("it refuses the setting {}", refused.join(", "))
+    };
+    let mut obstacle =
+        Obstacle::new(if is_in_file { "configuration" } else { "flag" }, cause).shown_by(evidence);
+    if is_rewritten {
+        obstacle.finding = obstacle.finding.operate(cluster, Cure::Configure(Vec::new()));
+        return Some(obstacle);
+    } else if refusal.cure.is_empty() {
+        return Some(obstacle);
+    }
+    let settings = Setting::all(refusal.cure.clone());
+    let change = |setting: &Setting| match setting.value.as_str() {
+        "" => format!("without --{}", setting.name),
+        _ => format!("with --{setting}"),
+    };
+    let changes: Vec<String> = settings.iter().map(change).collect();
+    let obstacle = obstacle.shown_by(format!("a trial start works {}", changes.join(", ")));
+    let condition = if settings.iter().all(|setting| setting.value.is_empty()) {
+        "to do without it; or correct its value"
+    } else {
+        "to keep what the member is meant to have"
+    };
+    Some(obstacle.provided(condition).fixed_by(setup.set_all(settings)))
+}
+
+fn other_release(member: &Member, release: &OtherRelease) -> Obstacle {
+    let OtherRelease { installed, needed, working } = release;
+    let program = member.setup.command.first().map_or("etcd", String::as_str);
+    let cause = format!("{program} is etcd {installed}, which does not start with this data of {needed}");
+    let mut obstacle = Obstacle::new("release", cause);
+    obstacle.finding.evidence.extend(working.iter().map(|other| format!("{other} starts with a copy of it")));
+    let purpose =
+        format!("install the newest etcd {needed} there again, and start the member; to check the program");
+    let obstacle = match working {
+        Some(_) => obstacle.provided(&format!(
+            "and install the packages of {needed} again, if packages have brought {installed}"
+        )),
+        None => obstacle,
+    };
+    obstacle
+        .fixed_by(working.clone().map(|other| vec![Repair::UseProgram(other)]))
+        .or_look(&purpose, format!("{} --version", word(program)))
+}
