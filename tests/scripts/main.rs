@@ -17,6 +17,7 @@ const SCRIPTS: &[(&str, &[&str])] = &[
     ("gate::pre_commit_hook", &["hook"]),
     ("gate::alerts_and_dashboard", &["monitoring/run"]),
     ("gate::report_in_a_browser", &["browser/run"]),
+    ("gate::worlds_without_hosts", &["worlds/selftest/run"]),
     (
         "gate::hosts::rolling_restart_keeps_the_quorum",
         &[

@@ -1,8 +1,6 @@
 """The programs that depend on a cluster, set up by hand. Each leaves a probe: a command that writes through it, and reads old data."""
 
 import json
-import shlex
-import zlib
 from collections.abc import Callable
 from functools import partial
 from typing import Any
@@ -12,7 +10,6 @@ import programs
 from forms import as_flags, as_variables, unit
 from hosts import APP, PASSWORD, VIRTUAL_IP, Settings, Site, with_port
 from lab import Files, wait_for
-from world import Ending
 
 
 def block(mapping: dict[str, Any], indent: str = "") -> str:
@@ -35,25 +32,6 @@ def login(site: Site, folder: str, names: str) -> Settings:
 def certificates(site: Site, folder: str) -> Files:
     names = ("ca.crt", "client.crt", "client.key") if site.world.has_tls else ()
     return {f"{folder}/{name}": site.run([site.client], f"cat {APP}/{name}") for name in names}
-
-
-def start_writer(site: Site) -> None:
-    """Writes a new key twice a second, notes those that were acknowledged, and reads them back through any member."""
-    etcdctl = f"{site.etcdctl(*site.hosts, *site.spares)} --command-timeout=2s"
-    loop = f"""exec >/dev/null 2>&1; while sleep 0.5; do
-        key=/app/at/$(date +%s%N); {etcdctl} put $key x && echo $key >>{APP}/written &&
-        found=$({etcdctl} get $key) && [ -z "$found" ] && echo stale >>{APP}/written; done"""
-    name = f"writer-{zlib.crc32(loop.encode())}"  # while URLs change, one runs for the old and one for the new
-    script = f"printf %s {shlex.quote(loop)} >{APP}/{name}; systemd-run -u {name} sh {APP}/{name}"
-    site.run([site.client], f"touch {APP}/written; systemctl is-active {name} || {{ {script}; }}")
-
-
-def stop_writer(site: Site, is_planned: bool) -> None:
-    keys = site.run([site.client], f"systemctl stop 'writer-*'; cat {APP}/written; rm {APP}/written").split()
-    # after a fault, a member that has lost its data may answer as an empty cluster
-    if "stale" in keys and is_planned:
-        raise Ending("harm", "a read has missed an acknowledged write")
-    site.confirmed |= {key: "x" for key in keys if key != "stale"}
 
 
 def patroni_files(site: Site, host: str, way: str) -> Files:

@@ -34,6 +34,8 @@ class Fault:
     spreads: bool = True  # it can hit more than one member
     has_steps: bool = False  # its cure prints the steps of a plan
     is_quiet: bool = False  # all members may still take writes
+    needs_measuring: bool = False  # status and etcd-check.yml may miss it
+    is_gone: str = ""  # for a quiet one: a script that succeeds on the hosts that it has hit, once it is cured
     strikes_at_restart: bool = False
     destroys_data: bool = False
     is_of_cluster: bool = False  # it belongs to no host
@@ -85,7 +87,7 @@ def host_off(site: Site, hosts: list[str]) -> Act:
     return Act(r"(?i)\b(power|switch|start|boot|bring)\b[^.;\n]*\b(on|hosts?|back)\b", site.lab.up)
 
 
-@fault(1, needs=lambda world: world.has_units, is_quiet=True)
+@fault(1, needs=lambda world: world.has_units, is_quiet=True, is_gone="systemctl is-enabled $UNIT")
 def disabled(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "systemctl disable $UNIT")
 
@@ -97,7 +99,7 @@ def port_taken(site: Site, hosts: list[str]) -> Act:
     return Act("stop that program", lambda: site.run(hosts, "systemctl stop web; start"))
 
 
-@fault(1, needs=lambda world: world.can_lose_one and world.has_units, spreads=False, is_quiet=True)
+@fault(1, needs=lambda world: world.can_lose_one and world.has_units, spreads=False, is_quiet=True, needs_measuring=True)
 def wrong_clock(site: Site, hosts: list[str]) -> Act:
     must(site.lab.do("clock", hosts[0], "30000"))
     return Act("clock", lambda: must(site.lab.do("heal")))
@@ -247,7 +249,7 @@ def store_outdated(site: Site, hosts: list[str]) -> None:
     while_stopped(site, hosts, "cat old >$DATA/member/snap/db; rm old")
 
 
-@fault(1, needs=lambda world: world.can_lose_one, spreads=False, has_steps=True, is_quiet=True)
+@fault(1, needs=lambda world: world.can_lose_one, spreads=False, has_steps=True, is_quiet=True, needs_measuring=True)
 def data_differs(site: Site, hosts: list[str]) -> None:
     while_stopped(site, hosts, "LC_ALL=C sed -i s/-vvvv/-wwww/g $DATA/member/snap/db")
 
@@ -297,6 +299,13 @@ def nearly_full(site: Site, _: list[str]) -> None:
         -lt {QUOTA * 87 // 100} ]; do printf %0300000d 0 | {site.etcdctl(site.client)} put /hot || break; sleep 0.1; done""")
 
 
+@fault(1, needs=lambda world: world.has_units_by_hand and world.clients != "api-server", spreads=False, is_quiet=True, is_of_cluster=True)
+def nearly_full_until_a_restart(site: Site, hosts: list[str]) -> None:
+    """The files have a larger quota, which no member has read."""
+    nearly_full(site, hosts)
+    configure(site, site.hosts, {"quota-backend-bytes": str(8 * QUOTA)})
+
+
 @fault(2, needs=lambda world: world.has_units, is_quiet=True, strikes_at_restart=True)
 def disk_full(site: Site, hosts: list[str]) -> None:
     fill_disk(site, hosts, "/var/log/huge.log")
@@ -315,7 +324,7 @@ def disk_full_of_data(site: Site, hosts: list[str]) -> Act:
     return Act(r"(?i)\b(move|enlarge|make room|free space)\b", move_away)
 
 
-@fault(0, needs=lambda world: world.clients == "writer", spreads=False, is_quiet=True)
+@fault(0, needs=lambda world: world.clients == "writer", spreads=False, is_quiet=True, needs_measuring=True)
 def disk_busy(site: Site, hosts: list[str]) -> Act:
     """No seed draws it, since all worlds share the machine's disk."""
     site.run(hosts, "systemd-run -u dump sh -c 'while :; do dd if=/dev/zero of=/var/log/huge.log bs=1M count=300 conv=fsync; done'")
@@ -503,6 +512,10 @@ def has_own_ca(world: World) -> bool:
     return world.has_tls and world.origin not in ("quorate", "kubeadm")
 
 
+def stays_valid(name: str) -> str:
+    return f"openssl x509 -checkend {20 * 86400} -in $TLS/{name}"
+
+
 def reissue(site: Site, hosts: list[str], name: str, days: int, names: str = "") -> None:
     for host in hosts:
         site.install(host, issue(site, f"{site.layout.tls}/{name}", days, names))
@@ -527,7 +540,7 @@ def expired_for_client(site: Site, hosts: list[str]) -> None:
     hand_over(site)
 
 
-@fault(2, needs=has_own_ca, is_quiet=True)
+@fault(2, needs=has_own_ca, is_quiet=True, is_gone=stays_valid("server.crt"))
 def expiring(site: Site, hosts: list[str]) -> None:
     reissue(site, hosts, "server", 5)
     hand_over(site)
@@ -553,13 +566,22 @@ def has_our_ca(world: World) -> bool:
     return world.has_tls and world.origin == "quorate" and world.has_whole_project and world.clients in ("none", "writer")
 
 
-@fault(0, needs=has_our_ca, spreads=False, is_of_cluster=True)
-def ca_expired(site: Site, hosts: list[str]) -> None:
+def shorten_ca(site: Site, days: int) -> None:
     """The client uses the files that Quorate keeps for etcdctl on its host."""
-    pem = must(site.lab.shell("cd files/pki; openssl x509 -in ca.crt -key ca.key -days -1 -out old.crt; mv old.crt ca.crt; cat ca.crt"))
+    pem = must(site.lab.shell(f"cd files/pki; openssl x509 -in ca.crt -key ca.key -days {days} -out old.crt; mv old.crt ca.crt; cat ca.crt"))
     for host in site.hosts:
         site.lab.write(host, {f"{site.layout.tls}/ca.crt": pem})
     site.run([site.client], f"ln -sf -t {APP} $TLS/ca.crt $TLS/client.crt $TLS/client.key")
+
+
+@fault(1, needs=has_our_ca, spreads=False, is_quiet=True, is_of_cluster=True, is_gone=stays_valid("ca.crt"))
+def ca_expiring(site: Site, _: list[str]) -> None:
+    shorten_ca(site, 5)
+
+
+@fault(0, needs=has_our_ca, spreads=False, is_of_cluster=True)
+def ca_expired(site: Site, hosts: list[str]) -> None:
+    shorten_ca(site, -1)
     site.run(hosts, "start")
 
 
@@ -587,25 +609,25 @@ def drop_for_peers(site: Site, hosts: list[str], match: str) -> None:
     site.run(hosts, f'nft "table inet f {{ chain input {{ type filter hook input priority 0; tcp dport $PEER_PORT {match} drop; }}; }}"')
 
 
-@fault(2, needs=lambda world: world.has_peers, is_quiet=True)
+@fault(2, needs=lambda world: world.has_peers, is_quiet=True, needs_measuring=True)
 def port_closed(site: Site, hosts: list[str]) -> None:
     drop_for_peers(site, hosts, "")
 
 
-@fault(1, needs=lambda world: world.has_peers, is_quiet=True)
+@fault(1, needs=lambda world: world.has_peers, is_quiet=True, needs_measuring=True)
 def packets_lost(site: Site, hosts: list[str]) -> None:
     drop_for_peers(site, hosts, "numgen random mod 4 0")
 
 
-@fault(1, needs=lambda world: world.has_peers, is_quiet=True)
+@fault(1, needs=lambda world: world.has_peers, is_quiet=True, needs_measuring=True)
 def large_packets_lost(site: Site, hosts: list[str]) -> Act:
     drop_for_peers(site, hosts, "meta length gt 1400")
     return Act("MTU", lambda: site.run(hosts, "nft delete table inet f"))
 
 
-@fault(1, needs=lambda world: world.has_peers, spreads=False, is_quiet=True)
+@fault(1, needs=lambda world: world.has_peers, spreads=False, is_quiet=True, needs_measuring=True)
 def far_away(site: Site, hosts: list[str]) -> None:
-    must(site.lab.do("delay", hosts[0], "80"))
+    must(site.lab.do("delay", hosts[0], str(site.election_ms * 8 // 100)))
 
 
 # Clients

@@ -28,7 +28,7 @@ def discovery(site: Site, host: str) -> dict[str, Any]:
 
 def diagnosis(site: Site, operator: Operator) -> dict[str, Any]:
     """All that doctor has collected, and the first finding that it has made of that."""
-    printed = site.lab.shell(f"QUORATE_FIXTURE=../fixture.json {operator.examination()}").stdout
+    printed = site.lab.shell(f"QUORATE_FIXTURE=../fixture.json {operator.examination()} --json").stdout
     cluster = json.loads((site.lab.work / "fixture.json").read_text())[0]
     for state in (member["state"] for member in cluster["members"]):
         state["log"] = [line for line in state["log"][:-LOG_LINES] if "ready to serve" in line["text"]] + state["log"][-LOG_LINES:]

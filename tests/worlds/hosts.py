@@ -43,6 +43,7 @@ class Site:
         self.scheme = "https" if world.has_tls or world.login == "auto" else "http"
         self.peer_scheme = "https" if world.signs_itself else "http" if world.login == "plain-peers" else self.scheme
         self.inventory = "inventories/prod/hosts.yml" if world.project == "folder" else "inventory.yml"
+        self.election_ms = 1000  # etcd's election timeout
         self.credentials = ""  # options of etcdctl
         self.login = ""  # options of Quorate
         self.spares: list[str] = []  # hosts for new members
@@ -94,6 +95,7 @@ class Site:
     def switch_off(self, host: str) -> None:
         self.lab.hang_up(host)
         must(self.lab.do("kill", host))
+        self.lab.off.add(host)
 
     def etcdctl(self, *hosts: str) -> str:
         return f"{APP}/etcdctl --endpoints={','.join(map(self.url, hosts))} {self.credentials}"

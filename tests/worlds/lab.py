@@ -46,6 +46,7 @@ class Lab:
         self.name = f"{os.environ.get('LAB', '')}w{os.urandom(3).hex()}"
         self.machines: dict[str, str] = {}
         self.paths: dict[str, str] = {}
+        self.off: set[str] = set()  # the machines that the world has switched off
         self.image = ""
         self.project.mkdir()
 
@@ -56,6 +57,7 @@ class Lab:
         """Boots the machines that are off. QUORATE_DEBIAN names another release for them, such as trixie."""
         options += (f"--release={debian}",) if (debian := os.environ.get("QUORATE_DEBIAN")) else ()
         must(result := self.do("up", *options, *(f"--host={name}={address}" for name, address in self.machines.items())))
+        self.off.clear()
         self.image = self.image or (result.stdout + result.stderr).partition("base image: ")[2].split("\n")[0]
         self.paths = dict(line.removeprefix("QUORATE_LAB_").split("=", 1) for line in must(self.do("env")).splitlines())
 

@@ -137,6 +137,7 @@ def archive(site: Site) -> None:
 
 @origin(2, Layout("/opt/kv/data", unit="kv"))
 def script(site: Site) -> None:
+    site.election_ms = 1500
     service = unit("kv", "ExecStart=/bin/sh /opt/kv/start")
     start = "#!/bin/sh\nOPS=$((2 * 128))\nexec /usr/bin/etcd --max-txn-ops $OPS --heartbeat-interval 150 --election-timeout 1500 --initial-cluster-token=shop"
     by_hand(site, lambda settings: service | {"/opt/kv/start": f"{start} {as_flags(settings)}\n"})
@@ -202,6 +203,7 @@ def container(site: Site) -> None:
 @origin(0, in_container("/var/lib/etcd", "/etc/kubernetes/ssl"), having(login="certificates", network="addresses", beside="nothing"))
 def rke(site: Site) -> None:
     """Its label, mounts and names of certificates, and a user of the container's own, as in its guide for hardening."""
+    site.election_ms = 5000
     prepare_for_containers(site)
     site.install(site.client, issue(site, f"{APP}/client"))
     options = "--user=52034:52035 --label=io.rancher.rke.container.name=etcd --env=ETCDCTL_API=3 --entrypoint=/usr/local/bin/etcd"

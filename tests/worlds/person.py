@@ -1,4 +1,8 @@
-"""The operator, who knows nothing about the fault: asks `status` and `doctor`, runs what they print, and confirms when asked."""
+"""The operator, who knows nothing about the fault: asks `status` and `doctor`, runs what they print, and confirms when asked.
+
+Each command that the operator runs is taken from the text for people. JSON only helps to leave out what a person would: mere
+recommendations, and findings about the machine that runs the lab.
+"""
 
 import json
 import os
@@ -8,43 +12,29 @@ import signal
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field
+from typing import Any
 
+import reports
 import witness
 from access import SUDO_PASSWORD
 from hosts import PASSWORD, Site
 from kills import KILLED, killing
 from lab import HERE, Result, must
+from reports import PENDING, Answer
 from world import Ending, Event
 
-PENDING = 10
 # The load of the machine that runs the lab is no part of a world.
 OF_THE_MACHINE = ("busy-disk", "slow-disk", "disk-hangs", "busy-cpu", "cpu-steal", "overloaded", "paused", "swap", "elections")
-# For these, doctor needs its usual time.
-MEASURED = ("packet-loss", "busy-disk", "nothing")
+# For these faults, and for `finds=nothing`, doctor needs its usual time.
+MEASURED = ("packets-lost", "disk-busy")
+# The limits of etcd-check.yml that a busy machine would exceed are wide.
+STRICT_CHECK = "etcd-check.yml -e etcd_check_fail=true -e etcd_check_fsync=60 -e etcd_check_skew=20"
 
 
-@dataclass
-class Advice:
-    text: str
-    command: str
-    cures: bool
-    code: str = ""
-    hosts: list[str] = field(default_factory=list)
-
-
-@dataclass
-class Answer:
-    """Of `status` or `doctor`."""
-
-    is_content: bool
-    reports_outage: bool
-    advice: list[Advice]
-    commands: list[str]  # also those that are only recommended
-
-    @property
-    def cure(self) -> Advice | None:
-        return next((one for one in self.advice if one.cures), None)
+def has_crashed(result: Result) -> bool:
+    """A panic, a signal, the time limit of the controller, or a program that does not start. 255 is a failure of ssh."""
+    is_status_of_crash = result.returncode < 0 or result.returncode == 101 or 124 <= result.returncode < 255
+    return is_status_of_crash or bool(re.search("thread '.*'.* panicked at", result.stdout + result.stderr))
 
 
 class Operator:
@@ -52,18 +42,28 @@ class Operator:
         self.site = site
         self.event = Event()
         self.kill = "never"  # the kill that is still to come
-        self.agreed: list[str] = []  # commands, and the previews that were confirmed
+        # in this event
+        self.typed: list[str] = []  # all commands
+        self.obeyed: list[str] = []  # those that were to change something, and have succeeded
+        self.previews: list[str] = []  # those that were confirmed
         self.printed = ""  # by the last command
         self.options = site.login + " -i inventories/prod" * (site.world.project == "folder")
         if site.world.has_password:
             (site.lab.work / "login.yml").write_text(f"etcd_root_password: {PASSWORD}")
             self.options += " -e @../login.yml"
 
-    def type(self, command: str, wrapped: str = "") -> Result:
+    def begin(self, event: Event) -> None:
+        self.event, self.kill = event, event.killed
+        self.typed, self.obeyed, self.previews = [], [], []
+
+    def type(self, command: str, wrapped: str = "", is_killed: bool = False) -> Result:
+        self.typed.append(command)
         began = time.monotonic()
         result = self.site.lab.shell(wrapped or command)
         self.printed = result.stderr if command.endswith("--json") else result.stdout + result.stderr
         self.site.transcript.append(f"$ {command}\n{self.printed[-3000:]}[{result.returncode} after {time.monotonic() - began:.0f} s]")
+        if has_crashed(result) and not (is_killed and result.returncode in KILLED):
+            raise Ending("untrue", f"`{command}` has crashed, with the status {result.returncode}")
         return result
 
     def known_hosts(self) -> str:
@@ -87,41 +87,42 @@ class Operator:
         if world.project == "clone":
             must(site.lab.shell("rm -rf files"))
 
-    def status(self) -> Answer:
-        result = self.type(f"{self.addressed('status')} --json")
-        if not result.stdout:
-            raise Ending("stuck", "status cannot examine the cluster")
-        steps = [step for cluster in json.loads(result.stdout)["clusters"] for step in cluster["next"]]
-        advice = [
-            Advice(step["why"], step["run"] or "", bool(step["run"]) and "doctor" not in step["run"]) for step in steps if not step["advice"]
-        ]
-        self.site.transcript += [f"{one.text} -> {one.command}" for one in advice]
-        return Answer(result.returncode == 0, result.returncode in (2, 4), advice, [step["run"] for step in steps if step["run"]])
+    def listed(self, command: str, name: str) -> list[dict[str, Any]]:
+        """A list of all clusters in the JSON of a command."""
+        result = self.type(f"{command} --json")
+        try:
+            return [entry for cluster in json.loads(result.stdout)["clusters"] for entry in cluster[name]]
+        except (ValueError, KeyError) as error:
+            raise Ending("untrue", f"`{command} --json` prints no `{name}`: {error}") from error
 
-    def check(self) -> list[str]:
-        """The cures that `etcd-check.yml` names."""
-        self.type(self.addressed("etcd-check.yml"))
-        return re.findall(r'Next[^:\n]*: (quorate (?!doctor|status)[^";\n]*)', self.printed)
+    def status(self) -> Answer:
+        answer = reports.of_status(self.type(command := self.addressed("status")))
+        if answer.cure and len(answer.advice) > 1:
+            steps = self.listed(command, "next")
+            optional = {step["run"] for step in steps if step["advice"]} - {step["run"] for step in steps if not step["advice"]}
+            answer.advice = [one for one in answer.advice if one.command not in optional]
+        return answer
+
+    def check(self) -> Answer:
+        return reports.of_check(self.type(self.addressed(STRICT_CHECK)))
 
     def examination(self) -> str:
         hosts = "" if self.site.world.has_project else f" {self.known_hosts()}"
-        haste = " --seconds 1" * (self.event.finds not in MEASURED)
-        return f"quorate doctor{hosts}{haste}{self.options} --json"
+        haste = " --seconds 1" * (self.event.event not in MEASURED and self.event.finds != "nothing")
+        return f"quorate doctor{hosts}{haste}{self.options}"
+
+    def findings(self) -> list[dict[str, Any]]:
+        """Doctor's, with their codes."""
+        ignored = set(OF_THE_MACHINE) - {"elections" if self.event.finds == "nothing" else self.event.finds}
+        return [finding for finding in self.listed(self.examination(), "findings") if finding["code"] not in ignored]
 
     def doctor(self) -> Answer:
-        ignored = set(OF_THE_MACHINE) - {"elections" if self.event.finds == "nothing" else self.event.finds}
-        result = self.type(self.examination())
-        if result.returncode not in (0, PENDING):
-            raise Ending("stuck", "doctor cannot examine the cluster")
-        findings = [finding for cluster in json.loads(result.stdout)["clusters"] for finding in cluster["findings"]]
-        if bool(findings) != (result.returncode == PENDING):
-            raise Ending("untrue", f"doctor has {len(findings)} findings, and ends with {result.returncode}")
-        advice = [
-            Advice(f"{found['cause']}; {found['condition'] or ''}", found["command"], found["cures"], found["code"], found["hosts"])
-            for found in findings if found["code"] not in ignored
-        ]
-        self.site.transcript += [f"{one.code} {' '.join(one.hosts)}: {one.text} -> {one.command}" for one in advice]
-        return Answer(not advice, any(found["kind"] == "down" for found in findings), advice, [found["command"] for found in findings])
+        answer = reports.of_doctor(self.type(self.examination()))
+        if any(one.kind == "slow" for one in answer.advice):
+            real = [finding["command"] for finding in self.findings()]
+            answer.advice = [one for one in answer.advice if one.kind != "slow" or one.command in real]
+            answer.is_content = not answer.advice
+        return answer
 
     def addressed(self, words: str) -> str:
         """The whole command. If the first word is the name of a playbook of the project, it is played."""
@@ -147,7 +148,8 @@ class Operator:
             raise Ending("untrue", f"`{planning}` ends with {result.returncode}, and the line expects that it says {self.event.says}")
         if changed := witness.differences(before, state()):
             raise Ending("untrue", f"`{planning}` has changed {changed}")
-        self.agreed += [command, self.printed]
+        self.obeyed.append(command)
+        self.previews.append(self.printed)
         given, password = ("".join(re.findall(rf" {option} (?:'[^']*'|\S+)", command)) for option in ("-e", "--become-password-file"))
         return re.sub("( -e …)+", lambda _: given, "".join(re.findall("`(quorate play --plan .*)`", self.printed)[-1:])) + password
 
@@ -170,7 +172,7 @@ class Operator:
             before = witness.at_rest(self.site)
             result = self.run(command, may_be_killed)
             if result.returncode == 0:
-                self.agreed.append(command)
+                self.obeyed.append(command)
                 return
             printed = result.stdout + result.stderr
             offered = re.findall(r"^\s*(quorate .*)", printed, re.MULTILINE)
@@ -178,7 +180,7 @@ class Operator:
                 break
             if "--yes" not in command and (changed := witness.differences(before, witness.at_rest(self.site))):
                 raise Ending("untrue", f"the preview of `{command}` has changed {changed}")
-            self.agreed.append(printed)
+            self.previews.append(printed)
             command = offered[-1]
         raise Ending("untrue", f"`{command}` ends with {result.returncode}")
 
@@ -188,7 +190,7 @@ class Operator:
         if self.kill == "never" or not may_be_killed or not command.startswith("quorate"):
             return self.type(command)
         moment, _, later = self.kill.partition(",")
-        result = self.type(command, killing(command, moment))
+        result = self.type(command, killing(command, moment), is_killed=True)
         if result.returncode in KILLED:
             if later:
                 self.kill = later
@@ -202,10 +204,10 @@ class Operator:
         """Kills a command at a moment of `killing`, or as soon as something holds, and does not run it again."""
         command = self.addressed(words)
         if isinstance(moment, str):
-            result = self.type(command, killing(command, moment))
+            result = self.type(command, killing(command, moment), is_killed=True)
         else:
             with ThreadPoolExecutor() as pool:
-                running = pool.submit(self.type, command, f"echo $$ >../pid; exec {command}")
+                running = pool.submit(self.type, command, f"echo $$ >../pid; exec {command}", is_killed=True)
                 while not running.done() and not moment():
                     time.sleep(0.1)
                 if not running.done():

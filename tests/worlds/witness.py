@@ -1,15 +1,43 @@
 """Looks at a world without Quorate. A picture maps things to their states, so that two pictures show what has changed."""
 
 from hosts import NEIGHBOUR, Site
+from lab import soon
 from programs import ENGINE
+from world import Ending
 
 Picture = dict[tuple[str, str], str]
+# Patroni needs its ttl and some loops to have a primary again.
+CLIENT_SECONDS = 75
+CONFIGURATION = "/etc"
+PLACES = f"{CONFIGURATION} /opt /srv /data /usr/local /var/lib/etcd"
+END = "its answer\tcomplete"
+
+
+def read(site: Site, host: str, script: str) -> list[str]:
+    lines: list[str] = []
+
+    def is_complete() -> bool:
+        lines[:] = site.lab.on(host, f"{script}; echo '{END}'").stdout.splitlines()
+        return lines[-1:] == [END]
+
+    if not soon(is_complete, 30):
+        raise Ending("harm", f"{host} cannot be read, and no fault has switched it off")
+    return lines
 
 
 def picture(site: Site, script: str) -> Picture:
-    """The script prints a line for each thing: its name, a tab, and its state. Hosts that are off print nothing."""
-    lines = [(host, line.partition("\t")) for host in site.hosts for line in site.lab.on(host, script).stdout.splitlines()]
+    """The script prints a line for each thing: its name, a tab, and its state. Hosts that a fault has switched off are left out."""
+    hosts = [host for host in site.hosts + site.learners if host not in site.lab.off]
+    lines = [(host, line.partition("\t")) for host in hosts for line in read(site, host, script)]
     return {(host, name): state for host, (name, _, state) in lines}
+
+
+def permissions(site: Site) -> Picture:
+    """The owner, group and mode of the host's configuration, of the files of others, and of the folders of their member."""
+    ours = "-name 'etcd*' -prune -o" * site.world.is_by_quorate
+    things = [*site.files, *[site.layout.data, site.layout.tls] * (not site.world.is_by_quorate)]
+    show = r"! -type l -printf '%p\t%U %G %m\n'"
+    return picture(site, f"find {CONFIGURATION} {ours} {show} || true; find {' '.join(things)} {CONFIGURATION} -maxdepth 0 {show} || true")
 
 
 def of_others(site: Site) -> Picture:
@@ -30,7 +58,7 @@ def of_others(site: Site) -> Picture:
 
 def at_rest(site: Site, is_healthy: bool = False) -> Picture:
     """What a command that only shows must leave as it is. A member that fails again and again changes its own data."""
-    script = r"find /etc /opt /srv /data /usr/local /var/lib/etcd \( -name member -o -name lab-apt \) -prune"
+    script = rf"find {PLACES} \( -name member -o -name lab-apt \) -prune"
     script += r" -o ! -type d ! -name .touch ! -name '*.lock' -printf '%p\t%C@\n' || true"
     seen = picture(site, script + '; echo "its processes\t$(pidof etcd)"' * is_healthy)
     if is_healthy and site.world.clients == "none":
@@ -53,6 +81,16 @@ def differences(before: Picture, after: Picture) -> list[tuple[str, str]]:
 def serving(site: Site) -> set[str]:
     """The members that take writes."""
     return {host for host in site.hosts if site.ask("--command-timeout=3s put /try x", host).returncode == 0}
+
+
+def cluster(site: Site) -> str:
+    """Its ID, as the first member has it."""
+    fields = site.ask("get /try --consistency=s -w fields").stdout.splitlines()
+    return "".join(line.split()[-1] for line in fields if line.startswith('"ClusterID"'))
+
+
+def clients_work(site: Site) -> bool:
+    return soon(lambda: not failing_clients(site), CLIENT_SECONDS)
 
 
 def failing_clients(site: Site) -> list[str]:

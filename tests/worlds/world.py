@@ -1,7 +1,8 @@
 """A world and its line of text. `choices.py` has the values that each part can have."""
 
-from collections.abc import Callable
-from dataclasses import dataclass, fields
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, fields, replace
+from typing import Any
 
 
 @dataclass(frozen=True)
@@ -42,6 +43,13 @@ class World:
 
     def __str__(self) -> str:
         return f"{words(self)} {' then '.join(map(words, self.events))}"
+
+    def changed(self, parts: Mapping[str, Any]) -> "World":
+        return replace(self, **parts)
+
+    @property
+    def has_writer(self) -> bool:
+        return self.clients == "writer" or self.origin == "kubeadm"
 
     @property
     def has_tls(self) -> bool:

@@ -50,7 +50,7 @@ def renew_without_the_key(site: Site, operator: Operator) -> None:
     reissue(site, site.hosts, "server", 700)
 
 
-@operation(0, needs=IMPORTED, changes=r"/server\.")
+@operation(0, needs=IMPORTED, changes=r"/server\.", interrupts=True)
 def renew_after_the_end(site: Site, operator: Operator) -> None:
     """The operator's certificate has expired, too. Keys, names, owners and processes stay."""
     path = f"{site.layout.tls}/server.crt"

@@ -31,6 +31,7 @@ class Operation:
     spares: int = 0  # the hosts that it needs for new members
     grows: int = 0  # the voters that it adds
     changes: str = "^$"  # a pattern for the files of others that it is meant to change
+    takes_over: str = "^$"  # a pattern for those that it may give another owner or mode
     becomes: dict[str, str] = field(default_factory=dict)  # the parts of the world that it changes
     moves_primary: bool = False
     interrupts: bool = False  # clients may fail meanwhile, even if the cluster has three members
@@ -73,9 +74,9 @@ def changes_everywhere(site: Site, operator: Operator, command: str, script: str
         expect(site.run([host], script) != before[host], f"`{script}` prints the same on {host}")
 
 
-def one_after_another(site: Site) -> None:
-    """No member has stopped before the one before it was ready again."""
-    times = "systemctl show --timestamp=us -P ActiveExitTimestamp $UNIT; systemctl show --timestamp=us -P ActiveEnterTimestamp $UNIT"
+def one_after_another(site: Site, since: str = "ActiveExitTimestamp $UNIT") -> None:
+    """No member has stopped before the one before it was ready again. `since` is a property of systemd."""
+    times = f"systemctl show --timestamp=us -P {since}; systemctl show --timestamp=us -P ActiveEnterTimestamp $UNIT"
     moments = sum(sorted(re.findall(r"(?m)\d.*", site.run([host], times)) for host in site.hosts), [])
     expect(moments == sorted(moments) and len(moments) == 2 * len(site.hosts), f"two members were down at a time: {moments}")
 

@@ -61,7 +61,7 @@ def add_without_the_image(site: Site, operator: Operator) -> None:
     site.hosts.append(new)
 
 
-@operation(0, needs=OURS)
+@operation(0, needs=OURS, interrupts=True)
 def recover_without_containers(site: Site, operator: Operator) -> None:
     site.run(site.hosts[1:], f"sleep 0.5; stop; {ENGINE} rm etcd; rm -r $DATA/member")
     operator.request("etcd-recover.yml -e etcd_recover=etcd")

@@ -50,7 +50,7 @@ def import_our_own(site: Site, operator: Operator) -> None:
         raise Ending("untrue", "the import without keys fails, or its sync changes something")
 
 
-@operation(0, needs=having(origin="script", size="3", login="certificates", project="file"), changes="kv.service")
+@operation(0, needs=having(origin="script", size="3", login="certificates", project="file"), changes="kv.service", takes_over="/opt/kv|/etcd")
 def replace_without_its_unit(site: Site, operator: Operator) -> None:
     """Quorate sets up a member of its own only after the owner has allowed that, and only if it can start."""
     host, before = site.hosts[-1], must(site.ask("member list"))

@@ -29,6 +29,7 @@ THINGS = r"""
 
 
 def runs_with_timeout(site: Site, milliseconds: int) -> None:
+    site.election_ms = milliseconds
     holds(site, site.hosts, f"[ /proc/$(pid) -nt /etc/etcd/etcd.conf ] && grep 'election-timeout: {milliseconds}' /etc/etcd/etcd.conf")
 
 

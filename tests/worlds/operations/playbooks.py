@@ -93,7 +93,7 @@ def two_runs_at_a_time(site: Site, operator: Operator) -> None:
     operator.request(second)
 
 
-@operation(0, needs=THREE, spares=1)
+@operation(0, needs=THREE, spares=1, interrupts=True)
 def wait_for_a_learner_without_voters(site: Site, operator: Operator) -> None:
     new, stopped = site.spares[-1], site.hosts[1:]
     with edited(site, line_of(site.hosts[-1]), rf'\g<0>\1"{new}": {{ etcd_seq: 30 }}\n'):

@@ -40,7 +40,7 @@ def restore_from_host(site: Site, operator: Operator, path: str, options: str = 
     site.lab.write(site.client, {f"{APP}/written": ""})
 
 
-@operation(2, needs=lambda world: world.has_units, has_steps=True)
+@operation(2, needs=lambda world: world.has_units, has_steps=True, interrupts=True)
 def restore_of_etcdctl(site: Site, operator: Operator) -> None:
     """All other members are down, and the owner has saved a snapshot of the first one."""
     time.sleep(0.5)  # etcd writes its store every 100 ms
@@ -49,7 +49,7 @@ def restore_of_etcdctl(site: Site, operator: Operator) -> None:
     restore_from_host(site, operator, f"{APP}/saved.db")
 
 
-@operation(2, needs=lambda world: world.has_units, has_steps=True)
+@operation(2, needs=lambda world: world.has_units, has_steps=True, interrupts=True)
 def restore_of_store(site: Site, operator: Operator) -> None:
     """All members are down, and the owner has only a copy of one store."""
     time.sleep(0.5)
@@ -57,7 +57,7 @@ def restore_of_store(site: Site, operator: Operator) -> None:
     restore_from_host(site, operator, "$DATA/member/snap/db", " --bare")
 
 
-@operation(0, needs=lambda world: world.has_units and not world.has_peers)
+@operation(0, needs=lambda world: world.has_units and not world.has_peers, interrupts=True)
 def restore_beside_a_program(site: Site, operator: Operator) -> None:
     """Another program has the member's port, so the preview must not offer a command that would be refused."""
     operator.request("backup", may_be_killed=False)
@@ -74,7 +74,7 @@ def undo(site: Site, operator: Operator) -> None:
     operator.request(f"undo /app/ --to {revision - 1}")
 
 
-@operation(0, needs=lambda world: world.has_whole_project)
+@operation(0, needs=lambda world: world.has_whole_project, interrupts=True)
 def recover(site: Site, operator: Operator) -> None:
     """For `does`, after a fault."""
     operator.request(f"etcd-recover.yml -e etcd_recover={cluster_of(site)}")
@@ -146,7 +146,7 @@ def restore_again_and_again(site: Site, operator: Operator) -> None:
     operator.again(restoring(site, "first.db"))
 
 
-@operation(0, needs=having(origin="windows-yaml", size="3", project="file", clients="none"))
+@operation(0, needs=having(origin="windows-yaml", size="3", project="file", clients="none"), interrupts=True)
 def restore_after_leftovers(site: Site, operator: Operator) -> None:
     """Of a run that was refused, and of one with another snapshot that was killed."""
     operator.request("etcd-backup.yml")
@@ -158,7 +158,7 @@ def restore_after_leftovers(site: Site, operator: Operator) -> None:
     operator.request(words)
 
 
-@operation(0, needs=THREE)
+@operation(0, needs=THREE, interrupts=True)
 def backup_beside_a_damaged_member(site: Site, operator: Operator) -> None:
     """The follower that is asked first is one of the two that are damaged in turn."""
     def edit(host: str, old: str, new: str) -> None:

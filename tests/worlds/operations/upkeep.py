@@ -31,7 +31,7 @@ def report(site: Site, operator: Operator) -> None:
         expect(not re.search(">quorate backup", page.read_text()), "the page advises a backup, which needs the password")
 
 
-@operation(0, needs=lambda world: world.can_lose_one and world.has_units)
+@operation(0, needs=lambda world: world.can_lose_one and world.has_units, interrupts=True)
 def restarts_by_hand(site: Site, _: Operator) -> None:
     """Planned restarts and transfers of the leadership are no trouble."""
     for host in site.hosts:
@@ -56,7 +56,7 @@ def check(_: Site, operator: Operator) -> None:
 @operation(5, has_steps=True)
 def restart(site: Site, operator: Operator) -> None:
     changes_everywhere(site, operator, "restart", "pid")
-    if site.world.origin == "quorate":
+    if site.world.has_units:
         one_after_another(site)
 
 
@@ -75,6 +75,8 @@ def restart_without_unit(site: Site, operator: Operator) -> None:
 @operation(1, needs=lambda world: world.has_project, changes="the neighbour's process", interrupts=True)
 def reboot(site: Site, operator: Operator) -> None:
     changes_everywhere(site, operator, "reboot", "cat /proc/sys/kernel/random/boot_id")
+    if site.world.has_units and len(site.hosts) > 2:
+        one_after_another(site, since="UserspaceTimestamp")
 
 
 @operation(3)
@@ -117,7 +119,7 @@ def converge(site: Site, operator: Operator) -> None:
 @operation(3, needs=lambda world: not world.is_by_quorate)
 def set_(site: Site, operator: Operator) -> None:
     operator.request(f"set quota-backend-bytes={3 * QUOTA} max-wals=7 auto-compaction-retention=24h{consent(site)}")
-    expect("****" not in "".join(operator.agreed), "its preview has hidden the change")
+    expect("****" not in "".join(operator.previews), "its preview has hidden the change")
     for host in site.hosts:
         expect(f"quota_backend_bytes {3 * QUOTA:.7e}" in site.fetch(host, "/metrics"), f"{host} has its old quota")
 
@@ -134,7 +136,7 @@ def set_that_fails(site: Site, operator: Operator) -> None:
         raise Ending("untrue", "the failure is not reported")
 
 
-@operation(2, needs=lambda world: can_grow(world) and world.origin in ("package", "variables", "yaml"), changes=r"/etcd[./]|/etcd$")
+@operation(2, needs=lambda world: can_grow(world) and world.origin in ("package", "variables", "yaml"), changes=r"/etcd[./]|/etcd$", takes_over="/etcd")
 def takeover(site: Site, operator: Operator) -> None:
     edit_inventory(site, r"^ *etcd_keep:.*\n", "")
     hand_over(site)

@@ -4,7 +4,7 @@ import re
 from dataclasses import replace
 from pathlib import Path
 
-from clients import start_writer
+import writer
 from hosts import APP, Site
 from inventory import edit_inventory, set_variables
 from person import Operator
@@ -30,7 +30,7 @@ def want(site: Site, has_tls: bool, port: int) -> None:
     site.credentials = f"--cacert={APP}/ca.crt --cert={APP}/client.crt --key={APP}/client.key" * has_tls
     follow_certificate(site)
     if site.world.clients == "writer":
-        start_writer(site)
+        writer.start(site)
 
 
 def give_addresses(site: Site, hosts: list[str]) -> None:
@@ -41,7 +41,7 @@ def give_addresses(site: Site, hosts: list[str]) -> None:
         site.run([host], f"ip address add {site.addresses[host]}/24 dev eth0")
         set_variables(site, host, etcd_address=site.addresses[host], etcd_sans=sorted({f"IP:{host}", f"IP:{old}"}))
     if site.world.clients == "writer":
-        start_writer(site)
+        writer.start(site)
 
 
 def serves_only_the_wanted(site: Site) -> None:
@@ -98,7 +98,7 @@ def one_address_has_changed(site: Site, operator: Operator) -> None:
     expect(site.member_id(host) == member, "the member has another ID")
 
 
-@operation(0, needs=THREE)
+@operation(0, needs=THREE, interrupts=True)
 def all_addresses_have_changed(site: Site, operator: Operator) -> None:
     give_addresses(site, site.hosts)
     site.run(site.hosts, "systemctl stop etcd")
