@@ -22,8 +22,8 @@ const SCRIPTS: &[(&str, &[&str])] = &[
         "gate::hosts::rolling_restart_keeps_the_quorum",
         &[
             "worlds/run",
-            "origin=quorate size=3 login=certificates project=file clients=writer event=converge then event=restart-ad-hoc \
-             then event=stopped tries=restart-another says=without.a.quorum.*nothing.was.changed",
+            "origin=quorate size=3 release=3.5 login=certificates project=file clients=writer event=converge \
+             then event=restart-ad-hoc then event=stopped tries=restart-another says=without.a.quorum.*nothing.was.changed",
         ],
     ),
     (
@@ -52,7 +52,7 @@ const SCRIPTS: &[(&str, &[&str])] = &[
     ),
     (
         "gate::hosts::restore_through_a_bastion_spares_the_neighbour",
-        &["worlds/run", "origin=flags beside=cluster access=bastion event=restore"],
+        &["worlds/run", "origin=flags beside=cluster release=3.5 access=bastion event=restore"],
     ),
     ("soak::worlds", &["worlds/run", "--jobs=4", "--again"]),
     ("soak::heavy_worlds", &["worlds/run", "heavy.txt"]),
@@ -96,7 +96,8 @@ fn run(name: &str, command: &[String]) -> Result<(), libtest_mimic::Failed> {
     let mut command = Command::new(&path);
     command.args(arguments).env("QUORATE", env!("CARGO_BIN_EXE_quorate"));
     if name.starts_with("gate::") {
-        command.env("QUORATE_LAB_GATE", "1");
+        // the gate has the same etcd on every machine: that of Debian's packages
+        command.env("QUORATE_LAB_GATE", "1").env_remove("QUORATE_ETCD_RELEASES");
     }
     let status = command.status().map_err(|error| format!("{}: {error}", path.display()))?;
     if status.success() { Ok(()) } else { Err(format!("tests/{script}: {status}").into()) }

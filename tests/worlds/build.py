@@ -3,6 +3,7 @@
 import json
 from functools import partial
 
+import ages
 import programs
 from access import ACCESS, at_each_boot
 from clients import CLIENTS, login
@@ -26,8 +27,9 @@ def boot(site: Site) -> None:
     (lab.work / "ssh_config").write_text(f"IdentityFile {lab.paths['KEY']}\nUserKnownHostsFile {lab.paths['KNOWN_HOSTS']}\n")
     site.run([site.client], f"install -D -t {APP} /usr/bin/etcdctl")
     for host in lab.machines:
-        if world.release != "packaged" and world.origin != "kubeadm":
-            lab.copy(host, "/usr/bin", *programs.etcd(world.release))
+        release = world.release if host in site.spares else ages.first_release(world)
+        if release != "packaged" and world.origin != "kubeadm":
+            lab.copy(host, "/usr/bin", *programs.etcd(release))
         if world.beside == "mount-point":
             site.run([host], "mkdir -p $DATA; mount -t tmpfs -o size=1500m none $DATA; mkdir $DATA/lost+found")
         if world.network == "second":
@@ -54,6 +56,8 @@ def build(site: Site) -> None:
         must(site.ask(f"user add root:{PASSWORD}"))
         must(site.ask("auth enable"))
         site.credentials += f" --user=root:{PASSWORD}"
+    if world.age != "new":
+        ages.grow_old(site)
     if world.beside == "cluster":
         add_neighbour(site)
     if world.beside == "files":

@@ -7,6 +7,7 @@ from dataclasses import replace
 from itertools import combinations
 
 from access import ACCESS
+from ages import can_have_its_age
 from attempts import ATTEMPTS
 from clients import CLIENTS
 from faults import FAULTS
@@ -14,7 +15,7 @@ from kills import is_seconds
 from mistakes import MISTAKES
 from operations import OPERATIONS, is_ours
 from origins import ORIGINS
-from programs import archives
+from programs import RELEASES, is_available
 from world import Event, World
 
 Choices = dict[str, dict[str, int]]
@@ -23,7 +24,8 @@ OF_WORLD: Choices = {
     "origin": {name: origin.weight for name, origin in ORIGINS.items()},
     "size": {"1": 10, "2": 1, "3": 10, "5": 1},
     "beside": {"nothing": 10, "cluster": 1, "learner": 1, "files": 2, "admin-host": 1, "mount-point": 0},
-    "release": {"packaged": 3, "3.5": 3} | dict.fromkeys(archives(), 3),
+    "release": {"packaged": 2} | {release: 4 * is_available(release) for release in RELEASES},
+    "age": {"new": 4, "old": 3, "upgraded": 3},
     "login": {"none": 4, "certificates": 4, "password": 1, "both": 2, "server-only": 1, "auto": 1, "auto-for-peers": 1, "plain-peers": 1},
     "access": {name: weight for name, (weight, _) in ACCESS.items()},
     "network": {"addresses": 8, "names": 3, "ipv6": 1, "second": 1},
@@ -50,7 +52,7 @@ def all_values() -> str:
 
 
 def can_be_built(world: World) -> bool:
-    return ORIGINS[world.origin].needs(world) and not (
+    return ORIGINS[world.origin].needs(world) and can_have_its_age(world) and not (
         world.beside == "learner" and (not (world.has_units_by_hand or is_ours(world)) or world.origin == "started-first")
         or world.beside in ("admin-host", "mount-point") and not is_ours(world)
         or world.clients == "pgsql" and not (is_ours(world) and world.network == "addresses" and world.access == "root")
@@ -95,7 +97,7 @@ def is_possible(world: World) -> bool:
         if not can_happen(now, event):
             return False
         if operation := OPERATIONS.get(event.does or event.event):
-            now = replace(now, size=str(int(now.size) + operation.grows), **operation.becomes)
+            now = now.changed({"size": str(int(now.size) + operation.grows)} | operation.becomes)
     return can_be_built(world)
 
 

@@ -471,7 +471,7 @@ def other_cluster(site: Site, hosts: list[str]) -> None:
 def restored_alone(site: Site, hosts: list[str]) -> None:
     """Somebody has restored a copy of the store on one host, which makes it a cluster of its own."""
     url = site.peer_url(hosts[0])
-    while_stopped(site, hosts, f"""etcdctl snapshot restore $DATA/member/snap/db --skip-hash-check --data-dir restored \\
+    while_stopped(site, hosts, f"""$(command -v etcdutl || echo etcdctl) snapshot restore $DATA/member/snap/db --skip-hash-check --data-dir restored \\
           --initial-cluster default={url} --initial-advertise-peer-urls {url} --initial-cluster-token other
         rm -r $DATA/member; mv restored/member $DATA; rmdir restored; chown -R --reference=$DATA $DATA""")
 

@@ -1,5 +1,6 @@
 """The settings of a member, and the forms in which people write them down."""
 
+import ages
 from hosts import QUOTA, Settings, Site, with_port
 from lab import Files
 
@@ -30,6 +31,8 @@ def member_settings(site: Site, host: str) -> Settings:
     settings = plain_settings(site, host, site.scheme, layout.port, layout.data)
     for name in "listen-peer-urls", "initial-advertise-peer-urls", "initial-cluster":
         settings[name] = settings[name].replace(f"{site.scheme}:", f"{site.peer_scheme}:")
+    if site.world.age != "new":
+        settings |= {name: str(value) for name, value in ages.SETTINGS.items()}
     if site.world.signs_itself:
         settings |= {"peer-auto-tls": "true"} | ({"auto-tls": "true"} if site.world.login == "auto" else {})
     if site.world.clients.startswith("patroni"):

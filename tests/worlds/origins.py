@@ -5,6 +5,7 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass
 
+import ages
 import programs
 from authority import issue
 from forms import as_flags, as_variables, as_yaml, member_settings, unit
@@ -159,7 +160,7 @@ def shell(site: Site) -> None:
     by_hand(site, lambda settings: {"/srv/etcd.yml": as_yaml(settings)}, "start")
 
 
-@origin(0, Layout("/srv/etcd", unit="solo", user="root"))
+@origin(0, Layout("/srv/etcd", unit="solo", user="root"), having(age="new"))
 def transient(site: Site) -> None:
     """A unit without a file."""
     by_hand(site, lambda settings: {"/root/create": f"systemd-run -u solo /usr/bin/etcd {as_flags(settings)}"}, "sh create")
@@ -219,8 +220,8 @@ def rke(site: Site) -> None:
 
 
 def suits_kubeadm(world: World) -> bool:
-    fixed = (world.login, world.release, world.network, world.clients) == ("certificates", "3.5", "addresses", "api-server")
-    return fixed and world.size in ("1", "3")
+    is_usual = having(size="1|3", login="certificates", network="addresses", clients="api-server")
+    return is_usual(world) and world.release in programs.KUBERNETES
 
 
 STATIC_POD = Layout(
@@ -231,8 +232,7 @@ STATIC_POD = Layout(
 
 @origin(1, STATIC_POD, suits_kubeadm)
 def kubeadm(site: Site) -> None:
-    programs.kubernetes()
-    must(site.lab.do("up", "--kubeadm", *(f"--host={host}" for host in site.hosts)))
+    programs.set_up_kubeadm(site.lab, site.hosts, site.world.release)
     site.files |= {f"/etc/kubernetes/{name}" for name in ("manifests/kube-apiserver.yaml", "pki/ca.crt", "pki/etcd/ca.crt")}
     site.files |= {f"{site.layout.tls}/{name}.{ending}" for name in ("server", "peer") for ending in ("crt", "key")}
     # one controller manager and one scheduler are enough, and leave the processors to etcd
@@ -245,6 +245,7 @@ def quorate(site: Site, **more: str) -> None:
     own = {host: site.peer_variable(host) + ", etcd_learner: true" * (host in site.learners) for host in site.hosts + site.learners}
     hosts = "".join(f'    "{host}": {{ etcd_seq: {at + 1}{own[host]} }}\n' for at, host in enumerate(own))
     settings = {"cluster": "etcd", "safeguard": True, "source": "package", "tls": site.world.has_tls, "quota": QUOTA} | more
+    settings |= {} if site.world.age == "new" else {"extra_config": ages.SETTINGS}
     settings |= {"sans": ["DNS:store.example"]} if site.world.clients == "patroni-alias" else {}
     admins = "".join(f'infra: {{ hosts: {{ "{host}": }} }}\n' for host in site.admins)
     variables = json.dumps({f"etcd_{name}": value for name, value in settings.items()})

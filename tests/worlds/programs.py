@@ -5,20 +5,33 @@ import re
 import shutil
 from pathlib import Path
 
-from lab import ROOT, Lab, execute, must
+from lab import QUORATE, ROOT, Lab, execute, must
 from world import Ending
 
 CACHE = Path(os.environ.get("QUORATE_LAB_DIR", "/var/lib/quorate-lab"))
 ASSETS = ROOT / "crates/lab/assets/kubeadm"
 ENGINE = os.environ.get("QUORATE_LAB_RUNTIME", "podman")  # or docker
 IMAGE = "localhost/lab/etcd:first"
+# Those after the one that the hosts have as a package.
+RELEASES = ["3.5", "3.6", "3.7"]
+# For a release of etcd, the newest Kubernetes that the tests have, and whose kubeadm chooses it.
+KUBERNETES = {"3.5": "1.33", "3.6": "1.34"}
+
+
+def as_numbers(release: str) -> list[int]:
+    return [int(part) for part in release.removeprefix("v").split(".")]
 
 
 def archives() -> dict[str, Path]:
-    """An archive of each minor release in QUORATE_ETCD_RELEASES, which is laid out as etcd's release page."""
+    """The newest archive of each minor release in QUORATE_ETCD_RELEASES, which is laid out as etcd's release page."""
     folder = os.environ.get("QUORATE_ETCD_RELEASES")
-    found = sorted(Path(folder).glob("v3.*/etcd-*-linux-*.tar.gz")) if folder else []
-    return {archive.parent.name[1:].rpartition(".")[0]: archive for archive in found}
+    found = Path(folder).absolute().glob("v3.*/etcd-*-linux-*.tar.gz") if folder else []
+    return {archive.parent.name[1:].rpartition(".")[0]: archive for archive in sorted(found, key=lambda one: as_numbers(one.parent.name))}
+
+
+def is_available(release: str) -> bool:
+    """Debian 13 has 3.5."""
+    return release in ("packaged", "3.5", *archives())
 
 
 def alone(*words: str | Path) -> None:
@@ -38,6 +51,8 @@ def unpacked(name: str, sources: list[Path]) -> Path:
 
 
 def etcd(release: str) -> list[Path]:
+    if not is_available(release):
+        raise Ending("skipped", f"QUORATE_ETCD_RELEASES names no folder with etcd {release}")
     archive = archives().get(release)
     sources = [archive] if archive else newer_packages()
     return list(unpacked(sources[-1].stem, sources).glob("*/etcd*" if archive else "usr/bin/etcd*"))
@@ -49,7 +64,7 @@ def release_page() -> tuple[Path, list[str]]:
     if not archives():
         script = '[ ! -e "$0" ] || exit 0; mkdir -p "$0.new"; cd "$0.new"; . "$1"; mirror /usr/bin; mirror "$2"; mv "$0.new" "$0"'
         alone("bash", "-ec", script, folder.parent, ROOT / "tests/lab/mirror.sh", etcd("3.5")[0].parent)
-    releases = sorted((path.name[1:] for path in folder.glob("v3.*")), key=lambda release: [int(part) for part in release.split(".")])
+    releases = sorted((path.name[1:] for path in folder.glob("v3.*")), key=as_numbers)
     return folder, list({release.split(".")[1]: release for release in releases}.values())
 
 
@@ -69,6 +84,26 @@ def kubernetes() -> Path:
         raise Ending("skipped", "micromamba is not installed, which gets Kubernetes")
     alone("bash", ASSETS / "programs", CACHE / "kubernetes")
     return CACHE / "kubernetes/conda/bin"
+
+
+def for_kubeadm(release: str) -> Path:
+    """Programs and images of the Kubernetes whose kubeadm chooses this release of etcd."""
+    programs, minor = etcd(release), KUBERNETES[release]
+    folder = CACHE / f"kubernetes-{minor}-{programs[0].relative_to(CACHE).parts[0]}"
+    if not (folder / "releases").exists() and not shutil.which("micromamba"):
+        raise Ending("skipped", "micromamba is not installed, which gets Kubernetes")
+    alone("bash", ASSETS / "programs", folder, minor, programs[0].parent)
+    chosen = must(execute(folder / "bin/kubeadm", "config", "images", "list", "--kubernetes-version", (folder / "releases").read_text().split()[0]))
+    if f"/etcd:{release}." not in chosen:
+        raise Ending("not built", f"kubeadm {minor} would not choose etcd {release}:\n{chosen}")
+    return folder
+
+
+def set_up_kubeadm(lab: Lab, hosts: list[str], release: str) -> None:
+    """As `quorate lab up --kubeadm` does."""
+    known = {"quorate": QUORATE, "lab": lab.name, "cache": CACHE, "base": lab.image, "folder": for_kubeadm(release)}
+    script = '. "$0"; programs=$folder; stacked "$@" 3>&2'
+    must(execute("env", *(f"{name}={value}" for name, value in known.items()), "bash", "-o", "pipefail", "-c", script, ASSETS / "steps.sh", *hosts))
 
 
 def install_engine(lab: Lab, host: str) -> None:

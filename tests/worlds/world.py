@@ -34,6 +34,7 @@ class World:
     size: str = "1"
     beside: str = "nothing"
     release: str = "packaged"
+    age: str = "new"
     login: str = "none"
     access: str = "root"
     network: str = "addresses"

@@ -10,7 +10,7 @@ from inventory import edit_inventory, edited, set_variables
 from lab import must, wait_for
 from person import Operator
 from programs import ENGINE, IMAGE
-from world import Ending, having
+from world import having
 
 from .common import CONVERGE, REBUILD, changes_everywhere, expect, forget_writes, holds, list_spare, newest_snapshot, operation, restoring, twice
 
@@ -89,8 +89,6 @@ def other_images(site: Site, operator: Operator) -> None:
 @operation(0, needs=having(origin="quorate-containers", release="3.5", login="none", project="file", clients="none"))
 def upgrade_images_with_old_data(site: Site, operator: Operator) -> None:
     """With a key of the v2 API in its log, 3.6 would not start."""
-    if "3.6" not in programs.archives():
-        raise Ending("skipped", "QUORATE_ETCD_RELEASES names no folder with etcd 3.6")
     for host in site.hosts:
         site.lab.copy(host, "/usr/bin", *programs.etcd("3.6"))
         programs.make_image(site.lab, host, newer := IMAGE.replace("first", "newer"))

@@ -124,7 +124,7 @@ def set_(site: Site, operator: Operator) -> None:
         expect(f"quota_backend_bytes {3 * QUOTA:.7e}" in site.fetch(host, "/metrics"), f"{host} has its old quota")
 
 
-@operation(0, needs=lambda world: world.origin == "package" and world.has_project)
+@operation(0, needs=lambda world: world.origin == "package" and world.has_project and world.age == "new")
 def set_that_fails(site: Site, operator: Operator) -> None:
     """The members do not start with the new setting, so the first one gets its old file again."""
     refusal = "[Service]\nExecStartPre=/bin/sh -c '! grep -q MAX_WALS /etc/default/etcd'\n"

@@ -1,0 +1,82 @@
+"""The past of a cluster: what years of use leave in its logs and its store."""
+
+from functools import partial
+
+import programs
+from hosts import Site
+from lab import soon, wait_for
+from world import Ending, World
+
+# With these settings from its first start, a member saves snapshots and deletes logs after a few writes.
+SNAPSHOT_COUNT = 50
+SETTINGS = {"snapshot-count": SNAPSHOT_COUNT, "max-wals": 1}
+
+
+def can_have_its_age(world: World) -> bool:
+    if world.age == "upgraded":
+        return world.release != "packaged" and world.has_units_by_hand
+    return world.age == "new" or world.origin != "kubeadm"
+
+
+def first_release(world: World) -> str:
+    return "packaged" if world.age == "upgraded" else world.release
+
+
+def fill_a_log(site: Site) -> None:
+    """A file of the log has 64 MB. Compactions keep the store below its quota."""
+    etcdctl = f"{site.etcdctl(site.hosts[0])} --dial-timeout=30s --command-timeout=60s"
+    revision = "grep -m1 '\"Revision' | tr -dc 0-9"
+    site.run([site.client], f"""for round in $(seq 13); do
+          for n in 1 2 3 4; do printf %01300000d 0 | {etcdctl} put /past/large; done
+          {etcdctl} compact --physical $({etcdctl} del /past/large -w fields | {revision})
+        done""")
+
+
+def reach_a_snapshot(site: Site) -> None:
+    etcdctl = site.etcdctl(site.hosts[0])
+    wait_for("a snapshot", lambda: site.try_on(site.client, f"for n in $(seq {SNAPSHOT_COUNT + 1}); do {etcdctl} put /past/$n x; done"))
+
+
+def have_a_former_member(site: Site) -> None:
+    url = site.peer_url(site.client).rpartition(":")[0] + ":22380"
+    wait_for("a new entry", lambda: site.ask(f"member add former --learner --peer-urls={url}"))
+    member = next(line for line in site.ask("member list").stdout.splitlines() if url in line).split(",")[0]
+    wait_for("the removal", lambda: site.ask(f"member remove {member}"))
+
+
+def restart_each(site: Site) -> None:
+    for host in site.hosts + site.learners:
+        is_unit = site.world.has_units or site.world.origin == "supervised"
+        site.run([host], "systemctl restart $UNIT" if is_unit else "stop; sleep 1; start")
+        wait_for("the members", site.try_writes)
+
+
+def upgrade_by_hand(site: Site) -> None:
+    """From the packaged release, through each later one. On each of them, the members reach a snapshot."""
+    def has_cluster_version(release: str) -> bool:
+        return f'"etcdcluster":"{release}.' in site.fetch(site.client, "/version")
+
+    for release in programs.RELEASES[:programs.RELEASES.index(site.world.release) + 1]:
+        for host in site.hosts + site.learners:
+            site.lab.copy(host, "/usr/local/bin" if site.world.origin == "archive" else "/usr/bin", *programs.etcd(release))
+        restart_each(site)
+        if not soon(partial(has_cluster_version, release)):
+            raise Ending("not built", f"the cluster does not reach etcd {release}")
+        reach_a_snapshot(site)
+
+
+def grow_old(site: Site) -> None:
+    """The restart comes last, so that the logs end with what a member writes at its start."""
+    fill_a_log(site)
+    if not site.learners:  # etcd allows only one
+        have_a_former_member(site)
+    reach_a_snapshot(site)
+    if site.world.age == "upgraded":
+        upgrade_by_hand(site)
+    for host in site.hosts:
+        wait_for("the defragmentation", partial(site.ask, "--command-timeout=60s defrag", host))
+    restart_each(site)
+    # etcd deletes a log at its start, or within 30 seconds
+    for host in site.hosts:
+        wait_for("a log that is cut", partial(site.try_on, host, "ls $DATA/member/snap/*.snap; ! ls $DATA/member/wal/0000000000000000-*"))
+    site.run(site.hosts, "journalctl -q --rotate --vacuum-size=1")
