@@ -6,12 +6,11 @@ from functools import partial
 import ages
 import programs
 from access import ACCESS, at_each_boot
+from choices import KINDS
 from clients import CLIENTS, login
-from faults import FAULTS
 from forms import as_flags, plain_settings, unit
 from hosts import APP, NEIGHBOUR, PASSWORD, Site
 from lab import must, wait_for
-from mistakes import MISTAKES
 from operations import OPERATIONS
 from origins import ORIGINS
 
@@ -21,7 +20,7 @@ def boot(site: Site) -> None:
     needed = grown = 0  # an operation that removes a member leaves its host for the next one
     for operation in (OPERATIONS[name] for event in world.events for name in event.names if name in OPERATIONS):
         needed, grown = max(needed, operation.spares and grown + operation.spares, operation.spares), grown + operation.grows
-    needed = max([needed, *(kind.spares for event in world.events if (kind := (FAULTS | MISTAKES).get(event.event)))])
+    needed = max([needed, *(KINDS[event.event].spares for event in world.events)])
     site.spares = [site.add_machine(30 + at) for at in range(needed)]
     lab.up()
     (lab.work / "ssh_config").write_text(f"IdentityFile {lab.paths['KEY']}\nUserKnownHostsFile {lab.paths['KNOWN_HOSTS']}\n")

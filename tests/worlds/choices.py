@@ -2,7 +2,7 @@
 
 import random
 import textwrap
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from itertools import combinations
 
@@ -10,20 +10,21 @@ from access import ACCESS
 from ages import can_have_its_age
 from attempts import ATTEMPTS
 from clients import CLIENTS
-from faults import FAULTS
+from faults import FAULTS, Fault
 from kills import is_seconds
-from mistakes import MISTAKES
-from operations import OPERATIONS, is_ours
+from mistakes import MISTAKES, Mistake
+from operations import OPERATIONS, Operation, is_ours
 from origins import ORIGINS
 from programs import RELEASES, is_available
 from world import Event, World
 
 Choices = dict[str, dict[str, int]]
+KINDS: dict[str, Operation | Fault | Mistake] = {**OPERATIONS, **FAULTS, **MISTAKES}
 # The values of each part with their weights. The simplest one comes first.
 OF_WORLD: Choices = {
     "origin": {name: origin.weight for name, origin in ORIGINS.items()},
     "size": {"1": 10, "2": 1, "3": 10, "5": 1},
-    "beside": {"nothing": 10, "cluster": 1, "learner": 1, "files": 2, "admin-host": 1, "mount-point": 0},
+    "beside": {"nothing": 10, "cluster": 1, "learner": 1, "files": 2, "admin-host": 1, "mount-point": 1},
     "release": {"packaged": 2} | {release: 4 * is_available(release) for release in RELEASES},
     "age": {"new": 4, "old": 3, "upgraded": 3},
     "login": {"none": 4, "certificates": 4, "password": 1, "both": 2, "server-only": 1, "auto": 1, "auto-for-peers": 1, "plain-peers": 1},
@@ -33,7 +34,7 @@ OF_WORLD: Choices = {
     "clients": {name: weight for name, (weight, _) in CLIENTS.items()},
 }
 OF_EVENT: Choices = {
-    "event": {name: kind.weight for table in (OPERATIONS, FAULTS, MISTAKES) for name, kind in table.items()},
+    "event": {name: kind.weight for name, kind in KINDS.items()},
     "on": {"one": 4, "two": 1, "most": 2, "all": 2},
     # The first command that changes something is killed at this step of its plan, or after any seconds, or at any task, and is run again.
     "killed": {"never": 14, "1": 2, "2": 1, "3": 1, "4": 0, "5": 0, "2.5s": 2},
@@ -43,10 +44,13 @@ OF_EVENT: Choices = {
 # No seed draws these parts.
 OF_LINES: Choices = {"rest": dict.fromkeys(FAULTS, 0), "also": dict.fromkeys(FAULTS, 0), "does": dict.fromkeys(OPERATIONS, 0)}
 DETAILS = ("on", "killed", "via", "tries")
+# A seed chooses among so many worlds, of which only a few suit the most demanding events.
+CANDIDATES = 12000
 
 
 def all_values() -> str:
-    parts = OF_WORLD | {"event (an operation)": OPERATIONS, "event (a fault)": FAULTS, "event (a mistake)": MISTAKES} | {name: OF_EVENT[name] for name in DETAILS}
+    events = {"event (an operation)": [*OPERATIONS], "event (a fault)": [*FAULTS], "event (a mistake)": [*MISTAKES]}
+    parts: dict[str, Iterable[str]] = {**OF_WORLD, **events, **{name: OF_EVENT[name] for name in DETAILS}}
     lines = (textwrap.fill(f"  {name}: {' '.join(values)}", 110, subsequent_indent=6 * " ", break_on_hyphens=False) for name, values in parts.items())
     return "parts of a line, each with its default first (see README.md):\n" + "\n".join(lines)
 
@@ -65,7 +69,7 @@ def can_be_built(world: World) -> bool:
 
 
 def can_happen(world: World, event: Event) -> bool:
-    fault, kinds = FAULTS.get(event.event), [(OPERATIONS | FAULTS | MISTAKES)[name] for name in event.names]
+    fault, kinds = FAULTS.get(event.event), [KINDS[name] for name in event.names]
     return all(kind.needs(world) for kind in kinds) and not (
         event.on != "one" and not (fault and fault.spreads and world.has_peers)
         or event.on == "two" and world.size != "5"
@@ -118,40 +122,73 @@ def nearest_possible(world: World) -> list[str]:
         if is_possible(replace(world, events=tuple(replace(event, **{name: getattr(Event(), name)}) for event in world.events))):
             return [f"{name}={getattr(Event(), name)}"]
     for count in 1, 2, 3:
-        if found := [changes for changes in combinations(values, count) if is_possible(replace(world, **dict(changes)))]:
+        if found := [changes for changes in combinations(values, count) if is_possible(world.changed(dict(changes)))]:
             found.sort(key=lambda changes: "origin" in dict(changes))
             return [" ".join(map("=".join, changes)) for changes in found[:3]]
     return []
 
 
-def parse(line: str) -> World:
+def read_event(parts: dict[str, str]) -> Event:
+    if (mistake := MISTAKES.get(parts.get("event", ""))) and not parts.keys() & {"tries", "does"}:
+        parts = read_parts(mistake.met_by, OF_EVENT | OF_LINES) | parts
+    return Event(**parts)
+
+
+def read(line: str) -> World:
     first, *later = line.split(" then ")
     parts = read_parts(first, OF_WORLD | OF_EVENT | OF_LINES)
     of_world = {name: parts.pop(name) for name in OF_WORLD if name in parts}
-    world = World(**of_world, events=(Event(**parts), *(Event(**read_parts(text, OF_EVENT | OF_LINES)) for text in later)))
+    events = (parts, *(read_parts(text, OF_EVENT | OF_LINES) for text in later))
+    return World(**of_world, events=tuple(map(read_event, events)))
+
+
+def parse(line: str) -> World:
+    world = read(line)
     if not is_possible(world):
         others = " or ".join(f"`{changes}`" for changes in nearest_possible(world))
         raise ValueError(f"`{world}`: these parts do not go together" + f"; they would with {others}" * bool(others))
     return world
 
 
+def pick(dice: random.Random, choices: Choices, count: int = 1) -> list[dict[str, str]]:
+    columns = [dice.choices(list(weights), list(weights.values()), k=count) for weights in choices.values()]
+    return [dict(zip(choices, row, strict=True)) for row in zip(*columns, strict=True)]
+
+
+def candidates(dice: random.Random, origin: str) -> list[World]:
+    worlds = (World(**parts, events=()) for parts in pick(dice, OF_WORLD | {"origin": {origin: 1}}, CANDIDATES))
+    return list(filter(can_be_built, worlds))
+
+
+def meeting(name: str, worlds: list[World]) -> World | None:
+    """The first of these worlds of one origin in which a seed can have this event."""
+    kind = KINDS[name]
+    if not worlds or name not in (ORIGINS[worlds[0].origin].events or KINDS):
+        return None
+    events = read(kind.drawn_as.format(name)).events
+    return next(filter(is_possible, (replace(world, events=events) for world in worlds if kind.needs(world))), None)
+
+
+def with_details(dice: random.Random, world: World) -> World:
+    """They go to the last event, unless that has its own."""
+    *earlier, last = world.events
+    for details in pick(dice, {name: OF_EVENT[name] for name in DETAILS}, 200) if last == Event(last.event) else []:
+        if is_seconds(details["killed"]):
+            details["killed"] = f"{dice.uniform(0.5, 4):.1f}s"
+        if is_possible(detailed := replace(world, events=(*earlier, replace(last, **details)))):
+            return detailed
+    return world
+
+
 def draw(seed: int) -> World:
     """Draws the origin and the event only once, so that their demands on other parts do not make them rarer."""
     dice = random.Random(seed)
-
-    def pick(choices: Choices) -> dict[str, str]:
-        return {name: dice.choices(list(weights), list(weights.values()))[0] for name, weights in choices.items()}
-
-    origin = pick(OF_WORLD)["origin"]
-    while True:
-        name = pick(OF_EVENT)["event"]
-        for _ in range(2000):
-            event = Event(**pick(OF_EVENT) | {"event": name})
-            if is_seconds(event.killed):
-                event = replace(event, killed=f"{dice.uniform(0.5, 4):.1f}s")
-            world = World(**pick(OF_WORLD) | {"origin": origin}, events=(event,))
-            if is_possible(world):
-                return world
+    worlds: list[World] = []
+    while not worlds:
+        worlds = candidates(dice, pick(dice, OF_WORLD)[0]["origin"])
+    while not (world := meeting(pick(dice, OF_EVENT)[0]["event"], worlds)):
+        pass
+    return with_details(dice, world)
 
 
 def simpler(world: World) -> Iterator[World]:
@@ -159,7 +196,7 @@ def simpler(world: World) -> Iterator[World]:
     *earlier, last = world.events
     guesses = [World(events=(replace(last, on="one"),)), World(size=world.size, events=(last,)), replace(world, events=(last,))]
     guesses += [replace(world, events=(*earlier[:at], *earlier[at + 1:], last)) for at in range(len(earlier))]
-    guesses += [replace(world, **{name: getattr(World(), name)}) for name in OF_WORLD]
+    guesses += [world.changed({name: getattr(World(), name)}) for name in OF_WORLD]
     guesses += [replace(world, size=min(world.size, "3"))]
     plainer = {"on": "one"}, {"killed": "never"}, {"via": "command"}, {"tries": "nothing", "says": ""}, {"rest": "", "also": ""}
     for event in Event(), *(replace(last, **parts) for parts in plainer):

@@ -111,6 +111,6 @@ CLIENTS: dict[str, tuple[int, Callable[[Site], None]]] = {
     "patroni-variables": (1, partial(patroni, "variables")),
     "patroni-alias": (1, partial(patroni, "alias")),
     "patroni-local": (1, partial(patroni, "local")),
-    "pgsql": (0, postgres.set_up),
+    "pgsql": (4, postgres.set_up),
     "api-server": (3, api_server),
 }

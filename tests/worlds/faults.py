@@ -12,7 +12,7 @@ from hosts import APP, QUOTA, VIRTUAL_IP, Settings, Site
 from inventory import edit_inventory, line_of
 from lab import must, wait_for
 from programs import install_nft
-from world import Ending, World
+from world import Ending, World, having, plain
 
 
 @dataclass(frozen=True)
@@ -40,6 +40,7 @@ class Fault:
     destroys_data: bool = False
     is_of_cluster: bool = False  # it belongs to no host
     spares: int = 0  # the other hosts that it needs
+    drawn_as: str = "event={}"  # the events of a seed that draws it
 
 
 FAULTS: dict[str, Fault] = {}
@@ -130,7 +131,7 @@ def lost_in_a_power_cut(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "rm -r $DATA/member")
 
 
-@fault(1, needs=lambda world: world.has_units and world.can_lose_one, has_steps=True, destroys_data=True)
+@fault(1, needs=lambda world: world.has_units and world.can_lose_one and world.age == "new", has_steps=True, destroys_data=True)
 def lost_after_a_snapshot(site: Site, hosts: list[str]) -> None:
     """From then on, the member list is in the store, and no longer only in the log."""
     for host in site.hosts + site.learners:
@@ -146,8 +147,8 @@ def lost_after_a_snapshot(site: Site, hosts: list[str]) -> None:
     lost(site, hosts)
 
 
-@fault(0, needs=lambda world: world.origin == "quorate" and world.size == "3", spreads=False)
-def newest_member_is_off(site: Site, hosts: list[str]) -> Act:
+@fault(1, needs=plain(origin="quorate", size="3", clients="none"), spreads=False)
+def newest_member_is_off(site: Site, hosts: list[str]) -> Act | None:
     """One member is stale, and one has lost its disk. If that came back under its old name, the two would elect the stale one."""
     stale, newest = site.hosts[:2]
     site.run([stale], "for end in dport sport; do ip rule add ipproto tcp $end $PEER_PORT blackhole; done")
@@ -158,7 +159,7 @@ def newest_member_is_off(site: Site, hosts: list[str]) -> Act:
     return act
 
 
-@fault(0, needs=lambda world: world.origin == "quorate" and world.size == "5", spreads=False)
+@fault(1, needs=plain(origin="quorate", size="5", clients="none"), spreads=False)
 def stale_with_a_higher_term(site: Site, hosts: list[str]) -> None:
     """Only the first member has the last writes. The other one that is left has stood for election again and again."""
     site.run(hosts, "stop")
@@ -170,25 +171,29 @@ def stale_with_a_higher_term(site: Site, hosts: list[str]) -> None:
 
 def burn(site: Site, voters: list[str]) -> Act:
     """These hosts are lost for good. The client moves to the learner, which has to get a vote."""
+    def unlist() -> None:
+        for host in voters:
+            edit_inventory(site, line_of(host), "")
+
     learner = site.learners.pop()
     site.install(learner, certificates(site, APP))
     site.run([learner], f"install -D -t {APP} /usr/bin/etcdctl")
     for host in voters:
         site.switch_off(host)
     site.client, site.hosts = learner, [learner, *(host for host in site.hosts if host not in voters)]
-    return Act("keep it off", lambda: [edit_inventory(site, line_of(host), "") for host in voters])
+    return Act("keep it off", unlist)
 
 
 def has_second_site(world: World) -> bool:
-    return (world.origin, world.size, world.beside, world.clients) == ("quorate", "3", "learner", "none")
+    return having(origin="quorate", size="3", beside="learner", project="file", clients="none")(world)
 
 
-@fault(0, needs=has_second_site, spreads=False)
+@fault(1, needs=has_second_site, spreads=False)
 def site_burns(site: Site, _: list[str]) -> Act:
     return burn(site, site.hosts)
 
 
-@fault(0, needs=has_second_site, spreads=False)
+@fault(1, needs=has_second_site, spreads=False)
 def site_burns_beside_a_stale_voter(site: Site, hosts: list[str]) -> Act:
     """The learner has the last writes, and the voter that is left does not."""
     site.run(hosts, "stop")
@@ -199,7 +204,7 @@ def site_burns_beside_a_stale_voter(site: Site, hosts: list[str]) -> Act:
     return act
 
 
-@fault(0, needs=lambda world: world.origin == "quorate" and world.can_lose_one, spreads=False)
+@fault(1, needs=plain(origin="quorate", size="3|5", clients="none|writer"), spreads=False, drawn_as="event={} does=move-data")
 def move_interrupted(site: Site, hosts: list[str]) -> None:
     """The data has reached the new host, and the cluster has not heard of that."""
     site.run(hosts, "systemctl stop $UNIT")
@@ -356,7 +361,7 @@ def broken_file(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "echo 'name: [' >>/etc/etcd/etcd.conf; start")
 
 
-@fault(1, needs=lambda world: world.origin == "quorate" and world.has_whole_project, is_quiet=True)
+@fault(1, needs=lambda world: world.origin == "quorate" and world.has_whole_project and world.age == "new", is_quiet=True)
 def edited_file(site: Site, hosts: list[str]) -> None:
     """No member has read it yet."""
     site.run(hosts, "echo 'snapshot-count: 5000' >>/etc/etcd/etcd.conf")
@@ -375,7 +380,7 @@ def flags_beside_variables(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "start")
 
 
-@fault(0, needs=lambda world: world.origin == "package" and not world.has_peers and world.clients == "none", is_quiet=True)
+@fault(1, needs=lambda world: world.origin == "package" and not world.has_peers and world.clients == "none", is_quiet=True)
 def started_beside_its_data(site: Site, hosts: list[str]) -> None:
     """`data-dir` is one level off, so etcd founds an empty cluster."""
     for _ in range(4):
@@ -579,20 +584,20 @@ def ca_expiring(site: Site, _: list[str]) -> None:
     shorten_ca(site, 5)
 
 
-@fault(0, needs=has_our_ca, spreads=False, is_of_cluster=True)
+@fault(1, needs=has_our_ca, spreads=False, is_of_cluster=True, drawn_as="event={} does=new-ca")
 def ca_expired(site: Site, hosts: list[str]) -> None:
     shorten_ca(site, -1)
     site.run(hosts, "start")
 
 
-@fault(0, needs=lambda world: has_our_ca(world) and world.can_lose_one, spreads=False)
+@fault(1, needs=lambda world: has_our_ca(world) and world.can_lose_one, spreads=False, drawn_as="event={} does=restore")
 def reinstalled_without_keys(site: Site, hosts: list[str]) -> None:
     """The project has no certificate for it either, as for a host with another address."""
     reinstalled(site, hosts)
     must(site.lab.shell(f"rm files/pki/etcd/{hosts[0]}[.-]*"))
 
 
-@fault(0, needs=lambda world: has_our_ca(world) and world.can_lose_one, spreads=False)
+@fault(1, needs=lambda world: has_our_ca(world) and world.can_lose_one, spreads=False, drawn_as="event={} does=new-ca")
 def other_ca(site: Site, hosts: list[str]) -> None:
     """The member has got the certificates of another project."""
     site.lab.write(hosts[0], issue(site, f"{site.layout.tls}/server"))

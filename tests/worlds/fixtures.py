@@ -10,6 +10,7 @@ from person import Operator
 
 FOLDER = ROOT / "crates/etcd/doctor/tests/worlds"
 LOG_LINES = 15
+COMPACT = (",", ":")
 # The series of etcd itself that doctor's rules read. All others would make a fixture much larger.
 METRICS = r"etcd_(disk_(wal_fsync|backend_commit)_dur|server_(quota|slow|proposals_failed|heartbeat)|network_client_grpc_sent|\w+compact_revision)"
 
@@ -42,6 +43,6 @@ def diagnosis(site: Site, operator: Operator) -> dict[str, Any]:
 def record(site: Site, operator: Operator, event: str) -> None:
     host = next(host for host in reversed(site.hosts) if site.lab.on(host, "true").returncode == 0)
     fixture = {"world": str(site.world)} | diagnosis(site, operator) | discovery(site, host)
-    lines = ",\n".join(f'  "{name}": {json.dumps(value, separators=",:")}' for name, value in fixture.items())
+    lines = ",\n".join(f'  "{name}": {json.dumps(value, separators=COMPACT)}' for name, value in fixture.items())
     FOLDER.mkdir(parents=True, exist_ok=True)
     (FOLDER / f"{site.world.origin}-{event}.json").write_text(f"{{\n{lines}\n}}\n".replace(str(site.lab.work), "/controller"))

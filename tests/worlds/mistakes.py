@@ -8,27 +8,32 @@ from faults import has_our_ca
 from hosts import Site
 from inventory import edit_inventory, line_of, set_variables
 from lab import must
-from operations import is_ours
-from world import Ending, World
+from world import Ending, World, having
 
 Undo = Callable[[], object]
+Make = Callable[[Site], Undo]
 HOUR = 3_600_000
+has_our_units = having(origin="quorate")
 
 
 @dataclass(frozen=True)
 class Mistake:
-    make: Callable[[Site], Undo]
+    make: Make
     needs: Callable[[World], bool]
-    spares: int
-    weight: int = 0  # without a command that meets it, it shows nothing
+    met_by: str  # without a command that meets it, it shows nothing: these parts are its default for `tries`, `says` and `does`
+    spares: int = 0
+    weight: int = 1
     has_steps: bool = False
+    drawn_as: str = "event={}"
 
 
 MISTAKES: dict[str, Mistake] = {}
 
 
-def mistake(needs: Callable[[World], bool], spares: int = 0) -> Callable[[Callable[[Site], Undo]], object]:
-    return lambda make: MISTAKES.setdefault(make.__name__.replace("_", "-"), Mistake(make, needs, spares))
+def mistake(needs: Callable[[World], bool], met_by: str, spares: int = 0) -> Callable[[Make], object]:
+    def register(make: Make) -> None:
+        MISTAKES[make.__name__.replace("_", "-")] = Mistake(make, lambda world: world.is_plain and needs(world), met_by, spares)
+    return register
 
 
 def move_away(site: Site, path: str) -> Undo:
@@ -42,17 +47,17 @@ def change_keys(site: Site, script: str) -> Undo:
     return lambda: must(site.lab.shell("rm -r files/pki; mv ../right files/pki"))
 
 
-@mistake(has_our_ca)
+@mistake(has_our_ca, "tries=renew says=ca.key.does.not.exist,.and.is.needed does=converge")
 def ca_key_is_offline(site: Site) -> Undo:
     return move_away(site, "files/pki/ca.key")
 
 
-@mistake(has_our_ca)
+@mistake(has_our_ca, "tries=copy-certificates,certificates says=trusts.the.CA.in.*ca.crt.is.missing does=new-ca")
 def keys_are_missing(site: Site) -> Undo:
     return move_away(site, "files/pki")
 
 
-@mistake(has_our_ca)
+@mistake(has_our_ca, "tries=certificates says=trusts.the.CA.in")
 def ca_of_another_project(site: Site) -> Undo:
     return change_keys(site, f"openssl req -x509 {KEY} -subj /CN=other -keyout ca.key -out ca.crt")
 
@@ -63,30 +68,30 @@ def shift_clocks(site: Site, hosts: list[str], hours: int) -> Undo:
     return lambda: must(site.lab.do("heal"))
 
 
-@mistake(lambda world: world.has_units)
+@mistake(has_our_ca, "does=renew")
 def clocks_an_hour_behind(site: Site) -> Undo:
     return shift_clocks(site, site.hosts, -1)
 
 
-@mistake(lambda world: world.has_units)
+@mistake(has_our_ca, "tries=renew says=clock.*behind")
 def clocks_two_days_behind(site: Site) -> Undo:
     return shift_clocks(site, site.hosts, -48)
 
 
-@mistake(is_ours)
+@mistake(has_our_units, "tries=sync says=the.user.etcd.cannot.write.to./var/log/etcd.log")
 def log_file_of_root(site: Site) -> Undo:
     setting = "etcd_log_outputs: [/var/log/etcd.log], "
     edit_inventory(site, "vars: {", "vars: {" + setting)
     return lambda: edit_inventory(site, r"etcd_log_outputs: .*?, ", "")
 
 
-@mistake(is_ours)
+@mistake(has_our_units, "tries=converge,write-files,sync says=has.its.data.in./data/etcd,.but.etcd_data.is./data/other")
 def other_data_directory(site: Site) -> Undo:
     set_variables(site, site.client, etcd_data="/data/other")
     return lambda: set_variables(site, site.client, etcd_data=None)
 
 
-@mistake(is_ours, spares=1)
+@mistake(has_our_units, "tries=create-namesake,clean-namesake says=is.a.member.of.another.cluster,.whose.members.are", spares=1)
 def namesake_project(site: Site) -> Undo:
     """Another project calls its cluster `etcd`, too, and has one host in common."""
     hosts = f'"{site.hosts[-1]}": {{ etcd_seq: {len(site.hosts)} }}, "{site.spares[-1]}": {{ etcd_seq: 30 }}'
@@ -97,7 +102,7 @@ def namesake_project(site: Site) -> Undo:
 # What keeps a new host from getting a member
 
 
-def with_new_host(make: Callable[[Site, str], Undo]) -> None:
+def new_host(name: str, says: str, make: Callable[[Site, str], Undo], tries: str = "add-new,create-new") -> None:
     """The inventory lists the host for `add`, and new.yml for the creation of another cluster."""
     def listed(site: Site) -> Undo:
         inventory, host = site.lab.project / site.inventory, site.spares[-1]
@@ -112,73 +117,18 @@ def with_new_host(make: Callable[[Site, str], Undo]) -> None:
             if site.lab.on(host, "test -e /etc/etcd/etcd.conf || systemctl is-active etcd").returncode == 0:
                 raise Ending("untrue", f"all was refused, and {host} has got a member")
         return unlist
-    MISTAKES[make.__name__.replace("_", "-")] = Mistake(listed, has_our_ca, spares=1)
+    MISTAKES[name] = Mistake(listed, lambda world: world.is_plain and has_our_ca(world), f"tries={tries} says={says}", spares=1)
 
 
 def alone(host: str, cluster: str) -> str:
     return f'etcd: {{ hosts: {{ "{host}": {{ etcd_seq: 1, etcd_cluster: {cluster} }} }}, vars: {{ etcd_source: package }} }}\n'
 
 
-def on_host(site: Site, host: str, script: str, repair: str) -> Undo:
-    site.run([host], f"mkdir -p /data; {script}")
-    return lambda: site.run([host], repair)
-
-
-@with_new_host
-def new_host(_site: Site, _host: str) -> Undo:
-    """The mistake is in the command."""
-    return lambda: None
-
-
-@with_new_host
-def new_host_has_the_port(site: Site, host: str) -> Undo:
-    listen = "systemd-run -u web python3 -m http.server -d /mnt $PEER_PORT; until ss -ltn | grep :$PEER_PORT; do sleep 0.2; done"
-    return on_host(site, host, listen, "systemctl stop web")
-
-
-@with_new_host
-def new_host_has_files(site: Site, host: str) -> Undo:
-    return on_host(site, host, "mkdir $DATA; touch $DATA/photos", "rm -r $DATA")
-
-
-@with_new_host
-def new_host_has_read_only_data(site: Site, host: str) -> Undo:
-    return on_host(site, host, "mount -t tmpfs -o ro tmpfs /data", "umount /data")
-
-
-@with_new_host
-def new_host_has_read_only_etc(site: Site, host: str) -> Undo:
-    return on_host(site, host, "mount --bind /etc /etc; mount -o remount,ro,bind /etc", "umount /etc")
-
-
-@with_new_host
-def new_host_is_full(site: Site, host: str) -> Undo:
-    return on_host(site, host, "mount -t tmpfs -o size=8m tmpfs /data", "umount /data")
-
-
-@with_new_host
-def new_host_is_full_and_has_files(site: Site, host: str) -> Undo:
-    return on_host(site, host, "mount -t tmpfs -o size=8m tmpfs /data; mkdir $DATA; touch $DATA/photos", "umount /data")
-
-
-@with_new_host
-def new_host_is_a_day_ahead(site: Site, host: str) -> Undo:
-    return shift_clocks(site, [host], 24)
-
-
-@with_new_host
-def new_host_is_a_day_behind(site: Site, host: str) -> Undo:
-    return shift_clocks(site, [host], -24)
-
-
-@with_new_host
-def new_host_and_wrong_ca_key(site: Site, _: str) -> Undo:
-    return change_keys(site, "openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out ca.key")
-
-
-@with_new_host
-def new_host_and_expired_ca(site: Site, _: str) -> Undo:
-    return change_keys(site, "openssl x509 -new -key ca.key -subj /CN=quorate-ca -days -1 -out old.crt; cat ca.crt >>old.crt; mv old.crt ca.crt")
+def on_host(script: str, repair: str) -> Callable[[Site, str], Undo]:
+    def make(site: Site, host: str) -> Undo:
+        site.run([host], f"mkdir -p /data; {script}")
+        return lambda: site.run([host], repair)
+    return make
 
 
 def edit_both(site: Site, script: str) -> Undo:
@@ -187,25 +137,37 @@ def edit_both(site: Site, script: str) -> Undo:
     return lambda: None
 
 
-@with_new_host
-def new_host_with_a_wrong_setting(site: Site, _: str) -> Undo:
-    return edit_both(site, "s/vars: \\{/&etcd_log_level: loud, /")
-
-
-@with_new_host
-def new_host_with_a_used_number(site: Site, _: str) -> Undo:
-    return edit_both(site, "s/etcd_seq: 30/etcd_seq: 1/")
-
-
-@with_new_host
-def new_host_in_two_groups(site: Site, host: str) -> Undo:
+def in_two_groups(site: Site, host: str) -> Undo:
     other = f'other: {{ hosts: {{ "{host}": }}, vars: {{ etcd_cluster: other }} }}'
     member = '"10.79.0.99": { etcd_seq: 9, etcd_cluster: other }'
     return edit_both(site, rf"s/etcd_seq: 30 \}}/etcd_seq: 30, etcd_cluster: etcd }}\n    {member}/; s/new \}}/&, {member}/; $a {other}")
 
 
-@with_new_host
-def new_host_has_another_cluster(site: Site, host: str) -> Undo:
+def with_another_cluster(site: Site, host: str) -> Undo:
     (site.lab.project / "foreign.yml").write_text(alone(host, "foreign"))
     must(site.lab.shell("quorate play playbooks/etcd.yml -i foreign.yml"))
     return lambda: must(site.lab.shell(f"ssh {host} systemctl is-active etcd && quorate play playbooks/etcd.yml -i foreign.yml -t etcd_purge"))
+
+
+LISTEN = "systemd-run -u web python3 -m http.server -d /mnt $PEER_PORT; until ss -ltn | grep :$PEER_PORT; do sleep 0.2; done"
+FILES, SMALL_DISK = "mkdir $DATA; touch $DATA/photos", "mount -t tmpfs -o size=8m tmpfs /data"
+READ_ONLY_DATA, READ_ONLY_ETC = "mount -t tmpfs -o ro tmpfs /data", "mount --bind /etc /etc; mount -o remount,ro,bind /etc"
+OTHER_KEY = "openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out ca.key"
+EXPIRED_CA = "openssl x509 -new -key ca.key -subj /CN=quorate-ca -days -1 -out old.crt; cat ca.crt >>old.crt; mv old.crt ca.crt"
+
+# The mistake is in the command.
+new_host("new-host", "etcd_init.new.*:.leave.it.out", lambda _site, _host: lambda: None, "add-as-new-cluster")
+new_host("new-host-has-the-port", "port.2380.is.used", on_host(LISTEN, "systemctl stop web"))
+new_host("new-host-has-files", "/data/etcd.contains.*photos", on_host(FILES, "rm -r $DATA"))
+new_host("new-host-has-read-only-data", "cannot.write.to./data:.the.file.system.is.read-only", on_host(READ_ONLY_DATA, "umount /data"))
+new_host("new-host-has-read-only-etc", "cannot.write.to./etc:.the.file.system.is.read-only", on_host(READ_ONLY_ETC, "umount /etc"))
+new_host("new-host-is-full", "MiB.are.free", on_host(SMALL_DISK, "umount /data"))
+new_host("new-host-is-full-and-has-files", "MiB.are.free.*;.and./data/etcd.contains.*photos", on_host(f"{SMALL_DISK}; {FILES}", "umount /data"))
+new_host("new-host-is-a-day-ahead", r"clock.is.8\d+.s.ahead", lambda site, host: shift_clocks(site, [host], 24))
+new_host("new-host-is-a-day-behind", r"clock.is.8\d+.s.behind", lambda site, host: shift_clocks(site, [host], -24))
+new_host("new-host-and-wrong-ca-key", "does.not.match.the.certificate", lambda site, _: change_keys(site, OTHER_KEY))
+new_host("new-host-and-expired-ca", "expired", lambda site, _: change_keys(site, EXPIRED_CA))
+new_host("new-host-with-a-wrong-setting", "must.be.one.of", lambda site, _: edit_both(site, r"s/vars: \{/&etcd_log_level: loud, /"))
+new_host("new-host-with-a-used-number", "have.the.same.etcd_seq", lambda site, _: edit_both(site, "s/etcd_seq: 30/etcd_seq: 1/"), "add-new")
+new_host("new-host-in-two-groups", "the.name.of.another.cluster", in_two_groups)
+new_host("new-host-has-another-cluster", "an.etcd.already.runs.on", with_another_cluster, "add-new")

@@ -23,14 +23,15 @@ class Origin:
     weight: int
     layout: Layout
     needs: Callable[[World], bool]
+    events: list[str]  # if seeds draw only some for it
 
 
 ORIGINS: dict[str, Origin] = {}
 
 
-def origin(weight: int, layout: Layout, needs: Callable[[World], bool] = lambda _: True) -> Callable[[Build], Build]:
+def origin(weight: int, layout: Layout, needs: Callable[[World], bool] = lambda _: True, events: str = "") -> Callable[[Build], Build]:
     def register(build: Build) -> Build:
-        ORIGINS[build.__name__.replace("_", "-")] = Origin(build, weight, layout, needs)
+        ORIGINS[build.__name__.replace("_", "-")] = Origin(build, weight, layout, needs, events.split())
         return build
     return register
 
@@ -154,13 +155,13 @@ def pipeline(site: Site) -> None:
 DETACHED = "setsid -f etcd --config-file /srv/etcd.yml </dev/null >/var/log/etcd.log 2>&1"
 
 
-@origin(0, Layout("/srv/etcd", user="root", stop="kill -KILL $(pid)", start=DETACHED, pid="pidof etcd"))
+@origin(1, Layout("/srv/etcd", user="root", stop="kill -KILL $(pid)", start=DETACHED, pid="pidof etcd"), events="none report restart-without-unit")
 def shell(site: Site) -> None:
     """Processes without units, which Quorate only examines."""
     by_hand(site, lambda settings: {"/srv/etcd.yml": as_yaml(settings)}, "start")
 
 
-@origin(0, Layout("/srv/etcd", unit="solo", user="root"), having(age="new"))
+@origin(1, Layout("/srv/etcd", unit="solo", user="root"), having(age="new"), events="none report imported")
 def transient(site: Site) -> None:
     """A unit without a file."""
     by_hand(site, lambda settings: {"/root/create": f"systemd-run -u solo /usr/bin/etcd {as_flags(settings)}"}, "sh create")
@@ -173,7 +174,7 @@ for process in [subprocess.Popen(program.split()) for program in programs]:
 """
 
 
-@origin(0, Layout("/srv/etcd", unit="apps", user="root", pid="pidof etcd"))
+@origin(1, Layout("/srv/etcd", unit="apps", user="root", pid="pidof etcd"), events="none report restart-without-unit")
 def supervised(site: Site) -> None:
     """A supervisor of the owner's own, which also runs a web server."""
     service = unit("apps", "ExecStart=/usr/bin/python3 /srv/apps.py", user="root") | {"/srv/apps.py": SUPERVISOR}
@@ -182,6 +183,12 @@ def supervised(site: Site) -> None:
 
 def in_container(data: str, tls: str = "/etc/ssl/etcd") -> Layout:
     return Layout(data, user="root", tls=tls, stop=f"{ENGINE} stop -t 0 etcd", start=f"{ENGINE} start etcd", pid="pidof etcd")
+
+
+IN_CONTAINERS = "none stopped lost restart defrag backup restore remove"
+OF_RKE = "take-rke-over add-to-rke replace-and-restore-in-rke new-ca-for-rke"
+OF_OUR_CONTAINERS = """converge new-ca move-data import-containers restart-containers add-without-the-image recover-without-containers
+    other-images upgrade-images-with-old-data purge-containers"""
 
 
 def prepare_for_containers(site: Site) -> None:
@@ -201,7 +208,7 @@ def container(site: Site) -> None:
     by_hand(site, lambda settings: {"/root/create": f"{start} {as_flags(settings | {'data-dir': '/etcd-data'})}"}, "sh create")
 
 
-@origin(0, in_container("/var/lib/etcd", "/etc/kubernetes/ssl"), having(login="certificates", network="addresses", beside="nothing"))
+@origin(1, in_container("/var/lib/etcd", "/etc/kubernetes/ssl"), having(login="certificates", network="addresses", beside="nothing"), events=f"{IN_CONTAINERS} {OF_RKE}")
 def rke(site: Site) -> None:
     """Its label, mounts and names of certificates, and a user of the container's own, as in its guide for hardening."""
     site.election_ms = 5000
@@ -213,7 +220,9 @@ def rke(site: Site) -> None:
         stem = f"kube-etcd-{host.replace('.', '-')}"
         names = {"server.crt": f"{stem}.pem", "server.key": f"{stem}-key.pem", "ca.crt": "kube-ca.pem"}
         settings = member_settings(site, host) | {"data-dir": "/var/lib/rancher/etcd/", "election-timeout": "5000", "heartbeat-interval": "500"}
-        flags = re.sub(r"(server|ca)\.(crt|key)", lambda found, names=names: names[found[0]], as_flags(settings))
+        flags = as_flags(settings)
+        for usual, name in names.items():
+            flags = flags.replace(usual, name)
         site.lab.write(host, {f"{site.layout.tls}/{names[path[1:]]}": text for path, text in issue(site, "/server").items()})
         site.run([host], f"""install -d -m 700 $DATA; chown 52034:52035 $DATA $TLS/kube-etcd*
             {ENGINE} run -d --name=etcd --network=host --restart=always {options} {IMAGE} {flags}""")
@@ -240,8 +249,12 @@ def kubeadm(site: Site) -> None:
     share_certificate(site, "healthcheck-client")
 
 
-@origin(9, Layout("/data/etcd", tls="/etc/etcd"), lambda world: world.login in ("none", "certificates"))
-def quorate(site: Site, **more: str) -> None:
+@origin(20, Layout("/data/etcd", tls="/etc/etcd"), lambda world: world.login in ("none", "certificates"))
+def quorate(site: Site) -> None:
+    create(site)
+
+
+def create(site: Site, **more: str) -> None:
     own = {host: site.peer_variable(host) + ", etcd_learner: true" * (host in site.learners) for host in site.hosts + site.learners}
     hosts = "".join(f'    "{host}": {{ etcd_seq: {at + 1}{own[host]} }}\n' for at, host in enumerate(own))
     settings = {"cluster": "etcd", "safeguard": True, "source": "package", "tls": site.world.has_tls, "quota": QUOTA} | more
@@ -260,7 +273,7 @@ def quorate(site: Site, **more: str) -> None:
         must(site.lab.shell("rm -r ./*"))
 
 
-@origin(0, in_container("/data/etcd", "/etc/etcd"), lambda world: world.login in ("none", "certificates"))
+@origin(1, in_container("/data/etcd", "/etc/etcd"), lambda world: world.login in ("none", "certificates"), events=f"{IN_CONTAINERS} {OF_OUR_CONTAINERS}")
 def quorate_containers(site: Site) -> None:
     prepare_for_containers(site)
-    quorate(site, runtime=ENGINE, image=IMAGE)
+    create(site, runtime=ENGINE, image=IMAGE)

@@ -97,7 +97,7 @@ class Operator:
 
     def status(self) -> Answer:
         answer = reports.of_status(self.type(command := self.addressed("status")))
-        if answer.cure and len(answer.advice) > 1:
+        if answer.cure and len(answer.advice) > 1 and not answer.reports_outage:
             steps = self.listed(command, "next")
             optional = {step["run"] for step in steps if step["advice"]} - {step["run"] for step in steps if not step["advice"]}
             answer.advice = [one for one in answer.advice if one.command not in optional]

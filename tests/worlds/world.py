@@ -98,6 +98,12 @@ class World:
         return self.project != "none"
 
     @property
+    def is_plain(self) -> bool:
+        """Events that write their own commands or expect certain addresses need that."""
+        logs_in_as_root = self.access not in ("sudo", "sudo-password", "noexec", "default-deny")
+        return logs_in_as_root and (self.network, self.beside, self.project) == ("addresses", "nothing", "file")
+
+    @property
     def has_whole_project(self) -> bool:
         return self.project in ("file", "folder")
 
@@ -105,6 +111,12 @@ class World:
 def having(**parts: str) -> Callable[[World], bool]:
     """Whether a world has these parts. `|` stands between several values."""
     return lambda world: all(getattr(world, name) in values.split("|") for name, values in parts.items())
+
+
+def plain(**parts: str) -> Callable[[World], bool]:
+    """The same, in a plain world."""
+    has_them = having(**parts)
+    return lambda world: world.is_plain and has_them(world)
 
 
 def words(parts: World | Event) -> str:

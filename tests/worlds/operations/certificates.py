@@ -8,9 +8,9 @@ from hosts import APP, Site
 from inventory import set_variables
 from lab import must
 from person import Operator
-from world import having
+from world import plain
 
-from .common import CONVERGE, THREE, changes_everywhere, expect, follow_certificate, forget_writes, holds, is_ours, operation, reinstall, twice
+from .common import CONVERGE, REINSTALLED, THREE, changes_everywhere, expect, follow_certificate, forget_writes, holds, is_ours, operation, reinstall, twice
 
 
 @operation(3, needs=lambda world: world.has_tls and world.has_whole_project, changes=r"(server|peer|client)\.crt")
@@ -33,10 +33,10 @@ def new_ca(site: Site, operator: Operator) -> None:
 # A cluster that was imported
 
 
-IMPORTED = having(origin="windows-yaml", size="3", project="file")
+IMPORTED = plain(origin="windows-yaml", size="3", clients="none")
 
 
-@operation(0, needs=IMPORTED, changes=r"/server\.")
+@operation(1, needs=IMPORTED, changes=r"/server\.")
 def renew_without_the_key(site: Site, operator: Operator) -> None:
     """Nothing can sign, so neither the hosts nor the operator get a new key."""
     keys, path = "cksum files/pki/ca.crt files/pki/etcd/*", f"{site.layout.tls}/server.crt"
@@ -50,7 +50,7 @@ def renew_without_the_key(site: Site, operator: Operator) -> None:
     reissue(site, site.hosts, "server", 700)
 
 
-@operation(0, needs=IMPORTED, changes=r"/server\.", interrupts=True)
+@operation(1, needs=IMPORTED, changes=r"/server\.", interrupts=True)
 def renew_after_the_end(site: Site, operator: Operator) -> None:
     """The operator's certificate has expired, too. Keys, names, owners and processes stay."""
     path = f"{site.layout.tls}/server.crt"
@@ -74,7 +74,7 @@ def has_issuer(site: Site, company: str) -> None:
     holds(site, site.hosts, f"openssl x509 -in $TLS/server.crt -noout -issuer | grep {company}")
 
 
-@operation(0, needs=lambda world: THREE(world) and world.clients == "none")
+@operation(1, needs=REINSTALLED)
 def create_by_request(site: Site, operator: Operator) -> None:
     reinstall(site)
     set_variables(site, "all", pki_ca_file=f"{found_company(site, 'acme')}/root.pem")
@@ -90,7 +90,7 @@ def create_by_request(site: Site, operator: Operator) -> None:
     forget_writes(site)
 
 
-@operation(0, needs=is_ours)
+@operation(1, needs=is_ours, drawn_as="event=to-company-ca then event={}")
 def renew_by_request(site: Site, operator: Operator) -> None:
     """After one of the operations that give the project its company."""
     before = site.run(site.hosts, "pid")
@@ -100,7 +100,7 @@ def renew_by_request(site: Site, operator: Operator) -> None:
     holds(site, site.hosts, "grep -c '^etcd_certificate_not_after_seconds{file=' /var/tmp/etcd_certificates.prom | grep -x 3")
 
 
-@operation(0, needs=THREE)
+@operation(1, needs=THREE)
 def to_company_ca(site: Site, operator: Operator) -> None:
     def trust(*files: Path) -> None:
         both.write_text("".join(file.read_text() for file in files))
@@ -123,7 +123,7 @@ def to_company_ca(site: Site, operator: Operator) -> None:
     holds(site, site.hosts, "grep -c BEGIN $TLS/ca.crt | grep -x 1")
 
 
-@operation(0, needs=lambda world: THREE(world) and world.clients == "none")
+@operation(1, needs=REINSTALLED)
 def create_with_given_keys(site: Site, operator: Operator) -> None:
     """One pair for each host, and one for the operator. A wrong file is refused before a host gets it."""
     reinstall(site)

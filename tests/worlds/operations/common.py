@@ -11,15 +11,20 @@ from inventory import edit_inventory, line_of
 from lab import must, soon
 from person import Operator
 from programs import ENGINE
-from world import Ending, World, having
+from world import Ending, World, plain
 
 Perform = Callable[[Site, Operator], None]
 FILES_OF_CLIENTS = "patroni|vip-manager|kube-apiserver"
 CONVERGE = "etcd.yml -e etcd_init=existing"
 REBUILD = "etcd.yml -e etcd_safeguard=false"
 # The most common cluster of Quorate's own.
-THREE = having(origin="quorate", size="3", login="certificates", project="file")
-WITH_PATRONI = having(origin="quorate", size="3", login="certificates", project="file", clients="pgsql")
+OURS = {"origin": "quorate", "size": "3", "login": "certificates"}
+THREE = plain(**OURS, clients="none|writer")
+THREE_ALONE = plain(**OURS, clients="none")
+WITH_PATRONI = plain(**OURS, clients="pgsql")
+WITH_ANY_CLIENT = plain(**OURS, clients="none|writer|pgsql")
+# The hosts get empty disks, so they lose what the world has installed.
+REINSTALLED = plain(**OURS, clients="none", access="root", release="packaged")
 
 
 @dataclass(frozen=True)
@@ -35,6 +40,7 @@ class Operation:
     becomes: dict[str, str] = field(default_factory=dict)  # the parts of the world that it changes
     moves_primary: bool = False
     interrupts: bool = False  # clients may fail meanwhile, even if the cluster has three members
+    drawn_as: str = "event={}"  # the events of a seed that draws it, if it needs others before
 
 
 OPERATIONS: dict[str, Operation] = {}

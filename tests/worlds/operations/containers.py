@@ -10,19 +10,20 @@ from inventory import edit_inventory, edited, set_variables
 from lab import must, wait_for
 from person import Operator
 from programs import ENGINE, IMAGE
-from world import having
+from world import plain
 
 from .common import CONVERGE, REBUILD, changes_everywhere, expect, forget_writes, holds, list_spare, newest_snapshot, operation, restoring, twice
+from .members import add
 
-OURS = having(origin="quorate-containers", size="3", login="certificates", project="file")
-RKE = having(origin="rke", size="3", project="file")
+OURS = plain(origin="quorate-containers", size="3", login="certificates", clients="none|writer")
+RKE = plain(origin="rke", size="3", clients="none|writer")
 
 
 def identities(site: Site) -> str:
     return site.run(site.hosts, f"{ENGINE} inspect etcd --format '{{{{.Id}}}}'")
 
 
-@operation(0, needs=OURS)
+@operation(1, needs=OURS)
 def import_containers(site: Site, operator: Operator) -> None:
     """Settings that have their defaults are left out."""
     operator.shows(f"import {site.client} --pki files/pki -o found.yml")
@@ -33,7 +34,7 @@ def import_containers(site: Site, operator: Operator) -> None:
     holds(site, site.hosts, "! systemctl is-active etcd && ! command -v etcd")
 
 
-@operation(0, needs=OURS)
+@operation(1, needs=OURS)
 def restart_containers(site: Site, operator: Operator) -> None:
     """They are not created again. The guard knows the engine's commands, and a member is back after a boot, as on Debian 13, too."""
     before, (_, sound, last) = identities(site), site.hosts
@@ -51,7 +52,7 @@ def restart_containers(site: Site, operator: Operator) -> None:
     holds(site, [last], f"! grep {boot.strip()} /proc/sys/kernel/random/boot_id")
 
 
-@operation(0, needs=OURS, spares=1, grows=1)
+@operation(1, needs=OURS, spares=1, grows=1)
 def add_without_the_image(site: Site, operator: Operator) -> None:
     """No registry is asked for an image of the owner's own."""
     site.run([new := list_spare(site)], f"{ENGINE} rmi -f {IMAGE}")
@@ -61,14 +62,14 @@ def add_without_the_image(site: Site, operator: Operator) -> None:
     site.hosts.append(new)
 
 
-@operation(0, needs=OURS, interrupts=True)
+@operation(1, needs=OURS, interrupts=True)
 def recover_without_containers(site: Site, operator: Operator) -> None:
     site.run(site.hosts[1:], f"sleep 0.5; stop; {ENGINE} rm etcd; rm -r $DATA/member")
     operator.request("etcd-recover.yml -e etcd_recover=etcd")
     holds(site, [site.client], f'[ -z "$({ENGINE} ps -aq --filter name=etcd-force)" ]')
 
 
-@operation(0, needs=lambda world: OURS(world) and world.release == "packaged", becomes={"release": "3.5"})
+@operation(1, needs=lambda world: OURS(world) and world.release == "packaged", becomes={"release": "3.5"})
 def other_images(site: Site, operator: Operator) -> None:
     """First one with the same release, then one with the next. The release is the image's."""
     again, newer = IMAGE.replace("first", "again"), IMAGE.replace("first", "newer")
@@ -86,7 +87,7 @@ def other_images(site: Site, operator: Operator) -> None:
     operator.refuses(f"etcd-upgrade.yml -e etcd_version=3.4 -e etcd_image={IMAGE}", "cannot be downgraded to 3.4")
 
 
-@operation(0, needs=having(origin="quorate-containers", release="3.5", login="none", project="file", clients="none"))
+@operation(1, needs=plain(origin="quorate-containers", release="3.5", login="none", clients="none"))
 def upgrade_images_with_old_data(site: Site, operator: Operator) -> None:
     """With a key of the v2 API in its log, 3.6 would not start."""
     for host in site.hosts:
@@ -102,7 +103,7 @@ def upgrade_images_with_old_data(site: Site, operator: Operator) -> None:
     expect(all(site.release(host).startswith("3.6.") for host in site.hosts), "a member has its old release")
 
 
-@operation(0, needs=lambda world: OURS(world) and world.clients == "none")
+@operation(1, needs=lambda world: OURS(world) and world.clients == "none")
 def purge_containers(site: Site, operator: Operator) -> None:
     operator.request("etcd.yml -t etcd_purge")
     holds(site, site.hosts, f'[ -z "$({ENGINE} ps -aq)" ]')
@@ -110,7 +111,7 @@ def purge_containers(site: Site, operator: Operator) -> None:
     forget_writes(site)
 
 
-@operation(0, needs=RKE)
+@operation(1, needs=RKE)
 def take_rke_over(site: Site, operator: Operator) -> None:
     """Also without etcd_keep, the containers stay as they are. The later events of a line may then change certificates."""
     text, before = (site.lab.project / site.inventory).read_text(), identities(site) + site.run(site.hosts, "pid")
@@ -132,16 +133,16 @@ def take_rke_over(site: Site, operator: Operator) -> None:
     expect(text.count("BEGIN") == 3 and file.stat().st_mode & 0o777 == 0o600, "RKE's file lacks a key, or others can read it")
 
 
-@operation(0, needs=RKE, spares=1, grows=1)
+@operation(1, needs=RKE, spares=1, grows=1, drawn_as="event=take-rke-over then event={}")
 def add_to_rke(site: Site, operator: Operator) -> None:
-    twice(site, operator, f"etcd-add.yml -l {(new := list_spare(site))}")
-    site.hosts.append(new)
+    add(site, operator)
+    new = site.hosts[-1]
     shapes = {state.replace("52034:52035 ", "") for (_, name), state in witness.of_others(site).items() if name == "its container"}
     expect(len(shapes) == 1, f"the containers differ in more than their user: {shapes}")
     holds(site, [new], f"{ENGINE} inspect etcd | grep kube-etcd-{new.replace('.', '-')}-key.pem; {ENGINE} inspect etcd | grep -e --election-timeout=5000")
 
 
-@operation(0, needs=lambda world: RKE(world) and world.clients == "none")
+@operation(1, needs=lambda world: RKE(world) and world.clients == "none", drawn_as="event=take-rke-over then event={}")
 def replace_and_restore_in_rke(site: Site, operator: Operator) -> None:
     """Owners and certificates stay. The restore needs no key of the CA."""
     host, files = site.hosts[-1:], "stat -c '%n %u:%g %a' $DATA $DATA/member $TLS/*; cksum $TLS/*"
@@ -158,7 +159,7 @@ def replace_and_restore_in_rke(site: Site, operator: Operator) -> None:
     expect(site.run(host, files) == before, "the restore has changed owners or certificates")
 
 
-@operation(0, needs=lambda world: RKE(world) and world.clients == "none", changes=f"^{APP}")
+@operation(1, needs=lambda world: RKE(world) and world.clients == "none", changes=f"^{APP}", drawn_as="event=take-rke-over then event={}")
 def new_ca_for_rke(site: Site, operator: Operator) -> None:
     operator.request("etcd-cert.yml -e etcd_cert=ca")
     holds(site, site.hosts, "openssl x509 -noout -issuer -in $TLS/kube-etcd-*[0-9].pem | grep quorate-ca")

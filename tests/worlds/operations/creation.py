@@ -7,7 +7,7 @@ from inventory import set_variables
 from person import Operator
 from world import World, having
 
-from .common import CONVERGE, REBUILD, forget_writes, holds, is_ours, operation, reinstall, restoring
+from .common import CONVERGE, REBUILD, REINSTALLED, THREE_ALONE, WITH_ANY_CLIENT, expect, forget_writes, holds, is_ours, operation, reinstall, restoring
 
 
 def can_be_rebuilt(world: World) -> bool:
@@ -17,7 +17,6 @@ def can_be_rebuilt(world: World) -> bool:
 can_be_reinstalled = having(
     origin="quorate", project="file", clients="none", beside="nothing", access="root", release="packaged", network="addresses",
 )
-THREE_ALONE = having(origin="quorate", size="3", login="certificates", project="file", clients="none", beside="nothing", access="root")
 
 
 @operation(2, needs=can_be_reinstalled)
@@ -27,7 +26,7 @@ def create(site: Site, operator: Operator) -> None:
     forget_writes(site)
 
 
-@operation(0, needs=THREE_ALONE)
+@operation(1, needs=REINSTALLED)
 def create_after_a_kill(site: Site, operator: Operator) -> None:
     """One member has lost what it had begun, and the safeguard is on."""
     reinstall(site)
@@ -37,7 +36,7 @@ def create_after_a_kill(site: Site, operator: Operator) -> None:
     forget_writes(site)
 
 
-@operation(0, needs=THREE_ALONE)
+@operation(1, needs=THREE_ALONE)
 def create_after_half_a_copy(site: Site, operator: Operator) -> None:
     """Keys are copied before their certificates and the CA."""
     site.run(site.hosts[1:2], "rm $TLS/ca.crt $TLS/server.crt")
@@ -47,7 +46,7 @@ def create_after_half_a_copy(site: Site, operator: Operator) -> None:
     forget_writes(site)
 
 
-@operation(0, needs=THREE_ALONE)
+@operation(1, needs=REINSTALLED)
 def create_and_serve_unseen(site: Site, operator: Operator) -> None:
     """The run fails, and the members then find each other. Without their disks, they must not count as a new cluster."""
     reinstall(site)
@@ -76,7 +75,7 @@ def rebuild(site: Site, operator: Operator) -> None:
         operator.request("etcd-verify.yml", may_be_killed=False)
 
 
-@operation(0, needs=THREE_ALONE)
+@operation(1, needs=THREE_ALONE)
 def rebuild_while_stopped(site: Site, operator: Operator) -> None:
     """No snapshot can be saved, so the copies of later, empty clusters must not push out the only one with data."""
     site.run(site.hosts, "systemctl stop etcd")
@@ -86,7 +85,7 @@ def rebuild_while_stopped(site: Site, operator: Operator) -> None:
     forget_writes(site)
 
 
-@operation(0, needs=THREE_ALONE)
+@operation(1, needs=THREE_ALONE)
 def rebuild_elsewhere(site: Site, operator: Operator) -> None:
     set_variables(site, etcd_data="/data/other")
     site.layout = replace(site.layout, data="/data/other")
@@ -95,7 +94,7 @@ def rebuild_elsewhere(site: Site, operator: Operator) -> None:
     forget_writes(site)
 
 
-@operation(0, needs=THREE_ALONE)
+@operation(1, needs=THREE_ALONE)
 def purge_and_return(site: Site, operator: Operator) -> None:
     """The snapshot from before several rebuilds outlasts a purge, which the safeguard does not stop."""
     for _ in range(4):
@@ -111,8 +110,12 @@ def purge_and_return(site: Site, operator: Operator) -> None:
     operator.request(restoring(site, f"$(grep -la {site.recent_value(1)} files/backup/etcd/etcd-purged-*.db | head -n 1)"))
 
 
-@operation(0, needs=is_ours)
-def each_tag(_: Site, operator: Operator) -> None:
+@operation(1, needs=WITH_ANY_CLIENT)
+def each_tag(site: Site, operator: Operator) -> None:
     operator.shows("etcd.yml --list-tags", "etcd_cert_issue")
     for tag in "assert install check dir config conf cert cert_issue cert_copy env launch register".split():
         operator.request(f"{CONVERGE} -t etcd_{tag}")
+    if site.databases:
+        for tag in "assert install config cert cert_issue cert_copy conf launch vip vip_install vip_config vip_launch".split():
+            operator.again(f"pgsql.yml -t pg_{tag}")
+            expect("ok=" in operator.printed, "no task has that tag")

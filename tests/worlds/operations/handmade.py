@@ -14,9 +14,10 @@ from .common import WITH_PATRONI, expect, follow_certificate, operation, twice, 
 from .patroni import module, overrides, status_comes
 
 FILE, VIP_FILE = "/etc/ha.yml", "/etc/default/vip-manager.yml"
+AFTER_THE_OLD_API = "event=patroni-from-the-old-api then event={}"
 
 
-@operation(0, needs=lambda world: WITH_PATRONI(world) and world.release == "packaged")
+@operation(1, needs=lambda world: WITH_PATRONI(world) and world.release == "packaged")
 def patroni_from_the_old_api(site: Site, operator: Operator) -> None:
     """All other operations of this file follow this one, which leaves a Patroni that was set up by hand."""
     def comes_up(host: str, role: str) -> None:
@@ -45,7 +46,7 @@ def patroni_from_the_old_api(site: Site, operator: Operator) -> None:
     soon(lambda: postgres.leads(site, primary))
 
 
-@operation(0, needs=WITH_PATRONI)
+@operation(1, needs=WITH_PATRONI, drawn_as=AFTER_THE_OLD_API)
 def handmade_follows_members(site: Site, operator: Operator) -> None:
     """And certificates."""
     def mentions() -> int:
@@ -70,7 +71,7 @@ def handmade_follows_members(site: Site, operator: Operator) -> None:
     operator.again("etcd-cert.yml")
 
 
-@operation(0, needs=WITH_PATRONI)
+@operation(1, needs=WITH_PATRONI, drawn_as=AFTER_THE_OLD_API)
 def handmade_has_wrong_endpoints(site: Site, operator: Operator) -> None:
     """A stopped vip-manager has its only member from a variable. Then a Patroni loses all members."""
     def use_port(old: int, new: int) -> None:
@@ -105,7 +106,7 @@ def certify(site: Site) -> None:
     site.run(site.databases, "systemctl reload ha")
 
 
-@operation(0, needs=WITH_PATRONI)
+@operation(1, needs=WITH_PATRONI, drawn_as=AFTER_THE_OLD_API)
 def handmade_gets_a_new_ca(site: Site, operator: Operator) -> None:
     """Each stage waits until the owner has done its part."""
     (first, second), stage = site.databases, "etcd-cert.yml -e etcd_cert={}".format
@@ -125,7 +126,7 @@ def handmade_gets_a_new_ca(site: Site, operator: Operator) -> None:
     operator.request(stage("ca_drop"))
 
 
-@operation(0, needs=WITH_PATRONI)
+@operation(1, needs=WITH_PATRONI, drawn_as=AFTER_THE_OLD_API)
 def handmade_keeps_its_login(site: Site, operator: Operator) -> None:
     def with_user(**values: str) -> str:
         set_variables(site, etcd_auth=True, etcd_users=[{"name": "db", "roles": ["root"], **values}])

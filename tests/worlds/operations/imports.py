@@ -7,7 +7,7 @@ from hosts import Site
 from inventory import set_variables
 from lab import must
 from person import Operator
-from world import Ending, having
+from world import Ending, plain
 
 from .common import REBUILD, THREE, expect, holds, operation
 
@@ -32,7 +32,7 @@ def imported(site: Site, operator: Operator) -> None:
     operator.refuses(REBUILD, "etcd_keep is on")
 
 
-@operation(0, needs=THREE, spares=1)
+@operation(1, needs=THREE, spares=1)
 def import_our_own(site: Site, operator: Operator) -> None:
     """Into the project, into a folder without its keys, and from a host without etcd."""
     operator.shows(f"import {site.hosts[1]} -o found.yml")
@@ -50,7 +50,7 @@ def import_our_own(site: Site, operator: Operator) -> None:
         raise Ending("untrue", "the import without keys fails, or its sync changes something")
 
 
-@operation(0, needs=having(origin="script", size="3", login="certificates", project="file"), changes="kv.service", takes_over="/opt/kv|/etcd")
+@operation(1, needs=plain(origin="script", size="3", login="certificates", clients="none|writer"), changes="kv.service", takes_over="/opt/kv|/etcd")
 def replace_without_its_unit(site: Site, operator: Operator) -> None:
     """Quorate sets up a member of its own only after the owner has allowed that, and only if it can start."""
     host, before = site.hosts[-1], must(site.ask("member list"))

@@ -11,9 +11,9 @@ from hosts import PASSWORD, Site
 from inventory import edit_inventory, set_variables
 from lab import must
 from person import Operator
-from world import Ending, having
+from world import Ending, plain
 
-from .common import THREE, WITH_PATRONI, expect, follow_certificate, is_ours, operation, twice, value_of
+from .common import WITH_ANY_CLIENT, WITH_PATRONI, expect, follow_certificate, is_ours, operation, twice, value_of
 
 
 @operation(2, needs=lambda world: is_ours(world) and world.has_tls and world.clients == "none")
@@ -43,7 +43,7 @@ def patroni_is_not_root(site: Site) -> None:
     expect(len(re.findall('"error":"[^"]*(permission denied|user name is empty)', answers)) == 2, f"the gateway answers: {answers}")
 
 
-@operation(0, needs=THREE)
+@operation(1, needs=WITH_ANY_CLIENT)
 def auth_with_users(site: Site, operator: Operator) -> None:
     """The password of one is in a vault. The module alone would lock Patroni out."""
     if site.databases:
@@ -67,7 +67,7 @@ def auth_with_users(site: Site, operator: Operator) -> None:
         operator.again("pgsql.yml")
 
 
-@operation(0, needs=WITH_PATRONI)
+@operation(1, needs=WITH_PATRONI)
 def auth_by_sync(site: Site, operator: Operator) -> None:
     set_variables(site, etcd_auth=True)
     operator.shows("status", "authentication is off, although", status=10)
@@ -78,7 +78,7 @@ def auth_by_sync(site: Site, operator: Operator) -> None:
     expect(strict.returncode == 0, strict.stderr)
 
 
-@operation(0, needs=having(origin="quorate", login="certificates", project="file", clients="none"), becomes={"clients": "pgsql"})
+@operation(1, needs=plain(origin="quorate", login="certificates", access="root", clients="none"), becomes={"clients": "pgsql"})
 def auth_before_pgsql(site: Site, operator: Operator) -> None:
     set_variables(site, etcd_auth=True)
     postgres.list_hosts(site)
@@ -89,15 +89,18 @@ def auth_before_pgsql(site: Site, operator: Operator) -> None:
 
 # These need authentication to be on.
 
+AFTER_USERS = "event=auth-with-users then event={}"
+AFTER_SYNC = "event=auth-by-sync then event={}"
 
-@operation(0, needs=THREE)
+
+@operation(1, needs=WITH_ANY_CLIENT, drawn_as=AFTER_USERS)
 def auth_off(site: Site, operator: Operator) -> None:
     set_variables(site, etcd_auth=False, etcd_roles=None, etcd_users=None)
     twice(site, operator, "etcd-auth.yml")
     expect(site.ask("--user=app:wrong get /try").stdout, "a login is still checked")
 
 
-@operation(0, needs=WITH_PATRONI)
+@operation(1, needs=WITH_PATRONI, drawn_as=AFTER_USERS)
 def new_password_for_patroni(site: Site, operator: Operator) -> None:
     """A deleted file is no request for another password; a file with another one is."""
     must(site.lab.shell("mv files/secrets/etcd-patroni files/secrets/etcd-etcd-root .."))
@@ -113,7 +116,7 @@ def new_password_for_patroni(site: Site, operator: Operator) -> None:
     operator.refuses("etcd-auth.yml -e '{etcd_users: [{name: patroni, state: absent}]}'", refusal)
 
 
-@operation(0, needs=THREE, moves_primary=True)
+@operation(1, needs=WITH_ANY_CLIENT, moves_primary=True, interrupts=True, drawn_as=AFTER_USERS)
 def lose_the_password_and_the_keys(site: Site, operator: Operator) -> None:
     old = secret(site, "etcd-etcd-root").read_text().strip()
     secret(site, "etcd-etcd-root").write_text("a-new-password\n")
@@ -126,7 +129,7 @@ def lose_the_password_and_the_keys(site: Site, operator: Operator) -> None:
         operator.request(words)
 
 
-@operation(0, needs=WITH_PATRONI)
+@operation(1, needs=WITH_PATRONI, drawn_as=AFTER_SYNC)
 def user_with_a_members_name(site: Site, operator: Operator) -> None:
     """As an earlier release has left it: etcdctl's certificate and a user have the member's name."""
     host, pair = site.client, f"files/pki/etcd/{site.client}-client"
@@ -152,7 +155,7 @@ def user_with_a_members_name(site: Site, operator: Operator) -> None:
     operator.refuses("etcd-auth.yml -e '{etcd_users: [{name: etcd-1}]}'", "must not contain etcd-1")
 
 
-@operation(0, needs=WITH_PATRONI)
+@operation(1, needs=WITH_PATRONI, drawn_as=AFTER_SYNC)
 def clone_without_passwords(site: Site, operator: Operator) -> None:
     """The clone has only keys.vault."""
     vault = "quorate vault {} --vault-password-file ../word --output".format

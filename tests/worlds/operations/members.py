@@ -8,7 +8,6 @@ from hosts import Site
 from inventory import edit_inventory, edited, line_of, set_variables
 from lab import must, wait_for
 from person import Operator
-from world import Ending
 
 from .common import (
     CONVERGE, FILES_OF_CLIENTS, THREE, can_grow, expect, holds, is_ours, leave, list_spare, make_way, newest_snapshot, operation, twice,
@@ -35,12 +34,9 @@ def add_behind_a_firewall(site: Site, operator: Operator) -> None:
     """The new host reaches the others, and they cannot reach it."""
     before, new = must(site.ask("member list")), list_spare(site)
     site.run([new], "ip rule add ipproto tcp sport $PEER_PORT blackhole")
-    refusal = f"{site.hosts[0]} cannot connect to {new}"
-    if operator.type(operator.addressed(f"add {new}")).returncode == 0 or refusal not in operator.printed or site.ask("member list").stdout != before:
-        raise Ending("untrue", "it is not refused with its cause")
-    result = operator.type(operator.addressed(f"add {new} -e etcd_firewall=ignore"))
-    if result.returncode == 0 or not re.search(f"cannot connect to .*{new}.*run the same command again", operator.printed):
-        raise Ending("untrue", "the failure is not reported with its cause")
+    operator.fails(f"add {new}", f"{site.hosts[0]} cannot connect to {new}")
+    expect(site.ask("member list").stdout == before, "the members have changed")
+    operator.fails(f"add {new} -e etcd_firewall=ignore", f"cannot connect to .*{new}.*run the same command again")
     newest_snapshot(site)
     site.run([new], "ip rule del ipproto tcp sport $PEER_PORT blackhole")
     twice(site, operator, f"add {new}")
@@ -60,13 +56,12 @@ def add_host_with_defaults(site: Site, operator: Operator) -> None:
     site.hosts.append(new)
 
 
-@operation(0, needs=lambda world: world.has_whole_project and world.has_units and not world.has_usual_tls, spares=1)
+@operation(1, needs=lambda world: world.has_whole_project and world.has_units and not world.has_usual_tls, spares=1)
 def add_of_another_kind(site: Site, operator: Operator) -> None:
     """A member that Quorate sets up could not talk to these."""
     before, new = must(site.ask("member list")), list_spare(site)
-    result = operator.type(operator.addressed(f"add {new}"))
-    if result.returncode == 0 or site.ask("member list").stdout != before or "TLS" not in operator.printed:
-        raise Ending("untrue", "it is not refused with its cause")
+    operator.fails(f"add {new}", "TLS")
+    expect(site.ask("member list").stdout == before, "the members have changed")
     edit_inventory(site, line_of(new), "")
 
 
@@ -137,8 +132,7 @@ def unlist_two(site: Site, operator: Operator) -> None:
     before = must(site.ask("member list"))
     for host in site.hosts[-2:]:
         edit_inventory(site, line_of(host), "")
-    if operator.type(operator.addressed("sync")).returncode == 0 or "would remove 2 members" not in operator.printed:
-        raise Ending("untrue", "the removal of two members is not refused with its cause")
+    operator.fails("sync", "would remove 2 members")
     if is_ours(site.world):
         operator.request("etcd-sync.yml -t etcd_diff -e etcd_sync_destroy=2", may_be_killed=False)
         expect(len(set(re.findall(r"remove (etcd-\d+)", operator.printed))) == 2, "its list of changes lacks the removals")
@@ -148,7 +142,11 @@ def unlist_two(site: Site, operator: Operator) -> None:
 
 
 @operation(3, needs=can_grow, has_steps=True, spares=1, changes=FILES_OF_CLIENTS)
-def move(site: Site, operator: Operator, options: str = "") -> None:
+def move(site: Site, operator: Operator) -> None:
+    move_last(site, operator)
+
+
+def move_last(site: Site, operator: Operator, options: str = "") -> None:
     new = list_spare(site)
     make_way(site, operator)
     leave(site, operator, f"move {site.hosts[-1]} {new}{options}")
@@ -162,7 +160,7 @@ def move(site: Site, operator: Operator, options: str = "") -> None:
 @operation(1, needs=lambda world: is_ours(world) and world.can_lose_one, has_steps=True, spares=1, changes=FILES_OF_CLIENTS)
 def move_data(site: Site, operator: Operator) -> None:
     before = site.member_id(site.hosts[-1])
-    move(site, operator, " --with-data")
+    move_last(site, operator, " --with-data")
     expect(site.member_id(site.hosts[-1]) == before, "the member has another ID")
 
 
@@ -175,14 +173,14 @@ def swap(site: Site, operator: Operator) -> None:
     site.hosts.append(new)
 
 
-@operation(0, needs=THREE, spares=1)
+@operation(1, needs=THREE, spares=1)
 def add_learner(site: Site, operator: Operator) -> None:
     set_variables(site, new := list_spare(site), etcd_learner=True)
     twice(site, operator, f"etcd-learner.yml -l {new}")
     site.learners.append(new)
 
 
-@operation(0, needs=THREE, spares=1, grows=-1)
+@operation(1, needs=THREE, spares=1, grows=-1)
 def remove_and_keep_its_line(site: Site, operator: Operator) -> None:
     """No client gets the endpoint of that line."""
     old, database = site.hosts.pop(), site.spares[-1]

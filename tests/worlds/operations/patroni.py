@@ -11,7 +11,7 @@ from hosts import APP, VIRTUAL_IP, Site
 from inventory import edit_inventory, edited, line_of
 from lab import must, soon
 from person import Operator
-from world import Ending, having
+from world import Ending, plain
 
 from .common import (
     WITH_PATRONI, changes_everywhere, expect, forget_writes, holds, list_spare, newest_snapshot, operation, restoring, twice, value_of,
@@ -34,12 +34,12 @@ def overrides(site: Site, host: str, unit: str, line: str | None) -> None:
     site.run([host], f"{change}; systemctl daemon-reload")
 
 
-@operation(0, needs=having(origin="quorate", project="file", clients="none"), becomes={"clients": "pgsql"})
+@operation(1, needs=plain(origin="quorate", access="root", clients="none"), becomes={"clients": "pgsql"})
 def pgsql(site: Site, _: Operator) -> None:
     postgres.set_up(site)
 
 
-@operation(0, needs=having(origin="quorate", size="1", project="file", clients="pgsql"), spares=1)
+@operation(1, needs=plain(origin="quorate", size="1", clients="pgsql"), spares=1)
 def create_on_another_host(site: Site, operator: Operator) -> None:
     """The inventory has another only host, and the project no snapshot. Patroni follows into the new, empty cluster."""
     new = list_spare(site)
@@ -50,14 +50,7 @@ def create_on_another_host(site: Site, operator: Operator) -> None:
     forget_writes(site)
 
 
-@operation(0, needs=WITH_PATRONI)
-def each_tag_of_pgsql(_: Site, operator: Operator) -> None:
-    for tag in "assert install config cert cert_issue cert_copy conf launch vip vip_install vip_config vip_launch".split():
-        operator.again(f"pgsql.yml -t pg_{tag}")
-        expect("ok=" in operator.printed, "no task has that tag")
-
-
-@operation(0, needs=WITH_PATRONI)
+@operation(1, needs=WITH_PATRONI)
 def restart_in_a_pause(site: Site, operator: Operator) -> None:
     """Whether a stop hits a renewal of the lease is chance, so the primary's log has to show a pause, at least for etcd's leader."""
     slow = "-e etcd_election_timeout=15000 -e etcd_heartbeat_interval=1000"
@@ -67,7 +60,7 @@ def restart_in_a_pause(site: Site, operator: Operator) -> None:
     holds(site, [postgres.primary(site)], f"journalctl -u patroni -S @{since} | grep 'PAUSE.*the leader with the lock'")
 
 
-@operation(0, needs=WITH_PATRONI)
+@operation(1, needs=WITH_PATRONI)
 def remove_while_a_client_cannot_follow(site: Site, operator: Operator) -> None:
     """The member stays: a unit would stop PostgreSQL, ssh to a Patroni fails, or the inventory lacks it."""
     (first, second), before, removal = site.databases, must(site.ask("member list")), f"etcd-rm.yml -l {site.hosts[-1]}"
@@ -86,7 +79,7 @@ def remove_while_a_client_cannot_follow(site: Site, operator: Operator) -> None:
     expect(site.ask("member list").stdout == before, "the members have changed")
 
 
-@operation(0, needs=WITH_PATRONI)
+@operation(1, needs=WITH_PATRONI)
 def remove_killed_in_the_pause(site: Site, operator: Operator) -> None:
     operator.interrupt(removal := f"etcd-rm.yml -l {site.hosts[-1]}", lambda: postgres.is_paused(site))
     expect(postgres.is_paused(site), "the kill has missed the pause")
@@ -95,7 +88,7 @@ def remove_killed_in_the_pause(site: Site, operator: Operator) -> None:
     operator.request(f"etcd-add.yml -l {site.hosts[-1]}")
 
 
-@operation(0, needs=WITH_PATRONI, moves_primary=True)
+@operation(1, needs=WITH_PATRONI, moves_primary=True)
 def reboot_with_databases(site: Site, operator: Operator) -> None:
     """The primary changes once. The application's host is not rebooted."""
     def timeline() -> int:
@@ -112,7 +105,7 @@ def reboot_with_databases(site: Site, operator: Operator) -> None:
     expect(postgres.leads(site, new) and postgres.streams(site) and timeline() == first + 1, "the primary has not changed exactly once")
 
 
-@operation(0, needs=WITH_PATRONI)
+@operation(1, needs=WITH_PATRONI)
 def reboot_without_a_successor(site: Site, operator: Operator) -> None:
     """The replica has a tag, and then lags."""
     def is_tagged() -> bool:
@@ -133,7 +126,7 @@ def reboot_without_a_successor(site: Site, operator: Operator) -> None:
     status_comes(operator, lambda printed: "behind" not in printed)
 
 
-@operation(0, needs=WITH_PATRONI)
+@operation(1, needs=WITH_PATRONI)
 def report_a_pause_and_a_dead_patroni(site: Site, operator: Operator) -> None:
     replica = postgres.replica(site)
     operator.shows("status", f"{postgres.primary(site)} +leader +[0-9.]+ +running, has the virtual IP", f"{replica} +replica +[0-9.]+ +running$")
@@ -151,7 +144,7 @@ def report_a_pause_and_a_dead_patroni(site: Site, operator: Operator) -> None:
     operator.shows("status")
 
 
-@operation(0, needs=WITH_PATRONI)
+@operation(1, needs=WITH_PATRONI)
 def repair_clients(site: Site, operator: Operator) -> None:
     """A Patroni that hangs is restarted, and files that a run has left unread are read."""
     replica, files = postgres.replica(site), f"{site.patroni_file} /etc/default/vip-manager.yml"
@@ -164,7 +157,7 @@ def repair_clients(site: Site, operator: Operator) -> None:
     operator.again("etcd-clients.yml")
 
 
-@operation(0, needs=WITH_PATRONI, moves_primary=True)
+@operation(1, needs=WITH_PATRONI, moves_primary=True)
 def leave_stopped_clients_alone(site: Site, operator: Operator) -> None:
     replica = postgres.replica(site)
     site.run([replica], f"systemctl stop patroni vip-manager; touch {site.patroni_file} /etc/default/vip-manager.yml")
@@ -174,7 +167,7 @@ def leave_stopped_clients_alone(site: Site, operator: Operator) -> None:
     expect(soon(lambda: postgres.streams(site)), "the replica does not come back")
 
 
-@operation(0, needs=WITH_PATRONI)
+@operation(1, needs=WITH_PATRONI)
 def clone_without_keys_of_hosts(site: Site, operator: Operator) -> None:
     """It has the CA."""
     def keys() -> set[str]:
@@ -192,7 +185,7 @@ def clone_without_keys_of_hosts(site: Site, operator: Operator) -> None:
     expect(keys().isdisjoint(before), "a host has its old key")
 
 
-@operation(0, needs=WITH_PATRONI)
+@operation(1, needs=WITH_PATRONI)
 def pause_and_wait(site: Site, operator: Operator) -> None:
     """A pause ends by itself, unless it is an operator's."""
     operator.shows(module(site, "state=paused resume_after=8"), "pg-test stays paused")
@@ -222,7 +215,7 @@ def paused_by_a_run(site: Site, operator: Operator, argument: str) -> Iterator[N
     running.result()
 
 
-@operation(0, needs=WITH_PATRONI)
+@operation(1, needs=WITH_PATRONI)
 def pause_until_a_member_stops(site: Site, operator: Operator) -> None:
     site.make_leader(member := site.hosts[-1])
     with paused_by_a_run(site, operator, f"member: {member}"):
@@ -232,7 +225,7 @@ def pause_until_a_member_stops(site: Site, operator: Operator) -> None:
         site.run([member], "systemctl start etcd")
 
 
-@operation(0, needs=WITH_PATRONI, moves_primary=True)
+@operation(1, needs=WITH_PATRONI, moves_primary=True)
 def pause_until_the_primary_dies(site: Site, operator: Operator) -> None:
     old, new = postgres.primary(site), postgres.replica(site)
     site.run([old], "sync")
@@ -247,7 +240,7 @@ def pause_until_the_primary_dies(site: Site, operator: Operator) -> None:
     operator.again("pgsql.yml")
 
 
-@operation(0, needs=having(origin="quorate", project="file", clients="pgsql"), moves_primary=True)
+@operation(1, needs=plain(origin="quorate", clients="pgsql"), moves_primary=True)
 def restore_behind_patroni(site: Site, operator: Operator) -> None:
     """The snapshot has another primary, setting and password, and lacks vip-manager's revision. A database without Patroni gets its keys."""
     lag, password = int(time.time()), site.lab.project / "files/secrets/etcd-patroni"

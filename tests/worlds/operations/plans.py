@@ -41,7 +41,7 @@ def change_a_setting(site: Site, operator: Operator) -> None:
     operator.shows("status")
 
 
-@operation(0, needs=THREE)
+@operation(1, needs=THREE)
 def plans_by_hand(site: Site, operator: Operator) -> None:
     """A person runs the script of a plan on each host. That leaves nothing to do for the playbook."""
     (site.lab.project / "things.yml").write_text(THINGS)

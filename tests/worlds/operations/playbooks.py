@@ -8,7 +8,7 @@ from lab import must
 from person import Operator
 from world import Ending
 
-from .common import THREE, changes_everywhere, expect, forget_writes, holds, is_ours, one_after_another, operation
+from .common import THREE, THREE_ALONE, changes_everywhere, expect, forget_writes, holds, is_ours, one_after_another, operation
 
 
 def playbook(site: Site, hosts: str, *tasks: str, name: str = "own") -> str:
@@ -17,7 +17,7 @@ def playbook(site: Site, hosts: str, *tasks: str, name: str = "own") -> str:
     return f"play {name}.yml"
 
 
-@operation(0, needs=THREE)
+@operation(1, needs=THREE_ALONE)
 def modules(_: Site, operator: Operator) -> None:
     operator.request(f"play {Path(__file__).with_name('modules.yml')}")
 
@@ -29,7 +29,7 @@ def restart_ad_hoc(site: Site, operator: Operator) -> None:
         one_after_another(site)
 
 
-@operation(0, needs=THREE)
+@operation(1, needs=THREE)
 def restart_without_a_login(site: Site, operator: Operator) -> None:
     """Authentication is on, and the project lacks the operator's certificate."""
     site.ask("user add root:secret")  # it may exist
@@ -41,7 +41,7 @@ def restart_without_a_login(site: Site, operator: Operator) -> None:
     operator.request(f"run {site.client} -m etcd_auth -a state=disabled")
 
 
-@operation(0, needs=THREE)
+@operation(1, needs=THREE)
 def stop_of_two(site: Site, operator: Operator) -> None:
     """Both stay, although the first one alone could stop."""
     before = site.run(site.hosts, "pid")
@@ -49,14 +49,14 @@ def stop_of_two(site: Site, operator: Operator) -> None:
     expect(site.run(site.hosts, "pid") == before, "a member was stopped")
 
 
-@operation(0, needs=THREE)
+@operation(1, needs=THREE)
 def other_package_beside_a_stopped_member(site: Site, operator: Operator) -> None:
     site.run(site.hosts[-1:], "systemctl stop etcd")
     operator.request(f"run {site.client} -b -a 'apt-get upgrade -y curl'")
     site.run(site.hosts[-1:], "systemctl start etcd")
 
 
-@operation(0, needs=lambda world: THREE(world) and world.clients == "none")
+@operation(1, needs=THREE_ALONE)
 def rebuild_by_own_playbook(site: Site, operator: Operator) -> None:
     playbook(
         site, "etcd", "{ shell: 'systemctl stop etcd; rm -rf /data/etcd/*; exit 0', ignore_errors: true }",
@@ -69,7 +69,7 @@ def rebuild_by_own_playbook(site: Site, operator: Operator) -> None:
     forget_writes(site)
 
 
-@operation(0, needs=THREE)
+@operation(1, needs=THREE)
 def start_without_data_by_own_playbook(site: Site, operator: Operator) -> None:
     """A unit of others would start without its data, and the member would vote as if it were new."""
     host = site.hosts[-1]
@@ -81,7 +81,7 @@ def start_without_data_by_own_playbook(site: Site, operator: Operator) -> None:
     operator.request(f"etcd-replace.yml -l {host}")
 
 
-@operation(0, needs=THREE)
+@operation(1, needs=THREE)
 def two_runs_at_a_time(site: Site, operator: Operator) -> None:
     """The second one is refused, but does not wait for the lease of a run that is dead."""
     def meets_the_lock() -> bool:
@@ -93,7 +93,7 @@ def two_runs_at_a_time(site: Site, operator: Operator) -> None:
     operator.request(second)
 
 
-@operation(0, needs=THREE, spares=1, interrupts=True)
+@operation(1, needs=THREE, spares=1, interrupts=True)
 def wait_for_a_learner_without_voters(site: Site, operator: Operator) -> None:
     new, stopped = site.spares[-1], site.hosts[1:]
     with edited(site, line_of(site.hosts[-1]), rf'\g<0>\1"{new}": {{ etcd_seq: 30 }}\n'):

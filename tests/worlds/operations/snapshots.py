@@ -11,9 +11,9 @@ from hosts import APP, Site
 from inventory import edited, line_of, set_variables
 from lab import must, soon
 from person import Operator
-from world import Ending, having
+from world import Ending, having, plain
 
-from .common import THREE, cluster_of, expect, holds, newest_snapshot, operation, reinstall, restoring, value_of
+from .common import REINSTALLED, THREE, THREE_ALONE, cluster_of, expect, holds, newest_snapshot, operation, reinstall, restoring, value_of
 
 
 @operation(5)
@@ -57,7 +57,7 @@ def restore_of_store(site: Site, operator: Operator) -> None:
     restore_from_host(site, operator, "$DATA/member/snap/db", " --bare")
 
 
-@operation(0, needs=lambda world: world.has_units and not world.has_peers, interrupts=True)
+@operation(1, needs=lambda world: world.has_units and not world.has_peers, interrupts=True)
 def restore_beside_a_program(site: Site, operator: Operator) -> None:
     """Another program has the member's port, so the preview must not offer a command that would be refused."""
     operator.request("backup", may_be_killed=False)
@@ -74,7 +74,7 @@ def undo(site: Site, operator: Operator) -> None:
     operator.request(f"undo /app/ --to {revision - 1}")
 
 
-@operation(0, needs=lambda world: world.has_whole_project, interrupts=True)
+@operation(1, needs=lambda world: world.has_whole_project and world.can_lose_one, interrupts=True, drawn_as="event=lost on=most does={}")
 def recover(site: Site, operator: Operator) -> None:
     """For `does`, after a fault."""
     operator.request(f"etcd-recover.yml -e etcd_recover={cluster_of(site)}")
@@ -82,7 +82,7 @@ def recover(site: Site, operator: Operator) -> None:
         operator.again("etcd-clients.yml")
 
 
-@operation(0, needs=lambda world: THREE(world) and world.clients == "none")
+@operation(1, needs=THREE_ALONE)
 def restore_only_a_whole_file(site: Site, operator: Operator) -> None:
     operator.request("etcd-backup.yml")
     must(site.ask("put /late yes"))
@@ -100,7 +100,7 @@ def restore_only_a_whole_file(site: Site, operator: Operator) -> None:
     expect("WRITES SINCE THEN ARE KEPT" in operator.printed, "the second run does not say that it has restored nothing")
 
 
-@operation(0, needs=lambda world: THREE(world) and world.clients == "none")
+@operation(1, needs=THREE_ALONE)
 def restore_encrypted(site: Site, operator: Operator) -> None:
     """The snapshots rotate before."""
     must(site.lab.shell("rm -rf files/backup; echo pass >pass; echo other >wrong"))
@@ -146,7 +146,7 @@ def restore_again_and_again(site: Site, operator: Operator) -> None:
     operator.again(restoring(site, "first.db"))
 
 
-@operation(0, needs=having(origin="windows-yaml", size="3", project="file", clients="none"), interrupts=True)
+@operation(1, needs=plain(origin="windows-yaml", size="3", clients="none"), interrupts=True)
 def restore_after_leftovers(site: Site, operator: Operator) -> None:
     """Of a run that was refused, and of one with another snapshot that was killed."""
     operator.request("etcd-backup.yml")
@@ -158,7 +158,7 @@ def restore_after_leftovers(site: Site, operator: Operator) -> None:
     operator.request(words)
 
 
-@operation(0, needs=THREE, interrupts=True)
+@operation(1, needs=THREE, interrupts=True)
 def backup_beside_a_damaged_member(site: Site, operator: Operator) -> None:
     """The follower that is asked first is one of the two that are damaged in turn."""
     def edit(host: str, old: str, new: str) -> None:
@@ -176,7 +176,7 @@ def backup_beside_a_damaged_member(site: Site, operator: Operator) -> None:
     expect(not site.lab.shell("grep -l -e -wwww files/backup/etcd/*.db").stdout, "a snapshot has the damaged values")
 
 
-@operation(0, needs=lambda world: THREE(world) and world.clients == "none")
+@operation(1, needs=REINSTALLED)
 def restore_after_a_total_loss(site: Site, operator: Operator) -> None:
     """Only the inventory, the passphrase and the second location are left. The client still has its old certificate."""
     def advised(word: str) -> str:

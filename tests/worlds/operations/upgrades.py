@@ -10,7 +10,7 @@ from lab import must
 from person import Operator
 from world import World
 
-from .common import CONVERGE, REBUILD, THREE, consent, expect, forget_writes, holds, is_ours, list_spare, operation, restoring, twice
+from .common import CONVERGE, REBUILD, THREE, THREE_ALONE, WITH_ANY_CLIENT, consent, expect, forget_writes, holds, is_ours, list_spare, operation, restoring, twice
 
 
 def runs(site: Site, release: str) -> None:
@@ -46,7 +46,7 @@ def upgrade(site: Site, operator: Operator) -> None:
     runs(site, "3.5.")
 
 
-@operation(0, needs=lambda world: THREE(world) and is_packaged(world), spares=1, grows=1, becomes=NEWER)
+@operation(1, needs=lambda world: THREE(world) and is_packaged(world), spares=1, grows=1, becomes=NEWER)
 def upgrade_and_add(site: Site, operator: Operator) -> None:
     """The repositories of the new host have the older release."""
     operator.refuses("etcd-upgrade.yml -e etcd_version=3.6", "more than one minor")
@@ -63,7 +63,7 @@ def upgrade_and_add(site: Site, operator: Operator) -> None:
     runs(site, "3.5.")
 
 
-@operation(0, needs=lambda world: THREE(world) and is_packaged(world), becomes=NEWER)
+@operation(1, needs=lambda world: THREE(world) and is_packaged(world), becomes=NEWER)
 def upgrade_after_half_an_installation(site: Site, operator: Operator) -> None:
     """A run was cut off while dpkg was at work: the packages are unpacked, and services may not start."""
     host = site.hosts[1]
@@ -75,7 +75,7 @@ def upgrade_after_half_an_installation(site: Site, operator: Operator) -> None:
     holds(site, [host], '[ -z "$(dpkg --audit)" ] && [ ! -e /usr/sbin/policy-rc.d ]')
 
 
-@operation(0, needs=lambda world: THREE(world) and is_packaged(world), becomes=NEWER)
+@operation(1, needs=lambda world: WITH_ANY_CLIENT(world) and is_packaged(world), becomes=NEWER, drawn_as="event=auth-with-users then event={}")
 def upgrade_one_first(site: Site, operator: Operator) -> None:
     """Authentication has to be on. While both releases run, no password is set."""
     words = with_packages("etcd-upgrade.yml -e etcd_version=3.5")
@@ -108,7 +108,7 @@ def upgrade_to_releases(site: Site, operator: Operator) -> None:
         grep ^ExecStart=/opt/etcd/current/ /etc/systemd/system/etcd.service""")
 
 
-@operation(0, needs=lambda world: is_ours(world) and world.clients == "none", becomes={"release": "packaged"})
+@operation(1, needs=THREE_ALONE, becomes={"release": "packaged"}, drawn_as="event=upgrade-to-releases then event={}")
 def restore_the_older_release(site: Site, operator: Operator) -> None:
     """The older programs make data of the snapshot that the upgrade has saved."""
     snapshot, release = min(site.lab.project.glob("files/backup/etcd/*Z.db")), programs.release_page()[1][0]
@@ -120,7 +120,7 @@ def restore_the_older_release(site: Site, operator: Operator) -> None:
     expect(site.confirmed, "the snapshot has no write")
 
 
-@operation(0, needs=lambda world: is_packaged(world) and world.size == "5" and world.clients in ("none", "pgsql"))
+@operation(1, needs=lambda world: is_packaged(world) and world.is_plain and world.size == "5" and world.clients in ("none", "pgsql"))
 def rebuild_from_a_release_in_two_zones(site: Site, operator: Operator) -> None:
     """Three members are in one zone and two in another, 4 ms away."""
     choose(site, release := programs.release_page()[1][0])

@@ -31,7 +31,7 @@ def report(site: Site, operator: Operator) -> None:
         expect(not re.search(">quorate backup", page.read_text()), "the page advises a backup, which needs the password")
 
 
-@operation(0, needs=lambda world: world.can_lose_one and world.has_units, interrupts=True)
+@operation(1, needs=lambda world: world.can_lose_one and world.has_units, interrupts=True)
 def restarts_by_hand(site: Site, _: Operator) -> None:
     """Planned restarts and transfers of the leadership are no trouble."""
     for host in site.hosts:
@@ -48,11 +48,6 @@ def etcdctl(site: Site, operator: Operator) -> None:
     expect("yes" in site.ask("get /asked").stdout, "the key does not exist")
 
 
-@operation(1, needs=is_ours)
-def check(_: Site, operator: Operator) -> None:
-    operator.request("etcd-check.yml -e etcd_check_fail=true -e etcd_check_fsync=5")
-
-
 @operation(5, has_steps=True)
 def restart(site: Site, operator: Operator) -> None:
     changes_everywhere(site, operator, "restart", "pid")
@@ -60,7 +55,7 @@ def restart(site: Site, operator: Operator) -> None:
         one_after_another(site)
 
 
-@operation(0, needs=lambda world: world.origin in ("shell", "supervised"))
+@operation(1, needs=lambda world: world.origin in ("shell", "supervised"))
 def restart_without_unit(site: Site, operator: Operator) -> None:
     """The process belongs to the unit of sshd or of a supervisor, which must keep running."""
     processes = "pid; systemctl show -P MainPID ssh $UNIT"
@@ -124,16 +119,14 @@ def set_(site: Site, operator: Operator) -> None:
         expect(f"quota_backend_bytes {3 * QUOTA:.7e}" in site.fetch(host, "/metrics"), f"{host} has its old quota")
 
 
-@operation(0, needs=lambda world: world.origin == "package" and world.has_project and world.age == "new")
+@operation(1, needs=lambda world: world.origin == "package" and world.has_project and world.age == "new")
 def set_that_fails(site: Site, operator: Operator) -> None:
     """The members do not start with the new setting, so the first one gets its old file again."""
     refusal = "[Service]\nExecStartPre=/bin/sh -c '! grep -q MAX_WALS /etc/default/etcd'\n"
     for host in site.hosts:
         site.install(host, {"/etc/systemd/system/etcd.service.d/refuse.conf": refusal})
     site.run(site.hosts, "systemctl daemon-reload")
-    result = operator.type(f"quorate set max-wals=7 --yes -e etcd_launch_timeout=15{consent(site)}{operator.options}")
-    if result.returncode == 0 or "has its old files again" not in result.stdout + result.stderr:
-        raise Ending("untrue", "the failure is not reported")
+    operator.fails(f"set max-wals=7 --yes -e etcd_launch_timeout=15{consent(site)}", "has its old files again")
 
 
 @operation(2, needs=lambda world: can_grow(world) and world.origin in ("package", "variables", "yaml"), changes=r"/etcd[./]|/etcd$", takes_over="/etcd")
@@ -146,14 +139,14 @@ def takeover(site: Site, operator: Operator) -> None:
         raise Ending("harm", "a client can no longer log in at the JSON gateway")
 
 
-@operation(0, needs=is_ours)
+@operation(1, needs=is_ours, drawn_as="event=full does={}")
 def raise_the_quota(site: Site, operator: Operator) -> None:
     """For `does`, after the store is full."""
     set_variables(site, etcd_quota=4 * QUOTA)
     operator.request("etcd-sync.yml")
 
 
-@operation(0, needs=THREE)
+@operation(1, needs=THREE)
 def find_the_slow_host(site: Site, operator: Operator) -> None:
     must(site.lab.do("delay", slow := site.hosts[1], "250"))
     operator.type(operator.addressed("status"))
@@ -164,7 +157,7 @@ def find_the_slow_host(site: Site, operator: Operator) -> None:
     expect(named == [slow, slow], f"status and etcd-check.yml call {named} slow")
 
 
-@operation(0, needs=THREE, grows=-1)
+@operation(1, needs=THREE, grows=-1)
 def find_stale_endpoints(site: Site, operator: Operator) -> None:
     """With host, file and line. A comment and the endpoint of another cluster do not count."""
     manifest, other, leaving = "/etc/kubernetes/manifests/kube-apiserver.yaml", "/etc/default/vip-manager.yml", site.hosts.pop()

@@ -8,13 +8,13 @@ import writer
 from hosts import APP, Site
 from inventory import edit_inventory, set_variables
 from person import Operator
-from world import Ending, World, having
+from world import Ending, World, having, plain
 
 from .common import CONVERGE, THREE, expect, follow_certificate, holds, is_ours, operation, twice, value_of
 
 MOVE, OPEN, FINISH = "etcd-move.yml", "etcd-move.yml -e etcd_move=open", "etcd-move.yml -e etcd_move=finish"
 WITH_TLS = {"login": "certificates"}
-THREE_PLAIN = having(origin="quorate", size="3", login="none", project="file")
+THREE_PLAIN = plain(origin="quorate", size="3", login="none", clients="none|writer")
 
 
 def can_move(world: World) -> bool:
@@ -88,7 +88,7 @@ def to_other_addresses(site: Site, operator: Operator) -> None:
     serves_only_the_wanted(site)
 
 
-@operation(0, needs=THREE)
+@operation(1, needs=THREE)
 def one_address_has_changed(site: Site, operator: Operator) -> None:
     host = site.hosts[-1]
     member, old = site.member_id(host), site.peer_url(host)
@@ -98,7 +98,7 @@ def one_address_has_changed(site: Site, operator: Operator) -> None:
     expect(site.member_id(host) == member, "the member has another ID")
 
 
-@operation(0, needs=THREE, interrupts=True)
+@operation(1, needs=THREE, interrupts=True)
 def all_addresses_have_changed(site: Site, operator: Operator) -> None:
     give_addresses(site, site.hosts)
     site.run(site.hosts, "systemctl stop etcd")
@@ -145,7 +145,7 @@ def others_wait_for_the_move(operator: Operator) -> None:
         operator.refuses(words, "Nothing was changed. To (finish the move|change the URLs).*, run quorate move")
 
 
-@operation(0, needs=THREE_PLAIN)
+@operation(1, needs=THREE_PLAIN)
 def to_tls_given_up(site: Site, operator: Operator) -> None:
     set_variables(site, etcd_tls=True)
     operator.request(OPEN)
@@ -155,7 +155,7 @@ def to_tls_given_up(site: Site, operator: Operator) -> None:
     operator.again(CONVERGE)
 
 
-@operation(0, needs=THREE_PLAIN, spares=1, becomes=WITH_TLS)
+@operation(1, needs=THREE_PLAIN, spares=1, becomes=WITH_TLS)
 def to_tls_in_two_stages(site: Site, operator: Operator) -> None:
     host, old = start_coredns(site), site.url(site.client)
     set_variables(site, etcd_tls=True)
@@ -176,7 +176,7 @@ def to_tls_in_two_stages(site: Site, operator: Operator) -> None:
     stop_coredns(site, host)
 
 
-@operation(0, needs=THREE, spares=1)
+@operation(1, needs=THREE, spares=1)
 def to_other_ports_in_two_stages(site: Site, operator: Operator) -> None:
     """The owner gives the first try up."""
     certify_coredns(site, site.spares[-1])

@@ -202,14 +202,23 @@ class Quorate:
         self.cluster.passes(1)
 
 
-def expire(cluster, hosts) -> None:
+def stop(cluster, hosts):
+    cluster.stop(*hosts)
+
+
+def expire(cluster, hosts):
     cluster.file("expiring", hosts[0]).touch()
 
 
+def lock_out(cluster, hosts):
+    cluster.stop(*hosts)
+    cluster.file(SETTINGS).chmod(0)
+
+
 EVENTS_OF_FAULTS = {
-    "stopped": Fault(lambda cluster, hosts: cluster.stop(*hosts), 0),
+    "stopped": Fault(stop, 0),
     "expiring": Fault(expire, 0, is_quiet=True, is_gone="test ! -e expiring"),
-    "unreadable-key": Fault(lambda cluster, hosts: (cluster.stop(*hosts), cluster.file(SETTINGS).chmod(0))[0], 0),
+    "unreadable-key": Fault(lock_out, 0),
 }
 BACKUP = Operation(lambda _, operator: operator.request("backup"), 0)
 
