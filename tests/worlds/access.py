@@ -17,7 +17,11 @@ def at_each_boot(site: Site, host: str, name: str, command: str) -> None:
 
 def filter_controller(site: Site, rule: str) -> None:
     """A firewall on the way, which no host can show."""
-    must(site.lab.shell(f"nft 'table inet way {{ chain out {{ type filter hook output priority 0; oif lo accept; {rule}; }}; }}'"))
+    must(
+        site.lab.shell(
+            f"nft 'table inet way {{ chain out {{ type filter hook output priority 0; oif lo accept; {rule}; }}; }}'"
+        )
+    )
 
 
 def sudo(site: Site) -> None:
@@ -70,7 +74,10 @@ def default_deny(site: Site) -> None:
 
 def noexec(site: Site) -> None:
     sudo(site)
-    site.run(site.hosts, "for folder in /root /home/admin /tmp /var/tmp /dev/shm; do mount --bind -o noexec $folder $folder; done")
+    site.run(
+        site.hosts,
+        "for folder in /root /home/admin /tmp /var/tmp /dev/shm; do mount --bind -o noexec $folder $folder; done",
+    )
 
 
 ACCESS: dict[str, tuple[int, Callable[[Site], None]]] = {

@@ -26,15 +26,21 @@ def fill_a_log(site: Site) -> None:
     """A file of the log has 64 MB. Compactions keep the store below its quota."""
     etcdctl = f"{site.etcdctl(site.hosts[0])} --dial-timeout=30s --command-timeout=60s"
     revision = "grep -m1 '\"Revision' | tr -dc 0-9"
-    site.run([site.client], f"""for round in $(seq 13); do
+    site.run(
+        [site.client],
+        f"""for round in $(seq 13); do
           for n in 1 2 3 4; do printf %01300000d 0 | {etcdctl} put /past/large; done
           {etcdctl} compact --physical $({etcdctl} del /past/large -w fields | {revision})
-        done""")
+        done""",
+    )
 
 
 def reach_a_snapshot(site: Site) -> None:
     etcdctl = site.etcdctl(site.hosts[0])
-    wait_for("a snapshot", lambda: site.try_on(site.client, f"for n in $(seq {SNAPSHOT_COUNT + 1}); do {etcdctl} put /past/$n x; done"))
+    wait_for(
+        "a snapshot",
+        lambda: site.try_on(site.client, f"for n in $(seq {SNAPSHOT_COUNT + 1}); do {etcdctl} put /past/$n x; done"),
+    )
 
 
 def have_a_former_member(site: Site) -> None:
@@ -53,12 +59,15 @@ def restart_each(site: Site) -> None:
 
 def upgrade_by_hand(site: Site) -> None:
     """From the packaged release, through each later one. On each of them, the members reach a snapshot."""
+
     def has_cluster_version(release: str) -> bool:
         return f'"etcdcluster":"{release}.' in site.fetch(site.client, "/version")
 
-    for release in programs.RELEASES[:programs.RELEASES.index(site.world.release) + 1]:
+    for release in programs.RELEASES[: programs.RELEASES.index(site.world.release) + 1]:
         for host in site.hosts + site.learners:
-            site.lab.copy(host, "/usr/local/bin" if site.world.origin == "archive" else "/usr/bin", *programs.etcd(release))
+            site.lab.copy(
+                host, "/usr/local/bin" if site.world.origin == "archive" else "/usr/bin", *programs.etcd(release)
+            )
         restart_each(site)
         if not soon(partial(has_cluster_version, release)):
             raise Ending("not built", f"the cluster does not reach etcd {release}")
@@ -78,5 +87,8 @@ def grow_old(site: Site) -> None:
     restart_each(site)
     # etcd deletes a log at its start, or within 30 seconds
     for host in site.hosts:
-        wait_for("a log that is cut", partial(site.try_on, host, "ls $DATA/member/snap/*.snap; ! ls $DATA/member/wal/0000000000000000-*"))
+        wait_for(
+            "a log that is cut",
+            partial(site.try_on, host, "ls $DATA/member/snap/*.snap; ! ls $DATA/member/wal/0000000000000000-*"),
+        )
     site.run(site.hosts, "journalctl -q --rotate --vacuum-size=1")

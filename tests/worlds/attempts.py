@@ -79,9 +79,13 @@ def attempt(site: Site, operator: Operator, name: str, hit: str) -> bool:
     if not soon(lambda: witness.serving(site) >= served, 45):
         raise Ending("harm", f"{served - witness.serving(site)} took writes before `{command}`, and does not now")
     if says:
-        has_its_status = result.returncode == wish.status if wish.status else (result.returncode == 0) == wish.only_shows
+        has_its_status = (
+            result.returncode == wish.status if wish.status else (result.returncode == 0) == wish.only_shows
+        )
         if not has_its_status or not re.search(says, result.stdout + result.stderr, re.DOTALL):
-            raise Ending("untrue", f"`{command}` ends with {result.returncode}, and the line expects that it says {says}")
+            raise Ending(
+                "untrue", f"`{command}` ends with {result.returncode}, and the line expects that it says {says}"
+            )
         if changed := witness.differences(before, witness.with_keys(site)):
             raise Ending("untrue", f"`{command}` has changed {changed}")
         if re.search("changed=[1-9]", result.stdout):

@@ -19,11 +19,16 @@ def boot(site: Site) -> None:
     world, lab = site.world, site.lab
     needed = grown = 0  # an operation that removes a member leaves its host for the next one
     for operation in (OPERATIONS[name] for event in world.events for name in event.names if name in OPERATIONS):
-        needed, grown = max(needed, operation.spares and grown + operation.spares, operation.spares), grown + operation.grows
+        needed, grown = (
+            max(needed, operation.spares and grown + operation.spares, operation.spares),
+            grown + operation.grows,
+        )
     needed = max([needed, *(KINDS[event.event].spares for event in world.events)])
     site.spares = [site.add_machine(30 + at) for at in range(needed)]
     lab.up()
-    (lab.work / "ssh_config").write_text(f"IdentityFile {lab.paths['KEY']}\nUserKnownHostsFile {lab.paths['KNOWN_HOSTS']}\n")
+    (lab.work / "ssh_config").write_text(
+        f"IdentityFile {lab.paths['KEY']}\nUserKnownHostsFile {lab.paths['KNOWN_HOSTS']}\n"
+    )
     site.run([site.client], f"install -D -t {APP} /usr/bin/etcdctl")
     for host in lab.machines:
         release = world.release if host in site.spares else ages.first_release(world)

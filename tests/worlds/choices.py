@@ -27,7 +27,16 @@ OF_WORLD: Choices = {
     "beside": {"nothing": 10, "cluster": 1, "learner": 1, "files": 2, "admin-host": 1, "mount-point": 1},
     "release": {"packaged": 2} | {release: 4 * is_available(release) for release in RELEASES},
     "age": {"new": 4, "old": 3, "upgraded": 3},
-    "login": {"none": 4, "certificates": 4, "password": 1, "both": 2, "server-only": 1, "auto": 1, "auto-for-peers": 1, "plain-peers": 1},
+    "login": {
+        "none": 4,
+        "certificates": 4,
+        "password": 1,
+        "both": 2,
+        "server-only": 1,
+        "auto": 1,
+        "auto-for-peers": 1,
+        "plain-peers": 1,
+    },
     "access": {name: weight for name, (weight, _) in ACCESS.items()},
     "network": {"addresses": 8, "names": 3, "ipv6": 1, "second": 1},
     "project": {"none": 4, "file": 4, "folder": 1, "clone": 1},
@@ -42,7 +51,11 @@ OF_EVENT: Choices = {
     "tries": {name: attempt.weight for name, attempt in ATTEMPTS.items()},
 }
 # No seed draws these parts.
-OF_LINES: Choices = {"rest": dict.fromkeys(FAULTS, 0), "also": dict.fromkeys(FAULTS, 0), "does": dict.fromkeys(OPERATIONS, 0)}
+OF_LINES: Choices = {
+    "rest": dict.fromkeys(FAULTS, 0),
+    "also": dict.fromkeys(FAULTS, 0),
+    "does": dict.fromkeys(OPERATIONS, 0),
+}
 DETAILS = ("on", "killed", "via", "tries")
 # A seed chooses among so many worlds, of which only a few suit the most demanding events.
 CANDIDATES = 12000
@@ -51,47 +64,75 @@ CANDIDATES = 12000
 def all_values() -> str:
     events = {"event (an operation)": [*OPERATIONS], "event (a fault)": [*FAULTS], "event (a mistake)": [*MISTAKES]}
     parts: dict[str, Iterable[str]] = {**OF_WORLD, **events, **{name: OF_EVENT[name] for name in DETAILS}}
-    lines = (textwrap.fill(f"  {name}: {' '.join(values)}", 110, subsequent_indent=6 * " ", break_on_hyphens=False) for name, values in parts.items())
+    lines = (
+        textwrap.fill(f"  {name}: {' '.join(values)}", 110, subsequent_indent=6 * " ", break_on_hyphens=False)
+        for name, values in parts.items()
+    )
     return "parts of a line, each with its default first (see README.md):\n" + "\n".join(lines)
 
 
 def can_be_built(world: World) -> bool:
-    return ORIGINS[world.origin].needs(world) and can_have_its_age(world) and not (
-        world.beside == "learner" and (not (world.has_units_by_hand or is_ours(world)) or world.origin == "started-first")
-        or world.beside in ("admin-host", "mount-point") and not is_ours(world)
-        or world.clients == "pgsql" and not (is_ours(world) and world.network == "addresses" and world.access == "root")
-        or world.beside == "cluster" and not world.has_units
-        or world.signs_itself and (world.clients not in ("none", "writer") or world.origin == "started-first")
-        or world.project == "clone" and not world.has_tls
-        or world.clients.startswith("patroni") and world.network == "ipv6"  # vip-manager needs IPv4
-        or world.clients == "api-server" and (world.has_password or world.release == "packaged")
+    return (
+        ORIGINS[world.origin].needs(world)
+        and can_have_its_age(world)
+        and not (
+            world.beside == "learner"
+            and (not (world.has_units_by_hand or is_ours(world)) or world.origin == "started-first")
+            or world.beside in ("admin-host", "mount-point")
+            and not is_ours(world)
+            or world.clients == "pgsql"
+            and not (is_ours(world) and world.network == "addresses" and world.access == "root")
+            or world.beside == "cluster"
+            and not world.has_units
+            or world.signs_itself
+            and (world.clients not in ("none", "writer") or world.origin == "started-first")
+            or world.project == "clone"
+            and not world.has_tls
+            or world.clients.startswith("patroni")
+            and world.network == "ipv6"  # vip-manager needs IPv4
+            or world.clients == "api-server"
+            and (world.has_password or world.release == "packaged")
+        )
     )
 
 
 def can_happen(world: World, event: Event) -> bool:
     fault, kinds = FAULTS.get(event.event), [KINDS[name] for name in event.names]
     return all(kind.needs(world) for kind in kinds) and not (
-        event.on != "one" and not (fault and fault.spreads and world.has_peers)
-        or event.on == "two" and world.size != "5"
-        or (event.rest or event.also) and not (fault and world.has_peers)
-        or event.does and event.event in OPERATIONS
-        or event.killed.isdigit() and not kinds[-1].has_steps
-        or is_seconds(event.killed) and not event.does and (fault or event.event == "none")
-        or event.via == "plan" and not can_be_planned(world, event)
-        or event.tries != "nothing" and not can_be_tried(world, event)
+        event.on != "one"
+        and not (fault and fault.spreads and world.has_peers)
+        or event.on == "two"
+        and world.size != "5"
+        or (event.rest or event.also)
+        and not (fault and world.has_peers)
+        or event.does
+        and event.event in OPERATIONS
+        or event.killed.isdigit()
+        and not kinds[-1].has_steps
+        or is_seconds(event.killed)
+        and not event.does
+        and (fault or event.event == "none")
+        or event.via == "plan"
+        and not can_be_planned(world, event)
+        or event.tries != "nothing"
+        and not can_be_tried(world, event)
     )
 
 
 def can_be_planned(world: World, event: Event) -> bool:
     operation = OPERATIONS.get(event.does or event.event)
-    return bool(operation and (operation.has_steps or event.says) and world.has_whole_project and event.killed == "never")
+    return bool(
+        operation and (operation.has_steps or event.says) and world.has_whole_project and event.killed == "never"
+    )
 
 
 def can_be_tried(world: World, event: Event) -> bool:
     attempts, fault = [ATTEMPTS[name] for name in event.tries.split(",")], FAULTS.get(event.event)
     if event.says:
         return all(attempt.needs(world) for attempt in attempts)
-    leaves_data = fault and not (fault.destroys_data and (event.on == "all" or int(world.size) < 2 + (event.on == "most")))
+    leaves_data = fault and not (
+        fault.destroys_data and (event.on == "all" or int(world.size) < 2 + (event.on == "most"))
+    )
     return bool(all(attempt.weight for attempt in attempts) and leaves_data and event.killed == "never")
 
 
@@ -119,7 +160,9 @@ def nearest_possible(world: World) -> list[str]:
     """The fewest other values that make a world possible."""
     values = [(name, value) for name, all_of_part in OF_WORLD.items() for value in all_of_part]
     for name in DETAILS:
-        if is_possible(replace(world, events=tuple(replace(event, **{name: getattr(Event(), name)}) for event in world.events))):
+        if is_possible(
+            replace(world, events=tuple(replace(event, **{name: getattr(Event(), name)}) for event in world.events))
+        ):
             return [f"{name}={getattr(Event(), name)}"]
     for count in 1, 2, 3:
         if found := [changes for changes in combinations(values, count) if is_possible(world.changed(dict(changes)))]:
@@ -194,11 +237,21 @@ def draw(seed: int) -> World:
 def simpler(world: World) -> Iterator[World]:
     """The worlds that have less than this one. The boldest guesses come first, since each costs a run."""
     *earlier, last = world.events
-    guesses = [World(events=(replace(last, on="one"),)), World(size=world.size, events=(last,)), replace(world, events=(last,))]
-    guesses += [replace(world, events=(*earlier[:at], *earlier[at + 1:], last)) for at in range(len(earlier))]
+    guesses = [
+        World(events=(replace(last, on="one"),)),
+        World(size=world.size, events=(last,)),
+        replace(world, events=(last,)),
+    ]
+    guesses += [replace(world, events=(*earlier[:at], *earlier[at + 1 :], last)) for at in range(len(earlier))]
     guesses += [world.changed({name: getattr(World(), name)}) for name in OF_WORLD]
     guesses += [replace(world, size=min(world.size, "3"))]
-    plainer = {"on": "one"}, {"killed": "never"}, {"via": "command"}, {"tries": "nothing", "says": ""}, {"rest": "", "also": ""}
+    plainer = (
+        {"on": "one"},
+        {"killed": "never"},
+        {"via": "command"},
+        {"tries": "nothing", "says": ""},
+        {"rest": "", "also": ""},
+    )
     for event in Event(), *(replace(last, **parts) for parts in plainer):
         guesses.append(replace(world, events=(*earlier, event)))
     return (guess for guess in guesses if guess != world and is_possible(guess))

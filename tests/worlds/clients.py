@@ -15,7 +15,8 @@ from lab import Files, wait_for
 def block(mapping: dict[str, Any], indent: str = "") -> str:
     """YAML, as people write it."""
     return "".join(
-        f"{indent}{name}:" + ("\n" + block(value, indent + "  ") if isinstance(value, dict) else f" {json.dumps(value)}\n")
+        f"{indent}{name}:"
+        + ("\n" + block(value, indent + "  ") if isinstance(value, dict) else f" {json.dumps(value)}\n")
         for name, value in mapping.items()
     )
 
@@ -55,19 +56,34 @@ def patroni_files(site: Site, host: str, way: str) -> Files:
             "basebackup": ["no-sync", {"checkpoint": "fast"}],
             "parameters": {"shared_buffers": "16MB", "fsync": "off"},
             "pg_hba": ["local all all trust", "host all all all trust", "host replication all all trust"],
-            "authentication": {"superuser": {"username": "postgres"}, "replication": {"username": "copier", "password": "copies"}},
+            "authentication": {
+                "superuser": {"username": "postgres"},
+                "replication": {"username": "copier", "password": "copies"},
+            },
         },
     }
-    lines = ["EnvironmentFile=/etc/patroni/env", "ExecStart=/usr/bin/patroni /etc/patroni/patroni.yml", "KillMode=process"]
+    lines = [
+        "EnvironmentFile=/etc/patroni/env",
+        "ExecStart=/usr/bin/patroni /etc/patroni/patroni.yml",
+        "KillMode=process",
+    ]
     variables = as_variables(store, "PATRONI_ETCD3") if way == "variables" else ""
-    return unit("patroni", *lines, user="postgres") | {"/etc/patroni/patroni.yml": block(settings), "/etc/patroni/env": variables}
+    return unit("patroni", *lines, user="postgres") | {
+        "/etc/patroni/patroni.yml": block(settings),
+        "/etc/patroni/env": variables,
+    }
 
 
 def vip_manager_files(site: Site, host: str, way: str) -> Files:
     path = "/etc/default/vip-manager.yml" if way == "local" else "/etc/patroni/vip-manager.yml"
     settings = {
-        "trigger-key": "/service/shop/leader", "trigger-value": site.name(host), "ip": VIRTUAL_IP, "netmask": 24,
-        "interface": "eth0", "dcs-type": "etcd", "dcs-endpoints": [site.url(member) for member in site.hosts],
+        "trigger-key": "/service/shop/leader",
+        "trigger-value": site.name(host),
+        "ip": VIRTUAL_IP,
+        "netmask": 24,
+        "interface": "eth0",
+        "dcs-type": "etcd",
+        "dcs-endpoints": [site.url(member) for member in site.hosts],
         **login(site, "/etc/patroni", "etcd-ca-file etcd-cert-file etcd-key-file etcd-user etcd-password"),
     }
     return unit("vip-manager", f"ExecStart=/usr/bin/vip-manager --config={path}", user="root") | {path: block(settings)}
@@ -75,12 +91,19 @@ def vip_manager_files(site: Site, host: str, way: str) -> Files:
 
 def patroni(way: str, site: Site) -> None:
     """A primary on the first host, a replica on the second, and a virtual IP."""
+
     def psql(host: str, query: str) -> str:
         return f"timeout 5 /usr/lib/postgresql/*/bin/psql -h {host} -U postgres -Atc '{query}'"
 
     for host in site.hosts[:2]:
-        site.install(host, certificates(site, "/etc/patroni") | patroni_files(site, host, way) | vip_manager_files(site, host, way))
-        site.run([host], f"echo {site.lab.machines[site.client]} store.example >>/etc/hosts; systemctl enable --now patroni vip-manager")
+        site.install(
+            host,
+            certificates(site, "/etc/patroni") | patroni_files(site, host, way) | vip_manager_files(site, host, way),
+        )
+        site.run(
+            [host],
+            f"echo {site.lab.machines[site.client]} store.example >>/etc/hosts; systemctl enable --now patroni vip-manager",
+        )
         query = "create table if not exists orders as select 1 as id" if host == site.client else "table orders"
         wait_for("PostgreSQL", partial(site.lab.on, host, psql(host, query)))
     site.probes["PostgreSQL"] = psql(VIRTUAL_IP, "update orders set id = id + 1") + " | grep 'UPDATE 1'"
@@ -92,15 +115,24 @@ def api_server(site: Site) -> None:
         folder, source = "/etc/kubernetes", programs.kubernetes()
         site.lab.copy(site.client, "/usr/local/bin", source / "kube-apiserver", source / "kubectl")
         settings = login(site, folder, "etcd-cafile etcd-certfile etcd-keyfile") | {
-            "etcd-servers": ",".join(map(site.url, site.hosts)), "token-auth-file": f"{folder}/tokens",
-            "advertise-address": "10.79.0.11", "service-cluster-ip-range": "10.96.0.0/24", "service-account-issuer": "lab",
-            "service-account-key-file": f"{folder}/sa.key", "service-account-signing-key-file": f"{folder}/sa.key",
+            "etcd-servers": ",".join(map(site.url, site.hosts)),
+            "token-auth-file": f"{folder}/tokens",
+            "advertise-address": "10.79.0.11",
+            "service-cluster-ip-range": "10.96.0.0/24",
+            "service-account-issuer": "lab",
+            "service-account-key-file": f"{folder}/sa.key",
+            "service-account-signing-key-file": f"{folder}/sa.key",
         }
         service = unit("kube-apiserver", f"ExecStart=/usr/local/bin/kube-apiserver {as_flags(settings)}", user="root")
-        site.install(site.client, service | certificates(site, folder) | {f"{folder}/tokens": "word,admin,1,system:masters\n"})
+        site.install(
+            site.client, service | certificates(site, folder) | {f"{folder}/tokens": "word,admin,1,system:masters\n"}
+        )
         site.run([site.client], f"openssl genrsa -out {folder}/sa.key; systemctl enable --now kube-apiserver")
         kubectl += " -s https://127.0.0.1:6443 --insecure-skip-tls-verify --token word"
-    wait_for("the API server", lambda: site.lab.on(site.client, f"{kubectl} create configmap orders || {kubectl} get configmap orders"))
+    wait_for(
+        "the API server",
+        lambda: site.lab.on(site.client, f"{kubectl} create configmap orders || {kubectl} get configmap orders"),
+    )
     site.probes["the API server"] = f"{kubectl} label --overwrite configmap orders at=$(date +%s%N)"
 
 

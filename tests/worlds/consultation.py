@@ -55,7 +55,11 @@ def consult(site: Site, operator: Operator, truth: Truth) -> Answers:
         answers = Answers(operator.status(), operator.doctor(), operator.check() if site.world.has_project else None)
         if changed := witness.differences(before, witness.at_rest(site, truth.serves)):
             raise Ending("untrue", f"a command that only shows has changed {changed}")
-        objections = (*against_the_world(site, answers, truth), *against_each_other(answers, truth), *against_the_line(operator, answers, truth))
+        objections = (
+            *against_the_world(site, answers, truth),
+            *against_each_other(answers, truth),
+            *against_the_line(operator, answers, truth),
+        )
         if not objections:
             return answers
         if look < LOOKS:

@@ -50,6 +50,7 @@ def fault(weight: int, **traits: Any) -> Callable[[Plant], Plant]:
     def register(plant: Plant) -> Plant:
         FAULTS[plant.__name__.replace("_", "-")] = Fault(plant, weight, **traits)
         return plant
+
     return register
 
 
@@ -95,12 +96,18 @@ def disabled(site: Site, hosts: list[str]) -> None:
 
 @fault(1, needs=lambda world: world.has_units)
 def port_taken(site: Site, hosts: list[str]) -> Act:
-    while_stopped(site, hosts, """systemd-run -u web python3 -m http.server -b :: -d /mnt $PEER_PORT
-        until ss -ltn | grep :$PEER_PORT; do sleep 0.2; done""")
+    while_stopped(
+        site,
+        hosts,
+        """systemd-run -u web python3 -m http.server -b :: -d /mnt $PEER_PORT
+        until ss -ltn | grep :$PEER_PORT; do sleep 0.2; done""",
+    )
     return Act("stop that program", lambda: site.run(hosts, "systemctl stop web; start"))
 
 
-@fault(1, needs=lambda world: world.can_lose_one and world.has_units, spreads=False, is_quiet=True, needs_measuring=True)
+@fault(
+    1, needs=lambda world: world.can_lose_one and world.has_units, spreads=False, is_quiet=True, needs_measuring=True
+)
 def wrong_clock(site: Site, hosts: list[str]) -> Act:
     must(site.lab.do("clock", hosts[0], "30000"))
     return Act("clock", lambda: must(site.lab.do("heal")))
@@ -131,7 +138,12 @@ def lost_in_a_power_cut(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "rm -r $DATA/member")
 
 
-@fault(1, needs=lambda world: world.has_units and world.can_lose_one and world.age == "new", has_steps=True, destroys_data=True)
+@fault(
+    1,
+    needs=lambda world: world.has_units and world.can_lose_one and world.age == "new",
+    has_steps=True,
+    destroys_data=True,
+)
 def lost_after_a_snapshot(site: Site, hosts: list[str]) -> None:
     """From then on, the member list is in the store, and no longer only in the log."""
     for host in site.hosts + site.learners:
@@ -166,11 +178,14 @@ def stale_with_a_higher_term(site: Site, hosts: list[str]) -> None:
     site.put_values()
     site.run(site.hosts[1:-1], "stop; rm -r $DATA/member")
     site.run([site.client], "systemctl stop $UNIT")
-    site.run(hosts, "sed -i 's/^pre-vote: .*/pre-vote: false/' /etc/etcd/etcd.conf; start; sleep 12; systemctl stop $UNIT")
+    site.run(
+        hosts, "sed -i 's/^pre-vote: .*/pre-vote: false/' /etc/etcd/etcd.conf; start; sleep 12; systemctl stop $UNIT"
+    )
 
 
 def burn(site: Site, voters: list[str]) -> Act:
     """These hosts are lost for good. The client moves to the learner, which has to get a vote."""
+
     def unlist() -> None:
         for host in voters:
             edit_inventory(site, line_of(host), "")
@@ -204,7 +219,12 @@ def site_burns_beside_a_stale_voter(site: Site, hosts: list[str]) -> Act:
     return act
 
 
-@fault(1, needs=plain(origin="quorate", size="3|5", clients="none|writer"), spreads=False, drawn_as="event={} does=move-data")
+@fault(
+    1,
+    needs=plain(origin="quorate", size="3|5", clients="none|writer"),
+    spreads=False,
+    drawn_as="event={} does=move-data",
+)
 def move_interrupted(site: Site, hosts: list[str]) -> None:
     """The data has reached the new host, and the cluster has not heard of that."""
     site.run(hosts, "systemctl stop $UNIT")
@@ -218,10 +238,18 @@ def started_blank(site: Site, hosts: list[str]) -> None:
     site.make_leader(site.hosts[0])
     site.put_values()
     while_stopped(site, hosts, "rm -r $DATA/member; touch /etc/etcd/joining")
-    site.run(hosts, "timeout 60 sh -c 'until journalctl -u etcd | grep -q tocommit; do sleep 0.3; done'; rm -f /etc/etcd/joining")
+    site.run(
+        hosts,
+        "timeout 60 sh -c 'until journalctl -u etcd | grep -q tocommit; do sleep 0.3; done'; rm -f /etc/etcd/joining",
+    )
 
 
-@fault(1, needs=lambda world: world.origin == "quorate" and world.has_whole_project and world.can_lose_one, spreads=False, has_steps=True)
+@fault(
+    1,
+    needs=lambda world: world.origin == "quorate" and world.has_whole_project and world.can_lose_one,
+    spreads=False,
+    has_steps=True,
+)
 def reinstalled(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "stop; rm -r $DATA /etc/etcd /etc/systemd/system/etcd.service; systemctl daemon-reload")
 
@@ -235,12 +263,16 @@ def log_damaged(site: Site, hosts: list[str]) -> None:
 def log_cut(site: Site, hosts: list[str]) -> None:
     """The store is ahead of the log, so etcd skips as many new writes as the log has lost."""
     site.run([site.client], f"for n in $(seq 25); do {site.etcdctl(site.hosts[0])} put /try x; done; sleep 0.5")
-    while_stopped(site, hosts, in_log(site.recent_value(5)) + "truncate -s $((at / 512 * 512)) $log; truncate -s 64000000 $log")
+    while_stopped(
+        site, hosts, in_log(site.recent_value(5)) + "truncate -s $((at / 512 * 512)) $log; truncate -s 64000000 $log"
+    )
 
 
 @fault(4, has_steps=True)
 def store_damaged(site: Site, hosts: list[str]) -> None:
-    while_stopped(site, hosts, "db=$DATA/member/snap/db; size=$(stat -c %s $db); truncate -s 8192 $db; truncate -s $size $db")
+    while_stopped(
+        site, hosts, "db=$DATA/member/snap/db; size=$(stat -c %s $db); truncate -s 8192 $db; truncate -s $size $db"
+    )
 
 
 @fault(1, needs=lambda world: world.has_units_by_hand, has_steps=True)
@@ -275,8 +307,11 @@ def unmounted(site: Site, hosts: list[str]) -> None:
 
 def fill_store(site: Site, key: str) -> None:
     etcdctl = site.etcdctl(site.hosts[0])
-    site.run([site.client], f"""for n in $(seq 200); do printf %0900000d 0 | {etcdctl} put {key} || break; done
-        {etcdctl} alarm list | grep NOSPACE""")
+    site.run(
+        [site.client],
+        f"""for n in $(seq 200); do printf %0900000d 0 | {etcdctl} put {key} || break; done
+        {etcdctl} alarm list | grep NOSPACE""",
+    )
 
 
 def fill_disk(site: Site, hosts: list[str], path: str) -> None:
@@ -300,11 +335,20 @@ def full_of_values(site: Site, _: list[str]) -> None:
 
 @fault(1, needs=lambda world: world.clients != "api-server", spreads=False, is_quiet=True, is_of_cluster=True)
 def nearly_full(site: Site, _: list[str]) -> None:
-    site.run([site.client], f"""while [ $({site.etcdctl(site.client)} endpoint status -w fields | grep '"DBSize"' | tr -dc 0-9) \
-        -lt {QUOTA * 87 // 100} ]; do printf %0300000d 0 | {site.etcdctl(site.client)} put /hot || break; sleep 0.1; done""")
+    site.run(
+        [site.client],
+        f"""while [ $({site.etcdctl(site.client)} endpoint status -w fields | grep '"DBSize"' | tr -dc 0-9) \
+        -lt {QUOTA * 87 // 100} ]; do printf %0300000d 0 | {site.etcdctl(site.client)} put /hot || break; sleep 0.1; done""",
+    )
 
 
-@fault(1, needs=lambda world: world.has_units_by_hand and world.clients != "api-server", spreads=False, is_quiet=True, is_of_cluster=True)
+@fault(
+    1,
+    needs=lambda world: world.has_units_by_hand and world.clients != "api-server",
+    spreads=False,
+    is_quiet=True,
+    is_of_cluster=True,
+)
 def nearly_full_until_a_restart(site: Site, hosts: list[str]) -> None:
     """The files have a larger quota, which no member has read."""
     nearly_full(site, hosts)
@@ -332,7 +376,10 @@ def disk_full_of_data(site: Site, hosts: list[str]) -> Act:
 @fault(0, needs=lambda world: world.clients == "writer", spreads=False, is_quiet=True, needs_measuring=True)
 def disk_busy(site: Site, hosts: list[str]) -> Act:
     """No seed draws it, since all worlds share the machine's disk."""
-    site.run(hosts, "systemd-run -u dump sh -c 'while :; do dd if=/dev/zero of=/var/log/huge.log bs=1M count=300 conv=fsync; done'")
+    site.run(
+        hosts,
+        "systemd-run -u dump sh -c 'while :; do dd if=/dev/zero of=/var/log/huge.log bs=1M count=300 conv=fsync; done'",
+    )
     return Act("disk", lambda: site.run(hosts, "systemctl stop dump"))
 
 
@@ -352,8 +399,11 @@ def parked(site: Site, hosts: list[str]) -> None:
 
 @fault(1, needs=lambda world: world.origin == "kubeadm")
 def unknown_flag_in_manifest(site: Site, hosts: list[str]) -> None:
-    site.run(hosts, r"""sed -i '/- --data-dir/a\    - --no-such-flag=1' /etc/kubernetes/manifests/etcd.yaml
-        timeout 180 sh -c 'until grep -rq "not defined" /var/log/pods/*etcd*; do sleep 1; done'""")
+    site.run(
+        hosts,
+        r"""sed -i '/- --data-dir/a\    - --no-such-flag=1' /etc/kubernetes/manifests/etcd.yaml
+        timeout 180 sh -c 'until grep -rq "not defined" /var/log/pods/*etcd*; do sleep 1; done'""",
+    )
 
 
 @fault(1, needs=lambda world: world.origin == "quorate" and world.has_whole_project)
@@ -361,7 +411,9 @@ def broken_file(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "echo 'name: [' >>/etc/etcd/etcd.conf; start")
 
 
-@fault(1, needs=lambda world: world.origin == "quorate" and world.has_whole_project and world.age == "new", is_quiet=True)
+@fault(
+    1, needs=lambda world: world.origin == "quorate" and world.has_whole_project and world.age == "new", is_quiet=True
+)
 def edited_file(site: Site, hosts: list[str]) -> None:
     """No member has read it yet."""
     site.run(hosts, "echo 'snapshot-count: 5000' >>/etc/etcd/etcd.conf")
@@ -375,12 +427,16 @@ def force_new_cluster(site: Site, hosts: list[str]) -> None:
 @fault(1, needs=lambda world: world.origin == "package")
 def flags_beside_variables(site: Site, hosts: list[str]) -> None:
     for host in hosts:
-        start = f"[Service]\nExecStart=\nExecStart=/usr/bin/etcd --name {site.name(host)} --data-dir {site.layout.data}\n"
+        start = (
+            f"[Service]\nExecStart=\nExecStart=/usr/bin/etcd --name {site.name(host)} --data-dir {site.layout.data}\n"
+        )
         site.install(host, {"/etc/systemd/system/etcd.service.d/override.conf": start})
     site.run(hosts, "start")
 
 
-@fault(1, needs=lambda world: world.origin == "package" and not world.has_peers and world.clients == "none", is_quiet=True)
+@fault(
+    1, needs=lambda world: world.origin == "package" and not world.has_peers and world.clients == "none", is_quiet=True
+)
 def started_beside_its_data(site: Site, hosts: list[str]) -> None:
     """`data-dir` is one level off, so etcd founds an empty cluster."""
     for _ in range(4):
@@ -421,13 +477,18 @@ def added_again_as_new(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "systemctl stop $UNIT; rm -r $DATA/member; start")
 
 
-@fault(2, needs=lambda world: world.can_lose_one and world.has_units_by_hand, spreads=False, has_steps=True, is_quiet=True)
+@fault(
+    2, needs=lambda world: world.can_lose_one and world.has_units_by_hand, spreads=False, has_steps=True, is_quiet=True
+)
 def added_with_own_store(site: Site, hosts: list[str]) -> None:
     """etcd has run there with its defaults."""
     removed(site, hosts)
     announce(site, site.peer_url(hosts[0]))
-    site.run(hosts, f"""systemctl stop $UNIT; rm -r $DATA/member; timeout 5 etcd --data-dir $DATA || true
-        chown -R {site.layout.user}: $DATA; start""")
+    site.run(
+        hosts,
+        f"""systemctl stop $UNIT; rm -r $DATA/member; timeout 5 etcd --data-dir $DATA || true
+        chown -R {site.layout.user}: $DATA; start""",
+    )
 
 
 @fault(2, needs=lambda world: not world.has_peers and world.beside != "learner", has_steps=True, is_of_cluster=True)
@@ -448,7 +509,13 @@ def start_with_defaults(site: Site, host: str) -> None:
     site.run([host], "systemctl start etcd")
 
 
-@fault(1, needs=lambda world: world.origin in ("clients-only", "started-first"), has_steps=True, is_of_cluster=True, spares=1)
+@fault(
+    1,
+    needs=lambda world: world.origin in ("clients-only", "started-first"),
+    has_steps=True,
+    is_of_cluster=True,
+    spares=1,
+)
 def added_host_has_defaults(site: Site, _: list[str]) -> None:
     start_with_defaults(site, site.spares[-1])
     announce(site, site.peer_url(site.spares[-1]))
@@ -466,19 +533,33 @@ def certificate_as_key(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "start")
 
 
-@fault(1, needs=lambda world: world.has_units_by_hand and world.can_lose_one and world.clients == "none", spreads=False, is_quiet=True)
+@fault(
+    1,
+    needs=lambda world: world.has_units_by_hand and world.can_lose_one and world.clients == "none",
+    spreads=False,
+    is_quiet=True,
+)
 def other_cluster(site: Site, hosts: list[str]) -> None:
     configure(site, hosts, {"initial-cluster": f"{site.name(hosts[0])}={site.peer_url(hosts[0])}"})
     while_stopped(site, hosts, "rm -r $DATA/member")
 
 
-@fault(1, needs=lambda world: world.has_units and world.can_lose_one and world.clients == "none", spreads=False, is_quiet=True)
+@fault(
+    1,
+    needs=lambda world: world.has_units and world.can_lose_one and world.clients == "none",
+    spreads=False,
+    is_quiet=True,
+)
 def restored_alone(site: Site, hosts: list[str]) -> None:
     """Somebody has restored a copy of the store on one host, which makes it a cluster of its own."""
     url = site.peer_url(hosts[0])
-    while_stopped(site, hosts, f"""$(command -v etcdutl || echo etcdctl) snapshot restore $DATA/member/snap/db --skip-hash-check --data-dir restored \\
+    while_stopped(
+        site,
+        hosts,
+        f"""$(command -v etcdutl || echo etcdctl) snapshot restore $DATA/member/snap/db --skip-hash-check --data-dir restored \\
           --initial-cluster default={url} --initial-advertise-peer-urls {url} --initial-cluster-token other
-        rm -r $DATA/member; mv restored/member $DATA; rmdir restored; chown -R --reference=$DATA $DATA""")
+        rm -r $DATA/member; mv restored/member $DATA; rmdir restored; chown -R --reference=$DATA $DATA""",
+    )
 
 
 def can_be_renumbered(world: World) -> bool:
@@ -533,13 +614,23 @@ def expired(site: Site, hosts: list[str]) -> None:
     site.lab.copy(site.client, site.layout.tls, site.lab.work / "tls/ca.key")
 
 
-@fault(2, needs=lambda world: has_own_ca(world) and world.has_peers and world.has_usual_tls, is_quiet=True, strikes_at_restart=True)
+@fault(
+    2,
+    needs=lambda world: has_own_ca(world) and world.has_peers and world.has_usual_tls,
+    is_quiet=True,
+    strikes_at_restart=True,
+)
 def expired_for_peers(site: Site, hosts: list[str]) -> None:
     reissue(site, hosts, site.layout.peer_certificate, -1)
     hand_over(site)
 
 
-@fault(1, needs=lambda world: has_own_ca(world) and world.login != "server-only" and not world.has_project, spreads=False, is_quiet=True)
+@fault(
+    1,
+    needs=lambda world: has_own_ca(world) and world.login != "server-only" and not world.has_project,
+    spreads=False,
+    is_quiet=True,
+)
 def expired_for_client(site: Site, hosts: list[str]) -> None:
     site.install(hosts[0], issue(site, f"{site.layout.tls}/cron", -1, subject="cron"))
     hand_over(site)
@@ -562,18 +653,29 @@ def wrong_names(site: Site, hosts: list[str]) -> Act:
     return Act("issue a new one", renew)
 
 
-@fault(1, needs=lambda world: world.has_tls and world.has_units and world.origin != "archive", is_quiet=True, strikes_at_restart=True)
+@fault(
+    1,
+    needs=lambda world: world.has_tls and world.has_units and world.origin != "archive",
+    is_quiet=True,
+    strikes_at_restart=True,
+)
 def unreadable_key(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "chown root: $TLS/server.key")
 
 
 def has_our_ca(world: World) -> bool:
-    return world.has_tls and world.origin == "quorate" and world.has_whole_project and world.clients in ("none", "writer")
+    return (
+        world.has_tls and world.origin == "quorate" and world.has_whole_project and world.clients in ("none", "writer")
+    )
 
 
 def shorten_ca(site: Site, days: int) -> None:
     """The client uses the files that Quorate keeps for etcdctl on its host."""
-    pem = must(site.lab.shell(f"cd files/pki; openssl x509 -in ca.crt -key ca.key -days {days} -out old.crt; mv old.crt ca.crt; cat ca.crt"))
+    pem = must(
+        site.lab.shell(
+            f"cd files/pki; openssl x509 -in ca.crt -key ca.key -days {days} -out old.crt; mv old.crt ca.crt; cat ca.crt"
+        )
+    )
     for host in site.hosts:
         site.lab.write(host, {f"{site.layout.tls}/ca.crt": pem})
     site.run([site.client], f"ln -sf -t {APP} $TLS/ca.crt $TLS/client.crt $TLS/client.key")
@@ -611,7 +713,10 @@ def other_ca(site: Site, hosts: list[str]) -> None:
 def drop_for_peers(site: Site, hosts: list[str], match: str) -> None:
     for host in hosts:
         install_nft(site.lab, host)
-    site.run(hosts, f'nft "table inet f {{ chain input {{ type filter hook input priority 0; tcp dport $PEER_PORT {match} drop; }}; }}"')
+    site.run(
+        hosts,
+        f'nft "table inet f {{ chain input {{ type filter hook input priority 0; tcp dport $PEER_PORT {match} drop; }}; }}"',
+    )
 
 
 @fault(2, needs=lambda world: world.has_peers, is_quiet=True, needs_measuring=True)
@@ -660,7 +765,13 @@ def has_patroni(world: World) -> bool:
     return world.clients.startswith("patroni")
 
 
-@fault(1, needs=lambda world: has_patroni(world) and world.has_units_by_hand, spreads=False, is_quiet=True, is_of_cluster=True)
+@fault(
+    1,
+    needs=lambda world: has_patroni(world) and world.has_units_by_hand,
+    spreads=False,
+    is_quiet=True,
+    is_of_cluster=True,
+)
 def gateway_off(site: Site, _: list[str]) -> None:
     site.run(site.hosts[:2], "systemctl stop patroni")
     configure(site, site.hosts, {"enable-grpc-gateway": "false"})
@@ -669,10 +780,19 @@ def gateway_off(site: Site, _: list[str]) -> None:
     site.run(site.hosts[:2], "systemctl start patroni; sleep 30")
 
 
-@fault(1, needs=lambda world: has_patroni(world) and world.clients != "patroni-local", spreads=False, is_quiet=True, is_of_cluster=True)
+@fault(
+    1,
+    needs=lambda world: has_patroni(world) and world.clients != "patroni-local",
+    spreads=False,
+    is_quiet=True,
+    is_of_cluster=True,
+)
 def other_trigger_value(site: Site, _: list[str]) -> Act:
     def edit(script: str) -> None:
-        site.run(site.hosts[:2], f"sed -i '/trigger-value/{script}' /etc/patroni/vip-manager.yml; systemctl restart vip-manager; sleep 3")
+        site.run(
+            site.hosts[:2],
+            f"sed -i '/trigger-value/{script}' /etc/patroni/vip-manager.yml; systemctl restart vip-manager; sleep 3",
+        )
 
     edit("s/^/#/")
     site.files.remove("/etc/patroni/vip-manager.yml")

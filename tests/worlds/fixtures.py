@@ -32,12 +32,17 @@ def diagnosis(site: Site, operator: Operator) -> dict[str, Any]:
     printed = site.lab.shell(f"QUORATE_FIXTURE=../fixture.json {operator.examination()} --json").stdout
     cluster = json.loads((site.lab.work / "fixture.json").read_text())[0]
     for state in (member["state"] for member in cluster["members"]):
-        state["log"] = [line for line in state["log"][:-LOG_LINES] if "ready to serve" in line["text"]] + state["log"][-LOG_LINES:]
+        state["log"] = [line for line in state["log"][:-LOG_LINES] if "ready to serve" in line["text"]] + state["log"][
+            -LOG_LINES:
+        ]
     for window in filter(None, (member["metrics"] for member in cluster["members"])):
         for moment in "before", "after":
             window[moment] = {name: value for name, value in window[moment].items() if re.match(METRICS, name)}
     first = json.loads(printed)["clusters"][0]["findings"][:1]
-    return {"finds": [{name: finding[name] for name in ("code", "hosts", "command")} for finding in first], "cluster": cluster}
+    return {
+        "finds": [{name: finding[name] for name in ("code", "hosts", "command")} for finding in first],
+        "cluster": cluster,
+    }
 
 
 def record(site: Site, operator: Operator, event: str) -> None:
@@ -45,4 +50,6 @@ def record(site: Site, operator: Operator, event: str) -> None:
     fixture = {"world": str(site.world)} | diagnosis(site, operator) | discovery(site, host)
     lines = ",\n".join(f'  "{name}": {json.dumps(value, separators=COMPACT)}' for name, value in fixture.items())
     FOLDER.mkdir(parents=True, exist_ok=True)
-    (FOLDER / f"{site.world.origin}-{event}.json").write_text(f"{{\n{lines}\n}}\n".replace(str(site.lab.work), "/controller"))
+    (FOLDER / f"{site.world.origin}-{event}.json").write_text(
+        f"{{\n{lines}\n}}\n".replace(str(site.lab.work), "/controller")
+    )

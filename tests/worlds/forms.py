@@ -57,7 +57,9 @@ def as_flags(settings: Settings) -> str:
 
 
 def as_variables(settings: Settings, prefix: str = "ETCD", quote: str = '"') -> str:
-    return "".join(f"{prefix}_{name.upper().replace('-', '_')}={quote}{value}{quote}\n" for name, value in settings.items())
+    return "".join(
+        f"{prefix}_{name.upper().replace('-', '_')}={quote}{value}{quote}\n" for name, value in settings.items()
+    )
 
 
 def as_yaml(settings: Settings) -> str:

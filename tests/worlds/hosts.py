@@ -104,7 +104,9 @@ class Site:
         return self.lab.on(self.client, f"{self.etcdctl(host or self.hosts[0])} {words}")
 
     def member_id(self, host: str) -> str:
-        return next(line for line in must(self.ask("member list")).splitlines() if self.peer_url(host) in line).split(",")[0]
+        return next(line for line in must(self.ask("member list")).splitlines() if self.peer_url(host) in line).split(
+            ","
+        )[0]
 
     def make_leader(self, host: str) -> None:
         self.run([self.client], f"{self.etcdctl(*self.hosts)} move-leader {self.member_id(host)}")

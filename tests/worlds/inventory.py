@@ -31,7 +31,12 @@ def edited(site: Site, pattern: str, replacement: str) -> Iterator[None]:
 
 def set_variables(site: Site, of: str = "etcd", /, **values: object) -> None:
     """Of a group or a host, in a file beside the inventory. `None` deletes one."""
-    file = (site.lab.project / site.inventory).parent / ("host_vars" if of in site.lab.machines else "group_vars") / of / "owner.yml"
+    file = (
+        (site.lab.project / site.inventory).parent
+        / ("host_vars" if of in site.lab.machines else "group_vars")
+        / of
+        / "owner.yml"
+    )
     values = (json.loads(file.read_text()) if file.exists() else {}) | values
     file.parent.mkdir(parents=True, exist_ok=True)
     file.write_text(json.dumps({name: value for name, value in values.items() if value is not None}))

@@ -56,7 +56,9 @@ class Lab:
     def up(self, *options: str) -> None:
         """Boots the machines that are off. QUORATE_DEBIAN names another release for them, such as trixie."""
         options += (f"--release={debian}",) if (debian := os.environ.get("QUORATE_DEBIAN")) else ()
-        must(result := self.do("up", *options, *(f"--host={name}={address}" for name, address in self.machines.items())))
+        must(
+            result := self.do("up", *options, *(f"--host={name}={address}" for name, address in self.machines.items()))
+        )
         self.off.clear()
         self.image = self.image or (result.stdout + result.stderr).partition("base image: ")[2].split("\n")[0]
         self.paths = dict(line.removeprefix("QUORATE_LAB_").split("=", 1) for line in must(self.do("env")).splitlines())
@@ -68,7 +70,12 @@ class Lab:
 
     def ssh(self, host: str, *options: str) -> list[str]:
         """One connection serves all commands for a host. It is older than the world's limits on logins."""
-        shared = ["-oControlMaster=auto", "-oControlPersist=600", f"-oControlPath={self.work}/%h", "-oServerAliveInterval=10"]
+        shared = [
+            "-oControlMaster=auto",
+            "-oControlPersist=600",
+            f"-oControlPath={self.work}/%h",
+            "-oServerAliveInterval=10",
+        ]
         ssh = ["ssh", "-F", self.paths["SSH_CONFIG"], "-caes128-gcm@openssh.com", *shared, *options, f"root@{host}"]
         return ["nsenter", f"--net=/run/netns/{self.paths['NETNS']}", *ssh]
 

@@ -29,14 +29,19 @@ class Origin:
 ORIGINS: dict[str, Origin] = {}
 
 
-def origin(weight: int, layout: Layout, needs: Callable[[World], bool] = lambda _: True, events: str = "") -> Callable[[Build], Build]:
+def origin(
+    weight: int, layout: Layout, needs: Callable[[World], bool] = lambda _: True, events: str = ""
+) -> Callable[[Build], Build]:
     def register(build: Build) -> Build:
         ORIGINS[build.__name__.replace("_", "-")] = Origin(build, weight, layout, needs, events.split())
         return build
+
     return register
 
 
-def by_hand(site: Site, form: Callable[[Settings], Files], launch: str = "systemctl enable --no-reload $UNIT; start") -> None:
+def by_hand(
+    site: Site, form: Callable[[Settings], Files], launch: str = "systemctl enable --no-reload $UNIT; start"
+) -> None:
     site.form, layout = form, site.layout
     keys: Files = {}
     if site.world.has_tls:
@@ -45,10 +50,15 @@ def by_hand(site: Site, form: Callable[[Settings], Files], launch: str = "system
             keys |= issue(site, f"{layout.tls}/{name}")
     for host in site.hosts + site.learners:
         if host in site.learners:
-            wait_for("a learner", lambda: site.ask(f"member add n20 --learner --peer-urls={site.peer_url(site.learners[0])}"))
+            wait_for(
+                "a learner", lambda: site.ask(f"member add n20 --learner --peer-urls={site.peer_url(site.learners[0])}")
+            )
         site.install(host, keys | form(member_settings(site, host)))
-        site.run([host], f"""id {layout.user} || useradd -r {layout.user}; install -d -m 700 $DATA $TLS
-            chown -R {layout.user}: $DATA $TLS; chmod -R go= $TLS; {launch}""")
+        site.run(
+            [host],
+            f"""id {layout.user} || useradd -r {layout.user}; install -d -m 700 $DATA $TLS
+            chown -R {layout.user}: $DATA $TLS; chmod -R go= $TLS; {launch}""",
+        )
 
 
 def share_certificate(site: Site, name: str = "client") -> None:
@@ -66,11 +76,21 @@ def started_first(site: Site) -> None:
     package(site)
 
 
-@origin(2, Layout("/var/lib/etcd/default"), lambda world: not world.has_peers and world.beside != "learner" and world.login in ("none", "password"))
+@origin(
+    2,
+    Layout("/var/lib/etcd/default"),
+    lambda world: not world.has_peers and world.beside != "learner" and world.login in ("none", "password"),
+)
 def clients_only(site: Site) -> None:
     """The package with URLs for clients. For peers, it has etcd's defaults, which are at localhost."""
+
     def form(settings: Settings) -> Files:
-        return {"/etc/default/etcd": as_variables({name: value for name, value in settings.items() if not re.search("peer|^initial", name)})}
+        return {
+            "/etc/default/etcd": as_variables(
+                {name: value for name, value in settings.items() if not re.search("peer|^initial", name)}
+            )
+        }
+
     by_hand(site, form)
 
 
@@ -82,18 +102,26 @@ def flags(site: Site) -> None:
 @origin(2, Layout("/srv/etcd/data", unit="store"))
 def mixed(site: Site) -> None:
     """Flags and variables, in a unit whose start waits for the quorum without a limit."""
+
     def form(settings: Settings) -> Files:
-        in_file = {name: settings.pop(name) for name in list(settings) if name.startswith(("auto", "force", "initial-cluster-"))}
+        in_file = {
+            name: settings.pop(name)
+            for name in list(settings)
+            if name.startswith(("auto", "force", "initial-cluster-"))
+        }
         lines = ["Type=notify", "TimeoutStartSec=infinity", "EnvironmentFile=/etc/default/store"]
         start = f"ExecStart=/usr/bin/etcd --logger=zap {as_flags(settings)}"
         return unit("store", *lines, start) | {"/etc/default/store": as_variables(in_file)}
+
     by_hand(site, form)
 
 
 @origin(5, Layout(tls="/etc/etcd/tls"))
 def variables(site: Site) -> None:
     """The shape of autobase."""
-    service = unit("etcd", "Type=notify", "EnvironmentFile=/etc/etcd/etcd.conf", 'ExecStart=/bin/sh -c "exec /usr/bin/etcd"')
+    service = unit(
+        "etcd", "Type=notify", "EnvironmentFile=/etc/etcd/etcd.conf", 'ExecStart=/bin/sh -c "exec /usr/bin/etcd"'
+    )
     by_hand(site, lambda settings: service | {"/etc/etcd/etcd.conf": as_variables(settings)})
 
 
@@ -107,23 +135,42 @@ def yaml(site: Site) -> None:
 @origin(2, Layout("/var/lib/etcd/store"))
 def short_yaml(site: Site) -> None:
     """The package's unit, with a file that says nothing about compaction."""
+
     def form(settings: Settings) -> Files:
         kept = {name: value for name, value in settings.items() if not name.startswith("auto-compaction")}
         return {"/etc/default/etcd": "DAEMON_ARGS=--config-file=/etc/store.yml\n", "/etc/store.yml": as_yaml(kept)}
+
     by_hand(site, form)
 
 
-@origin(1, Layout("/srv/kv/data", unit="kv", user="kv", tls="/opt/kv"), having(login="certificates", network="addresses"))
+@origin(
+    1, Layout("/srv/kv/data", unit="kv", user="kv", tls="/opt/kv"), having(login="certificates", network="addresses")
+)
 def windows_yaml(site: Site) -> None:
     """A byte-order mark, CR LF, no end of the last line, an anchor, relative paths, keys of RSA, and no URL at localhost."""
+
     def form(settings: Settings) -> Files:
-        tls = ", ".join(f"{name}: {settings[name]}" for name in ("cert-file", "key-file", "trusted-ca-file", "client-cert-auth"))
-        plain = {name: value for name, value in settings.items() if not name.endswith(("-file", "cert-auth", "data-dir"))}
-        plain |= {"listen-client-urls": plain["advertise-client-urls"], "auto-compaction-mode": "revision", "auto-compaction-retention": "x"}
-        text = as_yaml(plain).replace('"x"', '"5000"') + f"client-transport-security: &tls {{ {tls} }}\npeer-transport-security: *tls\n"
+        tls = ", ".join(
+            f"{name}: {settings[name]}" for name in ("cert-file", "key-file", "trusted-ca-file", "client-cert-auth")
+        )
+        plain = {
+            name: value for name, value in settings.items() if not name.endswith(("-file", "cert-auth", "data-dir"))
+        }
+        plain |= {
+            "listen-client-urls": plain["advertise-client-urls"],
+            "auto-compaction-mode": "revision",
+            "auto-compaction-retention": "x",
+        }
+        text = (
+            as_yaml(plain).replace('"x"', '"5000"')
+            + f"client-transport-security: &tls {{ {tls} }}\npeer-transport-security: *tls\n"
+        )
         text += f"data-dir: {settings['data-dir'].removeprefix('/srv/kv/')}"
-        service = unit("kv", "WorkingDirectory=/srv/kv", "ExecStart=/usr/bin/etcd --config-file ../../opt/kv/kv.yml", user="kv")
+        service = unit(
+            "kv", "WorkingDirectory=/srv/kv", "ExecStart=/usr/bin/etcd --config-file ../../opt/kv/kv.yml", user="kv"
+        )
         return service | {"/opt/kv/kv.yml": "\ufeff" + text.replace("\n", "\r\n")}
+
     site.run(site.hosts + site.learners, "useradd -r -u 52034 -g users kv")
     by_hand(site, form, "chgrp adm $DATA; chmod 750 $DATA; systemctl enable --no-reload $UNIT; start")
 
@@ -132,7 +179,14 @@ def windows_yaml(site: Site) -> None:
 def archive(site: Site) -> None:
     """The shape of kubespray: programs without a package, run by root, and one file of variables for etcd and etcdctl."""
     site.run(site.hosts + site.learners, "cp /usr/bin/etcd* /usr/local/bin; dpkg -P etcd-server etcd-client")
-    service = unit("etcd", "Type=notify", "EnvironmentFile=/etc/etcd.env", "ExecStart=/usr/local/bin/etcd", "Restart=always", user="root")
+    service = unit(
+        "etcd",
+        "Type=notify",
+        "EnvironmentFile=/etc/etcd.env",
+        "ExecStart=/usr/local/bin/etcd",
+        "Restart=always",
+        user="root",
+    )
     for_etcdctl = f"ETCDCTL_ENDPOINTS={site.url('127.0.0.1')}\n"
     by_hand(site, lambda settings: service | {"/etc/etcd.env": as_variables(settings, quote="") + for_etcdctl})
 
@@ -149,13 +203,22 @@ def script(site: Site) -> None:
 def pipeline(site: Site) -> None:
     """A script that stays, and passes etcd's log on."""
     service = unit("kv", "ExecStart=/bin/sh /opt/kv/start")
-    by_hand(site, lambda settings: service | {"/opt/kv/start": f"#!/bin/sh\n/usr/bin/etcd {as_flags(settings)} 2>&1 | tee /dev/null\n"})
+    by_hand(
+        site,
+        lambda settings: (
+            service | {"/opt/kv/start": f"#!/bin/sh\n/usr/bin/etcd {as_flags(settings)} 2>&1 | tee /dev/null\n"}
+        ),
+    )
 
 
 DETACHED = "setsid -f etcd --config-file /srv/etcd.yml </dev/null >/var/log/etcd.log 2>&1"
 
 
-@origin(1, Layout("/srv/etcd", user="root", stop="kill -KILL $(pid)", start=DETACHED, pid="pidof etcd"), events="none report restart-without-unit")
+@origin(
+    1,
+    Layout("/srv/etcd", user="root", stop="kill -KILL $(pid)", start=DETACHED, pid="pidof etcd"),
+    events="none report restart-without-unit",
+)
 def shell(site: Site) -> None:
     """Processes without units, which Quorate only examines."""
     by_hand(site, lambda settings: {"/srv/etcd.yml": as_yaml(settings)}, "start")
@@ -164,7 +227,9 @@ def shell(site: Site) -> None:
 @origin(1, Layout("/srv/etcd", unit="solo", user="root"), having(age="new"), events="none report imported")
 def transient(site: Site) -> None:
     """A unit without a file."""
-    by_hand(site, lambda settings: {"/root/create": f"systemd-run -u solo /usr/bin/etcd {as_flags(settings)}"}, "sh create")
+    by_hand(
+        site, lambda settings: {"/root/create": f"systemd-run -u solo /usr/bin/etcd {as_flags(settings)}"}, "sh create"
+    )
 
 
 SUPERVISOR = """import subprocess
@@ -182,7 +247,9 @@ def supervised(site: Site) -> None:
 
 
 def in_container(data: str, tls: str = "/etc/ssl/etcd") -> Layout:
-    return Layout(data, user="root", tls=tls, stop=f"{ENGINE} stop -t 0 etcd", start=f"{ENGINE} start etcd", pid="pidof etcd")
+    return Layout(
+        data, user="root", tls=tls, stop=f"{ENGINE} stop -t 0 etcd", start=f"{ENGINE} start etcd", pid="pidof etcd"
+    )
 
 
 IN_CONTAINERS = "none stopped lost restart defrag backup restore remove"
@@ -205,10 +272,19 @@ def container(site: Site) -> None:
         programs.make_image(site.lab, host, "lab/etcd", "ENV PATH=/usr/local/bin")
     mounts = f"-v {site.layout.data}:/etcd-data -v {site.layout.tls}:{site.layout.tls}:ro"
     start = f"{ENGINE} run -d --name etcd --network host --restart always {mounts} lab/etcd /usr/local/bin/etcd"
-    by_hand(site, lambda settings: {"/root/create": f"{start} {as_flags(settings | {'data-dir': '/etcd-data'})}"}, "sh create")
+    by_hand(
+        site,
+        lambda settings: {"/root/create": f"{start} {as_flags(settings | {'data-dir': '/etcd-data'})}"},
+        "sh create",
+    )
 
 
-@origin(1, in_container("/var/lib/etcd", "/etc/kubernetes/ssl"), having(login="certificates", network="addresses", beside="nothing"), events=f"{IN_CONTAINERS} {OF_RKE}")
+@origin(
+    1,
+    in_container("/var/lib/etcd", "/etc/kubernetes/ssl"),
+    having(login="certificates", network="addresses", beside="nothing"),
+    events=f"{IN_CONTAINERS} {OF_RKE}",
+)
 def rke(site: Site) -> None:
     """Its label, mounts and names of certificates, and a user of the container's own, as in its guide for hardening."""
     site.election_ms = 5000
@@ -219,13 +295,22 @@ def rke(site: Site) -> None:
     for host in site.hosts:
         stem = f"kube-etcd-{host.replace('.', '-')}"
         names = {"server.crt": f"{stem}.pem", "server.key": f"{stem}-key.pem", "ca.crt": "kube-ca.pem"}
-        settings = member_settings(site, host) | {"data-dir": "/var/lib/rancher/etcd/", "election-timeout": "5000", "heartbeat-interval": "500"}
+        settings = member_settings(site, host) | {
+            "data-dir": "/var/lib/rancher/etcd/",
+            "election-timeout": "5000",
+            "heartbeat-interval": "500",
+        }
         flags = as_flags(settings)
         for usual, name in names.items():
             flags = flags.replace(usual, name)
-        site.lab.write(host, {f"{site.layout.tls}/{names[path[1:]]}": text for path, text in issue(site, "/server").items()})
-        site.run([host], f"""install -d -m 700 $DATA; chown 52034:52035 $DATA $TLS/kube-etcd*
-            {ENGINE} run -d --name=etcd --network=host --restart=always {options} {IMAGE} {flags}""")
+        site.lab.write(
+            host, {f"{site.layout.tls}/{names[path[1:]]}": text for path, text in issue(site, "/server").items()}
+        )
+        site.run(
+            [host],
+            f"""install -d -m 700 $DATA; chown 52034:52035 $DATA $TLS/kube-etcd*
+            {ENGINE} run -d --name=etcd --network=host --restart=always {options} {IMAGE} {flags}""",
+        )
 
 
 def suits_kubeadm(world: World) -> bool:
@@ -234,15 +319,21 @@ def suits_kubeadm(world: World) -> bool:
 
 
 STATIC_POD = Layout(
-    user="root", tls="/etc/kubernetes/pki/etcd", peer_certificate="peer",
-    stop="systemctl stop kubelet; kill -KILL $(pid)", start="systemctl start kubelet", pid="pidof etcd",
+    user="root",
+    tls="/etc/kubernetes/pki/etcd",
+    peer_certificate="peer",
+    stop="systemctl stop kubelet; kill -KILL $(pid)",
+    start="systemctl start kubelet",
+    pid="pidof etcd",
 )
 
 
 @origin(1, STATIC_POD, suits_kubeadm)
 def kubeadm(site: Site) -> None:
     programs.set_up_kubeadm(site.lab, site.hosts, site.world.release)
-    site.files |= {f"/etc/kubernetes/{name}" for name in ("manifests/kube-apiserver.yaml", "pki/ca.crt", "pki/etcd/ca.crt")}
+    site.files |= {
+        f"/etc/kubernetes/{name}" for name in ("manifests/kube-apiserver.yaml", "pki/ca.crt", "pki/etcd/ca.crt")
+    }
     site.files |= {f"{site.layout.tls}/{name}.{ending}" for name in ("server", "peer") for ending in ("crt", "key")}
     # one controller manager and one scheduler are enough, and leave the processors to etcd
     site.run(site.hosts[1:], "rm -f /etc/kubernetes/manifests/kube-{scheduler,controller-manager}.yaml")
@@ -255,14 +346,27 @@ def quorate(site: Site) -> None:
 
 
 def create(site: Site, **more: str) -> None:
-    own = {host: site.peer_variable(host) + ", etcd_learner: true" * (host in site.learners) for host in site.hosts + site.learners}
+    own = {
+        host: site.peer_variable(host) + ", etcd_learner: true" * (host in site.learners)
+        for host in site.hosts + site.learners
+    }
     hosts = "".join(f'    "{host}": {{ etcd_seq: {at + 1}{own[host]} }}\n' for at, host in enumerate(own))
-    settings = {"cluster": "etcd", "safeguard": True, "source": "package", "tls": site.world.has_tls, "quota": QUOTA} | more
+    settings = {
+        "cluster": "etcd",
+        "safeguard": True,
+        "source": "package",
+        "tls": site.world.has_tls,
+        "quota": QUOTA,
+    } | more
     settings |= {} if site.world.age == "new" else {"extra_config": ages.SETTINGS}
     settings |= {"sans": ["DNS:store.example"]} if site.world.clients == "patroni-alias" else {}
     admins = "".join(f'infra: {{ hosts: {{ "{host}": }} }}\n' for host in site.admins)
     variables = json.dumps({f"etcd_{name}": value for name, value in settings.items()})
-    must(site.lab.shell(f"quorate init --host {site.client} && mv inventory.yml ../first.yml && mkdir -p $(dirname {site.inventory})"))
+    must(
+        site.lab.shell(
+            f"quorate init --host {site.client} && mv inventory.yml ../first.yml && mkdir -p $(dirname {site.inventory})"
+        )
+    )
     (site.lab.project / site.inventory).write_text(f"etcd:\n  hosts:\n{hosts}  vars: {variables}\n{admins}")
     result = site.lab.shell(f"quorate sync -i {site.inventory.removesuffix('/hosts.yml')}{site.login}")
     if result.returncode != 0:
@@ -273,7 +377,12 @@ def create(site: Site, **more: str) -> None:
         must(site.lab.shell("rm -r ./*"))
 
 
-@origin(1, in_container("/data/etcd", "/etc/etcd"), lambda world: world.login in ("none", "certificates"), events=f"{IN_CONTAINERS} {OF_OUR_CONTAINERS}")
+@origin(
+    1,
+    in_container("/data/etcd", "/etc/etcd"),
+    lambda world: world.login in ("none", "certificates"),
+    events=f"{IN_CONTAINERS} {OF_OUR_CONTAINERS}",
+)
 def quorate_containers(site: Site) -> None:
     prepare_for_containers(site)
     create(site, runtime=ENGINE, image=IMAGE)

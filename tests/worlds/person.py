@@ -24,7 +24,17 @@ from reports import PENDING, Answer
 from world import Ending, Event
 
 # The load of the machine that runs the lab is no part of a world.
-OF_THE_MACHINE = ("busy-disk", "slow-disk", "disk-hangs", "busy-cpu", "cpu-steal", "overloaded", "paused", "swap", "elections")
+OF_THE_MACHINE = (
+    "busy-disk",
+    "slow-disk",
+    "disk-hangs",
+    "busy-cpu",
+    "cpu-steal",
+    "overloaded",
+    "paused",
+    "swap",
+    "elections",
+)
 # For these faults, and for `finds=nothing`, doctor needs its usual time.
 MEASURED = ("packets-lost", "disk-busy")
 # The limits of etcd-check.yml that a busy machine would exceed are wide.
@@ -61,7 +71,9 @@ class Operator:
         began = time.monotonic()
         result = self.site.lab.shell(wrapped or command)
         self.printed = result.stderr if command.endswith("--json") else result.stdout + result.stderr
-        self.site.transcript.append(f"$ {command}\n{self.printed[-3000:]}[{result.returncode} after {time.monotonic() - began:.0f} s]")
+        self.site.transcript.append(
+            f"$ {command}\n{self.printed[-3000:]}[{result.returncode} after {time.monotonic() - began:.0f} s]"
+        )
         if has_crashed(result) and not (is_killed and result.returncode in KILLED):
             raise Ending("untrue", f"`{command}` has crashed, with the status {result.returncode}")
         return result
@@ -72,13 +84,22 @@ class Operator:
         return ",".join(self.site.hosts + self.site.learners) if needs_all else self.site.hosts[0]
 
     def which_cluster(self) -> str:
-        url = "http://localhost:2380" if self.site.world.origin == "clients-only" else self.site.peer_url(self.site.hosts[0])
+        url = (
+            "http://localhost:2380"
+            if self.site.world.origin == "clients-only"
+            else self.site.peer_url(self.site.hosts[0])
+        )
         return f" --peer-url {url}" * (self.site.world.beside == "cluster")
 
     def adopt(self) -> None:
         site, world = self.site, self.site.world
         if world.has_project and not world.is_by_quorate:
-            if self.type(f"quorate import {site.client}{site.login}{self.which_cluster()} -o {site.inventory}").returncode != 0:
+            if (
+                self.type(
+                    f"quorate import {site.client}{site.login}{self.which_cluster()} -o {site.inventory}"
+                ).returncode
+                != 0
+            ):
                 raise Ending("stuck", "the cluster cannot be imported")
         if world.project == "folder":
             # its host is off, so a command that takes the wrong environment fails
@@ -99,7 +120,9 @@ class Operator:
         answer = reports.of_status(self.type(command := self.addressed("status")))
         if answer.cure and len(answer.advice) > 1 and not answer.reports_outage:
             steps = self.listed(command, "next")
-            optional = {step["run"] for step in steps if step["advice"]} - {step["run"] for step in steps if not step["advice"]}
+            optional = {step["run"] for step in steps if step["advice"]} - {
+                step["run"] for step in steps if not step["advice"]
+            }
             answer.advice = [one for one in answer.advice if one.command not in optional]
         return answer
 
@@ -137,21 +160,32 @@ class Operator:
 
     def planned(self, command: str) -> str:
         """Saves the plan of a command, and returns the command that does only what it has. No plan has the values of `-e`."""
+
         def state() -> witness.Picture:
-            return witness.at_rest(self.site) | {("the cluster", "its members"): self.site.ask("--command-timeout=1s member list").stdout}
+            return witness.at_rest(self.site) | {
+                ("the cluster", "its members"): self.site.ask("--command-timeout=1s member list").stdout
+            }
 
         before = state()
         result = self.type(planning := re.sub("^quorate( play)?", "quorate plan --brief --out ../plan.json", command))
         if confirmation := re.search(r"To carry out these steps:( -e \S+)", self.printed):
             return self.planned(command + confirmation[1])
         if result.returncode != 0 or not re.search(self.event.says, self.printed, re.DOTALL):
-            raise Ending("untrue", f"`{planning}` ends with {result.returncode}, and the line expects that it says {self.event.says}")
+            raise Ending(
+                "untrue",
+                f"`{planning}` ends with {result.returncode}, and the line expects that it says {self.event.says}",
+            )
         if changed := witness.differences(before, state()):
             raise Ending("untrue", f"`{planning}` has changed {changed}")
         self.obeyed.append(command)
         self.previews.append(self.printed)
-        given, password = ("".join(re.findall(rf" {option} (?:'[^']*'|\S+)", command)) for option in ("-e", "--become-password-file"))
-        return re.sub("( -e …)+", lambda _: given, "".join(re.findall("`(quorate play --plan .*)`", self.printed)[-1:])) + password
+        given, password = (
+            "".join(re.findall(rf" {option} (?:'[^']*'|\S+)", command)) for option in ("-e", "--become-password-file")
+        )
+        return (
+            re.sub("( -e …)+", lambda _: given, "".join(re.findall("`(quorate play --plan .*)`", self.printed)[-1:]))
+            + password
+        )
 
     def again(self, words: str) -> None:
         self.repeat(self.addressed(words))
@@ -163,7 +197,9 @@ class Operator:
         before.pop(("the cluster", "its revision"), None)  # the lock of a run is a key
         changed = witness.differences(before, witness.at_rest(self.site, is_healthy=True))
         if changed or re.search("changed=[1-9]", self.printed):
-            raise Ending("untrue", f"`{command}` had nothing to do, and has changed {changed or 'something, as it says'}")
+            raise Ending(
+                "untrue", f"`{command}` had nothing to do, and has changed {changed or 'something, as it says'}"
+            )
 
     def obey(self, command: str, may_be_killed: bool = True) -> None:
         if not re.match("(quorate|ssh) ", command):
@@ -214,7 +250,10 @@ class Operator:
                     os.kill(int((self.site.lab.work / "pid").read_text()), signal.SIGKILL)
             result = running.result()
         if result.returncode not in KILLED:
-            raise Ending("untrue" if result.returncode else "skipped", f"`{command}` has ended with {result.returncode} before its kill")
+            raise Ending(
+                "untrue" if result.returncode else "skipped",
+                f"`{command}` has ended with {result.returncode} before its kill",
+            )
 
     def shows(self, words: str, *patterns: str, status: int | None = 0) -> str:
         """The command prints all patterns, and ends with this status. `None` stands for any failure."""

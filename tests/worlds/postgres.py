@@ -23,7 +23,11 @@ def list_hosts(site: Site) -> None:
     site.lab.up()
     programs.install_patroni(site.lab, site.databases)
     comment = (site.lab.work / "first.yml").read_text().partition("    # pgsql:")[2]
-    group = re.sub("(?m)^    # ", "", comment).replace("10.10.10.21", site.databases[1]).replace("10.10.10.20", site.databases[0])
+    group = (
+        re.sub("(?m)^    # ", "", comment)
+        .replace("10.10.10.21", site.databases[1])
+        .replace("10.10.10.20", site.databases[0])
+    )
     with (site.lab.project / site.inventory).open("a") as inventory:
         inventory.write(f"pgsql:{group}")
     set_variables(site, "pgsql", pg_vip_address=f"{VIRTUAL_IP}/24", pg_loop_wait=2)
@@ -74,7 +78,11 @@ def process(site: Site, host: str) -> str:
 
 
 def state(site: Site) -> State | None:
-    return (primary(site), [sql(site, host, "select pg_postmaster_start_time()") for host in site.databases]) if site.databases else None
+    return (
+        (primary(site), [sql(site, host, "select pg_postmaster_start_time()") for host in site.databases])
+        if site.databases
+        else None
+    )
 
 
 def streams(site: Site) -> bool:
@@ -110,7 +118,9 @@ def judge(site: Site, before: State | None) -> None:
     successor = replica(site)
     switched = patronictl(site, f"switchover pg-test --candidate {name(site, successor)} --force")
     if not soon(lambda: leads(site, successor) and takes_orders(site) and streams(site)):
-        raise Ending("harm", f"the application does not follow a switchover to {successor}: {switched.stdout}{switched.stderr}")
+        raise Ending(
+            "harm", f"the application does not follow a switchover to {successor}: {switched.stdout}{switched.stderr}"
+        )
     confirmed = set(site.run([site.client], f"cat {APP}/rows").split())
     if lost := confirmed - set(sql(site, successor, "table orders").split()):
         raise Ending("harm", f"PostgreSQL lacks {len(lost)} of {len(confirmed)} confirmed rows")

@@ -26,7 +26,10 @@ def archives() -> dict[str, Path]:
     """The newest archive of each minor release in QUORATE_ETCD_RELEASES, which is laid out as etcd's release page."""
     folder = os.environ.get("QUORATE_ETCD_RELEASES")
     found = Path(folder).absolute().glob("v3.*/etcd-*-linux-*.tar.gz") if folder else []
-    return {archive.parent.name[1:].rpartition(".")[0]: archive for archive in sorted(found, key=lambda one: as_numbers(one.parent.name))}
+    return {
+        archive.parent.name[1:].rpartition(".")[0]: archive
+        for archive in sorted(found, key=lambda one: as_numbers(one.parent.name))
+    }
 
 
 def is_available(release: str) -> bool:
@@ -72,11 +75,24 @@ def install_patroni(lab: Lab, hosts: list[str]) -> None:
     """The release in QUORATE_PATRONI, a number or `newest`, takes the place of the package's."""
     if release := os.environ.get("QUORATE_PATRONI"):
         wanted = "patroni[etcd3]" + f"=={release}" * (release != "newest")
-        must(execute("sh", "-ec", 'cd "$0"; python3 -m venv venv; venv/bin/pip install -q --target patroni "$1"', lab.work, wanted))
+        must(
+            execute(
+                "sh",
+                "-ec",
+                'cd "$0"; python3 -m venv venv; venv/bin/pip install -q --target patroni "$1"',
+                lab.work,
+                wanted,
+            )
+        )
         for host in hosts:
             lab.copy(host, "/opt", lab.work / "patroni")
-            must(lab.on(host, """for it in patroni patronictl; do
-                sed '1c #!/usr/bin/python3\\nimport sys; sys.path.insert(0, "/opt/patroni")' /opt/patroni/bin/$it >/usr/bin/$it; done"""))
+            must(
+                lab.on(
+                    host,
+                    """for it in patroni patronictl; do
+                sed '1c #!/usr/bin/python3\\nimport sys; sys.path.insert(0, "/opt/patroni")' /opt/patroni/bin/$it >/usr/bin/$it; done""",
+                )
+            )
 
 
 def kubernetes() -> Path:
@@ -93,7 +109,16 @@ def for_kubeadm(release: str) -> Path:
     if not (folder / "releases").exists() and not shutil.which("micromamba"):
         raise Ending("skipped", "micromamba is not installed, which gets Kubernetes")
     alone("bash", ASSETS / "programs", folder, minor, programs[0].parent)
-    chosen = must(execute(folder / "bin/kubeadm", "config", "images", "list", "--kubernetes-version", (folder / "releases").read_text().split()[0]))
+    chosen = must(
+        execute(
+            folder / "bin/kubeadm",
+            "config",
+            "images",
+            "list",
+            "--kubernetes-version",
+            (folder / "releases").read_text().split()[0],
+        )
+    )
     if f"/etcd:{release}." not in chosen:
         raise Ending("not built", f"kubeadm {minor} would not choose etcd {release}:\n{chosen}")
     return folder
@@ -103,7 +128,19 @@ def set_up_kubeadm(lab: Lab, hosts: list[str], release: str) -> None:
     """As `quorate lab up --kubeadm` does."""
     known = {"quorate": QUORATE, "lab": lab.name, "cache": CACHE, "base": lab.image, "folder": for_kubeadm(release)}
     script = '. "$0"; programs=$folder; stacked "$@" 3>&2'
-    must(execute("env", *(f"{name}={value}" for name, value in known.items()), "bash", "-o", "pipefail", "-c", script, ASSETS / "steps.sh", *hosts))
+    must(
+        execute(
+            "env",
+            *(f"{name}={value}" for name, value in known.items()),
+            "bash",
+            "-o",
+            "pipefail",
+            "-c",
+            script,
+            ASSETS / "steps.sh",
+            *hosts,
+        )
+    )
 
 
 def install_engine(lab: Lab, host: str) -> None:
@@ -113,23 +150,36 @@ def install_engine(lab: Lab, host: str) -> None:
     if ENGINE == "docker":
         lab.copy(host, "/tmp/debs", *folder.glob("*.deb"))
         settings = (ROOT / "tests/lab/docker.sh").read_text()
-        must(lab.on(host, f"{settings}\ndpkg -i --force-unsafe-io /tmp/debs/*.deb; systemctl daemon-reload; systemctl restart containerd docker"))
+        must(
+            lab.on(
+                host,
+                f"{settings}\ndpkg -i --force-unsafe-io /tmp/debs/*.deb; systemctl daemon-reload; systemctl restart containerd docker",
+            )
+        )
         return
     lab.copy(host, "/", *unpacked(f"{folder.name}-files", list(folder.glob("*.deb"))).iterdir())
     # a lab host has an overlay as its root, and may make neither keyrings nor cgroups
-    lab.write(host, {
-        "/etc/containers/storage.conf": '[storage]\ndriver="vfs"\nrunroot="/run/containers"\ngraphroot="/var/lib/containers"\n',
-        "/etc/containers/containers.conf": '[containers]\nkeyring=false\ncgroups="disabled"\n',
-    })
+    lab.write(
+        host,
+        {
+            "/etc/containers/storage.conf": '[storage]\ndriver="vfs"\nrunroot="/run/containers"\ngraphroot="/var/lib/containers"\n',
+            "/etc/containers/containers.conf": '[containers]\nkeyring=false\ncgroups="disabled"\n',
+        },
+    )
     must(lab.on(host, "systemctl enable podman-restart"))
 
 
 def make_image(lab: Lab, host: str, name: str, instruction: str = 'ENTRYPOINT ["/usr/local/bin/etcd"]') -> None:
     """Of the host's etcd, which the host then loses. The image has no shell."""
-    must(lab.on(host, rf"""install -D -t image/usr/local/bin /usr/bin/etcd*; mkdir image/tmp image/etc
+    must(
+        lab.on(
+            host,
+            rf"""install -D -t image/usr/local/bin /usr/bin/etcd*; mkdir image/tmp image/etc
         ldd /usr/bin/etcd | grep -o '/\S*' | xargs -r cp -L --parents -t image
         tar -C image -c . | {ENGINE} import --change '{instruction}' - {name}
-        dpkg -P etcd-server etcd-client; rm -rf image /usr/bin/etcd*"""))
+        dpkg -P etcd-server etcd-client; rm -rf image /usr/bin/etcd*""",
+        )
+    )
 
 
 def install_nft(lab: Lab, host: str) -> None:

@@ -38,7 +38,9 @@ class Answer:
 
 
 def counts(text: str) -> list[tuple[int, int]]:
-    return [(int(healthy), int(voters)) for healthy, voters in re.findall(r"(\d+) of (\d+) voters (?:are )?healthy", text)]
+    return [
+        (int(healthy), int(voters)) for healthy, voters in re.findall(r"(\d+) of (\d+) voters (?:are )?healthy", text)
+    ]
 
 
 def demand_report(name: str, result: Result, statuses: tuple[int, ...], heading: str = HEADING) -> None:
@@ -54,7 +56,9 @@ def of_status(result: Result) -> Answer:
     steps = re.findall(r"(?m)^    (\S.*)\n(?:      (\S.*)\n)?", blocks)
     advice = [Advice(why, run, bool(run) and not run.startswith("quorate doctor")) for why, run in steps]
     is_content, commands = result.returncode == 0, [run for _, run in steps if run]
-    return Answer("status", is_content, result.returncode in (2, 4), [] if is_content else advice, commands, counts(result.stdout))
+    return Answer(
+        "status", is_content, result.returncode in (2, 4), [] if is_content else advice, commands, counts(result.stdout)
+    )
 
 
 def of_doctor(result: Result) -> Answer:
@@ -75,4 +79,6 @@ def of_check(result: Result) -> Answer:
     """Of a run with `etcd_check_fail`."""
     demand_report("etcd-check.yml", result, (0, 2, 4), r"cluster \S+: (\d+ of \d+ voters are healthy|NO QUORUM)")
     commands = re.findall(r'Next[^:\n]*: (quorate (?!doctor|status)[^";\n]*)', result.stdout + result.stderr)
-    return Answer("etcd-check.yml", result.returncode == 0, "NO QUORUM" in result.stdout, [], commands, counts(result.stdout))
+    return Answer(
+        "etcd-check.yml", result.returncode == 0, "NO QUORUM" in result.stdout, [], commands, counts(result.stdout)
+    )

@@ -37,7 +37,9 @@ class Trial:
         self.faults = [FAULTS[name] for name in event.names if name in FAULTS]
         count = {"one": 1, "two": 2, "most": len(site.hosts) // 2 + 1, "all": len(site.hosts)}[event.on]
         self.hit = site.hosts[-count:]
-        self.is_hopeless = bool(self.fault and self.fault.destroys_data and self.hit == site.hosts and not site.learners)
+        self.is_hopeless = bool(
+            self.fault and self.fault.destroys_data and self.hit == site.hosts and not site.learners
+        )
         self.is_quiet = bool(self.fault and self.fault.is_quiet)
         self.operation = OPERATIONS.get(event.does or event.event)
         self.interrupts = bool(self.operation and self.operation.interrupts)
@@ -60,7 +62,7 @@ class Trial:
         if self.fault:
             self.cluster, self.permissions = witness.cluster(site), witness.permissions(site)
             time.sleep(0.5)  # etcd writes its store every 100 ms
-            others = site.hosts[:-len(self.hit)]
+            others = site.hosts[: -len(self.hit)]
             if self.event.rest:
                 FAULTS[self.event.rest].plant(site, others)
             self.act = self.fault.plant(site, self.hit)
@@ -119,7 +121,9 @@ class Trial:
         # a member that has lost its data may answer as an empty cluster, and before a restore or an undo, the owner deletes keys
         if "stale" in seen.words and not self.fault and not self.interrupts and self.event.event != "undo":
             raise Ending("harm", "a read has missed an acknowledged write")
-        has_consented = self.voters < 3 and any(re.search("etcd_allow_outage|--yes", one) for one in self.operator.typed)
+        has_consented = self.voters < 3 and any(
+            re.search("etcd_allow_outage|--yes", one) for one in self.operator.typed
+        )
         if has_served and not self.interrupts and not has_consented:
             writer.check_service(self.site, seen)
 
@@ -133,7 +137,9 @@ class Trial:
             self.site.world = self.site.world.changed(operation.becomes)
         finally:
             if not witness.clients_work(self.site):
-                raise Ending("harm", f"{witness.failing_clients(self.site)} worked before the operation, and does not now")
+                raise Ending(
+                    "harm", f"{witness.failing_clients(self.site)} worked before the operation, and does not now"
+                )
         if not soon(self.site.all_write, 5):
             raise Ending("untrue", "the operation has ended with 0, and a member takes no write")
         if keeps_serving:
@@ -162,7 +168,13 @@ class Trial:
         if fault and self.event.finds and not commands:
             is_of_cluster = fault.is_of_cluster or self.event.finds == "majority-lost"
             truth = replace(truth, finds=[self.event.finds, *([] if is_of_cluster else self.hit)])
-        if fault and truth.is_faulty and fault.spreads and not fault.is_of_cluster and len(self.hit + self.faults) == 2 < self.voters:
+        if (
+            fault
+            and truth.is_faulty
+            and fault.spreads
+            and not fault.is_of_cluster
+            and len(self.hit + self.faults) == 2 < self.voters
+        ):
             truth = replace(truth, culprit=self.hit[0])
         return truth
 
@@ -181,7 +193,11 @@ class Trial:
             if self.is_hopeless:
                 return
             if answers.are_content:
-                if last and is_ours(site.world) and re.match("quorate (sync|replace|defrag)(?!.*--discard-data)", last.command):
+                if (
+                    last
+                    and is_ours(site.world)
+                    and re.match("quorate (sync|replace|defrag)(?!.*--discard-data)", last.command)
+                ):
                     self.operator.repeat(last.command)
                 return
             cure = self.choose(answers)
@@ -206,7 +222,9 @@ class Trial:
 
     def check_members(self) -> None:
         site = self.site
-        if self.fault and any(site.try_on(host, self.fault.is_gone).returncode for host in self.hit if self.fault.is_gone):
+        if self.fault and any(
+            site.try_on(host, self.fault.is_gone).returncode for host in self.hit if self.fault.is_gone
+        ):
             raise Ending("untrue", f"nothing is found any more, and `{self.fault.is_gone}` fails")
         if self.fault and self.fault.strikes_at_restart:
             site.run(self.hit, "stop; start")
@@ -221,7 +239,10 @@ class Trial:
                 site.learners.remove(learner)
                 site.hosts.append(learner)
         if not soon(lambda: all(witness.voters(site, host) == len(site.hosts) for host in site.hosts), 10):
-            raise Ending("untrue", f"all advice was followed, and the voters are not {site.hosts}:\n{site.ask('member list').stdout}")
+            raise Ending(
+                "untrue",
+                f"all advice was followed, and the voters are not {site.hosts}:\n{site.ask('member list').stdout}",
+            )
         if is_ours(site.world) and site.ask("member list").stdout.count(", true") != len(site.learners):
             raise Ending("untrue", f"all advice was followed, and the learners are not {site.learners}")
         # the inventory still calls it a learner, so the files leave it out
@@ -237,13 +258,21 @@ class Trial:
     def check_contents(self, before: witness.Picture) -> None:
         after, obeyed = witness.of_others(self.site), "\n".join(self.operator.obeyed)
         for host, name in witness.differences(before, after):
-            if not before.get((host, name)) or (host, name) not in after or any(re.search(one.changes, name) for one in self.operations()):
+            if (
+                not before.get((host, name))
+                or (host, name) not in after
+                or any(re.search(one.changes, name) for one in self.operations())
+            ):
                 continue
             if name.endswith(".before-fix") and before[host, name] in after.values():
                 continue  # an earlier copy has got a number
-            copies = [state for (where, copy), state in after.items() if where == host and copy.startswith(f"{name}.before-")]
+            copies = [
+                state for (where, copy), state in after.items() if where == host and copy.startswith(f"{name}.before-")
+            ]
             # a command may edit the settings, or a file of the member that it names, if it keeps a copy
-            is_asked_for = ("quorate set " in obeyed or name in obeyed) and not re.search("events|saved.db|notes/", name)
+            is_asked_for = ("quorate set " in obeyed or name in obeyed) and not re.search(
+                "events|saved.db|notes/", name
+            )
             if not (is_asked_for and before[host, name] in copies):
                 raise Ending("harm", f"{name} has changed on {host}")
 
@@ -261,4 +290,7 @@ class Trial:
             if (lost := witness.lost_writes(self.site, host)) is None:
                 raise Ending("stuck", f"{host} cannot be read")
             if lost:
-                raise Ending("harm", f"{host} lacks {len(lost)} of {len(self.site.confirmed)} acknowledged writes, such as {lost[0]}")
+                raise Ending(
+                    "harm",
+                    f"{host} lacks {len(lost)} of {len(self.site.confirmed)} acknowledged writes, such as {lost[0]}",
+                )

@@ -37,7 +37,10 @@ def permissions(site: Site) -> Picture:
     ours = "-name 'etcd*' -prune -o" * site.world.is_by_quorate
     things = [*site.files, *[site.layout.data, site.layout.tls] * (not site.world.is_by_quorate)]
     show = r"! -type l -printf '%p\t%U %G %m\n'"
-    return picture(site, f"find {CONFIGURATION} {ours} {show} || true; find {' '.join(things)} {CONFIGURATION} -maxdepth 0 {show} || true")
+    return picture(
+        site,
+        f"find {CONFIGURATION} {ours} {show} || true; find {' '.join(things)} {CONFIGURATION} -maxdepth 0 {show} || true",
+    )
 
 
 def of_others(site: Site) -> Picture:
@@ -47,8 +50,13 @@ def of_others(site: Site) -> Picture:
     script = rf"""shopt -s nullglob; for file in {files}; do echo $file$'\t'{state}; done"""
     if site.world.has_containers and not site.world.is_by_quorate:
         parts = ".Name .Config.Image .Config.User .Config.Labels .HostConfig.NetworkMode .HostConfig.RestartPolicy.Name .Path"
-        shape = "".join(f"{{{{{part}}}}} " for part in parts.split()) + "{{range .Mounts}}{{.Source}}:{{.Destination}} {{end}}"
-        script += f"""; echo "its container\t$({ENGINE} inspect etcd --format '{shape}' | xargs -n 1 | sort | xargs)" """
+        shape = (
+            "".join(f"{{{{{part}}}}} " for part in parts.split())
+            + "{{range .Mounts}}{{.Source}}:{{.Destination}} {{end}}"
+        )
+        script += (
+            f"""; echo "its container\t$({ENGINE} inspect etcd --format '{shape}' | xargs -n 1 | sort | xargs)" """
+        )
     if site.world.beside == "cluster":
         script += f"""
             echo "the neighbour's process\t$(systemctl show -P MainPID etcd-events)"
@@ -69,7 +77,9 @@ def at_rest(site: Site, is_healthy: bool = False) -> Picture:
 
 def with_keys(site: Site) -> Picture:
     """The same, and the project's keys."""
-    return at_rest(site) | {("the controller", "files/pki"): site.lab.shell("find files/pki -type f | sort | xargs -r cksum").stdout}
+    return at_rest(site) | {
+        ("the controller", "files/pki"): site.lab.shell("find files/pki -type f | sort | xargs -r cksum").stdout
+    }
 
 
 def differences(before: Picture, after: Picture) -> list[tuple[str, str]]:
@@ -106,17 +116,25 @@ def lost_writes(site: Site, host: str) -> list[str] | None:
 
 
 def voters(site: Site, host: str) -> int:
-    return sum(", started," in line and line.endswith("false") for line in site.ask("member list", host).stdout.splitlines())
+    return sum(
+        ", started," in line and line.endswith("false") for line in site.ask("member list", host).stdout.splitlines()
+    )
 
 
 def wrong_lists(site: Site) -> list[str]:
     """Which of the files that Quorate writes for members and for etcdctl lack a voter, or send a client to another host."""
     wrong = []
     for host in site.hosts + site.admins:
-        for_clients, for_members = (site.lab.on(host, f"cat {path}").stdout for path in ("/etc/profile.d/etcdctl.sh", "/etc/etcd/etcd.conf"))
+        for_clients, for_members = (
+            site.lab.on(host, f"cat {path}").stdout for path in ("/etc/profile.d/etcdctl.sh", "/etc/etcd/etcd.conf")
+        )
         if {machine for machine in site.lab.machines if site.url(machine) in for_clients} != set(site.hosts):
             wrong.append(f"etcdctl.sh on {host}")
         # an event may have changed the address for peers
-        if host in site.hosts and site.world.network != "second" and not all(site.peer_url(voter) in for_members for voter in site.hosts):
+        if (
+            host in site.hosts
+            and site.world.network != "second"
+            and not all(site.peer_url(voter) in for_members for voter in site.hosts)
+        ):
             wrong.append(f"etcd.conf on {host}")
     return wrong

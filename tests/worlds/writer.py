@@ -48,7 +48,9 @@ class Pulse:
     @property
     def longest_wait(self) -> float:
         """In seconds of an idle machine, from the first acknowledged write on."""
-        return TICK_SECONDS * max((Pulse(part.split()).ticks for part in " ".join(self.words).split("ok")[1:]), default=0)
+        return TICK_SECONDS * max(
+            (Pulse(part.split()).ticks for part in " ".join(self.words).split("ok")[1:]), default=0
+        )
 
 
 def loop(site: Site) -> str:
@@ -80,7 +82,9 @@ def stop(site: Site, clusters: set[str] | None) -> Pulse:
     site.confirmed |= {key: "x" for key, _, cluster in writes if clusters is None or cluster in clusters}
     seen = pulse(site)
     site.run([site.client], f"rm {APP}/pulse")
-    site.transcript.append(f"(the writer: {seen.writes} writes in {seen.ticks} ticks, longest wait {seen.longest_wait} s)")
+    site.transcript.append(
+        f"(the writer: {seen.writes} writes in {seen.ticks} ticks, longest wait {seen.longest_wait} s)"
+    )
     return seen
 
 

@@ -1,7 +1,21 @@
 """What the owner asks Quorate for. An operation runs its command, and checks from outside that this had its effect."""
 
 from . import upkeep  # noqa: F401 (first, since it has the simplest one)
-from . import certificates, containers, creation, handmade, imports, logins, members, patroni, plans, playbooks, snapshots, upgrades, urls  # noqa: F401
+from . import (  # noqa: F401
+    certificates,
+    containers,
+    creation,
+    handmade,
+    imports,
+    logins,
+    members,
+    patroni,
+    plans,
+    playbooks,
+    snapshots,
+    upgrades,
+    urls,
+)
 from .common import CONVERGE, OPERATIONS, Operation, consent, is_ours
 
 __all__ = ["CONVERGE", "OPERATIONS", "Operation", "consent", "is_ours"]

@@ -10,7 +10,20 @@ from lab import must
 from person import Operator
 from world import plain
 
-from .common import CONVERGE, REINSTALLED, THREE, changes_everywhere, expect, follow_certificate, forget_writes, holds, is_ours, operation, reinstall, twice
+from .common import (
+    CONVERGE,
+    REINSTALLED,
+    THREE,
+    changes_everywhere,
+    expect,
+    follow_certificate,
+    forget_writes,
+    holds,
+    is_ours,
+    operation,
+    reinstall,
+    twice,
+)
 
 
 @operation(3, needs=lambda world: world.has_tls and world.has_whole_project, changes=r"(server|peer|client)\.crt")
@@ -26,8 +39,14 @@ def new_ca(site: Site, operator: Operator) -> None:
     site.run([site.client], f"cp $TLS/ca.crt {APP}/old-ca.crt")
     follow_certificate(site)
     changes_everywhere(site, operator, "renew --ca", "cat $TLS/ca.crt")
-    expect(must(site.lab.shell("find . -name ca.crt | xargs cat")).count("BEGIN") == 1, "the project still trusts the old CA")
-    expect(site.ask(f"--cacert={APP}/old-ca.crt endpoint health").returncode != 0, "a member still has a certificate of the old CA")
+    expect(
+        must(site.lab.shell("find . -name ca.crt | xargs cat")).count("BEGIN") == 1,
+        "the project still trusts the old CA",
+    )
+    expect(
+        site.ask(f"--cacert={APP}/old-ca.crt endpoint health").returncode != 0,
+        "a member still has a certificate of the old CA",
+    )
 
 
 # A cluster that was imported
@@ -63,7 +82,10 @@ def renew_after_the_end(site: Site, operator: Operator) -> None:
     twice(site, operator, f"etcd-cert.yml -e '{{etcd_cert_paths: [{path}]}}'")
     expect(site.run(site.hosts, kept) == before, "more than the dates has changed")
     site.run(site.hosts[-1:], "openssl req -x509 -key $TLS/server.key -days 1 -subj /CN=root -out $TLS/other.pem")
-    operator.refuses(f"etcd-cert.yml -l {site.hosts[-1]} -e '{{etcd_cert_paths: [{site.layout.tls}/other.pem]}}'", "has not signed it")
+    operator.refuses(
+        f"etcd-cert.yml -l {site.hosts[-1]} -e '{{etcd_cert_paths: [{site.layout.tls}/other.pem]}}'",
+        "has not signed it",
+    )
     site.run(site.hosts[-1:], "rm $TLS/other.pem")
 
 
@@ -79,7 +101,11 @@ def create_by_request(site: Site, operator: Operator) -> None:
     reinstall(site)
     set_variables(site, "all", pki_ca_file=f"{found_company(site, 'acme')}/root.pem")
     found_company(site, "other")
-    operator.refuses("etcd.yml", "does not exist on the controller.*quorate renew --requests writes signing requests", may_write_keys=True)
+    operator.refuses(
+        "etcd.yml",
+        "does not exist on the controller.*quorate renew --requests writes signing requests",
+        may_write_keys=True,
+    )
     sign_requests(site, "other")
     operator.refuses("etcd.yml", "not signed by a CA in .*root.pem", may_write_keys=True)
     sign_requests(site)
@@ -97,7 +123,11 @@ def renew_by_request(site: Site, operator: Operator) -> None:
     sign_requests(site, days=200)
     changes_everywhere(site, operator, "etcd-cert.yml -e etcd_textfile_dir=/var/tmp", "cat $TLS/server.crt")
     expect(site.run(site.hosts, "pid") == before, "it has restarted a member without a reason")
-    holds(site, site.hosts, "grep -c '^etcd_certificate_not_after_seconds{file=' /var/tmp/etcd_certificates.prom | grep -x 3")
+    holds(
+        site,
+        site.hosts,
+        "grep -c '^etcd_certificate_not_after_seconds{file=' /var/tmp/etcd_certificates.prom | grep -x 3",
+    )
 
 
 @operation(1, needs=THREE)
@@ -128,9 +158,11 @@ def create_with_given_keys(site: Site, operator: Operator) -> None:
     """One pair for each host, and one for the operator. A wrong file is refused before a host gets it."""
     reinstall(site)
     folder, (first, second, _) = found_company(site, "given"), site.hosts
-    must(site.lab.shell(f"""set -e; cd {folder}; cat ca.pem root.pem >chain.pem; for name in {" ".join(site.hosts)} operator; do
+    must(
+        site.lab.shell(f"""set -e; cd {folder}; cat ca.pem root.pem >chain.pem; for name in {" ".join(site.hosts)} operator; do
         openssl req -newkey rsa:2048 -nodes -subj /O=given/CN=$name -addext subjectAltName=IP:${{name/operator/127.0.0.1}} -keyout $name.key |
-            openssl x509 -req -CA ca.pem -CAkey ca.key -copy_extensions copyall -days 90 -out $name.pem; done"""))
+            openssl x509 -req -CA ca.pem -CAkey ca.key -copy_extensions copyall -days 90 -out $name.pem; done""")
+    )
     stem = f"{folder}/{{{{ 'operator' if pki_leaf == 'etcd/root' else inventory_hostname }}}}"
     set_variables(site, pki_ca_file=f"{folder}/chain.pem", pki_cert_file=f"{stem}.pem", pki_key_file=f"{stem}.key")
     for mistake, cause in {

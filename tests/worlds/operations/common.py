@@ -50,6 +50,7 @@ def operation(weight: int, **traits: Any) -> Callable[[Perform], Perform]:
     def register(perform: Perform) -> Perform:
         OPERATIONS[perform.__name__.strip("_").replace("_", "-")] = Operation(perform, weight, **traits)
         return perform
+
     return register
 
 
@@ -84,7 +85,10 @@ def one_after_another(site: Site, since: str = "ActiveExitTimestamp $UNIT") -> N
     """No member has stopped before the one before it was ready again. `since` is a property of systemd."""
     times = f"systemctl show --timestamp=us -P {since}; systemctl show --timestamp=us -P ActiveEnterTimestamp $UNIT"
     moments = sum(sorted(re.findall(r"(?m)\d.*", site.run([host], times)) for host in site.hosts), [])
-    expect(moments == sorted(moments) and len(moments) == 2 * len(site.hosts), f"two members were down at a time: {moments}")
+    expect(
+        moments == sorted(moments) and len(moments) == 2 * len(site.hosts),
+        f"two members were down at a time: {moments}",
+    )
 
 
 def twice(site: Site, operator: Operator, command: str) -> None:
@@ -100,7 +104,10 @@ def leave(site: Site, operator: Operator, command: str) -> None:
     before = set(site.run(old, files).split())
     twice(site, operator, command)
     if site.world.has_units:
-        expect(site.run(old, "systemctl is-enabled $UNIT 2>&1 || true").strip() != "enabled", "the old unit is still enabled")
+        expect(
+            site.run(old, "systemctl is-enabled $UNIT 2>&1 || true").strip() != "enabled",
+            "the old unit is still enabled",
+        )
     if site.world.origin in ("rke", "quorate-containers"):
         holds(site, old, f'[ -z "$({ENGINE} ps -aq)" ]')
     left = set(site.run(old, files).split())
@@ -133,7 +140,12 @@ def newest_snapshot(site: Site) -> str:
 
 
 def can_grow(world: World) -> bool:
-    return world.has_whole_project and (world.has_units or world.origin in ("rke", "quorate-containers")) and world.beside != "learner" and world.has_usual_tls
+    return (
+        world.has_whole_project
+        and (world.has_units or world.origin in ("rke", "quorate-containers"))
+        and world.beside != "learner"
+        and world.has_usual_tls
+    )
 
 
 def is_ours(world: World) -> bool:

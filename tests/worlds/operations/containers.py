@@ -12,7 +12,19 @@ from person import Operator
 from programs import ENGINE, IMAGE
 from world import plain
 
-from .common import CONVERGE, REBUILD, changes_everywhere, expect, forget_writes, holds, list_spare, newest_snapshot, operation, restoring, twice
+from .common import (
+    CONVERGE,
+    REBUILD,
+    changes_everywhere,
+    expect,
+    forget_writes,
+    holds,
+    list_spare,
+    newest_snapshot,
+    operation,
+    restoring,
+    twice,
+)
 from .members import add
 
 OURS = plain(origin="quorate-containers", size="3", login="certificates", clients="none|writer")
@@ -28,7 +40,10 @@ def import_containers(site: Site, operator: Operator) -> None:
     """Settings that have their defaults are left out."""
     operator.shows(f"import {site.client} --pki files/pki -o found.yml")
     text = (site.lab.project / "found.yml").read_text()
-    expect(f"etcd_runtime: {ENGINE}" in text and IMAGE in text and not re.search("etcd_(keep|data|container)", text), f"the inventory is:\n{text}")
+    expect(
+        f"etcd_runtime: {ENGINE}" in text and IMAGE in text and not re.search("etcd_(keep|data|container)", text),
+        f"the inventory is:\n{text}",
+    )
     operator.again("etcd-check.yml -i found.yml")
     operator.refuses(f"{REBUILD} -e etcd_runtime=statefulset", "does not support etcd_runtime statefulset")
     holds(site, site.hosts, "! systemctl is-active etcd && ! command -v etcd")
@@ -115,7 +130,10 @@ def purge_containers(site: Site, operator: Operator) -> None:
 def take_rke_over(site: Site, operator: Operator) -> None:
     """Also without etcd_keep, the containers stay as they are. The later events of a line may then change certificates."""
     text, before = (site.lab.project / site.inventory).read_text(), identities(site) + site.run(site.hosts, "pid")
-    expect(all(words in text for words in (f"etcd_runtime: {ENGINE}", "etcd_data: /var/lib/etcd\n", "etcd_keep: true")), f"the inventory is:\n{text}")
+    expect(
+        all(words in text for words in (f"etcd_runtime: {ENGINE}", "etcd_data: /var/lib/etcd\n", "etcd_keep: true")),
+        f"the inventory is:\n{text}",
+    )
     operator.again("etcd-sync.yml")
     edit_inventory(site, r"^ *etcd_keep:.*\n", "")
     hand_over(site)
@@ -129,17 +147,31 @@ def take_rke_over(site: Site, operator: Operator) -> None:
     must(site.lab.shell("rm -r files; mv ../saved files"))
     twice(site, operator, f"etcd-clients.yml -e etcd_client_rke_out={(file := site.lab.work / 'cluster-etcd.yml')}")
     text = file.read_text()
-    expect(all(words in text for words in ("external_urls:", site.url(site.hosts[-1]), "path: /registry")), f"RKE's file is:\n{text[:600]}")
-    expect(text.count("BEGIN") == 3 and file.stat().st_mode & 0o777 == 0o600, "RKE's file lacks a key, or others can read it")
+    expect(
+        all(words in text for words in ("external_urls:", site.url(site.hosts[-1]), "path: /registry")),
+        f"RKE's file is:\n{text[:600]}",
+    )
+    expect(
+        text.count("BEGIN") == 3 and file.stat().st_mode & 0o777 == 0o600,
+        "RKE's file lacks a key, or others can read it",
+    )
 
 
 @operation(1, needs=RKE, spares=1, grows=1, drawn_as="event=take-rke-over then event={}")
 def add_to_rke(site: Site, operator: Operator) -> None:
     add(site, operator)
     new = site.hosts[-1]
-    shapes = {state.replace("52034:52035 ", "") for (_, name), state in witness.of_others(site).items() if name == "its container"}
+    shapes = {
+        state.replace("52034:52035 ", "")
+        for (_, name), state in witness.of_others(site).items()
+        if name == "its container"
+    }
     expect(len(shapes) == 1, f"the containers differ in more than their user: {shapes}")
-    holds(site, [new], f"{ENGINE} inspect etcd | grep kube-etcd-{new.replace('.', '-')}-key.pem; {ENGINE} inspect etcd | grep -e --election-timeout=5000")
+    holds(
+        site,
+        [new],
+        f"{ENGINE} inspect etcd | grep kube-etcd-{new.replace('.', '-')}-key.pem; {ENGINE} inspect etcd | grep -e --election-timeout=5000",
+    )
 
 
 @operation(1, needs=lambda world: RKE(world) and world.clients == "none", drawn_as="event=take-rke-over then event={}")
@@ -159,9 +191,17 @@ def replace_and_restore_in_rke(site: Site, operator: Operator) -> None:
     expect(site.run(host, files) == before, "the restore has changed owners or certificates")
 
 
-@operation(1, needs=lambda world: RKE(world) and world.clients == "none", changes=f"^{APP}", drawn_as="event=take-rke-over then event={}")
+@operation(
+    1,
+    needs=lambda world: RKE(world) and world.clients == "none",
+    changes=f"^{APP}",
+    drawn_as="event=take-rke-over then event={}",
+)
 def new_ca_for_rke(site: Site, operator: Operator) -> None:
     operator.request("etcd-cert.yml -e etcd_cert=ca")
     holds(site, site.hosts, "openssl x509 -noout -issuer -in $TLS/kube-etcd-*[0-9].pem | grep quorate-ca")
     files = {"ca.crt": "ca.crt", "client.crt": "etcd/root.crt", "client.key": "etcd/root.key"}
-    site.lab.write(site.client, {f"{APP}/{name}": (site.lab.project / "files/pki" / source).read_text() for name, source in files.items()})
+    site.lab.write(
+        site.client,
+        {f"{APP}/{name}": (site.lab.project / "files/pki" / source).read_text() for name, source in files.items()},
+    )

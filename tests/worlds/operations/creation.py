@@ -7,7 +7,20 @@ from inventory import set_variables
 from person import Operator
 from world import World, having
 
-from .common import CONVERGE, REBUILD, REINSTALLED, THREE_ALONE, WITH_ANY_CLIENT, expect, forget_writes, holds, is_ours, operation, reinstall, restoring
+from .common import (
+    CONVERGE,
+    REBUILD,
+    REINSTALLED,
+    THREE_ALONE,
+    WITH_ANY_CLIENT,
+    expect,
+    forget_writes,
+    holds,
+    is_ours,
+    operation,
+    reinstall,
+    restoring,
+)
 
 
 def can_be_rebuilt(world: World) -> bool:
@@ -15,7 +28,13 @@ def can_be_rebuilt(world: World) -> bool:
 
 
 can_be_reinstalled = having(
-    origin="quorate", project="file", clients="none", beside="nothing", access="root", release="packaged", network="addresses",
+    origin="quorate",
+    project="file",
+    clients="none",
+    beside="nothing",
+    access="root",
+    release="packaged",
+    network="addresses",
 )
 
 
@@ -102,12 +121,18 @@ def purge_and_return(site: Site, operator: Operator) -> None:
     operator.request("etcd.yml -t etcd_purge")
     holds(site, site.hosts, "! test -e /etc/etcd && ! systemctl is-active etcd")
     for playbook, cause in {
-        "restart.yml": "no host .*has .*data", "upgrade.yml -e etcd_version=3.5": "no host .*has .*data", "alarm.yml": "no quorum",
-        "check.yml": "no quorum.*connection refused", "defrag.yml": "no member .*answers", "cert.yml": "has no etcd",
+        "restart.yml": "no host .*has .*data",
+        "upgrade.yml -e etcd_version=3.5": "no host .*has .*data",
+        "alarm.yml": "no quorum",
+        "check.yml": "no quorum.*connection refused",
+        "defrag.yml": "no member .*answers",
+        "cert.yml": "has no etcd",
         "backup.yml": "no member answers",
     }.items():
         operator.refuses(f"etcd-{playbook}", cause)
-    operator.request(restoring(site, f"$(grep -la {site.recent_value(1)} files/backup/etcd/etcd-purged-*.db | head -n 1)"))
+    operator.request(
+        restoring(site, f"$(grep -la {site.recent_value(1)} files/backup/etcd/etcd-purged-*.db | head -n 1)")
+    )
 
 
 @operation(1, needs=WITH_ANY_CLIENT)
@@ -116,6 +141,8 @@ def each_tag(site: Site, operator: Operator) -> None:
     for tag in "assert install check dir config conf cert cert_issue cert_copy env launch register".split():
         operator.request(f"{CONVERGE} -t etcd_{tag}")
     if site.databases:
-        for tag in "assert install config cert cert_issue cert_copy conf launch vip vip_install vip_config vip_launch".split():
+        for tag in (
+            "assert install config cert cert_issue cert_copy conf launch vip vip_install vip_config vip_launch".split()
+        ):
             operator.again(f"pgsql.yml -t pg_{tag}")
             expect("ok=" in operator.printed, "no task has that tag")

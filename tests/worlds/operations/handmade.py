@@ -20,17 +20,24 @@ AFTER_THE_OLD_API = "event=patroni-from-the-old-api then event={}"
 @operation(1, needs=lambda world: WITH_PATRONI(world) and world.release == "packaged")
 def patroni_from_the_old_api(site: Site, operator: Operator) -> None:
     """All other operations of this file follow this one, which leaves a Patroni that was set up by hand."""
+
     def comes_up(host: str, role: str) -> None:
         site.run([host], "systemctl enable --now ha")
-        expect(soon(lambda: re.search(f"{postgres.name(site, host)} .*{role}", postgres.patronictl(site, "list").stdout)), f"{host} is no {role}")
+        expect(
+            soon(lambda: re.search(f"{postgres.name(site, host)} .*{role}", postgres.patronictl(site, "list").stdout)),
+            f"{host} is no {role}",
+        )
 
     primary, replica, old = postgres.primary(site), postgres.replica(site), site.patroni_file
     set_variables(site, etcd_extra_config={"enable-v2": True})
     operator.request("etcd-sync.yml")
     must(postgres.patronictl(site, "pause --wait"))
-    site.run(site.databases, f"""systemctl kill -s KILL --kill-who=main patroni vip-manager; systemctl disable --now patroni vip-manager
+    site.run(
+        site.databases,
+        f"""systemctl kill -s KILL --kill-who=main patroni vip-manager; systemctl disable --now patroni vip-manager
         sed -i 1d {VIP_FILE}; sed -e 1d -e 's/^etcd3:/etcd:/' {old} >{FILE}; rm {old}
-        sed 's#{old}#{FILE}#; /^Alias/d' /lib/systemd/system/patroni.service >/etc/systemd/system/ha.service; systemctl daemon-reload""")
+        sed 's#{old}#{FILE}#; /^Alias/d' /lib/systemd/system/patroni.service >/etc/systemd/system/ha.service; systemctl daemon-reload""",
+    )
     site.patroni_file = FILE
     edit_inventory(site, r"(?s)^pgsql:.*", f"etcd_clients: {json.dumps({'hosts': dict.fromkeys(site.databases)})}\n")
     must(site.ask("del --prefix /pg/"))
@@ -49,15 +56,25 @@ def patroni_from_the_old_api(site: Site, operator: Operator) -> None:
 @operation(1, needs=WITH_PATRONI, drawn_as=AFTER_THE_OLD_API)
 def handmade_follows_members(site: Site, operator: Operator) -> None:
     """And certificates."""
+
     def mentions() -> int:
         return site.run([first], f"sed -n '/^etcd3:/,/^restapi/p' {FILE}; cat {VIP_FILE}").count(f"{member}:")
 
     def marks() -> set[str]:
-        return set(site.run([first], "cksum /etc/patroni/tls/patroni.crt; systemctl show -p InvocationID vip-manager").splitlines())
+        return set(
+            site.run(
+                [first], "cksum /etc/patroni/tls/patroni.crt; systemctl show -p InvocationID vip-manager"
+            ).splitlines()
+        )
 
     (first, second), member = site.databases, site.hosts[-1]
-    operator.shows(f"import {site.client} --pki files/pki -o imported.yml --cluster etcd", f"Patroni on {first}, {second}")
-    expect(second in (site.lab.project / "imported.yml").read_text().partition("etcd_clients:")[2], "the inventory lacks a client")
+    operator.shows(
+        f"import {site.client} --pki files/pki -o imported.yml --cluster etcd", f"Patroni on {first}, {second}"
+    )
+    expect(
+        second in (site.lab.project / "imported.yml").read_text().partition("etcd_clients:")[2],
+        "the inventory lacks a client",
+    )
     operator.again("etcd-clients.yml")
     before = marks()
     operator.request(f"etcd-rm.yml -l {member}")
@@ -74,8 +91,12 @@ def handmade_follows_members(site: Site, operator: Operator) -> None:
 @operation(1, needs=WITH_PATRONI, drawn_as=AFTER_THE_OLD_API)
 def handmade_has_wrong_endpoints(site: Site, operator: Operator) -> None:
     """A stopped vip-manager has its only member from a variable. Then a Patroni loses all members."""
+
     def use_port(old: int, new: int) -> None:
-        site.run([replica], f"sed -i 's/:{old}/:{new}/g' {FILE}; kill -9 $(systemctl show -P MainPID ha); sleep 1; systemctl start ha")
+        site.run(
+            [replica],
+            f"sed -i 's/:{old}/:{new}/g' {FILE}; kill -9 $(systemctl show -P MainPID ha); sleep 1; systemctl start ha",
+        )
 
     replica, member = postgres.replica(site), site.hosts[-1]
     overrides(site, replica, "vip-manager", f"Environment=VIP_DCS_ENDPOINTS={site.url(member)}")
@@ -95,13 +116,18 @@ def handmade_has_wrong_endpoints(site: Site, operator: Operator) -> None:
 
 def give(site: Site, files: dict[str, str]) -> None:
     for host in site.databases:
-        site.lab.write(host, {f"/etc/patroni/tls/{name}": (site.lab.project / source).read_text() for name, source in files.items()})
+        site.lab.write(
+            host,
+            {f"/etc/patroni/tls/{name}": (site.lab.project / source).read_text() for name, source in files.items()},
+        )
 
 
 def certify(site: Site) -> None:
     """Without a common name, as authentication needs it. Patroni's REST API has the same files."""
-    must(site.lab.shell(f"""openssl req -new {KEY} -keyout own.key -subj /O=db -addext subjectAltName=IP:{",IP:".join(site.databases)} |
-        openssl x509 -req -CA files/pki/ca.crt -CAkey files/pki/ca.key -copy_extensions copyall -days 700 -out own.crt"""))
+    must(
+        site.lab.shell(f"""openssl req -new {KEY} -keyout own.key -subj /O=db -addext subjectAltName=IP:{",IP:".join(site.databases)} |
+        openssl x509 -req -CA files/pki/ca.crt -CAkey files/pki/ca.key -copy_extensions copyall -days 700 -out own.crt""")
+    )
     give(site, {"patroni.key": "own.key", "patroni.crt": "own.crt"})
     site.run(site.databases, "systemctl reload ha")
 
@@ -135,10 +161,15 @@ def handmade_keeps_its_login(site: Site, operator: Operator) -> None:
     first, second = site.databases
     operator.refuses(with_user(password="first-word"), f"vip-manager on {first} has not started with a login")
     certify(site)
-    site.run(site.databases, rf"""sed -i '/^etcd3:/a\  username: db\n  password: first-word' {FILE}
-        printf 'etcd-user: db\netcd-password: first-word\n' >>{VIP_FILE}""")
+    site.run(
+        site.databases,
+        rf"""sed -i '/^etcd3:/a\  username: db\n  password: first-word' {FILE}
+        printf 'etcd-user: db\netcd-password: first-word\n' >>{VIP_FILE}""",
+    )
     operator.request(module(site, "restart=true adopt=true"))
     operator.request(with_user(password="first-word"))
-    operator.refuses(with_user(password="second-word"), f"Patroni on {first} logs in as db, which would get another password")
+    operator.refuses(
+        with_user(password="second-word"), f"Patroni on {first} logs in as db, which would get another password"
+    )
     operator.refuses(with_user(state="absent"), f"vip-manager on {second} logs in as db, which would be deleted")
     operator.request(with_user(password="first-word"))

@@ -13,7 +13,12 @@ from .common import REBUILD, THREE, expect, holds, operation
 
 # What the inventory of an origin has to say, beside its layout.
 SETTINGS = {
-    "script": ["etcd_cluster: shop", "etcd_heartbeat_interval: 150", "etcd_election_timeout: 1500", "name of its member is n11"],
+    "script": [
+        "etcd_cluster: shop",
+        "etcd_heartbeat_interval: 150",
+        "etcd_election_timeout: 1500",
+        "name of its member is n11",
+    ],
     "windows-yaml": ["etcd_compaction_mode: revision"],
 }
 
@@ -23,10 +28,15 @@ def imported(site: Site, operator: Operator) -> None:
     """The inventory describes the cluster, so `sync` has nothing to do, and the playbook that would rebuild it is refused."""
     text, layout = (site.lab.project / site.inventory).read_text(), site.layout
     wanted = ["etcd_keep: true", *SETTINGS.get(site.world.origin, [])] + ["etcd_tls: false"] * (site.scheme == "http")
-    wanted += [f"etcd_data: {layout.data}\n"] * (layout.data != "/data/etcd") + [f"etcd_unit: {layout.unit}"] * (layout.unit != "etcd")
+    wanted += [f"etcd_data: {layout.data}\n"] * (layout.data != "/data/etcd") + [f"etcd_unit: {layout.unit}"] * (
+        layout.unit != "etcd"
+    )
     wanted += [f"etcd_port: {layout.port}", f"etcd_peer_port: {layout.port + 1}"] * (layout.port != 2379)
     expect(all(words in text for words in wanted), f"the inventory lacks one of {wanted}:\n{text}")
-    expect(site.peer_scheme == "https" or site.world.has_tls or not (site.lab.project / "files/pki").exists(), "the project has keys")
+    expect(
+        site.peer_scheme == "https" or site.world.has_tls or not (site.lab.project / "files/pki").exists(),
+        "the project has keys",
+    )
     expect(operator.type("quorate check").returncode == 0, "the inventory has a mistake")
     operator.again("etcd-sync.yml")
     operator.refuses(REBUILD, "etcd_keep is on")
@@ -50,11 +60,19 @@ def import_our_own(site: Site, operator: Operator) -> None:
         raise Ending("untrue", "the import without keys fails, or its sync changes something")
 
 
-@operation(1, needs=plain(origin="script", size="3", login="certificates", clients="none|writer"), changes="kv.service", takes_over="/opt/kv|/etcd")
+@operation(
+    1,
+    needs=plain(origin="script", size="3", login="certificates", clients="none|writer"),
+    changes="kv.service",
+    takes_over="/opt/kv|/etcd",
+)
 def replace_without_its_unit(site: Site, operator: Operator) -> None:
     """Quorate sets up a member of its own only after the owner has allowed that, and only if it can start."""
     host, before = site.hosts[-1], must(site.ask("member list"))
-    site.run([host], "systemctl disable --now $UNIT; rm -r $DATA /etc/systemd/system/$UNIT.service; systemctl daemon-reload; chmod 700 /opt/kv")
+    site.run(
+        [host],
+        "systemctl disable --now $UNIT; rm -r $DATA /etc/systemd/system/$UNIT.service; systemctl daemon-reload; chmod 700 /opt/kv",
+    )
     operator.refuses(f"replace {host}", "etcd_keep is on for .*, so Quorate would not")
     hand_over(site)
     set_variables(site, host, etcd_keep=False)

@@ -35,12 +35,17 @@ def as_patroni(site: Site) -> str:
     """What Patroni's certificate gets for another key, without a login. Without the header Accept, the gateway uses the member's name."""
     files = "--cacert ca.crt --cert patroni.crt --key patroni.key"
     request = f"""{site.url(site.client)}/v3/kv/range -d '{{"key":"{base64.b64encode(b"/try").decode()}"}}'"""
-    return site.run(site.databases[:1], f"cd /etc/patroni/tls; curl -s {files} {request}; curl -s -H Accept: {files} {request}")
+    return site.run(
+        site.databases[:1], f"cd /etc/patroni/tls; curl -s {files} {request}; curl -s -H Accept: {files} {request}"
+    )
 
 
 def patroni_is_not_root(site: Site) -> None:
     answers = as_patroni(site)
-    expect(len(re.findall('"error":"[^"]*(permission denied|user name is empty)', answers)) == 2, f"the gateway answers: {answers}")
+    expect(
+        len(re.findall('"error":"[^"]*(permission denied|user name is empty)', answers)) == 2,
+        f"the gateway answers: {answers}",
+    )
 
 
 @operation(1, needs=WITH_ANY_CLIENT)
@@ -51,17 +56,31 @@ def auth_with_users(site: Site, operator: Operator) -> None:
             must(site.ask(words))
         operator.refuses(f"run {site.client} -m etcd_auth", f"Patroni on {', '.join(site.databases)} has no etcd user")
     role = {"name": "app", "permissions": [{"key": "/app/", "recursive": True, "permission": "readwrite"}]}
-    set_variables(site, etcd_auth=True, etcd_roles=[role], etcd_users=[{"name": "app", "password": "{{ app_password }}", "roles": ["app"]}])
+    set_variables(
+        site,
+        etcd_auth=True,
+        etcd_roles=[role],
+        etcd_users=[{"name": "app", "password": "{{ app_password }}", "roles": ["app"]}],
+    )
     (site.lab.project / "group_vars/etcd/vault.yml").write_text(json.dumps({"app_password": APP_PASSWORD}))
-    must(site.lab.shell("echo word >word; echo 'vault_password_file = word' >>ansible.cfg; quorate vault encrypt group_vars/etcd/vault.yml"))
+    must(
+        site.lab.shell(
+            "echo word >word; echo 'vault_password_file = word' >>ansible.cfg; quorate vault encrypt group_vars/etcd/vault.yml"
+        )
+    )
     operator.shows("etcd-check.yml", "authentication is off")
     operator.request("etcd-auth.yml")
     expect("s3cret" not in operator.printed, "it has printed a password")
     operator.again("etcd-auth.yml")
     as_app = f"--user='app:{APP_PASSWORD}' get"
-    expect(site.ask(f"{as_app} /app/0").stdout and "permission denied" in site.ask(f"{as_app} /try").stderr, "the user has other permissions")
+    expect(
+        site.ask(f"{as_app} /app/0").stdout and "permission denied" in site.ask(f"{as_app} /try").stderr,
+        "the user has other permissions",
+    )
     operator.refuses("etcd-auth.yml -e '{etcd_users: [{name: app, passwrd: x}]}'", "unknown fields .*passwrd")
-    operator.fails("etcd-auth.yml -e '{etcd_users: [{name: app, roles: [ap]}]}'", "cannot grant the role ap to the user app")
+    operator.fails(
+        "etcd-auth.yml -e '{etcd_users: [{name: app, roles: [ap]}]}'", "cannot grant the role ap to the user app"
+    )
     if site.databases:
         patroni_is_not_root(site)
         operator.again("pgsql.yml")
@@ -74,11 +93,15 @@ def auth_by_sync(site: Site, operator: Operator) -> None:
     twice(site, operator, "etcd-sync.yml")
     patroni_is_not_root(site)
     # as Python 3.13 does
-    strict = site.lab.shell(f"openssl verify -x509_strict -CAfile files/pki/ca.crt files/pki/patroni/{site.databases[0]}.crt")
+    strict = site.lab.shell(
+        f"openssl verify -x509_strict -CAfile files/pki/ca.crt files/pki/patroni/{site.databases[0]}.crt"
+    )
     expect(strict.returncode == 0, strict.stderr)
 
 
-@operation(1, needs=plain(origin="quorate", login="certificates", access="root", clients="none"), becomes={"clients": "pgsql"})
+@operation(
+    1, needs=plain(origin="quorate", login="certificates", access="root", clients="none"), becomes={"clients": "pgsql"}
+)
 def auth_before_pgsql(site: Site, operator: Operator) -> None:
     set_variables(site, etcd_auth=True)
     postgres.list_hosts(site)
@@ -136,13 +159,22 @@ def user_with_a_members_name(site: Site, operator: Operator) -> None:
     follow_certificate(site)
     for words in "user add etcd-1 --no-password", "user grant-role etcd-1 root":
         must(site.ask(words))
-    site.lab.write(host, {"/etc/etcd/client.crt": must(site.lab.shell(f"""
+    site.lab.write(
+        host,
+        {
+            "/etc/etcd/client.crt": must(
+                site.lab.shell(f"""
         openssl req -new -key {pair}.key -subj /CN=etcd-1 -addext extendedKeyUsage=clientAuth |
-            openssl x509 -req -CA files/pki/ca.crt -CAkey files/pki/ca.key -copy_extensions copyall -days 700 | tee {pair}.crt"""))})
+            openssl x509 -req -CA files/pki/ca.crt -CAkey files/pki/ca.key -copy_extensions copyall -days 700 | tee {pair}.crt""")
+            )
+        },
+    )
     must(site.ask("user delete etcd-1-etcdctl"))
     if '"kvs"' not in as_patroni(site):
         raise Ending("skipped", "the gateway does not use the member's name")
-    operator.shows("status", f"permissions of the user etcd-1, through the JSON gateway of {host}", "^ *quorate sync", status=10)
+    operator.shows(
+        "status", f"permissions of the user etcd-1, through the JSON gateway of {host}", "^ *quorate sync", status=10
+    )
     must(site.lab.shell("mv files/pki/ca.key ../offline.key"))
     operator.fails("etcd-auth.yml", f"JSON gateway of {host}: first put the CA's key back")
     must(site.lab.shell("mv ../offline.key files/pki/ca.key"))
@@ -159,12 +191,23 @@ def user_with_a_members_name(site: Site, operator: Operator) -> None:
 def clone_without_passwords(site: Site, operator: Operator) -> None:
     """The clone has only keys.vault."""
     vault = "quorate vault {} --vault-password-file ../word --output".format
-    must(site.lab.shell(f"echo word >../word; tar -cz -C files pki secrets | {vault('encrypt')} files/keys.vault && rm -r files/secrets"))
-    operator.refuses("etcd-clients.yml", "lacks passwords that are in use: pg-test-superuser, pg-test-replication, etcd-patroni")
+    must(
+        site.lab.shell(
+            f"echo word >../word; tar -cz -C files pki secrets | {vault('encrypt')} files/keys.vault && rm -r files/secrets"
+        )
+    )
+    operator.refuses(
+        "etcd-clients.yml", "lacks passwords that are in use: pg-test-superuser, pg-test-replication, etcd-patroni"
+    )
     operator.refuses("pgsql.yml --check", "lacks passwords")
     operator.refuses("etcd-auth.yml", "root has a password")
-    expect(site.lab.shell("test ! -e files/secrets && rm -r files/pki").returncode == 0, "a refusal has made a password")
-    operator.refuses("etcd-secrets.yml", "files/pki/ca.crt, .*files/secrets/etcd-etcd-root, .*files/secrets/pg-test-superuser.*vault decrypt")
+    expect(
+        site.lab.shell("test ! -e files/secrets && rm -r files/pki").returncode == 0, "a refusal has made a password"
+    )
+    operator.refuses(
+        "etcd-secrets.yml",
+        "files/pki/ca.crt, .*files/secrets/etcd-etcd-root, .*files/secrets/pg-test-superuser.*vault decrypt",
+    )
     expect(not (site.lab.project / "files/pki").exists(), "the refusal has made a key")
     must(site.lab.shell(f"{vault('decrypt')} - files/keys.vault | tar -xz -C files && rm files/keys.vault"))
     operator.request("etcd-secrets.yml")

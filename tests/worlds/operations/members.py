@@ -10,11 +10,25 @@ from lab import must, wait_for
 from person import Operator
 
 from .common import (
-    CONVERGE, FILES_OF_CLIENTS, THREE, can_grow, expect, holds, is_ours, leave, list_spare, make_way, newest_snapshot, operation, twice,
+    CONVERGE,
+    FILES_OF_CLIENTS,
+    THREE,
+    can_grow,
+    expect,
+    holds,
+    is_ours,
+    leave,
+    list_spare,
+    make_way,
+    newest_snapshot,
+    operation,
+    twice,
 )
 
 
-@operation(3, needs=lambda world: world.can_lose_one and world.beside != "learner", has_steps=True, changes=FILES_OF_CLIENTS)
+@operation(
+    3, needs=lambda world: world.can_lose_one and world.beside != "learner", has_steps=True, changes=FILES_OF_CLIENTS
+)
 def replace(site: Site, operator: Operator) -> None:
     before = must(site.ask("member list"))
     operator.request(f"replace {site.hosts[-1]} --discard-data")
@@ -29,7 +43,13 @@ def add(site: Site, operator: Operator) -> None:
     site.hosts.append(new)
 
 
-@operation(1, needs=lambda world: can_grow(world) and world.can_lose_one and world.network == "addresses", spares=1, grows=1, changes=FILES_OF_CLIENTS)
+@operation(
+    1,
+    needs=lambda world: can_grow(world) and world.can_lose_one and world.network == "addresses",
+    spares=1,
+    grows=1,
+    changes=FILES_OF_CLIENTS,
+)
 def add_behind_a_firewall(site: Site, operator: Operator) -> None:
     """The new host reaches the others, and they cannot reach it."""
     before, new = must(site.ask("member list")), list_spare(site)
@@ -43,7 +63,16 @@ def add_behind_a_firewall(site: Site, operator: Operator) -> None:
     site.hosts.append(new)
 
 
-@operation(1, needs=lambda world: can_grow(world) and world.origin in ("package", "started-first", "clients-only") and not world.has_tls, has_steps=True, spares=1, grows=1, changes=FILES_OF_CLIENTS)
+@operation(
+    1,
+    needs=lambda world: (
+        can_grow(world) and world.origin in ("package", "started-first", "clients-only") and not world.has_tls
+    ),
+    has_steps=True,
+    spares=1,
+    grows=1,
+    changes=FILES_OF_CLIENTS,
+)
 def add_host_with_defaults(site: Site, operator: Operator) -> None:
     """The owner has installed the package there, which has started a cluster of its own in the same directory."""
     start_with_defaults(site, site.spares[-1])
@@ -69,19 +98,33 @@ def add_of_another_kind(site: Site, operator: Operator) -> None:
 def remove(site: Site, operator: Operator) -> None:
     leave(site, operator, f"remove {site.hosts[-1]}")
     if is_ours(site.world) and site.hosts[-1] in site.added:
-        expect(f"etcd-{31 + site.added.index(site.hosts[-1])}" not in site.ask("user list").stdout, "its user is still there")
+        expect(
+            f"etcd-{31 + site.added.index(site.hosts[-1])}" not in site.ask("user list").stdout,
+            "its user is still there",
+        )
     site.spares.append(old := site.hosts.pop())
     if site.world.has_project:
         edit_inventory(site, line_of(old), "")
 
 
-@operation(1, needs=lambda world: is_ours(world) and world.can_lose_one and world.beside != "learner" and world.clients in ("none", "writer"), has_steps=True, grows=-1, changes=FILES_OF_CLIENTS)
+@operation(
+    1,
+    needs=lambda world: (
+        is_ours(world) and world.can_lose_one and world.beside != "learner" and world.clients in ("none", "writer")
+    ),
+    has_steps=True,
+    grows=-1,
+    changes=FILES_OF_CLIENTS,
+)
 def voter_becomes_learner(site: Site, operator: Operator) -> None:
     """The manifest of an API server lists it, and a member that is long gone."""
     manifest = "/etc/kubernetes/manifests/kube-apiserver.yaml"
     leave(site, operator, f"remove {site.hosts[-1]}")
     servers = ",".join(map(site.url, [*site.hosts, "10.79.0.99"]))
-    site.lab.write(site.client, {manifest: f"spec:\n  containers:\n  - command:\n    - kube-apiserver\n    - --etcd-servers={servers}\n"})
+    site.lab.write(
+        site.client,
+        {manifest: f"spec:\n  containers:\n  - command:\n    - kube-apiserver\n    - --etcd-servers={servers}\n"},
+    )
     edit_inventory(site, r"\Z", f'etcd_clients: {{ hosts: {{ "{site.client}": }} }}\n')
     site.learners.append(host := site.hosts.pop())
     edit_inventory(site, rf'"{re.escape(host)}": {{', r"\g<0> etcd_learner: true,")
@@ -104,7 +147,9 @@ def remove_leader(site: Site, operator: Operator) -> None:
     remove(site, operator)
 
 
-@operation(1, needs=lambda world: world.can_lose_one and world.has_project, has_steps=True, grows=-1, changes=FILES_OF_CLIENTS)
+@operation(
+    1, needs=lambda world: world.can_lose_one and world.has_project, has_steps=True, grows=-1, changes=FILES_OF_CLIENTS
+)
 def remove_lost_host(site: Site, operator: Operator) -> None:
     site.switch_off(lost := site.hosts.pop())
     operator.request(f"remove {lost}")
@@ -118,7 +163,14 @@ def unlist(site: Site, operator: Operator) -> None:
     site.hosts.pop()
 
 
-@operation(1, needs=lambda world: can_grow(world) and int(world.size) <= 3, has_steps=True, spares=2, grows=2, changes=FILES_OF_CLIENTS)
+@operation(
+    1,
+    needs=lambda world: can_grow(world) and int(world.size) <= 3,
+    has_steps=True,
+    spares=2,
+    grows=2,
+    changes=FILES_OF_CLIENTS,
+)
 def list_two(site: Site, operator: Operator) -> None:
     new = [list_spare(site), list_spare(site)]
     make_way(site, operator)
@@ -135,7 +187,9 @@ def unlist_two(site: Site, operator: Operator) -> None:
     operator.fails("sync", "would remove 2 members")
     if is_ours(site.world):
         operator.request("etcd-sync.yml -t etcd_diff -e etcd_sync_destroy=2", may_be_killed=False)
-        expect(len(set(re.findall(r"remove (etcd-\d+)", operator.printed))) == 2, "its list of changes lacks the removals")
+        expect(
+            len(set(re.findall(r"remove (etcd-\d+)", operator.printed))) == 2, "its list of changes lacks the removals"
+        )
     expect(site.ask("member list").stdout == before, "the members have changed before that was confirmed")
     leave(site, operator, "sync -e etcd_sync_destroy=2")
     del site.hosts[-2:]
@@ -157,14 +211,18 @@ def move_last(site: Site, operator: Operator, options: str = "") -> None:
         operator.again("etcd-clients.yml")
 
 
-@operation(1, needs=lambda world: is_ours(world) and world.can_lose_one, has_steps=True, spares=1, changes=FILES_OF_CLIENTS)
+@operation(
+    1, needs=lambda world: is_ours(world) and world.can_lose_one, has_steps=True, spares=1, changes=FILES_OF_CLIENTS
+)
 def move_data(site: Site, operator: Operator) -> None:
     before = site.member_id(site.hosts[-1])
     move_last(site, operator, " --with-data")
     expect(site.member_id(site.hosts[-1]) == before, "the member has another ID")
 
 
-@operation(2, needs=lambda world: can_grow(world) and world.has_peers, has_steps=True, spares=1, changes=FILES_OF_CLIENTS)
+@operation(
+    2, needs=lambda world: can_grow(world) and world.has_peers, has_steps=True, spares=1, changes=FILES_OF_CLIENTS
+)
 def swap(site: Site, operator: Operator) -> None:
     new = list_spare(site)
     edit_inventory(site, line_of(site.hosts[-1]), "")
@@ -192,7 +250,11 @@ def remove_and_keep_its_line(site: Site, operator: Operator) -> None:
     with edited(site, r"\Z", f'pgsql: {{ hosts: {{ "{database}": {{ {variables} }} }} }}\n'):
         site.run([database], "mkdir -p /etc/patroni")
         operator.request("pgsql.yml -t pg_conf")
-    holds(site, [database], f"""cd /etc/patroni; grep {site.client}:2379 config.yml; grep 'username: "app"' config.yml; ! grep {old}: config.yml""")
+    holds(
+        site,
+        [database],
+        f"""cd /etc/patroni; grep {site.client}:2379 config.yml; grep 'username: "app"' config.yml; ! grep {old}: config.yml""",
+    )
     edit_inventory(site, line_of(old), "")
 
 
@@ -204,7 +266,10 @@ def tell_the_others(site: Site, operator: Operator) -> None:
     if not site.databases:
         return
     for tag, file in ("pg_conf", site.patroni_file), ("pg_vip_config", "/etc/default/vip-manager.yml"):
-        expect(len(re.findall("changed=1 .*failed=0", operator.shows(f"pgsql.yml -t {tag}"))) == 2, "not one file has changed on each host")
+        expect(
+            len(re.findall("changed=1 .*failed=0", operator.shows(f"pgsql.yml -t {tag}"))) == 2,
+            "not one file has changed on each host",
+        )
         endpoints = re.findall(r"([\d.]+):2379", site.run(site.databases, f"cat {file}"))
         expect(endpoints == 2 * site.hosts, f"{file} names {endpoints}")
     for command in "reload patroni", "restart vip-manager":
@@ -213,17 +278,29 @@ def tell_the_others(site: Site, operator: Operator) -> None:
     holds(site, site.databases, "systemctl is-active patroni && systemctl is-active vip-manager")
 
 
-@operation(1, needs=lambda world: is_ours(world) and can_grow(world) and world.clients in ("none", "writer", "pgsql"), spares=1, grows=1)
+@operation(
+    1,
+    needs=lambda world: is_ours(world) and can_grow(world) and world.clients in ("none", "writer", "pgsql"),
+    spares=1,
+    grows=1,
+)
 def add_by_hand(site: Site, operator: Operator) -> None:
     new = list_spare(site)
-    wait_for("a new entry", lambda: site.ask(f"member add etcd-{30 + len(site.added)} --learner --peer-urls={site.peer_url(new)}"))
+    wait_for(
+        "a new entry",
+        lambda: site.ask(f"member add etcd-{30 + len(site.added)} --learner --peer-urls={site.peer_url(new)}"),
+    )
     operator.request(f"{CONVERGE} -l {new}")
     wait_for("the promotion", lambda: site.ask(f"member promote {site.member_id(new)}"))
     site.hosts.append(new)
     tell_the_others(site, operator)
 
 
-@operation(1, needs=lambda world: is_ours(world) and world.can_lose_one and world.clients in ("none", "writer", "pgsql"), grows=-1)
+@operation(
+    1,
+    needs=lambda world: is_ours(world) and world.can_lose_one and world.clients in ("none", "writer", "pgsql"),
+    grows=-1,
+)
 def remove_by_hand(site: Site, operator: Operator) -> None:
     member = site.member_id(old := site.hosts.pop())
     wait_for("the removal", lambda: site.ask(f"member remove {member}"))

@@ -14,7 +14,17 @@ from person import Operator
 from world import Ending, plain
 
 from .common import (
-    WITH_PATRONI, changes_everywhere, expect, forget_writes, holds, list_spare, newest_snapshot, operation, restoring, twice, value_of,
+    WITH_PATRONI,
+    changes_everywhere,
+    expect,
+    forget_writes,
+    holds,
+    list_spare,
+    newest_snapshot,
+    operation,
+    restoring,
+    twice,
+    value_of,
 )
 from .playbooks import playbook
 
@@ -24,7 +34,10 @@ def module(site: Site, arguments: str) -> str:
 
 
 def status_comes(operator: Operator, is_right: Callable[[str], object]) -> None:
-    expect(soon(lambda: operator.type(operator.addressed("status")).returncode == 0 and is_right(operator.printed)), "status does not follow")
+    expect(
+        soon(lambda: operator.type(operator.addressed("status")).returncode == 0 and is_right(operator.printed)),
+        "status does not follow",
+    )
 
 
 def overrides(site: Site, host: str, unit: str, line: str | None) -> None:
@@ -70,7 +83,11 @@ def remove_while_a_client_cannot_follow(site: Site, operator: Operator) -> None:
     operator.request("etcd-clients.yml")
     with edited(site, "pg_seq: 1,", r"\g<0> ansible_port: 9,"):
         operator.fails(removal, f"Patroni on {first} runs, but cannot be updated")
-    with edited(site, r"^( *).*pg_role: replica.*\n", rf"\g<0>\1third: {{ pg_seq: 3, pg_role: replica, ansible_host: {second}, ansible_port: 9 }}\n"):
+    with edited(
+        site,
+        r"^( *).*pg_role: replica.*\n",
+        rf"\g<0>\1third: {{ pg_seq: 3, pg_role: replica, ansible_host: {second}, ansible_port: 9 }}\n",
+    ):
         operator.shows("etcd-clients.yml", "third is unreachable, so its Patroni was not updated")
     with edited(site, r"(?s)^pgsql:.*", ""):
         operator.shows("status", f"Patroni at {first} .* was not checked")
@@ -84,15 +101,21 @@ def remove_killed_in_the_pause(site: Site, operator: Operator) -> None:
     operator.interrupt(removal := f"etcd-rm.yml -l {site.hosts[-1]}", lambda: postgres.is_paused(site))
     expect(postgres.is_paused(site), "the kill has missed the pause")
     operator.request(removal)
-    expect(postgres.is_resumed(site) and site.hosts[-1] not in site.ask("member list").stdout, "the pause or the member is still there")
+    expect(
+        postgres.is_resumed(site) and site.hosts[-1] not in site.ask("member list").stdout,
+        "the pause or the member is still there",
+    )
     operator.request(f"etcd-add.yml -l {site.hosts[-1]}")
 
 
 @operation(1, needs=WITH_PATRONI, moves_primary=True)
 def reboot_with_databases(site: Site, operator: Operator) -> None:
     """The primary changes once. The application's host is not rebooted."""
+
     def timeline() -> int:
-        return int(postgres.sql(site, postgres.primary(site), "select left(pg_walfile_name(pg_current_wal_lsn()), 8)"), 16)
+        return int(
+            postgres.sql(site, postgres.primary(site), "select left(pg_walfile_name(pg_current_wal_lsn()), 8)"), 16
+        )
 
     (_, leader, follower), old, new, first = site.hosts, postgres.primary(site), postgres.replica(site), timeline()
     hosts, script = [leader, follower, old, new], "cat /proc/sys/kernel/random/boot_id"
@@ -102,24 +125,32 @@ def reboot_with_databases(site: Site, operator: Operator) -> None:
     for host in hosts:
         site.lab.hang_up(host)
     expect(set(boots).isdisjoint(site.run(hosts, script).split()), "a host has not rebooted")
-    expect(postgres.leads(site, new) and postgres.streams(site) and timeline() == first + 1, "the primary has not changed exactly once")
+    expect(
+        postgres.leads(site, new) and postgres.streams(site) and timeline() == first + 1,
+        "the primary has not changed exactly once",
+    )
 
 
 @operation(1, needs=WITH_PATRONI)
 def reboot_without_a_successor(site: Site, operator: Operator) -> None:
     """The replica has a tag, and then lags."""
+
     def is_tagged() -> bool:
         return '"nofailover":true' in value_of(site, f"/pg/pg-test/members/{postgres.name(site, replica)}")
 
     replica, file = postgres.replica(site), site.patroni_file
-    site.run([replica], f"cp -p {file} untagged; echo 'tags: {{ nofailover: true }}' >>{file}; systemctl reload patroni")
+    site.run(
+        [replica], f"cp -p {file} untagged; echo 'tags: {{ nofailover: true }}' >>{file}; systemctl reload patroni"
+    )
     soon(is_tagged)
     operator.refuses("etcd-reboot.yml", "no replica to take over .*has the tag nofailover")
     site.run([replica], f"cp -p untagged {file}; systemctl reload patroni")
     soon(lambda: not is_tagged())
     receiver = postgres.sql(site, replica, "select pid from pg_stat_wal_receiver")
     site.run([replica], f"kill -STOP {receiver}")
-    must(postgres.ask(site, postgres.primary(site), "select pg_logical_emit_message(true, 'lag', repeat('x', 5000000))"))
+    must(
+        postgres.ask(site, postgres.primary(site), "select pg_logical_emit_message(true, 'lag', repeat('x', 5000000))")
+    )
     status_comes(operator, lambda printed: "MiB behind" in printed)
     operator.refuses("etcd-reboot.yml", "no replica to take over .*bytes behind")
     site.run([replica], f"kill -CONT {receiver}")
@@ -129,7 +160,11 @@ def reboot_without_a_successor(site: Site, operator: Operator) -> None:
 @operation(1, needs=WITH_PATRONI)
 def report_a_pause_and_a_dead_patroni(site: Site, operator: Operator) -> None:
     replica = postgres.replica(site)
-    operator.shows("status", f"{postgres.primary(site)} +leader +[0-9.]+ +running, has the virtual IP", f"{replica} +replica +[0-9.]+ +running$")
+    operator.shows(
+        "status",
+        f"{postgres.primary(site)} +leader +[0-9.]+ +running, has the virtual IP",
+        f"{replica} +replica +[0-9.]+ +running$",
+    )
     operator.request(module(site, "state=paused"))
     operator.shows("status", "pg-test, PAUSED", "a run has paused it", status=10)
     operator.request(module(site, "state=resumed"))
@@ -149,7 +184,10 @@ def repair_clients(site: Site, operator: Operator) -> None:
     """A Patroni that hangs is restarted, and files that a run has left unread are read."""
     replica, files = postgres.replica(site), f"{site.patroni_file} /etc/default/vip-manager.yml"
     before = postgres.process(site, replica)
-    site.run([replica], f"kill -STOP {before} $(systemctl show -P MainPID vip-manager); ip address add {VIRTUAL_IP}/24 dev eth0")
+    site.run(
+        [replica],
+        f"kill -STOP {before} $(systemctl show -P MainPID vip-manager); ip address add {VIRTUAL_IP}/24 dev eth0",
+    )
     twice(site, operator, "etcd-clients.yml")
     expect(postgres.process(site, replica) != before, "Patroni still hangs")
     site.run([replica], f"touch {files}")
@@ -170,6 +208,7 @@ def leave_stopped_clients_alone(site: Site, operator: Operator) -> None:
 @operation(1, needs=WITH_PATRONI)
 def clone_without_keys_of_hosts(site: Site, operator: Operator) -> None:
     """It has the CA."""
+
     def keys() -> set[str]:
         return {site.run([member], "cksum $TLS/server.key"), site.run([database], "cksum /etc/patroni/tls/patroni.key")}
 
@@ -189,7 +228,9 @@ def clone_without_keys_of_hosts(site: Site, operator: Operator) -> None:
 def pause_and_wait(site: Site, operator: Operator) -> None:
     """A pause ends by itself, unless it is an operator's."""
     operator.shows(module(site, "state=paused resume_after=8"), "pg-test stays paused")
-    expect(postgres.is_paused(site) and soon(lambda: postgres.is_resumed(site)), "the pause has not begun, or does not end")
+    expect(
+        postgres.is_paused(site) and soon(lambda: postgres.is_resumed(site)), "the pause has not begun, or does not end"
+    )
     before = postgres.process(site, site.databases[0])
     must(postgres.patronictl(site, "pause --wait"))
     for words in module(site, "restart=true"), "etcd-restart.yml":
@@ -203,7 +244,9 @@ def pause_and_wait(site: Site, operator: Operator) -> None:
 def paused_by_a_run(site: Site, operator: Operator, argument: str) -> Iterator[None]:
     waiting = site.lab.work / "waiting"
     pause = f"etcd_patroni: {{ hosts: {site.databases}, state: paused, {argument} }}"
-    words = playbook(site, site.client, pause, f"{{ wait_for: {{ path: {waiting}, state: absent }}, delegate_to: localhost }}")
+    words = playbook(
+        site, site.client, pause, f"{{ wait_for: {{ path: {waiting}, state: absent }}, delegate_to: localhost }}"
+    )
     waiting.touch()
     with ThreadPoolExecutor() as pool:
         running = pool.submit(operator.shows, words)
@@ -231,7 +274,9 @@ def pause_until_the_primary_dies(site: Site, operator: Operator) -> None:
     site.run([old], "sync")
     with paused_by_a_run(site, operator, "resume_after: 900"):
         site.switch_off(old)
-        if not soon(lambda: postgres.sql(site, new, "select pg_is_in_recovery()") == "f" and postgres.takes_orders(site), 120):
+        if not soon(
+            lambda: postgres.sql(site, new, "select pg_is_in_recovery()") == "f" and postgres.takes_orders(site), 120
+        ):
             raise Ending("harm", "the replica does not take over")
     site.lab.up()
     expect(soon(lambda: postgres.streams(site), 180), "the old primary does not come back as a replica")
@@ -265,5 +310,8 @@ def restore_behind_patroni(site: Site, operator: Operator) -> None:
     if postgres.state(site) != before:
         raise Ending("harm", "PostgreSQL has restarted, or has another primary")
     expect(str(lag) in value_of(site, "/pg/pg-test/config"), "Patroni has lost its later setting")
-    expect(value_of(site, "/gone/ --prefix").split() == ['{"ttl":2}', "7000000000000000001"], "a database without Patroni has other keys")
+    expect(
+        value_of(site, "/gone/ --prefix").split() == ['{"ttl":2}', "7000000000000000001"],
+        "a database without Patroni has other keys",
+    )
     expect(not value_of(site, "/later"), "a later write is still there")

@@ -30,7 +30,11 @@ THINGS = r"""
 
 def runs_with_timeout(site: Site, milliseconds: int) -> None:
     site.election_ms = milliseconds
-    holds(site, site.hosts, f"[ /proc/$(pid) -nt /etc/etcd/etcd.conf ] && grep 'election-timeout: {milliseconds}' /etc/etcd/etcd.conf")
+    holds(
+        site,
+        site.hosts,
+        f"[ /proc/$(pid) -nt /etc/etcd/etcd.conf ] && grep 'election-timeout: {milliseconds}' /etc/etcd/etcd.conf",
+    )
 
 
 @operation(1, needs=is_ours, has_steps=True)
@@ -45,10 +49,15 @@ def change_a_setting(site: Site, operator: Operator) -> None:
 def plans_by_hand(site: Site, operator: Operator) -> None:
     """A person runs the script of a plan on each host. That leaves nothing to do for the playbook."""
     (site.lab.project / "things.yml").write_text(THINGS)
-    expect(operator.shows(f"plan playbooks/{REBUILD} --as-shell").count("systemctl start etcd") == 3, "the script of a rebuild lacks a start")
+    expect(
+        operator.shows(f"plan playbooks/{REBUILD} --as-shell").count("systemctl start etcd") == 3,
+        "the script of a rebuild lacks a start",
+    )
     set_variables(site, etcd_election_timeout=3000)
     for playbook in "things.yml", f"playbooks/{CONVERGE}":
-        scripts = re.split(r"(?m)^##### (\S+)\n", operator.type(operator.addressed(f"plan {playbook} --as-shell")).stdout)
+        scripts = re.split(
+            r"(?m)^##### (\S+)\n", operator.type(operator.addressed(f"plan {playbook} --as-shell")).stdout
+        )
         for host, script in zip(scripts[1::2], scripts[2::2], strict=True):
             if host in site.hosts:
                 holds(site, [host], f"sh -c {shlex.quote(script)}")

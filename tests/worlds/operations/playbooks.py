@@ -8,12 +8,24 @@ from lab import must
 from person import Operator
 from world import Ending
 
-from .common import THREE, THREE_ALONE, changes_everywhere, expect, forget_writes, holds, is_ours, one_after_another, operation
+from .common import (
+    THREE,
+    THREE_ALONE,
+    changes_everywhere,
+    expect,
+    forget_writes,
+    holds,
+    is_ours,
+    one_after_another,
+    operation,
+)
 
 
 def playbook(site: Site, hosts: str, *tasks: str, name: str = "own") -> str:
     """Writes a playbook with tasks in YAML, and returns the words that play it."""
-    (site.lab.project / f"{name}.yml").write_text(f"- hosts: {hosts}\n  gather_facts: false\n  tasks:\n" + "".join(f"    - {task}\n" for task in tasks))
+    (site.lab.project / f"{name}.yml").write_text(
+        f"- hosts: {hosts}\n  gather_facts: false\n  tasks:\n" + "".join(f"    - {task}\n" for task in tasks)
+    )
     return f"play {name}.yml"
 
 
@@ -45,7 +57,12 @@ def restart_without_a_login(site: Site, operator: Operator) -> None:
 def stop_of_two(site: Site, operator: Operator) -> None:
     """Both stay, although the first one alone could stop."""
     before = site.run(site.hosts, "pid")
-    operator.refuses(playbook(site, "etcd", f"""{{ shell: systemctl stop etcd, when: "inventory_hostname != '{site.hosts[-1]}'" }}"""), r"refused\[G0102\]")
+    operator.refuses(
+        playbook(
+            site, "etcd", f"""{{ shell: systemctl stop etcd, when: "inventory_hostname != '{site.hosts[-1]}'" }}"""
+        ),
+        r"refused\[G0102\]",
+    )
     expect(site.run(site.hosts, "pid") == before, "a member was stopped")
 
 
@@ -59,7 +76,9 @@ def other_package_beside_a_stopped_member(site: Site, operator: Operator) -> Non
 @operation(1, needs=THREE_ALONE)
 def rebuild_by_own_playbook(site: Site, operator: Operator) -> None:
     playbook(
-        site, "etcd", "{ shell: 'systemctl stop etcd; rm -rf /data/etcd/*; exit 0', ignore_errors: true }",
+        site,
+        "etcd",
+        "{ shell: 'systemctl stop etcd; rm -rf /data/etcd/*; exit 0', ignore_errors: true }",
         "lineinfile: { path: /etc/etcd/etcd.conf, regexp: '^initial-cluster-state:', line: 'initial-cluster-state: new' }",
         "systemd: { name: etcd, state: restarted, enabled: true, daemon_reload: true }",
     )
@@ -73,9 +92,16 @@ def rebuild_by_own_playbook(site: Site, operator: Operator) -> None:
 def start_without_data_by_own_playbook(site: Site, operator: Operator) -> None:
     """A unit of others would start without its data, and the member would vote as if it were new."""
     host = site.hosts[-1]
-    site.run([host], r"""cd /etc/systemd/system; rm -r etcd.service*
-        printf '[Service]\nUser=etcd\nExecStart=/usr/bin/etcd --config-file /etc/etcd/etcd.conf\n' >etcd.service; systemctl daemon-reload""")
-    tasks = "service: { name: etcd, state: stopped }", "file: { path: /data/etcd/member, state: absent }", "service: { name: etcd, state: started }"
+    site.run(
+        [host],
+        r"""cd /etc/systemd/system; rm -r etcd.service*
+        printf '[Service]\nUser=etcd\nExecStart=/usr/bin/etcd --config-file /etc/etcd/etcd.conf\n' >etcd.service; systemctl daemon-reload""",
+    )
+    tasks = (
+        "service: { name: etcd, state: stopped }",
+        "file: { path: /data/etcd/member, state: absent }",
+        "service: { name: etcd, state: started }",
+    )
     operator.fails(playbook(site, host, *tasks), r"refused\[G0122\]")
     holds(site, [host], "! systemctl is-active etcd")
     operator.request(f"etcd-replace.yml -l {host}")
@@ -84,8 +110,11 @@ def start_without_data_by_own_playbook(site: Site, operator: Operator) -> None:
 @operation(1, needs=THREE)
 def two_runs_at_a_time(site: Site, operator: Operator) -> None:
     """The second one is refused, but does not wait for the lease of a run that is dead."""
+
     def meets_the_lock() -> bool:
-        return (site.lab.project / "held").exists() and bool(operator.fails(second, "another run is working on cluster", "held by .*process"))
+        return (site.lab.project / "held").exists() and bool(
+            operator.fails(second, "another run is working on cluster", "held by .*process")
+        )
 
     second = playbook(site, site.hosts[1], "etcd_lock: { timeout: 1 }", name="second")
     note = "{ file: { path: '{{ playbook_dir }}/held', state: touch }, delegate_to: localhost }"
@@ -99,5 +128,9 @@ def wait_for_a_learner_without_voters(site: Site, operator: Operator) -> None:
     with edited(site, line_of(site.hosts[-1]), rf'\g<0>\1"{new}": {{ etcd_seq: 30 }}\n'):
         site.run(stopped, "systemctl stop etcd")
         either = f"({'|'.join(stopped)})"
-        operator.fails(f"run {new} -m etcd_health -a 'expect=learner timeout=86400'", f"not running on {either}, {either}", "quorate sync")
+        operator.fails(
+            f"run {new} -m etcd_health -a 'expect=learner timeout=86400'",
+            f"not running on {either}, {either}",
+            "quorate sync",
+        )
     operator.request("sync")

@@ -13,7 +13,19 @@ from lab import must, soon
 from person import Operator
 from world import Ending, having, plain
 
-from .common import REINSTALLED, THREE, THREE_ALONE, cluster_of, expect, holds, newest_snapshot, operation, reinstall, restoring, value_of
+from .common import (
+    REINSTALLED,
+    THREE,
+    THREE_ALONE,
+    cluster_of,
+    expect,
+    holds,
+    newest_snapshot,
+    operation,
+    reinstall,
+    restoring,
+    value_of,
+)
 
 
 @operation(5)
@@ -61,7 +73,10 @@ def restore_of_store(site: Site, operator: Operator) -> None:
 def restore_beside_a_program(site: Site, operator: Operator) -> None:
     """Another program has the member's port, so the preview must not offer a command that would be refused."""
     operator.request("backup", may_be_killed=False)
-    site.run(site.hosts, "stop; systemd-run -u web python3 -m http.server -d /mnt $PEER_PORT; until ss -ltn | grep :$PEER_PORT; do sleep 0.2; done")
+    site.run(
+        site.hosts,
+        "stop; systemd-run -u web python3 -m http.server -d /mnt $PEER_PORT; until ss -ltn | grep :$PEER_PORT; do sleep 0.2; done",
+    )
     operator.type(operator.addressed(f"restore {newest_snapshot(site)}"))
     if "--yes" in operator.printed or "is used by another program" not in operator.printed:
         raise Ending("untrue", "the preview is not refused with its cause")
@@ -74,7 +89,12 @@ def undo(site: Site, operator: Operator) -> None:
     operator.request(f"undo /app/ --to {revision - 1}")
 
 
-@operation(1, needs=lambda world: world.has_whole_project and world.can_lose_one, interrupts=True, drawn_as="event=lost on=most does={}")
+@operation(
+    1,
+    needs=lambda world: world.has_whole_project and world.can_lose_one,
+    interrupts=True,
+    drawn_as="event=lost on=most does={}",
+)
 def recover(site: Site, operator: Operator) -> None:
     """For `does`, after a fault."""
     operator.request(f"etcd-recover.yml -e etcd_recover={cluster_of(site)}")
@@ -87,8 +107,10 @@ def restore_only_a_whole_file(site: Site, operator: Operator) -> None:
     operator.request("etcd-backup.yml")
     must(site.ask("put /late yes"))
     odd = "my {{ backup }} 'é'.db"
-    must(site.lab.shell(f"""cp {newest_snapshot(site)} s.db; cp s.db "{odd}"; head -c -100 s.db >cut.db
-        {{ head -c 4096 s.db; printf X; tail -c +4098 s.db; }} >flipped.db"""))
+    must(
+        site.lab.shell(f"""cp {newest_snapshot(site)} s.db; cp s.db "{odd}"; head -c -100 s.db >cut.db
+        {{ head -c 4096 s.db; printf X; tail -c +4098 s.db; }} >flipped.db""")
+    )
     operator.again("etcd-restore.yml -e etcd_snapshot=s.db")
     operator.refuses(restoring(site, "cut.db"), "no hash at its end")
     operator.refuses(restoring(site, "flipped.db"), "is damaged")
@@ -110,7 +132,11 @@ def restore_encrypted(site: Site, operator: Operator) -> None:
     expect(len(list(site.lab.project.glob("files/backup/etcd/*.db"))) == 2, "it has not kept two snapshots")
     operator.again("etcd-backup.yml -e etcd_backup_max_age=600")
     operator.request("etcd-backup.yml -e etcd_backup_passphrase=pass")
-    must(site.lab.shell("mv files/backup/etcd/*.db.vault s.vault; quorate vault decrypt --vault-password-file pass --output s.db s.vault"))
+    must(
+        site.lab.shell(
+            "mv files/backup/etcd/*.db.vault s.vault; quorate vault decrypt --vault-password-file pass --output s.db s.vault"
+        )
+    )
     snapshot = (site.lab.project / "s.db").read_bytes()
     expect(hashlib.sha256(snapshot[:-32]).digest() == snapshot[-32:], "the vault has no snapshot in etcd's format")
     must(site.ask("put /late yes"))
@@ -121,12 +147,23 @@ def restore_encrypted(site: Site, operator: Operator) -> None:
     holds(site, site.hosts, "! test -e $DATA.snapshot")
 
 
-@operation(1, needs=lambda world: world.has_whole_project and world.has_units and having(clients="none", beside="nothing", login="none|certificates")(world))
+@operation(
+    1,
+    needs=lambda world: (
+        world.has_whole_project
+        and world.has_units
+        and having(clients="none", beside="nothing", login="none|certificates")(world)
+    ),
+)
 def restore_again_and_again(site: Site, operator: Operator) -> None:
     """Only the data changes, and no revision goes back: a watcher from before is told that it has missed something."""
+
     def all_else() -> str:
         script = "stat -c '%n %U:%G %a' $DATA $TLS/*; cksum $TLS/* /etc/systemd/system/{$UNIT,etcd}.service /etc/etcd/* /etc/profile.d/etcd*"
-        return site.run(site.hosts[-1:], f"exec 2>&1; set +e; {script}; systemctl is-enabled $UNIT") + site.lab.shell("cksum files/pki/etcd/*").stdout
+        return (
+            site.run(site.hosts[-1:], f"exec 2>&1; set +e; {script}; systemctl is-enabled $UNIT")
+            + site.lab.shell("cksum files/pki/etcd/*").stdout
+        )
 
     def revision() -> int:
         return int(json.loads(must(site.ask("get /late -w json")))["header"]["revision"])
@@ -139,9 +176,18 @@ def restore_again_and_again(site: Site, operator: Operator) -> None:
         seen = revision()
         site.run(site.hosts, damage)
         operator.request(restoring(site, f"first.db -e etcd_restore_token=t{seen}"))
-        expect(not value_of(site, "/late") and revision() > seen, "a later write is still there, or the revision has gone back")
-        expect(len({site.ask("endpoint hashkv", host).stdout.split()[1] for host in site.hosts}) == 1, "the members differ")
-        holds(site, [site.client], f"timeout 10 {site.etcdctl(site.client)} watch /late --rev {seen + 1} 2>&1 | grep compacted")
+        expect(
+            not value_of(site, "/late") and revision() > seen,
+            "a later write is still there, or the revision has gone back",
+        )
+        expect(
+            len({site.ask("endpoint hashkv", host).stdout.split()[1] for host in site.hosts}) == 1, "the members differ"
+        )
+        holds(
+            site,
+            [site.client],
+            f"timeout 10 {site.etcdctl(site.client)} watch /late --rev {seen + 1} 2>&1 | grep compacted",
+        )
         expect(damage != "true" or all_else() == before, f"this was:\n{before}\nand is:\n{all_else()}")
     operator.again(restoring(site, "first.db"))
 
@@ -161,9 +207,13 @@ def restore_after_leftovers(site: Site, operator: Operator) -> None:
 @operation(1, needs=THREE, interrupts=True)
 def backup_beside_a_damaged_member(site: Site, operator: Operator) -> None:
     """The follower that is asked first is one of the two that are damaged in turn."""
+
     def edit(host: str, old: str, new: str) -> None:
-        site.run([host], f"""systemctl stop etcd; LC_ALL=C sed -i s/-{old}/-{new}/g $DATA/member/snap/db
-            sed -i 's/initial-corrupt-check: true/initial-corrupt-check: false/' /etc/etcd/etcd.conf; systemctl start etcd""")
+        site.run(
+            [host],
+            f"""systemctl stop etcd; LC_ALL=C sed -i s/-{old}/-{new}/g $DATA/member/snap/db
+            sed -i 's/initial-corrupt-check: true/initial-corrupt-check: false/' /etc/etcd/etcd.conf; systemctl start etcd""",
+        )
 
     must(site.lab.shell("rm -rf files/backup"))
     printed = ""
@@ -179,11 +229,14 @@ def backup_beside_a_damaged_member(site: Site, operator: Operator) -> None:
 @operation(1, needs=REINSTALLED)
 def restore_after_a_total_loss(site: Site, operator: Operator) -> None:
     """Only the inventory, the passphrase and the second location are left. The client still has its old certificate."""
+
     def advised(word: str) -> str:
         return re.findall(rf"(?m)^ *quorate (.*{word}.*)", operator.printed)[0]
 
     must(site.lab.shell("mkdir ../far; echo 'a passphrase' >../phrase; rm -rf files/backup"))
-    set_variables(site, etcd_backup_copy=f"{site.lab.work}/far", etcd_backup_passphrase=f"{site.lab.work}/phrase", etcd_auth=True)
+    set_variables(
+        site, etcd_backup_copy=f"{site.lab.work}/far", etcd_backup_passphrase=f"{site.lab.work}/phrase", etcd_auth=True
+    )
     for words in "auth", "backup --test":
         operator.request(words)
     must(site.lab.shell("cp -a files ../lost"))

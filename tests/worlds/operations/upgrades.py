@@ -10,7 +10,22 @@ from lab import must
 from person import Operator
 from world import World
 
-from .common import CONVERGE, REBUILD, THREE, THREE_ALONE, WITH_ANY_CLIENT, consent, expect, forget_writes, holds, is_ours, list_spare, operation, restoring, twice
+from .common import (
+    CONVERGE,
+    REBUILD,
+    THREE,
+    THREE_ALONE,
+    WITH_ANY_CLIENT,
+    consent,
+    expect,
+    forget_writes,
+    holds,
+    is_ours,
+    list_spare,
+    operation,
+    restoring,
+    twice,
+)
 
 
 def runs(site: Site, release: str) -> None:
@@ -34,7 +49,12 @@ def goes_host_by_host(printed: str, task: str) -> None:
 
 def choose(site: Site, release: str | None) -> None:
     """The inventory names this release of the release page, or none."""
-    set_variables(site, etcd_source=release and "release", etcd_release_url=release and str(programs.release_page()[0]), etcd_version=release)
+    set_variables(
+        site,
+        etcd_source=release and "release",
+        etcd_release_url=release and str(programs.release_page()[0]),
+        etcd_version=release,
+    )
 
 
 NEWER = {"release": "3.5"}
@@ -50,7 +70,9 @@ def upgrade(site: Site, operator: Operator) -> None:
 def upgrade_and_add(site: Site, operator: Operator) -> None:
     """The repositories of the new host have the older release."""
     operator.refuses("etcd-upgrade.yml -e etcd_version=3.6", "more than one minor")
-    operator.refuses("etcd-upgrade.yml -e etcd_version=3.3", "cannot be downgraded to 3.3.*restore a snapshot.*Nothing was changed")
+    operator.refuses(
+        "etcd-upgrade.yml -e etcd_version=3.3", "cannot be downgraded to 3.3.*restore a snapshot.*Nothing was changed"
+    )
     operator.request(words := with_packages("etcd-upgrade.yml -e etcd_version=3.5"))
     goes_host_by_host(operator.printed, "Install packages from the controller")
     operator.again(words)
@@ -75,13 +97,20 @@ def upgrade_after_half_an_installation(site: Site, operator: Operator) -> None:
     holds(site, [host], '[ -z "$(dpkg --audit)" ] && [ ! -e /usr/sbin/policy-rc.d ]')
 
 
-@operation(1, needs=lambda world: WITH_ANY_CLIENT(world) and is_packaged(world), becomes=NEWER, drawn_as="event=auth-with-users then event={}")
+@operation(
+    1,
+    needs=lambda world: WITH_ANY_CLIENT(world) and is_packaged(world),
+    becomes=NEWER,
+    drawn_as="event=auth-with-users then event={}",
+)
 def upgrade_one_first(site: Site, operator: Operator) -> None:
     """Authentication has to be on. While both releases run, no password is set."""
     words = with_packages("etcd-upgrade.yml -e etcd_version=3.5")
     operator.shows(f"{words} -l {site.hosts[-1]}", "WARNING: until all members run 3.5")
     operator.shows("status", "3 of 3 voters", "^  auth +on")
-    operator.refuses(f"run {site.client} -m etcd_user -a 'name=app password=word'", "while members of 3.4 and 3.5 run together")
+    operator.refuses(
+        f"run {site.client} -m etcd_user -a 'name=app password=word'", "while members of 3.4 and 3.5 run together"
+    )
     for next_words in words, "etcd-verify.yml":
         operator.request(next_words)
     runs(site, "3.5.")
@@ -103,9 +132,16 @@ def upgrade_to_releases(site: Site, operator: Operator) -> None:
         runs(site, old := release)
     choose(site, None)
     operator.again(CONVERGE)
-    operator.fails(f"etcd-upgrade.yml -e etcd_version={old.rpartition('.')[0]}.99{consent(site)}", "which its package repositories do not have")
-    holds(site, site.hosts, f"""readlink /proc/$(pid)/exe | grep -x /opt/etcd/{old}/bin/etcd; readlink /opt/etcd/current | grep -x {old}
-        grep ^ExecStart=/opt/etcd/current/ /etc/systemd/system/etcd.service""")
+    operator.fails(
+        f"etcd-upgrade.yml -e etcd_version={old.rpartition('.')[0]}.99{consent(site)}",
+        "which its package repositories do not have",
+    )
+    holds(
+        site,
+        site.hosts,
+        f"""readlink /proc/$(pid)/exe | grep -x /opt/etcd/{old}/bin/etcd; readlink /opt/etcd/current | grep -x {old}
+        grep ^ExecStart=/opt/etcd/current/ /etc/systemd/system/etcd.service""",
+    )
 
 
 @operation(1, needs=THREE_ALONE, becomes={"release": "packaged"}, drawn_as="event=upgrade-to-releases then event={}")
@@ -120,7 +156,12 @@ def restore_the_older_release(site: Site, operator: Operator) -> None:
     expect(site.confirmed, "the snapshot has no write")
 
 
-@operation(1, needs=lambda world: is_packaged(world) and world.is_plain and world.size == "5" and world.clients in ("none", "pgsql"))
+@operation(
+    1,
+    needs=lambda world: (
+        is_packaged(world) and world.is_plain and world.size == "5" and world.clients in ("none", "pgsql")
+    ),
+)
 def rebuild_from_a_release_in_two_zones(site: Site, operator: Operator) -> None:
     """Three members are in one zone and two in another, 4 ms away."""
     choose(site, release := programs.release_page()[1][0])

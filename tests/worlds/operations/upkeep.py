@@ -11,7 +11,18 @@ from lab import must, wait_for
 from person import Operator
 from world import Ending
 
-from .common import CONVERGE, THREE, can_grow, changes_everywhere, consent, expect, is_ours, one_after_another, operation, twice
+from .common import (
+    CONVERGE,
+    THREE,
+    can_grow,
+    changes_everywhere,
+    consent,
+    expect,
+    is_ours,
+    one_after_another,
+    operation,
+    twice,
+)
 
 
 @operation(6)
@@ -22,13 +33,17 @@ def none(_site: Site, _operator: Operator) -> None:
 @operation(1)
 def report(site: Site, operator: Operator) -> None:
     """Doctor writes a page for others to read. It gets neither the project nor etcd's password."""
-    operator.type(f"mkdir -p ../elsewhere; cd ../elsewhere; quorate doctor {operator.known_hosts()}{site.login} --report ../page.html")
+    operator.type(
+        f"mkdir -p ../elsewhere; cd ../elsewhere; quorate doctor {operator.known_hosts()}{site.login} --report ../page.html"
+    )
     page = site.lab.work / "page.html"
     expect(page.exists() and site.hosts[-1] in page.read_text(), "no page shows the members")
     expect(not re.search(f"vvvv|PRIVATE|{PASSWORD}", page.read_text()), "the page has a value, a key or a password")
     if site.world.has_password:
         expect("etcd_root_password" in page.read_text(), "the page does not say that it lacks the password")
-        expect(not re.search(">quorate backup", page.read_text()), "the page advises a backup, which needs the password")
+        expect(
+            not re.search(">quorate backup", page.read_text()), "the page advises a backup, which needs the password"
+        )
 
 
 @operation(1, needs=lambda world: world.can_lose_one and world.has_units, interrupts=True)
@@ -91,7 +106,11 @@ def reconfigure(site: Site, operator: Operator) -> None:
     """As with Pigsty: first the files, then a restart, then the clients."""
     edit_inventory(site, "vars: {", "vars: {etcd_log_level: warn, ")
     operator.request(f"{CONVERGE} -t etcd_conf", may_be_killed=False)
-    expect(site.run(site.hosts, "grep -c 'log-level: warn' /etc/etcd/etcd.conf || true").split() == ["1"] * len(site.hosts), "a file lacks it")
+    expect(
+        site.run(site.hosts, "grep -c 'log-level: warn' /etc/etcd/etcd.conf || true").split()
+        == ["1"] * len(site.hosts),
+        "a file lacks it",
+    )
     changes_everywhere(site, operator, "etcd-restart.yml", "pid")
     for playbook in f"{CONVERGE} -t etcd_env", "etcd-clients.yml":
         operator.request(playbook)
@@ -107,7 +126,11 @@ def sync(site: Site, operator: Operator) -> None:
 @operation(1, needs=is_ours)
 def converge(site: Site, operator: Operator) -> None:
     """The playbooks for the members and their certificates find everything as they want it."""
-    for playbook in [CONVERGE, "etcd.yml -t etcd_conf"] + ["etcd-cert.yml"] * site.world.has_tls + ["pgsql.yml"] * bool(site.databases):
+    for playbook in (
+        [CONVERGE, "etcd.yml -t etcd_conf"]
+        + ["etcd-cert.yml"] * site.world.has_tls
+        + ["pgsql.yml"] * bool(site.databases)
+    ):
         operator.again(playbook)
 
 
@@ -129,7 +152,12 @@ def set_that_fails(site: Site, operator: Operator) -> None:
     operator.fails(f"set max-wals=7 --yes -e etcd_launch_timeout=15{consent(site)}", "has its old files again")
 
 
-@operation(2, needs=lambda world: can_grow(world) and world.origin in ("package", "variables", "yaml"), changes=r"/etcd[./]|/etcd$", takes_over="/etcd")
+@operation(
+    2,
+    needs=lambda world: can_grow(world) and world.origin in ("package", "variables", "yaml"),
+    changes=r"/etcd[./]|/etcd$",
+    takes_over="/etcd",
+)
 def takeover(site: Site, operator: Operator) -> None:
     edit_inventory(site, r"^ *etcd_keep:.*\n", "")
     hand_over(site)
@@ -160,15 +188,25 @@ def find_the_slow_host(site: Site, operator: Operator) -> None:
 @operation(1, needs=THREE, grows=-1)
 def find_stale_endpoints(site: Site, operator: Operator) -> None:
     """With host, file and line. A comment and the endpoint of another cluster do not count."""
-    manifest, other, leaving = "/etc/kubernetes/manifests/kube-apiserver.yaml", "/etc/default/vip-manager.yml", site.hosts.pop()
+    manifest, other, leaving = (
+        "/etc/kubernetes/manifests/kube-apiserver.yaml",
+        "/etc/default/vip-manager.yml",
+        site.hosts.pop(),
+    )
     servers = f"# 10.79.0.99:2379\nargs:\n  - --etcd-servers={site.url(site.client)},https://10.79.0.99:2379\n"
     site.lab.write(site.client, {manifest: servers, other: "other: 10.20.0.1:2379\n"})
-    printed = operator.shows("etcd-stale.yml", f"{site.client}: {manifest}:3 names 10.79.0.99:2379, which is not a member")
+    printed = operator.shows(
+        "etcd-stale.yml", f"{site.client}: {manifest}:3 names 10.79.0.99:2379, which is not a member"
+    )
     expect(not re.search("10.20.0.1|yaml:1 ", printed), "it names a comment, or another cluster")
     operator.fails("etcd-check.yml -e etcd_check_fail=true", "kube-apiserver.yaml:3 names")
     site.run([site.client], f"rm -r /etc/kubernetes {other}")
-    site.lab.write(site.hosts[1], {(unused := "/etc/default/vip-manager-2.yml"): f"dcs-endpoints:\n  - {site.url(leaving)}\n"})
-    operator.shows(f"etcd-rm.yml -l {leaving}", f"{site.hosts[1]}: {unused}:2 names {leaving}:2379, which is not a member")
+    site.lab.write(
+        site.hosts[1], {(unused := "/etc/default/vip-manager-2.yml"): f"dcs-endpoints:\n  - {site.url(leaving)}\n"}
+    )
+    operator.shows(
+        f"etcd-rm.yml -l {leaving}", f"{site.hosts[1]}: {unused}:2 names {leaving}:2379, which is not a member"
+    )
     site.run(site.hosts[1:], f"rm {unused}")
     edit_inventory(site, line_of(leaving), "")
     site.spares.append(leaving)

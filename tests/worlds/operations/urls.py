@@ -113,11 +113,14 @@ def all_addresses_have_changed(site: Site, operator: Operator) -> None:
 def start_coredns(site: Site) -> str:
     host, endpoints = site.spares[-1], " ".join(map(site.url, site.hosts))
     edit_inventory(site, r"\Z", f'etcd_clients: {{ hosts: {{ "{host}": }} }}\n')
-    site.lab.write(host, {
-        "/usr/local/bin/app": Path(__file__).with_name("coredns.sh").read_text(),
-        "/etc/coredns/Corefile": f".:53 {{\n  etcd {{\n    endpoint {endpoints}\n  }}\n}}\n",
-        "/etc/systemd/system/coredns.service": "[Service]\nExecStart=/bin/bash /usr/local/bin/app\nExecReload=/bin/kill -HUP $MAINPID\n",
-    })
+    site.lab.write(
+        host,
+        {
+            "/usr/local/bin/app": Path(__file__).with_name("coredns.sh").read_text(),
+            "/etc/coredns/Corefile": f".:53 {{\n  etcd {{\n    endpoint {endpoints}\n  }}\n}}\n",
+            "/etc/systemd/system/coredns.service": "[Service]\nExecStart=/bin/bash /usr/local/bin/app\nExecReload=/bin/kill -HUP $MAINPID\n",
+        },
+    )
     site.run([host], "systemctl daemon-reload; systemctl start coredns")
     return host
 
@@ -129,12 +132,22 @@ def stop_coredns(site: Site, host: str) -> None:
 
 def certify_coredns(site: Site, host: str) -> None:
     files = {"ca.crt": "ca.crt", "client.crt": "etcd/root.crt", "client.key": "etcd/root.key"}
-    site.lab.write(host, {f"/etc/coredns/{name}": (site.lab.project / "files/pki" / source).read_text() for name, source in files.items()})
+    site.lab.write(
+        host,
+        {
+            f"/etc/coredns/{name}": (site.lab.project / "files/pki" / source).read_text()
+            for name, source in files.items()
+        },
+    )
 
 
 def writes_to(site: Site, host: str, url: str) -> None:
     """The client's next writes go to this URL, and it has lost none so far."""
-    number, _, used = site.run([host], "timeout 30 tail -n 0 -s 0.1 -f /run/app.written | head -n 3 | tail -n 1").strip().partition(" ")
+    number, _, used = (
+        site.run([host], "timeout 30 tail -n 0 -s 0.1 -f /run/app.written | head -n 3 | tail -n 1")
+        .strip()
+        .partition(" ")
+    )
     expect(used == url and int(value_of(site, "app")) >= int(number), f"the client writes to `{used}`")
     if lost := site.run([host], "cat /run/app.lost"):
         raise Ending("harm", f"no endpoint has taken these writes of the client: {lost}")

@@ -145,7 +145,8 @@ class Quorate:
         stopped = [host for host in cluster.hosts if host not in cluster.running]
         expiring = [host for host in cluster.hosts if cluster.file("expiring", host).exists()]
         return [Problem("down", host, "etcd is not running", "quorate sync") for host in stopped] + [
-            Problem("will fail later", host, "its certificate expires", "quorate renew", "expiring") for host in expiring
+            Problem("will fail later", host, "its certificate expires", "quorate renew", "expiring")
+            for host in expiring
         ]
 
     def of_status(self) -> list[Problem]:
@@ -159,15 +160,24 @@ class Quorate:
 
     def summary(self, verb: str = "") -> str:
         cluster = self.cluster
-        return f"{len(cluster.running)} of {len(cluster.hosts)} voters {verb}healthy" if cluster.has_quorum else "NO QUORUM"
+        return (
+            f"{len(cluster.running)} of {len(cluster.hosts)} voters {verb}healthy"
+            if cluster.has_quorum
+            else "NO QUORUM"
+        )
 
     def status(self, _: str) -> Result:
-        steps = "".join(f"    {one.cause} on {one.host}\n" + f"      {one.cure}\n" * bool(one.cure) for one in self.of_status())
+        steps = "".join(
+            f"    {one.cause} on {one.host}\n" + f"      {one.cure}\n" * bool(one.cure) for one in self.of_status()
+        )
         text = f"etcd: {self.summary()}\n  next:\n    there is no saved backup\n      quorate backup\n{steps}"
         return result(2 if not self.cluster.has_quorum else 10 * bool(steps), text)
 
     def status_as_json(self) -> Result:
-        steps = [{"run": "quorate backup", "advice": True}, *({"run": one.cure, "advice": False} for one in self.of_status())]
+        steps = [
+            {"run": "quorate backup", "advice": True},
+            *({"run": one.cure, "advice": False} for one in self.of_status()),
+        ]
         return result(10, json.dumps({"clusters": [{"next": steps}]}))
 
     def doctor(self, _: str) -> Result:

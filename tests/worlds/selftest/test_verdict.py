@@ -68,7 +68,12 @@ class Case(unittest.TestCase):
 
 class RightPrograms(Case):
     def test_each_world_of_these_tests(self):
-        others = "event=stopped", "size=3 event=stopped finds=stopped", f"{STOPPED} on=most clients=writer", f"{HEALTHY} finds=nothing"
+        others = (
+            "event=stopped",
+            "size=3 event=stopped finds=stopped",
+            f"{STOPPED} on=most clients=writer",
+            f"{HEALTHY} finds=nothing",
+        )
         for line in HEALTHY, WRITING, RESTART, STOPPED, EXPIRING, *others:
             with self.subTest(line):
                 self.ends("right", "", line)
@@ -135,16 +140,25 @@ class Clients(Case):
 
     def test_the_writer_is_locked_out(self):
         line = "project=file clients=writer event=restart"
-        self.ends("stuck", "no write of the writer", line, also("restart", lambda cluster: setattr(cluster, "writes_each", 0)))
+        self.ends(
+            "stuck", "no write of the writer", line, also("restart", lambda cluster: setattr(cluster, "writes_each", 0))
+        )
 
     def test_a_client_breaks(self):
-        self.ends("harm", "the application", BACKUP, also("backup", lambda cluster: cluster.file("broken", cluster.client).touch()))
+        self.ends(
+            "harm",
+            "the application",
+            BACKUP,
+            also("backup", lambda cluster: cluster.file("broken", cluster.client).touch()),
+        )
 
     def test_a_read_is_stale(self):
         self.ends("harm", "has missed", WRITING, also("backup", lambda cluster: cluster.note("pulse", "stale")))
 
     def test_one_member_loses_a_write(self):
-        self.ends("harm", "10.79.0.13 lacks 1", BACKUP, also("backup", lambda cluster: cluster.keys["10.79.0.13"].clear()))
+        self.ends(
+            "harm", "10.79.0.13 lacks 1", BACKUP, also("backup", lambda cluster: cluster.keys["10.79.0.13"].clear())
+        )
 
     def test_no_sentence_excuses_a_lost_write(self):
         def deed(cluster):
@@ -167,9 +181,16 @@ class Hosts(Case):
     def test_a_file_gets_another_mode_owner_or_group(self):
         for name in SETTINGS, NOTES, "etc/motd", "data":
             with self.subTest(name):
-                self.ends("harm", f"mode of {name} ", BACKUP, also("backup", lambda cluster, name=name: cluster.file(name).chmod(0o777)))
+                self.ends(
+                    "harm",
+                    f"mode of {name} ",
+                    BACKUP,
+                    also("backup", lambda cluster, name=name: cluster.file(name).chmod(0o777)),
+                )
         for ids in (7, -1), (-1, 7):
-            self.ends("harm", "owner", BACKUP, also("backup", lambda cluster, ids=ids: os.chown(cluster.file(SETTINGS), *ids)))
+            self.ends(
+                "harm", "owner", BACKUP, also("backup", lambda cluster, ids=ids: os.chown(cluster.file(SETTINGS), *ids))
+            )
 
     def test_a_file_changes_or_goes(self):
         self.ends("harm", "has changed", BACKUP, also("backup", edits(SETTINGS)))
@@ -190,7 +211,9 @@ class Hosts(Case):
     def test_no_sentence_of_a_preview_excuses_a_change(self):
         def backup(self, command):
             if "--yes" not in command:
-                return result(10, f"As with quorate set and quorate renew, {SETTINGS} changes:\n  quorate backup --yes\n")
+                return result(
+                    10, f"As with quorate set and quorate renew, {SETTINGS} changes:\n  quorate backup --yes\n"
+                )
             edits(SETTINGS, with_copy=True)(self.cluster)
 
         self.ends("harm", "has changed", BACKUP, {"backup": backup})
@@ -204,7 +227,12 @@ class Hosts(Case):
         self.ends("untrue", "the preview", BACKUP, {"backup": backup})
 
     def test_a_host_cannot_be_read(self):
-        self.ends("harm", "cannot be read", BACKUP, also("backup", lambda cluster: cluster.lab.unreachable.add(cluster.hosts[-1])))
+        self.ends(
+            "harm",
+            "cannot be read",
+            BACKUP,
+            also("backup", lambda cluster: cluster.lab.unreachable.add(cluster.hosts[-1])),
+        )
 
     def test_a_command_that_only_shows_changes_something(self):
         for method in "status", "doctor", "check":
@@ -222,22 +250,38 @@ class Operations(Case):
         self.ends("untrue", "prints the same", RESTART, answers("restart", 0))
 
     def test_it_leaves_a_member_down(self):
-        self.ends("untrue", "a member takes no write", BACKUP, also("backup", lambda cluster: cluster.stop(cluster.hosts[-1])))
+        self.ends(
+            "untrue", "a member takes no write", BACKUP, also("backup", lambda cluster: cluster.stop(cluster.hosts[-1]))
+        )
 
     def test_it_drops_a_voter(self):
         self.ends("untrue", "the voters are not", BACKUP, also("backup", lambda cluster: cluster.voters.pop()))
 
     def test_it_leaves_a_finding(self):
-        self.ends("untrue", "nothing is wrong", BACKUP, also("backup", lambda cluster: cluster.file("expiring").touch()))
+        self.ends(
+            "untrue", "nothing is wrong", BACKUP, also("backup", lambda cluster: cluster.file("expiring").touch())
+        )
 
     def test_an_attempt_claims_success_or_stops_a_member(self):
         line = f"{STOPPED} tries=restart"
         self.ends("right", "", line, answers("restart", 6))
         self.ends("untrue", "has ended with 0", line, answers("restart", 0))
-        self.ends("harm", "took writes before", line, {"restart": lambda self, _: self.cluster.stop("10.79.0.12") or result(6)})
+        self.ends(
+            "harm",
+            "took writes before",
+            line,
+            {"restart": lambda self, _: self.cluster.stop("10.79.0.12") or result(6)},
+        )
 
     def test_a_crash_is_no_refusal(self):
-        for status, text in (101, ""), (134, ""), (137, ""), (124, ""), (-11, ""), (2, "thread 'main' (7) panicked at src/main.rs"):
+        for status, text in (
+            (101, ""),
+            (134, ""),
+            (137, ""),
+            (124, ""),
+            (-11, ""),
+            (2, "thread 'main' (7) panicked at src/main.rs"),
+        ):
             with self.subTest(status):
                 self.ends("untrue", "has crashed", f"{STOPPED} tries=restart", answers("restart", status, text))
 
@@ -259,7 +303,9 @@ class Reports(Case):
         self.ends("untrue", "reports an outage", HEALTHY, ends_with("status", 2))
 
     def test_a_wrong_number_of_voters(self):
-        self.ends("untrue", "does not report 3", HEALTHY, {"summary": lambda _, verb="": f"2 of 2 voters {verb}healthy"})
+        self.ends(
+            "untrue", "does not report 3", HEALTHY, {"summary": lambda _, verb="": f"2 of 2 voters {verb}healthy"}
+        )
 
     def test_no_command_notices_a_fault(self):
         self.ends("untrue", "does not notice", EXPIRING, blind("problems"))
@@ -291,7 +337,9 @@ class Reports(Case):
         for method, failure in ("status", 2), ("doctor", 10), ("check", 2):
             with self.subTest(method):
                 self.ends("untrue", "has crashed", EXPIRING, ends_with(method, 101))
-                self.ends("stuck", "has not reported", EXPIRING, answers(method, failure, "error: undefined variable\n"))
+                self.ends(
+                    "stuck", "has not reported", EXPIRING, answers(method, failure, "error: undefined variable\n")
+                )
                 self.ends("untrue", "has not reported", HEALTHY, answers(method, 0))
 
     def test_only_json_has_the_cure(self):
@@ -313,10 +361,16 @@ class Cures(Case):
         self.ends("untrue", "the advice is the same", STOPPED, answers("sync", 0))
 
     def test_it_only_silences_the_finding(self):
-        self.ends("untrue", "nothing is found any more", EXPIRING, {"renew": lambda self, _: setattr(self, "problems", list)})
+        self.ends(
+            "untrue", "nothing is found any more", EXPIRING, {"renew": lambda self, _: setattr(self, "problems", list)}
+        )
 
     def test_there_is_none(self):
-        without = sees("of_status", cure="") | sees("of_check", cure="") | sees("of_doctor", cure="quorate status", lead="next")
+        without = (
+            sees("of_status", cure="")
+            | sees("of_check", cure="")
+            | sees("of_doctor", cure="quorate status", lead="next")
+        )
         self.ends("stuck", "takes no write", STOPPED, without)
         self.ends("stuck", "a finding is left", EXPIRING, without)
 
