@@ -1,10 +1,11 @@
 """The past of a cluster: what years of use leave in its logs and its store."""
 
+import json
 from functools import partial
 
 import programs
 from hosts import Site
-from lab import soon, wait_for
+from lab import must, soon, wait_for
 from world import Ending, World
 
 # With these settings from its first start, a member saves snapshots and deletes logs after a few writes.
@@ -23,16 +24,15 @@ def first_release(world: World) -> str:
 
 
 def fill_a_log(site: Site) -> None:
-    """A file of the log has 64 MB. Compactions keep the store below its quota."""
+    """A file of the log has 64 MB. It also gets the branch of a transaction that is not taken, which spares the quota."""
     etcdctl = f"{site.etcdctl(site.hosts[0])} --dial-timeout=30s --command-timeout=60s"
-    revision = "grep -m1 '\"Revision' | tr -dc 0-9"
-    site.run(
-        [site.client],
-        f"""for round in $(seq 13); do
-          for n in 1 2 3 4; do printf %01300000d 0 | {etcdctl} put /past/large; done
-          {etcdctl} compact --physical $({etcdctl} del /past/large -w fields | {revision})
-        done""",
-    )
+    transaction = r"printf '\nput /past/%s x\n\nput /past/large %01400000d\n\n' $n 0"
+    site.run([site.client], f"for n in $(seq 47); do {transaction} | {etcdctl} txn; done")
+
+
+def compact(site: Site) -> None:
+    revision = json.loads(must(site.ask("del /past/1 --prefix -w json")))["header"]["revision"]
+    must(site.ask(f"--command-timeout=60s compact --physical {revision}"))
 
 
 def reach_a_snapshot(site: Site) -> None:
@@ -82,8 +82,7 @@ def grow_old(site: Site) -> None:
     reach_a_snapshot(site)
     if site.world.age == "upgraded":
         upgrade_by_hand(site)
-    for host in site.hosts:
-        wait_for("the defragmentation", partial(site.ask, "--command-timeout=60s defrag", host))
+    compact(site)
     restart_each(site)
     # etcd deletes a log at its start, or within 30 seconds
     for host in site.hosts:

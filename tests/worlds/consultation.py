@@ -50,8 +50,8 @@ class Answers:
 
 
 def consult(site: Site, operator: Operator, truth: Truth) -> Answers:
-    before = witness.at_rest(site, truth.serves)
     for look in range(1, LOOKS + 1):
+        before = witness.at_rest(site, truth.serves)
         answers = Answers(operator.status(), operator.doctor(), operator.check() if site.world.has_project else None)
         if changed := witness.differences(before, witness.at_rest(site, truth.serves)):
             raise Ending("untrue", f"a command that only shows has changed {changed}")
@@ -77,6 +77,10 @@ def against_the_world(site: Site, answers: Answers, truth: Truth) -> Iterator[st
             yield f"{answer.name} has a finding, and nothing is wrong"
         elif truth.is_sound and (voters, voters) not in answer.counts:
             yield f"{answer.name} does not report {voters} healthy voters"
+    if truth.culprit and answers.status.reports_outage and 2 * len(witness.serving(site)) > voters:
+        yield "status reports no quorum, and a majority takes writes"
+    if truth.is_faulty and not answers.status.reports_outage and 2 * len(witness.running(site)) <= voters:
+        yield "status reports a quorum, and no majority runs"
     if (content := [answer.name for answer in answers.all if answer.is_content]) and not soon(site.all_write, 3):
         yield f"{content[0]} finds nothing, and a member takes no write"
     if answers.status.is_content and answers.doctor.is_content and not witness.clients_work(site):

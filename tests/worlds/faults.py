@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
+from ages import restart_each
 from authority import hand_over, issue
 from clients import certificates
 from forms import member_settings
@@ -89,8 +90,15 @@ def host_off(site: Site, hosts: list[str]) -> Act:
     return Act(r"(?i)\b(power|switch|start|boot|bring)\b[^.;\n]*\b(on|hosts?|back)\b", site.lab.up)
 
 
-@fault(1, needs=lambda world: world.has_units, is_quiet=True, is_gone="systemctl is-enabled $UNIT")
+@fault(
+    1,
+    needs=lambda world: world.has_units and world.has_peers,
+    spreads=False,
+    is_quiet=True,
+    is_gone="systemctl is-enabled $UNIT",
+)
 def disabled(site: Site, hosts: list[str]) -> None:
+    """If all units are disabled, the owner may want that."""
     site.run(hosts, "systemctl disable $UNIT")
 
 
@@ -684,6 +692,7 @@ def shorten_ca(site: Site, days: int) -> None:
 @fault(1, needs=has_our_ca, spreads=False, is_quiet=True, is_of_cluster=True, is_gone=stays_valid("ca.crt"))
 def ca_expiring(site: Site, _: list[str]) -> None:
     shorten_ca(site, 5)
+    restart_each(site)
 
 
 @fault(1, needs=has_our_ca, spreads=False, is_of_cluster=True, drawn_as="event={} does=new-ca")

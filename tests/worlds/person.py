@@ -52,6 +52,7 @@ class Operator:
         self.site = site
         self.event = Event()
         self.kill = "never"  # the kill that is still to come
+        self.lacks_keys = False
         # in this event
         self.typed: list[str] = []  # all commands
         self.obeyed: list[str] = []  # those that were to change something, and have succeeded
@@ -106,7 +107,18 @@ class Operator:
             staging = "etcd: { hosts: { 10.79.0.77: { etcd_seq: 1 } }, vars: { etcd_cluster: etcd } }"
             must(site.lab.shell(f"mkdir inventories/staging && echo '{staging}' >inventories/staging/hosts.yml"))
         if world.project == "clone":
-            must(site.lab.shell("rm -rf files"))
+            must(site.lab.shell("mv files ../keys"))
+            self.lacks_keys = True
+
+    def fetch_keys(self) -> None:
+        """A clone gets them from a colleague, until the next event."""
+        must(self.site.lab.shell("cp -a ../keys/. files"))
+        self.lacks_keys = False
+
+    def return_keys(self) -> None:
+        if self.site.world.project == "clone" and not self.lacks_keys:
+            must(self.site.lab.shell("rm -r files/pki"))
+            self.lacks_keys = True
 
     def listed(self, command: str, name: str) -> list[dict[str, Any]]:
         """A list of all clusters in the JSON of a command."""

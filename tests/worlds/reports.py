@@ -78,7 +78,8 @@ def of_doctor(result: Result) -> Answer:
 def of_check(result: Result) -> Answer:
     """Of a run with `etcd_check_fail`."""
     demand_report("etcd-check.yml", result, (0, 2, 4), r"cluster \S+: (\d+ of \d+ voters are healthy|NO QUORUM)")
-    commands = re.findall(r'Next[^:\n]*: (quorate (?!doctor|status)[^";\n]*)', result.stdout + result.stderr)
+    messages = "\n".join(re.findall(r'(?m)^ *"(.*)",?$', result.stdout))
+    commands = re.findall(r"Next[^:\n]*: (quorate (?!doctor|status)[^;\n]*)", messages)
     return Answer(
         "etcd-check.yml", result.returncode == 0, "NO QUORUM" in result.stdout, [], commands, counts(result.stdout)
     )

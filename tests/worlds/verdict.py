@@ -58,6 +58,7 @@ class Trial:
         if site.confirmed:
             # the event before was long ago
             site.run(site.hosts, "journalctl -q --rotate --vacuum-size=1")
+        self.operator.return_keys()
         site.put_values()
         if self.fault:
             self.cluster, self.permissions = witness.cluster(site), witness.permissions(site)
@@ -96,6 +97,7 @@ class Trial:
                 self.stop_writer(serves)
         if not self.is_hopeless:
             self.check_writes()
+            self.check_login()
             if site.world.origin == "kubeadm":
                 control_plane.judge(site)
         if self.operator.kill != "never":
@@ -157,10 +159,11 @@ class Trial:
         serves = serves and (not commands and not self.is_cured or witness.clients_work(site))
         if serves and commands and is_kubeadm:
             serves = soon(lambda: control_plane.is_ready(site), 2 * KUBELET_SECONDS)
+        # a learner beside fewer than three voters should get a vote
+        has_flaw = self.operator.lacks_keys or site.learners and len(site.hosts) < 3
         truth = Truth(
             serves=serves and not self.is_quiet and not self.skipped,
-            # the learner beside fewer than three voters should get a vote
-            is_sound=serves and not fault and not (site.learners and len(site.hosts) < 3),
+            is_sound=serves and not fault and not has_flaw,
             is_faulty=is_untreated and not self.skipped,
             needs_measuring=any(one.needs_measuring for one in self.faults),
             finds=[] if self.event.finds else None,
@@ -216,6 +219,9 @@ class Trial:
         # a member beyond its quota takes one more write
         if not soon(lambda: site.all_write() and site.all_write(), 5) or not witness.clients_work(site):
             raise Ending("stuck", f"a member or a client takes no write after {commands} commands")
+        if self.operator.lacks_keys and any("project's keys" in one.text for one in answers.advice):
+            site.transcript.append("(the operator fetches the keys)")
+            self.operator.fetch_keys()
         # a member may still catch up
         if not any(consult(site, self.operator, self.truth(COMMANDS)).are_content for _ in range(LOOKS)):
             raise Ending("stuck", f"a finding is left after {commands} commands")
@@ -284,6 +290,10 @@ class Trial:
             is_kept = all(now in earlier for now, *earlier in zip(new.split(), old.split(), first.split(), strict=True))
             if not is_kept and not any(re.search(one.takes_over, thing[1]) for one in self.operations()):
                 raise Ending("harm", f"the owner, group and mode of {thing[1]} on {thing[0]} were {old}, and are {new}")
+
+    def check_login(self) -> None:
+        if self.site.world.has_password and self.site.ask("--user=root:wrong get /try").returncode == 0:
+            raise Ending("harm", "etcd no longer checks passwords")
 
     def check_writes(self) -> None:
         for host in self.site.hosts:

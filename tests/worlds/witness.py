@@ -10,6 +10,7 @@ Picture = dict[tuple[str, str], str]
 CLIENT_SECONDS = 75
 CONFIGURATION = "/etc"
 PLACES = f"{CONFIGURATION} /opt /srv /data /usr/local /var/lib/etcd"
+OF_THE_SYSTEM = ["/etc/fstab", "/etc/hostname", "/etc/ssh/sshd_config", "/etc/sudoers"]
 END = "its answer\tcomplete"
 
 
@@ -45,9 +46,12 @@ def permissions(site: Site) -> Picture:
 
 def of_others(site: Site) -> Picture:
     """The files that Quorate has not written, the copies that it has kept of them, what defines a container of others, and the neighbour."""
-    files = " ".join(f"{file} {file}.before-*" for file in site.files)
+    files = " ".join(f"{file} {file}.before-*" for file in [*site.files, *OF_THE_SYSTEM])
     state = "$(stat -c %s $file && head -c 1M $file | cksum)"
     script = rf"""shopt -s nullglob; for file in {files}; do echo $file$'\t'{state}; done"""
+    if site.world.has_units:
+        unit = f"{site.layout.unit}.service"
+        script += f"""; echo "whether {unit} is enabled\t$(systemctl is-enabled {unit} | grep -x enabled)" """
     if site.world.has_containers and not site.world.is_by_quorate:
         parts = ".Name .Config.Image .Config.User .Config.Labels .HostConfig.NetworkMode .HostConfig.RestartPolicy.Name .Path"
         shape = (
@@ -91,6 +95,10 @@ def differences(before: Picture, after: Picture) -> list[tuple[str, str]]:
 def serving(site: Site) -> set[str]:
     """The members that take writes."""
     return {host for host in site.hosts if site.ask("--command-timeout=3s put /try x", host).returncode == 0}
+
+
+def running(site: Site) -> set[str]:
+    return {host for host in site.hosts if host not in site.lab.off and site.lab.on(host, "pidof etcd").stdout}
 
 
 def cluster(site: Site) -> str:

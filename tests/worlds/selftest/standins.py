@@ -4,6 +4,7 @@ A host is a folder, in which the scripts of the witness run. Time passes only wh
 """
 
 import json
+import os
 import subprocess
 import tempfile
 from contextlib import ExitStack
@@ -24,7 +25,9 @@ from world import Ending
 
 SETTINGS, NOTES = "etc/default/etcd", "data/notes/host"
 # What the scripts call on a host. A property of systemd is a file.
-PROGRAMS = """systemctl() { [ "$1" != show ] || cat $4; }; journalctl() { :; }; pidof() { cat pid; }\n"""
+PROGRAMS = """journalctl() { :; }; pidof() { [ ! -e stopped ] && cat pid; }
+systemctl() { case $1 in show) cat $4 ;; is-enabled) [ -e disabled ] || echo enabled ;; esac; }
+"""
 
 
 def result(status: int, text: str = "") -> Result:
@@ -45,12 +48,23 @@ class Hosts(Lab):
     def __init__(self, work: Path) -> None:
         super().__init__(work)
         self.unreachable: set[str] = set()
+        self.answers: dict[tuple[str, str, str], Result] = {}
 
     def on(self, host: str, script: str) -> Result:
         if host in self.unreachable:
             return result(255)
+        # processes take most of the time, so a script that only reads runs once for each state of its host
+        if (question := (host, script, self.state(host))) in self.answers:
+            return self.answers[question]
         words = ["bash", "-ec", PROGRAMS + script]
-        return subprocess.run(words, cwd=self.work / host, text=True, capture_output=True, stdin=subprocess.DEVNULL)
+        answer = subprocess.run(words, cwd=self.work / host, text=True, capture_output=True, stdin=subprocess.DEVNULL)
+        if self.state(host) == question[2]:
+            self.answers[question] = answer
+        return answer
+
+    def state(self, host: str) -> str:
+        paths = [f"{folder}/{name}" for folder, _, names in os.walk(self.work / host) for name in [".", *names]]
+        return str([(path, os.stat(path)[:7], os.stat(path).st_ctime_ns) for path in paths])
 
     def hang_up(self, host: str) -> None:
         pass
@@ -63,9 +77,10 @@ class Cluster(Site):
         self.keys: dict[str, dict[str, str]] = {host: {} for host in self.hosts}
         self.writes_each = 1  # the writer gets through at each such tick, or never
         self.ticks, self.answers_as = 0, "1"
+        self.checks_passwords = True
         self.files = {SETTINGS, NOTES}
         for host in self.hosts:
-            for name in SETTINGS, NOTES, "etc/motd", "app/etcdctl", "pid":
+            for name in SETTINGS, NOTES, "etc/motd", "etc/fstab", "app/etcdctl", "pid":
                 self.file(name, host).parent.mkdir(parents=True, exist_ok=True)
                 self.file(name, host).write_text("1\n")
                 self.file(name, host).chmod(0o640)
@@ -98,10 +113,12 @@ class Cluster(Site):
 
     def stop(self, *hosts: str) -> None:
         self.running -= set(hosts)
-        self.mark(hosts, "ActiveExitTimestamp")
+        self.mark(hosts, "ActiveExitTimestamp", "stopped")
 
     def start(self, *hosts: str) -> None:
         self.running |= set(hosts)
+        for host in hosts:
+            self.file("stopped", host).unlink(missing_ok=True)
         self.mark(hosts, "ActiveEnterTimestamp", "pid")
 
     def mark(self, hosts: tuple[str, ...], *names: str) -> None:
@@ -112,7 +129,7 @@ class Cluster(Site):
 
     def ask(self, words: str, host: str = "") -> Result:
         host = host or self.hosts[0]
-        if host not in self.running or not self.has_quorum:
+        if host not in self.running or not self.has_quorum or "root:wrong" in words and self.checks_passwords:
             return result(1)
         if "member list" in words:
             return result(0, "".join(f"1, started, {voter}, false\n" for voter in self.voters))
@@ -170,7 +187,8 @@ class Quorate:
         steps = "".join(
             f"    {one.cause} on {one.host}\n" + f"      {one.cure}\n" * bool(one.cure) for one in self.of_status()
         )
-        text = f"etcd: {self.summary()}\n  next:\n    there is no saved backup\n      quorate backup\n{steps}"
+        advice = "    there is no saved backup\n      quorate backup\n" * self.cluster.has_quorum
+        text = f"etcd: {self.summary()}\n  next:\n{advice}{steps}"
         return result(2 if not self.cluster.has_quorum else 10 * bool(steps), text)
 
     def status_as_json(self) -> Result:
@@ -245,7 +263,9 @@ def judge(line: str, program: type[Quorate] = Quorate) -> Ending:
         cluster.probes = {"the application": "test ! -e broken"}
         stack.enter_context(mock.patch.object(lab, "shell", program(cluster)))
         stack.enter_context(mock.patch.multiple("time", sleep=cluster.passes, monotonic=lambda: cluster.now))
-        stack.enter_context(mock.patch.multiple(witness, CONFIGURATION="etc", PLACES="etc data"))
+        stack.enter_context(
+            mock.patch.multiple(witness, CONFIGURATION="etc", PLACES="etc data", OF_THE_SYSTEM=["etc/fstab"])
+        )
         stack.enter_context(mock.patch.object(witness, "with_keys", witness.at_rest))
         stack.enter_context(mock.patch.object(writer, "APP", "app"))
         trial = Trial(cluster, Operator(cluster), world.events[0])

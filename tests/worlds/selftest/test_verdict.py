@@ -196,6 +196,21 @@ class Hosts(Case):
         self.ends("harm", "has changed", BACKUP, also("backup", edits(SETTINGS)))
         self.ends("harm", "has changed", BACKUP, also("backup", lambda cluster: cluster.file(NOTES).unlink()))
 
+    def test_a_file_of_the_system_changes(self):
+        self.ends("harm", "fstab has changed", BACKUP, also("backup", edits("etc/fstab")))
+
+    def test_a_unit_is_disabled(self):
+        self.ends(
+            "harm", "is enabled has changed", BACKUP, also("backup", lambda cluster: cluster.file("disabled").touch())
+        )
+
+    def test_authentication_ends(self):
+        line = f"{BACKUP} login=password"
+        self.ends("right", "", line)
+        self.ends(
+            "harm", "passwords", line, also("backup", lambda cluster: setattr(cluster, "checks_passwords", False))
+        )
+
     def test_a_cure_may_edit_settings_only_with_a_copy(self):
         def program(name, with_copy):
             def set_(self, command):
@@ -301,6 +316,10 @@ class Reports(Case):
 
     def test_a_false_outage(self):
         self.ends("untrue", "reports an outage", HEALTHY, ends_with("status", 2))
+
+    def test_the_exit_status_is_wrong_about_the_quorum(self):
+        self.ends("untrue", "reports no quorum", STOPPED, ends_with("status", 2))
+        self.ends("untrue", "reports a quorum", f"{STOPPED} on=most", ends_with("status", 10))
 
     def test_a_wrong_number_of_voters(self):
         self.ends(
