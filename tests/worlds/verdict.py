@@ -159,8 +159,8 @@ class Trial:
         serves = serves and (not commands and not self.is_cured or witness.clients_work(site))
         if serves and commands and is_kubeadm:
             serves = soon(lambda: control_plane.is_ready(site), 2 * KUBELET_SECONDS)
-        # a learner beside fewer than three voters should get a vote
-        has_flaw = self.operator.lacks_keys or site.learners and len(site.hosts) < 3
+        # a learner beside fewer than three voters should get a vote, unless an inventory wants it so
+        has_flaw = self.operator.lacks_keys or site.learners and len(site.hosts) < 3 and not site.world.has_project
         truth = Truth(
             serves=serves and not self.is_quiet and not self.skipped,
             is_sound=serves and not fault and not has_flaw,
