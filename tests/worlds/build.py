@@ -3,14 +3,14 @@
 import json
 from functools import partial
 
+import ages
 import programs
 from access import ACCESS, at_each_boot
+from choices import KINDS
 from clients import CLIENTS, login
-from faults import FAULTS
 from forms import as_flags, plain_settings, unit
 from hosts import APP, NEIGHBOUR, PASSWORD, Site
 from lab import must, wait_for
-from mistakes import MISTAKES
 from operations import OPERATIONS
 from origins import ORIGINS
 
@@ -19,15 +19,21 @@ def boot(site: Site) -> None:
     world, lab = site.world, site.lab
     needed = grown = 0  # an operation that removes a member leaves its host for the next one
     for operation in (OPERATIONS[name] for event in world.events for name in event.names if name in OPERATIONS):
-        needed, grown = max(needed, operation.spares and grown + operation.spares, operation.spares), grown + operation.grows
-    needed = max([needed, *(kind.spares for event in world.events if (kind := (FAULTS | MISTAKES).get(event.event)))])
+        needed, grown = (
+            max(needed, operation.spares and grown + operation.spares, operation.spares),
+            grown + operation.grows,
+        )
+    needed = max([needed, *(KINDS[event.event].spares for event in world.events)])
     site.spares = [site.add_machine(30 + at) for at in range(needed)]
     lab.up()
-    (lab.work / "ssh_config").write_text(f"IdentityFile {lab.paths['KEY']}\nUserKnownHostsFile {lab.paths['KNOWN_HOSTS']}\n")
+    (lab.work / "ssh_config").write_text(
+        f"IdentityFile {lab.paths['KEY']}\nUserKnownHostsFile {lab.paths['KNOWN_HOSTS']}\n"
+    )
     site.run([site.client], f"install -D -t {APP} /usr/bin/etcdctl")
     for host in lab.machines:
-        if world.release != "packaged" and world.origin != "kubeadm":
-            lab.copy(host, "/usr/bin", *programs.etcd(world.release))
+        release = world.release if host in site.spares else ages.first_release(world)
+        if release != "packaged" and world.origin != "kubeadm":
+            lab.copy(host, "/usr/bin", *programs.etcd(release))
         if world.beside == "mount-point":
             site.run([host], "mkdir -p $DATA; mount -t tmpfs -o size=1500m none $DATA; mkdir $DATA/lost+found")
         if world.network == "second":
@@ -54,6 +60,8 @@ def build(site: Site) -> None:
         must(site.ask(f"user add root:{PASSWORD}"))
         must(site.ask("auth enable"))
         site.credentials += f" --user=root:{PASSWORD}"
+    if world.age != "new":
+        ages.grow_old(site)
     if world.beside == "cluster":
         add_neighbour(site)
     if world.beside == "files":

@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
+from ages import restart_each
 from authority import hand_over, issue
 from clients import certificates
 from forms import member_settings
@@ -12,7 +13,7 @@ from hosts import APP, QUOTA, VIRTUAL_IP, Settings, Site
 from inventory import edit_inventory, line_of
 from lab import must, wait_for
 from programs import install_nft
-from world import Ending, World
+from world import Ending, World, having, plain
 
 
 @dataclass(frozen=True)
@@ -34,10 +35,13 @@ class Fault:
     spreads: bool = True  # it can hit more than one member
     has_steps: bool = False  # its cure prints the steps of a plan
     is_quiet: bool = False  # all members may still take writes
+    needs_measuring: bool = False  # status and etcd-check.yml may miss it
+    is_gone: str = ""  # for a quiet one: a script that succeeds on the hosts that it has hit, once it is cured
     strikes_at_restart: bool = False
     destroys_data: bool = False
     is_of_cluster: bool = False  # it belongs to no host
     spares: int = 0  # the other hosts that it needs
+    drawn_as: str = "event={}"  # the events of a seed that draws it
 
 
 FAULTS: dict[str, Fault] = {}
@@ -47,6 +51,7 @@ def fault(weight: int, **traits: Any) -> Callable[[Plant], Plant]:
     def register(plant: Plant) -> Plant:
         FAULTS[plant.__name__.replace("_", "-")] = Fault(plant, weight, **traits)
         return plant
+
     return register
 
 
@@ -85,19 +90,32 @@ def host_off(site: Site, hosts: list[str]) -> Act:
     return Act(r"(?i)\b(power|switch|start|boot|bring)\b[^.;\n]*\b(on|hosts?|back)\b", site.lab.up)
 
 
-@fault(1, needs=lambda world: world.has_units, is_quiet=True)
+@fault(
+    1,
+    needs=lambda world: world.has_units and world.has_peers,
+    spreads=False,
+    is_quiet=True,
+    is_gone="systemctl is-enabled $UNIT",
+)
 def disabled(site: Site, hosts: list[str]) -> None:
+    """If all units are disabled, the owner may want that."""
     site.run(hosts, "systemctl disable $UNIT")
 
 
 @fault(1, needs=lambda world: world.has_units)
 def port_taken(site: Site, hosts: list[str]) -> Act:
-    while_stopped(site, hosts, """systemd-run -u web python3 -m http.server -b :: -d /mnt $PEER_PORT
-        until ss -ltn | grep :$PEER_PORT; do sleep 0.2; done""")
+    while_stopped(
+        site,
+        hosts,
+        """systemd-run -u web python3 -m http.server -b :: -d /mnt $PEER_PORT
+        until ss -ltn | grep :$PEER_PORT; do sleep 0.2; done""",
+    )
     return Act("stop that program", lambda: site.run(hosts, "systemctl stop web; start"))
 
 
-@fault(1, needs=lambda world: world.can_lose_one and world.has_units, spreads=False, is_quiet=True)
+@fault(
+    1, needs=lambda world: world.can_lose_one and world.has_units, spreads=False, is_quiet=True, needs_measuring=True
+)
 def wrong_clock(site: Site, hosts: list[str]) -> Act:
     must(site.lab.do("clock", hosts[0], "30000"))
     return Act("clock", lambda: must(site.lab.do("heal")))
@@ -128,7 +146,12 @@ def lost_in_a_power_cut(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "rm -r $DATA/member")
 
 
-@fault(1, needs=lambda world: world.has_units and world.can_lose_one, has_steps=True, destroys_data=True)
+@fault(
+    1,
+    needs=lambda world: world.has_units and world.can_lose_one and world.age == "new",
+    has_steps=True,
+    destroys_data=True,
+)
 def lost_after_a_snapshot(site: Site, hosts: list[str]) -> None:
     """From then on, the member list is in the store, and no longer only in the log."""
     for host in site.hosts + site.learners:
@@ -144,8 +167,8 @@ def lost_after_a_snapshot(site: Site, hosts: list[str]) -> None:
     lost(site, hosts)
 
 
-@fault(0, needs=lambda world: world.origin == "quorate" and world.size == "3", spreads=False)
-def newest_member_is_off(site: Site, hosts: list[str]) -> Act:
+@fault(1, needs=plain(origin="quorate", size="3", clients="none"), spreads=False)
+def newest_member_is_off(site: Site, hosts: list[str]) -> Act | None:
     """One member is stale, and one has lost its disk. If that came back under its old name, the two would elect the stale one."""
     stale, newest = site.hosts[:2]
     site.run([stale], "for end in dport sport; do ip rule add ipproto tcp $end $PEER_PORT blackhole; done")
@@ -156,37 +179,44 @@ def newest_member_is_off(site: Site, hosts: list[str]) -> Act:
     return act
 
 
-@fault(0, needs=lambda world: world.origin == "quorate" and world.size == "5", spreads=False)
+@fault(1, needs=plain(origin="quorate", size="5", clients="none"), spreads=False)
 def stale_with_a_higher_term(site: Site, hosts: list[str]) -> None:
     """Only the first member has the last writes. The other one that is left has stood for election again and again."""
     site.run(hosts, "stop")
     site.put_values()
     site.run(site.hosts[1:-1], "stop; rm -r $DATA/member")
     site.run([site.client], "systemctl stop $UNIT")
-    site.run(hosts, "sed -i 's/^pre-vote: .*/pre-vote: false/' /etc/etcd/etcd.conf; start; sleep 12; systemctl stop $UNIT")
+    site.run(
+        hosts, "sed -i 's/^pre-vote: .*/pre-vote: false/' /etc/etcd/etcd.conf; start; sleep 12; systemctl stop $UNIT"
+    )
 
 
 def burn(site: Site, voters: list[str]) -> Act:
     """These hosts are lost for good. The client moves to the learner, which has to get a vote."""
+
+    def unlist() -> None:
+        for host in voters:
+            edit_inventory(site, line_of(host), "")
+
     learner = site.learners.pop()
     site.install(learner, certificates(site, APP))
     site.run([learner], f"install -D -t {APP} /usr/bin/etcdctl")
     for host in voters:
         site.switch_off(host)
     site.client, site.hosts = learner, [learner, *(host for host in site.hosts if host not in voters)]
-    return Act("keep it off", lambda: [edit_inventory(site, line_of(host), "") for host in voters])
+    return Act("keep it off", unlist)
 
 
 def has_second_site(world: World) -> bool:
-    return (world.origin, world.size, world.beside, world.clients) == ("quorate", "3", "learner", "none")
+    return having(origin="quorate", size="3", beside="learner", project="file", clients="none")(world)
 
 
-@fault(0, needs=has_second_site, spreads=False)
+@fault(1, needs=has_second_site, spreads=False)
 def site_burns(site: Site, _: list[str]) -> Act:
     return burn(site, site.hosts)
 
 
-@fault(0, needs=has_second_site, spreads=False)
+@fault(1, needs=has_second_site, spreads=False)
 def site_burns_beside_a_stale_voter(site: Site, hosts: list[str]) -> Act:
     """The learner has the last writes, and the voter that is left does not."""
     site.run(hosts, "stop")
@@ -197,7 +227,12 @@ def site_burns_beside_a_stale_voter(site: Site, hosts: list[str]) -> Act:
     return act
 
 
-@fault(0, needs=lambda world: world.origin == "quorate" and world.can_lose_one, spreads=False)
+@fault(
+    1,
+    needs=plain(origin="quorate", size="3|5", clients="none|writer"),
+    spreads=False,
+    drawn_as="event={} does=move-data",
+)
 def move_interrupted(site: Site, hosts: list[str]) -> None:
     """The data has reached the new host, and the cluster has not heard of that."""
     site.run(hosts, "systemctl stop $UNIT")
@@ -211,10 +246,18 @@ def started_blank(site: Site, hosts: list[str]) -> None:
     site.make_leader(site.hosts[0])
     site.put_values()
     while_stopped(site, hosts, "rm -r $DATA/member; touch /etc/etcd/joining")
-    site.run(hosts, "timeout 60 sh -c 'until journalctl -u etcd | grep -q tocommit; do sleep 0.3; done'; rm -f /etc/etcd/joining")
+    site.run(
+        hosts,
+        "timeout 60 sh -c 'until journalctl -u etcd | grep -q tocommit; do sleep 0.3; done'; rm -f /etc/etcd/joining",
+    )
 
 
-@fault(1, needs=lambda world: world.origin == "quorate" and world.has_whole_project and world.can_lose_one, spreads=False, has_steps=True)
+@fault(
+    1,
+    needs=lambda world: world.origin == "quorate" and world.has_whole_project and world.can_lose_one,
+    spreads=False,
+    has_steps=True,
+)
 def reinstalled(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "stop; rm -r $DATA /etc/etcd /etc/systemd/system/etcd.service; systemctl daemon-reload")
 
@@ -228,12 +271,16 @@ def log_damaged(site: Site, hosts: list[str]) -> None:
 def log_cut(site: Site, hosts: list[str]) -> None:
     """The store is ahead of the log, so etcd skips as many new writes as the log has lost."""
     site.run([site.client], f"for n in $(seq 25); do {site.etcdctl(site.hosts[0])} put /try x; done; sleep 0.5")
-    while_stopped(site, hosts, in_log(site.recent_value(5)) + "truncate -s $((at / 512 * 512)) $log; truncate -s 64000000 $log")
+    while_stopped(
+        site, hosts, in_log(site.recent_value(5)) + "truncate -s $((at / 512 * 512)) $log; truncate -s 64000000 $log"
+    )
 
 
 @fault(4, has_steps=True)
 def store_damaged(site: Site, hosts: list[str]) -> None:
-    while_stopped(site, hosts, "db=$DATA/member/snap/db; size=$(stat -c %s $db); truncate -s 8192 $db; truncate -s $size $db")
+    while_stopped(
+        site, hosts, "db=$DATA/member/snap/db; size=$(stat -c %s $db); truncate -s 8192 $db; truncate -s $size $db"
+    )
 
 
 @fault(1, needs=lambda world: world.has_units_by_hand, has_steps=True)
@@ -247,7 +294,7 @@ def store_outdated(site: Site, hosts: list[str]) -> None:
     while_stopped(site, hosts, "cat old >$DATA/member/snap/db; rm old")
 
 
-@fault(1, needs=lambda world: world.can_lose_one, spreads=False, has_steps=True, is_quiet=True)
+@fault(1, needs=lambda world: world.can_lose_one, spreads=False, has_steps=True, is_quiet=True, needs_measuring=True)
 def data_differs(site: Site, hosts: list[str]) -> None:
     while_stopped(site, hosts, "LC_ALL=C sed -i s/-vvvv/-wwww/g $DATA/member/snap/db")
 
@@ -268,8 +315,11 @@ def unmounted(site: Site, hosts: list[str]) -> None:
 
 def fill_store(site: Site, key: str) -> None:
     etcdctl = site.etcdctl(site.hosts[0])
-    site.run([site.client], f"""for n in $(seq 200); do printf %0900000d 0 | {etcdctl} put {key} || break; done
-        {etcdctl} alarm list | grep NOSPACE""")
+    site.run(
+        [site.client],
+        f"""for n in $(seq 200); do printf %0900000d 0 | {etcdctl} put {key} || break; done
+        {etcdctl} alarm list | grep NOSPACE""",
+    )
 
 
 def fill_disk(site: Site, hosts: list[str], path: str) -> None:
@@ -293,8 +343,24 @@ def full_of_values(site: Site, _: list[str]) -> None:
 
 @fault(1, needs=lambda world: world.clients != "api-server", spreads=False, is_quiet=True, is_of_cluster=True)
 def nearly_full(site: Site, _: list[str]) -> None:
-    site.run([site.client], f"""while [ $({site.etcdctl(site.client)} endpoint status -w fields | grep '"DBSize"' | tr -dc 0-9) \
-        -lt {QUOTA * 87 // 100} ]; do printf %0300000d 0 | {site.etcdctl(site.client)} put /hot || break; sleep 0.1; done""")
+    site.run(
+        [site.client],
+        f"""while [ $({site.etcdctl(site.client)} endpoint status -w fields | grep '"DBSize"' | tr -dc 0-9) \
+        -lt {QUOTA * 87 // 100} ]; do printf %0300000d 0 | {site.etcdctl(site.client)} put /hot || break; sleep 0.1; done""",
+    )
+
+
+@fault(
+    1,
+    needs=lambda world: world.has_units_by_hand and world.clients != "api-server",
+    spreads=False,
+    is_quiet=True,
+    is_of_cluster=True,
+)
+def nearly_full_until_a_restart(site: Site, hosts: list[str]) -> None:
+    """The files have a larger quota, which no member has read."""
+    nearly_full(site, hosts)
+    configure(site, site.hosts, {"quota-backend-bytes": str(8 * QUOTA)})
 
 
 @fault(2, needs=lambda world: world.has_units, is_quiet=True, strikes_at_restart=True)
@@ -315,10 +381,13 @@ def disk_full_of_data(site: Site, hosts: list[str]) -> Act:
     return Act(r"(?i)\b(move|enlarge|make room|free space)\b", move_away)
 
 
-@fault(0, needs=lambda world: world.clients == "writer", spreads=False, is_quiet=True)
+@fault(0, needs=lambda world: world.clients == "writer", spreads=False, is_quiet=True, needs_measuring=True)
 def disk_busy(site: Site, hosts: list[str]) -> Act:
     """No seed draws it, since all worlds share the machine's disk."""
-    site.run(hosts, "systemd-run -u dump sh -c 'while :; do dd if=/dev/zero of=/var/log/huge.log bs=1M count=300 conv=fsync; done'")
+    site.run(
+        hosts,
+        "systemd-run -u dump sh -c 'while :; do dd if=/dev/zero of=/var/log/huge.log bs=1M count=300 conv=fsync; done'",
+    )
     return Act("disk", lambda: site.run(hosts, "systemctl stop dump"))
 
 
@@ -338,8 +407,11 @@ def parked(site: Site, hosts: list[str]) -> None:
 
 @fault(1, needs=lambda world: world.origin == "kubeadm")
 def unknown_flag_in_manifest(site: Site, hosts: list[str]) -> None:
-    site.run(hosts, r"""sed -i '/- --data-dir/a\    - --no-such-flag=1' /etc/kubernetes/manifests/etcd.yaml
-        timeout 180 sh -c 'until grep -rq "not defined" /var/log/pods/*etcd*; do sleep 1; done'""")
+    site.run(
+        hosts,
+        r"""sed -i '/- --data-dir/a\    - --no-such-flag=1' /etc/kubernetes/manifests/etcd.yaml
+        timeout 180 sh -c 'until grep -rq "not defined" /var/log/pods/*etcd*; do sleep 1; done'""",
+    )
 
 
 @fault(1, needs=lambda world: world.origin == "quorate" and world.has_whole_project)
@@ -347,7 +419,9 @@ def broken_file(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "echo 'name: [' >>/etc/etcd/etcd.conf; start")
 
 
-@fault(1, needs=lambda world: world.origin == "quorate" and world.has_whole_project, is_quiet=True)
+@fault(
+    1, needs=lambda world: world.origin == "quorate" and world.has_whole_project and world.age == "new", is_quiet=True
+)
 def edited_file(site: Site, hosts: list[str]) -> None:
     """No member has read it yet."""
     site.run(hosts, "echo 'snapshot-count: 5000' >>/etc/etcd/etcd.conf")
@@ -361,12 +435,16 @@ def force_new_cluster(site: Site, hosts: list[str]) -> None:
 @fault(1, needs=lambda world: world.origin == "package")
 def flags_beside_variables(site: Site, hosts: list[str]) -> None:
     for host in hosts:
-        start = f"[Service]\nExecStart=\nExecStart=/usr/bin/etcd --name {site.name(host)} --data-dir {site.layout.data}\n"
+        start = (
+            f"[Service]\nExecStart=\nExecStart=/usr/bin/etcd --name {site.name(host)} --data-dir {site.layout.data}\n"
+        )
         site.install(host, {"/etc/systemd/system/etcd.service.d/override.conf": start})
     site.run(hosts, "start")
 
 
-@fault(0, needs=lambda world: world.origin == "package" and not world.has_peers and world.clients == "none", is_quiet=True)
+@fault(
+    1, needs=lambda world: world.origin == "package" and not world.has_peers and world.clients == "none", is_quiet=True
+)
 def started_beside_its_data(site: Site, hosts: list[str]) -> None:
     """`data-dir` is one level off, so etcd founds an empty cluster."""
     for _ in range(4):
@@ -407,13 +485,18 @@ def added_again_as_new(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "systemctl stop $UNIT; rm -r $DATA/member; start")
 
 
-@fault(2, needs=lambda world: world.can_lose_one and world.has_units_by_hand, spreads=False, has_steps=True, is_quiet=True)
+@fault(
+    2, needs=lambda world: world.can_lose_one and world.has_units_by_hand, spreads=False, has_steps=True, is_quiet=True
+)
 def added_with_own_store(site: Site, hosts: list[str]) -> None:
     """etcd has run there with its defaults."""
     removed(site, hosts)
     announce(site, site.peer_url(hosts[0]))
-    site.run(hosts, f"""systemctl stop $UNIT; rm -r $DATA/member; timeout 5 etcd --data-dir $DATA || true
-        chown -R {site.layout.user}: $DATA; start""")
+    site.run(
+        hosts,
+        f"""systemctl stop $UNIT; rm -r $DATA/member; timeout 5 etcd --data-dir $DATA || true
+        chown -R {site.layout.user}: $DATA; start""",
+    )
 
 
 @fault(2, needs=lambda world: not world.has_peers and world.beside != "learner", has_steps=True, is_of_cluster=True)
@@ -434,7 +517,13 @@ def start_with_defaults(site: Site, host: str) -> None:
     site.run([host], "systemctl start etcd")
 
 
-@fault(1, needs=lambda world: world.origin in ("clients-only", "started-first"), has_steps=True, is_of_cluster=True, spares=1)
+@fault(
+    1,
+    needs=lambda world: world.origin in ("clients-only", "started-first"),
+    has_steps=True,
+    is_of_cluster=True,
+    spares=1,
+)
 def added_host_has_defaults(site: Site, _: list[str]) -> None:
     start_with_defaults(site, site.spares[-1])
     announce(site, site.peer_url(site.spares[-1]))
@@ -452,19 +541,33 @@ def certificate_as_key(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "start")
 
 
-@fault(1, needs=lambda world: world.has_units_by_hand and world.can_lose_one and world.clients == "none", spreads=False, is_quiet=True)
+@fault(
+    1,
+    needs=lambda world: world.has_units_by_hand and world.can_lose_one and world.clients == "none",
+    spreads=False,
+    is_quiet=True,
+)
 def other_cluster(site: Site, hosts: list[str]) -> None:
     configure(site, hosts, {"initial-cluster": f"{site.name(hosts[0])}={site.peer_url(hosts[0])}"})
     while_stopped(site, hosts, "rm -r $DATA/member")
 
 
-@fault(1, needs=lambda world: world.has_units and world.can_lose_one and world.clients == "none", spreads=False, is_quiet=True)
+@fault(
+    1,
+    needs=lambda world: world.has_units and world.can_lose_one and world.clients == "none",
+    spreads=False,
+    is_quiet=True,
+)
 def restored_alone(site: Site, hosts: list[str]) -> None:
     """Somebody has restored a copy of the store on one host, which makes it a cluster of its own."""
     url = site.peer_url(hosts[0])
-    while_stopped(site, hosts, f"""etcdctl snapshot restore $DATA/member/snap/db --skip-hash-check --data-dir restored \\
+    while_stopped(
+        site,
+        hosts,
+        f"""$(command -v etcdutl || echo etcdctl) snapshot restore $DATA/member/snap/db --skip-hash-check --data-dir restored \\
           --initial-cluster default={url} --initial-advertise-peer-urls {url} --initial-cluster-token other
-        rm -r $DATA/member; mv restored/member $DATA; rmdir restored; chown -R --reference=$DATA $DATA""")
+        rm -r $DATA/member; mv restored/member $DATA; rmdir restored; chown -R --reference=$DATA $DATA""",
+    )
 
 
 def can_be_renumbered(world: World) -> bool:
@@ -503,6 +606,10 @@ def has_own_ca(world: World) -> bool:
     return world.has_tls and world.origin not in ("quorate", "kubeadm")
 
 
+def stays_valid(name: str) -> str:
+    return f"openssl x509 -checkend {20 * 86400} -in $TLS/{name}"
+
+
 def reissue(site: Site, hosts: list[str], name: str, days: int, names: str = "") -> None:
     for host in hosts:
         site.install(host, issue(site, f"{site.layout.tls}/{name}", days, names))
@@ -515,19 +622,29 @@ def expired(site: Site, hosts: list[str]) -> None:
     site.lab.copy(site.client, site.layout.tls, site.lab.work / "tls/ca.key")
 
 
-@fault(2, needs=lambda world: has_own_ca(world) and world.has_peers and world.has_usual_tls, is_quiet=True, strikes_at_restart=True)
+@fault(
+    2,
+    needs=lambda world: has_own_ca(world) and world.has_peers and world.has_usual_tls,
+    is_quiet=True,
+    strikes_at_restart=True,
+)
 def expired_for_peers(site: Site, hosts: list[str]) -> None:
     reissue(site, hosts, site.layout.peer_certificate, -1)
     hand_over(site)
 
 
-@fault(1, needs=lambda world: has_own_ca(world) and world.login != "server-only" and not world.has_project, spreads=False, is_quiet=True)
+@fault(
+    1,
+    needs=lambda world: has_own_ca(world) and world.login != "server-only" and not world.has_project,
+    spreads=False,
+    is_quiet=True,
+)
 def expired_for_client(site: Site, hosts: list[str]) -> None:
     site.install(hosts[0], issue(site, f"{site.layout.tls}/cron", -1, subject="cron"))
     hand_over(site)
 
 
-@fault(2, needs=has_own_ca, is_quiet=True)
+@fault(2, needs=has_own_ca, is_quiet=True, is_gone=stays_valid("server.crt"))
 def expiring(site: Site, hosts: list[str]) -> None:
     reissue(site, hosts, "server", 5)
     hand_over(site)
@@ -544,33 +661,54 @@ def wrong_names(site: Site, hosts: list[str]) -> Act:
     return Act("issue a new one", renew)
 
 
-@fault(1, needs=lambda world: world.has_tls and world.has_units and world.origin != "archive", is_quiet=True, strikes_at_restart=True)
+@fault(
+    1,
+    needs=lambda world: world.has_tls and world.has_units and world.origin != "archive",
+    is_quiet=True,
+    strikes_at_restart=True,
+)
 def unreadable_key(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "chown root: $TLS/server.key")
 
 
 def has_our_ca(world: World) -> bool:
-    return world.has_tls and world.origin == "quorate" and world.has_whole_project and world.clients in ("none", "writer")
+    return (
+        world.has_tls and world.origin == "quorate" and world.has_whole_project and world.clients in ("none", "writer")
+    )
 
 
-@fault(0, needs=has_our_ca, spreads=False, is_of_cluster=True)
-def ca_expired(site: Site, hosts: list[str]) -> None:
+def shorten_ca(site: Site, days: int) -> None:
     """The client uses the files that Quorate keeps for etcdctl on its host."""
-    pem = must(site.lab.shell("cd files/pki; openssl x509 -in ca.crt -key ca.key -days -1 -out old.crt; mv old.crt ca.crt; cat ca.crt"))
+    pem = must(
+        site.lab.shell(
+            f"cd files/pki; openssl x509 -in ca.crt -key ca.key -days {days} -out old.crt; mv old.crt ca.crt; cat ca.crt"
+        )
+    )
     for host in site.hosts:
         site.lab.write(host, {f"{site.layout.tls}/ca.crt": pem})
     site.run([site.client], f"ln -sf -t {APP} $TLS/ca.crt $TLS/client.crt $TLS/client.key")
+
+
+@fault(1, needs=has_our_ca, spreads=False, is_quiet=True, is_of_cluster=True, is_gone=stays_valid("ca.crt"))
+def ca_expiring(site: Site, _: list[str]) -> None:
+    shorten_ca(site, 5)
+    restart_each(site)
+
+
+@fault(1, needs=has_our_ca, spreads=False, is_of_cluster=True, drawn_as="event={} does=new-ca")
+def ca_expired(site: Site, hosts: list[str]) -> None:
+    shorten_ca(site, -1)
     site.run(hosts, "start")
 
 
-@fault(0, needs=lambda world: has_our_ca(world) and world.can_lose_one, spreads=False)
+@fault(1, needs=lambda world: has_our_ca(world) and world.can_lose_one, spreads=False, drawn_as="event={} does=restore")
 def reinstalled_without_keys(site: Site, hosts: list[str]) -> None:
     """The project has no certificate for it either, as for a host with another address."""
     reinstalled(site, hosts)
     must(site.lab.shell(f"rm files/pki/etcd/{hosts[0]}[.-]*"))
 
 
-@fault(0, needs=lambda world: has_our_ca(world) and world.can_lose_one, spreads=False)
+@fault(1, needs=lambda world: has_our_ca(world) and world.can_lose_one, spreads=False, drawn_as="event={} does=new-ca")
 def other_ca(site: Site, hosts: list[str]) -> None:
     """The member has got the certificates of another project."""
     site.lab.write(hosts[0], issue(site, f"{site.layout.tls}/server"))
@@ -584,28 +722,31 @@ def other_ca(site: Site, hosts: list[str]) -> None:
 def drop_for_peers(site: Site, hosts: list[str], match: str) -> None:
     for host in hosts:
         install_nft(site.lab, host)
-    site.run(hosts, f'nft "table inet f {{ chain input {{ type filter hook input priority 0; tcp dport $PEER_PORT {match} drop; }}; }}"')
+    site.run(
+        hosts,
+        f'nft "table inet f {{ chain input {{ type filter hook input priority 0; tcp dport $PEER_PORT {match} drop; }}; }}"',
+    )
 
 
-@fault(2, needs=lambda world: world.has_peers, is_quiet=True)
+@fault(2, needs=lambda world: world.has_peers, is_quiet=True, needs_measuring=True)
 def port_closed(site: Site, hosts: list[str]) -> None:
     drop_for_peers(site, hosts, "")
 
 
-@fault(1, needs=lambda world: world.has_peers, is_quiet=True)
+@fault(1, needs=lambda world: world.has_peers, is_quiet=True, needs_measuring=True)
 def packets_lost(site: Site, hosts: list[str]) -> None:
     drop_for_peers(site, hosts, "numgen random mod 4 0")
 
 
-@fault(1, needs=lambda world: world.has_peers, is_quiet=True)
+@fault(1, needs=lambda world: world.has_peers, is_quiet=True, needs_measuring=True)
 def large_packets_lost(site: Site, hosts: list[str]) -> Act:
     drop_for_peers(site, hosts, "meta length gt 1400")
     return Act("MTU", lambda: site.run(hosts, "nft delete table inet f"))
 
 
-@fault(1, needs=lambda world: world.has_peers, spreads=False, is_quiet=True)
+@fault(1, needs=lambda world: world.has_peers, spreads=False, is_quiet=True, needs_measuring=True)
 def far_away(site: Site, hosts: list[str]) -> None:
-    must(site.lab.do("delay", hosts[0], "80"))
+    must(site.lab.do("delay", hosts[0], str(site.election_ms * 8 // 100)))
 
 
 # Clients
@@ -633,7 +774,13 @@ def has_patroni(world: World) -> bool:
     return world.clients.startswith("patroni")
 
 
-@fault(1, needs=lambda world: has_patroni(world) and world.has_units_by_hand, spreads=False, is_quiet=True, is_of_cluster=True)
+@fault(
+    1,
+    needs=lambda world: has_patroni(world) and world.has_units_by_hand,
+    spreads=False,
+    is_quiet=True,
+    is_of_cluster=True,
+)
 def gateway_off(site: Site, _: list[str]) -> None:
     site.run(site.hosts[:2], "systemctl stop patroni")
     configure(site, site.hosts, {"enable-grpc-gateway": "false"})
@@ -642,10 +789,19 @@ def gateway_off(site: Site, _: list[str]) -> None:
     site.run(site.hosts[:2], "systemctl start patroni; sleep 30")
 
 
-@fault(1, needs=lambda world: has_patroni(world) and world.clients != "patroni-local", spreads=False, is_quiet=True, is_of_cluster=True)
+@fault(
+    1,
+    needs=lambda world: has_patroni(world) and world.clients != "patroni-local",
+    spreads=False,
+    is_quiet=True,
+    is_of_cluster=True,
+)
 def other_trigger_value(site: Site, _: list[str]) -> Act:
     def edit(script: str) -> None:
-        site.run(site.hosts[:2], f"sed -i '/trigger-value/{script}' /etc/patroni/vip-manager.yml; systemctl restart vip-manager; sleep 3")
+        site.run(
+            site.hosts[:2],
+            f"sed -i '/trigger-value/{script}' /etc/patroni/vip-manager.yml; systemctl restart vip-manager; sleep 3",
+        )
 
     edit("s/^/#/")
     site.files.remove("/etc/patroni/vip-manager.yml")

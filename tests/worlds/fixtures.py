@@ -10,6 +10,7 @@ from person import Operator
 
 FOLDER = ROOT / "crates/etcd/doctor/tests/worlds"
 LOG_LINES = 15
+COMPACT = (",", ":")
 # The series of etcd itself that doctor's rules read. All others would make a fixture much larger.
 METRICS = r"etcd_(disk_(wal_fsync|backend_commit)_dur|server_(quota|slow|proposals_failed|heartbeat)|network_client_grpc_sent|\w+compact_revision)"
 
@@ -28,20 +29,27 @@ def discovery(site: Site, host: str) -> dict[str, Any]:
 
 def diagnosis(site: Site, operator: Operator) -> dict[str, Any]:
     """All that doctor has collected, and the first finding that it has made of that."""
-    printed = site.lab.shell(f"QUORATE_FIXTURE=../fixture.json {operator.examination()}").stdout
+    printed = site.lab.shell(f"QUORATE_FIXTURE=../fixture.json {operator.examination()} --json").stdout
     cluster = json.loads((site.lab.work / "fixture.json").read_text())[0]
     for state in (member["state"] for member in cluster["members"]):
-        state["log"] = [line for line in state["log"][:-LOG_LINES] if "ready to serve" in line["text"]] + state["log"][-LOG_LINES:]
+        state["log"] = [line for line in state["log"][:-LOG_LINES] if "ready to serve" in line["text"]] + state["log"][
+            -LOG_LINES:
+        ]
     for window in filter(None, (member["metrics"] for member in cluster["members"])):
         for moment in "before", "after":
             window[moment] = {name: value for name, value in window[moment].items() if re.match(METRICS, name)}
     first = json.loads(printed)["clusters"][0]["findings"][:1]
-    return {"finds": [{name: finding[name] for name in ("code", "hosts", "command")} for finding in first], "cluster": cluster}
+    return {
+        "finds": [{name: finding[name] for name in ("code", "hosts", "command")} for finding in first],
+        "cluster": cluster,
+    }
 
 
 def record(site: Site, operator: Operator, event: str) -> None:
     host = next(host for host in reversed(site.hosts) if site.lab.on(host, "true").returncode == 0)
     fixture = {"world": str(site.world)} | diagnosis(site, operator) | discovery(site, host)
-    lines = ",\n".join(f'  "{name}": {json.dumps(value, separators=",:")}' for name, value in fixture.items())
+    lines = ",\n".join(f'  "{name}": {json.dumps(value, separators=COMPACT)}' for name, value in fixture.items())
     FOLDER.mkdir(parents=True, exist_ok=True)
-    (FOLDER / f"{site.world.origin}-{event}.json").write_text(f"{{\n{lines}\n}}\n".replace(str(site.lab.work), "/controller"))
+    (FOLDER / f"{site.world.origin}-{event}.json").write_text(
+        f"{{\n{lines}\n}}\n".replace(str(site.lab.work), "/controller")
+    )

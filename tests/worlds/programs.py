@@ -5,20 +5,36 @@ import re
 import shutil
 from pathlib import Path
 
-from lab import ROOT, Lab, execute, must
+from lab import QUORATE, ROOT, Lab, execute, must
 from world import Ending
 
 CACHE = Path(os.environ.get("QUORATE_LAB_DIR", "/var/lib/quorate-lab"))
 ASSETS = ROOT / "crates/lab/assets/kubeadm"
 ENGINE = os.environ.get("QUORATE_LAB_RUNTIME", "podman")  # or docker
 IMAGE = "localhost/lab/etcd:first"
+# Those after the one that the hosts have as a package.
+RELEASES = ["3.5", "3.6", "3.7"]
+# For a release of etcd, the newest Kubernetes that the tests have, and whose kubeadm chooses it.
+KUBERNETES = {"3.5": "1.33", "3.6": "1.34"}
+
+
+def as_numbers(release: str) -> list[int]:
+    return [int(part) for part in release.removeprefix("v").split(".")]
 
 
 def archives() -> dict[str, Path]:
-    """An archive of each minor release in QUORATE_ETCD_RELEASES, which is laid out as etcd's release page."""
+    """The newest archive of each minor release in QUORATE_ETCD_RELEASES, which is laid out as etcd's release page."""
     folder = os.environ.get("QUORATE_ETCD_RELEASES")
-    found = sorted(Path(folder).glob("v3.*/etcd-*-linux-*.tar.gz")) if folder else []
-    return {archive.parent.name[1:].rpartition(".")[0]: archive for archive in found}
+    found = Path(folder).absolute().glob("v3.*/etcd-*-linux-*.tar.gz") if folder else []
+    return {
+        archive.parent.name[1:].rpartition(".")[0]: archive
+        for archive in sorted(found, key=lambda one: as_numbers(one.parent.name))
+    }
+
+
+def is_available(release: str) -> bool:
+    """Debian 13 has 3.5."""
+    return release in ("packaged", "3.5", *archives())
 
 
 def alone(*words: str | Path) -> None:
@@ -38,6 +54,8 @@ def unpacked(name: str, sources: list[Path]) -> Path:
 
 
 def etcd(release: str) -> list[Path]:
+    if not is_available(release):
+        raise Ending("skipped", f"QUORATE_ETCD_RELEASES names no folder with etcd {release}")
     archive = archives().get(release)
     sources = [archive] if archive else newer_packages()
     return list(unpacked(sources[-1].stem, sources).glob("*/etcd*" if archive else "usr/bin/etcd*"))
@@ -49,7 +67,7 @@ def release_page() -> tuple[Path, list[str]]:
     if not archives():
         script = '[ ! -e "$0" ] || exit 0; mkdir -p "$0.new"; cd "$0.new"; . "$1"; mirror /usr/bin; mirror "$2"; mv "$0.new" "$0"'
         alone("bash", "-ec", script, folder.parent, ROOT / "tests/lab/mirror.sh", etcd("3.5")[0].parent)
-    releases = sorted((path.name[1:] for path in folder.glob("v3.*")), key=lambda release: [int(part) for part in release.split(".")])
+    releases = sorted((path.name[1:] for path in folder.glob("v3.*")), key=as_numbers)
     return folder, list({release.split(".")[1]: release for release in releases}.values())
 
 
@@ -57,11 +75,24 @@ def install_patroni(lab: Lab, hosts: list[str]) -> None:
     """The release in QUORATE_PATRONI, a number or `newest`, takes the place of the package's."""
     if release := os.environ.get("QUORATE_PATRONI"):
         wanted = "patroni[etcd3]" + f"=={release}" * (release != "newest")
-        must(execute("sh", "-ec", 'cd "$0"; python3 -m venv venv; venv/bin/pip install -q --target patroni "$1"', lab.work, wanted))
+        must(
+            execute(
+                "sh",
+                "-ec",
+                'cd "$0"; python3 -m venv venv; venv/bin/pip install -q --target patroni "$1"',
+                lab.work,
+                wanted,
+            )
+        )
         for host in hosts:
             lab.copy(host, "/opt", lab.work / "patroni")
-            must(lab.on(host, """for it in patroni patronictl; do
-                sed '1c #!/usr/bin/python3\\nimport sys; sys.path.insert(0, "/opt/patroni")' /opt/patroni/bin/$it >/usr/bin/$it; done"""))
+            must(
+                lab.on(
+                    host,
+                    """for it in patroni patronictl; do
+                sed '1c #!/usr/bin/python3\\nimport sys; sys.path.insert(0, "/opt/patroni")' /opt/patroni/bin/$it >/usr/bin/$it; done""",
+                )
+            )
 
 
 def kubernetes() -> Path:
@@ -71,6 +102,47 @@ def kubernetes() -> Path:
     return CACHE / "kubernetes/conda/bin"
 
 
+def for_kubeadm(release: str) -> Path:
+    """Programs and images of the Kubernetes whose kubeadm chooses this release of etcd."""
+    programs, minor = etcd(release), KUBERNETES[release]
+    folder = CACHE / f"kubernetes-{minor}-{programs[0].relative_to(CACHE).parts[0]}"
+    if not (folder / "releases").exists() and not shutil.which("micromamba"):
+        raise Ending("skipped", "micromamba is not installed, which gets Kubernetes")
+    alone("bash", ASSETS / "programs", folder, minor, programs[0].parent)
+    chosen = must(
+        execute(
+            folder / "bin/kubeadm",
+            "config",
+            "images",
+            "list",
+            "--kubernetes-version",
+            (folder / "releases").read_text().split()[0],
+        )
+    )
+    if f"/etcd:{release}." not in chosen:
+        raise Ending("not built", f"kubeadm {minor} would not choose etcd {release}:\n{chosen}")
+    return folder
+
+
+def set_up_kubeadm(lab: Lab, hosts: list[str], release: str) -> None:
+    """As `quorate lab up --kubeadm` does."""
+    known = {"quorate": QUORATE, "lab": lab.name, "cache": CACHE, "base": lab.image, "folder": for_kubeadm(release)}
+    script = '. "$0"; programs=$folder; stacked "$@" 3>&2'
+    must(
+        execute(
+            "env",
+            *(f"{name}={value}" for name, value in known.items()),
+            "bash",
+            "-o",
+            "pipefail",
+            "-c",
+            script,
+            ASSETS / "steps.sh",
+            *hosts,
+        )
+    )
+
+
 def install_engine(lab: Lab, host: str) -> None:
     package = {"podman": "podman", "docker": "docker.io"}[ENGINE]
     folder = CACHE / f"{package}-{Path(lab.image).name}"
@@ -78,23 +150,36 @@ def install_engine(lab: Lab, host: str) -> None:
     if ENGINE == "docker":
         lab.copy(host, "/tmp/debs", *folder.glob("*.deb"))
         settings = (ROOT / "tests/lab/docker.sh").read_text()
-        must(lab.on(host, f"{settings}\ndpkg -i --force-unsafe-io /tmp/debs/*.deb; systemctl daemon-reload; systemctl restart containerd docker"))
+        must(
+            lab.on(
+                host,
+                f"{settings}\ndpkg -i --force-unsafe-io /tmp/debs/*.deb; systemctl daemon-reload; systemctl restart containerd docker",
+            )
+        )
         return
     lab.copy(host, "/", *unpacked(f"{folder.name}-files", list(folder.glob("*.deb"))).iterdir())
     # a lab host has an overlay as its root, and may make neither keyrings nor cgroups
-    lab.write(host, {
-        "/etc/containers/storage.conf": '[storage]\ndriver="vfs"\nrunroot="/run/containers"\ngraphroot="/var/lib/containers"\n',
-        "/etc/containers/containers.conf": '[containers]\nkeyring=false\ncgroups="disabled"\n',
-    })
+    lab.write(
+        host,
+        {
+            "/etc/containers/storage.conf": '[storage]\ndriver="vfs"\nrunroot="/run/containers"\ngraphroot="/var/lib/containers"\n',
+            "/etc/containers/containers.conf": '[containers]\nkeyring=false\ncgroups="disabled"\n',
+        },
+    )
     must(lab.on(host, "systemctl enable podman-restart"))
 
 
 def make_image(lab: Lab, host: str, name: str, instruction: str = 'ENTRYPOINT ["/usr/local/bin/etcd"]') -> None:
     """Of the host's etcd, which the host then loses. The image has no shell."""
-    must(lab.on(host, rf"""install -D -t image/usr/local/bin /usr/bin/etcd*; mkdir image/tmp image/etc
+    must(
+        lab.on(
+            host,
+            rf"""install -D -t image/usr/local/bin /usr/bin/etcd*; mkdir image/tmp image/etc
         ldd /usr/bin/etcd | grep -o '/\S*' | xargs -r cp -L --parents -t image
         tar -C image -c . | {ENGINE} import --change '{instruction}' - {name}
-        dpkg -P etcd-server etcd-client; rm -rf image /usr/bin/etcd*"""))
+        dpkg -P etcd-server etcd-client; rm -rf image /usr/bin/etcd*""",
+        )
+    )
 
 
 def install_nft(lab: Lab, host: str) -> None:

@@ -1,7 +1,8 @@
 """A world and its line of text. `choices.py` has the values that each part can have."""
 
-from collections.abc import Callable
-from dataclasses import dataclass, fields
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, fields, replace
+from typing import Any
 
 
 @dataclass(frozen=True)
@@ -33,6 +34,7 @@ class World:
     size: str = "1"
     beside: str = "nothing"
     release: str = "packaged"
+    age: str = "new"
     login: str = "none"
     access: str = "root"
     network: str = "addresses"
@@ -42,6 +44,13 @@ class World:
 
     def __str__(self) -> str:
         return f"{words(self)} {' then '.join(map(words, self.events))}"
+
+    def changed(self, parts: Mapping[str, Any]) -> "World":
+        return replace(self, **parts)
+
+    @property
+    def has_writer(self) -> bool:
+        return self.clients == "writer" or self.origin == "kubeadm"
 
     @property
     def has_tls(self) -> bool:
@@ -89,6 +98,12 @@ class World:
         return self.project != "none"
 
     @property
+    def is_plain(self) -> bool:
+        """Events that write their own commands or expect certain addresses need that."""
+        logs_in_as_root = self.access not in ("sudo", "sudo-password", "noexec", "default-deny")
+        return logs_in_as_root and (self.network, self.beside, self.project) == ("addresses", "nothing", "file")
+
+    @property
     def has_whole_project(self) -> bool:
         return self.project in ("file", "folder")
 
@@ -96,6 +111,12 @@ class World:
 def having(**parts: str) -> Callable[[World], bool]:
     """Whether a world has these parts. `|` stands between several values."""
     return lambda world: all(getattr(world, name) in values.split("|") for name, values in parts.items())
+
+
+def plain(**parts: str) -> Callable[[World], bool]:
+    """The same, in a plain world."""
+    has_them = having(**parts)
+    return lambda world: world.is_plain and has_them(world)
 
 
 def words(parts: World | Event) -> str:

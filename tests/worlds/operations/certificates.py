@@ -8,9 +8,22 @@ from hosts import APP, Site
 from inventory import set_variables
 from lab import must
 from person import Operator
-from world import having
+from world import plain
 
-from .common import CONVERGE, THREE, changes_everywhere, expect, follow_certificate, forget_writes, holds, is_ours, operation, reinstall, twice
+from .common import (
+    CONVERGE,
+    REINSTALLED,
+    THREE,
+    changes_everywhere,
+    expect,
+    follow_certificate,
+    forget_writes,
+    holds,
+    is_ours,
+    operation,
+    reinstall,
+    twice,
+)
 
 
 @operation(3, needs=lambda world: world.has_tls and world.has_whole_project, changes=r"(server|peer|client)\.crt")
@@ -26,17 +39,23 @@ def new_ca(site: Site, operator: Operator) -> None:
     site.run([site.client], f"cp $TLS/ca.crt {APP}/old-ca.crt")
     follow_certificate(site)
     changes_everywhere(site, operator, "renew --ca", "cat $TLS/ca.crt")
-    expect(must(site.lab.shell("find . -name ca.crt | xargs cat")).count("BEGIN") == 1, "the project still trusts the old CA")
-    expect(site.ask(f"--cacert={APP}/old-ca.crt endpoint health").returncode != 0, "a member still has a certificate of the old CA")
+    expect(
+        must(site.lab.shell("find . -name ca.crt | xargs cat")).count("BEGIN") == 1,
+        "the project still trusts the old CA",
+    )
+    expect(
+        site.ask(f"--cacert={APP}/old-ca.crt endpoint health").returncode != 0,
+        "a member still has a certificate of the old CA",
+    )
 
 
 # A cluster that was imported
 
 
-IMPORTED = having(origin="windows-yaml", size="3", project="file")
+IMPORTED = plain(origin="windows-yaml", size="3", clients="none")
 
 
-@operation(0, needs=IMPORTED, changes=r"/server\.")
+@operation(1, needs=IMPORTED, changes=r"/server\.")
 def renew_without_the_key(site: Site, operator: Operator) -> None:
     """Nothing can sign, so neither the hosts nor the operator get a new key."""
     keys, path = "cksum files/pki/ca.crt files/pki/etcd/*", f"{site.layout.tls}/server.crt"
@@ -50,7 +69,7 @@ def renew_without_the_key(site: Site, operator: Operator) -> None:
     reissue(site, site.hosts, "server", 700)
 
 
-@operation(0, needs=IMPORTED, changes=r"/server\.")
+@operation(1, needs=IMPORTED, changes=r"/server\.", interrupts=True)
 def renew_after_the_end(site: Site, operator: Operator) -> None:
     """The operator's certificate has expired, too. Keys, names, owners and processes stay."""
     path = f"{site.layout.tls}/server.crt"
@@ -63,7 +82,10 @@ def renew_after_the_end(site: Site, operator: Operator) -> None:
     twice(site, operator, f"etcd-cert.yml -e '{{etcd_cert_paths: [{path}]}}'")
     expect(site.run(site.hosts, kept) == before, "more than the dates has changed")
     site.run(site.hosts[-1:], "openssl req -x509 -key $TLS/server.key -days 1 -subj /CN=root -out $TLS/other.pem")
-    operator.refuses(f"etcd-cert.yml -l {site.hosts[-1]} -e '{{etcd_cert_paths: [{site.layout.tls}/other.pem]}}'", "has not signed it")
+    operator.refuses(
+        f"etcd-cert.yml -l {site.hosts[-1]} -e '{{etcd_cert_paths: [{site.layout.tls}/other.pem]}}'",
+        "has not signed it",
+    )
     site.run(site.hosts[-1:], "rm $TLS/other.pem")
 
 
@@ -74,12 +96,16 @@ def has_issuer(site: Site, company: str) -> None:
     holds(site, site.hosts, f"openssl x509 -in $TLS/server.crt -noout -issuer | grep {company}")
 
 
-@operation(0, needs=lambda world: THREE(world) and world.clients == "none")
+@operation(1, needs=REINSTALLED)
 def create_by_request(site: Site, operator: Operator) -> None:
     reinstall(site)
     set_variables(site, "all", pki_ca_file=f"{found_company(site, 'acme')}/root.pem")
     found_company(site, "other")
-    operator.refuses("etcd.yml", "does not exist on the controller.*quorate renew --requests writes signing requests", may_write_keys=True)
+    operator.refuses(
+        "etcd.yml",
+        "does not exist on the controller.*quorate renew --requests writes signing requests",
+        may_write_keys=True,
+    )
     sign_requests(site, "other")
     operator.refuses("etcd.yml", "not signed by a CA in .*root.pem", may_write_keys=True)
     sign_requests(site)
@@ -90,17 +116,21 @@ def create_by_request(site: Site, operator: Operator) -> None:
     forget_writes(site)
 
 
-@operation(0, needs=is_ours)
+@operation(1, needs=is_ours, drawn_as="event=to-company-ca then event={}")
 def renew_by_request(site: Site, operator: Operator) -> None:
     """After one of the operations that give the project its company."""
     before = site.run(site.hosts, "pid")
     sign_requests(site, days=200)
     changes_everywhere(site, operator, "etcd-cert.yml -e etcd_textfile_dir=/var/tmp", "cat $TLS/server.crt")
     expect(site.run(site.hosts, "pid") == before, "it has restarted a member without a reason")
-    holds(site, site.hosts, "grep -c '^etcd_certificate_not_after_seconds{file=' /var/tmp/etcd_certificates.prom | grep -x 3")
+    holds(
+        site,
+        site.hosts,
+        "grep -c '^etcd_certificate_not_after_seconds{file=' /var/tmp/etcd_certificates.prom | grep -x 3",
+    )
 
 
-@operation(0, needs=THREE)
+@operation(1, needs=THREE)
 def to_company_ca(site: Site, operator: Operator) -> None:
     def trust(*files: Path) -> None:
         both.write_text("".join(file.read_text() for file in files))
@@ -123,14 +153,16 @@ def to_company_ca(site: Site, operator: Operator) -> None:
     holds(site, site.hosts, "grep -c BEGIN $TLS/ca.crt | grep -x 1")
 
 
-@operation(0, needs=lambda world: THREE(world) and world.clients == "none")
+@operation(1, needs=REINSTALLED)
 def create_with_given_keys(site: Site, operator: Operator) -> None:
     """One pair for each host, and one for the operator. A wrong file is refused before a host gets it."""
     reinstall(site)
     folder, (first, second, _) = found_company(site, "given"), site.hosts
-    must(site.lab.shell(f"""set -e; cd {folder}; cat ca.pem root.pem >chain.pem; for name in {" ".join(site.hosts)} operator; do
+    must(
+        site.lab.shell(f"""set -e; cd {folder}; cat ca.pem root.pem >chain.pem; for name in {" ".join(site.hosts)} operator; do
         openssl req -newkey rsa:2048 -nodes -subj /O=given/CN=$name -addext subjectAltName=IP:${{name/operator/127.0.0.1}} -keyout $name.key |
-            openssl x509 -req -CA ca.pem -CAkey ca.key -copy_extensions copyall -days 90 -out $name.pem; done"""))
+            openssl x509 -req -CA ca.pem -CAkey ca.key -copy_extensions copyall -days 90 -out $name.pem; done""")
+    )
     stem = f"{folder}/{{{{ 'operator' if pki_leaf == 'etcd/root' else inventory_hostname }}}}"
     set_variables(site, pki_ca_file=f"{folder}/chain.pem", pki_cert_file=f"{stem}.pem", pki_key_file=f"{stem}.key")
     for mistake, cause in {

@@ -11,15 +11,20 @@ from inventory import edit_inventory, line_of
 from lab import must, soon
 from person import Operator
 from programs import ENGINE
-from world import Ending, World, having
+from world import Ending, World, plain
 
 Perform = Callable[[Site, Operator], None]
 FILES_OF_CLIENTS = "patroni|vip-manager|kube-apiserver"
 CONVERGE = "etcd.yml -e etcd_init=existing"
 REBUILD = "etcd.yml -e etcd_safeguard=false"
 # The most common cluster of Quorate's own.
-THREE = having(origin="quorate", size="3", login="certificates", project="file")
-WITH_PATRONI = having(origin="quorate", size="3", login="certificates", project="file", clients="pgsql")
+OURS = {"origin": "quorate", "size": "3", "login": "certificates"}
+THREE = plain(**OURS, clients="none|writer")
+THREE_ALONE = plain(**OURS, clients="none")
+WITH_PATRONI = plain(**OURS, clients="pgsql")
+WITH_ANY_CLIENT = plain(**OURS, clients="none|writer|pgsql")
+# The hosts get empty disks, so they lose what the world has installed.
+REINSTALLED = plain(**OURS, clients="none", access="root", release="packaged")
 
 
 @dataclass(frozen=True)
@@ -31,9 +36,11 @@ class Operation:
     spares: int = 0  # the hosts that it needs for new members
     grows: int = 0  # the voters that it adds
     changes: str = "^$"  # a pattern for the files of others that it is meant to change
+    takes_over: str = "^$"  # a pattern for those that it may give another owner or mode
     becomes: dict[str, str] = field(default_factory=dict)  # the parts of the world that it changes
     moves_primary: bool = False
     interrupts: bool = False  # clients may fail meanwhile, even if the cluster has three members
+    drawn_as: str = "event={}"  # the events of a seed that draws it, if it needs others before
 
 
 OPERATIONS: dict[str, Operation] = {}
@@ -43,6 +50,7 @@ def operation(weight: int, **traits: Any) -> Callable[[Perform], Perform]:
     def register(perform: Perform) -> Perform:
         OPERATIONS[perform.__name__.strip("_").replace("_", "-")] = Operation(perform, weight, **traits)
         return perform
+
     return register
 
 
@@ -73,11 +81,14 @@ def changes_everywhere(site: Site, operator: Operator, command: str, script: str
         expect(site.run([host], script) != before[host], f"`{script}` prints the same on {host}")
 
 
-def one_after_another(site: Site) -> None:
-    """No member has stopped before the one before it was ready again."""
-    times = "systemctl show --timestamp=us -P ActiveExitTimestamp $UNIT; systemctl show --timestamp=us -P ActiveEnterTimestamp $UNIT"
+def one_after_another(site: Site, since: str = "ActiveExitTimestamp $UNIT") -> None:
+    """No member has stopped before the one before it was ready again. `since` is a property of systemd."""
+    times = f"systemctl show --timestamp=us -P {since}; systemctl show --timestamp=us -P ActiveEnterTimestamp $UNIT"
     moments = sum(sorted(re.findall(r"(?m)\d.*", site.run([host], times)) for host in site.hosts), [])
-    expect(moments == sorted(moments) and len(moments) == 2 * len(site.hosts), f"two members were down at a time: {moments}")
+    expect(
+        moments == sorted(moments) and len(moments) == 2 * len(site.hosts),
+        f"two members were down at a time: {moments}",
+    )
 
 
 def twice(site: Site, operator: Operator, command: str) -> None:
@@ -93,7 +104,10 @@ def leave(site: Site, operator: Operator, command: str) -> None:
     before = set(site.run(old, files).split())
     twice(site, operator, command)
     if site.world.has_units:
-        expect(site.run(old, "systemctl is-enabled $UNIT 2>&1 || true").strip() != "enabled", "the old unit is still enabled")
+        expect(
+            site.run(old, "systemctl is-enabled $UNIT 2>&1 || true").strip() != "enabled",
+            "the old unit is still enabled",
+        )
     if site.world.origin in ("rke", "quorate-containers"):
         holds(site, old, f'[ -z "$({ENGINE} ps -aq)" ]')
     left = set(site.run(old, files).split())
@@ -126,7 +140,12 @@ def newest_snapshot(site: Site) -> str:
 
 
 def can_grow(world: World) -> bool:
-    return world.has_whole_project and (world.has_units or world.origin in ("rke", "quorate-containers")) and world.beside != "learner" and world.has_usual_tls
+    return (
+        world.has_whole_project
+        and (world.has_units or world.origin in ("rke", "quorate-containers"))
+        and world.beside != "learner"
+        and world.has_usual_tls
+    )
 
 
 def is_ours(world: World) -> bool:

@@ -4,17 +4,17 @@ import re
 from dataclasses import replace
 from pathlib import Path
 
-from clients import start_writer
+import writer
 from hosts import APP, Site
 from inventory import edit_inventory, set_variables
 from person import Operator
-from world import Ending, World, having
+from world import Ending, World, having, plain
 
 from .common import CONVERGE, THREE, expect, follow_certificate, holds, is_ours, operation, twice, value_of
 
 MOVE, OPEN, FINISH = "etcd-move.yml", "etcd-move.yml -e etcd_move=open", "etcd-move.yml -e etcd_move=finish"
 WITH_TLS = {"login": "certificates"}
-THREE_PLAIN = having(origin="quorate", size="3", login="none", project="file")
+THREE_PLAIN = plain(origin="quorate", size="3", login="none", clients="none|writer")
 
 
 def can_move(world: World) -> bool:
@@ -30,7 +30,7 @@ def want(site: Site, has_tls: bool, port: int) -> None:
     site.credentials = f"--cacert={APP}/ca.crt --cert={APP}/client.crt --key={APP}/client.key" * has_tls
     follow_certificate(site)
     if site.world.clients == "writer":
-        start_writer(site)
+        writer.start(site)
 
 
 def give_addresses(site: Site, hosts: list[str]) -> None:
@@ -41,7 +41,7 @@ def give_addresses(site: Site, hosts: list[str]) -> None:
         site.run([host], f"ip address add {site.addresses[host]}/24 dev eth0")
         set_variables(site, host, etcd_address=site.addresses[host], etcd_sans=sorted({f"IP:{host}", f"IP:{old}"}))
     if site.world.clients == "writer":
-        start_writer(site)
+        writer.start(site)
 
 
 def serves_only_the_wanted(site: Site) -> None:
@@ -88,7 +88,7 @@ def to_other_addresses(site: Site, operator: Operator) -> None:
     serves_only_the_wanted(site)
 
 
-@operation(0, needs=THREE)
+@operation(1, needs=THREE)
 def one_address_has_changed(site: Site, operator: Operator) -> None:
     host = site.hosts[-1]
     member, old = site.member_id(host), site.peer_url(host)
@@ -98,7 +98,7 @@ def one_address_has_changed(site: Site, operator: Operator) -> None:
     expect(site.member_id(host) == member, "the member has another ID")
 
 
-@operation(0, needs=THREE)
+@operation(1, needs=THREE, interrupts=True)
 def all_addresses_have_changed(site: Site, operator: Operator) -> None:
     give_addresses(site, site.hosts)
     site.run(site.hosts, "systemctl stop etcd")
@@ -113,11 +113,14 @@ def all_addresses_have_changed(site: Site, operator: Operator) -> None:
 def start_coredns(site: Site) -> str:
     host, endpoints = site.spares[-1], " ".join(map(site.url, site.hosts))
     edit_inventory(site, r"\Z", f'etcd_clients: {{ hosts: {{ "{host}": }} }}\n')
-    site.lab.write(host, {
-        "/usr/local/bin/app": Path(__file__).with_name("coredns.sh").read_text(),
-        "/etc/coredns/Corefile": f".:53 {{\n  etcd {{\n    endpoint {endpoints}\n  }}\n}}\n",
-        "/etc/systemd/system/coredns.service": "[Service]\nExecStart=/bin/bash /usr/local/bin/app\nExecReload=/bin/kill -HUP $MAINPID\n",
-    })
+    site.lab.write(
+        host,
+        {
+            "/usr/local/bin/app": Path(__file__).with_name("coredns.sh").read_text(),
+            "/etc/coredns/Corefile": f".:53 {{\n  etcd {{\n    endpoint {endpoints}\n  }}\n}}\n",
+            "/etc/systemd/system/coredns.service": "[Service]\nExecStart=/bin/bash /usr/local/bin/app\nExecReload=/bin/kill -HUP $MAINPID\n",
+        },
+    )
     site.run([host], "systemctl daemon-reload; systemctl start coredns")
     return host
 
@@ -129,12 +132,22 @@ def stop_coredns(site: Site, host: str) -> None:
 
 def certify_coredns(site: Site, host: str) -> None:
     files = {"ca.crt": "ca.crt", "client.crt": "etcd/root.crt", "client.key": "etcd/root.key"}
-    site.lab.write(host, {f"/etc/coredns/{name}": (site.lab.project / "files/pki" / source).read_text() for name, source in files.items()})
+    site.lab.write(
+        host,
+        {
+            f"/etc/coredns/{name}": (site.lab.project / "files/pki" / source).read_text()
+            for name, source in files.items()
+        },
+    )
 
 
 def writes_to(site: Site, host: str, url: str) -> None:
     """The client's next writes go to this URL, and it has lost none so far."""
-    number, _, used = site.run([host], "timeout 30 tail -n 0 -s 0.1 -f /run/app.written | head -n 3 | tail -n 1").strip().partition(" ")
+    number, _, used = (
+        site.run([host], "timeout 30 tail -n 0 -s 0.1 -f /run/app.written | head -n 3 | tail -n 1")
+        .strip()
+        .partition(" ")
+    )
     expect(used == url and int(value_of(site, "app")) >= int(number), f"the client writes to `{used}`")
     if lost := site.run([host], "cat /run/app.lost"):
         raise Ending("harm", f"no endpoint has taken these writes of the client: {lost}")
@@ -145,7 +158,7 @@ def others_wait_for_the_move(operator: Operator) -> None:
         operator.refuses(words, "Nothing was changed. To (finish the move|change the URLs).*, run quorate move")
 
 
-@operation(0, needs=THREE_PLAIN)
+@operation(1, needs=THREE_PLAIN)
 def to_tls_given_up(site: Site, operator: Operator) -> None:
     set_variables(site, etcd_tls=True)
     operator.request(OPEN)
@@ -155,7 +168,7 @@ def to_tls_given_up(site: Site, operator: Operator) -> None:
     operator.again(CONVERGE)
 
 
-@operation(0, needs=THREE_PLAIN, spares=1, becomes=WITH_TLS)
+@operation(1, needs=THREE_PLAIN, spares=1, becomes=WITH_TLS)
 def to_tls_in_two_stages(site: Site, operator: Operator) -> None:
     host, old = start_coredns(site), site.url(site.client)
     set_variables(site, etcd_tls=True)
@@ -176,7 +189,7 @@ def to_tls_in_two_stages(site: Site, operator: Operator) -> None:
     stop_coredns(site, host)
 
 
-@operation(0, needs=THREE, spares=1)
+@operation(1, needs=THREE, spares=1)
 def to_other_ports_in_two_stages(site: Site, operator: Operator) -> None:
     """The owner gives the first try up."""
     certify_coredns(site, site.spares[-1])
