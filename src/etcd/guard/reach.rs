@@ -111,10 +111,25 @@ impl ClusterConnections {
         if Box::pin(connects_more(&context, &unconnected, &seen)).await {
             seen = self.observe_once().await;
         }
+        if self.add_voters(&context, &seen) {
+            seen = self.observe_once().await;
+        }
         if standing(&seen) < Standing::Accepted && self.fallback != Fallback::Nothing {
             seen = Box::pin(self.try_other_credentials(&context, seen)).await;
         }
         seen
+    }
+
+    /// If only a learner is observed, its status may need a login at a voter. Adds the other hosts of its cluster then,
+    /// and returns whether there are any.
+    fn add_voters(&mut self, context: &GuardContext, seen: &Observation) -> bool {
+        let [only] = &seen.members[..] else { return false };
+        let is_mute = only.via.is_some() && only.status.is_none() && only.id.is_none();
+        let host = only.host.as_ref().filter(|host| is_mute && context.has_host(host));
+        let Some(cluster) = host.and_then(|host| Cluster::of(context, host)) else { return false };
+        self.spec.members.extend(cluster.spec.members.into_iter().filter(|it| Some(&it.host) != host));
+        self.access.dialers = access(context, &self.spec, None, self.through.clone()).dialers;
+        self.spec.members.len() > 1
     }
 
     /// If there is no client certificate, plain `http` is tried first.

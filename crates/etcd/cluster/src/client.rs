@@ -13,8 +13,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
+use tonic::codegen::http;
 use tonic::transport::{Channel, Uri};
-use tower::service_fn;
+use tower::util::BoxCloneSyncService;
+use tower::{ServiceExt as _, service_fn};
 use zeroize::Zeroizing;
 
 use crate::dial::{BoxStream, Dialer, DirectDialer, Protocol, open};
@@ -199,6 +201,23 @@ impl MemberClient {
             inner,
             logged_in,
         })
+    }
+
+    /// The same client with a token that `voter` issues for `login`. A learner issues none, but accepts those of others.
+    pub(crate) async fn with_token_of(&self, voter: &Self, login: &EtcdLogin) -> Option<Self> {
+        let mut auth = voter.raw().auth_client();
+        let issued = auth.authenticate(login.user.clone(), login.password.as_str().to_owned());
+        let issued = voter.call("Authenticate", self.deadlines.read, issued).await.ok()?;
+        let mut token: http::HeaderValue = issued.token().parse().ok()?;
+        token.set_sensitive(true);
+        let add_token = move |mut request: http::Request<tonic::body::Body>| {
+            request.headers_mut().insert("token", token.clone());
+            request
+        };
+        let service = self.channel().map_request(add_token).map_err(tower::BoxError::from);
+        let channel = etcd_client::Channel::Custom(BoxCloneSyncService::new(service));
+        let inner = etcd_client::Client::from_channel(channel, None).await.ok()?;
+        Some(Self { inner, logged_in: true, ..self.clone() })
     }
 
     /// The member's endpoint.

@@ -26,6 +26,7 @@ pub mod guard;
 pub mod kv;
 pub mod links;
 pub mod lock;
+mod metrics;
 pub mod mirror;
 pub mod observation;
 pub mod observe;

@@ -51,7 +51,10 @@ pub(crate) fn one_line(text: &str) -> String {
     text.chars().map(|c| if c.is_control() || reorders(c) { '\u{fffd}' } else { c }).collect()
 }
 
-/// The answer of one member to `Maintenance.Status`.
+/// The leader of a member that only reports that it has one. No member has this ID.
+pub(crate) const SOME_LEADER: MemberId = MemberId::new(0);
+
+/// The answer of one member to `Maintenance.Status`, or what its metrics have of that.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct StatusResponse {
     /// The member that answered.
@@ -68,7 +71,7 @@ pub struct StatusResponse {
     pub raft_index: u64,
     /// The index of the last raft entry that it has applied.
     pub raft_applied: u64,
-    /// Its raft term.
+    /// Its raft term; 0 if it is unknown.
     pub raft_term: u64,
     /// Size of the database file in bytes.
     pub db_size: u64,

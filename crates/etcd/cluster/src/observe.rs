@@ -14,10 +14,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::client::{Access, MemberClient};
 use crate::endpoint::{Endpoint, Scheme, place, same_place};
-use crate::error::EtcdError;
+use crate::error::{Answer, EtcdError};
 use crate::id::MemberId;
+use crate::metrics;
 use crate::observation::{
-    EndpointProbe, EndpointResponses, ListedMember, Observation, SeenMember, member_list,
+    EndpointProbe, EndpointResponses, ListedMember, Observation, SeenMember, StatusResponse, member_list,
 };
 use crate::peer_http::{self, PeerMembers};
 
@@ -83,6 +84,8 @@ pub async fn observe(spec: &ClusterSpec, access: &Access) -> Observation {
     let mut extra: Vec<(MemberId, QueriedMember)> =
         elsewhere.iter().map(|(id, ..)| *id).zip(join_all(extra).await).collect();
 
+    let all = queried.iter_mut().chain(extra.iter_mut().map(|(_, queried)| queried));
+    Box::pin(log_in_at_learners(all.collect(), access)).await;
     if started.elapsed() > MAX_AGE {
         started = Instant::now();
         let again = queried.iter_mut().chain(extra.iter_mut().map(|(_, queried)| queried));
@@ -91,6 +94,29 @@ pub async fn observe(spec: &ClusterSpec, access: &Access) -> Observation {
     }
     let extra = extra.into_iter().map(|(id, queried)| (id, queried.probe)).collect();
     Observation::assemble(spec, &probes(&queried), &extra, started)
+}
+
+/// Queries the learners whose status is still unknown again, with a token from a voter.
+async fn log_in_at_learners(all: Vec<&mut QueriedMember>, access: &Access) {
+    let voter = all.iter().filter_map(|it| it.client.as_ref()).find(|client| client.logged_in()).cloned();
+    let (Some(voter), Some(login)) = (voter, &access.login) else { return };
+    for learner in all {
+        let is_denied = learner.probe.grpc.as_ref().is_ok_and(|it| {
+            it.status.as_ref().is_err_and(EtcdError::denies_access)
+                && it.read.as_ref().is_err_and(|it| it.is_answer(&Answer::NotSupportedForLearner))
+        });
+        let Some(client) = learner.client.as_ref().filter(|_| is_denied) else { continue };
+        let Some(client) = client.with_token_of(&voter, login).await else { continue };
+        let started = Instant::now();
+        learner.probe.grpc = query_member(&client, learner.peer.as_ref(), access).await;
+        // the token reaches the learner through the log, a moment after the voter
+        if learner.probe.grpc.as_ref().is_ok_and(|it| it.status.as_ref().is_err_and(EtcdError::denies_access))
+        {
+            tokio::time::sleep(MAX_AGE / 4).await;
+            learner.probe.grpc = query_member(&client, learner.peer.as_ref(), access).await;
+        }
+        (learner.client, learner.quick) = (Some(client), started.elapsed() <= MAX_AGE);
+    }
 }
 
 /// A probe, and the client that was used for it.
@@ -144,12 +170,8 @@ async fn query_member(
     peer: Option<&Endpoint>,
     access: &Access,
 ) -> Result<EndpointResponses, EtcdError> {
-    let (status, list, read) =
-        tokio::join!(client.status(), client.member_list(), client.linearizable_read());
-    let list = match list {
-        Err(error) if error.denies_access() => Box::pin(list_of_peer(peer, access)).await.ok_or(error),
-        list => list.map(|list| (list.responder, placed(list.members, peer))),
-    };
+    let ((status, list), read) =
+        tokio::join!(Box::pin(status_and_list(client, peer, access)), client.linearizable_read());
     match (&status, &list, &read) {
         // The connection works, but no call was answered: the process is frozen, or still starting.
         (Err(EtcdError::Unknown { .. }), Err(EtcdError::Unknown { .. }), Err(EtcdError::Unknown { .. })) => {
@@ -179,13 +201,36 @@ async fn query_member(
     }
 }
 
-/// Gets the member list from the peer port, which requires a client certificate but no login. The member that answers
-/// is found in the list by its peer URL.
-async fn list_of_peer(peer: Option<&Endpoint>, access: &Access) -> Option<(MemberId, Vec<ListedMember>)> {
-    let members = query_peer(peer, access).await?.members;
-    let url = peer?.to_string();
-    let own = members.iter().find(|member| member.peer_urls.iter().any(|other| same_place(other, &url)))?.id;
-    Some((own, members))
+/// The member that has answered, and its list.
+type OwnList = (MemberId, Vec<ListedMember>);
+
+/// What a member returns only after a login is taken from its metrics, and from its peer port, which requires a client
+/// certificate at most.
+async fn status_and_list(
+    client: &MemberClient,
+    peer: Option<&Endpoint>,
+    access: &Access,
+) -> (Result<StatusResponse, EtcdError>, Result<OwnList, EtcdError>) {
+    let began = Instant::now();
+    let (mut status, list) = tokio::join!(client.status(), client.member_list());
+    let (mut list, took) = (list.map(|list| (list.responder, placed(list.members, peer))), began.elapsed());
+    let lacks_status = status.as_ref().is_err_and(EtcdError::denies_access);
+    let lacks_list = list.as_ref().is_err_and(EtcdError::denies_access);
+    if (lacks_status || lacks_list)
+        && let Some(answer) = query_peer(peer, access).await
+    {
+        if let Some(cluster) = answer.cluster.filter(|_| lacks_status) {
+            let learner = list.as_ref().is_err_and(|it| it.is_answer(&Answer::NotSupportedForLearner));
+            let read = metrics::status(client.endpoint(), access, cluster, learner).await;
+            status = read.map(|read| StatusResponse { took, ..read }).map_or(status, Ok);
+        }
+        let url = peer.map(Endpoint::to_string).unwrap_or_default();
+        let own = answer.members.iter().find(|it| it.peer_urls.iter().any(|other| same_place(other, &url)));
+        if let Some(own) = own.map(|it| it.id).filter(|_| lacks_list) {
+            list = Ok((own, answer.members));
+        }
+    }
+    (status, list)
 }
 
 async fn query_peer(peer: Option<&Endpoint>, access: &Access) -> Option<PeerMembers> {

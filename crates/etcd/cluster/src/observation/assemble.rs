@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use super::{
-    Alarm, EndpointProbe, ListAgreement, ListedMember, MemberCondition, MemberRole, Observation, SeenMember,
-    StatusResponse, member_list,
+    Alarm, EndpointProbe, ListAgreement, ListedMember, MemberCondition, MemberRole, Observation, SOME_LEADER,
+    SeenMember, StatusResponse, member_list,
 };
-use crate::error::EtcdError;
+use crate::error::{Answer, EtcdError};
 use crate::id::MemberId;
 use crate::observe::ClusterSpec;
 
@@ -62,18 +62,22 @@ impl Observation {
             ));
         }
 
+        name_leader(&mut members);
         let mut reported: BTreeMap<MemberId, usize> = BTreeMap::new();
         let voters = || members.iter().filter(|member: &&SeenMember| member.role == MemberRole::Voter);
-        for leader in voters().filter_map(|member| member.status.as_ref()?.leader) {
+        let leader_of = |member: &SeenMember| member.status.as_ref()?.leader;
+        for leader in voters().filter_map(leader_of).filter(|id| *id != SOME_LEADER) {
             *reported.entry(leader).or_default() += 1;
         }
         let named = reported.into_iter().max_by_key(|(_, times)| *times);
         let named = named.filter(|(id, _)| voters().any(|member| member.id == Some(*id)));
         let (leader, known_by) = named.map_or((None, 0), |(id, times)| (Some(id), times));
-        // From 3.5.28 on, etcd returns its status to logged-in users only. A linearizable read needs a leader with a
-        // quorum, so a member that completed one has a leader.
-        let by_read =
-            |member: &&SeenMember| member.status.is_none() && member.condition == MemberCondition::Healthy;
+        // Without a login, a member may not name its leader. A linearizable read needs a leader with a quorum, so a
+        // member that completed one has a leader.
+        let by_read = |member: &&SeenMember| {
+            member.status.as_ref().is_none_or(|status| status.leader == Some(SOME_LEADER))
+                && member.condition == MemberCondition::Healthy
+        };
         let leader_known_by = known_by + voters().filter(by_read).count();
         let raft_term = all().filter_map(status).map(|status| status.raft_term).max().unwrap_or(0);
 
@@ -101,6 +105,19 @@ impl Observation {
             raft_term,
             alarms,
             cuts: Vec::new(),
+        }
+    }
+}
+
+/// Members that do not name their leader follow the one of their cluster that leads, and is furthest ahead.
+fn name_leader(members: &mut [SeenMember]) {
+    let leaders = members.iter().filter_map(|it| it.status.as_ref()).filter(|it| it.leader == Some(it.id));
+    let Some((leader, cluster)) = leaders.max_by_key(|it| it.raft_index).map(|it| (it.id, it.cluster)) else {
+        return;
+    };
+    for status in members.iter_mut().filter_map(|it| it.status.as_mut()) {
+        if status.leader == Some(SOME_LEADER) && status.cluster == cluster {
+            status.leader = Some(leader);
         }
     }
 }
@@ -234,6 +251,9 @@ fn condition(
             None => MemberCondition::NotServing("no leader".to_owned()),
         },
         (Ok(status), _) if status.leader.is_none() => MemberCondition::NotServing("no leader".to_owned()),
+        (Err(error), Err(read)) if read.is_answer(&Answer::NotSupportedForLearner) => {
+            MemberCondition::NotServing(format!("this learner returns no status: {error}"))
+        }
         (_, Err(EtcdError::Unknown { .. })) => {
             MemberCondition::NotServing("no answer to a linearizable read".to_owned())
         }

@@ -1,0 +1,78 @@
+//! The status of a member that returns it only after a login.
+//!
+//! A login needs a quorum, a learner accepts none, and the operator may have no password. But `/metrics` and `/health`
+//! need no login, and have all of the status except the cluster's ID, the term, and the ID of another member that leads.
+
+use crate::client::Access;
+use crate::endpoint::Endpoint;
+use crate::id::{ClusterId, MemberId};
+use crate::observation::{SOME_LEADER, StatusResponse, one_line};
+use crate::peer_http;
+
+/// Asks the client port of a member. `None` if that does not serve metrics.
+pub(crate) async fn status(
+    endpoint: &Endpoint,
+    access: &Access,
+    cluster: ClusterId,
+    learner: bool,
+) -> Option<StatusResponse> {
+    let get = async |path| String::from_utf8(peer_http::get(endpoint, access, path).await.ok()?.body).ok();
+    let (metrics, health) = tokio::join!(get("/metrics"), get("/health?serializable=true"));
+    parse(&metrics?, &health.unwrap_or_default(), cluster, learner)
+}
+
+fn parse(metrics: &str, health: &str, cluster: ClusterId, learner: bool) -> Option<StatusResponse> {
+    let after =
+        |name: &str, next: char| metrics.lines().find_map(|it| it.strip_prefix(name)?.strip_prefix(next));
+    let number = |name| Some(after(name, ' ')?.trim().parse::<f64>().ok()? as u64);
+    let label = |name| after(name, '{')?.split('"').nth(1);
+    let id: MemberId = label("etcd_server_id")?.parse().ok()?;
+    let raft_applied = number("etcd_server_proposals_applied_total")?;
+    let leader = if number("etcd_server_is_leader")? > 0 { id } else { SOME_LEADER };
+    let alarms = ["NOSPACE", "CORRUPT"].into_iter().filter(|alarm| health.contains(alarm));
+    Some(StatusResponse {
+        id,
+        cluster,
+        leader: (number("etcd_server_has_leader")? > 0).then_some(leader),
+        version: one_line(label("etcd_server_version")?),
+        revision: i64::try_from(number("etcd_debugging_mvcc_current_revision")?).ok()?,
+        raft_index: number("etcd_server_proposals_committed_total")?.max(raft_applied),
+        raft_applied,
+        raft_term: 0,
+        db_size: number("etcd_mvcc_db_total_size_in_bytes")?,
+        db_in_use: number("etcd_mvcc_db_total_size_in_use_in_bytes")?,
+        db_quota: number("etcd_server_quota_backend_bytes").filter(|quota| *quota != 0),
+        learner,
+        errors: alarms.map(|alarm| format!("alarm:{alarm}")).collect(),
+        took: std::time::Duration::ZERO,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FOLLOWER: &str = r#"# HELP etcd_server_id Server or member ID in hexadecimal format.
+etcd_debugging_mvcc_current_revision 1.234567e+06
+etcd_mvcc_db_total_size_in_bytes 20480
+etcd_mvcc_db_total_size_in_use_in_bytes 16384
+etcd_server_has_leader 1
+etcd_server_id{server_id="8e9e05c52164694d"} 1
+etcd_server_is_leader 0
+etcd_server_proposals_applied_total 7
+etcd_server_proposals_committed_total 9
+etcd_server_version{server_version="3.5.33"} 1
+"#;
+
+    #[test]
+    fn status_is_read_from_the_metrics() {
+        let read = |metrics: &str| parse(metrics, r#"{"reason":"ALARM NOSPACE"}"#, ClusterId::new(1), false);
+        let it = read(FOLLOWER).unwrap();
+        assert_eq!((it.id, it.version.as_str()), (MemberId::new(0x8e9e_05c5_2164_694d), "3.5.33"));
+        assert_eq!((it.revision, it.raft_applied, it.raft_index, it.db_in_use), (1_234_567, 7, 9, 16384));
+        assert_eq!((it.leader, it.errors), (Some(SOME_LEADER), vec!["alarm:NOSPACE".to_owned()]));
+        assert_eq!(read(&FOLLOWER.replace("is_leader 0", "is_leader 1")).unwrap().leader, Some(it.id));
+        assert_eq!(read(&FOLLOWER.replace("has_leader 1", "has_leader 0")).unwrap().leader, None);
+        assert_eq!(read("404 page not found"), None);
+    }
+}
