@@ -306,9 +306,15 @@ impl Guard {
             preapproved: allowed.is_some(),
             is_identified: pod.is_some(),
         };
-        // if the member is down, deleting its files stops no member
-        if matches!(action.subject, Subject::Path(_)) && !call.check && !request.member_runs().await {
-            return Ok(None);
+        let deletes_data = recognise::deletes_data(&detected, &request.cluster.data);
+        let is_group = allowed.is_none() && pod.is_none() && group::is_final(&action, deletes_data);
+        // if the member is down, deleting its files stops no member, but the step may stop the whole cluster with it
+        if matches!(action.subject, Subject::Path(_)) && !call.check {
+            let arrival = is_group.then(|| self.arrive(&request));
+            if !request.member_runs().await {
+                arrival.into_iter().for_each(group::Arrival::leave);
+                return Ok(None);
+            }
         }
         let waits = |what| {
             if let Some(running) = call.run.running.get() {
@@ -316,8 +322,7 @@ impl Guard {
             }
         };
         waits(Some("guard"));
-        let deletes_data = recognise::deletes_data(&detected, &request.cluster.data);
-        if allowed.is_none() && pod.is_none() && group::is_final(&action, deletes_data) {
+        if is_group {
             match Box::pin(self.decide_for_group(&mut request)).await {
                 GroupDecision::Alone => {}
                 GroupDecision::Part => {

@@ -95,6 +95,16 @@ impl HostGroups {
     }
 }
 
+/// A host that counts for its group, although it may not need the answer.
+pub(super) struct Arrival(Arc<Group>, String);
+
+impl Arrival {
+    /// The host continues without the answer.
+    pub(super) fn leave(self) {
+        self.0.hosts().insert(self.1, true);
+    }
+}
+
 /// Counts one waiting host until it is dropped.
 struct Waiting<'a>(&'a AtomicUsize);
 
@@ -118,6 +128,12 @@ pub(super) fn is_final(action: &DetectedAction, deletes_data: bool) -> bool {
 }
 
 impl Guard {
+    /// Records that a host has reached its step, before it is known whether it has anything to stop.
+    pub(super) fn arrive(&self, request: &GuardRequest<'_>) -> Arrival {
+        let name = (request.call.step.id, request.call.nth, request.cluster.name().to_owned());
+        Arrival(self.groups.join(&name, &request.host), request.host.clone())
+    }
+
     /// Returns the answer for the group that this step belongs to on this host.
     pub(super) async fn decide_for_group(&self, request: &mut GuardRequest<'_>) -> GroupDecision {
         let call = request.call;

@@ -58,8 +58,12 @@ def other_package_beside_a_stopped_member(site: Site, operator: Operator) -> Non
 
 @operation(0, needs=lambda world: THREE(world) and world.clients == "none")
 def rebuild_by_own_playbook(site: Site, operator: Operator) -> None:
+    """As with Pigsty's role: the purge is in a file of tasks, and one host was purged before."""
+    purge = "systemctl stop etcd; rm -rf /data/etcd/*"
+    site.run(site.hosts[-1:], purge)
+    (site.lab.project / "purge.yml").write_text(f"- {{ shell: '{purge}; exit 0', ignore_errors: true }}\n")
     playbook(
-        site, "etcd", "{ shell: 'systemctl stop etcd; rm -rf /data/etcd/*; exit 0', ignore_errors: true }",
+        site, "etcd", "import_tasks: purge.yml",
         "lineinfile: { path: /etc/etcd/etcd.conf, regexp: '^initial-cluster-state:', line: 'initial-cluster-state: new' }",
         "systemd: { name: etcd, state: restarted, enabled: true, daemon_reload: true }",
     )
