@@ -22,6 +22,9 @@
       tags: etcd_check
     - ansible.builtin.import_tasks: purge.yml
       tags: etcd_purge
+    - ansible.builtin.import_tasks: login.yml
+      when: etcd_removing
+      tags: etcd_purge
 
 # A member that Quorate did not set up (etcd_keep) is started if it is stopped, and otherwise not changed.
 - tags: etcd_launch
@@ -53,6 +56,9 @@
             - ansible.builtin.import_tasks: cert_copy.yml
               tags: etcd_cert_copy
         - ansible.builtin.import_tasks: env.yml
+          tags: etcd_env
+        - ansible.builtin.import_tasks: login.yml
+          when: etcd_setup.joins
           tags: etcd_env
 
     - ansible.builtin.import_tasks: launch.yml

@@ -42,6 +42,12 @@ wait "$etcdctl"; status=$?
 kill "$feeder" 2>/dev/null; rm -rf "$dir"
 exit "$status""#;
 
+/// Makes the leader the only endpoint, if it is found. A follower passes a promotion on without the user of a certificate.
+const TO_LEADER: &str = r#"leader=$(etcdctl endpoint status --cluster -w fields 2>/dev/null </dev/null |
+  awk -F' : ' '/^"MemberID"/ { id = $2 "" } /^"Leader"/ { leads = $2 == id } /^"Endpoint"/ && leads { gsub(/"/, "", $2); print $2; exit }')
+[ -z "$leader" ] || export ETCDCTL_ENDPOINTS="$leader"
+"#;
+
 /// The words that are neither options nor their values.
 pub(super) fn positional(words: &[String]) -> Vec<&str> {
     let (mut found, mut rest) = (Vec::new(), words.iter().map(String::as_str));
@@ -145,11 +151,13 @@ impl Call {
             .map(|(name, value)| format!("[ -n \"${name}\" ] || export {name}={}\n", quote(value)))
             .collect();
         let login = self.login.as_ref().map(|login| format!("export ETCDCTL_USER={}\n", quote(login)));
+        let promotes = positional(&self.words).starts_with(&["member", "promote"]);
         format!(
             "PATH=$PATH:/usr/local/bin\n[ ! -e /etc/profile.d/etcdctl.sh ] || . /etc/profile.d/etcdctl.sh </dev/null >&2\n\
-             {}{}set -- {}\n{RUN}",
+             {}{}{}set -- {}\n{RUN}",
             defaults.concat(),
             login.unwrap_or_default(),
+            if promotes && !is_option("ETCDCTL_ENDPOINTS") { TO_LEADER } else { "" },
             join(&self.words)
         )
     }
@@ -179,6 +187,19 @@ mod tests {
             assert_eq!(call.words.join(" "), words);
             assert_eq!((call.login.as_deref(), call.input.as_deref()), (login, input), "{line}");
         }
+    }
+
+    #[test]
+    fn promotion_goes_to_the_leader() {
+        let script = |line| call(line).script(&std::collections::BTreeMap::new());
+        assert!(script("-w json member promote 1f").contains(TO_LEADER));
+        assert!(!script("member promote 1f --endpoints=a").contains(TO_LEADER));
+        // the IDs are equal as floating-point numbers
+        let etcdctl = r#"etcdctl() { printf '"MemberID" : %s\n"Leader" : 18446744073709551614\n"Endpoint" : "%s"\n\n' \
+            18446744073709551613 http://a:1 18446744073709551614 http://b:1; }"#;
+        let script = format!("{etcdctl}\n{TO_LEADER}echo $ETCDCTL_ENDPOINTS");
+        let printed = std::process::Command::new("sh").args(["-c", &script]).output().unwrap().stdout;
+        assert_eq!(printed, b"http://b:1\n");
     }
 
     #[test]
