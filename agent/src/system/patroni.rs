@@ -14,6 +14,7 @@
 
 use crate::system::bolt::{self, BucketEntry};
 use crate::system::wal::{self, ProtobufField};
+use quorate_value::from_json_str;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::Result;
@@ -24,6 +25,9 @@ use std::path::Path;
 const OUTDATED: [&str; 3] = ["leader", "failover", "sync"];
 /// Each directory of a Patroni cluster has this key.
 const MARK: &str = "initialize";
+/// Settings by which a key `config` is known as Patroni's.
+const SETTINGS: [&str; 5] =
+    ["standby_cluster", "loop_wait", "failsafe_mode", "maximum_lag_on_failover", "synchronous_mode"];
 /// Replaces the first letter of an outdated key.
 const HIDDEN: &[u8] = b"-";
 /// Replaces the tag of a value in a `mvccpb.KeyValue`: field 15, which etcd skips.
@@ -61,9 +65,12 @@ fn find_settings(file: &File) -> Result<BTreeMap<String, Stored>> {
             found.insert(key, stored);
         }
     }
-    if !folders.is_empty() {
-        found.extend(latest(file, |key| key.strip_suffix("config").is_some_and(|it| folders.contains(it)))?);
-    }
+    // the identifier is missing while a cluster is being created, and after `initialize` was deleted to clone it again
+    let is_patronis = |(key, stored): &(String, Stored)| {
+        key.strip_suffix("config").is_some_and(|it| folders.contains(it))
+            || from_json_str(&stored.0).is_ok_and(|it| SETTINGS.iter().any(|name| it.get(name).is_some()))
+    };
+    found.extend(latest(file, |key| key.ends_with("/config"))?.into_iter().filter(is_patronis));
     Ok(found)
 }
 
@@ -207,6 +214,7 @@ mod tests {
             [&[0x0A, key.len() as u8], key.as_bytes(), &length, value.as_bytes()].concat()
         };
         let (identifier, long) = ("7000000000000000001", "x".repeat(128));
+        let standby = r#"{"standby_cluster":{"host":"a"}}"#;
         let values = [
             put("/pg/a/config", "older"),
             put("/pg/a/initialize", identifier),
@@ -215,15 +223,23 @@ mod tests {
             put("/app/config", "kept"),
             put("/pg/deleted/initialize", identifier),
             put("/pg/deleted/initialize", ""),
+            put("/pg/new/config", standby),
+            put("/web/config", r#"{"ttl":30}"#),
         ];
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, fixture::database("key", &values, 1)).unwrap();
         let before = keys(file.path());
-        assert_eq!(empty_settings(file.path(), true).unwrap(), ["/pg/a/config", "/pg/a/initialize"]);
-        assert_eq!(settings(file.as_file()).unwrap().into_values().collect::<Vec<_>>(), [&long, identifier]);
+        assert_eq!(
+            empty_settings(file.path(), true).unwrap(),
+            ["/pg/a/config", "/pg/a/initialize", "/pg/new/config"]
+        );
+        assert_eq!(
+            settings(file.as_file()).unwrap().into_values().collect::<Vec<_>>(),
+            [&long, identifier, standby]
+        );
         empty_settings(file.path(), false).unwrap();
         let left: Vec<String> = latest(file.as_file(), |_| true).unwrap().into_keys().collect();
-        assert_eq!(left, ["/app/config", "/app/initialize"]);
+        assert_eq!(left, ["/app/config", "/app/initialize", "/web/config"]);
         assert_eq!(keys(file.path()), before);
     }
 }

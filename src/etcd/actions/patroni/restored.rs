@@ -112,8 +112,11 @@ impl Work<'_> {
         if self.call.check {
             return Ok(());
         }
-        let mut unknown: BTreeSet<&str> =
-            saved.0.keys().filter_map(|it| it.strip_suffix("initialize")).collect();
+        let mut unknown: BTreeSet<&str> = saved
+            .0
+            .keys()
+            .filter_map(|it| it.strip_suffix("initialize").or(it.strip_suffix("config")))
+            .collect();
         let mut stopped = BTreeMap::new();
         for (prefix, instances) in clusters {
             let Some(now) = source(instances) else { continue };
