@@ -136,6 +136,11 @@ struct Meta {
     transaction: u64,
 }
 
+/// The sizes that pages can have, the usual ones first. It is that of the kernel under which the file was created.
+fn page_sizes() -> impl Iterator<Item = u64> {
+    (12..=20).chain(9..12).map(|bits| 1 << bits)
+}
+
 /// The valid states, the newest first. The file has a meta page for each of the last two.
 fn metas(file: &File) -> Vec<Meta> {
     let read = |page: u64| -> Option<Meta> {
@@ -152,9 +157,12 @@ fn metas(file: &File) -> Vec<Meta> {
         })
     };
     let first = read(0);
-    let second = read(first.as_ref().map_or(4096, |meta| meta.page_size));
+    let second = match &first {
+        Some(first) => read(first.page_size),
+        None => page_sizes().find_map(|size| read(size).filter(|meta| meta.page_size == size)),
+    };
     let mut all: Vec<Meta> = second.into_iter().chain(first).collect();
-    all.retain(|meta| meta.page_size.is_power_of_two() && (512..=1 << 20).contains(&meta.page_size));
+    all.retain(|meta| page_sizes().any(|size| size == meta.page_size));
     all.sort_by_key(|meta| std::cmp::Reverse(meta.transaction));
     all
 }
@@ -354,6 +362,18 @@ mod tests {
         assert_eq!(check(&bytes), Ok(()));
         bytes[6 * 4096..7 * 4096].fill(0);
         assert_eq!(check(&bytes), Err("the database is damaged: page 6 is overwritten".to_owned()));
+    }
+
+    #[test]
+    fn second_header_is_found_with_any_size_of_pages() {
+        for size in [4096, 16_384, 65_536u32] {
+            let mut header = fixture::database("key", &[], 0)[4096..][..PAGE_HEADER + 56].to_vec();
+            header[PAGE_HEADER + 8..][..4].copy_from_slice(&size.to_le_bytes());
+            header.extend(fnv(&header[PAGE_HEADER..]).to_le_bytes());
+            let file = tempfile::tempfile().unwrap();
+            file.write_all_at(&header, size.into()).unwrap();
+            assert_eq!(metas(&file).iter().map(|it| it.page_size).collect::<Vec<_>>(), [u64::from(size)]);
+        }
     }
 
     /// Reading a damaged file returns entries or an error: it does not panic and ends quickly.

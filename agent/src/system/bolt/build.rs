@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::Result;
 use std::os::unix::fs::FileExt as _;
 
-pub(super) const PAGE_SIZE: usize = 4096;
+const PAGE_SIZE: usize = 4096;
 const META: u16 = 0x04;
 /// Children of a branch; so many revisions fit into a page.
 const FANOUT: usize = 100;

@@ -4,10 +4,10 @@
 //!
 //! **Invariant:** only revisions and leases may be missing. A store without its users would let everybody in.
 
-use super::build::{Builder, PAGE_SIZE};
+use super::build::Builder;
 use super::{
-    BRANCH, BucketEntry, ELEMENT, LEAF, MAX_DEPTH, Meta, PAGE_HEADER, Tree, Visit, damaged, metas, u16_at,
-    u32_at, u64_at,
+    BRANCH, BucketEntry, ELEMENT, LEAF, MAX_DEPTH, Meta, PAGE_HEADER, Tree, Visit, damaged, metas,
+    page_sizes, u16_at, u32_at, u64_at,
 };
 use crate::system::wal::{fields, number};
 use std::collections::BTreeMap;
@@ -80,8 +80,8 @@ impl<'a> Remains<'a> {
                 partial => best = best.or(partial.ok()),
             }
         }
-        let page_size = metas.first().map_or(PAGE_SIZE as u64, |meta| meta.page_size);
-        let mut remains = best.or_else(|| Self::without_meta(file, page_size))?;
+        let mut sizes = page_sizes().filter(|size| metas.first().is_none_or(|meta| meta.page_size == *size));
+        let mut remains = best.or_else(|| sizes.find_map(|size| Self::without_meta(file, size)))?;
         remains.fill_gaps();
         // its history has holes, so clients must not watch or read it
         let newest = [&remains.revision.to_be_bytes()[..], b"_", &[0; 8]].concat();
