@@ -41,10 +41,10 @@ pub struct History {
     pub damage: Option<String>,
     /// The members at the end of the log, by their IDs.
     pub members: BTreeMap<u64, LoggedMember>,
-    /// The index of the `.snap` file from which etcd would start; 0 for none.
+    /// The index of the snapshot from which etcd would start; 0 for none.
     pub start: u64,
-    /// The snapshots that the log records.
-    recorded: Vec<u64>,
+    /// The snapshots that the log records, by their indexes. From 3.5 on, each has its members.
+    recorded: BTreeMap<u64, Vec<(u64, bool)>>,
     /// Indexes up to which the log has no entries: its files were purged, or the leader has sent a snapshot.
     skipped: Vec<u64>,
 }
@@ -75,12 +75,6 @@ pub fn read(log: &Path, snapshots: &Path) -> io::Result<History> {
     let stored = stored_members(&snapshots.join("db"));
     let files = segments(log)?;
     let first_index = |file: &Path| WalEnd::before(file).map_or(0, |before| before.index);
-    let newest = SnapFile::all(snapshots).next().map(|it| (it.index, it.members));
-    let (from, ids) = newest.unwrap_or_else(|| {
-        let is_complete = files.first().is_some_and(|file| first_index(file) == 0);
-        let ids = stored.iter().filter(|_| !is_complete).map(|(id, it)| (*id, it.learner));
-        (0, ids.collect())
-    });
 
     let mut history = History::default();
     let mut changes: Vec<(u64, Vec<u8>)> = Vec::new();
@@ -98,7 +92,21 @@ pub fn read(log: &Path, snapshots: &Path) -> io::Result<History> {
     }
     let commit = history.end.commit;
     let mut usable = SnapFile::all(snapshots).map(|it| it.index);
-    history.start = usable.find(|index| *index <= commit && history.recorded.contains(index)).unwrap_or(0);
+    history.start =
+        usable.find(|index| *index <= commit && history.recorded.contains_key(index)).unwrap_or(0);
+    let mut newest = SnapFile::all(snapshots).next().map(|it| (it.index, it.members));
+    if let Some((index, members)) = history.recorded.range(..=commit).next_back()
+        && *index > history.start
+        && starts_from_record(&snapshots.join("db"))
+    {
+        history.start = *index;
+        newest = Some((*index, members.clone())).filter(|_| !members.is_empty()).or(newest);
+    }
+    let (from, ids) = newest.unwrap_or_else(|| {
+        let is_complete = files.first().is_some_and(|file| first_index(file) == 0);
+        let ids = stored.iter().filter(|_| !is_complete).map(|(id, it)| (*id, it.learner));
+        (0, ids.collect())
+    });
     if let Some(index) = history.skipped.iter().find(|index| history.start < **index && **index <= commit) {
         let why = format!(
             "the log begins after entry {index}, and {} has no snapshot of the ones before",
@@ -142,8 +150,9 @@ fn read_segment(
         }
         sum = record.sum;
         if record.kind == SNAPSHOT {
-            let index = number(&fields(record.data), 1).unwrap_or(0);
-            recorded.push(index);
+            let snapshot = fields(record.data);
+            let index = number(&snapshot, 1).unwrap_or(0);
+            recorded.insert(index, voters_and_learners(bytes(&snapshot, 3)));
             skipped.extend((index > end.index).then_some(index));
         }
         end.apply(&record);
@@ -253,13 +262,36 @@ impl SnapFile {
             return None;
         }
         let metadata = fields(bytes(&fields(snapshot), 2));
-        let id = |(tag, part): &(u64, ProtobufField<'_>)| match part {
-            ProtobufField::Number(id) if *tag <= 2 => Some((*id, *tag == 2)),
-            _ => None,
-        };
-        let members = fields(bytes(&metadata, 1)).iter().filter_map(id).collect();
+        let members = voters_and_learners(bytes(&metadata, 1));
         Some(Self { index: number(&metadata, 2)?, members, v2: bytes(&fields(snapshot), 1).to_vec() })
     }
+}
+
+/// Each ID in raft's `ConfState`, and whether it is that of a learner.
+fn voters_and_learners(state: &[u8]) -> Vec<(u64, bool)> {
+    let id = |(tag, part): &(u64, ProtobufField<'_>)| match part {
+        ProtobufField::Number(id) if *tag <= 2 => Some((*id, *tag == 2)),
+        _ => None,
+    };
+    fields(state).iter().filter_map(id).collect()
+}
+
+/// Whether the store is one of etcd 3.7 or later, which starts from the log's last record of a snapshot, and reads no
+/// `.snap` file.
+fn starts_from_record(store: &Path) -> bool {
+    let mut minor = None;
+    let _read = File::open(store).and_then(|file| {
+        bolt::for_each_entry(&file, "cluster", |entry| {
+            if entry.key == b"clusterVersion" {
+                minor = String::from_utf8_lossy(entry.value)
+                    .split('.')
+                    .nth(1)
+                    .and_then(|it| it.parse::<u32>().ok());
+            }
+            Ok(())
+        })
+    });
+    minor >= Some(7)
 }
 
 /// The members in the store, as far as it can be read.
@@ -370,6 +402,30 @@ mod tests {
         ]);
         let expected = [(1, false, "a".into()), (3, false, "e".into()), (4, true, "d".into())];
         assert_eq!(members(directory(&log(&changes)).path()), expected);
+    }
+
+    #[test]
+    fn only_releases_before_3_7_need_a_file_for_the_snapshot() {
+        use ProtobufField::{Bytes, Number};
+        let (mut sum, members) = (0, message(&[(1, Number(1)), (2, Number(4))]));
+        let records = [
+            (METADATA, message(&[(1, Number(1)), (2, Number(7))])),
+            (SNAPSHOT, message(&[(1, Number(90)), (2, Number(2)), (3, Bytes(&members))])),
+            (STATE, message(&[(1, Number(2)), (3, Number(90))])),
+        ];
+        let data =
+            directory(&records.iter().flat_map(|(kind, it)| frame(*kind, it, &mut sum)).collect::<Vec<_>>());
+        let history = |version: &str| {
+            let store = data.path().join("db");
+            std::fs::write(&store, bolt::fixture::database("cluster", &[], 0)).unwrap();
+            let store = File::options().read(true).write(true).open(store).unwrap();
+            bolt::put(&store, "cluster", &[(b"clusterVersion", version.as_bytes())]).unwrap();
+            read(data.path(), data.path()).unwrap()
+        };
+        assert!(history("3.6.0").damage.unwrap().starts_with("the log begins after entry 90"));
+        let History { damage, start, members, .. } = history("3.7.0");
+        let members: Vec<_> = members.iter().map(|(id, it)| (*id, it.learner)).collect();
+        assert_eq!((damage, start, members), (None, 90, vec![(1, false), (4, true)]));
     }
 
     #[test]
