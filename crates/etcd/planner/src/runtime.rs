@@ -2,7 +2,15 @@
 //!
 //! Not here: what happens on a host (`agent/src/modules/etcd_service`).
 
+use quorate_value::quote::shell;
+
 use crate::Runtime;
+
+/// The command line that runs these words as root on a host. The user's shell reads it, and then the module `command`.
+pub(crate) fn run_on(host: &str, words: &[&str]) -> String {
+    let words: Vec<String> = words.iter().map(|word| shell(word)).collect();
+    format!("quorate run {} -b -a {}", shell(host), shell(&words.join(" ")))
+}
 
 impl Runtime {
     /// Whether podman or Docker runs the member.
@@ -27,14 +35,15 @@ impl Runtime {
     /// The command that prints the end of a member's log. `name` is that of its unit, its container, or its host's pod.
     pub fn log_command(self, host: &str, name: &str) -> String {
         match self {
-            Self::Systemd => format!("quorate run {host} -b -a 'journalctl -u {name} -n 20 --no-pager'"),
-            Self::Podman | Self::Docker => {
-                format!("quorate run {host} -b -a '{} logs --tail 20 {name}'", self.name())
-            }
+            Self::Systemd => run_on(host, &["journalctl", "-u", name, "-n", "20", "--no-pager"]),
+            Self::Podman | Self::Docker => run_on(host, &[self.name(), "logs", "--tail", "20", name]),
             Self::StaticPod => {
-                format!("quorate run {host} -b -m shell -a 'tail -n 20 /var/log/pods/*_etcd-*/*/*.log'")
+                format!(
+                    "quorate run {} -b -m shell -a 'tail -n 20 /var/log/pods/*_etcd-*/*/*.log'",
+                    shell(host)
+                )
             }
-            Self::StatefulSet => format!("kubectl logs --tail=20 {name}"),
+            Self::StatefulSet => format!("kubectl logs --tail=20 {}", shell(name)),
         }
     }
 
@@ -46,5 +55,20 @@ impl Runtime {
             Self::Podman => &["podman", "podman-compose", "runc", "crun"],
             Self::Systemd | Self::StatefulSet => &[],
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_stay_words_for_the_shell_and_for_the_module() {
+        let command = |host, unit| Runtime::Systemd.log_command(host, unit);
+        assert_eq!(command("a", "etcd"), "quorate run a -b -a 'journalctl -u etcd -n 20 --no-pager'");
+        assert_eq!(
+            command("a;b", r"kv\x2d1"),
+            r#"quorate run 'a;b' -b -a 'journalctl -u '"'"'kv\x2d1'"'"' -n 20 --no-pager'"#
+        );
     }
 }
