@@ -26,8 +26,9 @@ use crate::etcd::guard::cluster::{Cluster, GuardContext, expression, flag, text,
 use crate::etcd::guard::lease::endpoints;
 use crate::etcd::guard::reach::ClusterConnections;
 use futures::future::join_all;
+use quorate_etcd::error::Answer;
 use quorate_etcd::rbac::AuthState;
-use quorate_etcd::{EtcdError, MemberClient, Observation};
+use quorate_etcd::{Access, EtcdError, MemberClient, Observation};
 use quorate_planner::clients::auth::AuthFacts;
 use quorate_planner::clients::endpoints::Keeper;
 use quorate_planner::clients::kubernetes::ApiServer;
@@ -165,7 +166,14 @@ async fn voter(reach: &ClusterConnections, seen: &Observation) -> Option<MemberC
 
 async fn auth_state(client: &MemberClient) -> Option<AuthFacts> {
     let enabled = client.auth_status().await.ok()? == AuthState::Enabled;
-    Some(AuthFacts { enabled, users: client.users().await.ok(), members: Vec::new() })
+    Some(AuthFacts { enabled, users: client.users().await.ok(), ..AuthFacts::default() })
+}
+
+/// Whether a member with authentication finds a user in a request that has only a certificate.
+async fn takes_certificates(client: &MemberClient, access: &Access) -> bool {
+    let access = Access { login: None, ..access.clone() };
+    let read = async { MemberClient::connect(client.endpoint(), &access).await?.linearizable_read().await };
+    !Box::pin(read).await.is_err_and(|error| error.is_answer(&Answer::UserNameEmpty))
 }
 
 impl Inspected {
@@ -180,7 +188,7 @@ impl Inspected {
                 .filter(|it| known.is_used(&it.host, &it.endpoints))
                 .cloned()
                 .collect(),
-            has_new_errors: keys::has_new_errors(seen),
+            releases: keys::releases(seen),
             ..Clients::default()
         };
         if let Some(client) = voter(reach, seen).await {
@@ -191,6 +199,10 @@ impl Inspected {
                 }
             }
             clients.auth = auth_state(&client).await;
+            let has_tls = self.instances.iter().any(|(it, _)| it.has_tls);
+            if let Some(auth) = clients.auth.as_mut().filter(|auth| auth.enabled && has_tls) {
+                auth.takes_certificates = takes_certificates(&client, &reach.access).await;
+            }
         }
         for (it, is_listed) in &self.instances {
             if it.uses(&known, *is_listed)

@@ -30,6 +30,7 @@ use keys::Store;
 use quorate_planner::clients::endpoints::pair;
 use quorate_planner::clients::progress::{Progress, Verdict, next_restart};
 use quorate_planner::clients::{Api, UnitState, auth, configuration, operations};
+use quorate_value::quote::shell;
 use quorate_value::{Dict, Value, dict};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -101,6 +102,13 @@ pub(super) async fn patroni(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> 
     let mut problems = Vec::new();
     for instances in clusters.values() {
         work.armed = None;
+        if let Some(cure) = work.store.lacks_login(&instances[0].prefix).await {
+            let only_checks = matches!(state.as_str(), "working" | "resumed")
+                && !instances.iter().any(|it| work.is_due(it));
+            let list = if only_checks { &mut work.warnings } else { &mut problems };
+            list.push(format!("cannot read the keys of PostgreSQL cluster {}: {cure}", instances[0].scope()));
+            continue;
+        }
         let done = match state.as_str() {
             "paused" => Box::pin(work.hold(instances, member.as_deref(), optional)).await,
             "resumed" => work.end_pause(instances).await,
@@ -275,7 +283,7 @@ impl Work<'_> {
     fn check_members(&mut self, instance: &Instance) -> Result<(), TaskFailure> {
         let (known, host, endpoints) = (self.store.known(), &instance.host, &instance.endpoints);
         if instance.state == UnitState::Failed {
-            let unit = instance.unit_name();
+            let unit = shell(instance.unit_name());
             self.warnings
                 .push(format!("Patroni on {host} has failed, and was not started: see journalctl -u {unit}"));
         }
@@ -458,7 +466,7 @@ impl Work<'_> {
                     problem = problem.or(astray).or(wrong.map(|fault| {
                         format!(
                             "vip-manager on {host} does not work: {fault}. Start it, or fix the cause that `journalctl -u \
-                             {}` shows there", vip.unit
+                             {}` shows there", shell(&vip.unit)
                         )
                     }));
                 }

@@ -11,6 +11,7 @@ use super::auth::evaluated;
 use super::certificates::{common_name, folder};
 use super::plan::{list, refused};
 use super::{auth_state, postgres_hosts};
+use crate::etcd::actions::patroni::keys::releases;
 use crate::etcd::actions::session::EtcdSession;
 use crate::etcd::backups::relative;
 use crate::etcd::guard::cluster::{Cluster, GuardContext, Pki, flag, inventories, text, value};
@@ -313,6 +314,8 @@ pub(super) async fn login(session: &mut EtcdSession<'_>) -> Result<Vec<String>, 
         (has_auth && !app.is_listed_user)
             .then(|| format!("{name} can {may} the keys with the prefix {}", app.prefix())),
     );
+    report
+        .extend(apps::Leaky::among(&releases(&seen)).filter(|_| has_auth).map(|it| format!("WARNING: {it}")));
     report
         .push(format!("copy the folder {shown} to the application; its env.sh has the variables of etcdctl"));
     Ok(report)

@@ -12,8 +12,9 @@ use crate::run::FailureCause;
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
 use quorate_agent::args::Args;
+use quorate_planner::Release;
 use quorate_planner::clients::endpoints::{self, ClientEndpoint, Stale, pair};
-use quorate_planner::clients::{Fault, operations};
+use quorate_planner::clients::{Fault, WantedClients, faults, operations};
 use quorate_value::{Dict, Value, dict, str_of};
 use std::collections::BTreeSet;
 
@@ -156,7 +157,10 @@ async fn outage(session: &mut EtcdSession<'_>, context: &GuardContext) -> Result
         silent.join(", "),
         session.cluster.name()
     );
-    Ok(accepted.into_iter().chain((!silent.is_empty()).then_some(warning)).collect())
+    let addresses = faults(&clients, &WantedClients::default()).into_iter();
+    let addresses =
+        addresses.filter(|it| matches!(it, Fault::VipNeedsLeader(_))).map(|it| format!("WARNING: {it}"));
+    Ok(accepted.into_iter().chain((!silent.is_empty()).then_some(warning)).chain(addresses).collect())
 }
 
 /// Also checks Patronis on the hosts of members, whether or not the inventory has them as clients.
@@ -164,11 +168,16 @@ async fn upgrade(session: &mut EtcdSession<'_>, context: &GuardContext) -> Resul
     let members: Vec<String> = session.cluster.spec.members.iter().map(|it| it.host.clone()).collect();
     let inspected = inspect(context, session.cluster.name(), &members, script::TIMEOUT).await;
     let seen = session.look().await;
-    let clients = inspected.with_keys(&session.reach, &seen).await;
-    let running: Vec<String> =
-        seen.members.iter().filter_map(|it| Some(it.status.as_ref()?.version.clone())).collect();
-    let warnings =
-        operations::check_upgrade(&clients, &running, session.args.text("release"), &inventories(context));
+    let (clients, _) = inspected.with_unlisted(&session.reach, &seen).await;
+    let release = session.args.text("release");
+    let release =
+        Release::parse(release).ok_or_else(|| refused(format!("`{release}` is no release of etcd 3")))?;
+    let is_accepted =
+        value(session.call.scope, "etcd_client_ready").and_then(|it| it.to_bool_loose()) == Some(false);
+    let warnings = match operations::check_upgrade(&clients, release, &inventories(context)) {
+        Err(refusal @ operations::Refusal::LocksOut { .. }) if is_accepted => Ok(vec![refusal.to_string()]),
+        checked => checked,
+    };
     Ok(warnings.map_err(refused)?.iter().map(|warning| format!("WARNING: {warning}")).collect())
 }
 

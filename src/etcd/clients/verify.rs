@@ -43,7 +43,13 @@ pub(super) async fn verify(
             ));
         }
         let noted = faults(&clients, &WantedClients::default()).into_iter().filter(|it| {
-            matches!(it, Fault::Unread(_) | Fault::PausedWithoutPrimary(_) | Fault::Certificate { .. })
+            matches!(
+                it,
+                Fault::Unread(_)
+                    | Fault::PausedWithoutPrimary(_)
+                    | Fault::LockedOut { .. }
+                    | Fault::Certificate { .. }
+            )
         });
         report.extend(noted.map(|fault| format!("WARNING: {fault}")));
         report.extend(api_servers(&clients).filter(|_| found.is_empty()));
@@ -180,9 +186,10 @@ fn state(clients: &Clients, patronis: &[&Patroni]) -> Option<String> {
         if primary.vip.as_ref().is_some_and(|vip| vip.has_address) { " with the virtual IP" } else { "" };
     let paused =
         if clients.settings(primary).is_some_and(|it| it.pause.is_some()) { ", and is paused" } else { "" };
-    Some(format!(
-        "PostgreSQL cluster {} has its primary on {}{address}{paused}",
-        primary.scope(),
-        primary.host
-    ))
+    let role = if clients.leads_standby(primary) {
+        "is a standby cluster, and has its leader"
+    } else {
+        "has its primary"
+    };
+    Some(format!("PostgreSQL cluster {} {role} on {}{address}{paused}", primary.scope(), primary.host))
 }

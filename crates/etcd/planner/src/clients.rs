@@ -30,9 +30,10 @@ pub mod secrets;
 
 use std::collections::BTreeMap;
 
+pub use crate::release::table::{Behaviour, Hole, dotted};
 pub use cures::{Adviser, Next};
 pub use faults::{Fault, Severity, faults};
-pub use keys::{ClusterKeys, LeaderKey, MemberKey, PauseOwner, Settings, release};
+pub use keys::{ClusterKeys, LeaderKey, MemberKey, PauseOwner, Settings, Standby, release};
 pub use obstacle::Obstacle;
 pub use program::{Astray, Program};
 
@@ -53,8 +54,8 @@ pub struct Clients {
     pub api_servers: Vec<kubernetes::ApiServer>,
     /// `None` if the cluster did not answer.
     pub auth: Option<auth::AuthFacts>,
-    /// A member runs etcd 3.6 or later.
-    pub has_new_errors: bool,
+    /// The releases of the members that answer.
+    pub releases: Vec<crate::Release>,
     /// The timer on the controller that saves snapshots.
     pub timer: Option<Timer>,
 }
@@ -177,6 +178,10 @@ pub struct Patroni {
     pub settings: Option<Settings>,
     /// What its log has lately named as the reason why it cannot use etcd.
     pub obstacle: Option<Obstacle>,
+    /// It has not got an answer from etcd since its start: the last error in its log, which may be empty.
+    pub waits: Option<String>,
+    /// Its release, if its host was asked: if it waits or is stopped. Otherwise its key has that.
+    pub release: Vec<u32>,
     /// vip-manager on its host.
     pub vip: Option<VipManager>,
 }
@@ -198,6 +203,8 @@ pub struct VipManager {
     pub state: UnitState,
     /// `pgsql.yml` has written its configuration.
     pub managed: bool,
+    /// The release of the program on its host; empty if that is unknown.
+    pub release: Vec<u32>,
     /// Its release is older than 2.0, so it uses the v2 API.
     pub uses_v2: bool,
     /// The members in its configuration, as `host:port`; empty if it asks Patroni instead of etcd.
@@ -251,6 +258,11 @@ impl Patroni {
 }
 
 impl VipManager {
+    /// Whether it gives up the virtual IP while etcd has no leader, even if Patroni keeps the primary.
+    pub fn needs_leader(&self) -> bool {
+        !self.endpoints.is_empty() && Behaviour::VIP_NEEDS_LEADER.is_in(&self.release)
+    }
+
     /// What is wrong with it that a restart may fix.
     pub fn fault(&self, is_primary: bool) -> Option<&'static str> {
         match (self.state, is_primary, self.has_address) {
@@ -287,6 +299,35 @@ impl Clients {
             Some(keys) => keys.leader.as_ref().is_some_and(|leader| leader.name == patroni.name),
             None => patroni.primary,
         }
+    }
+
+    /// Whether a Patroni leads a standby cluster, which takes no writes.
+    pub fn leads_standby(&self, patroni: &Patroni) -> bool {
+        self.leads(patroni)
+            && !patroni.primary
+            && self.settings(patroni).is_some_and(|it| it.standby.is_some())
+    }
+
+    /// The release of a Patroni; empty if it is unknown.
+    pub fn release<'a>(&'a self, patroni: &'a Patroni) -> &'a [u32] {
+        self.key(patroni).filter(|_| patroni.release.is_empty()).map_or(&patroni.release, |key| &key.release)
+    }
+
+    /// Whether authentication is on, and a member has this behaviour.
+    pub(crate) fn has_auth_with(&self, behaviour: Behaviour) -> bool {
+        self.auth.as_ref().is_some_and(|auth| auth.enabled)
+            && self.releases.iter().any(|it| it.has(behaviour))
+    }
+
+    /// Whether a Patroni cannot start, since it asks for the member list before it logs in. With `client-cert-auth`,
+    /// the JSON gateway asks with the member's certificate, which is enough.
+    pub(crate) fn locks_out(&self, patroni: &Patroni) -> bool {
+        let release = self.release(patroni);
+        patroni.api == Api::V3
+            && self.has_auth_with(Behaviour::LIST_NEEDS_LOGIN)
+            && !(patroni.has_tls && self.auth.as_ref().is_some_and(|auth| auth.takes_certificates))
+            && !release.is_empty()
+            && !Behaviour::PATRONI_LOGS_IN_FIRST.is_in(release)
     }
 
     /// The settings of a Patroni's cluster: from etcd, or else as the Patroni last saw them.

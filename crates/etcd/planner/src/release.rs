@@ -1,5 +1,7 @@
 //! Releases of etcd 3, as users name them and as members report them.
 
+pub(crate) mod table;
+
 use std::fmt;
 
 use serde::{Deserialize, Serialize};

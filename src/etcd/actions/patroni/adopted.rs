@@ -10,6 +10,7 @@ use super::keys;
 use crate::etcd::clients::script::ScriptError;
 use crate::run::task::TaskFailure;
 use quorate_planner::clients::{Api, Patroni, PauseOwner, configuration, departure, operations};
+use quorate_value::quote::shell;
 use quorate_value::{Dict, FileId, from_json_str, str_of};
 use std::time::Instant;
 
@@ -71,7 +72,7 @@ impl Work<'_> {
                 "{program} keeps its endpoints: {why}. Set its dcs-endpoints to {} (`systemctl cat {}` shows where), and \
                  restart it",
                 urls.join(","),
-                vip.unit
+                shell(&vip.unit)
             );
             if !program.reaches(&known, &self.endpoints) && self.store.session.args.bool("required") {
                 return Err(TaskFailure::action(problem));
@@ -81,6 +82,16 @@ impl Work<'_> {
         }
         self.changes.push(format!("set dcs-endpoints in {} on {host}", vip.config));
         instance.again(&self.context).await
+    }
+
+    /// Whether a Patroni or its vip-manager has to get other endpoints, or to restart.
+    pub(super) fn is_due(&self, instance: &Instance) -> bool {
+        let known = self.store.known();
+        let mut programs = instance.vip_program().into_iter().chain([instance.program()]);
+        self.restart
+            || instance.runs() && !instance.knows_config && (instance.managed || instance.is_changed())
+            || !self.endpoints.is_empty()
+                && programs.any(|it| departure::endpoints(it, &known, &self.endpoints).is_some())
     }
 
     /// `state: etcd3`.
@@ -207,5 +218,9 @@ fn renamed(instance: &Instance) -> Result<String, TaskFailure> {
 }
 
 fn failed(instance: &Instance, error: &ScriptError) -> TaskFailure {
-    TaskFailure::action(format!("`patronictl -c {}` fails on {}: {error}", instance.config, instance.host))
+    TaskFailure::action(format!(
+        "`patronictl -c {}` fails on {}: {error}",
+        shell(&instance.config),
+        instance.host
+    ))
 }

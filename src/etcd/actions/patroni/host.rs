@@ -17,7 +17,10 @@ use quorate_agent::protocol::hex;
 use quorate_agent::system::pki::{cert::Certificate, times};
 use quorate_planner::clients::credentials::Credentials;
 use quorate_planner::clients::endpoints::{self, Known, pair};
-use quorate_planner::clients::{Api, Obstacle, Patroni, UnitState, VipManager, configuration, operations};
+use quorate_planner::clients::{
+    Api, Obstacle, Patroni, UnitState, VipManager, configuration, operations, release,
+};
+use quorate_value::quote::shell;
 use quorate_value::{Dict, Value, dict, from_json_str, to_json};
 use sha2::{Digest as _, Sha256};
 use std::time::Duration;
@@ -254,6 +257,14 @@ impl Instance {
             process: process(facts),
             certified: facts.text("certified").parse().ok(),
             obstacle: facts.file("error").and_then(|line| Obstacle::in_log(&line)),
+            waits: facts.has("waits").then(|| {
+                let line = facts.file("error").unwrap_or_default();
+                keys::printable(line.split_once("ERROR: ").map_or(&*line, |it| it.1).trim())
+                    .chars()
+                    .take(300)
+                    .collect()
+            }),
+            release: release(facts.text("release")),
             primary: facts.has("primary"),
             replicates: facts.has("replicates"),
             settings: dynamic.as_ref().and_then(keys::settings),
@@ -347,7 +358,7 @@ impl Instance {
                  reaches {}, and the login: `patronictl -c {} list` has to work there",
                 self.host,
                 self.endpoints.join(", "),
-                self.config
+                shell(&self.config)
             ))
         })
     }
@@ -408,8 +419,9 @@ impl Instance {
     async fn restart(&self, context: &GuardContext, unit: &str, script: &str) -> Result<(), TaskFailure> {
         script::run(context, &self.host, script, &[unit], "").await.map(drop).map_err(|error| {
             TaskFailure::action(format!(
-                "cannot restart {unit} on {}: {error}. Fix the cause that `journalctl -u {unit}` shows there",
-                self.host
+                "cannot restart {unit} on {}: {error}. Fix the cause that `journalctl -u {}` shows there",
+                self.host,
+                shell(unit)
             ))
         })
     }

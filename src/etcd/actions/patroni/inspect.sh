@@ -33,6 +33,20 @@ postgres_facts() { # DATA-DIRECTORY
 
 connections() { ss -Htnp state established 2>/dev/null | awk -v own="pid=$1," 'index($0, own) { printf "%s,", $4 }'; }
 
+# Patroni opens its REST API only after etcd has answered. Without a sign in its log, it gets 30 s for that.
+waits() { # PROCESS LOG
+  if ! grep -qasz -E '(^|/)patroni([.]py)?$' "/proc/$1/cmdline" || ! readlink "/proc/$1/fd/1" >/dev/null; then return 1; fi
+  if ! listening=$(ss -Htlnp 2>/dev/null) || echo "$listening" | grep -q "pid=$1,"; then return 1; fi
+  echo "$2" | grep -qE 'waiting on etcd|list of machines|not get cluster from dcs' || [ "$(ps -o etimes= -p "$1")" -gt 30 ] 2>/dev/null
+}
+
+# The interpreter of patronictl answers much sooner than patronictl itself.
+release_of() { # UNIT PATRONICTL
+  # shellcheck disable=SC2016
+  script='$(sed -n "1s/^#!//p" "$1") -c "from patroni.version import __version__ as it; print(it)" || "$1" version'
+  (cd / && runuser -u "$(show "$1" User | grep . || echo root)" -- timeout 3 sh -c "$script" sh "$2" 2>/dev/null) | sed -n '$s/.* //;$p'
+}
+
 next_environment() { # UNIT: a later line overrides an earlier one
   show "$1" Environment | tr ' ' '\n'
   show "$1" EnvironmentFiles | sed 's/ (ignore_errors=.*//' | while read -r path; do
@@ -53,7 +67,8 @@ vip_facts() { # UNIT [PROCESS]: without a process, what the unit would start wit
   echo "vip_manager=$file"
   echo "hostname=$(uname -n)"
   unit_facts "$file" "$1"
-  if is_ours "$file"; then echo managed=; elif vip-manager --version 2>&1 | grep -qE 'version:? +v?[01][.]'; then echo v2=; fi
+  if is_ours "$file"; then echo managed=; fi
+  echo "release=$(vip-manager --version 2>&1 | sed -nE 's/.*version:? +v?([0-9][0-9.]*).*/\1/p' | head -n 1)"
   echo "words=$(printf '%s\n' "$words" | base64 -w0)"
   echo "environment=$(printf '%s\n' "$variables" | grep '^VIP_' | base64 -w0)"
   if [ -f "$file" ]; then echo "text=$(base64 -w0 "$file")"; fi
@@ -72,17 +87,23 @@ inspect() { # CONFIGURATION UNIT [DIRECTORY-OF-THE-PROGRAM]
     number=$((number + 1)) data=$(setting data_dir <"$file" | grep . || echo "$data")
   done
   if [ -f "$1" ]; then echo is_file=; fi
+  if [ -x "${3-}/patronictl" ]; then ctl=$3/patronictl; else ctl=$(command -v patronictl); fi
+  echo "ctl=$ctl"
   if [ -n "$2" ]; then
     unit_facts "$1" "$2"
     main=$(show "$2" MainPID)
     echo "environment=$(grep -asz '^PATRONI_' "/proc/$main/environ" | base64 -w0)"
     echo "connections=$(connections "$main")"
-    is_ours "$1" || echo "error=$(journalctl -q -o cat -n 8 "_PID=$main" 2>/dev/null | grep -E 'list of machines|Request to server|CommonName' | tail -n 1 | base64 -w0)"
+    log=$(journalctl -q -o cat -n 8 "_PID=$main" 2>/dev/null) waiting=
+    if waits "$main" "$log"; then waiting=yes; echo waits=; fi
+    if [ -n "$waiting" ] || ! is_ours "$1"; then
+      echo "error=$(printf '%s\n' "$log" | grep -E 'list of machines|Request to server|CommonName' | tail -n 1 | base64 -w0)"
+    fi
+    if [ -n "$waiting" ] || [ "$main" = 0 ]; then echo "release=$(release_of "$2" "$ctl")"; fi
     data=$(lines "/proc/$main/environ" | sed 's/^PATRONI_POSTGRESQL_DATA_DIR=/data_dir: /' | setting data_dir | grep . || echo "$data")
   else
     echo ActiveState=active
   fi
-  if [ -x "${3-}/patronictl" ]; then echo "ctl=$3/patronictl"; else echo "ctl=$(command -v patronictl)"; fi
   if [ -e "$1.paused" ]; then echo pause_file=; fi
   if is_ours "$1"; then echo managed=; echo "certified=$(stat -c %Y /etc/patroni/tls/patroni.crt 2>/dev/null)"; fi
   postgres_facts "$data"

@@ -10,7 +10,10 @@ use quorate_etcd::kv::{Compare, CompareOp, KeyValue, ReadConsistency::Linearizab
 use quorate_etcd::rbac::AuthState;
 use quorate_etcd::{ClusterSpec, EtcdError, MemberClient, Observation};
 use quorate_planner::clients::endpoints::{Known, pair};
-use quorate_planner::clients::{ClusterKeys, LeaderKey, MemberKey, PauseOwner, Settings, Unlisted, release};
+use quorate_planner::clients::{
+    Behaviour, ClusterKeys, LeaderKey, MemberKey, PauseOwner, Settings, Standby, Unlisted, release,
+};
+use quorate_planner::{Reason, Release};
 use quorate_value::{Dict, Value, from_json_str, to_json};
 use std::time::{Duration, Instant, SystemTime};
 use zeroize::Zeroizing;
@@ -58,6 +61,14 @@ impl<'a> Store<'a> {
         }
     }
 
+    /// If the members deny the keys below a prefix to the controller, what the user has to do.
+    pub(super) async fn lacks_login(&self, prefix: &str) -> Option<String> {
+        let (client, _) = self.connection.as_ref().filter(|(_, seen)| seen.is_denied)?;
+        let read = client.get(format!("{prefix}config").as_bytes(), Linearizable).await;
+        read.is_err_and(|error| error.denies_access())
+            .then(|| self.session.reach.trouble.clone().unwrap_or_else(|| Reason::NoLogin.to_string()))
+    }
+
     /// The endpoints of the cluster.
     pub(super) fn known(&self) -> Known {
         known(&self.session.reach.spec, self.seen())
@@ -75,8 +86,10 @@ impl<'a> Store<'a> {
     /// Whether authentication is on, and a member may report an expired login as etcd 3.6 and later do.
     pub(super) async fn has_new_errors(&mut self) -> Result<bool, TaskFailure> {
         let has_auth = self.has_auth().await?;
-        let may_be_new =
-            |seen: &Observation| has_new_errors(seen) || seen.members.iter().any(|it| it.status.is_none());
+        let may_be_new = |seen: &Observation| {
+            releases(seen).iter().any(|it| it.has(Behaviour::NEW_ERRORS))
+                || seen.members.iter().any(|it| it.status.is_none())
+        };
         Ok(has_auth && self.connection.iter().any(|(_, seen)| may_be_new(seen)))
     }
 
@@ -226,9 +239,9 @@ pub(crate) fn known(spec: &ClusterSpec, seen: Option<&Observation>) -> Known {
     )
 }
 
-/// Whether a member runs etcd 3.6 or later.
-pub(crate) fn has_new_errors(seen: &Observation) -> bool {
-    seen.members.iter().filter_map(|it| it.status.as_ref()).any(|it| release(&it.version) >= vec![3, 6])
+/// The releases of the members that answer.
+pub(crate) fn releases(seen: &Observation) -> Vec<Release> {
+    seen.members.iter().filter_map(|it| Release::parse(&it.status.as_ref()?.version)).collect()
 }
 
 /// Reads the keys below a prefix that ends with `/`.
@@ -261,7 +274,12 @@ pub(crate) fn settings(config: &Dict) -> Option<Settings> {
         let number = config.get(name).and_then(crate::playbook::number)?;
         Duration::try_from_secs_f64(number.clamp(1.0, 3600.0)).ok()
     };
+    let follows =
+        |name| config.get("standby_cluster").and_then(|it| it.get(name)).is_some_and(Value::is_truthy);
     (!config.is_empty()).then(|| Settings {
+        standby: (follows("host") || follows("port"))
+            .then_some(Standby::Stream)
+            .or(follows("restore_command").then_some(Standby::Archive)),
         ttl: seconds("ttl").unwrap_or(usual.ttl),
         loop_wait: seconds("loop_wait").unwrap_or(usual.loop_wait),
         retry_timeout: seconds("retry_timeout").unwrap_or(usual.retry_timeout),

@@ -258,6 +258,6 @@ pub(super) fn does_not_pause(instance: &Instance) -> TaskFailure {
     TaskFailure::action(format!(
         "Patroni on {} does not pause. Fix the cause that `journalctl -u {}` shows there",
         instance.host,
-        instance.unit_name()
+        quorate_value::quote::shell(instance.unit_name())
     ))
 }

@@ -3,7 +3,7 @@
 use super::host::{Instance, pairs, prefix, process, unit_state};
 use crate::etcd::clients::script::Printed;
 use quorate_planner::clients::credentials::Credentials;
-use quorate_planner::clients::{Api, VipManager, configuration};
+use quorate_planner::clients::{Api, VipManager, configuration, release};
 use quorate_value::{FileId, Value, str_of};
 use zeroize::Zeroizing;
 
@@ -83,6 +83,7 @@ pub(super) fn attach(all: &mut [Instance], facts: &Printed) {
     let urls =
         settings.text(&["dcs-endpoints", "endpoint", "endpoints"]).unwrap_or_else(|| "127.0.0.1".into());
     let password = settings.text(&["etcd-password", "etcd_password"]).map(Zeroizing::new);
+    let release = release(facts.text("release"));
     instance.facts.vip = Some(VipManager {
         unit: facts.text("unit").to_owned(),
         process,
@@ -95,7 +96,8 @@ pub(super) fn attach(all: &mut [Instance], facts: &Printed) {
         ),
         state: unit_state(facts.text("ActiveState")),
         managed,
-        uses_v2: facts.has("v2") && process.is_some(),
+        uses_v2: !managed && matches!(release[..], [0 | 1, _, ..]) && process.is_some(),
+        release,
         endpoints: if uses_etcd { pairs(&urls.replace(' ', ",")) } else { Vec::new() },
         has_tls: urls.contains("https://"),
         has_list: instance.api == Api::V3

@@ -4,7 +4,7 @@
 
 use quorate_planner::clients::apps::App;
 use quorate_planner::clients::kubernetes::{ApiServer, ApiState};
-use quorate_planner::clients::{Api, Clients, ClusterKeys, Patroni, UnitState, WantedClients};
+use quorate_planner::clients::{Api, Clients, ClusterKeys, Patroni, UnitState, WantedClients, dotted};
 use serde::Serialize;
 use unicode_width::UnicodeWidthStr as _;
 
@@ -44,7 +44,7 @@ struct PostgresStatus {
 struct InstanceStatus {
     host: String,
     name: String,
-    /// `leader` or `replica`; `none` if it has no key in etcd.
+    /// `leader` or `replica`; `standby` for the leader of a standby cluster; `none` if it has no key in etcd.
     role: &'static str,
     state: String,
     /// The release of Patroni.
@@ -142,6 +142,7 @@ fn instance(clients: &Clients, patroni: &Patroni) -> InstanceStatus {
     let state = match (patroni.state, key) {
         (UnitState::Stopped, _) => "STOPPED",
         (UnitState::Failed, _) => "FAILED",
+        _ if patroni.waits.is_some() => "WAITS FOR ETCD",
         (_, Some(_)) if is_overdue => "DOES NOT RENEW ITS KEY",
         (_, Some(key)) => key.state.as_str(),
         (UnitState::Unreachable, None) => "UNREACHABLE",
@@ -152,12 +153,13 @@ fn instance(clients: &Clients, patroni: &Patroni) -> InstanceStatus {
         host: patroni.host.clone(),
         name: patroni.name.clone(),
         role: match () {
+            () if clients.leads_standby(patroni) => "standby",
             () if clients.leads(patroni) => "leader",
             () if key.is_some() || !is_read && patroni.replicates => "replica",
             () => "none",
         },
         state: state.to_owned(),
-        version: key.map(|key| key.release.iter().map(u32::to_string).collect::<Vec<_>>().join(".")),
+        version: Some(dotted(clients.release(patroni))).filter(|it| !it.is_empty()),
         api: if patroni.api == Api::V2 { "v2" } else { "v3" },
         endpoints: patroni.endpoints.clone(),
         user: patroni.user.clone(),

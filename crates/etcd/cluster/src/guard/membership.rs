@@ -1,5 +1,7 @@
 //! Rules for changes of the member list.
 
+use quorate_planner::clients::Behaviour;
+
 use super::{DecisionInput, GrantNote, GrantedStep, TargetMember};
 use crate::endpoint::{Endpoint, same_place};
 use crate::observation::{Alarm, MemberCondition, MemberRole, SeenMember};
@@ -132,18 +134,8 @@ impl DecisionInput<'_> {
     }
 }
 
-/// Whether MemberUpdate in this release keeps a learner a learner: 3.5.31, 3.6.12 and later.
+/// Whether MemberUpdate in this release keeps a learner a learner.
 pub(super) fn keeps_learners(version: &str) -> bool {
-    let mut parts = version.split(['.', '-', '+']).map(|part| part.parse::<u32>().ok());
-    let (Some(Some(major)), Some(Some(minor)), Some(Some(patch))) =
-        (parts.next(), parts.next(), parts.next())
-    else {
-        return false;
-    };
-    match (major, minor) {
-        (3, ..=4) | (..=2, _) => false,
-        (3, 5) => patch >= 31,
-        (3, 6) => patch >= 12,
-        _ => true,
-    }
+    let release = quorate_planner::clients::release(version.split(['-', '+']).next().unwrap_or_default());
+    release.len() == 3 && Behaviour::UPDATE_KEEPS_LEARNER.is_in(&release)
 }

@@ -14,10 +14,13 @@ pub(super) fn findings(cluster: &Cluster, known: &[Finding]) -> Vec<Finding> {
         let kind = match fault.severity() {
             Severity::Broken => Kind::Down,
             Severity::Unapplied | Severity::Attention => Kind::Later,
+            _ if matches!(fault, Fault::Unread(_) | Fault::Unlisted(_)) => Kind::Advice,
             Severity::Omitted | Severity::Advice => return None,
         };
         let code = if matches!(fault, Fault::TimerStopped(_) | Fault::TimerFailed(_)) {
             "no-backup"
+        } else if kind == Kind::Advice {
+            "client-not-checked"
         } else {
             "client"
         };

@@ -94,6 +94,35 @@ impl App {
     }
 }
 
+/// A release of etcd that does not keep its users within their permissions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Leaky(crate::Release);
+
+impl Leaky {
+    /// The release with the most known holes, if any has one.
+    pub fn among(releases: &[crate::Release]) -> Option<Self> {
+        releases
+            .iter()
+            .copied()
+            .filter(|it| !it.holes().is_empty())
+            .max_by_key(|it| it.holes().len())
+            .map(Self)
+    }
+}
+
+impl std::fmt::Display for Leaky {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let holes = self.0.holes().into_iter().map(|hole| format!("{} ({})", hole.allows, hole.fix.source));
+        write!(
+            f,
+            "etcd {} does not keep a user within its permissions: it can {}. To end that, upgrade etcd to {} or later",
+            self.0,
+            holes.collect::<Vec<_>>().join(", "),
+            self.0.without_holes()
+        )
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -17,6 +17,8 @@ const CLOCKS: i64 = 60;
 pub struct AuthFacts {
     /// Clients have to log in.
     pub enabled: bool,
+    /// The members take the name in a client's certificate as its user. It is known only if a Patroni uses TLS.
+    pub takes_certificates: bool,
     /// All users; `None` if the controller may not list them.
     pub users: Option<Vec<String>>,
     /// The members with TLS. They are known only if authentication is on, or is to be turned on.
@@ -328,8 +330,11 @@ mod tests {
             gateway: Some(format!("c-{host}")),
             ..MemberNames::default()
         };
-        let mut facts =
-            AuthFacts { enabled: false, users: Some(Vec::new()), members: vec![member("1"), member("2")] };
+        let mut facts = AuthFacts {
+            users: Some(Vec::new()),
+            members: vec![member("1"), member("2")],
+            ..AuthFacts::default()
+        };
         let hosts = vec!["1".into(), "2".into()];
         let mut wanted = WantedAuth { enabled: Some(true), tls: true, hosts, ..WantedAuth::default() };
         change(&mut facts, &mut wanted);

@@ -1,5 +1,7 @@
 //! The command that leads out of a fault of a client. An operation is advised only if the planner accepts it.
 
+use quorate_value::quote::shell;
+
 use super::endpoints::{Keeper, Stale};
 use super::{Fault, Obstacle};
 use crate::setting::Setting;
@@ -34,7 +36,7 @@ fn for_run(host: &str, options: &str) -> String {
     let login = [" --host ", " --peer-url "].iter().fold(options, |rest, name| {
         rest.strip_prefix(name).map_or(rest, |value| value.trim_start_matches(|c| c != ' '))
     });
-    if login == options { options.to_owned() } else { format!(" -i {host},{login}") }
+    if login == options { options.to_owned() } else { format!(" -i {},{login}", shell(host)) }
 }
 
 impl Fault {
@@ -42,6 +44,7 @@ impl Fault {
     pub fn cure(&self) -> Option<Cure> {
         Some(match self {
             Self::LostEtcd { .. }
+            | Self::Waits { .. }
             | Self::Address { managed: true, .. }
             | Self::LeftPaused(_)
             | Self::Stale(Stale { keeper: Keeper::Quorate, .. })
@@ -71,10 +74,11 @@ impl Fault {
     fn closer_look(&self, options: &str) -> Option<String> {
         match self {
             Self::ControlPlaneCertificate { host, .. } => Some(format!(
-                "quorate run {host} -b -a 'kubeadm certs check-expiration'{}",
+                "quorate run {} -b -a 'kubeadm certs check-expiration'{}",
+                shell(host),
                 for_run(host, options)
             )),
-            Self::TimerFailed(unit) => Some(format!("journalctl -u {unit}.service")),
+            Self::TimerFailed(unit) => Some(format!("journalctl -u {}.service", shell(unit))),
             _ => None,
         }
     }

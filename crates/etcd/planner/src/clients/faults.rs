@@ -2,15 +2,26 @@
 
 use std::time::Duration;
 
+use quorate_value::quote::shell;
+
+use super::apps::Leaky;
 use super::auth::Gateway;
 use super::kubernetes::{ApiServer, Expiry};
-use super::{Api, Astray, Clients, ClusterKeys, Patroni, PauseOwner, UnitState, WantedClients};
+use super::{
+    Api, Astray, Behaviour, Clients, ClusterKeys, Obstacle, Patroni, PauseOwner, Standby, UnitState,
+    VipManager, WantedClients, dotted,
+};
 
 /// A certificate with fewer days left is a fault.
 pub(super) const CERTIFICATE_DAYS: i64 = 30;
 
 fn expires(days: i64) -> String {
     if days < 0 { "has expired".to_owned() } else { format!("expires in {days} days") }
+}
+
+/// `Patroni` with its release, if that is known.
+fn named(release: &[u32]) -> String {
+    format!("Patroni {}", dotted(release)).trim_end().to_owned()
 }
 
 /// How much a fault counts, from worst to least.
@@ -32,7 +43,7 @@ pub enum Severity {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "the message documents each variant")]
 pub enum Fault {
-    #[error("{unit} is not running on {host}; `journalctl -u {unit}` there shows why")]
+    #[error("{unit} is not running on {host}; `journalctl -u {}` there shows why", shell(.unit))]
     Stopped { host: String, unit: String },
     #[error(
         "Patroni on {0} has no key in etcd, and its host does not answer: start the host, or delete it from the \
@@ -43,8 +54,15 @@ pub enum Fault {
     Uninspected { host: String, why: String },
     #[error("Patroni on {host} does not work: {why}")]
     LostEtcd { host: String, why: &'static str },
-    #[error("Patroni on {host} cannot use etcd: {obstacle}")]
-    Blocked { host: String, obstacle: super::Obstacle },
+    #[error("{} on {host} cannot use etcd: {obstacle}", named(.release))]
+    Blocked { host: String, release: Vec<u32>, obstacle: Obstacle },
+    #[error(
+        "{} on {host} waits for etcd at {endpoints}, so it does not look after PostgreSQL{}", named(.release),
+        if .error.is_empty() { "; its log shows why".to_owned() } else { format!(". Its log has: {error}") }
+    )]
+    Waits { host: String, release: Vec<u32>, endpoints: String, error: String },
+    #[error("{} on {host} will not start again: {}", named(.release), Obstacle::ListsBeforeLogin)]
+    LockedOut { host: String, release: Vec<u32> },
     #[error(
         "vip-manager on {host} waits for the leader `{awaited}`, but its Patroni is `{name}`, so the host never gets the \
          virtual IP: set its trigger-value to that name, and restart it"
@@ -125,6 +143,13 @@ pub enum Fault {
          may step down if a member fails: upgrade Patroni to 4.1.1 or later"
     )]
     OldPatroni(String),
+    #[error(
+        "vip-manager of PostgreSQL cluster {0} gives up the virtual IP while etcd has no leader, even if failsafe_mode \
+         keeps the primary; releases before {first} keep it", first = Behaviour::VIP_NEEDS_LEADER.first_releases()
+    )]
+    VipNeedsLeader(String),
+    #[error("{0}")]
+    Leaky(Leaky),
 }
 
 impl Fault {
@@ -135,6 +160,7 @@ impl Fault {
             | Self::Unreachable(_)
             | Self::Uninspected { .. }
             | Self::Blocked { .. }
+            | Self::Waits { .. }
             | Self::OtherName { leads: true, .. }
             | Self::LostEtcd { .. }
             | Self::NoPrimary(_)
@@ -153,6 +179,7 @@ impl Fault {
             | Self::Certificate { .. }
             | Self::AppCertificate { .. }
             | Self::AppUser(_)
+            | Self::LockedOut { .. }
             | Self::Outdated(_)
             | Self::Stale(_)
             | Self::Postgres { .. }
@@ -164,9 +191,12 @@ impl Fault {
             | Self::Unread(_)
             | Self::Astray(_)
             | Self::Unlisted(_) => Severity::Omitted,
-            Self::Paused(_) | Self::OldApi(_) | Self::OldPatroni(_) | Self::AppRenewed { .. } => {
-                Severity::Advice
-            }
+            Self::Paused(_)
+            | Self::OldApi(_)
+            | Self::OldPatroni(_)
+            | Self::VipNeedsLeader(_)
+            | Self::Leaky(_)
+            | Self::AppRenewed { .. } => Severity::Advice,
         }
     }
 
@@ -176,6 +206,7 @@ impl Fault {
             self,
             Self::LostEtcd { .. }
                 | Self::Blocked { .. }
+                | Self::Waits { .. }
                 | Self::NoPrimary(_)
                 | Self::ReadOnly(_)
                 | Self::Astray(_)
@@ -216,23 +247,29 @@ pub fn faults(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
         let lacks_user = users.is_some_and(|users| !users.contains(&app.name));
         faults.extend(lacks_user.then(|| Fault::AppUser(app.name.clone())).or_else(|| app.fault()));
     }
+    let limits_users = clients.auth.as_ref().is_some_and(|auth| auth.enabled)
+        && !(wanted.apps.is_empty() && wanted.users.is_empty());
+    faults.extend(Leaky::among(&clients.releases).filter(|_| limits_users).map(Fault::Leaky));
     faults.extend(not_set_up(clients, wanted).into_iter().chain(of_timer(clients, wanted)).flatten());
-    faults.sort_by_key(|fault| (fault.severity(), !matches!(fault, Fault::Blocked { .. })));
+    faults.sort_by_key(|fault| {
+        (fault.severity(), !matches!(fault, Fault::Blocked { .. } | Fault::Waits { .. }))
+    });
     faults
 }
 
-fn of_cluster(clients: &Clients, patronis: &[&Patroni]) -> [Option<Fault>; 4] {
+fn of_cluster(clients: &Clients, patronis: &[&Patroni]) -> [Option<Fault>; 5] {
     let (first, scope) = (patronis[0], || patronis[0].scope().to_owned());
     let v2 = patronis.iter().filter(|it| it.api == Api::V2).count();
     let has_moved = patronis.iter().any(|it| it.api == Api::V3 && it.state != UnitState::Unreachable);
     let keys = clients.keys.get(&first.prefix).filter(|_| v2 == 0);
     let pause = patronis.iter().find_map(|it| clients.settings(it)).and_then(|settings| settings.pause);
-    let expires = clients.has_new_errors && clients.auth.as_ref().is_some_and(|auth| auth.enabled);
+    let expires = clients.has_auth_with(Behaviour::NEW_ERRORS);
     [
         match (v2, has_moved) {
             (0, _) => keys.is_none().then(|| Fault::Unread(scope())),
             (_, true) => Some(Fault::HalfMoved(scope())),
-            (_, false) => Some(Fault::OldApi(scope())),
+            // the move needs Patronis that work
+            (_, false) => patronis.iter().all(|it| it.waits.is_none()).then(|| Fault::OldApi(scope())),
         },
         keys.filter(|keys| keys.leader.is_none()).map(|_| {
             if pause == Some(PauseOwner::Operator) {
@@ -247,6 +284,11 @@ fn of_cluster(clients: &Clients, patronis: &[&Patroni]) -> [Option<Fault>; 4] {
             PauseOwner::Quorate => (!has_moved).then(|| Fault::HalfMoved(scope())),
         }),
         (expires && keys.is_some_and(ClusterKeys::has_old_patroni)).then(|| Fault::OldPatroni(scope())),
+        patronis
+            .iter()
+            .flat_map(|it| &it.vip)
+            .any(VipManager::needs_leader)
+            .then(|| Fault::VipNeedsLeader(scope())),
     ]
 }
 
@@ -255,11 +297,23 @@ fn of_patroni(clients: &Clients, patroni: &Patroni) -> Option<Fault> {
     if matches!(patroni.state, UnitState::Stopped | UnitState::Failed) {
         return Some(Fault::Stopped { host, unit: patroni.unit.clone().unwrap_or_else(|| "patroni".into()) });
     }
+    let release = clients.release(patroni).to_vec();
+    let blocked = Obstacle::of(clients, patroni).map(|obstacle| Fault::Blocked {
+        host: host.clone(),
+        release: release.clone(),
+        obstacle,
+    });
+    if let Some(error) = patroni.waits.clone() {
+        return blocked.or(Some(Fault::Waits {
+            host,
+            release,
+            endpoints: patroni.endpoints.join(", "),
+            error,
+        }));
+    }
     let keys = clients.keys.get(&patroni.prefix).filter(|_| patroni.api == Api::V3)?;
-    let lost = |host, why| match patroni.obstacle {
-        Some(obstacle) => Fault::Blocked { host, obstacle },
-        None => Fault::LostEtcd { host, why },
-    };
+    let lost = |host, why| blocked.unwrap_or(Fault::LostEtcd { host, why });
+    let streams = keys.settings.is_some_and(|it| it.standby == Some(Standby::Stream));
     match clients.key(patroni) {
         None if !patroni.runs() => Some(Fault::Unreachable(host)),
         None => Some(lost(host, super::progress::NO_KEY)),
@@ -272,7 +326,11 @@ fn of_patroni(clients: &Clients, patroni: &Patroni) -> Option<Fault> {
         Some(_) if keys.leader.is_some() && !clients.leads(patroni) && !patroni.replicates => {
             Some(Fault::Postgres { host, why: "does not replicate".into() })
         }
-        Some(_) => None,
+        Some(_) if streams && clients.leads_standby(patroni) && !patroni.replicates => Some(Fault::Postgres {
+            host,
+            why: "takes no writes, since its cluster has the setting standby_cluster, and does not replicate".into(),
+        }),
+        Some(_) => clients.locks_out(patroni).then_some(Fault::LockedOut { host, release }),
     }
 }
 
@@ -341,7 +399,7 @@ fn of_timer(clients: &Clients, wanted: &WantedClients) -> [Option<Fault>; 2] {
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::{clients, keys};
+    use super::super::fixture::{clients, keys, with_auth};
     use super::super::kubernetes::ApiState;
     use super::super::{Settings, Timer};
     use super::*;
@@ -353,6 +411,12 @@ mod tests {
         type Change = fn(&mut Clients, &mut WantedClients);
         fn pause(clients: &mut Clients, owner: PauseOwner) {
             keys(clients).settings = Some(Settings { pause: Some(owner), ..Settings::default() });
+        }
+        fn waits(clients: &mut Clients) {
+            clients.keys.clear();
+            let it = &mut clients.patronis[1];
+            (it.waits, it.release, it.endpoints) =
+                (Some("timed out".into()), vec![4, 0, 7], vec!["a:1".into()]);
         }
         fn api(clients: &mut Clients, state: ApiState) {
             let server = |state| ApiServer { host: "k".into(), endpoints: Vec::new(), expiry: None, state };
@@ -388,7 +452,15 @@ mod tests {
             (|c, _| c.keys.clear(), Omitted, "PostgreSQL cluster db was not checked", ""),
             (|c, _| pause(c, PauseOwner::Operator), Advice, "PostgreSQL cluster db is paused", ""),
             (|c, _| { c.keys.clear(); c.patronis[0].api = Api::V2; c.patronis[1].api = Api::V2; }, Advice, "Patroni of PostgreSQL cluster db uses etcd's v2", "pgsql-etcd3.yml -i x"),
-            (|c, _| { c.has_new_errors = true; c.auth.as_mut().unwrap().enabled = true; }, Advice, "Patroni of PostgreSQL cluster db does not recognize", ""),
+            (|c, _| with_auth(c, "3.6.8"), Advice, "Patroni of PostgreSQL cluster db does not recognize", ""),
+            (|c, _| with_auth(c, "3.5.28"), Attention, "Patroni 3.0.2 on p will not start again: it asks for the member list", ""),
+            (|c, _| { with_auth(c, "3.5.28"); waits(c); }, Broken, "Patroni 4.0.7 on r cannot use etcd: it asks for the member list before it logs in", ""),
+            (|c, _| { with_auth(c, "3.5.27"); waits(c); c.patronis[1].managed = false; }, Broken, "Patroni 4.0.7 on r cannot use etcd: etcd demands a login", ""),
+            (|c, _| { waits(c); c.patronis[0].api = Api::V2; c.patronis[1].api = Api::V2; c.patronis[1].obstacle = Some(Obstacle::NoGateway); }, Broken, "Patroni 4.0.7 on r cannot use etcd: it uses the v2 API", ""),
+            (|c, _| waits(c), Broken, "Patroni 4.0.7 on r waits for etcd at a:1, so it does not look after PostgreSQL. Its log has: timed out", "sync --clients -i x"),
+            (|c, _| { keys(c).settings = Some(Settings { standby: Some(Standby::Stream), ..Settings::default() }); c.patronis[0].primary = false; }, Attention, "PostgreSQL on p takes no writes", ""),
+            (|c, _| { let vip = c.patronis[0].vip.as_mut().unwrap(); (vip.release, vip.endpoints) = (vec![5, 0, 0], vec!["a:1".into()]); }, Advice, "vip-manager of PostgreSQL cluster db gives up", ""),
+            (|c, w| { with_auth(c, "3.4.23"); w.users = vec!["app".into()]; }, Advice, "etcd 3.4.23 does not keep a user within its permissions: it can read all later keys", ""),
         ];
         let accept =
             |cure| Ok(crate::Advice { condition: None, cure, allows_outage: false, limit: Vec::new() });

@@ -64,6 +64,12 @@ pub(super) fn keys(clients: &mut Clients) -> &mut ClusterKeys {
     clients.keys.get_mut(PREFIX).expect("the fixture has them")
 }
 
+/// Turns authentication on, with this release of etcd.
+pub(super) fn with_auth(clients: &mut Clients, release: &str) {
+    clients.auth = Some(AuthFacts { enabled: true, ..AuthFacts::default() });
+    clients.releases = crate::Release::parse(release).into_iter().collect();
+}
+
 pub(super) fn names(text: &str) -> Vec<String> {
     text.split_whitespace().map(str::to_owned).collect()
 }

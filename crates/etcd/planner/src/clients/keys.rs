@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use super::Behaviour;
+
 /// The time by which a renewal may be late on a busy host.
 const SLACK: Duration = Duration::from_secs(5);
 
@@ -13,6 +15,15 @@ pub enum PauseOwner {
     Quorate,
     /// A person, or another tool.
     Operator,
+}
+
+/// From where the leader of a standby cluster gets PostgreSQL's log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Standby {
+    /// From another server.
+    Stream,
+    /// Only from an archive.
+    Archive,
 }
 
 /// The key `config`.
@@ -30,6 +41,8 @@ pub struct Settings {
     pub max_lag: u64,
     /// Only a synchronous replica takes over.
     pub synchronous: bool,
+    /// Whether it is a standby cluster.
+    pub standby: Option<Standby>,
     /// Whether the cluster is paused.
     pub pause: Option<PauseOwner>,
     /// It has the mark of a playbook's pause, which stays if an operator ends the pause.
@@ -47,6 +60,7 @@ impl Default for Settings {
             failsafe: false,
             max_lag: 1 << 20,
             synchronous: false,
+            standby: None,
             pause: None,
             is_marked: false,
         }
@@ -162,7 +176,7 @@ impl ClusterKeys {
 
     /// Whether a Patroni does not recognize the errors of etcd 3.6 and later.
     pub fn has_old_patroni(&self) -> bool {
-        self.members.values().any(|key| key.release < vec![4, 1, 1])
+        self.members.values().any(|key| !Behaviour::PATRONI_LOGS_IN_FIRST.is_in(&key.release))
     }
 }
 

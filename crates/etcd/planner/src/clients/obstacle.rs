@@ -1,4 +1,6 @@
-//! Why a Patroni cannot use etcd, by the errors in its log. Only causes are listed that a restart would not end.
+//! Why a Patroni cannot use etcd, by the errors in its log and by its settings. Only causes are listed that a restart would not end.
+
+use super::{Api, Behaviour, Clients, Patroni};
 
 /// A cause, with what the user does about it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -22,6 +24,21 @@ pub enum Obstacle {
         "its certificate has a common name, which etcd's JSON gateway rejects: `quorate client NAME --login password` writes one without"
     )]
     CommonName,
+    #[error(
+        "it uses the v2 API, which these members do not serve: rename the section `etcd` in its configuration to \
+         `etcd3`, and restart it"
+    )]
+    NoV2,
+    #[error(
+        "etcd demands a login, and it has none: set `username` and `password` in the section `etcd3` of its \
+         configuration, and restart it"
+    )]
+    NoLogin,
+    #[error(
+        "it asks for the member list before it logs in, which this release of etcd refuses: upgrade Patroni to {}",
+        Behaviour::PATRONI_LOGS_IN_FIRST.first_releases()
+    )]
+    ListsBeforeLogin,
 }
 
 const SIGNS: [(&str, Obstacle); 8] = [
@@ -36,6 +53,17 @@ const SIGNS: [(&str, Obstacle); 8] = [
 ];
 
 impl Obstacle {
+    /// The one of a Patroni that does not work.
+    pub(super) fn of(clients: &Clients, patroni: &Patroni) -> Option<Self> {
+        let lacks_login = clients.auth.as_ref().is_some_and(|auth| auth.enabled) && patroni.user.is_none();
+        match (patroni.api, patroni.obstacle) {
+            (Api::V2, Some(Self::NoGateway)) => Some(Self::NoV2),
+            (Api::V3, None) if lacks_login && !patroni.managed => Some(Self::NoLogin),
+            (Api::V3, None) if clients.locks_out(patroni) => Some(Self::ListsBeforeLogin),
+            (_, logged) => logged,
+        }
+    }
+
     /// The one that a line of the log shows.
     pub fn in_log(line: &str) -> Option<Self> {
         SIGNS.into_iter().find(|(sign, _)| line.contains(sign)).map(|(_, obstacle)| obstacle)

@@ -2,8 +2,13 @@
 
 use std::time::Duration;
 
+use quorate_value::quote::shell;
+
+use crate::Release;
+
 use super::{
-    Api, Clients, ClusterKeys, Fault, Patroni, PauseOwner, Settings, Severity, UnitState, WantedClients,
+    Api, Behaviour, Clients, ClusterKeys, Fault, Patroni, PauseOwner, Settings, Severity, UnitState,
+    WantedClients,
 };
 
 /// Why an operation does not begin.
@@ -21,9 +26,9 @@ pub enum Refusal {
     Timeouts { scope: String, settings: Settings, election: Duration },
     #[error(
         "all members will be stopped for a while, and the primary of PostgreSQL cluster {scope} would step down: its \
-         failsafe_mode is off, and it is not paused. Run on {host}: `patronictl -c {config} edit-config --force -s \
-         failsafe_mode=true {scope}`, or `patronictl -c {config} pause {scope}`, and `resume` afterwards. To let the \
-         primary step down: -e etcd_bound=false"
+         failsafe_mode is off, and it is not paused. Run on {host}: `patronictl -c {file} edit-config --force -s \
+         failsafe_mode=true {name}`, or `patronictl -c {file} pause {name}`, and `resume` afterwards. To let the \
+         primary step down: -e etcd_bound=false", file = shell(.config), name = shell(.scope)
     )]
     NoFailsafe { scope: String, host: String, config: String },
     #[error(
@@ -31,6 +36,15 @@ pub enum Refusal {
          playbooks/pgsql-etcd3.yml{options}", .hosts.join(", "), .files.join(", ")
     )]
     NoV2 { release: String, hosts: Vec<String>, files: Vec<String>, options: String },
+    #[error(
+        "etcd {release} returns its member list only after a login, but Patroni on {} asks before it logs in: it would \
+         not start again. First upgrade Patroni to {}{}", .hosts.join(", "),
+        Behaviour::PATRONI_LOGS_IN_FIRST.first_releases(),
+        if .release.patch.is_some() { String::new() } else {
+            format!(". If you install a release before {}, give its full number", Behaviour::LIST_NEEDS_LOGIN.first_releases())
+        }
+    )]
+    LocksOut { release: Release, hosts: Vec<String> },
     #[error("{0}")]
     Fault(Fault),
     #[error("{0} does not answer: start the host, or repair ssh to it")]
@@ -50,7 +64,7 @@ pub enum Refusal {
     NoUnit(String),
     #[error(
         "Patroni on {host} has to restart, but its unit would stop PostgreSQL, too. Set KillMode=process with \
-         `systemctl edit {unit}`"
+         `systemctl edit {}`", shell(.unit)
     )]
     KillsPostgres { host: String, unit: String },
     #[error(
@@ -105,31 +119,44 @@ pub fn check_outage(clients: &Clients) -> Result<(), Refusal> {
 }
 
 /// Checks that the clients can work with a release of etcd, and returns warnings. `options` select the inventory.
-pub fn check_upgrade(
-    clients: &Clients,
-    running: &[String],
-    release: &str,
-    options: &str,
-) -> Result<Vec<String>, Refusal> {
-    let numbers = super::release(release);
-    let has_auth = clients.auth.as_ref().is_some_and(|auth| auth.enabled);
-    if numbers < vec![3, 6] {
-        let is_mixed = has_auth && numbers >= vec![3, 5] && running.iter().any(|it| it.starts_with("3.4."));
-        let warning = "until all members run 3.5, do not add users or change passwords with etcdctl: members of 3.4 \
-                       would reject these passwords";
-        return Ok(is_mixed.then(|| warning.to_owned()).into_iter().collect());
-    }
-    let v2 = clients.patronis.iter().filter(|it| it.api == Api::V2);
+pub fn check_upgrade(clients: &Clients, release: Release, options: &str) -> Result<Vec<String>, Refusal> {
+    let v2 = clients.patronis.iter().filter(|it| it.api == Api::V2 && release.has(Behaviour::NO_V2_API));
     let (hosts, mut files): (Vec<String>, Vec<String>) =
         v2.map(|it| (it.host.clone(), it.config.clone())).unzip();
     if !hosts.is_empty() {
         files.dedup();
-        return Err(Refusal::NoV2 { release: release.to_owned(), hosts, files, options: options.to_owned() });
+        return Err(Refusal::NoV2 {
+            release: release.to_string(),
+            hosts,
+            files,
+            options: options.to_owned(),
+        });
     }
-    let then = super::faults(&Clients { has_new_errors: true, ..clients.clone() }, &WantedClients::default());
-    let counts =
-        |it: &&Fault| matches!(it, Fault::OldPatroni(_) | Fault::Unreachable(_) | Fault::Uninspected { .. });
-    Ok(then.iter().filter(counts).map(ToString::to_string).collect())
+    let then = Clients { releases: vec![release], ..clients.clone() };
+    // the upgrade takes nothing from a Patroni that all members lock out already
+    let is_new = clients.releases.iter().any(|it| !it.has(Behaviour::LIST_NEEDS_LOGIN));
+    let hosts: Vec<String> =
+        then.patronis.iter().filter(|it| is_new && then.locks_out(it)).map(|it| it.host.clone()).collect();
+    if !hosts.is_empty() {
+        return Err(Refusal::LocksOut { release, hosts });
+    }
+    let needs_login = then.has_auth_with(Behaviour::LIST_NEEDS_LOGIN);
+    let may_harm = needs_login || release.has(Behaviour::NO_V2_API);
+    let warning = |fault: &Fault| match fault {
+        Fault::OldPatroni(_) | Fault::LockedOut { .. } => Some(fault.to_string()),
+        Fault::Unreachable(_) | Fault::Uninspected { .. } if may_harm => Some(fault.to_string()),
+        Fault::Unlisted(_) if needs_login => Some(format!(
+            "{fault}. With etcd {release}, it may not start again unless its release is {}, or a later one",
+            Behaviour::PATRONI_LOGS_IN_FIRST.first_releases()
+        )),
+        _ => None,
+    };
+    let has_auth = clients.auth.as_ref().is_some_and(|auth| auth.enabled);
+    let is_mixed = has_auth && release.minor == 5 && clients.releases.iter().any(|it| it.minor == 4);
+    let mixed = "until all members run 3.5, do not add users or change passwords with etcdctl: members of 3.4 would \
+                 reject these passwords";
+    let faults = super::faults(&then, &WantedClients::default());
+    Ok(is_mixed.then(|| mixed.to_owned()).into_iter().chain(faults.iter().filter_map(warning)).collect())
 }
 
 /// The faults that make it unsafe to take a host away, or show that one is not fully back.
@@ -226,8 +253,12 @@ pub fn is_own_pause(keys: &ClusterKeys, has_pause_file: bool) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::{clients, keys, names};
+    use super::super::fixture::{clients, keys, names, with_auth};
     use super::*;
+
+    fn upgrade(clients: &Clients, to: &str) -> Result<Vec<String>, Refusal> {
+        check_upgrade(clients, Release::parse(to).unwrap(), "")
+    }
 
     #[test]
     fn election_has_to_be_shorter_than_the_timeouts() {
@@ -248,15 +279,46 @@ mod tests {
     }
 
     #[test]
-    fn upgrade_is_refused_only_for_the_v2_api() {
+    fn upgrade_is_refused_for_the_v2_api() {
         let mut clients = clients();
-        clients.auth.as_mut().unwrap().enabled = true;
-        let check = |clients: &Clients, to| check_upgrade(clients, &names("3.4.23"), to, "");
-        assert!(check(&clients, "3.5").unwrap()[0].starts_with("until all members run 3.5"));
-        assert!(check(&clients, "3.6.14").unwrap()[0].ends_with("upgrade Patroni to 4.1.1 or later"));
+        with_auth(&mut clients, "3.4.23");
+        assert!(upgrade(&clients, "3.5.16").unwrap()[0].starts_with("until all members run 3.5"));
+        assert!(upgrade(&clients, "3.6.8").unwrap()[0].ends_with("upgrade Patroni to 4.1.1 or later"));
         clients.patronis[1].api = Api::V2;
-        assert!(check(&clients, "3.5").is_ok());
-        assert!(matches!(check(&clients, "3.6"), Err(Refusal::NoV2 { .. })));
+        assert!(upgrade(&clients, "3.5.16").is_ok());
+        assert!(matches!(upgrade(&clients, "3.6"), Err(Refusal::NoV2 { .. })));
+    }
+
+    #[test]
+    fn upgrade_is_refused_if_patroni_would_not_start_again() {
+        let refused = |to, change: fn(&mut Clients)| {
+            let mut clients = clients();
+            with_auth(&mut clients, "3.4.23");
+            change(&mut clients);
+            match upgrade(&clients, to) {
+                Err(Refusal::LocksOut { hosts, .. }) => hosts.join(" "),
+                other => other.map(|_| String::new()).unwrap(),
+            }
+        };
+        assert_eq!(
+            ["3.4.42", "3.5", "3.5.28", "3.5.27"].map(|to| refused(to, |_| {})),
+            ["p r", "p r", "p r", ""]
+        );
+        assert_eq!(refused("3.5", |it| keys(it).members.get_mut("p").unwrap().release = vec![4, 0, 8]), "r");
+        assert_eq!(refused("3.5", |it| it.auth.as_mut().unwrap().enabled = false), "");
+        assert_eq!(refused("3.5", |it| it.patronis[0].has_tls = true), "p r", "TLS alone is no login");
+        let with_certificate = |it: &mut Clients| {
+            (it.patronis[0].has_tls, it.auth.as_mut().unwrap().takes_certificates) = (true, true);
+        };
+        assert_eq!(refused("3.5", with_certificate), "r");
+    }
+
+    #[test]
+    fn name_of_a_cluster_is_one_word_in_a_command() {
+        let (scope, config) = ("shop; touch x".to_owned(), "/etc/my patroni.yml".to_owned());
+        let text = Refusal::NoFailsafe { scope, host: "p".into(), config }.to_string();
+        assert!(text.contains("`patronictl -c '/etc/my patroni.yml' pause 'shop; touch x'`"), "{text}");
+        assert!(text.contains("failsafe_mode=true 'shop; touch x'`"), "{text}");
     }
 
     #[test]
