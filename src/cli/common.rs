@@ -629,13 +629,15 @@ pub fn watch_interrupts(run: &Arc<Run>) {
                     continue;
                 }
                 // tasks that end with this process have not failed, so nothing is printed after this message
-                display::last_words(&match run.journal.get() {
+                let pauses = run.guard.postgres.left_open().into_iter().map(|it| format!("\nWARNING: {it}"));
+                let words = match run.journal.get() {
                     _ if run.shared.options.ansible_mode => "[ERROR]: User interrupted execution".to_owned(),
                     Some(journal) => {
                         format!("\ninterrupted; resume with `quorate play --resume {}`", journal.id)
                     }
                     None => "\nstopped; run the same command again to continue".to_owned(),
-                });
+                };
+                display::last_words(&std::iter::once(words).chain(pauses).collect::<String>());
                 crate::os::end_now();
                 if let Some(journal) = run.journal.get() {
                     journal.end(super::status::INTERRUPTED, true, &crate::report::Recap::default());

@@ -84,15 +84,33 @@ impl Watched {
         self.state().pauses.remove(&(etcd.into(), prefix.into())).inspect(|(_, task)| task.abort()).is_some()
     }
 
+    /// For a run that stops at once: a warning about each pause that has not ended.
+    pub(crate) fn left_open(&self) -> Vec<String> {
+        let state = self.state();
+        state
+            .pauses
+            .values()
+            .filter(|(_, task)| !task.is_finished())
+            .map(|(pause, _)| pause.warning())
+            .collect()
+    }
+
     /// At the end of the run: ends the pauses that have no purpose any more, and reports the others.
     pub(crate) async fn close(&self) {
-        let pauses = std::mem::take(&mut self.state().pauses);
-        let open = pauses.values().filter(|(_, task)| !task.is_finished());
-        join_all(open.map(|(pause, task)| {
+        // they stay recorded meanwhile, since the user may stop the run at once
+        let open: Vec<Arc<Pause>> = {
+            let state = self.state();
+            state
+                .pauses
+                .values()
+                .filter(|(_, task)| !task.is_finished())
+                .map(|(pause, _)| pause.clone())
+                .collect()
+        };
+        join_all(open.iter().map(|pause| pause.close())).await;
+        for (_, task) in std::mem::take(&mut self.state().pauses).into_values() {
             task.abort();
-            pause.close()
-        }))
-        .await;
+        }
     }
 }
 
@@ -120,12 +138,19 @@ impl Pause {
             self.try_end(&self.connect().await?, false).await
         };
         if timeout(CLOSE_TIMEOUT, Box::pin(ended)).await != Ok(Some(true)) {
-            self.context.run.emit(Event::Warning(format!(
-                "PostgreSQL cluster {} stays paused, so it has no failover. Its hosts end the pause within {} s, once etcd \
-                 answers. To end it earlier: quorate sync --clients{}",
-                self.instances[0].scope(), self.after.as_secs(), inventories(&self.context)
-            )));
+            self.context.run.emit(Event::Warning(self.warning()));
         }
+    }
+
+    /// For a run that leaves the pause.
+    fn warning(&self) -> String {
+        format!(
+            "PostgreSQL cluster {} stays paused, so it has no failover. Its hosts end the pause within {} s, once etcd \
+             answers. To end it earlier: quorate sync --clients{}",
+            self.instances[0].scope(),
+            self.after.as_secs(),
+            inventories(&self.context)
+        )
     }
 
     /// Returns once the pause has ended. Ends it `now`, or else if the primary is lost.
@@ -152,8 +177,12 @@ impl Pause {
         if settings.pause != Some(PauseOwner::Quorate) {
             return Some(true);
         }
-        let is_lost =
-            !now && keys.lacks_leader() && keys.obstacle(None).is_none() && self.is_primary_lost().await;
+        // a standby cluster has no primary to lose
+        let is_lost = !now
+            && settings.standby.is_none()
+            && keys.lacks_leader()
+            && keys.obstacle(None).is_none()
+            && self.is_primary_lost().await;
         if now || is_lost {
             keys::set_pause(client, &first.prefix, false).await.ok()?;
         }
