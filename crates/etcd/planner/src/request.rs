@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use quorate_value::quote::shell;
+
 use crate::Release;
 use crate::facts::StoredAlarms;
 use crate::id::MemberId;
@@ -154,20 +156,21 @@ impl Request {
 /// The command line of the request.
 impl fmt::Display for Request {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let words = |hosts: &[String]| hosts.iter().map(|host| shell(host)).collect::<Vec<_>>().join(" ");
         match self {
-            Self::Add { hosts } => write!(f, "quorate add {}", hosts.join(" ")),
+            Self::Add { hosts } => write!(f, "quorate add {}", words(hosts)),
             Self::Replace { hosts, discard_data } => {
                 let flag = if *discard_data { " --discard-data" } else { "" };
-                write!(f, "quorate replace {}{flag}", hosts.join(" "))
+                write!(f, "quorate replace {}{flag}", words(hosts))
             }
-            Self::Remove { hosts } => write!(f, "quorate remove {}", hosts.join(" ")),
-            Self::Restart { hosts, .. } => write!(f, "quorate restart {}", hosts.join(" ")),
+            Self::Remove { hosts } => write!(f, "quorate remove {}", words(hosts)),
+            Self::Restart { hosts, .. } => write!(f, "quorate restart {}", words(hosts)),
             Self::Sync { destroy: 1 } => f.write_str("quorate sync"),
             Self::Sync { destroy } => write!(f, "quorate sync -e etcd_sync_destroy={destroy}"),
             Self::Recover { confirmed, fenced, copy } => {
                 f.write_str("quorate recover")?;
                 if !fenced.is_empty() {
-                    write!(f, " --fenced {}", fenced.join(","))?;
+                    write!(f, " --fenced {}", shell(&fenced.join(",")))?;
                 }
                 if !copy {
                     f.write_str(" -e etcd_recover_copy=false")?;
@@ -176,11 +179,13 @@ impl fmt::Display for Request {
             }
             Self::Restore(restore) => {
                 let Restore { snapshot, confirmed, fenced, token, .. } = &**restore;
-                let token =
-                    token.as_ref().map(|it| format!(" -e etcd_restore_token={it}")).unwrap_or_default();
+                let token = token
+                    .as_ref()
+                    .map(|it| format!(" -e etcd_restore_token={}", shell(it)))
+                    .unwrap_or_default();
                 write!(f, "quorate restore {}{token}", snapshot.file)?;
                 if !fenced.is_empty() {
-                    write!(f, " --fenced {}", fenced.join(","))?;
+                    write!(f, " --fenced {}", shell(&fenced.join(",")))?;
                 }
                 f.write_str(if *confirmed { " --yes" } else { "" })
             }
@@ -188,7 +193,13 @@ impl fmt::Display for Request {
                 write!(f, "quorate upgrade {to}{}", if *downgrade { " --downgrade" } else { "" })
             }
             Self::Migrate { from, to, with_data } => {
-                write!(f, "quorate move {from} {to}{}", if *with_data { " --with-data" } else { "" })
+                write!(
+                    f,
+                    "quorate move {} {}{}",
+                    shell(from),
+                    shell(to),
+                    if *with_data { " --with-data" } else { "" }
+                )
             }
         }
     }
