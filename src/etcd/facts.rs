@@ -109,13 +109,8 @@ async fn add_quotas(facts: &mut Facts, reach: &ClusterConnections) {
             entry.and_then(|entry| facts.cluster.stores.get(&entry.id)).filter(|store| store.quota.is_none());
         if let Some(host) =
             facts.hosts.get_mut(&member.host).filter(|host| store.is_some() && host.running_quota.is_none())
-            && let Ok(answer) = quorate_etcd::peer_http::get(&member.client, &reach.access, "/metrics").await
         {
-            let metrics = String::from_utf8_lossy(&answer.body);
-            let quota = metrics
-                .lines()
-                .find_map(|line| line.strip_prefix("etcd_server_quota_backend_bytes ")?.parse::<f64>().ok());
-            host.running_quota = quota.map(|quota| quota as u64);
+            host.running_quota = quorate_etcd::metrics::quota(&member.client, &reach.access).await;
         }
     }
 }

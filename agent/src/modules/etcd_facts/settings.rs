@@ -297,14 +297,14 @@ impl StartSettings {
     }
 
     /// Whether the unit's command is etcd itself, and no script.
-    fn is_direct(&self) -> bool {
+    pub(crate) fn is_direct(&self) -> bool {
         matches!(&self.commands[..], [(words, _)] if words.first().is_some_and(|word| is_server(word)))
     }
 
-    /// Whether each flag and variable that a process has is still set, as far as that is known.
-    pub(crate) fn has_same_settings(&self, launched: &Settings) -> bool {
+    /// Whether each flag and variable that a process has is set for the next start, too.
+    pub(crate) fn has_all(&self, launched: &Settings) -> bool {
         let next = self.launch().map(|(words, variables)| quorate_settings::from_command(&words, &variables));
-        !self.is_direct() || next.is_ok_and(|next| launched.keys().all(|name| next.contains_key(name)))
+        next.is_ok_and(|next| launched.keys().all(|name| next.contains_key(name)))
     }
 
     /// What a unit gives etcd; otherwise why that is not known.

@@ -8,6 +8,7 @@
 use super::Trials;
 use super::attempt::Ending;
 use super::launch::{Launch, Program, Running};
+use crate::system::wal::history::minor_release;
 use quorate_settings::releases::{carry_over, known};
 use quorate_settings::{Changes, is_server, variable};
 use std::os::unix::fs::MetadataExt as _;
@@ -41,8 +42,7 @@ pub(super) fn of_settings(
     running: Option<&Running>,
     words: &str,
 ) -> Changes {
-    let minor =
-        trials.attempt(next).release().ok().and_then(|release| release.split('.').nth(1)?.parse().ok());
+    let minor = trials.attempt(next).release().ok().and_then(|release| minor_release(release.as_bytes()));
     let began = Instant::now();
     let tried = |changes: &Changes| {
         let launch = changed(next, changes).filter(|_| began.elapsed() < PATIENCE)?;

@@ -40,15 +40,7 @@ impl Data {
 
     /// The minor release that its cluster has agreed on, such as `3.5`.
     pub(super) fn release(&self) -> Option<String> {
-        let mut release = None;
-        let read = bolt::for_each_entry(&File::open(self.snapshots.join("db")).ok()?, "cluster", |entry| {
-            if entry.key == b"clusterVersion" {
-                release =
-                    String::from_utf8_lossy(entry.value).rsplit_once('.').map(|(minor, _)| minor.to_owned());
-            }
-            Ok(())
-        });
-        release.filter(|minor| read.is_ok() && minor.chars().all(|c| c.is_ascii_digit() || c == '.'))
+        history::cluster_release(&self.snapshots.join("db")).map(|minor| format!("3.{minor}"))
     }
 
     /// Copies it. `pid` is the process that has it open.

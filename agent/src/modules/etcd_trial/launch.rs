@@ -28,6 +28,9 @@ use std::sync::Arc;
 /// The configuration that the role writes.
 const CONFIGURATION: &str = "/etc/etcd/etcd.conf";
 
+/// Programs that run etcd with other files than those of the host.
+const ENGINES: [&str; 5] = ["docker", "podman", "nerdctl", "ctr", "rkt"];
+
 /// A program of etcd.
 #[derive(Debug, Clone)]
 pub(super) enum Program {
@@ -254,6 +257,12 @@ impl Running {
         Some(Self { pid, launch, started: started(pid)?, log })
     }
 
+    /// The path from which its program was started.
+    fn path(&self) -> Option<String> {
+        let path = std::fs::read_link(format!("/proc/{}/exe", self.pid)).ok()?;
+        Some(path.to_str()?.trim_end_matches(" (deleted)").to_owned())
+    }
+
     /// Whether a file has neither changed nor been deleted since the start, nor has its owner or its mode.
     fn is_older(&self, path: &str) -> bool {
         std::fs::metadata(path).is_ok_and(|file| file.ctime() < self.started - 1)
@@ -315,7 +324,14 @@ impl<'a> Member<'a> {
             let data = open.find_map(|path| Some(path.to_str()?.strip_suffix("/member/snap/db")?.to_owned()));
             Running::of(pid, None, Some(&data?))
         };
-        let mut pids = holders.as_list().into_iter().flatten().filter_map(Value::as_int);
+        // the settings of a unit say nothing about a process that something else has started
+        let group = format!("/{}.service", unit.trim_end_matches(".service"));
+        let is_its = |pid: &i64| {
+            spec.is_some()
+                || std::fs::read_to_string(format!("/proc/{pid}/cgroup"))
+                    .is_ok_and(|groups| groups.contains(&group))
+        };
+        let mut pids = holders.as_list().into_iter().flatten().filter_map(Value::as_int).filter(is_its);
         member.running = pids.find_map(|pid| Running::of(pid, spec.as_ref(), data.as_deref())).or_else(main);
         Ok(member)
     }
@@ -360,25 +376,37 @@ impl<'a> Member<'a> {
         if settings.paths().mounts.is_some() {
             return Err("its unit has a root directory of its own".to_owned());
         }
-        // the process has the exact words, also those that a script computes
-        let is_as_started = |running: &&Running| {
-            let is_same = |path: &String| {
-                !wishes.files.is_some_and(|files| files.contains_key(path))
-                    && (running.is_older(path) || !Path::new(path).exists())
-            };
-            let mut sources = settings.sources.iter();
-            sources.all(is_same) && settings.has_same_settings(&running.launch.launched())
+        let is_engine = |word: &String| ENGINES.contains(&word.rsplit('/').next().unwrap_or(word));
+        if settings.commands.iter().any(|(words, _)| words.iter().any(is_engine)) {
+            return Err("its unit starts a container".to_owned());
+        }
+        let has_all = |running: &Running| settings.has_all(&running.launch.launched());
+        let is_same = |running: &Running, path: &String| {
+            !wishes.files.is_some_and(|files| files.contains_key(path))
+                && (running.is_older(path) || !Path::new(path).exists())
         };
-        let (words, variables) = match self.running.as_ref().filter(is_as_started) {
-            Some(Running { launch, .. }) => (
-                settings.program().into_iter().chain(launch.arguments.clone()).collect(),
-                launch.variables.clone(),
-            ),
-            None => settings.launch()?,
+        let (program, arguments, variables) = match &self.running {
+            // the process has the exact words, also those that a script computes
+            Some(running)
+                if settings.sources.iter().all(|path| is_same(running, path))
+                    && (has_all(running) || !settings.is_direct()) =>
+            {
+                let Launch { arguments, variables, .. } = running.launch.clone();
+                (settings.program().or_else(|| running.path()), arguments, variables)
+            }
+            Some(running) if !settings.is_direct() && !has_all(running) => {
+                return Err("a script computes some of its settings".to_owned());
+            }
+            _ => {
+                let (words, variables) = settings.launch()?;
+                (settings.program(), words.into_iter().skip(1).collect(), variables)
+            }
         };
-        let named =
-            wishes.program.or(words.first().map(String::as_str).filter(|_| settings.program().is_some()));
-        let program = match named.ok_or("no command of its unit names etcd's program")? {
+        let program = match wishes
+            .program
+            .or(program.as_deref())
+            .ok_or("no command of its unit names etcd's program")?
+        {
             path if path.starts_with('/') => path.to_owned(),
             name => crate::system::process::which(name, &variables).ok_or(format!("{name} was not found"))?,
         };
@@ -387,8 +415,7 @@ impl<'a> Member<'a> {
             Some((user, groups)) => identity(user, groups).ok_or(format!("its user {user} was not found"))?,
             None => running.unwrap_or_default(),
         };
-        let arguments = &words[usize::from(settings.program().is_some())..];
-        Ok(Launch::new(Program::At(program), arguments, variables, settings.paths().clone(), identity))
+        Ok(Launch::new(Program::At(program), &arguments, variables, settings.paths().clone(), identity))
     }
 
     fn of_container(

@@ -95,9 +95,10 @@ pub fn read(log: &Path, snapshots: &Path) -> io::Result<History> {
     history.start =
         usable.find(|index| *index <= commit && history.recorded.contains_key(index)).unwrap_or(0);
     let mut newest = SnapFile::all(snapshots).next().map(|it| (it.index, it.members));
+    // 3.7 starts from the log's last record of a snapshot, and reads no `.snap` file
     if let Some((index, members)) = history.recorded.range(..=commit).next_back()
         && *index > history.start
-        && starts_from_record(&snapshots.join("db"))
+        && cluster_release(&snapshots.join("db")) >= Some(7)
     {
         history.start = *index;
         newest = Some((*index, members.clone())).filter(|_| !members.is_empty()).or(newest);
@@ -276,22 +277,23 @@ fn voters_and_learners(state: &[u8]) -> Vec<(u64, bool)> {
     fields(state).iter().filter_map(id).collect()
 }
 
-/// Whether the store is one of etcd 3.7 or later, which starts from the log's last record of a snapshot, and reads no
-/// `.snap` file.
-fn starts_from_record(store: &Path) -> bool {
+/// The minor release of etcd 3 that the cluster of a store has agreed on.
+pub fn cluster_release(store: &Path) -> Option<u32> {
     let mut minor = None;
     let _read = File::open(store).and_then(|file| {
         bolt::for_each_entry(&file, "cluster", |entry| {
             if entry.key == b"clusterVersion" {
-                minor = String::from_utf8_lossy(entry.value)
-                    .split('.')
-                    .nth(1)
-                    .and_then(|it| it.parse::<u32>().ok());
+                minor = minor_release(entry.value);
             }
             Ok(())
         })
     });
-    minor >= Some(7)
+    minor
+}
+
+/// The second number of a release such as `3.5.0`.
+pub(crate) fn minor_release(release: &[u8]) -> Option<u32> {
+    str::from_utf8(release).ok()?.split('.').nth(1)?.parse().ok()
 }
 
 /// The members in the store, as far as it can be read.

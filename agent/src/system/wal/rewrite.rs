@@ -4,7 +4,7 @@
 //! get other indexes and terms. Members that join it get the store, because the log lacks the earlier entries.
 
 use super::ProtobufField::{Bytes, Number};
-use super::history::{ADD_VOTER, LoggedMember, SnapFile, bytes, change};
+use super::history::{ADD_VOTER, LoggedMember, SnapFile, bytes, change, minor_release};
 use super::{
     CHECKSUM, ENTRY, METADATA, Record, Records, SNAPSHOT, STATE, WalEnd, extend_checksum, fields, frame,
     message, number, segments,
@@ -32,8 +32,8 @@ pub struct Entries {
     places: BTreeMap<u64, u64>,
     /// The index of the last snapshot that a leader has sent. Entries up to it may never have been committed.
     pub(super) received: u64,
-    /// The last release that an entry has set in the way of 3.6.
-    release: Option<String>,
+    /// The last minor release that an entry has set in the way of 3.6.
+    release: Option<u32>,
     /// The index of the last request of the v2 API, and of each snapshot that the log records.
     last_v2: u64,
     snapshots: Vec<u64>,
@@ -67,10 +67,7 @@ impl Entries {
                 let request =
                     if number(&entry, 1).unwrap_or(0) == 0 { fields(bytes(&entry, 4)) } else { Vec::new() };
                 last_v2 = v2_path(&request).map_or(last_v2, |_| end.index);
-                let set = bytes(&fields(bytes(&request, SETS_RELEASE)), 1);
-                release = Some(String::from_utf8_lossy(set).into_owned())
-                    .filter(|it| !it.is_empty())
-                    .or(release.take());
+                release = minor_release(bytes(&fields(bytes(&request, SETS_RELEASE)), 1)).or(release);
             }
             Ok(())
         });
@@ -130,10 +127,7 @@ impl Entries {
             write(SNAPSHOT, &write_snapshot(store, term, earlier.as_ref(), &member.join("snap"))?)?;
         }
         let stored = store.and_then(|it| it.bucket("cluster").find(|(key, _)| *key == b"clusterVersion"));
-        let release =
-            stored.map(|(_, release)| String::from_utf8_lossy(release).into_owned()).or(self.release.clone());
-        let has_v2 =
-            release.and_then(|it| it.split('.').nth(1)?.parse::<u32>().ok()).is_none_or(|minor| minor < 6);
+        let has_v2 = stored.and_then(|(_, release)| minor_release(release)).or(self.release) < Some(6);
         let mut last = applied;
         let mut append = |kind, data: &[u8]| {
             last += 1;

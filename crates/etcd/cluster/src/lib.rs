@@ -26,7 +26,7 @@ pub mod guard;
 pub mod kv;
 pub mod links;
 pub mod lock;
-mod metrics;
+pub mod metrics;
 pub mod mirror;
 pub mod observation;
 pub mod observe;

@@ -21,6 +21,11 @@ pub(crate) async fn status(
     parse(&metrics?, &health.unwrap_or_default(), cluster, learner)
 }
 
+/// The quota of a running member, which its status has only from 3.6 on.
+pub async fn quota(endpoint: &Endpoint, access: &Access) -> Option<u64> {
+    status(endpoint, access, ClusterId::new(0), false).await?.db_quota
+}
+
 fn parse(metrics: &str, health: &str, cluster: ClusterId, learner: bool) -> Option<StatusResponse> {
     let after =
         |name: &str, next: char| metrics.lines().find_map(|it| it.strip_prefix(name)?.strip_prefix(next));
@@ -42,6 +47,7 @@ fn parse(metrics: &str, health: &str, cluster: ClusterId, learner: bool) -> Opti
         db_size: number("etcd_mvcc_db_total_size_in_bytes")?,
         db_in_use: number("etcd_mvcc_db_total_size_in_use_in_bytes")?,
         db_quota: number("etcd_server_quota_backend_bytes").filter(|quota| *quota != 0),
+        downgrade: None,
         learner,
         errors: alarms.map(|alarm| format!("alarm:{alarm}")).collect(),
         took: std::time::Duration::ZERO,
