@@ -107,7 +107,7 @@ class Operator:
             staging = "etcd: { hosts: { 10.79.0.77: { etcd_seq: 1 } }, vars: { etcd_cluster: etcd } }"
             must(site.lab.shell(f"mkdir inventories/staging && echo '{staging}' >inventories/staging/hosts.yml"))
         if world.project == "clone":
-            must(site.lab.shell("mv files ../keys"))
+            must(site.lab.shell("mkdir -p files; mv files ../keys"))
             self.lacks_keys = True
 
     def fetch_keys(self) -> None:
@@ -117,7 +117,7 @@ class Operator:
 
     def return_keys(self) -> None:
         if self.site.world.project == "clone" and not self.lacks_keys:
-            must(self.site.lab.shell("rm -r files/pki"))
+            must(self.site.lab.shell("rm -rf files/pki"))
             self.lacks_keys = True
 
     def listed(self, command: str, name: str) -> list[dict[str, Any]]:
