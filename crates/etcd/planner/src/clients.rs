@@ -324,6 +324,7 @@ impl Clients {
     pub(crate) fn locks_out(&self, patroni: &Patroni) -> bool {
         let release = self.release(patroni);
         patroni.api == Api::V3
+            && patroni.state != UnitState::Unreachable
             && self.has_auth_with(Behaviour::LIST_NEEDS_LOGIN)
             && !(patroni.has_tls && self.auth.as_ref().is_some_and(|auth| auth.takes_certificates))
             && !release.is_empty()

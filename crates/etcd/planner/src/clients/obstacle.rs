@@ -57,6 +57,8 @@ impl Obstacle {
     pub(super) fn of(clients: &Clients, patroni: &Patroni) -> Option<Self> {
         let lacks_login = clients.auth.as_ref().is_some_and(|auth| auth.enabled) && patroni.user.is_none();
         match (patroni.api, patroni.obstacle) {
+            // the settings on a host that does not answer are unknown
+            _ if !patroni.runs() => None,
             (Api::V2, Some(Self::NoGateway)) => Some(Self::NoV2),
             (Api::V3, None) if lacks_login && !patroni.managed => Some(Self::NoLogin),
             (Api::V3, None) if clients.locks_out(patroni) => Some(Self::ListsBeforeLogin),

@@ -307,6 +307,7 @@ mod tests {
         assert_eq!(refused("3.5", |it| keys(it).members.get_mut("p").unwrap().release = vec![4, 0, 8]), "r");
         assert_eq!(refused("3.5", |it| it.auth.as_mut().unwrap().enabled = false), "");
         assert_eq!(refused("3.5", |it| it.patronis[0].has_tls = true), "p r", "TLS alone is no login");
+        assert_eq!(refused("3.5", |it| it.patronis[0].state = UnitState::Unreachable), "r");
         let with_certificate = |it: &mut Clients| {
             (it.patronis[0].has_tls, it.auth.as_mut().unwrap().takes_certificates) = (true, true);
         };
