@@ -447,7 +447,7 @@ impl TaskScope {
     }
 
     /// Facts of the host.
-    pub(super) fn facts(&self) -> Arc<Dict> {
+    pub(crate) fn facts(&self) -> Arc<Dict> {
         self.own(|host| host.facts.clone())
     }
 

@@ -31,6 +31,23 @@ impl TaskExecution<'_> {
             .because(FailureCause::Template)
     }
 
+    /// Checks that the keywords can be rendered which the task may not use, or only after its module has run.
+    pub(super) fn check_texts(&self, scope: &TaskScope) -> Result<(), TaskFailure> {
+        use InheritedKeyword::{
+            BecomeExe, BecomeFlags, BecomeMethod, BecomeUser, Connection, Debugger, RemoteUser,
+        };
+        for kw in [BecomeExe, BecomeFlags, BecomeMethod, BecomeUser, Connection, Debugger, RemoteUser] {
+            self.keyword(scope, kw)?;
+        }
+        for value in &self.step.keywords.notify {
+            render::value(scope, value).map_err(|error| {
+                let span = span_of(value, self.step.task.span);
+                TaskFailure::template(self.step, "Error processing keyword 'notify': ", &error, span)
+            })?;
+        }
+        Ok(())
+    }
+
     /// Checks that the values of numeric keywords are numbers.
     pub(super) fn check_numbers(&self, scope: &TaskScope) -> Result<(), TaskFailure> {
         let task = &self.step.task;
@@ -148,7 +165,11 @@ impl TaskExecution<'_> {
             let text = format!("Action '{full}' does not support raw params.");
             return Err(TaskFailure::task(self.step, vec![(text, task.span)]));
         }
-        let mut out = self.defaults(scope, &full)?;
+        let mut out = match self.chosen_module(scope, &args) {
+            Some(module) => self.defaults(scope, &module, &module)?,
+            None => Dict::new(),
+        };
+        out.extend(self.defaults(scope, &full, task.action.written.as_str())?);
         // if several arguments have errors, ansible-core reports the first one by name
         let mut first_error: Option<(String, TaskFailure)> = None;
         let lazy = crate::playbook::actions::evaluates(self.step.module());
@@ -190,9 +211,27 @@ impl TaskExecution<'_> {
         }
     }
 
+    /// The module that the task's action will run, if that is known, and `module_defaults` may have arguments for it.
+    fn chosen_module(&self, scope: &TaskScope, args: &Dict) -> Option<String> {
+        let fact = match self.step.module() {
+            _ if self.step.keywords.module_defaults.is_empty() => return None,
+            "gather_facts" => return Some("ansible.builtin.setup".into()),
+            "package" => "pkg_mgr",
+            "service" => "service_mgr",
+            _ => return None,
+        };
+        let given = args.get("use").and_then(|name| render::value(scope, name).ok());
+        let of_host = || scope.facts().get(fact).filter(|_| scope.delegated.is_none()).cloned();
+        let name = given.filter(|name| name.as_str() != Some("auto")).or_else(of_host)?;
+        // the fact comes from a host, which must not choose the defaults of any other module
+        let name = short_name(name.as_str()?);
+        matches!(name, "apt" | "dnf" | "dnf5" | "yum" | "systemd" | "systemd_service" | "sysvinit")
+            .then(|| format!("ansible.builtin.{name}"))
+    }
+
     /// The `module_defaults` of a module: first those of its groups, then its own. An inner entry replaces the outer
     /// one.
-    pub(super) fn defaults(&self, scope: &TaskScope, full: &str) -> Result<Dict, TaskFailure> {
+    fn defaults(&self, scope: &TaskScope, full: &str, written: &str) -> Result<Dict, TaskFailure> {
         let fail = |value: &Value, e: &TemplateError| {
             TaskFailure::template(self.step, "", e, span_of(value, self.step.task.span))
         };
@@ -215,7 +254,7 @@ impl TaskExecution<'_> {
                         .group(group, task.span)
                         .map_err(|e| TaskFailure::task(self.step, vec![(e.one_line(), task.span)]))?;
                     of_groups.extend(members.contains(&module).then(|| (key.clone(), values.clone())));
-                } else if name == task.action.written.as_str()
+                } else if name == written
                     || loader.resolve_action(&name, &[]).is_some_and(|name| identity(&name) == module)
                 {
                     own = Some(values.clone());

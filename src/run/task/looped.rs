@@ -28,6 +28,8 @@ struct Items<'a> {
     extended: bool,
     /// `ansible_loop.allitems`
     all_items: Option<Value>,
+    /// The seconds between two items.
+    pause: Option<f64>,
 }
 
 impl Items<'_> {
@@ -141,6 +143,15 @@ fn registered_item(attempt: &Attempt, locals: &Dict) -> Value {
     Value::dict(kept)
 }
 
+/// The failure of a whole loop.
+fn loop_failure(message: String, span: Span) -> TaskFailure {
+    TaskFailure {
+        result: dict! {"msg" => &message, "failed" => true},
+        links: vec![(message, span)],
+        ..TaskFailure::default()
+    }
+}
+
 impl TaskExecution<'_> {
     /// The items of the loop.
     pub(super) fn items(&self, scope: &TaskScope) -> Result<Vec<Value>, TaskFailure> {
@@ -151,14 +162,7 @@ impl TaskExecution<'_> {
             if error.is_undefined() {
                 return TaskFailure::task(self.step, links).because(&error);
             }
-            let message = error.to_string();
-            let span = links[0].1;
-            TaskFailure {
-                result: dict! {"msg" => &message, "failed" => true},
-                links: vec![(message, span)],
-                cause: Some(FailureCause::from(&error)),
-                ..TaskFailure::default()
-            }
+            loop_failure(error.to_string(), links[0].1).because(&error)
         };
         match &looped.lookup {
             None => match render::value(scope, &looped.items).map_err(fail)? {
@@ -167,15 +171,9 @@ impl TaskExecution<'_> {
                     let span = span_of(&looped.items, looped.place);
                     let message =
                         format!("The `loop` value must resolve to a 'list', not '{}'.", other.type_name());
-                    Err(TaskFailure {
-                        result: dict! {"msg" => &message, "failed" => true},
-                        links: vec![(message, span)],
-                        help: Some(
-                            "Provide a list of items/templates, or a template resolving to a list.".into(),
-                        ),
-                        cause: Some(FailureCause::NotAList),
-                        ..TaskFailure::default()
-                    })
+                    let help = "Provide a list of items/templates, or a template resolving to a list.";
+                    let failure = loop_failure(message, span).because(FailureCause::NotAList);
+                    Err(TaskFailure { help: Some(help.into()), ..failure })
                 }
             },
             Some(lookup) => render::with_lookup(scope, lookup, &looped.items).map_err(fail),
@@ -189,6 +187,10 @@ impl TaskExecution<'_> {
         };
         let (looped, register) =
             self.evaluate(|| (self.loop_over(&scope, &items), self.register_name(&scope))).await;
+        let looped = match looped {
+            Ok(looped) => looped,
+            Err(failure) => return self.finish_single(&scope, self.failed(&scope, failure)).await,
+        };
         let previous_result = PreviousResult { name: register, value: Mutex::default() };
         let streams = items.len() > 1
             && self.pipelined.is_some_and(PipelinedTask::allows_pipelining)
@@ -214,7 +216,7 @@ impl TaskExecution<'_> {
                 stream.push_back(self.stream_item(next, here, &previous_result, previous, turn_begins, sent));
             }
             if index > 0
-                && let Err(failure) = self.pause(&scope).await
+                && let Err(failure) = pause(looped.pause).await
             {
                 return self.finish_single(&scope, self.failed(&scope, failure)).await;
             }
@@ -235,8 +237,10 @@ impl TaskExecution<'_> {
             if let Some(turn) = turns.pop_front() {
                 turn.send(()).ok();
             }
-            if self.breaks(&scope, result).await {
-                break;
+            match self.breaks(&scope, result).await {
+                Ok(false) => {}
+                Ok(true) => break,
+                Err(failure) => return self.finish_single(&scope, self.failed(&scope, failure)).await,
             }
         }
         self.finish_loop(scope, &looped, totals).await
@@ -257,32 +261,47 @@ impl TaskExecution<'_> {
         self.finish_single(scope, attempt).await
     }
 
-    /// Renders the parts of `loop_control` that decide which variables an item has.
-    fn loop_over<'a>(&self, scope: &TaskScope, items: &'a [Value]) -> Items<'a> {
+    /// Renders the parts of `loop_control` that are the same for all items.
+    fn loop_over<'a>(&self, scope: &TaskScope, items: &'a [Value]) -> Result<Items<'a>, TaskFailure> {
         let control = &self.step.task.loop_control;
-        let flag = |value: &Option<Value>, otherwise: bool| {
-            value.as_ref().map_or(otherwise, |v| render::flag(scope, v).unwrap_or(otherwise))
-        };
-        let extended = flag(&control.extended, false);
-        Items {
+        let text = |name, value| self.control(scope, name, value, "str", |it| Some(str_of(it)));
+        let flag = |name, value| self.control(scope, name, value, "bool", Value::to_bool_loose);
+        let extended = flag("extended", control.extended.as_ref())?.unwrap_or(false);
+        let has_all = flag("extended_allitems", control.extended_allitems.as_ref())?.unwrap_or(true);
+        Ok(Items {
             items,
-            var: self.loop_name(scope, &control.loop_var).unwrap_or_else(|| "item".into()),
-            index_var: control.index_var.as_ref().and_then(|value| self.loop_name(scope, value)),
+            var: text("loop_var", Some(&control.loop_var))?.unwrap_or_else(|| "item".into()),
+            index_var: text("index_var", control.index_var.as_ref())?,
             extended,
-            all_items: (extended && flag(&control.extended_allitems, true)).then(|| Value::list(items)),
-        }
+            all_items: (extended && has_all).then(|| Value::list(items)),
+            pause: self.control(scope, "pause", control.pause.as_ref(), "float", number)?,
+        })
     }
 
-    /// `loop_control.pause`
-    async fn pause(&self, scope: &TaskScope) -> Result<(), TaskFailure> {
-        let Some(pause) = &self.step.task.loop_control.pause else { return Ok(()) };
-        let seconds = self.evaluate(|| render::value(scope, pause).ok().and_then(|v| number(&v))).await;
-        let pause = seconds.map(clock::pause).transpose().map_err(|why| TaskFailure {
-            links: vec![(why.to_string(), Span::default())],
-            ..TaskFailure::action(format!("Unexpected failure during task execution: {why}"))
-        })?;
-        tokio::time::sleep(pause.unwrap_or_default()).await;
-        Ok(())
+    /// The value of a keyword of `loop_control`, converted to its type. `None` if it is not set.
+    fn control<T>(
+        &self,
+        scope: &TaskScope,
+        name: &str,
+        written: Option<&Value>,
+        kind: &str,
+        convert: impl Fn(&Value) -> Option<T>,
+    ) -> Result<Option<T>, TaskFailure> {
+        let Some(written) = written else { return Ok(None) };
+        let invalid = |why: String| {
+            loop_failure(
+                format!("Error processing keyword '{name}': {why}"),
+                span_of(written, self.step.task.span),
+            )
+        };
+        match render::value(scope, written).map_err(|error| invalid(error.to_string()).because(&error))? {
+            Value::Null | Value::Omit => Ok(None),
+            value => convert(&value).map(Some).ok_or_else(|| {
+                let shown = quorate_value::repr(&value);
+                invalid(format!("The value {shown} could not be converted to '{kind}'."))
+                    .because(FailureCause::Template)
+            }),
+        }
     }
 
     /// Reports an item that has ended, and adds it to the totals. Returns its whole result.
@@ -348,17 +367,21 @@ impl TaskExecution<'_> {
     }
 
     /// Whether `loop_control.break_when` ends the loop after an item with this result.
-    async fn breaks(&self, scope: &TaskScope, result: Dict) -> bool {
+    async fn breaks(&self, scope: &TaskScope, result: Dict) -> Result<bool, TaskFailure> {
         let conditions = &self.step.task.loop_control.break_when;
+        let Some(first) = conditions.first() else { return Ok(false) };
         let result = Value::dict(result);
         let are_true = || {
             let mut here = scope.fork();
             if let Some(name) = self.register_name(scope) {
                 here.locals.insert(name, result.clone());
             }
-            conditions.iter().all(|condition| render::condition(&here, condition).unwrap_or(false))
+            verdict::all_true(&here, conditions)
         };
-        !conditions.is_empty() && self.evaluate(are_true).await
+        self.evaluate(are_true).await.map_err(|error| {
+            let links = causes("", &error, span_of(first, self.step.task.span));
+            loop_failure(error.to_string(), links[0].1).because(&error)
+        })
     }
 
     /// Combines the results of all items.
@@ -448,10 +471,6 @@ impl TaskExecution<'_> {
         TaskExecution { pipelined: Some(&pipelined), nth, ..*self }.item(here).await
     }
 
-    pub(super) fn loop_name(&self, scope: &TaskScope, value: &Value) -> Option<String> {
-        render::value(scope, value).ok().and_then(|v| v.as_str().map(str::to_owned))
-    }
-
     /// Checks that the label can be rendered. It may use the variable that the task registers.
     fn check_label(&self, scope: &TaskScope, attempt: &Attempt, label: &Value) -> Result<(), TaskFailure> {
         render::value(&self.with_result(scope, attempt), label).map(drop).map_err(|error| {
@@ -459,6 +478,17 @@ impl TaskExecution<'_> {
             TaskFailure::task(self.step, vec![(text, span_of(label, self.step.task.span))]).because(&error)
         })
     }
+}
+
+/// `loop_control.pause`
+async fn pause(seconds: Option<f64>) -> Result<(), TaskFailure> {
+    let Some(seconds) = seconds else { return Ok(()) };
+    let pause = clock::pause(seconds).map_err(|why| TaskFailure {
+        links: vec![(why.to_string(), Span::default())],
+        ..TaskFailure::action(format!("Unexpected failure during task execution: {why}"))
+    })?;
+    tokio::time::sleep(pause).await;
+    Ok(())
 }
 
 /// The text or value that output shows for an item.

@@ -507,6 +507,7 @@ impl TaskExecution<'_> {
         scope_for_args.delegated = delegated.map(Arc::from);
         let args = self.arguments(&scope_for_args)?;
         let (check, diff) = self.check_and_diff(scope)?;
+        self.check_texts(scope)?;
         let environment = self.environment(scope)?;
         let timeout = self.timeout(scope)?;
         let no_log = self.no_log(scope);
@@ -566,7 +567,10 @@ impl TaskExecution<'_> {
 
     /// Whether the task runs in check mode, and in diff mode. Fails if any keyword for a boolean has another value.
     fn check_and_diff(&self, scope: &TaskScope) -> Result<(bool, bool), TaskFailure> {
-        use InheritedKeyword::{Become, CheckMode, Diff, IgnoreErrors, IgnoreUnreachable, NoLog};
+        use InheritedKeyword::{
+            AnyErrorsFatal, Become, CheckMode, DelegateFacts, Diff, IgnoreErrors, IgnoreUnreachable, NoLog,
+            RunOnce,
+        };
         let flag = |kw: InheritedKeyword, otherwise: bool| -> Result<bool, TaskFailure> {
             let Some(value) = self.keyword(scope, kw)? else { return Ok(otherwise) };
             value.to_bool_loose().ok_or_else(|| {
@@ -579,7 +583,7 @@ impl TaskExecution<'_> {
         };
         let options = &self.run.shared.options;
         let modes = (flag(CheckMode, options.check)?, flag(Diff, options.diff)?);
-        for kw in [Become, IgnoreErrors, IgnoreUnreachable, NoLog] {
+        for kw in [AnyErrorsFatal, Become, DelegateFacts, IgnoreErrors, IgnoreUnreachable, NoLog, RunOnce] {
             flag(kw, false)?;
         }
         Ok(modes)

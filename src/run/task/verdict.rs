@@ -83,6 +83,8 @@ impl TaskExecution<'_> {
         {
             return;
         }
+        // `failed_when` cannot excuse an error in `changed_when`
+        let mut is_judged = true;
         if let Some(conditions) = &task.changed_when {
             let here = self.with_result(scope, attempt);
             match all_true(&here, conditions) {
@@ -90,12 +92,13 @@ impl TaskExecution<'_> {
                     attempt.result.insert("changed", changed);
                 }
                 Err(error) => {
+                    is_judged = false;
                     attempt.result.insert("changed_when_result", error.to_string());
                     attempt.result.insert("failed", true);
                 }
             }
         }
-        if let Some(conditions) = task.failed_when.as_ref().filter(|c| !c.is_empty()) {
+        if let Some(conditions) = task.failed_when.as_ref().filter(|c| is_judged && !c.is_empty()) {
             let here = self.with_result(scope, attempt);
             match all_true(&here, conditions) {
                 Ok(failed) => {
@@ -149,7 +152,7 @@ pub(super) fn failure_message(result: &Dict) -> String {
     }
 }
 
-fn all_true(scope: &TaskScope, conditions: &[Value]) -> Result<bool, TemplateError> {
+pub(super) fn all_true(scope: &TaskScope, conditions: &[Value]) -> Result<bool, TemplateError> {
     for condition in conditions {
         if !render::condition(scope, condition)? {
             return Ok(false);

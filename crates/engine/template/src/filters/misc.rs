@@ -35,9 +35,9 @@ fn bool(vm: &Vm, args: ArgValues) -> Result<V> {
     let value = value.unwrap_or(V::Null);
     let known = match &value {
         V::Bool(flag) => Some(*flag),
-        V::Str(text) => match text.trim().to_lowercase().as_str() {
-            "yes" | "on" | "1" | "true" | "t" | "y" => Some(true),
-            "no" | "off" | "0" | "false" | "f" | "n" => Some(false),
+        V::Str(text) => match text.to_lowercase().as_str() {
+            "yes" | "on" | "1" | "true" => Some(true),
+            "no" | "off" | "0" | "false" => Some(false),
             _ => None,
         },
         V::Int(1) => Some(true),
