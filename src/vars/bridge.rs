@@ -4,7 +4,7 @@
 
 use crate::playbook::Collections;
 use crate::settings::Settings;
-use quorate_value::{Dict, Key, Value, dict, from_json_str, to_json};
+use quorate_value::{Dict, Key, Str, Value, dict, from_json_str, to_json};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
@@ -64,12 +64,70 @@ pub(crate) fn to_line(message: Dict) -> String {
     to_json(&to_wire(&Value::dict(message)))
 }
 
-/// The message in a line of a script. None of its text is trusted.
+/// The message in a line of a script. None of its text is trusted. From now on, the secrets that it names are masked.
 pub(crate) fn from_line(line: &str) -> std::io::Result<Dict> {
     match from_json_str(line).as_ref().map(from_wire) {
-        Ok(Value::Dict(answer)) => Ok(std::sync::Arc::unwrap_or_clone(answer)),
+        Ok(Value::Dict(answer)) => {
+            let mut answer = std::sync::Arc::unwrap_or_clone(answer);
+            if let Some(Value::Str(version)) = answer.remove("core") {
+                warn_if_untested(&version);
+            }
+            let short = register_secrets(&answer.remove("secrets").unwrap_or_default());
+            if !short.is_empty() {
+                let mark = |text: &Str| {
+                    if short.iter().any(|secret| text.contains(secret)) {
+                        text.clone().secret()
+                    } else {
+                        text.clone()
+                    }
+                };
+                let hide = |(key, value): (&Key, &Value)| match key.as_str() {
+                    Some("failed" | "printed") => (key.clone(), without_secrets(value, &short)),
+                    _ => (key.clone(), value.map_text(&mark)),
+                };
+                answer = answer.iter().map(hide).collect();
+            }
+            Ok(answer)
+        }
         _ if line.is_empty() => Err(std::io::Error::other("the process ended")),
         _ => Err(std::io::Error::other("the answer is not valid JSON")),
+    }
+}
+
+/// Masks a list of secrets that a module or a plug-in has registered with ansible-core 2.22 or newer. Returns those that
+/// are too short to be masked wherever they occur.
+pub(crate) fn register_secrets(secrets: &Value) -> Vec<String> {
+    let texts = secrets.as_list().unwrap_or_default().iter().filter_map(Value::as_str);
+    let is_short = |text: &&str| !text.is_empty() && !crate::secrets::register_declared(text);
+    texts.filter(is_short).map(str::to_owned).collect()
+}
+
+/// A value with asterisks in the place of these secrets.
+pub(crate) fn without_secrets(value: &Value, secrets: &[String]) -> Value {
+    value.map_text(&|text| {
+        let found = secrets.iter().filter(|secret| text.contains(*secret));
+        found.fold(text.clone(), |text, secret| Str::from(text.replace(secret, crate::secrets::STARS)))
+    })
+}
+
+/// The newest minor release of ansible-core 2 with which the scripts are tested.
+const NEWEST_TESTED: u32 = 22;
+
+fn is_tested(version: &str) -> bool {
+    let minor = version.strip_prefix("2.").and_then(|rest| rest.split('.').next()?.parse::<u32>().ok());
+    minor.is_some_and(|minor| minor <= NEWEST_TESTED)
+}
+
+/// Warns once if the ansible-core that runs plug-ins or packs modules is newer than the tested ones.
+pub(crate) fn warn_if_untested(version: &str) {
+    static WARNING: std::sync::Once = std::sync::Once::new();
+    if !is_tested(version) {
+        WARNING.call_once(|| {
+            crate::report::display::warning(&format!(
+                "ansible-core {version} on this controller is newer than 2.{NEWEST_TESTED}, the newest release that Quorate is tested with. \
+                 Its modules and plug-ins may print secrets, or give other results: update Quorate, or put an older ansible-playbook first on the PATH"
+            ));
+        });
     }
 }
 

@@ -2,6 +2,7 @@
 
 pub(crate) mod bridge;
 mod facts;
+mod installed;
 mod levels;
 mod lookups;
 mod magic;

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
-from values import from_wire, to_wire
+from values import from_wire, marked, to_line
 
 answers = os.fdopen(os.dup(1), "w", encoding="utf-8")
 os.dup2(2, 1)  # the output of plug-ins must not get between the answers
@@ -32,7 +32,7 @@ files.set_basedir(asked["basedir"])
 
 
 def say(answer):
-    print(json.dumps(to_wire(answer)), file=answers, flush=True)
+    print(to_line(answer), file=answers, flush=True)
 
 
 def ask(question):
@@ -40,7 +40,7 @@ def ask(question):
     answer = json.loads(sys.stdin.readline(), object_hook=from_wire)
     if "failed" in answer:
         raise RuntimeError(answer["failed"])
-    return answer
+    return marked(answer)
 
 
 class Variables(dict):
@@ -151,6 +151,7 @@ class Templar:
 
     environment = property(lambda _: Variables().environment)
     basedir = asked["basedir"]
+    _loader = files
 
     def __init__(self, variables: Any = None) -> None:
         self.available_variables = Variables() if variables is None else variables
@@ -208,7 +209,9 @@ def load_plugin(question):
 
 
 def run(question):
-    plugin, terms, options = load_plugin(question), question["terms"], question["options"]
+    plugin = load_plugin(question)
+    # only lookups have a templar
+    terms, options = marked([question["terms"], question["options"]], question["kind"] == "lookup")
     if question["kind"] == "lookup":
         return plugin.run(terms, variables=Variables(), **options)
     function = plugin.j2_function
@@ -220,11 +223,20 @@ def run(question):
     return function(*terms, **options)
 
 
+def documented_options(question: dict[str, Any]) -> Any:
+    from ansible.utils.plugin_docs import get_docstring
+
+    path = load_plugin(question)
+    return path and get_docstring(path, loader.fragment_loader)[0]["options"]
+
+
 for line in sys.stdin:
     question = json.loads(line, object_hook=from_wire)
     try:
         if question["do"] == "find":
             say({"value": load_plugin(question) is not None})
+        elif question["do"] == "options":
+            say({"value": documented_options(question)})
         else:
             say({"value": run(question)})
     except Exception as problem:  # noqa: BLE001 (plug-ins can raise any exception)

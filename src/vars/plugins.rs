@@ -7,12 +7,14 @@
 //! **Invariant:** a plug-in can request variables while it runs, and their templates may use plug-ins again. So each
 //! call has a process that no other call uses, and a nested call never waits for a free process.
 
-use super::OwnPlugins;
 use super::bridge::{Bridge, collection_paths, python};
+use super::{OwnPlugins, installed};
 use crate::settings::Settings;
+use quorate_agent::spec::Spec;
 use quorate_template::{Caller, Error, LookupCall, Result, TemplateSource, TemplateSyntax};
 use quorate_value::{Dict, Str, Value, dict, str_repr};
 use std::cell::Cell;
+use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 
@@ -36,6 +38,8 @@ pub struct Plugins {
     python: OnceLock<Option<PathBuf>>,
     pool: Mutex<Pool>,
     released: Condvar,
+    /// The documented options of installed modules, by their names.
+    options: Mutex<HashMap<String, Value>>,
 }
 
 #[derive(Debug, Default)]
@@ -56,6 +60,7 @@ impl Plugins {
             python: OnceLock::new(),
             pool: Mutex::default(),
             released: Condvar::new(),
+            options: Mutex::default(),
         });
         let registered = Arc::downgrade(&plugins);
         quorate_template::more_plugins(move |kind, name| {
@@ -83,6 +88,20 @@ impl Plugins {
     /// Whether a plug-in exists, even if it cannot be run because the controller has no ansible-core.
     pub fn is_there(&self, kind: &str, name: &str) -> bool {
         self.own.file(kind, name).is_some() || self.has(kind, name)
+    }
+
+    /// Whether the installed module in Python runs a task instead of this built-in one, because only that knows its arguments.
+    pub fn takes_over(&self, native: &Spec, args: &Dict) -> bool {
+        if !installed::is_wanted(native, args) {
+            return false;
+        }
+        let name = format!("{}.{}", native.collection, native.name);
+        let mut known = lock(&self.options);
+        let options = known.entry(name).or_insert_with_key(|name| {
+            let request = dict! { "do" => "options", "kind" => "module", "name" => name };
+            self.send_request(request, None).and_then(Result::ok).unwrap_or_default()
+        });
+        options.as_dict().is_some_and(|options| installed::accepts(options, args))
     }
 
     /// Runs a plug-in. `None` if the controller has no ansible-core.

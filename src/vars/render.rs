@@ -128,9 +128,7 @@ impl Surroundings for Controller<'_> {
     }
 
     fn register_secret(&self, secret: &str) -> bool {
-        crate::secrets::register_password(secret);
-        crate::secrets::register(secret);
-        crate::secrets::found_in(secret) == [secret]
+        crate::secrets::register_declared(secret)
     }
 
     fn recoded(&self, secret: &str) {

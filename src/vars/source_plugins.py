@@ -17,7 +17,7 @@ from ansible.inventory.host import Host
 from ansible.parsing import vault
 from ansible.parsing.dataloader import DataLoader
 from ansible.plugins import loader
-from values import from_wire, to_wire
+from values import from_wire, marked, to_line
 
 FILES = ("host_group_vars", "ansible.builtin.host_group_vars", "ansible.legacy.host_group_vars")
 Request = dict[str, Any]
@@ -52,7 +52,7 @@ def vars_plugin(name: str) -> Any:
 
 def entity(about: Request) -> Any:
     made = Host(about["name"]) if "groups" in about else Group(about["name"])
-    made.vars.update(about["vars"])
+    made.vars.update(marked(about["vars"]))
     for name in ["all", *about["groups"]] if "groups" in about else []:
         made.add_group(Group(name))
     return made
@@ -150,7 +150,7 @@ def main() -> None:
                 answer = {"value": (variables if request["do"] == "vars" else inventory)(request, files)}
         except Exception as problem:  # noqa: BLE001 (plug-ins can raise any exception)
             answer = {"failed": str(problem)}
-        print(json.dumps(to_wire({**answer, "printed": printed.getvalue()})), file=answers, flush=True)
+        print(to_line({**answer, "printed": printed.getvalue()}), file=answers, flush=True)
 
 
 main()

@@ -1,12 +1,44 @@
 # A part of each script that runs plug-ins: values as JSON that keeps their types. `bridge.rs` is the other side.
 import datetime
+import importlib
+import json
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from ansible import template
+from ansible import release, template
 
-# before ansible-core 2.19, text has no mark of trust
-trust = getattr(template, "trust_as_template", lambda text: text)
+
+class Trusted(str):
+    """Text that a plug-in may evaluate, until `marked` has seen it."""
+
+
+# before ansible-core 2.19, all text is trusted unless it is marked as unsafe
+trust = getattr(template, "trust_as_template", Trusted)
+try:
+    # since 2.22, plug-ins register their secrets, and leave the masking to the controller
+    new_secrets = importlib.import_module("ansible.module_utils._internal._secrets")._secret_masker.track_new_secrets().flush
+except ImportError:
+    new_secrets = frozenset
+
+
+def marked(value: Any, hides: bool = True) -> Any:
+    """Data for a plug-in. With `hides`, no release of ansible-core evaluates the text in it that is not trusted."""
+    if trust is not Trusted:
+        return value
+    if isinstance(value, Trusted):
+        return str.__str__(value)
+    if isinstance(value, str) and hides:
+        return importlib.import_module("ansible.utils.unsafe_proxy").wrap_var(value)
+    if isinstance(value, list):
+        return [marked(item, hides) for item in value]
+    if isinstance(value, dict):
+        return {marked(key, hides and "{" in str(key)): marked(item, hides) for key, item in value.items()}
+    return value
+
+
+def to_line(message: dict[str, Any]) -> str:
+    """A line for the controller, with the secrets that were registered since the last one."""
+    return json.dumps({**to_wire(message), "secrets": list(new_secrets()), "core": release.__version__})
 
 
 def to_wire(value: Any) -> Any:

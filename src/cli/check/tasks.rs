@@ -153,7 +153,10 @@ impl<'a> Lint<'a> {
                 _ => {}
             }
         }
-        self.arguments(spec, name, entry.key.span, &given);
+        let args = given.iter().map(|(name, _, value)| (name.as_str(), value.clone())).collect();
+        if !self.loader.installed_takes_over(spec, &args) {
+            self.arguments(spec, name, entry.key.span, &given);
+        }
     }
 
     fn arguments(&mut self, spec: &'static Spec, called: &str, span: Span, given: &[(String, Span, Value)]) {

@@ -63,6 +63,10 @@ impl LoaderEnv for ProjectEnv {
         self.shared.upgrade().map(|shared| shared.settings.hash_behaviour()).unwrap_or_default()
     }
 
+    fn installed_takes_over(&self, native: &quorate_agent::spec::Spec, args: &Dict) -> bool {
+        self.shared.upgrade().is_some_and(|shared| shared.plugins.takes_over(native, args))
+    }
+
     fn warns_of_deprecations(&self) -> bool {
         self.shared.upgrade().is_some_and(|shared| shared.settings.flag("DEPRECATION_WARNINGS"))
     }

@@ -121,6 +121,7 @@ pub(super) static ACTIONS: &[Spec] = &[
         Param::int("connect_timeout").doc("Seconds to wait for each connection."),
         Param::int("pre_reboot_delay").default_int(0).doc("Seconds to wait before the reboot."),
         Param::int("post_reboot_delay").default_int(0).doc("Seconds to wait after the reboot, before the test command."),
+        Param::list("search_paths", ParamType::Str).doc("Folders in which `shutdown` is searched first."),
         Param::str("test_command").default_str("whoami").doc("Command that succeeds once the host is back."),
         Param::str("msg").default_str("Reboot initiated by Ansible").doc("Message for the users of the host."),
         Param::str("reboot_command").doc("Command to reboot with, instead of the default one."),

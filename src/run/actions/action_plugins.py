@@ -21,7 +21,7 @@ from ansible.plugins import loader
 from ansible.plugins.action import ActionBase
 from ansible.template import Templar
 from ansible.utils.display import Display
-from values import from_wire, to_wire
+from values import from_wire, marked, to_line, to_wire
 
 Entries = dict[str, Any]
 
@@ -35,7 +35,7 @@ incoming, outgoing = os.fdopen(os.dup(0), encoding="utf-8"), os.fdopen(os.dup(1)
 
 
 def say(message: Entries) -> None:
-    print(json.dumps(to_wire(message)), file=outgoing, flush=True)
+    print(to_line(message), file=outgoing, flush=True)
 
 
 def ask(do: str, **request: Any) -> Any:
@@ -43,7 +43,7 @@ def ask(do: str, **request: Any) -> Any:
     answer = json.loads(incoming.readline(), object_hook=from_wire)
     if "failed" in answer:
         raise errors.AnsibleError(answer["failed"])
-    return answer["value"]
+    return marked(answer["value"])
 
 
 def checked(result: Entries) -> Entries:
@@ -158,8 +158,15 @@ class OnHost(ActionBase):
             checked(shell(shlex.join(["chmod", "u+x", "--", *remote_paths])))
         return remote_paths
 
+    if hasattr(ActionBase, "register_host_variables"):
+
+        def register_host_variables(self, variables: Entries, layer: Any = None) -> None:
+            registered["REGISTER_VARS" if layer is None else layer.name] = variables
+
 
 temporary: set[str] = set()
+# The variables that the plug-in sets for its host, by the name of their layer.
+registered: dict[str, Entries] = {}
 
 
 def open_vaults(files: DataLoader, passwords: list[Any]) -> None:
@@ -184,7 +191,7 @@ def load(asked: Entries, files: DataLoader, variables: Entries) -> ActionBase:
     task, context = Task(), PlayContext()
     for target, values in ((task, asked["task"]), (context, asked["context"])):
         for name, value in {**asked["both"], **values}.items():
-            setattr(target, name, value)
+            setattr(target, name, marked(value, name in ("args", "environment")))
     task.set_loader(files)
     task.squash()
     Task.get_search_path = lambda _: list(asked["search_path"])
@@ -205,7 +212,7 @@ def run(asked: Entries) -> Any:
     files = DataLoader()
     files.set_basedir(asked["basedir"])
     open_vaults(files, asked["vault"])
-    variables = {**asked["variables"], "hostvars": HostVars()}
+    variables = {**marked(asked["variables"]), "hostvars": HostVars()}
     variables["vars"] = dict(variables)
     try:
         return load(asked, files, variables).run(task_vars=variables)
@@ -221,7 +228,7 @@ def serve(asked: Entries) -> None:
     printed = io.StringIO()
     try:
         with contextlib.redirect_stdout(printed), contextlib.redirect_stderr(printed):
-            answer = {"value": to_wire(run(asked))}
+            answer = {"value": to_wire(run(asked)), "registered": registered}
     except errors.AnsibleActionFail as problem:
         result = {key: value for key, value in problem.result.items() if key != "exception"}
         answer = {"failed": str(problem), "result": {"msg": str(problem), **result}}

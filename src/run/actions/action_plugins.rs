@@ -5,7 +5,7 @@
 //! **Invariant:** the script has no connection. It requests each module, command and transfer, which runs here after the
 //! guard has permitted it. A refusal or a lost host is the result of the task, even if the plug-in catches it.
 
-use super::{ActionCall, ActionResult, TaskFailure, files, remote};
+use super::{ActionCall, ActionResult, PlayEffect, TaskFailure, files, remote};
 use crate::connect::ConnectionKind;
 use crate::playbook::short_name;
 use crate::report::Event;
@@ -135,7 +135,7 @@ pub(super) async fn run(call: &ActionCall<'_>, plugin: String) -> ActionResult {
     }
     match (stopped, end.get("value").and_then(Value::as_dict)) {
         (Some(failure), _) => Err(failure),
-        (None, Some(result)) => Ok((result.clone(), Vec::new())),
+        (None, Some(result)) => Ok((result.clone(), registered_variables(call, &end))),
         (None, None) => {
             let why = end.get("failed").map_or_else(|| format!("`{plugin}` returned no mapping"), str_of);
             let mut failure = TaskFailure::task(call.step, vec![(why, call.step.task.span)]);
@@ -145,6 +145,24 @@ pub(super) async fn run(call: &ActionCall<'_>, plugin: String) -> ActionResult {
             Err(failure)
         }
     }
+}
+
+/// The effects of a plug-in's calls of `register_host_variables`.
+fn registered_variables(call: &ActionCall<'_>, end: &Dict) -> Vec<PlayEffect> {
+    let effect = |layer: &str| {
+        let vars = end.get("registered")?.get(layer)?.as_dict()?.clone();
+        let host = super::control::facts_host(call);
+        Some(match layer {
+            "CACHEABLE_FACT" => PlayEffect::Facts { host, facts: vars },
+            "INCLUDE_VARS" => PlayEffect::Include { host, vars },
+            "EPHEMERAL_FACT" => PlayEffect::Set { host, vars, cacheable: false },
+            _ => PlayEffect::Set { host: call.host.clone(), vars, cacheable: false },
+        })
+    };
+    ["CACHEABLE_FACT", "INCLUDE_VARS", "EPHEMERAL_FACT", "REGISTER_VARS"]
+        .into_iter()
+        .filter_map(effect)
+        .collect()
 }
 
 /// The first message for a task.

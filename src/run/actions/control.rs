@@ -321,7 +321,7 @@ fn warn_about_reserved_names(call: &ActionCall<'_>, vars: &Dict) {
 }
 
 /// The host whose variables change: with `delegate_facts`, the one to which the task is delegated.
-fn facts_host(call: &ActionCall<'_>) -> std::sync::Arc<str> {
+pub(super) fn facts_host(call: &ActionCall<'_>) -> std::sync::Arc<str> {
     let delegates = call
         .step
         .keywords

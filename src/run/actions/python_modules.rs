@@ -113,6 +113,7 @@ async fn pack(
     let Some((version, payload)) = text.split_once('\n') else {
         return Err(failure_because("ansible-core returned nothing"));
     };
+    crate::vars::bridge::warn_if_untested(version);
     if !packed.announced {
         packed.announced = true;
         call.run.emit(crate::report::Event::Warning(format!(

@@ -6,12 +6,13 @@ use crate::connect::{Blob, JobError, Link};
 use crate::playbook::number;
 use crate::run::ahead::PipelinedTask;
 use crate::run::task::{TaskFailure, connection_failure};
-use crate::vars::{OwnAction, render};
+use crate::vars::{OwnAction, bridge, render};
 use quorate_agent::protocol::{AsyncSpec, Job, hex};
 use quorate_agent::result_store::StoreRequest;
 use quorate_agent::system::clock;
 use quorate_value::quote::shell_always;
-use quorate_value::{Dict, Value, dict, str_of};
+use quorate_value::{Dict, Str, Value, dict, str_of};
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -84,11 +85,49 @@ pub(super) async fn module_from(
     args: Dict,
     blobs: Vec<Blob>,
 ) -> Result<Dict, TaskFailure> {
-    let is_foreign = own.is_some() || quorate_agent::modules::find(name).is_none();
-    let mut result = run_module(call, name, own, args, blobs).await?;
+    let is_foreign = own.is_some() || needs_installed_module(call, name, &args);
+    let url = url_with_login(name, &args);
+    let mut result = run_module(call, name, own, is_foreign, args, blobs).await?;
+    mask_secrets(&mut result, url.as_deref());
     remove_internals(&mut result, is_foreign);
     quorate_agent::module::add_lines(&mut result);
     Ok(result)
+}
+
+/// Whether only the module of the controller's ansible-core can run a task: Quorate has none, or its own lacks an argument.
+fn needs_installed_module(call: &ActionCall<'_>, name: &str, args: &Dict) -> bool {
+    let Some(native) = quorate_agent::modules::find(name) else { return true };
+    call.run.shared.plugins.takes_over(native.spec(), args)
+}
+
+/// The URL from which a module downloads, if it may have a password.
+fn url_with_login(module: &str, args: &Dict) -> Option<String> {
+    let parameter = match crate::playbook::short_name(module) {
+        "apt" => "deb",
+        "apt_key" | "get_url" | "uri" => "url",
+        "rpm_key" => "key",
+        "unarchive" => "src",
+        _ => return None,
+    };
+    args.get(parameter)?.as_str().filter(|url| url.contains('@')).map(str::to_owned)
+}
+
+/// Masks the password of the module's URL in its result, and the secrets that a module of ansible-core 2.22 names there.
+fn mask_secrets(result: &mut Dict, url: Option<&str>) {
+    let mut short = Vec::new();
+    if let Some(secrets) = result.remove("_ansible_new_secrets") {
+        crate::secrets::of_host(|| short = bridge::register_secrets(&secrets));
+    }
+    if url.is_none() && short.is_empty() {
+        return;
+    }
+    let without_login = |text: &Str| match url.map(|url| crate::secrets::without_login(text, url)) {
+        Some(Cow::Owned(masked)) if text.is_secret() => Str::from(masked).secret(),
+        Some(Cow::Owned(masked)) => Str::from(masked),
+        _ => text.clone(),
+    };
+    let masked = |value: &Value| bridge::without_secrets(&value.map_text(&without_login), &short);
+    *result = result.iter().map(|(key, value)| (key.clone(), masked(value))).collect();
 }
 
 /// Removes entries from a module's result that only the controller may set: those that control the output, and new
@@ -131,12 +170,12 @@ async fn run_module(
     call: &ActionCall<'_>,
     name: &str,
     own: Option<std::path::PathBuf>,
+    is_foreign: bool,
     args: Dict,
     blobs: Vec<Blob>,
 ) -> Result<Dict, TaskFailure> {
     let short = crate::playbook::short_name(name);
     let (mut job, mut blobs) = (job(call, name, args), blobs);
-    let is_foreign = own.is_some() || quorate_agent::modules::find(name).is_none();
     match short {
         _ if is_foreign || short == "pip" => job.python = interpreter(call, "python")?,
         // facts need no Python, and the variable may depend on them
@@ -641,7 +680,7 @@ fn package_module(manager: &str) -> Option<&'static str> {
 pub(crate) async fn package(call: &ActionCall<'_>) -> ActionResult {
     let mut args = call.args.clone();
     let wanted = args.remove("use").map(|v| str_of(&v)).filter(|v| v != "auto");
-    let known = match wanted.or_else(|| choice_from_variable(call, "ansible_package_use")) {
+    let known = match choice(call, wanted, "ansible_package_use")? {
         Some(manager) => Some(manager),
         None => fact(call, "pkg_mgr")?,
     };
@@ -664,22 +703,29 @@ pub(crate) async fn package(call: &ActionCall<'_>) -> ActionResult {
     Ok((result, Vec::new()))
 }
 
-/// The choice that a variable makes if the parameter `use` is not set. Variables of the task's host do not apply to the
-/// host to which the task is delegated.
-fn choice_from_variable(call: &ActionCall<'_>, name: &str) -> Option<String> {
+/// The parameter `use`, or else the choice that a variable makes. Variables of the task's host do not apply to the host
+/// to which the task is delegated.
+fn choice(call: &ActionCall<'_>, given: Option<String>, name: &str) -> Result<Option<String>, TaskFailure> {
+    if given.is_some() {
+        return Ok(given);
+    }
     let written = match call.delegated {
         Some(_) => call.step.task.vars.get(name).cloned(),
         None => call.scope.lookup(name),
     };
-    let value = render::value(call.scope, &written?).ok()?;
-    Some(str_of(&value)).filter(|text| !text.is_empty() && text != "auto")
+    let Some(written) = written else { return Ok(None) };
+    let value = render::value(call.scope, &written).map_err(|error| {
+        let context = format!("Error while resolving value for '{name}': ");
+        TaskFailure::template(call.step, &context, &error, call.step.task.span)
+    })?;
+    Ok(Some(str_of(&value)).filter(|text| !text.is_empty() && text != "auto"))
 }
 
 /// `service`: runs the `systemd` module if the host uses systemd, otherwise the module `service`.
 pub(crate) async fn service(call: &ActionCall<'_>) -> ActionResult {
     let mut args = call.args.clone();
     let wanted = args.get("use").map(str_of).filter(|v| v != "auto" && !v.is_empty());
-    let manager = match wanted.or_else(|| choice_from_variable(call, "ansible_service_mgr_use")) {
+    let manager = match choice(call, wanted, "ansible_service_mgr_use")? {
         Some(manager) => Some(manager),
         None => fact(call, "service_mgr")?,
     };
@@ -777,6 +823,11 @@ async fn run_line(
     call.run.pool.raw(call.target, call.become_, line, None).await
 }
 
+/// A command line that looks for its programs in these folders first.
+fn with_paths_first(paths: &str, line: &str) -> String {
+    format!("PATH={}:\"$PATH\"; {line}", shell_always(paths))
+}
+
 /// `reboot`: starts it, then waits until the boot ID has changed and a test command succeeds.
 pub(super) async fn reboot(call: &ActionCall<'_>) -> ActionResult {
     if call.target.kind == crate::connect::ConnectionKind::Local {
@@ -818,6 +869,13 @@ pub(super) async fn reboot(call: &ActionCall<'_>) -> ActionResult {
             if minutes > 0 { format!("+{minutes}") } else { "now".into() },
             quoted_message(&message)
         ),
+    };
+    let line = match call.args.get("search_paths").filter(|paths| paths.is_truthy()) {
+        Some(Value::List(paths)) => {
+            with_paths_first(&paths.iter().map(str_of).collect::<Vec<_>>().join(":"), &line)
+        }
+        Some(path) => with_paths_first(&str_of(path), &line),
+        None => line,
     };
     // otherwise, a `su` process with a helper of another user would delay the shutdown by 90 s, until systemd kills it
     call.run.pool.end_helpers(&call.target.host).await;

@@ -16,6 +16,8 @@ pub(super) fn url(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller) -> 
     for term in &call.terms {
         let url = str_of(term);
         let response = fetch(&request(scope, call, caller, &url)?);
+        let failed =
+            |call, message: String| failed(call, crate::secrets::without_login(&message, &url).into_owned());
         let wrong = |why: String| failed(call, format!("Failed lookup url for {url}: {why}"));
         let mut response = response.map_err(|trouble| match trouble {
             HttpError::Url(_) => failed(call, trouble.to_string()),

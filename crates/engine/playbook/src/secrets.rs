@@ -120,6 +120,14 @@ pub fn register_password(text: &str) {
     learn(std::iter::once(text.trim_end_matches(['\r', '\n'])).filter(|text| text.chars().count() >= 6));
 }
 
+/// Masks a text that a template, a module or a plug-in declares as a secret. Returns whether it is masked wherever it
+/// occurs, which a short text is not.
+pub fn register_declared(text: &str) -> bool {
+    register_password(text);
+    register(text);
+    found_in(text) == [text]
+}
+
 /// Masks a password from a file, or the default of a prompt, unless it is a common word.
 pub fn register_written_password(text: &str) {
     learn(std::iter::once(text.trim()).filter(|text| is_value(SecretKind::Password, text)));
@@ -460,6 +468,7 @@ pub fn register_hidden_file(path: &std::path::Path) {
 
 /// Masks the value of an option that has `no_log` in a role's specification.
 pub fn register_option(value: &Value) {
+    for_each_string(value, &mut register_written_password);
     if collects_plain() {
         for_each_string(value, &mut |text| {
             register_named_text(text, NameContext::Value(SecretKind::Password));
@@ -659,6 +668,18 @@ pub fn without_passwords(text: &str) -> Cow<'_, str> {
     }
     out.push_str(rest);
     if out == text { text.into() } else { out.into() }
+}
+
+/// A text in which the user and the password of this URL are masked, as ansible-core masks them in its results.
+pub fn without_login<'a>(text: &'a str, url: &str) -> Cow<'a, str> {
+    let authority = url.split_once("://").and_then(|(_, rest)| rest.split('/').next());
+    match authority.and_then(|authority| authority.rsplit_once('@')) {
+        Some((login, _)) if !login.is_empty() && text.contains(&format!("{login}@")) => {
+            let masked = if login.contains(':') { "****:****@" } else { "****@" };
+            text.replace(&format!("{login}@"), masked).into()
+        }
+        _ => text.into(),
+    }
 }
 
 /// Masks the values of URL parameters that have the name of a secret: `?user=joe&password=…`.

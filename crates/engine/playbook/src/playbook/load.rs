@@ -49,6 +49,8 @@ pub trait LoaderEnv: Send + Sync {
     fn add_library(&self, dir: &Path);
     /// Whether a name refers to a module or an action plug-in of the project.
     fn is_own_action(&self, name: &str) -> bool;
+    /// Whether a module in Python runs a task instead of this built-in one, because only that knows its arguments.
+    fn installed_takes_over(&self, native: &quorate_agent::spec::Spec, args: &Dict) -> bool;
 }
 
 /// The folders where roles and collections are searched.
@@ -1371,6 +1373,11 @@ impl Loader {
     /// Whether a name refers to a module or an action plug-in of the project, even if there is a built-in one.
     pub fn is_own_action(&self, name: &str) -> bool {
         self.env.is_own_action(name)
+    }
+
+    /// See [`LoaderEnv::installed_takes_over`].
+    pub fn installed_takes_over(&self, native: &quorate_agent::spec::Spec, args: &Dict) -> bool {
+        self.env.installed_takes_over(native, args)
     }
 
     /// Reads `vars:` of a play, block or task, and warns of reserved names.
