@@ -10,6 +10,7 @@
 
 mod content;
 mod kind;
+pub mod newer;
 pub(crate) mod outcome;
 
 pub(crate) use content::Spool;

@@ -436,7 +436,8 @@ fn validate(settings: &Settings, format: ValidateFormat) -> Result<u8, CommandEr
             let entries =
                 ini.sections.iter().flat_map(|(name, own)| own.entries.iter().map(move |it| (name, it)));
             for (section, (name, entry)) in entries {
-                if section.starts_with("galaxy_server.") && SERVER.contains(&name.as_str()) {
+                let is_release = (section.as_str(), name.as_str()) == crate::settings::release::KEY;
+                if is_release || (section.starts_with("galaxy_server.") && SERVER.contains(&name.as_str())) {
                     continue;
                 }
                 let is_of_become = ["sudo", "su", "doas"]

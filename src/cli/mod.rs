@@ -215,8 +215,7 @@ fn version(name: &str) -> String {
 
 /// `NAME [core 2.19.14]`: the first line that Ansible's programs print for `--version`.
 fn core_version(name: &str) -> String {
-    let (major, minor, patch) = crate::vars::ANSIBLE_VERSION;
-    format!("{name} [core {major}.{minor}.{patch}]")
+    format!("{name} [core {}]", crate::settings::release::Release::USUAL.full())
 }
 
 /// Runs the command line. If `args[0]` is the name of one of Ansible's programs, behaves as that program does.

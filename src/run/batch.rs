@@ -19,9 +19,10 @@ use crate::playbook::InheritedKeyword;
 use crate::playbook::span_of;
 use crate::program::{Slot, Step, StepId};
 use crate::report::{Counts, Event, Status};
+use crate::settings::release::Change;
 use crate::vars::{BatchProgress, PlayVars, Position, SharedVars, TaskScope, TaskView, render};
 use futures::FutureExt as _;
-use quorate_value::{Span, Str, Value, dict, str_of};
+use quorate_value::{Dict, Span, Str, Value, dict, str_of};
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use std::panic::AssertUnwindSafe;
@@ -747,7 +748,11 @@ impl Runner {
                     included.handlers.extend(part.handlers);
                 }
                 // in ansible-core, a syntax error in an included file ends the run, and no `rescue` handles it
-                Err(diag) if self.run.shared.options.ansible_mode && diag.is_of_the_language() => {
+                Err(diag)
+                    if self.run.shared.options.ansible_mode
+                        && diag.is_of_the_language()
+                        && !self.is_rescuable(&diag, &group.args) =>
+                {
                     return Err(diag);
                 }
                 Err(diag) if group.args.get("rescuable").and_then(Value::to_bool_loose) == Some(false) => {
@@ -767,6 +772,13 @@ impl Runner {
             }
         }
         Ok(included)
+    }
+
+    /// Whether an error is a missing file of a role that only fails the task of `include_role`.
+    fn is_rescuable(&self, diag: &Diag, args: &Dict) -> bool {
+        let given = args.get("rescuable").and_then(Value::to_bool_loose);
+        diag.code == "E0123"
+            && given.unwrap_or_else(|| self.run.shared.meets(Change::MissingRoleFiles, diag.span))
     }
 
     /// The result of an include that could not be read.

@@ -4,6 +4,7 @@
 
 use crate::playbook::Collections;
 use crate::settings::Settings;
+use crate::settings::release::Release;
 use quorate_value::{Dict, Key, Str, Value, dict, from_json_str, to_json};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
@@ -110,21 +111,14 @@ pub(crate) fn without_secrets(value: &Value, secrets: &[String]) -> Value {
     })
 }
 
-/// The newest minor release of ansible-core 2 with which the scripts are tested.
-const NEWEST_TESTED: u32 = 22;
-
-fn is_tested(version: &str) -> bool {
-    let minor = version.strip_prefix("2.").and_then(|rest| rest.split('.').next()?.parse::<u32>().ok());
-    minor.is_some_and(|minor| minor <= NEWEST_TESTED)
-}
-
 /// Warns once if the ansible-core that runs plug-ins or packs modules is newer than the tested ones.
 pub(crate) fn warn_if_untested(version: &str) {
     static WARNING: std::sync::Once = std::sync::Once::new();
-    if !is_tested(version) {
+    if Release::parse(version).is_none_or(|release| release.minor > Release::NEWEST.minor) {
         WARNING.call_once(|| {
+            let newest = Release::NEWEST;
             crate::report::display::warning(&format!(
-                "ansible-core {version} on this controller is newer than 2.{NEWEST_TESTED}, the newest release that Quorate is tested with. \
+                "ansible-core {version} on this controller is newer than {newest}, the newest release that Quorate is tested with. \
                  Its modules and plug-ins may print secrets, or give other results: update Quorate, or put an older ansible-playbook first on the PATH"
             ));
         });
@@ -219,6 +213,28 @@ fn python_packages() -> &'static [PathBuf] {
 /// The Python of the controller's ansible-core, found in the first line of the script `ansible-playbook` in `PATH`.
 /// `None` if there is none, or if `QUORATE_BRIDGE` is `no`.
 pub(crate) fn python() -> Option<PathBuf> {
+    installation().map(|(_, python)| python)
+}
+
+/// The release of the controller's ansible-core. It is read from the files beside its programs, since a start of Python
+/// takes longer than many runs.
+pub(super) fn installed_release() -> Option<Release> {
+    let script = installation()?.0.canonicalize().ok()?;
+    let prefix = script.parent()?.parent()?;
+    let libraries =
+        ["lib", "lib64"].into_iter().filter_map(|name| prefix.join(name).read_dir().ok()).flatten().flatten();
+    let pythons = libraries.filter(|entry| entry.file_name().as_encoded_bytes().starts_with(b"python3"));
+    pythons
+        .flat_map(|python| ["site-packages", "dist-packages"].map(|name| python.path().join(name)))
+        .find_map(|packages| {
+            let text = std::fs::read_to_string(packages.join("ansible/release.py")).ok()?;
+            let line = text.lines().find(|line| line.starts_with("__version__"))?;
+            Release::parse(line.split(['\'', '"']).nth(1)?)
+        })
+}
+
+/// ansible-core's script `ansible-playbook`, and its Python.
+fn installation() -> Option<(PathBuf, PathBuf)> {
     if crate::environment("QUORATE_BRIDGE")
         .is_some_and(|setting| matches!(setting.as_str(), "no" | "0" | "false"))
     {
@@ -227,17 +243,18 @@ pub(crate) fn python() -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;
     std::env::split_paths(&path).find_map(|dir| {
         let mut head = [0u8; 256];
-        let mut file = std::fs::File::open(dir.join("ansible-playbook")).ok()?;
+        let script = dir.join("ansible-playbook");
+        let mut file = std::fs::File::open(&script).ok()?;
         let length = std::io::Read::read(&mut file, &mut head).ok()?;
         let first = std::str::from_utf8(head[..length].split(|byte| *byte == b'\n').next()?).ok()?;
         let program = first.strip_prefix("#!")?.split_whitespace().next()?;
         let python = Path::new(program).file_name()?.to_str()?.starts_with("python");
         if python {
-            return Some(PathBuf::from(program));
+            return Some((script, PathBuf::from(program)));
         }
         // in a virtual environment with a long path, the script begins as one for the shell
-        let beside = dir.join("ansible-playbook").canonicalize().ok()?.with_file_name("python3");
-        beside.parent()?.with_file_name("pyvenv.cfg").is_file().then_some(beside)
+        let beside = script.canonicalize().ok()?.with_file_name("python3");
+        beside.parent()?.with_file_name("pyvenv.cfg").is_file().then_some((script, beside))
     })
 }
 

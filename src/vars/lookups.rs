@@ -15,7 +15,8 @@ pub use url::proxy_variables;
 
 use super::{TaskScope, render};
 use crate::os::plain_io;
-use quorate_template::{Caller, Error, LookupCall, Result, TemplateErrorKind, encoding};
+use crate::settings::release::Change;
+use quorate_template::{Caller, Dialect, Error, LookupCall, Result, TemplateErrorKind, encoding};
 use quorate_value::{Dict, Str, Value, dict, raw, str_of};
 use std::path::{Path, PathBuf};
 
@@ -207,7 +208,16 @@ fn template(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller, term: &st
     if let Some(Value::Dict(vars)) = option(call, "template_vars") {
         over.update(vars);
     }
-    caller.render_file(&source, &style, &over)
+    let stays_text = match scope.dialect() {
+        Dialect::Current => false,
+        Dialect::Text => !flag(call, "convert_data", true),
+        Dialect::Native => true,
+    };
+    if stays_text {
+        caller.render_text(&source, &style, &over)
+    } else {
+        caller.render_file(&source, &style, &over)
+    }
 }
 
 fn fileglob(scope: &TaskScope, call: &LookupCall) -> Result<Vec<Value>> {
@@ -307,15 +317,21 @@ fn first_found(scope: &TaskScope, call: &LookupCall) -> Result<Vec<Value>> {
         Some("include_vars") => "vars",
         _ => "files",
     };
-    let kind = if flag(call, "loops", false) { kind } else { "" };
-    for name in &candidates {
-        if name.is_empty() {
-            continue;
-        }
-        if let Ok(path) = render::find_for_lookup(scope, kind, name) {
-            let path = crate::without_detours(std::path::absolute(&path).unwrap_or(path));
-            return Ok(vec![Value::from(path.display().to_string())]);
-        }
+    let find = |kind: &str| {
+        let mut names = candidates.iter().filter(|name| !name.is_empty());
+        names.find_map(|name| render::find_for_lookup(scope, kind, name).ok())
+    };
+    let mut found = find(if flag(call, "loops", false) { kind } else { "" });
+    if scope.is_concerned(Change::FirstFoundFolder)
+        && let of_action = find(kind)
+        && of_action != found
+        && scope.meets(Change::FirstFoundFolder, scope.task_span())
+    {
+        found = of_action;
+    }
+    if let Some(path) = found {
+        let path = crate::without_detours(std::path::absolute(&path).unwrap_or(path));
+        return Ok(vec![Value::from(path.display().to_string())]);
     }
     if skip {
         return Ok(Vec::new());

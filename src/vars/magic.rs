@@ -5,6 +5,7 @@
 use super::scope::{HostScope, TaskScope, shared_scope};
 use super::store::SharedVars;
 use crate::playbook::InheritedKeyword;
+use crate::settings::release::{Change, Release};
 use quorate_template::{Object, Scope as _, Var};
 use quorate_value::{Dict, Key, Value, dict};
 use std::path::Path;
@@ -103,12 +104,9 @@ pub(super) const HOST_NAMES: [&str; 18] = [
     "ansible_version",
 ];
 
-/// The version of ansible-core with the same behaviour.
-pub const ANSIBLE_VERSION: (i64, i64, i64) = (2, 19, 14);
-
-fn version() -> Value {
-    let (major, minor, revision) = ANSIBLE_VERSION;
-    let full = format!("{major}.{minor}.{revision}");
+fn version(release: Release) -> Value {
+    let (major, minor, revision) = (2i64, i64::from(release.minor), i64::from(release.patch));
+    let full = release.full();
     Value::from(dict! {
         "full" => &full, "string" => &full, "major" => major, "minor" => minor, "revision" => revision,
     })
@@ -142,6 +140,9 @@ pub mod aliases {
 /// configuration. In a delegated task, they are those of the other host.
 pub(super) fn connection(scope: &TaskScope, name: &str) -> Option<Var> {
     use aliases::{HOST, KEY, PASSWORD, PORT, TIMEOUT, USER};
+    if name == "_task" {
+        scope.warn_of(Change::OwnResultInVariables, scope.task_span());
+    }
     // the only fact that is also a variable if `inject_facts_as_vars` is false
     if name == "ansible_local" && !scope.shared.settings.inject_facts {
         return Some(Var::Final(Value::dict(Dict::new())));
@@ -213,7 +214,7 @@ fn of_host(shared: &Arc<SharedVars>, host: &str, name: &str) -> Option<Value> {
             vars.get(name).cloned()?
         }
         "playbook_dir" => path(&shared.playbook_dir()),
-        "ansible_version" => version(),
+        "ansible_version" => version(shared.settings.release.unwrap_or(Release::USUAL)),
         "ansible_check_mode" => Value::Bool(shared.options.check),
         "ansible_diff_mode" => Value::Bool(shared.options.diff),
         // if `--forks` is not set, the variable has Ansible's default, although this run uses more

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
-from values import from_wire, marked, to_line
+from values import find_collections, from_wire, marked, to_line
 
 answers = os.fdopen(os.dup(1), "w", encoding="utf-8")
 os.dup2(2, 1)  # the output of plug-ins must not get between the answers
@@ -22,8 +22,7 @@ try:
 except ImportError as problem:
     print(problem, file=sys.stderr)
     sys.exit(3)
-if hasattr(loader, "init_plugin_loader"):
-    loader.init_plugin_loader(asked["collections"])
+find_collections(asked["collections"])
 LOADERS = {"filter": loader.filter_loader, "test": loader.test_loader, "lookup": loader.lookup_loader}
 # before ansible-core 2.19, text has no mark of trust, and nothing is rendered
 is_trusted = getattr(template, "is_trusted_as_template", lambda _: False)

@@ -219,7 +219,9 @@ fn path_expression(path: &[Value]) -> String {
 }
 
 fn expression(caller: &dyn Caller, text: &str) -> Result<Value> {
-    caller.render(&Value::Str(Str::from(format!("{{{{ {text} }}}}")).trusted()))
+    // in a list, a value keeps its type in every dialect
+    let found = caller.render(&Value::Str(Str::from(format!("{{{{ [{text}] }}}}")).trusted()))?;
+    Ok(found.as_list().and_then(<[Value]>::first).cloned().unwrap_or_default())
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

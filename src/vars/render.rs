@@ -4,11 +4,13 @@
 use super::TaskScope;
 use super::lookups;
 use crate::settings::Settings;
+use crate::settings::release::Change;
 use quorate_template::{
-    Caller, Engine, Error, FileAccess, LookupCall, Notice, RenderContext, Result, Surroundings,
+    Caller, Dialect, Engine, Error, FileAccess, LookupCall, Notice, RenderContext, Result, Surroundings,
     TemplateErrorKind, TemplateSource, TemplateSyntax,
 };
 use quorate_value::{Dict, FileId, Span, Str, Value, dict};
+use std::cell::Cell;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError};
 
@@ -27,6 +29,10 @@ pub fn engine(settings: &Settings) -> Engine {
 /// The access of templates to the controller.
 struct Controller<'a> {
     scope: &'a TaskScope,
+    /// Whether the result is only compared with another one. Then nothing is run, written or reported.
+    is_trial: bool,
+    /// The first template whose result may be another one in an older dialect.
+    may_differ: Cell<Option<Span>>,
 }
 
 /// Why a vaulted value cannot be decrypted, with the message of ansible-core.
@@ -44,6 +50,15 @@ fn vault_message(error: &quorate_vault::VaultError) -> String {
 
 impl Surroundings for Controller<'_> {
     fn lookup(&self, call: &LookupCall, caller: &dyn Caller) -> Option<Result<Vec<Value>>> {
+        let only_reads = || {
+            matches!(
+                crate::playbook::short_name(&call.name),
+                "file" | "fileglob" | "first_found" | "template"
+            ) && self.scope.shared.plugins.own.file("lookup", &call.name).is_none()
+        };
+        if self.is_trial && !only_reads() {
+            return None;
+        }
         lookups::run(self.scope, call, caller)
     }
 
@@ -52,7 +67,15 @@ impl Surroundings for Controller<'_> {
     }
 
     fn plugin(&self, kind: &str, call: &LookupCall, caller: &dyn Caller) -> Option<Result<Value>> {
-        self.scope.shared.plugins.run(kind, call, caller)
+        if self.is_trial { None } else { self.scope.shared.plugins.run(kind, call, caller) }
+    }
+
+    fn may_differ(&self, at: Span) {
+        self.may_differ.set(self.may_differ.get().or(Some(at)));
+    }
+
+    fn writes_vault_text(&self) -> bool {
+        self.scope.meets(Change::VaultTextInYaml, self.scope.task_span())
     }
 
     fn env(&self, name: &str) -> Option<String> {
@@ -158,7 +181,7 @@ impl Surroundings for Controller<'_> {
 
     fn notice(&self, notice: Notice) {
         // a task that is sent ahead is evaluated again at its turn, and reports the notice then
-        if self.scope.view.as_ref().is_some_and(|view| view.before_turn()) {
+        if self.is_trial || self.scope.view.as_ref().is_some_and(|view| view.before_turn()) {
             return;
         }
         match notice {
@@ -220,14 +243,70 @@ impl FileAccess for Disk {
     }
 }
 
-/// Calls `work` with the engine and a context for this scope.
-fn with_context<T>(
+impl<'a> Controller<'a> {
+    fn new(scope: &'a TaskScope, is_trial: bool) -> Self {
+        Controller { scope, is_trial, may_differ: Cell::new(None) }
+    }
+
+    /// Calls `work` with the engine and a context.
+    fn render<T>(
+        &self,
+        dialect: Dialect,
+        work: impl FnOnce(&Engine, &RenderContext<'_>) -> Result<T>,
+    ) -> Result<T> {
+        work(&self.scope.shared.engine, &RenderContext { scope: self.scope, world: self, dialect })
+    }
+}
+
+/// Calls `work` with the engine and a context for this scope. If the project does not name its release, warns when the
+/// result or the error would be another one with ansible-core 2.18.
+fn with_context<T: Clone + Into<Value>>(
     scope: &TaskScope,
-    work: impl FnOnce(&Engine, &RenderContext<'_>) -> Result<T>,
+    work: impl Fn(&Engine, &RenderContext<'_>) -> Result<T>,
 ) -> Result<T> {
-    let world = Controller { scope };
-    let context = RenderContext::new(scope).with_world(&world);
-    work(&scope.shared.engine, &context)
+    let world = Controller::new(scope, false);
+    let result = world.render(scope.dialect(), &work);
+    let trial = |dialect| Controller::new(scope, true).render(dialect, &work).ok().map(Into::<Value>::into);
+    let older = || trial(scope.shared.releases.older_dialect());
+    match (&result, world.may_differ.get()) {
+        (Ok(value), Some(at)) if scope.wants_comparison(at) => {
+            let value: Value = value.clone().into();
+            // a template may have another result each time
+            if older().is_some_and(|older| !is_alike(&older, &value))
+                && trial(Dialect::Current) == Some(value)
+            {
+                scope.warn_of(Change::ResultsAreText, at);
+            }
+        }
+        (Err(error), _) if error.name().is_none() && scope.wants_cure() && older().is_some() => {
+            scope.name_cure(place_of(error).unwrap_or_else(|| scope.task_span()));
+        }
+        _ => {}
+    }
+    result
+}
+
+/// Whether a value of an older dialect is the same for modules, which convert text to numbers.
+fn is_alike(older: &Value, value: &Value) -> bool {
+    match (older, value) {
+        (Value::Str(text), Value::Int(_) | Value::Big(_) | Value::Float(_)) => {
+            text.as_str() == quorate_value::str_of(value)
+        }
+        (Value::Str(text), Value::Null) => text.is_empty(),
+        (Value::List(older), Value::List(items)) => {
+            older.len() == items.len() && older.iter().zip(items.iter()).all(|(a, b)| is_alike(a, b))
+        }
+        (Value::Dict(older), Value::Dict(entries)) => {
+            older.len() == entries.len() && older.values().zip(entries.values()).all(|(a, b)| is_alike(a, b))
+        }
+        _ => older == value,
+    }
+}
+
+/// What a value would be with ansible-core 2.18. `None` if it has an error there, or needs a program.
+pub(crate) fn older_value(scope: &TaskScope, value: &Value) -> Option<Value> {
+    let dialect = scope.shared.releases.older_dialect();
+    Controller::new(scope, true).render(dialect, |engine, context| engine.render_value(value, context)).ok()
 }
 
 /// Renders the templates in a value.
@@ -264,7 +343,8 @@ pub fn expression(scope: &TaskScope, text: &Str) -> Result<Value> {
 
 /// The same, with each undefined part replaced by what `marker` returns for it.
 pub fn with_markers(scope: &TaskScope, text: &Str, marker: &mut dyn FnMut(Error) -> Value) -> Result<Value> {
-    with_context(scope, |engine, context| engine.eval_with_markers(text, context, marker))
+    Controller::new(scope, false)
+        .render(scope.dialect(), |engine, context| engine.eval_with_markers(text, context, marker))
 }
 
 /// The items of `with_NAME: terms`.

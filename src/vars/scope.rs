@@ -49,6 +49,8 @@ pub struct PlayVars {
     pub absences: RwLock<HashMap<Arc<str>, usize>>,
     /// The folder of the playbook file.
     pub dir: PathBuf,
+    /// Whether the playbook is one of Quorate's, or a project's copy of one.
+    pub(super) is_of_quorate: bool,
     hash_behaviour: HashBehaviour,
     /// How often `absences` has grown.
     absences_version: AtomicUsize,
@@ -86,6 +88,7 @@ impl PlayVars {
             ),
             vars: play.vars.clone(),
             hash_behaviour: play.hash_behaviour,
+            is_of_quorate: super::shipped::is_playbook(&play.file),
             dependency_names: {
                 let direct: Vec<&Arc<RoleUse>> = play
                     .roles

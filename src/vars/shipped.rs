@@ -23,6 +23,11 @@ pub(crate) fn playbooks() -> impl Iterator<Item = &'static str> {
     files.filter(|name| name.ends_with(".yml"))
 }
 
+/// Whether a file is one of the playbooks, here or in a project's copy of them.
+pub(super) fn is_playbook(file: &Path) -> bool {
+    playbooks().any(|name| file.ends_with(name)) && file.with_file_name("etcd-sync.yml").exists()
+}
+
 /// Whether this process uses the files.
 pub(crate) fn are_used() -> bool {
     FOLDER.get().is_some()

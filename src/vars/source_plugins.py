@@ -17,7 +17,7 @@ from ansible.inventory.host import Host
 from ansible.parsing import vault
 from ansible.parsing.dataloader import DataLoader
 from ansible.plugins import loader
-from values import from_wire, marked, to_line
+from values import find_collections, from_wire, marked, to_line
 
 FILES = ("host_group_vars", "ansible.builtin.host_group_vars", "ansible.legacy.host_group_vars")
 Request = dict[str, Any]
@@ -130,8 +130,7 @@ def main() -> None:
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     os.dup2(2, 1)
     setup = json.loads(requests.readline())
-    if hasattr(loader, "init_plugin_loader"):
-        loader.init_plugin_loader(setup["collections"])
+    find_collections(setup["collections"])
     files = DataLoader()
     files.set_basedir(setup["basedir"])
     secrets = [(name, vault.VaultSecret(bytes(password))) for name, password in setup["vault"]]

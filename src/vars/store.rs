@@ -201,6 +201,8 @@ pub struct SharedVars {
     pub inventory: RwLock<Inventory>,
     /// The template engine.
     pub engine: Engine,
+    /// The releases of ansible-core that the project may have been written for.
+    pub(crate) releases: super::releases::Releases,
     /// Reads roles and task files.
     pub loader: OnceLock<Arc<Loader>>,
     /// `-e`.
@@ -235,6 +237,7 @@ impl SharedVars {
         let cache = super::facts::FactCache::of(&settings);
         let plugins = super::Plugins::new(&options.playbook_dir, &settings, own);
         SharedVars {
+            releases: super::releases::Releases::new(&settings, &options.playbook_dir),
             cache,
             settings,
             options,

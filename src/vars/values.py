@@ -2,6 +2,7 @@
 import datetime
 import importlib
 import json
+import os
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -34,6 +35,17 @@ def marked(value: Any, hides: bool = True) -> Any:
     if isinstance(value, dict):
         return {marked(key, hides and "{" in str(key)): marked(item, hides) for key, item in value.items()}
     return value
+
+
+def find_collections(paths: list[str]) -> None:
+    """Lets ansible-core search these folders. The first one is `collections` beside the playbook."""
+    loader = importlib.import_module("ansible.plugins.loader")
+    if hasattr(loader, "init_plugin_loader"):
+        loader.init_plugin_loader(paths)
+    else:
+        # ansible-core 2.14 has read the others from its settings
+        config = importlib.import_module("ansible.utils.collection_loader").AnsibleCollectionConfig
+        config.playbook_paths = [os.path.dirname(os.path.abspath(paths[0]))]
 
 
 def to_line(message: dict[str, Any]) -> str:

@@ -52,6 +52,14 @@ impl FileText {
         Ok(FileText { text, bytewise: false, charset: Some(charset) })
     }
 
+    /// The text with LF at the end of each line, if the task follows ansible-core 2.20 or newer.
+    pub(super) fn with_line_ends(mut self, args: &Args) -> FileText {
+        if crate::module::newer::is_followed(args) && self.text.contains('\r') {
+            self.text = self.text.replace("\r\n", "\n").replace('\r', "\n");
+        }
+        self
+    }
+
     pub(super) fn of(bytes: Vec<u8>) -> FileText {
         match String::from_utf8(bytes) {
             Ok(text) => FileText { text, bytewise: false, charset: None },

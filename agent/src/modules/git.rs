@@ -10,7 +10,7 @@ pub mod login;
 mod repository;
 
 use crate::args::Args;
-use crate::module::{Ctx, Diff, Failure, Module, Outcome};
+use crate::module::{Ctx, Diff, Failure, Module, Outcome, newer};
 use crate::spec::{ConstValue, Param, ParamType, Spec};
 use quorate_value::{Value, dict};
 use repository::Repository;
@@ -62,6 +62,7 @@ static SPEC: Spec = Spec::new("git", "Clones a git repository, or updates the wo
             .doc("Path of an archive to create from the version (`tar`, `tar.gz`, `tgz` or `zip`)."),
         Param::str("archive_prefix").doc("Directory to put in front of all names in the archive."),
         Param::path("separate_git_dir").doc("Directory for the `.git` data, outside the working copy."),
+        newer::PARAM,
     ])
     .mutually_exclusive(&[&["separate_git_dir", "bare"], &["accept_hostkey", "accept_newhostkey"]])
     .required_by(&[("archive_prefix", &["archive"])])
@@ -156,7 +157,7 @@ impl Task<'_> {
                     || has_local_changes;
                 return self.finish(changed, before.as_deref(), &after);
             }
-            self.repository.fetch(version)?;
+            self.fetch(version)?;
         }
         if !bare {
             self.repository.check_out()?;
@@ -188,6 +189,25 @@ impl Task<'_> {
             self.outcome.set_changed(changed);
             Ok(self.outcome)
         }
+    }
+
+    /// Fetches new commits. Since ansible-core 2.22, it is a failure if the branch has commits that the remote lacks.
+    fn fetch(&mut self, version: &str) -> Result<(), Failure> {
+        let is_checked =
+            self.args.has(newer::PARAM.name) && !self.args.bool("force") && !self.args.bool("bare");
+        // after a shallow fetch, the earlier commits of the remote look like local ones
+        let may_be_ahead = is_checked && (!self.args.has("depth") || self.repository.is_ahead()?);
+        self.repository.fetch(version)?;
+        let is_ahead = may_be_ahead && self.repository.is_ahead()?;
+        if is_ahead && newer::is_followed(self.args) {
+            return Err(Failure::new(format!(
+                "Unable to advance to {}/{version} because local commits will be lost. Use `force: yes` to overwrite local commits.",
+                self.args.text("remote")
+            )));
+        }
+        self.outcome =
+            newer::report(std::mem::replace(&mut self.outcome, Outcome::ok()), self.args, || is_ahead);
+        Ok(())
     }
 
     fn finish(mut self, changed: bool, before: Option<&str>, after: &str) -> Result<Outcome, Failure> {

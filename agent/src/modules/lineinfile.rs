@@ -2,7 +2,7 @@
 
 use super::edit::{self, FileText};
 use crate::args::Args;
-use crate::module::{Ctx, Failure, Module, Outcome};
+use crate::module::{Ctx, Failure, Module, Outcome, newer};
 use crate::spec::{Param, Spec};
 
 use crate::system::regex::{Regex, RegexError, RegexFlags, RegexMatch};
@@ -36,6 +36,7 @@ static SPEC: Spec = Spec::new("lineinfile", "Adds, replaces or removes a line in
         Param::bool("create").default_bool(false).doc("Creates the file if it does not exist."),
         Param::bool("backup").default_bool(false).doc("Keeps a copy of the previous file."),
         edit::ENCODING,
+        newer::PARAM,
         Param::bool("firstmatch")
             .default_bool(false)
             .doc("Uses the first matching line instead of the last."),
@@ -209,7 +210,7 @@ fn present(path: &str, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
     if !exists && !args.bool("create") {
         return Err(Failure::new(format!("Destination {path} does not exist !")).with("rc", 257i64));
     }
-    let text = FileText::read_encoded(path, exists, args)?;
+    let text = FileText::read_encoded(path, exists, args)?.with_line_ends(args);
     let mut lines = edit::lines(&text.text);
     let search = Search::of(args, &text)?;
     let edited = edit_lines(&mut lines, &text.adapt(line), &search)?;
@@ -229,7 +230,7 @@ fn absent(path: &str, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
     if !Path::new(path).exists() {
         return Ok(Outcome::ok().msg("file not present"));
     }
-    let text = FileText::read_encoded(path, true, args)?;
+    let text = FileText::read_encoded(path, true, args)?.with_line_ends(args);
     let search = Search::of(args, &text)?;
     let line = args.str("line").map(|line| text.adapt(line));
     let (mut remaining, mut found) = (String::new(), Vec::new());
@@ -272,7 +273,7 @@ fn finish(
     }
     let (changed, msg, attributes): (bool, String, Dict) =
         edit::settle(path, &args.wanted_attributes(), changed, msg, ctx)?;
-    Ok(Outcome::changed_if(changed)
+    Ok(newer::report(Outcome::changed_if(changed), args, || text.text.contains('\r'))
         .msg(msg)
         .with("backup", backup)
         .with("diff", edit::both(diff, attributes)))

@@ -2,7 +2,7 @@
 
 use super::edit::{self, FileText};
 use crate::args::Args;
-use crate::module::{Ctx, Failure, Module, Outcome};
+use crate::module::{Ctx, Failure, Module, Outcome, newer};
 use crate::spec::{Param, Spec};
 
 use crate::system::regex::{Regex, RegexFlags};
@@ -31,6 +31,7 @@ static SPEC: Spec = Spec::new("replace", "Replaces every match of a regular expr
         Param::str("encoding")
             .default_str("utf-8")
             .doc("Character set of the file; bytes outside it are kept as they are."),
+        newer::PARAM,
     ])
     .files()
     .diff();
@@ -46,7 +47,7 @@ impl Module for Replace {
         if !Path::new(path).exists() {
             return Err(Failure::new(format!("Path {path} does not exist !")).with("rc", 257i64));
         }
-        let text = FileText::read(path, true)?;
+        let text = FileText::read(path, true)?.with_line_ends(args);
         let adapt = |name: &str| args.str(name).map(|value| text.adapt(value));
         let section_pattern = match (adapt("after"), adapt("before")) {
             (Some(after), Some(before)) => Some(format!("{after}(?P<subsection>.*?){before}")),
@@ -79,7 +80,7 @@ impl Module for Replace {
         let changed = count > 0 && new != section;
         let msg = if changed { format!("{count} replacements made") } else { String::new() };
         let after = format!("{}{new}{}", &text.text[..start], &text.text[end..]);
-        let mut outcome = Outcome::ok();
+        let mut outcome = newer::report(Outcome::ok(), args, || text.text.contains('\r'));
         if changed && ctx.diff {
             outcome.set(
                 "diff",

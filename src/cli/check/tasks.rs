@@ -4,6 +4,8 @@
 //!
 //! **Invariant:** reports only what is certainly wrong, and so nothing that depends on the value of a template.
 
+mod releases;
+
 use crate::cli::doc;
 use crate::diag::Diag;
 use crate::playbook::{Loader, kv, short_name, task_keys};
@@ -48,6 +50,7 @@ pub(crate) fn entry_keys() -> impl Iterator<Item = &'static str> {
 pub(crate) struct Lint<'a> {
     loader: &'a Loader,
     engine: &'a Engine,
+    releases: releases::Check<'a>,
     /// Whether a file has `module_defaults`, which may set arguments that a task lacks.
     defaults: bool,
     /// Check only tasks whose failure would end the run.
@@ -60,7 +63,16 @@ pub(crate) struct Lint<'a> {
 
 impl<'a> Lint<'a> {
     pub(crate) fn new(loader: &'a Loader, engine: &'a Engine, defaults: bool) -> Self {
-        Lint { loader, engine, defaults, fatal_only: false, left_out: HashSet::new(), found: Vec::new() }
+        let releases = releases::Check::new(loader);
+        Lint {
+            loader,
+            engine,
+            releases,
+            defaults,
+            fatal_only: false,
+            left_out: HashSet::new(),
+            found: Vec::new(),
+        }
     }
 
     /// Checks a playbook.
@@ -121,6 +133,12 @@ impl<'a> Lint<'a> {
                             let compiled = self.engine.compile_expression(text);
                             self.syntax(compiled.err(), inner.value.span);
                         }
+                    }
+                    (_, "mode" | "directory_mode") => {
+                        self.found.extend(
+                            inner.value.as_text().and_then(|text| self.releases.mode(self.engine, text)),
+                        );
+                        self.templates(&inner.value);
                     }
                     _ => self.templates(&inner.value),
                 }
@@ -306,6 +324,9 @@ impl<'a> Lint<'a> {
             return;
         }
         let Some(text) = node.as_text() else { return };
+        if !self.fatal_only {
+            self.found.extend(self.releases.condition(self.engine, text));
+        }
         if text.is_template() {
             self.templates(node);
         } else if !text.as_str().trim().is_empty() {
@@ -321,6 +342,8 @@ impl<'a> Lint<'a> {
         }
         if let Some(text) = node.as_text().filter(|text| text.is_template()) {
             let compiled = self.engine.compile(text);
+            self.found
+                .extend(compiled.iter().filter_map(|template| self.releases.template(template, node.span)));
             self.syntax(compiled.err(), node.span);
         }
         for item in node.as_sequence().into_iter().flatten() {

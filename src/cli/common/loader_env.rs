@@ -6,6 +6,7 @@ use crate::playbook::actions::Executor;
 use crate::playbook::{Collections, Loader, LoaderEnv, SearchPaths, elsewhere, short_name};
 use crate::report::display;
 use crate::settings::Settings;
+use crate::settings::release::{Change, Release};
 use crate::vars::SharedVars;
 use quorate_value::{Dict, FileId, Value};
 use std::collections::BTreeSet;
@@ -65,6 +66,18 @@ impl LoaderEnv for ProjectEnv {
 
     fn installed_takes_over(&self, native: &quorate_agent::spec::Spec, args: &Dict) -> bool {
         self.shared.upgrade().is_some_and(|shared| shared.plugins.takes_over(native, args))
+    }
+
+    fn meets(&self, change: Change, at: quorate_value::Span) -> bool {
+        self.shared.upgrade().is_some_and(|shared| shared.meets(change, at))
+    }
+
+    fn release(&self) -> Option<Release> {
+        self.shared.upgrade()?.settings.release
+    }
+
+    fn expectation(&self, change: Change) -> Option<String> {
+        self.shared.upgrade()?.releases.expectation(change)
     }
 
     fn warns_of_deprecations(&self) -> bool {

@@ -16,6 +16,7 @@ pub(in crate::cli) fn pages() -> Vec<(&'static str, String)> {
         ("lookups.md", summaries_page("Lookups", "lookup", summaries::LOOKUPS)),
         ("keywords.md", keywords_page()),
         ("plug-ins.md", plugins_page()),
+        ("ansible-core.md", releases_page()),
         ("errors.md", errors_page()),
         ("commands.md", commands_page()),
     ];
@@ -136,6 +137,16 @@ fn plugins_page() -> String {
         let _ = writeln!(out, "| {kind} | `{name}` | {} |", cell(text));
     }
     out
+}
+
+fn releases_page() -> String {
+    let mut table = String::from(
+        "| releases | what is different there | with 2.19, and without the setting |\n|---|---|---|",
+    );
+    for row in &crate::settings::release::CHANGES {
+        let _ = write!(table, "\n| {} | {} | {} |", row.releases(), cell(row.there), cell(row.usually));
+    }
+    include_str!("releases.txt").replace("NOTE\n", NOTE).replace("TABLE", &table)
 }
 
 /// Code in a cell of a table. `|` is escaped, because it would end the cell.

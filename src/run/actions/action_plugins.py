@@ -21,7 +21,7 @@ from ansible.plugins import loader
 from ansible.plugins.action import ActionBase
 from ansible.template import Templar
 from ansible.utils.display import Display
-from values import from_wire, marked, to_line, to_wire
+from values import find_collections, from_wire, marked, to_line, to_wire
 
 Entries = dict[str, Any]
 
@@ -248,8 +248,8 @@ def main() -> None:
             setattr(ActionBase, name, method)
     for number, line in enumerate(incoming):
         asked = json.loads(line, object_hook=from_wire)
-        if number == 0 and hasattr(loader, "init_plugin_loader"):
-            loader.init_plugin_loader(asked["collections"])
+        if number == 0:
+            find_collections(asked["collections"])
         child = os.fork()
         if child == 0:
             signal.signal(signal.SIGTERM, signal.SIG_DFL)

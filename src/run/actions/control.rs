@@ -4,8 +4,10 @@ use super::{ActionCall, ActionResult};
 use crate::playbook::{Loader, is_identifier, number};
 use crate::run::FailureCause;
 use crate::run::task::{PlayEffect, RenderedInclude, TaskFailure};
+use crate::settings::release::Change;
 use crate::vars::render;
 use quorate_agent::module::FailureKind;
+use quorate_template::Dialect;
 use quorate_value::{BigInt, Dict, Key, Span, Str, Value, dict, str_of};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -78,6 +80,13 @@ fn shown_expression(
     text: &quorate_value::Str,
     result: &mut Dict,
 ) -> quorate_template::Result<Value> {
+    if call.scope.dialect() != Dialect::Current && text.is_trusted() {
+        let template = Str::written(&format!("{{{{ {} }}}}", text.as_str()), text.span());
+        return match render::value(call.scope, &Value::Str(template)) {
+            Err(error) if error.is_undefined() => Ok(Value::from("VARIABLE IS NOT DEFINED!")),
+            other => other,
+        };
+    }
     let mut errors = Vec::new();
     let value = render::with_markers(call.scope, text, &mut |error| {
         let place = error.place().map(|place| place.origin).filter(|_| call.run.shared.options.ansible_mode);
@@ -295,6 +304,19 @@ pub(super) fn set_fact(call: &ActionCall<'_>) -> ActionResult {
                 return Err(TaskFailure::task(call.step, vec![(text, call.step.task.span)]));
             }
         }
+    }
+    if call.scope.is_concerned(Change::BooleanFacts) && !call.run.shared.settings.jinja2_native {
+        let converted = |value: &Value| {
+            let word = value.as_str().filter(|text| text.len() <= 5)?.to_lowercase();
+            let flag = matches!(word.as_str(), "true" | "yes");
+            let is_word = flag || matches!(word.as_str(), "false" | "no");
+            (is_word && call.scope.meets(Change::BooleanFacts, call.step.task.span))
+                .then_some(Value::Bool(flag))
+        };
+        vars = vars
+            .iter()
+            .map(|(key, value)| (key.clone(), converted(value).unwrap_or_else(|| value.clone())))
+            .collect();
     }
     if call.no_log {
         crate::secrets::register_facts(&vars);

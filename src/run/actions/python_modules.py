@@ -4,6 +4,8 @@
 import json
 import sys
 
+from values import find_collections
+
 asked = json.load(sys.stdin)
 args = {"quorate": asked["mark"]}
 try:
@@ -16,8 +18,7 @@ except ImportError as problem:
     print(problem, file=sys.stderr)
     sys.exit(3)
 
-if hasattr(loader, "init_plugin_loader"):
-    loader.init_plugin_loader(asked["collections"])
+find_collections(asked["collections"])
 for folder in asked["module_utils"]:
     loader.module_utils_loader.add_directory(folder)
 name, path = asked["name"], asked["path"]

@@ -83,7 +83,7 @@ async fn pack(
     let request = to_json(&Value::dict(request));
     let run_script = async {
         let mut child = tokio::process::Command::new(&python)
-            .args(["-c", SCRIPT])
+            .args(["-c", &crate::vars::bridge::with_values(SCRIPT)])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())

@@ -6,7 +6,9 @@ use crate::connect::{Blob, JobError, Link};
 use crate::playbook::number;
 use crate::run::ahead::PipelinedTask;
 use crate::run::task::{TaskFailure, connection_failure};
+use crate::settings::release::Change;
 use crate::vars::{OwnAction, bridge, render};
+use quorate_agent::module::newer;
 use quorate_agent::protocol::{AsyncSpec, Job, hex};
 use quorate_agent::result_store::StoreRequest;
 use quorate_agent::system::clock;
@@ -87,7 +89,16 @@ pub(super) async fn module_from(
 ) -> Result<Dict, TaskFailure> {
     let is_foreign = own.is_some() || needs_installed_module(call, name, &args);
     let url = url_with_login(name, &args);
+    let change =
+        change_of_module(name, &args).filter(|change| !is_foreign && call.scope.is_concerned(*change));
+    let mut args = args;
+    if let Some(change) = change {
+        args.insert(newer::PARAM.name, call.scope.follows(change));
+    }
     let mut result = run_module(call, name, own, is_foreign, args, blobs).await?;
+    if let Some(change) = change.filter(|_| result.remove(newer::DIFFERS).is_some()) {
+        call.scope.warn_of(change, call.step.task.span);
+    }
     mask_secrets(&mut result, url.as_deref());
     remove_internals(&mut result, is_foreign);
     quorate_agent::module::add_lines(&mut result);
@@ -98,6 +109,16 @@ pub(super) async fn module_from(
 fn needs_installed_module(call: &ActionCall<'_>, name: &str, args: &Dict) -> bool {
     let Some(native) = quorate_agent::modules::find(name) else { return true };
     call.run.shared.plugins.takes_over(native.spec(), args)
+}
+
+/// What a built-in module does differently in a newer release of ansible-core.
+fn change_of_module(module: &str, args: &Dict) -> Option<Change> {
+    match crate::playbook::short_name(module) {
+        "copy" if args.contains_key("directory_mode") => Some(Change::DirectoryMode),
+        "git" => Some(Change::LocalCommits),
+        "lineinfile" | "replace" => Some(Change::LineEnds),
+        _ => None,
+    }
 }
 
 /// The URL from which a module downloads, if it may have a password.

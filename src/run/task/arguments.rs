@@ -199,7 +199,14 @@ impl TaskExecution<'_> {
             }
             match render::value(scope, value) {
                 Ok(Value::Omit) => drop(out.remove_key(&key)),
-                Ok(rendered) => drop(out.insert(key, rendered)),
+                Ok(rendered) => {
+                    if matches!((&rendered, value), (Value::Int(8..), Value::Str(_)))
+                        && matches!(&*name, "mode" | "directory_mode")
+                    {
+                        warn_of_decimal_mode(scope, value);
+                    }
+                    out.insert(key, rendered);
+                }
                 Err(e) => {
                     first_error = Some((name.to_string(), fail(Some(&name), e, span_of(value, task.span))));
                 }
@@ -319,6 +326,14 @@ impl TaskExecution<'_> {
             crate::secrets::register_variable(name, value);
         }
         Ok(out.into_iter().collect())
+    }
+}
+
+/// Warns of a template for a mode whose number would be text with an older release, and so would be read as octal.
+fn warn_of_decimal_mode(scope: &TaskScope, written: &Value) {
+    let is_text = || matches!(render::older_value(scope, written), Some(Value::Str(_)));
+    if scope.is_concerned(Change::OctalModes) && is_text() {
+        scope.warn_of(Change::OctalModes, span_of(written, scope.task_span()));
     }
 }
 

@@ -72,6 +72,7 @@ struct Totals {
     has_changed: bool,
     has_failure: bool,
     has_unignored_failure: bool,
+    has_ignored_failure: bool,
     has_unreachable: bool,
     is_hidden: bool,
 }
@@ -86,6 +87,7 @@ impl Totals {
         self.has_changed |= attempt.status == Status::Changed || is_set(&attempt.result, "changed");
         self.has_failure |= attempt.status == Status::Failed;
         self.has_unignored_failure |= attempt.status == Status::Failed && !attempt.ignored;
+        self.has_ignored_failure |= attempt.status == Status::Failed && attempt.ignored;
         self.has_unreachable |= attempt.status == Status::Unreachable;
         attempt.result
     }
@@ -123,6 +125,22 @@ impl Totals {
         }
         (status, result)
     }
+}
+
+/// Gives the result of a whole loop the keys that it has since ansible-core 2.21.
+fn with_newer_keys(result: &mut Dict, status: Status) {
+    if status != Status::Skipped {
+        result.remove("skipped");
+    }
+    result.insert("failed", status == Status::Failed);
+    let without_invocation = |item: &Value| {
+        let mut item = item.as_dict().cloned().unwrap_or_default();
+        item.remove("invocation");
+        Value::dict(item)
+    };
+    let items = result.get("results").and_then(Value::as_list).unwrap_or_default().iter();
+    let items: Value = items.map(without_invocation).collect();
+    result.insert("results", items);
 }
 
 /// The entry of an item in `results`.
@@ -171,6 +189,11 @@ impl TaskExecution<'_> {
                     let span = span_of(&looped.items, looped.place);
                     let message =
                         format!("The `loop` value must resolve to a 'list', not '{}'.", other.type_name());
+                    if scope.wants_cure()
+                        && matches!(render::older_value(scope, &looped.items), Some(Value::List(_)))
+                    {
+                        scope.name_cure(span);
+                    }
                     let help = "Provide a list of items/templates, or a template resolving to a list.";
                     let failure = loop_failure(message, span).because(FailureCause::NotAList);
                     Err(TaskFailure { help: Some(help.into()), ..failure })
@@ -390,14 +413,20 @@ impl TaskExecution<'_> {
         for name in looped.index_var.iter().chain([&looped.var]) {
             scope.locals.remove(name);
         }
-        let (status, result) = totals.result();
+        let (status, mut result) = totals.result();
+        if scope.follows(Change::ResultKeys) {
+            with_newer_keys(&mut result, status);
+        }
         // a loop notifies as a whole, with the handlers of all items that have run
         if status != Status::Changed {
             totals.notify.clear();
         }
         totals.notify.dedup();
         let is_ignored = || match status {
-            Status::Failed => !totals.has_unignored_failure,
+            Status::Failed => {
+                !totals.has_unignored_failure
+                    || (totals.has_ignored_failure && scope.meets(Change::IgnoredErrors, self.step.task.span))
+            }
             Status::Unreachable => self.ignores(&scope, InheritedKeyword::IgnoreUnreachable),
             Status::Ok | Status::Changed | Status::Skipped => false,
         };

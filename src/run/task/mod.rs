@@ -25,6 +25,7 @@ use crate::connect::{Become, Target};
 use crate::playbook::{InheritedKeyword, number, short_name, span_of};
 use crate::program::Step;
 use crate::report::{ErrorChain, Event, ReportedResult, Status};
+use crate::settings::release::Change;
 use crate::vars::{PlayVars, TaskScope, render};
 use futures::StreamExt as _;
 use futures::stream::FuturesOrdered;
@@ -266,11 +267,14 @@ impl TaskExecution<'_> {
     }
 
     /// Whether a failure is ignored. If the keyword's value is not a boolean, that itself fails the task; as in
-    /// ansible-core, this failure is ignored.
+    /// ansible-core before 2.21, this failure is ignored.
     fn ignores(&self, scope: &TaskScope, kw: InheritedKeyword) -> bool {
         match self.keyword(scope, kw) {
-            Ok(value) => value.is_some_and(|value| value.to_bool_loose().unwrap_or(true)),
-            Err(_) => true,
+            Ok(None) => false,
+            value => {
+                let flag = value.ok().flatten().and_then(|value| value.to_bool_loose());
+                flag.unwrap_or_else(|| !scope.meets(Change::IgnoredErrors, self.step.task.span))
+            }
         }
     }
 

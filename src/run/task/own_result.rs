@@ -21,7 +21,13 @@ pub(super) enum Progress<'a> {
 
 /// Whether the expressions of a task get `_task`.
 pub(super) fn is_visible(scope: &TaskScope, task: &Task) -> bool {
-    task.own_result != OwnResultUse::None
+    let is_judged = || {
+        task.failed_when.is_some()
+            || task.changed_when.is_some()
+            || !task.until.is_empty()
+            || !task.loop_control.break_when.is_empty()
+    };
+    (task.own_result != OwnResultUse::None || (scope.follows(Change::OwnResultInVariables) && is_judged()))
         && task.loop_control.loop_var.as_str() != Some(NAME)
         && scope.lookup(NAME).is_none()
 }

@@ -90,6 +90,9 @@ impl TaskExecution<'_> {
             match all_true(&here, conditions) {
                 Ok(changed) => {
                     attempt.result.insert("changed", changed);
+                    if scope.follows(Change::ResultKeys) {
+                        attempt.result.insert("changed_when_result", changed);
+                    }
                 }
                 Err(error) => {
                     is_judged = false;

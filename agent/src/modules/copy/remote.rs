@@ -2,7 +2,7 @@
 
 use super::single::{CopyDestination, CopySource, sums_of, write};
 use crate::args::Args;
-use crate::module::{Ctx, Failure, Outcome};
+use crate::module::{Ctx, Failure, Outcome, newer};
 use crate::system::files::{self, FileKind, WantedAttributes};
 use crate::system::{clock, process::errno};
 use quorate_value::Value;
@@ -137,11 +137,15 @@ pub(super) fn copy_directory(args: &Args, ctx: &Ctx, src: &str) -> Result<Outcom
         let owners = WantedAttributes { owner, group, ..WantedAttributes::default() };
         changed |= apply_to_tree(&owners, Path::new(&target_dir), ctx)?;
     }
+    if newer::is_followed(args) && Path::new(&target_dir).exists() {
+        let mode = WantedAttributes { mode: settings.directory_mode.clone(), ..WantedAttributes::default() };
+        changed |= mode.apply(&target_dir, ctx, None)?;
+    }
     let attributes_path = if existed || src.ends_with('/') { target_dir.as_str() } else { dest };
     if Path::new(attributes_path).exists() {
         changed |= settings.wanted.apply(attributes_path, ctx, None)?;
     }
-    Ok(Outcome::changed_if(changed)
+    Ok(newer::report(Outcome::changed_if(changed), args, || settings.directory_mode.is_some())
         .with("src", src)
         .with("dest", shown)
         .with("checksum", Value::Null)

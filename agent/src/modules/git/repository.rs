@@ -421,6 +421,14 @@ impl<'a> Repository<'a> {
         if self.args.bool("verify_commit") { self.verify() } else { Ok(()) }
     }
 
+    /// Whether the version is a local branch with commits that are not in the branch of the remote.
+    pub(super) fn is_ahead(&self) -> Result<bool, Failure> {
+        let (version, remote) = (self.version_arg(), self.remote());
+        let range = format!("refs/remotes/{remote}/{version}..refs/heads/{version}");
+        let output = self.run(&["rev-list", "-n", "1", &range, "--"])?;
+        Ok(output.ok() && !output.stdout_text().trim().is_empty())
+    }
+
     /// The branch to check out for the version `HEAD`.
     fn head_branch_of_remote(&self) -> Result<String, Failure> {
         self.head_branch()

@@ -116,6 +116,7 @@ pub const CODES: &[Code] = &[
     ("E0507", "The connection broke while a task was running.", "Check that the host is up, then continue: quorate play --resume last"),
     ("W0140", "A collection has deprecated this module.", "Use the module that the message names before you update the collection."),
     ("W0145", "A module ignores an unknown argument.", "Remove it, or correct its name. `quorate doc MODULE` lists the arguments."),
+    ("W0161", "A template or a condition means something else with another release of ansible-core.", "Rewrite it, or set `ansible_release` under [quorate] in ansible.cfg to the release for which the project was written."),
     ("W0208", "A callback plug-in in Python is not loaded.", "Read the events of the run from the file of --events instead."),
     ("W0310", "The inventory sets a variable that nothing reads, but a variable with a similar name is read: probably a typo.", "Correct the name."),
     ("W0311", "A task reads a variable that no file of the project defines.", "Correct the name, define it, or pass it with -e."),

@@ -7,6 +7,7 @@
 mod ignored;
 mod ini;
 mod keys;
+pub mod release;
 
 pub use keys::{KEYS, SettingKey, SettingType};
 
@@ -42,6 +43,10 @@ pub struct Settings {
     pub merges: bool,
     /// Whether the host `10.10.10.10` has the short name `10`, as in ansible-core.
     pub short_names_for_addresses: bool,
+    /// `ansible_release`: the release of ansible-core for which the project was written.
+    pub release: Option<release::Release>,
+    /// `jinja2_native`, which has an effect only up to ansible-core 2.18.
+    pub jinja2_native: bool,
     /// Warnings about the configuration.
     pub warnings: Vec<String>,
     /// Unknown sections and keys that differ from a known one by a single typo.
@@ -101,6 +106,9 @@ pub enum InvalidValue {
     /// The setting needs one of these choices.
     #[error("'{0}' is not one of {choices}", choices = .1.join(", "))]
     NotAChoice(String, &'static [&'static str]),
+    /// The setting needs a release of ansible-core.
+    #[error("'{0}' is not a release of ansible-core from {oldest} to {newest}", oldest = release::Release::OLDEST, newest = release::Release::NEWEST)]
+    NotARelease(String),
 }
 
 /// How a warning about a host pattern is handled.
@@ -205,6 +213,23 @@ impl Settings {
         settings.inject_facts = settings.flag("INJECT_FACTS_AS_VARS");
         settings.merges = settings.text("DEFAULT_HASH_BEHAVIOUR") == "merge";
         settings.short_names_for_addresses = true;
+        let given = |variable: &str, (section, key)| {
+            let of_variable =
+                env(variable).filter(|text| !text.is_empty()).map(|text| (text, format!("env: {variable}")));
+            of_variable.or_else(|| Some((settings.written(section, key)?.to_owned(), place.clone())))
+        };
+        let native = given("ANSIBLE_JINJA2_NATIVE", ("defaults", "jinja2_native"));
+        if let Some((text, from)) = given(release::VARIABLE, release::KEY) {
+            let Some(release) = release::Release::parse(&text).filter(|release| release.is_known()) else {
+                return Err(SettingsError::Value {
+                    name: release::KEY.1,
+                    from,
+                    problem: InvalidValue::NotARelease(text),
+                });
+            };
+            settings.release = Some(release);
+        }
+        settings.jinja2_native = native.is_some_and(|(text, _)| is_true(&text));
         Ok(settings)
     }
 
@@ -439,7 +464,7 @@ fn find(env: &dyn Fn(&str) -> Option<String>, cwd: &Path, warnings: &mut Vec<Str
 
 /// Unknown sections and keys that differ from a known one by a single typo.
 fn find_typos(ini: &Ini) -> Vec<String> {
-    let known = || KEYS.iter().flat_map(|key| key.ini.iter().copied());
+    let known = || KEYS.iter().flat_map(|key| key.ini.iter().copied()).chain([release::KEY]);
     let is_section = |name: &str| known().any(|(section, _)| section == name);
     let mut found = BTreeSet::new();
     let names =

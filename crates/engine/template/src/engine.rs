@@ -109,6 +109,13 @@ enum Form {
     Condition,
 }
 
+/// What a template file is rendered for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FileResult {
+    Value,
+    Text,
+}
+
 type Cache = HashMap<Arc<str>, Arc<Template>>;
 
 /// Maximum number of compiled texts in a cache. A full cache is emptied.
@@ -299,9 +306,19 @@ impl Engine {
         style: &TemplateSyntax,
         ctx: &RenderContext,
     ) -> Result<Value> {
+        self.render_for(FileResult::Value, source, style, ctx)
+    }
+
+    fn render_for(
+        &self,
+        result: FileResult,
+        source: &TemplateSource,
+        style: &TemplateSyntax,
+        ctx: &RenderContext,
+    ) -> Result<Value> {
         check_trusted(&source.text)?;
         let vm = Vm::new(self, *ctx);
-        self.render_source(&vm, source, style).map_err(|error| self.explain(error, ctx))
+        self.render_source(&vm, source, style, result).map_err(|error| self.explain(error, ctx))
     }
 
     /// Renders a template file as text, as the `template` module writes it.
@@ -311,7 +328,7 @@ impl Engine {
         style: &TemplateSyntax,
         ctx: &RenderContext,
     ) -> Result<Str> {
-        Ok(match self.render_file(source, style, ctx)? {
+        Ok(match self.render_for(FileResult::Text, source, style, ctx)? {
             Value::Str(text) => text,
             Value::Null => Str::default(),
             Value::Omit => {
@@ -330,6 +347,7 @@ impl Engine {
         vm: &Vm,
         source: &TemplateSource,
         style: &TemplateSyntax,
+        result: FileResult,
     ) -> Result<Value> {
         let template = self.compile_source(source, style)?;
         let plain = |tag: &String| tag.is_empty() || !source.text.contains(tag.as_str());
@@ -349,7 +367,11 @@ impl Engine {
         let (value, secret) = vm.track_secrets(|| {
             let mut out = RenderOutput::default();
             vm.run_body(&frame, &top, &mut out)?;
-            Ok(out.finish())
+            match result {
+                FileResult::Value => vm.result_of_text(out.finish(), &source.text, &RenderScope::Root),
+                FileResult::Text if vm.is_older() => vm.printed(&out.finish()),
+                FileResult::Text => Ok(out.finish()),
+            }
         })?;
         let secret = vm.has_secret_text(&source.text, &value) || secret;
         let value = vm.finish_result(value, &template, secret)?;
@@ -405,6 +427,11 @@ impl Engine {
         }
     }
 
+    /// See [`EngineOptions::allow_broken_conditionals`].
+    pub fn allows_broken_conditionals(&self) -> bool {
+        self.options.allow_broken_conditionals
+    }
+
     /// The syntax of template files, with the extensions of this engine.
     pub fn file_syntax(&self) -> TemplateSyntax {
         let TemplateSyntax { do_statement, loop_controls, .. } = self.options.style;
@@ -438,7 +465,7 @@ impl Engine {
     }
 
     fn eval_condition(&self, vm: &Vm, condition: &Value) -> Result<bool> {
-        let broken = self.options.allow_broken_conditionals;
+        let broken = self.options.allow_broken_conditionals || vm.is_older();
         let text = match condition {
             Value::Bool(flag) => return Ok(*flag),
             Value::Null => &Str::default(),
@@ -461,6 +488,11 @@ impl Engine {
             }
             vm.deprecated("Empty conditional expression was evaluated as True.");
             return Ok(true);
+        }
+        if vm.is_older() {
+            let source = vm.spliced_condition(text)?;
+            let (found, _) = self.expression(vm, &self.compile_condition(&source)?, text.span())?;
+            return vm.truth(&found);
         }
         check_trusted(text)?;
         let style = &self.style;

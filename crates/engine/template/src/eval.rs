@@ -11,10 +11,11 @@ mod stmt;
 
 pub(crate) use call::ArgValues;
 pub(crate) use convert::{MAX_ITEMS, MAX_TEXT, RenderOutput, check_size, count_up_to};
-pub(crate) use expr::{EMBEDDED, missing};
+use expr::EMBEDDED;
+pub(crate) use expr::missing;
 
 use crate::ast::{BlockDef, Loc};
-use crate::engine::{Engine, Template};
+use crate::engine::{Engine, FileResult, Template};
 use crate::error::{Error, ErrorOrigin, Result, TemplateErrorKind, TemplatePosition};
 use crate::globals;
 use crate::host::{Layered, Notice, RenderContext, Scope, TemplateSource, Var};
@@ -299,8 +300,17 @@ impl<'a> Vm<'a> {
         self.notice(Notice::Warning(message.into()));
     }
 
+    /// Warns of a template in a string literal.
+    pub(crate) fn warn_of_embedded(&self) {
+        if !self.is_older() {
+            self.warn(EMBEDDED);
+        }
+    }
+
     pub(crate) fn deprecated(&self, message: impl Into<String>) {
-        self.notice(Notice::Deprecation(message.into()));
+        if !self.is_older() {
+            self.notice(Notice::Deprecation(message.into()));
+        }
     }
 
     /// Converts a shared value for the running template. A string that is a template is rendered now, and the elements
@@ -358,6 +368,7 @@ impl<'a> Vm<'a> {
         });
         self.active.borrow_mut().pop();
         let (value, secret) = result?;
+        let value = self.result_of_text(value, text, realm)?;
         let secret = self.has_secret_text(text, &value) || secret;
         self.finish_result(value, &template, secret)
     }
@@ -445,13 +456,17 @@ impl<'a> Vm<'a> {
         Ok(found)
     }
 
-    fn rendered_variable(&self, name: &str, realm: &RenderScope) -> Result<Option<V>> {
-        let bound = match realm {
+    /// A variable of the caller as it is defined.
+    pub(crate) fn definition(&self, name: &str, realm: &RenderScope) -> Option<Var> {
+        match realm {
             RenderScope::Foreign(scope) => scope.get(name),
             RenderScope::Root | RenderScope::Done => self.ctx.scope.get(name),
             RenderScope::Empty => None,
-        };
-        let (value, realm) = match bound {
+        }
+    }
+
+    fn rendered_variable(&self, name: &str, realm: &RenderScope) -> Result<Option<V>> {
+        let (value, realm) = match self.definition(name, realm) {
             None => return Ok(None),
             Some(Var::Object(object)) => return Ok(Some(V::Object(object))),
             Some(Var::Lazy(value)) => {
@@ -507,6 +522,7 @@ impl<'a> Vm<'a> {
         source: &TemplateSource,
         style: &TemplateSyntax,
         over: &Dict,
+        result: FileResult,
     ) -> Result<Value> {
         if !source.text.is_trusted() {
             return Err(Error::new(
@@ -515,8 +531,8 @@ impl<'a> Vm<'a> {
             ));
         }
         let scope = Layered { over, under: self.ctx.scope };
-        let vm = Vm::new(self.engine, RenderContext { scope: &scope, world: self.ctx.world });
-        let value = self.engine.render_source(&vm, source, style)?;
+        let vm = Vm::new(self.engine, RenderContext { scope: &scope, ..self.ctx });
+        let value = self.engine.render_source(&vm, source, style, result)?;
         if value.holds_secret() {
             self.record_secret_read();
         }

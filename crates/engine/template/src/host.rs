@@ -3,9 +3,10 @@
 //!
 //! **Invariant:** nothing here or elsewhere in this crate opens a file, reads the environment or starts a process.
 
+use crate::dialect::Dialect;
 use crate::error::{Error, Result, TemplateErrorKind};
 use crate::lexer::TemplateSyntax;
-use quorate_value::{Dict, Key, Str, Value};
+use quorate_value::{Dict, Key, Span, Str, Value};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -128,6 +129,9 @@ pub trait Caller {
     /// Renders a template file. The variables in `over` take precedence over the caller's. The result is text, or a
     /// native value if the template consists of a single expression.
     fn render_file(&self, source: &TemplateSource, style: &TemplateSyntax, over: &Dict) -> Result<Value>;
+
+    /// The same as text, which stays text in every dialect.
+    fn render_text(&self, source: &TemplateSource, style: &TemplateSyntax, over: &Dict) -> Result<Value>;
 }
 
 /// A message for the user, in addition to the result.
@@ -259,6 +263,16 @@ pub trait Surroundings {
         false
     }
 
+    /// Called if the template at this position has a result that may be another one in [`Dialect::Text`].
+    fn may_differ(&self, at: Span) {
+        let _ = at;
+    }
+
+    /// Whether `to_yaml` writes the plain text of a vaulted value by default. Called only for such values.
+    fn writes_vault_text(&self) -> bool {
+        false
+    }
+
     /// Called with a message for the user.
     fn notice(&self, notice: Notice) {
         drop(notice);
@@ -316,12 +330,14 @@ pub struct RenderContext<'a> {
     pub scope: &'a dyn Scope,
     /// Everything outside of the template.
     pub world: &'a dyn Surroundings,
+    /// The releases of ansible-core whose results it has.
+    pub dialect: Dialect,
 }
 
 impl<'a> RenderContext<'a> {
     /// A context with these variables, in which no other method of [`Surroundings`] does anything.
     pub fn new(scope: &'a dyn Scope) -> Self {
-        RenderContext { scope, world: &NoSurroundings }
+        RenderContext { scope, world: &NoSurroundings, dialect: Dialect::Current }
     }
 
     /// The same variables with this world.

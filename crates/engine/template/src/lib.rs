@@ -1,5 +1,5 @@
 //! Jinja2 with the behaviour of ansible-core 2.19: templates, bare expressions and conditions, with filters, tests and
-//! lookups.
+//! lookups. A [`Dialect`] selects the behaviour of older releases.
 //!
 //! ```
 //! use quorate_template::{Engine, RenderContext};
@@ -29,6 +29,7 @@ mod analysis;
 mod ast;
 mod crypt;
 mod dates;
+mod dialect;
 pub mod encoding;
 mod engine;
 mod error;
@@ -51,6 +52,7 @@ mod random;
 mod rt;
 
 pub use analysis::TemplateReads;
+pub use dialect::Dialect;
 pub use engine::{Engine, EngineOptions, Template};
 pub use error::{Error, ErrorOrigin, PluginKind, Result, TemplateErrorKind, TemplatePosition};
 pub use filters::{password_hashed, salt_length};

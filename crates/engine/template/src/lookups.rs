@@ -4,6 +4,7 @@
 
 mod pure;
 
+use crate::engine::FileResult;
 use crate::error::{Error, Result, TemplateErrorKind};
 use crate::eval::{ArgValues, Env, Frame, Vm};
 use crate::host::{Caller, LookupCall, TemplateSource};
@@ -40,7 +41,14 @@ impl Caller for LookupCaller<'_, '_> {
     }
 
     fn render_file(&self, source: &TemplateSource, style: &TemplateSyntax, over: &Dict) -> Result<Value> {
-        self.vm.render_file(source, style, over)
+        self.vm.render_file(source, style, over, FileResult::Value)
+    }
+
+    fn render_text(&self, source: &TemplateSource, style: &TemplateSyntax, over: &Dict) -> Result<Value> {
+        Ok(self
+            .vm
+            .render_file(source, style, over, FileResult::Text)?
+            .map_text(&|text| text.clone().verbatim()))
     }
 }
 
@@ -61,7 +69,7 @@ pub(crate) fn query(vm: &Vm, mut args: ArgValues, frame: &Rc<Frame>, _: &Rc<Env>
 fn render_literal(vm: &Vm, value: V, frame: &Frame, depth: usize) -> Result<V> {
     match &value {
         V::Str(text) if text.is_template() && text.span() == quorate_value::Span::default() => {
-            vm.warn(crate::eval::EMBEDDED);
+            vm.warn_of_embedded();
             vm.render_nested(text, &frame.realm)
         }
         V::List(list) if depth < 2 && list.untouched().is_none() => {

@@ -75,6 +75,11 @@ impl V {
         V::Str(Str::from(text.into()))
     }
 
+    /// Text that no dialect reads as a list or a mapping.
+    pub(crate) fn verbatim(text: String) -> V {
+        V::Str(Str::from(text).verbatim())
+    }
+
     pub(crate) fn str(text: &str) -> V {
         V::Str(Str::new(text))
     }

@@ -16,14 +16,23 @@ pub fn value(text: &str, span: Span) -> Value {
         text.chars().next().is_none_or(|c| c.is_ascii_alphabetic() && !"TFNrRbBuUs".contains(c));
     if !surely_text
         && let Some(value) =
-            (Reader { text: text.trim_start_matches([' ', '\t']), at: 0, depth: 0, span }).read_all()
+            (Reader { text: text.trim_start_matches([' ', '\t']), at: 0, depth: 0, span, reads_json: false })
+                .read_all()
     {
         return value;
     }
     Value::Str(Str::written(text, span))
 }
 
+/// The literal that a whole text is, if it is one. Its strings are not trusted. With `reads_json`, it may have the words
+/// `true`, `false` and `null`.
+pub fn data(text: &str, reads_json: bool) -> Option<Value> {
+    let reader = Reader { text, at: 0, depth: 0, span: Span::default(), reads_json };
+    reader.read_all().as_ref().map(Value::untrusted)
+}
+
 struct Reader<'a> {
+    reads_json: bool,
     text: &'a str,
     at: usize,
     depth: u32,
@@ -36,7 +45,7 @@ impl<'a> Reader<'a> {
         self.skip_blanks();
         let value = if self.take(',') { self.rest_of_tuple(first, None)? } else { first };
         self.skip_blanks();
-        if self.peek() == Some('#') {
+        if self.rest().lines().map(str::trim).all(|line| line.is_empty() || line.starts_with('#')) {
             self.at = self.text.len();
         }
         (self.at == self.text.len()).then_some(value)
@@ -278,6 +287,8 @@ impl<'a> Reader<'a> {
             "True" => Some(Value::Bool(true)),
             "False" => Some(Value::Bool(false)),
             "None" => Some(Value::Null),
+            "true" | "false" if self.reads_json => Some(Value::Bool(word == "true")),
+            "null" if self.reads_json => Some(Value::Null),
             "set" => {
                 self.skip_blanks();
                 (self.take('(') && {

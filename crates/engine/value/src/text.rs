@@ -8,6 +8,7 @@ const SECRET: u8 = 2;
 const MARKUP: u8 = 4;
 const VAULTED: u8 = 8;
 const DATE: u8 = 16;
+const VERBATIM: u8 = 32;
 
 /// A shared string with marks. Equality, order and hash depend only on the text.
 #[derive(Clone, Default)]
@@ -96,6 +97,19 @@ impl Str {
     #[must_use]
     pub fn dated(mut self) -> Self {
         self.marks |= DATE;
+        self
+    }
+
+    /// Whether it stays text even if it looks like a list or a mapping, as the result of `to_json` does before
+    /// ansible-core 2.19. Only templates use this mark.
+    pub fn is_verbatim(&self) -> bool {
+        self.marks & VERBATIM != 0
+    }
+
+    /// The same text, marked to stay text.
+    #[must_use]
+    pub fn verbatim(mut self) -> Self {
+        self.marks |= VERBATIM;
         self
     }
 

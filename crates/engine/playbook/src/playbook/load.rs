@@ -13,6 +13,7 @@ use super::kv;
 use super::model::*;
 use crate::diag::Diag;
 use crate::os::plain_io;
+use crate::settings::release::{Change, Release};
 use quorate_value::{Dict, FileId, Key, Span, Str, Value};
 use quorate_yaml::Node;
 use std::collections::HashMap;
@@ -49,6 +50,12 @@ pub trait LoaderEnv: Send + Sync {
     fn add_library(&self, dir: &Path);
     /// Whether a name refers to a module or an action plug-in of the project.
     fn is_own_action(&self, name: &str) -> bool;
+    /// Whether the project's release of ansible-core has a change. If the project may expect it, this warns.
+    fn meets(&self, change: Change, at: Span) -> bool;
+    /// The project's release of ansible-core, if it names one.
+    fn release(&self) -> Option<Release>;
+    /// The warning that the project may expect a change, although it names no release.
+    fn expectation(&self, change: Change) -> Option<String>;
     /// Whether a module in Python runs a task instead of this built-in one, because only that knows its arguments.
     fn installed_takes_over(&self, native: &quorate_agent::spec::Spec, args: &Dict) -> bool;
 }
@@ -873,6 +880,8 @@ impl Loader {
                 .unwrap_or(false),
             collections: collections.clone().map(Arc::new),
             argument_specs: specs,
+            is_of_quorate: meta_value.get("galaxy_info").and_then(|info| info.get("author")?.as_str())
+                == Some("The Quorate project"),
         });
         let defaults = Arc::new(self.role_vars(&path, "defaults", from.defaults.as_deref(), span)?);
         let vars = Arc::new(self.role_vars(&path, "vars", from.vars.as_deref(), span)?);
@@ -950,7 +959,9 @@ impl Loader {
                 tasks.extend(self.entries(&node, &LoadContext { dir, ..inner.clone() }, "tasks")?);
             }
             None => {
-                if let Some(wanted) = &from.tasks {
+                if let Some(wanted) =
+                    from.tasks.as_ref().filter(|_| self.needs_role_file(&path, "tasks", span))
+                {
                     return Err(Diag::error(
                         "E0123",
                         format!("Could not find specified file in role: tasks/{wanted}"),
@@ -966,6 +977,11 @@ impl Loader {
         }
         role_use.tasks = tasks;
         Ok(Arc::new(role_use))
+    }
+
+    /// Whether it is an error that a part of a role lacks the file that `tasks_from` or a similar option names.
+    fn needs_role_file(&self, role: &Path, part: &str, span: Span) -> bool {
+        role.join(part).is_dir() || self.env.meets(Change::MissingRoleFiles, span)
     }
 
     /// The folders where a role was searched, in the format of Ansible's message.
@@ -1043,7 +1059,7 @@ impl Loader {
                 .at(node.span)
                 .label(format!("found {}", node.describe()))),
             },
-            None => match file {
+            None => match file.filter(|_| self.needs_role_file(role, part, span)) {
                 Some(wanted) => Err(Diag::error(
                     "E0123",
                     format!("Could not find specified file in role: {part}/{wanted}"),
@@ -1258,6 +1274,7 @@ impl Loader {
             let mut own = clone_without_tasks(&used);
             own.validates = validates;
             own.role = Arc::new(Role {
+                is_of_quorate: own.role.is_of_quorate,
                 name: used.role.name.clone(),
                 collection: used.role.collection,
                 path: used.role.path.clone(),
@@ -1375,6 +1392,16 @@ impl Loader {
         self.env.is_own_action(name)
     }
 
+    /// See [`LoaderEnv::release`].
+    pub fn release(&self) -> Option<Release> {
+        self.env.release()
+    }
+
+    /// See [`LoaderEnv::expectation`].
+    pub fn expectation(&self, change: Change) -> Option<String> {
+        self.env.expectation(change)
+    }
+
     /// See [`LoaderEnv::installed_takes_over`].
     pub fn installed_takes_over(&self, native: &quorate_agent::spec::Spec, args: &Dict) -> bool {
         self.env.installed_takes_over(native, args)
@@ -1466,6 +1493,7 @@ impl Loader {
         let own = task.keywords.collections.clone();
         let collections = own.as_deref().unwrap_or(&around.collections);
         let (key, entry) = self.pick_action(node, candidates, collections)?;
+        let key = self.in_place_of_include(key, node, &entry.value).unwrap_or(key);
         // An unknown module is reported before errors in its arguments.
         let direct = !matches!(key, "action" | "local_action") && !key.contains("{{");
         let named = if direct { self.env.resolve_action(key, collections) } else { None };
@@ -1601,11 +1629,22 @@ impl Loader {
         }
     }
 
+    /// The action that does what `include` did in the project's release.
+    fn in_place_of_include(&self, key: &str, task: &Node, file: &Node) -> Option<&'static str> {
+        if short_name(key) != "include" || !self.env.release()?.has(Change::Include) {
+            return None;
+        }
+        let mut keys = task.as_mapping()?.iter().filter_map(|(key, _)| key.as_str());
+        let is_dynamic = keys.any(|key| key == "loop" || key.starts_with("with_"))
+            || file.as_text().is_none_or(Str::is_template);
+        Some(if is_dynamic { "ansible.builtin.include_tasks" } else { "ansible.builtin.import_tasks" })
+    }
+
     fn unknown_action(&self, name: &str, collections: &[String], span: Span, task: Span) -> Diag {
         if short_name(name) == "include" {
             return Diag::error("E0157", "`include` is no longer a module")
                 .at(span)
-                .help("write `include_tasks` (read during the run) or `import_tasks` (read before the run)")
+                .help("write `include_tasks` (read during the run) or `import_tasks` (read before the run), or set `ansible_release = 2.15` under [quorate] in ansible.cfg")
                 .as_ansible("The 'ansible.builtin.include' action plugin has been removed. Use include_tasks or import_tasks instead. This feature was removed from ansible-core in a release after 2023-05-16.", task);
         }
         if let Some(text) = self.paths.collections.removal(name, collections) {

@@ -1,6 +1,7 @@
 //! Converts running values to text, booleans, items and finished values.
 
 use super::Vm;
+use crate::dialect::Dialect;
 use crate::error::{Error, Result, TemplateErrorKind};
 use crate::rt::{NativeObject, Range, RenderScope, V};
 use quorate_value::{Dict, Key, Str, Value, float_repr, str_of, str_repr};
@@ -57,7 +58,7 @@ impl RenderOutput {
     /// Adds a value to the output. `None` is left out. A single value keeps its type; several are joined as text, to
     /// which `omit` adds nothing.
     pub(crate) fn value(&mut self, vm: &Vm, value: V) -> Result<()> {
-        if matches!(value, V::Null) {
+        if matches!(value, V::Null) && vm.ctx.dialect != Dialect::Native {
             return Ok(());
         }
         if let State::Nothing = &mut self.state {
@@ -131,7 +132,12 @@ impl Vm<'_> {
             V::Int(number) => {
                 let _ = write!(out, "{number}");
             }
+            V::Null if self.ctx.dialect == Dialect::Native => out.push_str("None"),
             V::Null | V::Omit => {}
+            V::Range(range) if self.is_older() => self.write_str(out, &V::list(self.unfold(*range)?))?,
+            V::List(_) | V::Dict(_) | V::Tuple(_) if self.is_older() && value.finished().is_none() => {
+                self.write_str(out, value)?;
+            }
             V::Native(native) if !matches!(**native, NativeObject::Group(..) | NativeObject::Bytes(_)) => {
                 self.write_str(out, value)?;
             }

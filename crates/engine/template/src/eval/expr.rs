@@ -30,8 +30,9 @@ impl Vm<'_> {
             && frame.template.renders_literals()
             && text.is_template()
         {
-            self.warn(EMBEDDED);
-            return self.render_nested(text, &frame.realm);
+            self.warn_of_embedded();
+            let rendered = self.render_nested(text, &frame.realm)?;
+            return if self.is_older() { self.printed(&rendered) } else { Ok(rendered) };
         }
         // the result of an expression is data; a template in a literal is rendered by the function that receives it
         if let Value::Str(text) = value
@@ -137,15 +138,31 @@ impl Vm<'_> {
             ExprKind::Filter(input, call) => {
                 let input = match self.vaulted_variable(input, call, env) {
                     Some(vaulted_variable) => vaulted_variable,
-                    None => self.eval(input, frame, env)?,
+                    None => self.input_of(&call.name, input, frame, env)?,
                 };
                 self.filter_expr(input, call, frame, env)?
             }
             ExprKind::Test(input, call) => {
-                let input = self.eval(input, frame, env)?;
+                let input = self.input_of(&call.name, input, frame, env)?;
                 self.test_expr(input, call, frame, env)?
             }
         })
+    }
+
+    /// The input of a filter or a test. In older dialects, a variable with an undefined part is undefined.
+    fn input_of(&self, function: &str, input: &Expr, frame: &Rc<Frame>, env: &Rc<Env>) -> Result<V> {
+        let value = self.eval(input, frame, env)?;
+        if self.is_older()
+            && matches!(value, V::List(_) | V::Dict(_))
+            && matches!(function, "d" | "default" | "defined" | "undefined")
+            && matches!(input.kind, ExprKind::Name(_) | ExprKind::Attr(..) | ExprKind::Item(..))
+            && value.finished().is_none()
+            && let Err(error) = self.finalize(&value)
+            && error.is_undefined()
+        {
+            return Ok(V::Undefined(Rc::new(error)));
+        }
+        Ok(value)
     }
 
     /// The input of `unvault` if it is a vaulted variable, still encrypted: the filter has a password for it that the

@@ -66,8 +66,8 @@ fn title(vm: &Vm, args: ArgValues) -> Result<V> {
 fn string(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("soft_str", ["s"], 1)?;
     match value.unwrap_or(V::Null) {
-        text @ V::Str(_) => Ok(text),
-        other => Ok(V::text(vm.to_str(&other)?)),
+        V::Str(text) => Ok(V::Str(text.verbatim())),
+        other => vm.to_str(&other).map(V::verbatim),
     }
 }
 

@@ -139,13 +139,13 @@ fn input(vm: &Vm, args: ArgValues, function: &'static str) -> Result<Value> {
 fn to_json(vm: &Vm, mut args: ArgValues) -> Result<V> {
     let json = Json { indent: None, sort_keys: false, ascii: true, separators: None };
     let json = json_args(vm, &mut args, json)?;
-    Ok(V::text(json.write(&input(vm, args, "to_json")?)?))
+    json.write(&input(vm, args, "to_json")?).map(V::verbatim)
 }
 
 fn to_nice_json(vm: &Vm, mut args: ArgValues) -> Result<V> {
     let json = Json { indent: Some(4), sort_keys: true, ascii: true, separators: None };
     let json = json_args(vm, &mut args, json)?;
-    Ok(V::text(json.write(&input(vm, args, "to_nice_json")?)?))
+    json.write(&input(vm, args, "to_nice_json")?).map(V::verbatim)
 }
 
 fn tojson(vm: &Vm, args: ArgValues) -> Result<V> {
@@ -302,10 +302,13 @@ fn dump(vm: &Vm, mut args: ArgValues, style: EmitStyle, function: &'static str) 
     };
     let value = vm.finalize(&value.unwrap_or(V::Null))?;
     let redacted = |text: &Str| if text.is_vaulted() { Str::new("<redacted>") } else { text.clone() };
-    let value = match of_vaults.as_deref().unwrap_or("keep_encrypted") {
+    let has_vault_text = || value.holds_secret() && value.map_text(&redacted) != value;
+    let usual =
+        || if has_vault_text() && vm.ctx.world.writes_vault_text() { "decrypt" } else { "keep_encrypted" };
+    let value = match of_vaults.as_deref().unwrap_or_else(|| usual()) {
         "keep_encrypted" if value.holds_secret() => encrypted_again(vm, &value),
         "redact" => value.map_text(&redacted),
-        "fail" if value.map_text(&redacted) != value => {
+        "fail" if has_vault_text() => {
             return Err(Error::runtime("the value has text from a vault"));
         }
         "keep_encrypted" | "decrypt" | "fail" => value,
@@ -315,7 +318,7 @@ fn dump(vm: &Vm, mut args: ArgValues, style: EmitStyle, function: &'static str) 
             )));
         }
     };
-    quorate_yaml::to_yaml(&value, &style).map(V::text).map_err(|error| Error::runtime(error.to_string()))
+    quorate_yaml::to_yaml(&value, &style).map(V::verbatim).map_err(|error| Error::runtime(error.to_string()))
 }
 
 /// Replaces the unchanged text of `!vault` values by their ciphertext, so that a file of variables stays encrypted.
