@@ -733,8 +733,12 @@ impl Runner {
                         hosts: group.hosts.iter().map(|host| batch.names[*host].clone()).collect(),
                         label: group.label.clone(),
                     };
-                    self.emit(batch, group.step.id, event);
-                    included.read_for.extend(&group.hosts);
+                    let release =
+                        self.run.shared.settings.release.filter(|_| group.step.module() == "include_role");
+                    if !release.is_some_and(|release| release.has(Change::UncountedRoles)) {
+                        self.emit(batch, group.step.id, event);
+                        included.read_for.extend(&group.hosts);
+                    }
                     let only: Arc<BTreeSet<usize>> = Arc::new(group.hosts.iter().copied().collect());
                     // each include's steps go after that include: with the strategy `free` there may be several at once
                     let known = included.slots.iter().position(|(step, _)| *step == group.step.id);

@@ -105,7 +105,8 @@ impl Runner {
         {
             let mut value = registered(&done.result);
             crate::secrets::of_host(|| crate::secrets::register_named(&value));
-            if done.looped {
+            // a loop has a false `failed` only if its own result has, as since ansible-core 2.21
+            if done.looped && done.result.get("failed") != Some(&Value::Bool(false)) {
                 value.remove("failed");
                 if done.status == Status::Failed {
                     value.insert("failed", true);

@@ -321,13 +321,17 @@ fn first_found(scope: &TaskScope, call: &LookupCall) -> Result<Vec<Value>> {
         let mut names = candidates.iter().filter(|name| !name.is_empty());
         names.find_map(|name| render::find_for_lookup(scope, kind, name).ok())
     };
-    let mut found = find(if flag(call, "loops", false) { kind } else { "" });
-    if scope.is_concerned(Change::FirstFoundFolder)
-        && let of_action = find(kind)
-        && of_action != found
-        && scope.meets(Change::FirstFoundFolder, scope.task_span())
-    {
-        found = of_action;
+    let loops = flag(call, "loops", false);
+    let mut found = find(if loops { kind } else { "" });
+    for (change, kind) in [(Change::FirstFoundInFiles, "files"), (Change::FirstFoundFolder, kind)] {
+        if !loops
+            && scope.is_concerned(change)
+            && let other = find(kind)
+            && other != found
+            && scope.meets(change, scope.task_span())
+        {
+            found = other;
+        }
     }
     if let Some(path) = found {
         let path = crate::without_detours(std::path::absolute(&path).unwrap_or(path));

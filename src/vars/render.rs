@@ -278,7 +278,7 @@ fn with_context<T: Clone + Into<Value>>(
                 scope.warn_of(Change::ResultsAreText, at);
             }
         }
-        (Err(error), _) if error.name().is_none() && scope.wants_cure() && older().is_some() => {
+        (Err(error), _) if scope.wants_cure() && older().is_some() => {
             scope.name_cure(place_of(error).unwrap_or_else(|| scope.task_span()));
         }
         _ => {}

@@ -10,6 +10,9 @@ The answers go to TABLE.json: a list of {"t": line, "v": Python's repr of the va
 The tables community and addresses need the collections community.general, ansible.utils and ansible.netcommon
 (ANSIBLE_COLLECTIONS_PATH) and the Python packages netaddr and jmespath; password hashes need passlib and bcrypt.
 Variables are in vars.json; names that begin with `unsafe_` are not trusted as templates.
+
+With ansible-core 2.18 or older, the answers that are not those of TABLE.json go to older/text.json, or to older/native.json if
+ANSIBLE_JINJA2_NATIVE is set. An error has no message there. Bare expressions and what needs collections or passlib are left out.
 """
 import datetime
 import json
@@ -21,10 +24,13 @@ from ansible.plugins.loader import init_plugin_loader
 
 init_plugin_loader()
 
+from ansible import constants, template  # noqa: E402 (the loader comes first)
 from ansible.parsing.dataloader import DataLoader  # noqa: E402 (the loader comes first)
-from ansible.template import Templar, trust_as_template  # noqa: E402 (the loader comes first)
+from ansible.template import Templar  # noqa: E402 (the loader comes first)
 
 HERE = pathlib.Path(__file__).resolve().parent / "expressions"
+IS_OLDER = not hasattr(template, "trust_as_template")
+trust_as_template = str if IS_OLDER else template.trust_as_template
 
 
 def trusted(value):
@@ -68,7 +74,13 @@ def words(message):
 
 def answer(templar, line):
     try:
-        if line.startswith("C:"):
+        if line.startswith("C:") and IS_OLDER:
+            from ansible.playbook.task import Task
+
+            task = Task()
+            task.when = [line[2:]]
+            value = task.evaluate_conditional(templar, templar.available_variables)
+        elif line.startswith("C:"):
             value = templar._engine.evaluate_conditional(trust_as_template(line[2:]))
         elif line.startswith("E:"):
             value = templar._engine.evaluate_expression(trust_as_template(line[2:]))
@@ -85,8 +97,29 @@ def answer(templar, line):
         return {"t": line, "e": words(str(error))}
 
 
+def record_older(variables):
+    from ansible.utils.unsafe_proxy import wrap_var
+
+    rows = {}
+    for table in sorted(HERE.glob("*.json")):
+        for row in [] if table.stem in ("vars", "addresses", "community") else json.loads(table.read_text()):
+            line = row["t"]
+            if re.search(r"^E:|omit|password_hash|community\.|ansible\.(utils|netcommon)|json_query|ipaddr", line):
+                rows[line] = False
+                continue
+            given = {key: wrap_var(value) if key.startswith("unsafe_") else trusted(value) for key, value in variables.items()}
+            found = answer(Templar(DataLoader(), variables=given), line)
+            if found.get("v") != row.get("v"):
+                # addresses of objects differ from run to run
+                rows[line] = found.get("v") and re.sub(r" at 0x[0-9a-f]+", "", found["v"])
+    name = "native" if constants.DEFAULT_JINJA2_NATIVE else "text"
+    (HERE / "older" / f"{name}.json").write_text(json.dumps(rows, indent=0) + "\n")
+
+
 def main():
     variables = json.loads((HERE / "vars.json").read_text())
+    if IS_OLDER:
+        return record_older(variables)
     names = sys.argv[1:] or sorted(path.stem for path in HERE.glob("*.txt") if path.stem != "known")
     total = 0
     for name in names:

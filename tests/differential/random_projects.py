@@ -6,7 +6,7 @@ PROGRAMS is a folder with Quorate as `ansible-playbook`. Compared are which task
 recap and the exit status. A difference is printed as a case for `tests/differential/playbooks/generated.txt`; the exit
 status is 1 if there is one that `docs/reference/differences.md` does not list. The rules for that, in `intended.py`, are checked
 first with `--check-rules`. Tasks only print, fail and set variables. ansible-core is imported once, and forked for each run
-without settings.
+without settings. Quorate follows the release of that ansible-core (`QUORATE_ANSIBLE_RELEASE`), so any release can be compared.
 """
 
 import argparse
@@ -36,7 +36,7 @@ SETTINGS = {"ANSIBLE_NOCOLOR": "1", "ANSIBLE_FORKS": "1", "ANSIBLE_DEPRECATION_W
 ARGS = ">"
 ENVIRONMENT = "$"
 FEATURES = "vars roles includes blocks handlers loops register once delegation serial tags meta failures when fatal".split()
-RARE_FEATURES = ["depths", "collection", "settings", "become"]
+RARE_FEATURES = ["depths", "collection", "settings", "become", "loop_control"]
 # section, key, environment variable, values
 PLAY_SETTINGS = [
     ("defaults", "any_errors_fatal", "ANSIBLE_ANY_ERRORS_FATAL", ["true", "true", "false"]),
@@ -143,6 +143,12 @@ class Generator:
             entry["ignore_errors"] = True
         return entry
 
+    def loop_control(self) -> Entry:
+        choices: Entry = {"index_var": ["w"], "extended": [True, "{{ w is defined }}"], "label": ["{{ item }}", "{{ v }}"], "pause": [0, "{{ no }}"]}
+        if importlib.import_module("ansible.release").__version__ >= "2.18":
+            choices["break_when"] = ["item == 1", "no", self.condition()]
+        return {key: self.dice.choice(values) for key, values in choices.items() if self.dice.random() < 0.35}
+
     def task(self) -> Entry:
         shown = "{{ v | d('-') }} {{ w | d('-') }} {{ item | d('-') }}"
         if "register" in self.features:
@@ -170,6 +176,8 @@ class Generator:
             task |= {"changed_when": self.dice.choice([True, self.condition()]), "notify": self.dice.choice(["ha", "hb", "topic"])}
         if self.wants("loops", 0.25):
             task["loop"] = self.dice.choice([[], [1], [1, 2]])
+            if self.wants("loop_control", 0.8):
+                task["loop_control"] = self.loop_control()
         if self.wants("register", 0.4):
             task["register"] = "r"
         if self.wants("delegation", 0.25):
@@ -293,7 +301,7 @@ def files(project: Project) -> dict[str, str]:
 
 def import_ansible_core() -> None:
     """Imports what each run and each of its workers would import again."""
-    os.environ.update(SETTINGS)
+    os.environ.update(SETTINGS, QUORATE_ANSIBLE_RELEASE=importlib.import_module("ansible.release").__version__)
     plugins = "action.debug action.fail action.set_fact action.include_vars connection.local shell.sh strategy.linear"
     plugins += " callback.default filter.core filter.mathstuff filter.encryption filter.urls test.core test.files test.mathstuff"
     for name in ["cli.playbook", *(f"plugins.{plugin}" for plugin in plugins.split())]:

@@ -14,7 +14,8 @@
 //!
 //! `QUORATE_RECORD=DIR cargo test --test playbooks` records the cases with the ansible-core whose programs are in that
 //! folder; `QUORATE_ONLY=WORD|WORD` only those with one of the words in their files. Each file is a test then.
-//! `newer.txt` has the output of ansible-core 2.22: with `QUORATE_NEWER=1` only this file is recorded, otherwise all others.
+//! `newer.txt` has the output of ansible-core 2.22, and `older.txt` that of 2.16: they are recorded only with `QUORATE_FILE=newer`
+//! or `older`, and then no other file is.
 //!
 //! This program has a list of tests of its own (`main`): a function with `#[test]` does not run here.
 
@@ -48,8 +49,9 @@ fn main() -> ExitCode {
         }
         let cases = read(&std::fs::read_to_string(&file).unwrap());
         if let Some(programs) = record.clone() {
-            // only a later ansible-core can record these cases
-            if (name == "newer") != std::env::var_os("QUORATE_NEWER").is_some() {
+            // only another release of ansible-core can record these cases
+            let own = std::env::var("QUORATE_FILE").ok();
+            if own.map_or(matches!(name.as_str(), "newer" | "older"), |own| own != name) {
                 continue;
             }
             trials.push(Trial::test(name, move || {

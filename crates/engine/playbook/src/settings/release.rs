@@ -122,6 +122,9 @@ changes! {
     Include Some(15), None,
         "`include` is an action that includes or imports tasks",
         "it is an error";
+    UncountedRoles Some(16), None,
+        "`include_role` is neither printed as `included` nor counted in the recap",
+        "it counts as `ok`";
     ResultsAreText Some(18), None,
         "a template's number becomes text, and its text becomes a list, a mapping or a boolean if it looks like one",
         "the result of a single expression keeps its type, and text stays text";
@@ -132,11 +135,14 @@ changes! {
         "a condition can have any type, and `{{ … }}` can be a part of it",
         "both are errors";
     UndefinedParts Some(18), None,
-        "for `default` and `is defined`, a list or a mapping with an undefined part is undefined",
-        "only that part is undefined";
+        "for `default` and `is defined`, a variable with an undefined part or index is undefined; `is string` and similar tests of an undefined value are false",
+        "only that part is undefined; the others are errors";
     BooleanFacts Some(18), None,
         "`set_fact` turns the words true, false, yes and no into booleans",
         "they stay text, which counts as true";
+    FirstFoundInFiles Some(18), None,
+        "the lookup `first_found` also searches `files`",
+        "it does so only in `with_first_found`";
     VaultTextInYaml Some(18), Some(21),
         "`to_yaml` and `to_nice_yaml` write the plain text of a vaulted value",
         "they write its ciphertext";

@@ -111,6 +111,23 @@ fn alters(filter: &str) -> bool {
     matches!(filter, "capitalize" | "lower" | "regex_replace" | "replace" | "swapcase" | "title" | "upper")
 }
 
+/// Tests that are false for an undefined value in older dialects.
+fn is_type_test(test: &str) -> bool {
+    matches!(
+        test,
+        "boolean"
+            | "false"
+            | "float"
+            | "integer"
+            | "mapping"
+            | "none"
+            | "number"
+            | "sameas"
+            | "string"
+            | "true"
+    )
+}
+
 /// Filters that parse text as data.
 fn parses(filter: &str) -> bool {
     matches!(filter, "from_csv" | "from_ini" | "from_json" | "from_toml" | "from_yaml" | "from_yaml_all")
@@ -360,7 +377,8 @@ impl Vm<'_> {
             Some(run) => run(self, args),
             None => crate::foreign::run(self, "filter", filter.name, args),
         };
-        let found = self.raising_undefined(!filter.accepts_undefined, work);
+        let keeps_undefined = filter.accepts_undefined || (self.is_older() && filter.name == "list");
+        let found = self.raising_undefined(!keeps_undefined, work);
         if parses(filter.name)
             && let Ok(parsed) = found.as_ref().map_err(Clone::clone).and_then(|value| self.finalize(value))
         {
@@ -391,6 +409,12 @@ impl Vm<'_> {
 
     /// Runs a test.
     pub(crate) fn run_test(&self, test: &'static Test, args: ArgValues) -> Result<V> {
+        if self.is_older()
+            && is_type_test(test.name)
+            && args.pos.first().is_some_and(|input| matches!(input.is_missing(), Ok(true)))
+        {
+            return Ok(V::Bool(false));
+        }
         if !test.accepts_undefined
             && let Some(undefined) = args.undefined()
         {

@@ -284,7 +284,7 @@ impl Vm<'_> {
             return Ok(object.clone());
         }
         if let V::Undefined(error) = index {
-            return Err((**error).clone());
+            return if self.is_older() { Ok(index.clone()) } else { Err((**error).clone()) };
         }
         if let V::Native(native) = object
             && matches!(**native, NativeObject::Nothing(_))

@@ -126,7 +126,7 @@ fn quote(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("quote", ["a"], 1)?;
     match value.unwrap_or(V::Null) {
         V::Null => Ok(V::str("''")),
-        V::List(_) => Err(Error::runtime("quote() requires a string, not a list")),
+        V::List(_) if !vm.is_older() => Err(Error::runtime("quote() requires a string, not a list")),
         value => Ok(V::text(quorate_value::quote::shell(&vm.to_text(&value)?))),
     }
 }

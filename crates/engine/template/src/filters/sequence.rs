@@ -58,8 +58,8 @@ fn input(value: Option<V>) -> V {
 fn default(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, other, boolean] = args.bind("do_default", ["value", "default_value", "boolean"], 1)?;
     let value = input(value);
-    let missing =
-        (value.is_undefined() && value.is_missing()?) || (flag(vm, boolean, false)? && !vm.truth(&value)?);
+    let missing = ((value.is_undefined() || vm.is_older()) && value.is_missing()?)
+        || (flag(vm, boolean, false)? && !vm.truth(&value)?);
     Ok(if missing { other.unwrap_or_else(|| V::str("")) } else { value })
 }
 

@@ -305,7 +305,7 @@ fn dump(vm: &Vm, mut args: ArgValues, style: EmitStyle, function: &'static str) 
     let has_vault_text = || value.holds_secret() && value.map_text(&redacted) != value;
     let usual =
         || if has_vault_text() && vm.ctx.world.writes_vault_text() { "decrypt" } else { "keep_encrypted" };
-    let value = match of_vaults.as_deref().unwrap_or_else(|| usual()) {
+    let value = match of_vaults.as_deref().unwrap_or_else(usual) {
         "keep_encrypted" if value.holds_secret() => encrypted_again(vm, &value),
         "redact" => value.map_text(&redacted),
         "fail" if has_vault_text() => {

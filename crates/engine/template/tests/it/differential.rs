@@ -3,7 +3,7 @@
 //! `known.txt` lists the known differences with their reasons. The test also fails if an entry no longer differs.
 
 use crate::world::{Files, expressions};
-use quorate_template::{Engine, RenderContext, Surroundings as _, TemplateSource, TemplateSyntax};
+use quorate_template::{Dialect, Engine, RenderContext, Surroundings as _, TemplateSource, TemplateSyntax};
 use quorate_value::{Dict, Span, Str, Value, from_json_str, repr};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -22,8 +22,8 @@ fn variables() -> Dict {
     out
 }
 
-fn answer(engine: &Engine, scope: &Dict, line: &str) -> Result<String, String> {
-    let ctx = RenderContext::new(scope).with_world(&Files);
+fn answer(engine: &Engine, scope: &Dict, dialect: Dialect, line: &str) -> Result<String, String> {
+    let ctx = RenderContext { scope, world: &Files, dialect };
     let written = |text: &str| Str::written(text, Span::default());
     let result = match line.split_at(line.len().min(2)) {
         ("C:", text) => engine.condition(&Value::Str(written(text)), &ctx).map(Value::Bool),
@@ -51,8 +51,8 @@ fn answer(engine: &Engine, scope: &Dict, line: &str) -> Result<String, String> {
 }
 
 /// Reads the known differences. Each line has the format `TEMPLATE ## REASON`.
-fn known() -> BTreeMap<String, String> {
-    let text = std::fs::read_to_string(expressions().join("known.txt")).unwrap();
+fn known(file: &str) -> BTreeMap<String, String> {
+    let text = std::fs::read_to_string(expressions().join(file)).unwrap();
     text.lines()
         .filter(|line| !line.starts_with('#') && !line.is_empty())
         .map(|line| {
@@ -62,10 +62,62 @@ fn known() -> BTreeMap<String, String> {
         .collect()
 }
 
+fn json(path: &std::path::Path) -> Value {
+    from_json_str(&std::fs::read_to_string(path).unwrap()).unwrap()
+}
+
+/// Compares a dialect with `older/NAME.json`, which has the answers that are not those of the other tables: a value, null for an
+/// error, or false if the template was left out. What fails in ansible-core is in no working project, and is not compared.
+fn compare_older(name: &str, dialect: Dialect) {
+    let engine = Engine::default();
+    let (usually_known, mut known) = (known("known.txt"), known(&format!("older/{name}.txt")));
+    let older = json(&expressions().join(format!("older/{name}.json")));
+    let mut rows = BTreeMap::new();
+    for path in std::fs::read_dir(expressions()).unwrap().map(|entry| entry.unwrap().path()) {
+        let is_left_out =
+            ["vars.json", "addresses.json", "community.json"].iter().any(|file| path.ends_with(file));
+        if path.extension().is_some_and(|e| e == "json") && !is_left_out {
+            rows.extend(
+                json(&path)
+                    .as_list()
+                    .unwrap()
+                    .iter()
+                    .map(|row| (row.get("t").unwrap().as_str().unwrap().to_owned(), row.get("v").cloned())),
+            );
+        }
+    }
+    rows.retain(|line, _| !usually_known.contains_key(line) && older.get(line) != Some(&Value::Bool(false)));
+    let mut report = String::new();
+    for (line, usual) in &rows {
+        let usual = usual.as_ref().and_then(Value::as_str);
+        let expected = older.get(line).map_or(usual, Value::as_str);
+        let found = answer(&engine, &variables(), dialect, line).ok();
+        let same = found.as_deref() == expected || expected.is_none();
+        if same == known.remove(line).is_some() {
+            let _ = writeln!(report, "{line}\n    expected {expected:?}\n    found    {found:?}");
+        }
+    }
+    assert!(
+        report.is_empty() && known.is_empty(),
+        "these differ, or are listed without a reason:\n{report}{known:?}"
+    );
+    assert!(rows.len() >= 1500, "only {} expressions", rows.len());
+}
+
+#[test]
+fn results_are_the_same_as_in_ansible_core_2_18() {
+    compare_older("text", Dialect::Text);
+}
+
+#[test]
+fn results_are_the_same_as_with_jinja2_native() {
+    compare_older("native", Dialect::Native);
+}
+
 #[test]
 fn results_are_the_same_as_in_ansible_core() {
     let engine = Engine::default();
-    let mut known = known();
+    let mut known = known("known.txt");
     let (mut count, mut differ, mut report) = (0, 0, String::new());
     let mut tables: Vec<_> = std::fs::read_dir(expressions())
         .unwrap()
@@ -74,7 +126,7 @@ fn results_are_the_same_as_in_ansible_core() {
         .collect();
     tables.sort();
     for table in tables {
-        let rows = from_json_str(&std::fs::read_to_string(&table).unwrap()).unwrap();
+        let rows = json(&table);
         for row in rows.as_list().unwrap() {
             let text = |key: &str| row.get(key).and_then(Value::as_str);
             let line = text("t").unwrap();
@@ -84,7 +136,7 @@ fn results_are_the_same_as_in_ansible_core() {
                 _ => panic!("a row has no answer"),
             };
             // a template may change containers, so each one gets its own variables
-            let found = answer(&engine, &variables(), line);
+            let found = answer(&engine, &variables(), Dialect::Current, line);
             count += 1;
             let same = found == expected;
             match (same, known.remove(line)) {
