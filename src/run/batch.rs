@@ -19,9 +19,10 @@ use crate::playbook::InheritedKeyword;
 use crate::playbook::span_of;
 use crate::program::{Slot, Step, StepId};
 use crate::report::{Counts, Event, Status};
+use crate::settings::release::Change;
 use crate::vars::{BatchProgress, PlayVars, Position, SharedVars, TaskScope, TaskView, render};
 use futures::FutureExt as _;
-use quorate_value::{Span, Str, Value, dict, str_of};
+use quorate_value::{Dict, Span, Str, Value, dict, str_of};
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use std::panic::AssertUnwindSafe;
@@ -732,8 +733,12 @@ impl Runner {
                         hosts: group.hosts.iter().map(|host| batch.names[*host].clone()).collect(),
                         label: group.label.clone(),
                     };
-                    self.emit(batch, group.step.id, event);
-                    included.read_for.extend(&group.hosts);
+                    let release =
+                        self.run.shared.settings.release.filter(|_| group.step.module() == "include_role");
+                    if !release.is_some_and(|release| release.has(Change::UncountedRoles)) {
+                        self.emit(batch, group.step.id, event);
+                        included.read_for.extend(&group.hosts);
+                    }
                     let only: Arc<BTreeSet<usize>> = Arc::new(group.hosts.iter().copied().collect());
                     // each include's steps go after that include: with the strategy `free` there may be several at once
                     let known = included.slots.iter().position(|(step, _)| *step == group.step.id);
@@ -747,7 +752,11 @@ impl Runner {
                     included.handlers.extend(part.handlers);
                 }
                 // in ansible-core, a syntax error in an included file ends the run, and no `rescue` handles it
-                Err(diag) if self.run.shared.options.ansible_mode && diag.is_of_the_language() => {
+                Err(diag)
+                    if self.run.shared.options.ansible_mode
+                        && diag.is_of_the_language()
+                        && !self.is_rescuable(&diag, &group.args) =>
+                {
                     return Err(diag);
                 }
                 Err(diag) if group.args.get("rescuable").and_then(Value::to_bool_loose) == Some(false) => {
@@ -767,6 +776,13 @@ impl Runner {
             }
         }
         Ok(included)
+    }
+
+    /// Whether an error is a missing file of a role that only fails the task of `include_role`.
+    fn is_rescuable(&self, diag: &Diag, args: &Dict) -> bool {
+        let given = args.get("rescuable").and_then(Value::to_bool_loose);
+        diag.code == "E0123"
+            && given.unwrap_or_else(|| self.run.shared.meets(Change::MissingRoleFiles, diag.span))
     }
 
     /// The result of an include that could not be read.

@@ -4,7 +4,8 @@
 
 use crate::playbook::Collections;
 use crate::settings::Settings;
-use quorate_value::{Dict, Key, Value, dict, from_json_str, to_json};
+use crate::settings::release::Release;
+use quorate_value::{Dict, Key, Str, Value, dict, from_json_str, to_json};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
@@ -64,12 +65,63 @@ pub(crate) fn to_line(message: Dict) -> String {
     to_json(&to_wire(&Value::dict(message)))
 }
 
-/// The message in a line of a script. None of its text is trusted.
+/// The message in a line of a script. None of its text is trusted. From now on, the secrets that it names are masked.
 pub(crate) fn from_line(line: &str) -> std::io::Result<Dict> {
     match from_json_str(line).as_ref().map(from_wire) {
-        Ok(Value::Dict(answer)) => Ok(std::sync::Arc::unwrap_or_clone(answer)),
+        Ok(Value::Dict(answer)) => {
+            let mut answer = std::sync::Arc::unwrap_or_clone(answer);
+            if let Some(Value::Str(version)) = answer.remove("core") {
+                warn_if_untested(&version);
+            }
+            let short = register_secrets(&answer.remove("secrets").unwrap_or_default());
+            if !short.is_empty() {
+                let mark = |text: &Str| {
+                    if short.iter().any(|secret| text.contains(secret)) {
+                        text.clone().secret()
+                    } else {
+                        text.clone()
+                    }
+                };
+                let hide = |(key, value): (&Key, &Value)| match key.as_str() {
+                    Some("failed" | "printed") => (key.clone(), without_secrets(value, &short)),
+                    _ => (key.clone(), value.map_text(&mark)),
+                };
+                answer = answer.iter().map(hide).collect();
+            }
+            Ok(answer)
+        }
         _ if line.is_empty() => Err(std::io::Error::other("the process ended")),
         _ => Err(std::io::Error::other("the answer is not valid JSON")),
+    }
+}
+
+/// Masks a list of secrets that a module or a plug-in has registered with ansible-core 2.22 or newer. Returns those that
+/// are too short to be masked wherever they occur.
+pub(crate) fn register_secrets(secrets: &Value) -> Vec<String> {
+    let texts = secrets.as_list().unwrap_or_default().iter().filter_map(Value::as_str);
+    let is_short = |text: &&str| !text.is_empty() && !crate::secrets::register_declared(text);
+    texts.filter(is_short).map(str::to_owned).collect()
+}
+
+/// A value with asterisks in the place of these secrets.
+pub(crate) fn without_secrets(value: &Value, secrets: &[String]) -> Value {
+    value.map_text(&|text| {
+        let found = secrets.iter().filter(|secret| text.contains(*secret));
+        found.fold(text.clone(), |text, secret| Str::from(text.replace(secret, crate::secrets::STARS)))
+    })
+}
+
+/// Warns once if the ansible-core that runs plug-ins or packs modules is newer than the tested ones.
+pub(crate) fn warn_if_untested(version: &str) {
+    static WARNING: std::sync::Once = std::sync::Once::new();
+    if Release::parse(version).is_none_or(|release| release.minor > Release::NEWEST.minor) {
+        WARNING.call_once(|| {
+            let newest = Release::NEWEST;
+            crate::report::display::warning(&format!(
+                "ansible-core {version} on this controller is newer than {newest}, the newest release that Quorate is tested with. \
+                 Its modules and plug-ins may print secrets, or give other results: update Quorate, or put an older ansible-playbook first on the PATH"
+            ));
+        });
     }
 }
 
@@ -161,6 +213,28 @@ fn python_packages() -> &'static [PathBuf] {
 /// The Python of the controller's ansible-core, found in the first line of the script `ansible-playbook` in `PATH`.
 /// `None` if there is none, or if `QUORATE_BRIDGE` is `no`.
 pub(crate) fn python() -> Option<PathBuf> {
+    installation().map(|(_, python)| python)
+}
+
+/// The release of the controller's ansible-core. It is read from the files beside its programs, since a start of Python
+/// takes longer than many runs.
+pub(super) fn installed_release() -> Option<Release> {
+    let script = installation()?.0.canonicalize().ok()?;
+    let prefix = script.parent()?.parent()?;
+    let libraries =
+        ["lib", "lib64"].into_iter().filter_map(|name| prefix.join(name).read_dir().ok()).flatten().flatten();
+    let pythons = libraries.filter(|entry| entry.file_name().as_encoded_bytes().starts_with(b"python3"));
+    pythons
+        .flat_map(|python| ["site-packages", "dist-packages"].map(|name| python.path().join(name)))
+        .find_map(|packages| {
+            let text = std::fs::read_to_string(packages.join("ansible/release.py")).ok()?;
+            let line = text.lines().find(|line| line.starts_with("__version__"))?;
+            Release::parse(line.split(['\'', '"']).nth(1)?)
+        })
+}
+
+/// ansible-core's script `ansible-playbook`, and its Python.
+fn installation() -> Option<(PathBuf, PathBuf)> {
     if crate::environment("QUORATE_BRIDGE")
         .is_some_and(|setting| matches!(setting.as_str(), "no" | "0" | "false"))
     {
@@ -169,17 +243,18 @@ pub(crate) fn python() -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;
     std::env::split_paths(&path).find_map(|dir| {
         let mut head = [0u8; 256];
-        let mut file = std::fs::File::open(dir.join("ansible-playbook")).ok()?;
+        let script = dir.join("ansible-playbook");
+        let mut file = std::fs::File::open(&script).ok()?;
         let length = std::io::Read::read(&mut file, &mut head).ok()?;
         let first = std::str::from_utf8(head[..length].split(|byte| *byte == b'\n').next()?).ok()?;
         let program = first.strip_prefix("#!")?.split_whitespace().next()?;
         let python = Path::new(program).file_name()?.to_str()?.starts_with("python");
         if python {
-            return Some(PathBuf::from(program));
+            return Some((script, PathBuf::from(program)));
         }
         // in a virtual environment with a long path, the script begins as one for the shell
-        let beside = dir.join("ansible-playbook").canonicalize().ok()?.with_file_name("python3");
-        beside.parent()?.with_file_name("pyvenv.cfg").is_file().then_some(beside)
+        let beside = script.canonicalize().ok()?.with_file_name("python3");
+        beside.parent()?.with_file_name("pyvenv.cfg").is_file().then_some((script, beside))
     })
 }
 

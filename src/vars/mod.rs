@@ -2,6 +2,7 @@
 
 pub(crate) mod bridge;
 mod facts;
+mod installed;
 mod levels;
 mod lookups;
 mod magic;
@@ -9,9 +10,10 @@ mod own_plugins;
 mod password;
 mod plugins;
 mod private;
+mod releases;
 pub mod render;
 pub use lookups::proxy_variables;
-pub use magic::{ANSIBLE_VERSION, GUARD_VARIABLES, aliases, magic_names};
+pub use magic::{GUARD_VARIABLES, aliases, magic_names};
 mod scope;
 pub(crate) mod shipped;
 mod source_plugins;

@@ -83,7 +83,7 @@ async fn pack(
     let request = to_json(&Value::dict(request));
     let run_script = async {
         let mut child = tokio::process::Command::new(&python)
-            .args(["-c", SCRIPT])
+            .args(["-c", &crate::vars::bridge::with_values(SCRIPT)])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -113,6 +113,7 @@ async fn pack(
     let Some((version, payload)) = text.split_once('\n') else {
         return Err(failure_because("ansible-core returned nothing"));
     };
+    crate::vars::bridge::warn_if_untested(version);
     if !packed.announced {
         packed.announced = true;
         call.run.emit(crate::report::Event::Warning(format!(

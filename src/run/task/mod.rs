@@ -25,6 +25,7 @@ use crate::connect::{Become, Target};
 use crate::playbook::{InheritedKeyword, number, short_name, span_of};
 use crate::program::Step;
 use crate::report::{ErrorChain, Event, ReportedResult, Status};
+use crate::settings::release::Change;
 use crate::vars::{PlayVars, TaskScope, render};
 use futures::StreamExt as _;
 use futures::stream::FuturesOrdered;
@@ -266,11 +267,14 @@ impl TaskExecution<'_> {
     }
 
     /// Whether a failure is ignored. If the keyword's value is not a boolean, that itself fails the task; as in
-    /// ansible-core, this failure is ignored.
+    /// ansible-core before 2.21, this failure is ignored.
     fn ignores(&self, scope: &TaskScope, kw: InheritedKeyword) -> bool {
         match self.keyword(scope, kw) {
-            Ok(value) => value.is_some_and(|value| value.to_bool_loose().unwrap_or(true)),
-            Err(_) => true,
+            Ok(None) => false,
+            value => {
+                let flag = value.ok().flatten().and_then(|value| value.to_bool_loose());
+                flag.unwrap_or_else(|| !scope.meets(Change::IgnoredErrors, self.step.task.span))
+            }
         }
     }
 
@@ -507,6 +511,7 @@ impl TaskExecution<'_> {
         scope_for_args.delegated = delegated.map(Arc::from);
         let args = self.arguments(&scope_for_args)?;
         let (check, diff) = self.check_and_diff(scope)?;
+        self.check_texts(scope)?;
         let environment = self.environment(scope)?;
         let timeout = self.timeout(scope)?;
         let no_log = self.no_log(scope);
@@ -566,7 +571,10 @@ impl TaskExecution<'_> {
 
     /// Whether the task runs in check mode, and in diff mode. Fails if any keyword for a boolean has another value.
     fn check_and_diff(&self, scope: &TaskScope) -> Result<(bool, bool), TaskFailure> {
-        use InheritedKeyword::{Become, CheckMode, Diff, IgnoreErrors, IgnoreUnreachable, NoLog};
+        use InheritedKeyword::{
+            AnyErrorsFatal, Become, CheckMode, DelegateFacts, Diff, IgnoreErrors, IgnoreUnreachable, NoLog,
+            RunOnce,
+        };
         let flag = |kw: InheritedKeyword, otherwise: bool| -> Result<bool, TaskFailure> {
             let Some(value) = self.keyword(scope, kw)? else { return Ok(otherwise) };
             value.to_bool_loose().ok_or_else(|| {
@@ -579,7 +587,7 @@ impl TaskExecution<'_> {
         };
         let options = &self.run.shared.options;
         let modes = (flag(CheckMode, options.check)?, flag(Diff, options.diff)?);
-        for kw in [Become, IgnoreErrors, IgnoreUnreachable, NoLog] {
+        for kw in [AnyErrorsFatal, Become, DelegateFacts, IgnoreErrors, IgnoreUnreachable, NoLog, RunOnce] {
             flag(kw, false)?;
         }
         Ok(modes)

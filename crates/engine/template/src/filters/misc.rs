@@ -35,9 +35,9 @@ fn bool(vm: &Vm, args: ArgValues) -> Result<V> {
     let value = value.unwrap_or(V::Null);
     let known = match &value {
         V::Bool(flag) => Some(*flag),
-        V::Str(text) => match text.trim().to_lowercase().as_str() {
-            "yes" | "on" | "1" | "true" | "t" | "y" => Some(true),
-            "no" | "off" | "0" | "false" | "f" | "n" => Some(false),
+        V::Str(text) => match text.to_lowercase().as_str() {
+            "yes" | "on" | "1" | "true" => Some(true),
+            "no" | "off" | "0" | "false" => Some(false),
             _ => None,
         },
         V::Int(1) => Some(true),
@@ -126,7 +126,7 @@ fn quote(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("quote", ["a"], 1)?;
     match value.unwrap_or(V::Null) {
         V::Null => Ok(V::str("''")),
-        V::List(_) => Err(Error::runtime("quote() requires a string, not a list")),
+        V::List(_) if !vm.is_older() => Err(Error::runtime("quote() requires a string, not a list")),
         value => Ok(V::text(quorate_value::quote::shell(&vm.to_text(&value)?))),
     }
 }
