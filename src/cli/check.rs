@@ -148,7 +148,7 @@ pub(crate) struct Findings {
     pub inventories: usize,
 }
 
-/// Checks the names and values of the variables in an inventory of etcd whose project has no playbooks.
+/// Checks the names of the variables in an inventory of etcd whose project has no playbooks.
 fn check_with_shipped_roles(
     project: &common::Project,
     shape: &CommonArgs,
@@ -163,9 +163,6 @@ fn check_with_shipped_roles(
     let mut books = Vec::new();
     for name in crate::vars::shipped::playbooks() {
         let (plays, _) = project.shared.loader().playbook_with_mistakes(&folder.join(name));
-        for play in &plays {
-            values::check(&project, play, out);
-        }
         books.push(Playbook { path: name.to_owned(), plays });
     }
     let selection = unknown_names::RunSelection { tags: &[], start_at: None, limit: &[] };
@@ -198,11 +195,13 @@ pub(crate) fn all(paths: &[PathBuf], shape: &CommonArgs) -> Result<Findings, Com
             check_with_shipped_roles(&project, &single, &mut found.diags)?;
         }
         members::check(&project, &mut found.diags);
+        values::check_shipped(&project, &mut found.diags);
     }
     found.inventories += given.len();
     if !given.is_empty() && of(ProjectFileKind::Playbook).next().is_none() {
         let project = common::inspect(shape, None, &mut found.diags)?;
         members::check(&project, &mut found.diags);
+        values::check_shipped(&project, &mut found.diags);
         check_with_shipped_roles(&project, shape, &mut found.diags)?;
     }
 
@@ -220,6 +219,7 @@ pub(crate) fn all(paths: &[PathBuf], shape: &CommonArgs) -> Result<Findings, Com
         let project = common::inspect(shape, books.first().map(PathBuf::as_path), &mut noted)?;
         found.diags.extend(noted);
         members::check(&project, &mut found.diags);
+        values::check_shipped(&project, &mut found.diags);
         let mut read = Vec::new();
         let mut all_loaded = true;
         for path in books {

@@ -11,8 +11,10 @@ use crate::playbook::{Play, RoleUse};
 use crate::program::StepContext;
 use crate::run::argspec;
 use crate::vars::{PlayVars, TaskScope, render, roles_in_context};
-use quorate_value::{Dict, Value, dict, str_of};
+use quorate_inventory::HostId;
+use quorate_value::{Dict, FileId, Value, dict, str_of};
 use std::collections::HashSet;
+use std::path::Path;
 use std::sync::Arc;
 
 /// What the role `etcd` demands beyond the types of its specification: the variable, a pattern, and its meaning.
@@ -69,21 +71,72 @@ pub(super) fn check(project: &Project, play: &Play, out: &mut Vec<Diag>) {
                 if !is_used || !checked.insert((key.clone(), quorate_value::repr(value))) {
                     continue;
                 }
-                let Some(why) = mistake(&role, name, option, value) else { continue };
-                let found = project.shared.inventory().explain(*id, name).unwrap_or_default();
-                let span = found.last().map(|definition| definition.span).unwrap_or_default();
-                out.push(
-                    Diag::error(
-                        "E0308",
-                        format!("the role {} refuses this value of `{name}`", role.role.name),
-                    )
-                    .at(span)
-                    .note(crate::secrets::value_at(span, why))
-                    .help(format!("`quorate doc -t role {}` describes its variables", role.role.name)),
-                );
+                // other projects have a role with this name, too
+                let is_etcd = role.role.short_name() == "etcd" && options.contains_key("etcd_keep");
+                let why = mistake(is_etcd, name, option, value);
+                out.extend(why.map(|why| refusal(project, *id, &role.role.name, name, why)));
             }
         }
     }
+}
+
+/// Checks an inventory with an etcd cluster against all shipped roles, whichever playbook or condition leads to them.
+pub(super) fn check_shipped(project: &Project, out: &mut Vec<Diag>) {
+    let hosts: Vec<_> = {
+        let inventory = project.shared.inventory();
+        let postgres = inventory.group_id("pgsql").map(|group| inventory.hosts_of(group)).unwrap_or_default();
+        inventory
+            .hosts()
+            .filter_map(|id| Some((id, inventory.host_vars(id).ok()?, postgres.contains(&id))))
+            .collect()
+    };
+    if !hosts.iter().any(|(_, vars, _)| vars.contains_key("etcd_cluster")) {
+        return;
+    }
+    let (folder, mut checked) =
+        (crate::cli::project::folder(&project.shared.options.sources), HashSet::new());
+    for (role, options) in shipped_options(&folder) {
+        let is_for_postgres = !role.starts_with("etcd") && role != "pki";
+        for (id, vars, _) in hosts.iter().filter(|(.., has_postgres)| *has_postgres || !is_for_postgres) {
+            for (key, value) in vars.iter().filter(|(_, value)| is_literal(value)) {
+                let Some((name, option)) = key.as_str().zip(options.get_key(key)) else { continue };
+                if !project.shared.extra.contains_key(name)
+                    && let Some(why) =
+                        mistake(role == "etcd" && options.contains_key("etcd_keep"), name, option, value)
+                    && checked.insert((key.clone(), quorate_value::repr(value)))
+                {
+                    out.push(refusal(project, *id, role, name, why));
+                }
+            }
+        }
+    }
+}
+
+/// The options of each entry point of each shipped role. A role of the project with the same name replaces it.
+fn shipped_options(project: &Path) -> Vec<(&'static str, Dict)> {
+    let of_role = |(path, shipped): &(&'static str, &str)| {
+        let role = path.strip_prefix("roles/")?.strip_suffix("/meta/argument_specs.yml")?;
+        let is_copied = project.join("roles").join(role).is_dir();
+        let text =
+            if is_copied { std::fs::read_to_string(project.join(path)).ok()? } else { (*shipped).to_owned() };
+        let specs = quorate_yaml::parse(&text, FileId::default()).ok()?.root.to_value();
+        let entries = specs.get("argument_specs")?.as_dict()?.values();
+        Some(
+            entries
+                .filter_map(|entry| Some((role, entry.get("options")?.as_dict()?.clone())))
+                .collect::<Vec<_>>(),
+        )
+    };
+    crate::vars::shipped::PROJECT.iter().filter_map(of_role).flatten().collect()
+}
+
+fn refusal(project: &Project, host: HostId, role: &str, name: &str, why: String) -> Diag {
+    let found = project.shared.inventory().explain(host, name).unwrap_or_default();
+    let span = found.last().map(|definition| definition.span).unwrap_or_default();
+    Diag::error("E0308", format!("the role {role} refuses this value of `{name}`"))
+        .at(span)
+        .note(crate::secrets::value_at(span, why))
+        .help(format!("`quorate doc -t role {role}` describes its variables"))
 }
 
 /// The options that are checked for this use of a role.
@@ -92,14 +145,12 @@ fn options(role: &RoleUse) -> Option<&Dict> {
 }
 
 /// Why a role refuses a value.
-fn mistake(role: &RoleUse, name: &str, option: &Value, value: &Value) -> Option<String> {
+fn mistake(is_etcd: bool, name: &str, option: &Value, value: &Value) -> Option<String> {
     if let Err(errors) = argspec::validate(&dict! {name => option.clone()}, &dict! {name => value.clone()}) {
         let is_secret = crate::secrets::may_be_named(name) || value.holds_secret();
         return Some(if is_secret { "it does not fit the specification".into() } else { errors.join("; ") });
     }
-    // other projects have a role with this name, too
-    let is_shipped = role.role.short_name() == "etcd" && options(role)?.contains_key("etcd_keep");
-    let (_, pattern, expected) = ETCD_FORMS.iter().find(|(known, ..)| is_shipped && *known == name)?;
+    let (_, pattern, expected) = ETCD_FORMS.iter().find(|(known, ..)| is_etcd && *known == name)?;
     let fits = fancy_regex::Regex::new(pattern).ok()?.is_match(&str_of(value)).ok()?;
     (!fits || (name == "etcd_seq" && value.as_int().is_none())).then(|| format!("expected {expected}"))
 }

@@ -265,6 +265,34 @@ fn inventory_diags(loaded: &LoadedInventory, found: &mut Vec<Diag>) {
         let diag = Diag::warning("W0303", warning.to_string());
         found.push(with_place_and_help(diag, warning.span(), None, warning.nearest()));
     }
+    refuse_skipped_parts(&loaded.inventory, found);
+}
+
+/// Makes an error of each part that was skipped or overridden, if the inventory has an etcd cluster.
+fn refuse_skipped_parts(inventory: &Inventory, found: &mut Vec<Diag>) {
+    let path =
+        |span: quorate_value::Span| quorate_value::source_of(span.file).map(|source| source.path.clone());
+    let is_member = |host| inventory.host_vars(host).is_ok_and(|vars| vars.contains_key("etcd_cluster"));
+    let has_cluster = inventory.hosts().any(is_member);
+    for part in inventory.skipped() {
+        // the name of the cluster may be what was skipped
+        if !has_cluster && !path(part.span).is_some_and(|path| contains_etcd_cluster(&path.to_string_lossy()))
+        {
+            continue;
+        }
+        let is_there = |diag: &Diag| {
+            (diag.span.line, diag.span.column) == (part.span.line, part.span.column)
+                && path(diag.span) == path(part.span)
+        };
+        if found.iter().any(|diag| diag.severity == Severity::Error && is_there(diag)) {
+            continue;
+        }
+        let help = found.iter().position(is_there).and_then(|at| found.remove(at).help);
+        let diag = Diag::error("E0303", part.what.as_str())
+            .at(part.span)
+            .note("`quorate sync` refuses an inventory that was read only in part");
+        found.push(Diag { help, ..diag });
+    }
 }
 
 /// Adds a diagnostic for each mistake in the sources of an inventory.

@@ -8,6 +8,7 @@ use crate::error::{InventoryError, InventoryWarning};
 use crate::merge::GroupSet;
 use crate::model::{FIRST_IMPLICIT, Group, GroupId, Host, HostId, Inventory, LOCALHOST};
 use crate::options::GroupNames;
+use crate::skipped::Skipped;
 use crate::vars::{Vars, is_variable_name};
 use indexmap::IndexSet;
 use quorate_value::{Key, Span, Value};
@@ -198,7 +199,11 @@ impl Inventory {
         }
         self.check_variable_name(&name, span);
         let behaviour = self.options.hash_behaviour;
-        self.groups[group.0 as usize].vars.set(name, value, span, behaviour);
+        let vars = &mut self.groups[group.0 as usize].vars;
+        if self.current_source.is_some() {
+            self.skipped.extend(Skipped::of_override(vars, (&name, &value, span), behaviour));
+        }
+        vars.set(name, value, span, behaviour);
         Ok(())
     }
 
@@ -248,7 +253,14 @@ impl Inventory {
                 .try_for_each(|(name, value, span)| self.set_host_var(host, name, value, span));
         }
         let behaviour = self.options.hash_behaviour;
-        self.hosts[host.0 as usize].vars.set_all(vars, behaviour);
+        let own = &mut self.hosts[host.0 as usize].vars;
+        own.reserve(vars.len());
+        for (name, value, span) in vars {
+            if self.current_source.is_some() {
+                self.skipped.extend(Skipped::of_override(own, (&name, &value, span), behaviour));
+            }
+            own.set(name, value, span, behaviour);
+        }
         Ok(())
     }
 

@@ -21,6 +21,7 @@ mod private;
 mod range;
 mod runtime;
 mod show;
+mod skipped;
 mod source;
 mod split;
 mod var_files;
@@ -35,8 +36,9 @@ pub use options::{
     CallerError, Decrypt, GroupNames, InventoryOptions, InventoryPlugin, SourcePlugins, Templates, VarsSource,
 };
 pub use pattern::{HostSelection, InvalidRegex, Limit, LimitError, PatternError, regex, split_pattern};
-pub use private::keep_out_of_git;
+pub use private::{IDENTITY_FOLDER, keep_out_of_git};
 pub use range::{MOST_NAMES, RangeError, expand_host, expand_range};
 pub use show::{SecretDisplay, ShowError, ShowFormat, ShowOptions};
+pub use skipped::Skipped;
 pub use source::LoadedInventory;
 pub use vars::{HashBehaviour, Vars, combine_into};

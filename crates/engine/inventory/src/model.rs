@@ -10,6 +10,7 @@
 use crate::error::InventoryWarning;
 use crate::merge::{GroupSet, Memoized};
 use crate::options::InventoryOptions;
+use crate::skipped::{MaybeHost, Skipped};
 use crate::var_files::VarFiles;
 use crate::vars::Vars;
 use indexmap::{IndexMap, IndexSet};
@@ -140,6 +141,8 @@ pub struct Inventory {
     pub(crate) options: InventoryOptions,
     pub(crate) files: VarFiles,
     pub(crate) warnings: Vec<InventoryWarning>,
+    pub(crate) skipped: Vec<Skipped>,
+    pub(crate) maybe_hosts: Vec<MaybeHost>,
     /// The source that is being read; new hosts refer to it.
     pub(crate) current_source: Option<Arc<InventorySource>>,
     pub(crate) magic_groups: OnceLock<Value>,
@@ -158,6 +161,8 @@ impl Inventory {
             files: VarFiles::new(&options),
             options,
             warnings: Vec::new(),
+            skipped: Vec::new(),
+            maybe_hosts: Vec::new(),
             current_source: None,
             magic_groups: OnceLock::new(),
         };

@@ -9,6 +9,9 @@ use std::path::Path;
 /// The line before the rules in a `.gitignore`.
 const MARK: &str = "# Quorate keeps private keys, passwords or snapshots here.";
 
+/// The folder beside an inventory with what was last seen of its clusters.
+pub const IDENTITY_FOLDER: &str = "files/identity";
+
 /// The default places in the folder `files` beside an inventory, as rules of git.
 const USUAL: [&str; 4] = ["/pki/", "/secrets/", "/backup/", "/migrate-*"];
 

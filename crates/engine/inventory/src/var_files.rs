@@ -9,6 +9,7 @@
 
 use crate::error::{InventoryError, InventoryWarning};
 use crate::options::{Decrypt, InventoryOptions};
+use crate::skipped::Skipped;
 use crate::vars::{HashBehaviour, Vars};
 use quorate_value::{FileId, Value};
 use quorate_yaml::Document;
@@ -85,6 +86,7 @@ pub(crate) struct VarFiles {
     /// Directories that did not exist when a play began. As in ansible-core, they are ignored from then on.
     absent: HashSet<PathBuf>,
     warnings: Mutex<Vec<InventoryWarning>>,
+    skipped: Mutex<Vec<Skipped>>,
 }
 
 impl std::fmt::Debug for VarFiles {
@@ -104,6 +106,7 @@ impl VarFiles {
             kept: HashMap::new(),
             absent: HashSet::new(),
             warnings: Mutex::default(),
+            skipped: Mutex::default(),
         }
     }
 
@@ -120,6 +123,7 @@ impl VarFiles {
         }
         let mut files = Vec::new();
         let candidates = std::iter::once("").chain(self.extensions.iter().map(String::as_str));
+        let mut used: Option<String> = None;
         for extension in candidates {
             let file = format!("{name}{extension}");
             let path = directory.join(&file);
@@ -129,12 +133,15 @@ impl VarFiles {
                 None if name.contains('/') && path.exists() => path.is_dir(),
                 None => continue,
             };
-            if is_directory {
+            if let Some(used) = &used {
+                let what = format!("`{file}` is skipped, since `{used}` is beside it");
+                self.skip(&what, || Skipped::file(&path, &what));
+            } else if is_directory {
                 self.collect_files(&path, &mut files, 0);
             } else {
                 files.push(path);
             }
-            break;
+            used.get_or_insert(file);
         }
         // Only a plug-in reads `NAME.sops.yml`. It is listed, so that the caller notices if none does.
         let prefix = format!("{name}.sops.");
@@ -187,7 +194,23 @@ impl VarFiles {
         std::mem::take(&mut *self.warnings.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
+    /// What has no effect in the files that were read so far.
+    pub(crate) fn skipped(&self) -> Vec<Skipped> {
+        self.skipped.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Files are read again and again, and each part is listed once.
+    fn skip(&self, what: &str, part: impl FnOnce() -> Skipped) {
+        let mut all = self.skipped.lock().unwrap_or_else(PoisonError::into_inner);
+        if all.iter().all(|known| known.what != what) {
+            all.push(part());
+        }
+    }
+
     fn warn(&self, warning: InventoryWarning) {
+        if let Some(part) = Skipped::of_warning(&warning) {
+            self.skip(&part.what.clone(), || part);
+        }
         self.warnings.lock().unwrap_or_else(PoisonError::into_inner).push(warning);
     }
 

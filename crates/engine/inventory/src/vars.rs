@@ -42,12 +42,17 @@ impl Vars {
         }
     }
 
+    /// Makes room for the first variables.
+    pub(crate) fn reserve(&mut self, count: usize) {
+        if self.is_empty() {
+            self.values = Dict::with_capacity(count);
+            self.spans = Vec::with_capacity(count);
+        }
+    }
+
     /// Sets several variables.
     pub(crate) fn set_all(&mut self, vars: Vec<(Key, Value, Span)>, behaviour: HashBehaviour) {
-        if self.is_empty() {
-            self.values = Dict::with_capacity(vars.len());
-            self.spans = Vec::with_capacity(vars.len());
-        }
+        self.reserve(vars.len());
         for (name, value, span) in vars {
             self.set(name, value, span, behaviour);
         }

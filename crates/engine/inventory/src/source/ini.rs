@@ -4,11 +4,12 @@
 
 use super::hosts_of_entry;
 use crate::error::{InventoryError, InventoryWarning, nearest};
-use crate::model::{GroupId, Inventory};
+use crate::model::{GroupId, Host, Inventory};
+use crate::skipped::Skipped;
 use crate::split::{self, UnclosedQuote};
 use indexmap::IndexMap;
 use quorate_value::{FileId, Key, Span, Value, literal};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 /// The lines of a file in order, and its errors.
 #[derive(Debug, Default)]
@@ -246,12 +247,22 @@ pub(super) fn apply(inventory: &mut Inventory, parsed: ParsedIni) -> Vec<Invento
     errors
 }
 
+/// What is probably wrong with the valid line of a host. A second line in the same group may add variables.
+fn mistake_in_line(host: &Host, is_repeated: bool, vars: &[(Key, Value, Span)]) -> Option<String> {
+    if let Some((name, _)) = host.name().split_once('=') {
+        return Some(format!("`{name}` is read as a host, since it is not in a `:vars` section"));
+    }
+    let adds_nothing = || vars.iter().all(|(name, ..)| host.vars().values().get_key(name).is_some());
+    (is_repeated && adds_nothing()).then(|| format!("`{}` is in this group twice", host.name()))
+}
+
 fn add(inventory: &mut Inventory, lines: Vec<Line>) -> Vec<InventoryError> {
     let mut errors = Vec::new();
     let mut pending: IndexMap<String, Pending> = IndexMap::new();
     let mut current = (inventory.ungrouped(), "ungrouped".to_owned());
     let mut waiting_vars: Vec<(String, Key, Value, Span)> = Vec::new();
     let mut undefined: Option<String> = None;
+    let mut listed = HashSet::new();
     for line in lines {
         match line {
             Line::Section { group, kind, span } => {
@@ -283,6 +294,11 @@ fn add(inventory: &mut Inventory, lines: Vec<Line>) -> Vec<InventoryError> {
             Line::Hosts { names, port, vars, span } => {
                 let hosts: Vec<_> =
                     names.iter().map(|name| inventory.declare_host(name, current.0, port, span)).collect();
+                if let [host] = hosts[..] {
+                    let is_repeated = !listed.insert((current.0, host));
+                    let what = mistake_in_line(inventory.host(host), is_repeated, &vars);
+                    inventory.skipped.extend(what.map(|what| Skipped { what, span }));
+                }
                 errors.extend(inventory.set_host_vars(&hosts, vars).err());
             }
             Line::Var { name, value, span, comment } => {

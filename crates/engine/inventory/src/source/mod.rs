@@ -21,6 +21,7 @@ use crate::error::{FailedAttempt, InventoryError, InventoryWarning, SourceFailur
 use crate::model::{Inventory, InventorySource};
 use crate::options::{InventoryOptions, InventoryPlugin};
 use crate::range::expand_host;
+use crate::skipped::Skipped;
 use quorate_value::{FileId, Span};
 use quorate_yaml::{Document, YamlError};
 use std::path::{Path, PathBuf};
@@ -59,6 +60,9 @@ impl Inventory {
             inventory.clear();
         }
         let mut warnings = std::mem::take(&mut inventory.warnings);
+        let reported =
+            failures.iter().map(Skipped::of_failure).chain(warnings.iter().filter_map(Skipped::of_warning));
+        inventory.skipped.splice(0..0, reported);
         if !parsed {
             warnings.push(InventoryWarning::NothingParsed);
         }
@@ -153,7 +157,17 @@ impl Loader {
         for plugin in self.inventory.options.enabled.clone() {
             match self.attempt(plugin, &mut file) {
                 Outcome::NotApplicable => {}
-                Outcome::Parsed => return true,
+                Outcome::Parsed => {
+                    if let Some(Err(error)) = &file.document
+                        && path.extension().is_some_and(|extension| extension == "yml" || extension == "yaml")
+                        && plugin == InventoryPlugin::Ini
+                        && let Some(span) = error.span()
+                    {
+                        let what = "this is not valid YAML, so the file is read as INI".to_owned();
+                        self.inventory.skipped.push(Skipped { what, span });
+                    }
+                    return true;
+                }
                 Outcome::Failed(errors) => {
                     self.partial |= plugin == InventoryPlugin::Ini && self.inventory.hosts.len() > hosts;
                     // Another plugin would misread a file that is meant for this one.

@@ -3,6 +3,7 @@
 use super::hosts_of_entry;
 use crate::error::{InventoryError, InventoryWarning, nearest};
 use crate::model::{GroupId, Inventory};
+use crate::skipped::{Skipped, unknown_key};
 use quorate_value::{Key, Span, Value, str_of};
 use quorate_yaml::{Mapping, Node};
 
@@ -54,6 +55,9 @@ impl Reader<'_> {
             self.inventory.warnings.push(InventoryWarning::NotAGroup { group: name.to_owned(), span });
             return self.inventory.group_id(name);
         }
+        if body.is_none_or(|body| body.iter().next().is_none()) {
+            self.inventory.note_maybe_host(key, &Value::Null, span);
+        }
         let group = match self.inventory.declare_group(name, span) {
             Ok(group) => group,
             Err(error) => {
@@ -89,6 +93,10 @@ impl Reader<'_> {
             (None, _) => {}
         }
         if value.is_null() {
+            // Ansible does not warn of it
+            self.inventory
+                .skipped
+                .extend(section.is_none().then(|| Skipped { what: unknown_key(name, &text), span }));
             return;
         }
         if section.is_none() {
@@ -122,6 +130,7 @@ impl Reader<'_> {
             }
             _ => {
                 let value = value.map_or(Value::Null, Node::to_value);
+                self.inventory.note_maybe_host(key, &value, span);
                 let result = self.inventory.set_group_var(group, key.clone(), value, span);
                 self.errors.extend(result.err());
             }
@@ -156,6 +165,9 @@ impl Reader<'_> {
         let vars = vars.map_or_else(Vec::new, |vars| {
             vars.iter().map(|(key, entry)| (key.clone(), entry.value.to_value(), entry.key.span)).collect()
         });
+        for (name, value, span) in &vars {
+            self.inventory.note_maybe_host(name, value, *span);
+        }
         let hosts: Vec<_> =
             names.iter().map(|name| self.inventory.declare_host(name, group, port, span)).collect();
         let result = self.inventory.set_host_vars(&hosts, vars);

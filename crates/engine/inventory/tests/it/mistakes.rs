@@ -207,3 +207,28 @@ fn errors_in_variable_files_have_positions() {
     assert!(matches!(inventory.take_vars_warnings()[..], [InventoryWarning::Yaml(_)]));
     assert_eq!(inventory.check_vars().len(), 2);
 }
+
+#[test]
+fn what_has_no_effect_is_listed_with_its_line() {
+    let cases: &[(&[(&str, &str)], &[u32])] = &[
+        (&[("h.yml", "g:\n  hosts:\n    a:\n  b:\n")], &[4]),
+        (&[("h.yml", "g:\n  hosts:\n    a:\n    a:\n")], &[4]),
+        (&[("h.yml", "g:\n  hosts:\n    a:\n      b.example:\n")], &[4]),
+        (&[("h", "[g]\na n=1\na\n")], &[3]),
+        (&[("h", "[g]\na n=1b n=2\n")], &[2]),
+        (&[("h", "[g]\na\n[g:vars]\nn=1\nn=2\n")], &[5]),
+        (&[("a", "[g]\na\n"), ("b.yml", "g:\n  hosts: [b]\n")], &[2]),
+        (&[("a", "[g]\na\n"), ("group_vars/g.yml", "n: 1\nn: 2\n")], &[2]),
+        (&[("a", "[g]\na\n"), ("group_vars/g.yml", "n: 1\n"), ("group_vars/g.yaml", "m: 1\n")], &[0]),
+        // what people write on purpose
+        (&[("h", "[g]\na n=1\na m=2\nw[1:3]\nw2 n=1\n[other]\na n=1\n")], &[]),
+        (&[("a", "[g]\na n=1\n"), ("b", "[g]\na n=2\n")], &[]),
+        (&[("h.yml", "all:\n  vars:\n    n:\n  children:\n    spare:\n    g:\n      hosts:\n")], &[]),
+    ];
+    for (files, lines) in cases {
+        let (_folder, loaded) = load(files, &["."]);
+        assert!(loaded.inventory.check_vars().is_empty());
+        let skipped = loaded.inventory.skipped();
+        assert_eq!(skipped.iter().map(|part| part.span.line).collect::<Vec<_>>(), *lines, "{skipped:?}");
+    }
+}
