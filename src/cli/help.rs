@@ -78,6 +78,11 @@ pub(super) const COMMANDS: &[&str] = &[
     "version",
 ];
 
+/// The help for the only refusal whose code is a word.
+const LOCKED: &str = "locked: Another run holds the lock of the cluster, or no member grants it.\n\n\
+Wait until that run has ended, and run the command again. `quorate status` names the run. The lock of a run that was \
+killed expires within 15 seconds.";
+
 /// Runs the command and returns its exit status.
 pub(crate) fn main(args: &[String]) -> u8 {
     let Some(word) = args.first() else {
@@ -87,6 +92,10 @@ pub(crate) fn main(args: &[String]) -> u8 {
     let code = word.to_uppercase();
     if let Some((code, what, remedy)) = CODES.iter().find(|(known, ..)| *known == code) {
         display::out(&format!("{code}: {what}\n\n{remedy}"));
+        return status::DONE;
+    }
+    if word == "locked" {
+        display::out(LOCKED);
         return status::DONE;
     }
     if code.len() == 5 && code.starts_with(['E', 'G', 'W']) && code[1..].bytes().all(|b| b.is_ascii_digit()) {
