@@ -11,7 +11,7 @@ use crate::place::RunLocation;
 use crate::program::TagFilter;
 use crate::report::{Recap, display};
 use crate::run::{Playbook, Run};
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 fn out_of_date(text: String) -> CommandError {
     CommandError::new(status::OUT_OF_DATE, format!("{text}\nno host was touched"))
@@ -106,7 +106,7 @@ pub(super) fn read_plan(args: &mut PlayArgs, path: &Path) -> Result<Plan, Comman
     let name = path.display();
     let text = std::fs::read_to_string(path)
         .map_err(|e| CommandError::start(format!("cannot read the plan {name}: {e}")))?;
-    let plan: Plan =
+    let mut plan: Plan =
         serde_json::from_str(&text).map_err(|e| CommandError::start(format!("{name} is not a plan: {e}")))?;
     if plan.version != forecast::VERSION {
         return Err(out_of_date(format!(
@@ -116,7 +116,10 @@ pub(super) fn read_plan(args: &mut PlayArgs, path: &Path) -> Result<Plan, Comman
     }
     let command = format!("quorate play --plan {}", quorate_agent::system::shlex::quote(&name.to_string()));
     same_place(plan.place.as_ref(), &format!("the plan {name}"), &command)?;
+    move_here(&mut plan);
     complete(args, &plan.asked, "the plan")?;
+    args.is_operation =
+        matches!(&plan.asked.playbooks[..], [playbook] if is_of_operation(Path::new(playbook)));
     let inputs: Vec<(String, String)> = plan.inputs.clone().into_iter().collect();
     let changed = journal::changed(&inputs);
     if !changed.is_empty() {
@@ -127,6 +130,35 @@ pub(super) fn read_plan(args: &mut PlayArgs, path: &Path) -> Result<Plan, Comman
         )));
     }
     Ok(plan)
+}
+
+/// Makes a plan of another checkout one of the working directory, whose files are then compared with it. A path that
+/// leaves its folder would lead to another file from here, so such a plan stays as it is.
+fn move_here(plan: &mut Plan) {
+    let RunRequest { dir, playbooks, inventory, .. } = &mut plan.asked;
+    let Ok(here) = std::env::current_dir() else { return };
+    let leaves = |path: &String| Path::new(path).components().any(|part| part == Component::ParentDir);
+    if playbooks.iter().chain(&*inventory).any(leaves) {
+        return;
+    }
+    let there = std::mem::replace(dir, here.display().to_string());
+    // the playbooks of the program are in the user's cache, which may be below that folder
+    let is_shipped = |path: &str| path.contains("/quorate-shipped-");
+    let moved = |path: &str| match Path::new(path).strip_prefix(&there) {
+        Ok(below) if !is_shipped(path) => here.join(below).components().as_path().display().to_string(),
+        _ => path.to_owned(),
+    };
+    plan.inputs =
+        std::mem::take(&mut plan.inputs).into_iter().map(|(path, digest)| (moved(&path), digest)).collect();
+    let places = plan.items.iter_mut().map(|item| &mut item.key.place);
+    for path in playbooks.iter_mut().chain(inventory).chain(places) {
+        *path = moved(path);
+    }
+}
+
+/// Whether a playbook is one that a command such as `quorate sync` runs.
+fn is_of_operation(playbook: &Path) -> bool {
+    crate::vars::shipped::playbooks().any(|name| name.starts_with("etcd-") && playbook.ends_with(name))
 }
 
 /// An error if the hosts have changed since the plan was made: a plan made now would have other changes.
