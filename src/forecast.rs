@@ -792,12 +792,26 @@ fn controls_member(module: &str, args: &Dict) -> bool {
         || unit_of(module, args).is_some_and(|it| it == "unit etcd")
 }
 
+/// The working directory, and the folder in which the plan that this process runs was made, as text in JSON.
+static MOVED: std::sync::OnceLock<(String, String)> = std::sync::OnceLock::new();
+
+/// Lets differences that name paths below `here` have the digests that they had in a plan that was made `there`.
+pub fn compare_as_if_in(here: &str, there: &str) {
+    let inside = |folder: &str| {
+        quorate_value::to_json(&Value::from(format!("{folder}/"))).trim_matches('"').to_owned()
+    };
+    MOVED.set((inside(here), inside(there))).ok();
+}
+
 fn digest(value: Option<&Value>) -> Option<String> {
     let value = value?;
     if value.holds_secret() {
         return None;
     }
-    let text = quorate_value::to_json(value);
+    let mut text = quorate_value::to_json(value);
+    if let Some((here, there)) = MOVED.get() {
+        text = text.replace(here, there);
+    }
     Some(quorate_agent::protocol::hex(&Sha256::digest(text)[..16]))
 }
 

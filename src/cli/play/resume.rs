@@ -142,6 +142,7 @@ fn move_here(plan: &mut Plan) {
         return;
     }
     let there = std::mem::replace(dir, here.display().to_string());
+    forecast::compare_as_if_in(dir, &there);
     // the playbooks of the program are in the user's cache, which may be below that folder
     let is_shipped = |path: &str| path.contains("/quorate-shipped-");
     let moved = |path: &str| match Path::new(path).strip_prefix(&there) {
