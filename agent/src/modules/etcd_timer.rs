@@ -4,6 +4,7 @@
 //!
 //! **Invariants:** a job whose first run fails does not replace the one before. No snapshot is deleted here.
 
+mod identity;
 mod job;
 mod member;
 
@@ -32,11 +33,13 @@ static SPEC: Spec = Spec::new(
 )
 .collection("quorate.etcd")
 .params(&[
-    Param::str("state").required().choices(&["present", "absent", "read"]).doc(
-        "`present` also runs the job once. `absent` keeps the snapshots. `read` returns `timer`, as JSON.",
+    Param::str("state").required().choices(&["present", "absent", "read", "identity"]).doc(
+        "`present` also runs the job once. `absent` keeps the snapshots. `read` returns `timer`, as JSON. `identity` needs no timer, and returns `identity`, as JSON.",
     ),
+    Param::str("identity").doc("What the controller knows about the cluster's life, as JSON. The host adds it to its own record."),
     Param::str("cluster").doc("Name of the cluster. Default: the one whose member has `data`."),
     Param::str("job").no_log().doc("For `present`: the job as JSON, as `etcd_backup_timer` writes it."),
+    Param::bool("rename").default_bool(false).doc("For `present`: replace a timer that has another cluster's name for the same `data`."),
     Param::str("archives").doc("For `present`: the encrypted archives in base64, by their names, as JSON."),
     Param::path("data").required().doc("The member's data directory."),
     Param::str("unit").default_str("etcd").doc("The systemd unit that runs the member."),
@@ -59,10 +62,14 @@ impl Module for EtcdTimer {
     }
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
-        let by_data = || {
-            let mut all = file::files_in(Path::new(STATE)).ok()?.into_keys().map(|cluster| Timer { cluster });
-            all.find(|timer| timer.job().is_ok_and(|job| job.policy.data == args.text("data")))
-        };
+        let data = Path::new(args.text("data"));
+        if let Some(known) = args.nonempty("identity").filter(|_| !ctx.check) {
+            identity::add(data, known).map_err(|error| Failure::new(error.to_string()))?;
+        }
+        if args.text("state") == "identity" {
+            return Ok(Outcome::ok().with("identity", serde_json::json!(identity::read(data)).to_string()));
+        }
+        let by_data = || Timer::with_data(args.text("data")).next();
         let named = args.nonempty("cluster").map(|name| Timer { cluster: name.to_owned() });
         let Some(timer) = named.or_else(by_data) else { return Ok(Outcome::ok()) };
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
@@ -86,6 +93,13 @@ struct Timer {
 }
 
 impl Timer {
+    /// The timers of the member with this data directory.
+    fn with_data(data: &str) -> impl Iterator<Item = Self> {
+        let all =
+            file::files_in(Path::new(STATE)).unwrap_or_default().into_keys().map(|cluster| Self { cluster });
+        all.filter(move |timer| timer.job().is_ok_and(|job| job.policy.data == data))
+    }
+
     fn path(&self, name: &str) -> PathBuf {
         Path::new(STATE).join(&self.cluster).join(name)
     }
@@ -155,6 +169,7 @@ impl Timer {
             is_active: self.is_active(ctx),
             is_running: self.is_running(ctx),
             error: self.error(ctx),
+            identity: identity::read(Path::new(&policy.data)),
             policy,
             source,
         });
@@ -188,6 +203,16 @@ impl Timer {
             ));
         }
         let (mut job, before): (Job, _) = (serde_json::from_str(args.text("job"))?, self.job().ok());
+        let others: Vec<Self> =
+            Self::with_data(&job.policy.data).filter(|other| other.cluster != self.cluster).collect();
+        let renames = args.bool("rename");
+        if let Some(Self { cluster }) = others.first().filter(|_| before.is_none() && !renames) {
+            return Err(io::Error::other(format!(
+                "this member saves its backups as those of cluster {cluster}, but etcd_cluster is {}. If that is a \
+                 mistake, correct the inventory. To rename the cluster: quorate sync --rename",
+                self.cluster
+            )));
+        }
         if let Some(before) = before.as_ref().filter(|before| before.policy.folder == job.policy.folder) {
             // a controller without the keys, or a host that does not answer, takes nothing out of the backups
             job.source.ca = job.source.ca.or(before.source.ca.clone());
@@ -216,12 +241,12 @@ impl Timer {
         }
         files.push((self.path(JOB), serde_json::to_vec(&job)?, 0o600));
         files.retain(|(path, content, _)| fs::read(path).ok().as_ref() != Some(content));
-        let changes = !files.is_empty() || !self.is_active(ctx);
+        let changes = !files.is_empty() || !self.is_active(ctx) || renames && !others.is_empty();
+        let had_failed = self.error(ctx).is_some();
         if ctx.check {
-            return Ok(changes);
+            return Ok(changes || had_failed);
         }
         let former: Vec<Option<Vec<u8>>> = files.iter().map(|(path, ..)| fs::read(path).ok()).collect();
-        let had_failed = self.error(ctx).is_some();
         let written = files.iter().try_for_each(|(path, content, mode)| put(path, content, *mode));
         if let Err(error) = written.and_then(|()| self.run_once(ctx, changes)) {
             if before.is_none() {
@@ -244,6 +269,9 @@ impl Timer {
         if changes {
             systemctl(ctx, &["enable", &self.unit("timer")])?;
             systemctl(ctx, &["restart", &self.unit("timer")])?;
+        }
+        for other in others.iter().filter(|_| renames) {
+            other.remove(ctx)?;
         }
         let unused = before
             .and_then(|before| self.metrics(&before))

@@ -4,17 +4,19 @@
 //! for etcd. A new job, and one whose last run has failed, saves a snapshot in any case, and so shows that it works.
 
 use super::member::{Member, Process};
-use super::{ERROR, PROVEN, Timer, delete, put};
+use super::{ERROR, PROVEN, Timer, delete, identity, put};
 use crate::protocol::{hash_of, hex};
 use crate::system::bolt::remains;
 use flate2::{Compression, write::GzEncoder};
 use jiff::Timestamp;
 use quorate_backups::catalogue::{self, Catalogue, Entry, Listing, Origin, Owner};
-use quorate_backups::file::{self, Facts};
+use quorate_backups::file::{self, Facts, Source};
+use quorate_backups::identity::{Event, Identity, Sighting};
 use quorate_backups::location::{Location, S3Settings};
 use quorate_backups::retention::Retention;
 use quorate_backups::timer::Job;
 use quorate_backups::{copies, encryption};
+use std::cell::Cell;
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read as _, Seek as _, Write as _};
 use std::path::Path;
@@ -57,6 +59,8 @@ struct Run<'a> {
     folder: &'a Path,
     owner: Owner,
     second: Option<Location>,
+    /// The member has answered with other data than the cluster had before.
+    has_other_data: Cell<bool>,
 }
 
 impl<'a> Run<'a> {
@@ -66,8 +70,16 @@ impl<'a> Run<'a> {
         let s3 = S3Settings { ca_file, ..job.s3.clone() };
         let second = job.policy.copy.as_ref().map(|place| Location::new(place, &s3, Vec::new()).on_member());
         let (name, source) = (timer.cluster.clone(), job.source.clone());
-        let owner = Owner { name, peers: source.peers, ca: source.ca, ..Owner::default() };
-        Self { timer, job, folder: Path::new(&job.policy.folder), owner, second }
+        let identity = identity::read(Path::new(&job.policy.data));
+        let owner = Owner { name, peers: source.peers, ca: source.ca, identity, ..Owner::default() };
+        Self {
+            timer,
+            job,
+            folder: Path::new(&job.policy.folder),
+            owner,
+            second,
+            has_other_data: Cell::default(),
+        }
     }
 
     fn carry_out(&self) -> io::Result<()> {
@@ -118,9 +130,19 @@ impl<'a> Run<'a> {
     fn save_if_due(&self, process: &Process, work: &Path, is_proven: bool) -> io::Result<()> {
         let period = |time: Timestamp| time.as_second().checked_div(self.job.policy.period as i64);
         let (now, plain) = (period(Timestamp::now()), work.join("snapshot"));
-        let known: Vec<Entry> = if is_proven { self.catalogue().entries } else { Vec::new() };
+        let Catalogue { entries: known, owner: Owner { identity, .. }, .. } = self.catalogue();
         let download = |member: Member<'_>| -> io::Result<Option<(Timestamp, Facts)>> {
             let mut facts = member.status()?;
+            let seen = Sighting::now(Event::Seen, facts.cluster.clone(), facts.revision);
+            if let Some(Sighting { id, revision, .. }) =
+                identity.expected_instead_of(&seen).filter(|_| !facts.no_quorum)
+            {
+                self.has_other_data.set(true);
+                log(&format!(
+                    "this is not the cluster that it was, with the ID {id} and revision {revision}, so no snapshot of \
+                     that one expires. `quorate status` shows how to restore it"
+                ));
+            }
             let is_enough = |entry: &&Entry| {
                 let is_current = !entry.facts.no_quorum || entry.facts.revision >= facts.revision;
                 is_sound(entry)
@@ -128,7 +150,7 @@ impl<'a> Run<'a> {
                     && entry.facts.cluster == facts.cluster
                     && is_current
             };
-            if let Some(entry) = known.iter().find(is_enough) {
+            if let Some(entry) = known.iter().find(is_enough).filter(|_| is_proven) {
                 log(&format!("this period has its snapshot: {}", entry.name));
                 return Ok(None);
             }
@@ -144,7 +166,9 @@ impl<'a> Run<'a> {
         let mut errors: Vec<String> = Vec::new();
         for credentials in &self.job.credentials {
             match download(Member { process, endpoint: &self.job.policy.endpoint, credentials }) {
-                Ok(Some((time, facts))) => return self.keep(&plain, &self.path_at(time), facts),
+                Ok(Some((time, facts))) => {
+                    return self.keep(&plain, &self.path_at(time), facts, identity.condensed());
+                }
                 Ok(None) => return Ok(()),
                 Err(error) => errors.push(error.to_string()),
             }
@@ -179,7 +203,7 @@ impl<'a> Run<'a> {
     }
 
     /// Verifies a plain snapshot, and writes it to `path`, compressed and encrypted.
-    fn keep(&self, plain: &Path, path: &Path, facts: Facts) -> io::Result<()> {
+    fn keep(&self, plain: &Path, path: &Path, facts: Facts, identity: Identity) -> io::Result<()> {
         let damaged = |why: &dyn std::fmt::Display| {
             io::Error::other(format!(
                 "the snapshot was not kept: {why}. To repair the member: quorate replace HOST --discard-data"
@@ -206,7 +230,7 @@ impl<'a> Run<'a> {
             db_sha256: hex(&hash),
             file_bytes: Some(part.metadata()?.len()),
             verified: true,
-            source: self.job.source.clone(),
+            source: Source { identity, ..self.job.source.clone() },
             revision,
             bytes,
             compacted,
@@ -254,6 +278,7 @@ impl<'a> Run<'a> {
             ("newest_timestamp_seconds", newest),
             ("period_seconds", self.job.policy.period as i64),
             ("failed", has_failed.into()),
+            ("other_data", self.has_other_data.get().into()),
         ];
         self.timer
             .metrics(self.job)

@@ -5,9 +5,10 @@
 //! one is the newest, and which ones have expired. Many clusters have the same name, so a name decides nothing.
 //!
 //! **Invariants:** only a snapshot that is known to be the cluster's own expires, and only for an intact one of the same
-//! cluster. The newest verified one never does.
+//! cluster. The newest verified one never does. A stray one displaces no other, and is never advised.
 
 use crate::file::{self, Facts};
+use crate::identity::{Event, Identity, Sighting};
 use crate::retention::Retention;
 use jiff::{SignedDuration, Timestamp};
 use std::collections::BTreeMap;
@@ -32,6 +33,8 @@ pub struct Owner {
     pub ids: Vec<String>,
     /// The highest revision that they report.
     pub revision: Option<i64>,
+    /// What the project and the hosts know about its life. A [`Catalogue`] adds what its snapshots show.
+    pub identity: Identity,
 }
 
 /// Whose a snapshot is.
@@ -65,6 +68,7 @@ pub enum Flaw {
 
 /// A snapshot file.
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "independent properties of a file")]
 pub struct Entry {
     /// The name of the file.
     pub name: String,
@@ -82,6 +86,8 @@ pub struct Entry {
     pub is_purged: bool,
     /// Whether it is encrypted.
     pub is_encrypted: bool,
+    /// Whether it has other data than the cluster had before, although no new life has begun.
+    pub is_stray: bool,
     /// Whose it is.
     pub origin: Origin,
     /// What is wrong with it.
@@ -97,6 +103,15 @@ impl Entry {
     /// Whether it is intact, and may be the cluster's own.
     pub fn is_usable(&self) -> bool {
         self.flaw.is_none() && self.origin != Origin::Other
+    }
+
+    /// What it shows about its cluster. A member without a quorum may be any number of revisions behind.
+    fn sighting(&self) -> Option<Sighting> {
+        let (time, Facts { cluster, revision, no_quorum, .. }) = (self.time.as_second(), &self.facts);
+        if self.is_purged {
+            return Some(Sighting { time, event: Event::Purged, ..Sighting::default() });
+        }
+        (!no_quorum).then(|| Sighting { time, event: Event::Seen, id: cluster.clone(), revision: *revision })
     }
 
     /// A copy has a later name than its original if that name was taken.
@@ -169,6 +184,7 @@ impl Catalogue {
                 on_member: None,
                 is_purged,
                 is_encrypted,
+                is_stray: false,
                 origin,
                 flaw,
             })
@@ -187,8 +203,9 @@ impl Catalogue {
         let mut catalogue = Self { folder: folder.to_owned(), owner, entries };
         // each snapshot that is recognised adds an ID and a CA by which others are
         while catalogue.recognise() {}
+        catalogue.find_strays();
         let mut reached = 0;
-        for entry in catalogue.entries.iter_mut().rev().filter(|entry| entry.is_usable()) {
+        for entry in catalogue.entries.iter_mut().rev().filter(|entry| entry.is_usable() && !entry.is_stray) {
             if entry.facts.no_quorum && entry.facts.revision < reached {
                 entry.flaw = Some(Flaw::Outdated);
             } else {
@@ -196,6 +213,24 @@ impl Catalogue {
             }
         }
         catalogue
+    }
+
+    /// Snapshots that may be of other projects are compared only with those that have the same CA.
+    fn find_strays(&mut self) {
+        let project = |it: &Entry| (it.origin != Origin::Own).then(|| it.facts.source.ca.clone());
+        let mut known = BTreeMap::from([(None, std::mem::take(&mut self.owner.identity))]);
+        for entry in self.entries.iter().filter(|it| it.is_usable()) {
+            let identity = known.entry(project(entry)).or_default();
+            identity.merge(&entry.facts.source.identity);
+            entry.sighting().into_iter().for_each(|sighting| identity.add(sighting));
+        }
+        for (owner, identity) in &known {
+            let strays = identity.strays();
+            for entry in self.entries.iter_mut().filter(|it| it.is_usable() && project(it) == *owner) {
+                entry.is_stray = entry.sighting().is_some_and(|sighting| strays.contains(&sighting));
+            }
+        }
+        self.owner.identity = known.remove(&None).unwrap_or_default();
     }
 
     fn recognise(&mut self) -> bool {
@@ -262,13 +297,13 @@ impl Catalogue {
             .filter(|it| revision.is_none_or(|now| it.facts.revision <= now))
     }
 
-    /// The snapshot to restore: the newest one. A controller that has snapshots of the cluster recognises the later
-    /// ones, so it prefers those.
+    /// The snapshot to restore: the newest one that is not stray. A controller that has snapshots of the cluster
+    /// recognises the later ones, so it prefers those.
     pub fn best(&self) -> Option<&Entry> {
         let knows_own = self.own().any(|it| !it.is_copy);
         let intact =
             self.entries.iter().filter(|it| it.flaw <= Some(Flaw::Future) && it.origin != Origin::Other);
-        intact.min_by_key(|it| (knows_own && it.origin != Origin::Own, it.flaw))
+        intact.filter(|it| !it.is_stray).min_by_key(|it| (knows_own && it.origin != Origin::Own, it.flaw))
     }
 
     /// A snapshot that shows that the cluster has existed, unless it was purged since. If the inventory has only new
@@ -294,11 +329,16 @@ impl Catalogue {
 pub fn expired<'a>(entries: impl Iterator<Item = &'a Entry>, retention: &Retention) -> Vec<&'a Entry> {
     let mut own: Vec<&Entry> = entries.filter(|it| it.origin == Origin::Own && !it.is_purged).collect();
     own.sort_by_key(|it| std::cmp::Reverse(it.time));
-    let intact = own.iter().copied().filter(|it| it.flaw.is_none());
+    let is_astray = own.iter().find(|it| it.flaw.is_none()).is_some_and(|it| it.is_stray);
+    let intact = own.iter().copied().filter(|it| it.flaw.is_none() && !it.is_stray);
     let (mut kept, _) = retention.split(intact.clone().map(|it| (it.time, &it.name)).collect());
     kept.extend(intact.clone().find(|it| it.facts.verified).map(|it| &it.name));
     // a part of a damaged one can still be read, so it stays as long as an older one does
     let oldest = intact.filter(|it| kept.contains(&&it.name)).map(|it| it.time).min();
+    // so does a stray one that is among the newest of its kind, since clients may have written to its cluster
+    let strays = own.iter().filter(|it| it.is_stray && Some(it.time) >= oldest);
+    kept.extend(retention.split(strays.map(|it| (it.time, &it.name)).collect()).0);
+    own.retain(|it| it.is_stray || !is_astray);
     own.retain(|it| !kept.contains(&&it.name) && (it.flaw.is_none() || Some(it.time) < oldest));
     own
 }

@@ -5,6 +5,7 @@
 //! **Invariant:** a file whose name does not end with `.part` is complete.
 
 use crate::Progress;
+use crate::identity::Identity;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -121,7 +122,7 @@ pub struct Facts {
     pub damage: Option<String>,
     /// The revision with which its history begins.
     pub compacted: Option<i64>,
-    /// Whether a timer has saved it from a member without a quorum.
+    /// Whether it comes from a member without a quorum.
     pub no_quorum: bool,
     /// The cluster and the project that it comes from.
     pub source: Source,
@@ -143,6 +144,9 @@ pub struct Source {
     pub hosts: BTreeMap<String, String>,
     /// The number of keys of the v2 API, which no snapshot has.
     pub v2_keys: u64,
+    /// What was known about the cluster's life before the snapshot.
+    #[serde(skip_serializing_if = "Identity::is_empty")]
+    pub identity: Identity,
 }
 
 impl Source {

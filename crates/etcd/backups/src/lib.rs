@@ -1,7 +1,8 @@
 //! Backups as files. The controller and the timers on the members both work by these rules.
 //!
 //! * [`mod@file`] has the names of snapshots and the facts beside them, and [`encryption`] encrypts to public keys.
-//! * [`catalogue`] knows whose they are, and [`retention`] which ones stay.
+//! * [`catalogue`] knows whose they are, [`identity`] whether they have the cluster's real data, and [`retention`] which
+//!   ones stay.
 //! * [`copies`] brings them to a second [`location`].
 //! * [`timer`] describes the job of a member's timer, and judges its state.
 //!
@@ -11,6 +12,7 @@ pub mod catalogue;
 pub mod copies;
 pub mod encryption;
 pub mod file;
+pub mod identity;
 pub mod location;
 pub mod retention;
 pub mod timer;

@@ -7,6 +7,7 @@
 
 use crate::catalogue::{Catalogue, Entry, Listing};
 use crate::file::Source;
+use crate::identity::Identity;
 use crate::location::S3Settings;
 use crate::retention::Retention;
 use serde::{Deserialize, Serialize};
@@ -110,6 +111,8 @@ pub struct Installed {
     pub error: Option<String>,
     /// The snapshots on the host.
     pub listing: Listing,
+    /// What the host knows about the cluster's life.
+    pub identity: Identity,
 }
 
 /// The timer of a host that has answered.

@@ -23,7 +23,7 @@ pub mod usage;
 #[cfg(test)]
 mod tests;
 
-pub use quorate_backups::{Progress, catalogue, copies, encryption, location, retention, timer};
+pub use quorate_backups::{Progress, catalogue, copies, encryption, identity, location, retention, timer};
 pub use scratch::Scratch;
 
 /// A key as text. Bytes that are not printable are written as `\xNN`.

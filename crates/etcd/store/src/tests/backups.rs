@@ -4,6 +4,7 @@ use super::{PAGE, snapshot, writes};
 use crate::catalogue::{self, Catalogue, Entry, Flaw, Listing, Origin, Owner};
 use crate::copies::{self, Policy, Synced, Trouble};
 use crate::file::{self, Facts, Format, Source, Writer};
+use crate::identity::{Event, Sighting};
 use crate::keys::Keys;
 use crate::location::{Location, S3Settings, last_message};
 use crate::retention::Retention;
@@ -102,7 +103,7 @@ fn in_each_location(test: impl Fn(&Location, &Path)) {
 #[test]
 fn second_location_keeps_its_days_and_gets_no_plain_snapshot() {
     in_each_location(|location, there| {
-        let (lost, clone) = (Project::new(1, "a b c"), Project::new(2, "a b d"));
+        let (lost, clone) = (Project::new(1, "a b c"), Project::new(1, "a b d"));
         let _saved = ["0101", "0201"].map(|it| lost.save(it));
         lost.sync(location, None).unwrap();
         std::fs::write(there.join("notes.txt"), "").unwrap();
@@ -206,7 +207,10 @@ fn cluster_is_followed_through_moves_restores_and_rebuilds() {
     project.owner.peers = vec!["b".into()];
     project.save("0400");
     project.id = 2;
-    project.owner.ids = vec![project.save("0500").cluster];
+    // a restore raises the revision
+    let restored = Facts { revision: 1 << 40, ..project.save("0500") };
+    restored.write(&project.path("0500")).unwrap();
+    project.owner.ids = vec![restored.cluster];
     assert_eq!(
         names(catalogue::expired(project.read(None).originals(), &ONE)),
         ["0400", "0300", "0200"].map(name)
@@ -297,4 +301,64 @@ fn timers_that_save_nothing_are_late() {
     assert_eq!(fault(), Some(TimerFault::Late));
     member.write(&file::name("etcd", jiff::Timestamp::now(), ""), &snapshot(&writes("a=1")));
     assert_eq!(fault(), None);
+}
+
+impl Project {
+    /// Saves a snapshot with this revision as a backup does: it copies it, and deletes the expired ones.
+    fn back_up(&self, short: &str, revision: i64, to: &Location) {
+        let (identity, facts) = (self.read(Some(to)).owner.identity.condensed(), self.save(short));
+        let source = Source { identity, ..facts.source.clone() };
+        Facts { revision, source, ..facts }.write(&self.path(short)).unwrap();
+        self.sync(to, None).unwrap();
+        for entry in catalogue::expired(self.read(None).originals(), &ONE) {
+            file::remove(&self.folder.path().join(&entry.name)).unwrap();
+        }
+    }
+}
+
+#[test]
+fn cluster_that_starts_empty_displaces_no_snapshot_until_it_is_accepted() {
+    for id in [1, 2] {
+        let (mut project, there) = (Project::new(1, "a"), tempdir().unwrap());
+        let to = Location::new(there.path().to_str().unwrap(), &S3Settings::default(), Vec::new());
+        project.back_up("0100", 22, &to);
+        project.id = id;
+        // its revision passes the earlier one
+        for day in 2..=29 {
+            project.back_up(&format!("{day:02}00"), 2 * day - 3, &to);
+        }
+        let all = project.read(Some(&to));
+        assert_eq!(names(all.originals()), ["2900", "0100"].map(name));
+        assert_eq!(names(all.copies()), ["2900", "2800", "0100"].map(name));
+        for catalogue in [all, Project::new(0, "a").read(Some(&to))] {
+            assert_eq!(names(catalogue.best()), [name("0100")]);
+        }
+        let time = file::time_in(&name("3000"), "etcd").unwrap().as_second();
+        project.owner.identity.add(Sighting {
+            time,
+            event: Event::Began,
+            id: ClusterId::new(id).to_string(),
+            revision: 60,
+        });
+        project.back_up("3000", 60, &to);
+        project.back_up("3100", 61, &to);
+        let elsewhere = Project::new(0, "a").read(Some(&to));
+        assert_eq!(
+            (names(elsewhere.copies()), names(elsewhere.best())),
+            (["3100", "3000"].map(name).into(), vec![name("3100")])
+        );
+    }
+}
+
+#[test]
+fn member_that_has_become_another_cluster_displaces_no_snapshot_of_the_others() {
+    let (healthy, alone, there) = (Project::new(1, "a b c"), Project::new(2, "a b c"), tempdir().unwrap());
+    let to = Location::new(there.path().to_str().unwrap(), &S3Settings::default(), Vec::new());
+    for day in 1..=5 {
+        healthy.back_up(&format!("{day:02}00"), 20 + day, &to);
+        alone.back_up(&format!("{day:02}01"), 10 * day, &to);
+    }
+    let all = Project::new(0, "a b c").read(Some(&to));
+    assert_eq!(names(all.copies().filter(|it| !it.is_stray)), ["0500", "0400"].map(name));
+    assert_eq!(names(all.best()), [name("0500")]);
 }
