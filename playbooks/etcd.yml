@@ -18,6 +18,12 @@
   roles:
     - etcd
   post_tasks:
+    - name: Record that the cluster begins a new life
+      etcd_plan:
+        request: begin
+      when: etcd_new and inventory_hostname == etcd_speaker
+      tags: etcd_launch
+
     - name: Find the Patronis of an earlier cluster
       etcd_client_plan:
         request: hosts

@@ -22,6 +22,7 @@ mod operation;
 mod ports;
 pub mod probe;
 mod released;
+mod removal;
 mod removed_host;
 mod request;
 mod restore;
@@ -46,6 +47,7 @@ pub(crate) async fn plan(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     match session.args.nonempty("request") {
         None => released::plan(&mut session).await,
         Some("verify") => verify::verify(&mut session).await,
+        Some("begin") => Box::pin(verify::begin_life(&mut session)).await,
         Some("defrag" | "configure") => Box::pin(turns::plan(&mut session)).await,
         Some("set") => Box::pin(settings::plan(&mut session)).await,
         Some("ports") => Box::pin(ports::before_creation(&session)).await,

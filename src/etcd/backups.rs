@@ -6,14 +6,19 @@
 
 mod archives;
 pub(crate) mod hosts;
+pub(crate) mod identity;
 pub(crate) mod policy;
 pub(crate) mod timer;
+mod vault;
 
 use super::clients::certificates::project;
 use super::inventory::unless_off;
-use crate::etcd::guard::cluster::{Cluster, GuardContext, flag, text};
+use crate::etcd::guard::cluster::{Cluster, GuardContext, flag, text, value};
+use crate::etcd::guard::lease;
+use crate::etcd::guard::reach::ClusterConnections;
 use crate::vars::TaskScope;
 use futures::future::join_all;
+use identity::Record;
 use quorate_agent::protocol::{hash_of, hex};
 use quorate_etcd::{Endpoint, Observation, SpecMember};
 use quorate_planner::{Cure, Facts, Inventory};
@@ -24,7 +29,7 @@ use quorate_store::file::{self, Format};
 use quorate_store::keys::Keys;
 use quorate_store::location::{Location, S3Settings};
 use quorate_store::timer::{HostTimer, Policy, TimerFault};
-use quorate_value::dict;
+use quorate_value::{Value, dict, str_of};
 use quorate_vault::{VaultPassword, VaultSecrets};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
@@ -51,6 +56,8 @@ pub(crate) struct Backups {
     pub(crate) keys: Vec<(&'static str, PathBuf)>,
     /// `etcd_sync_create`: snapshots do not prevent an empty cluster.
     may_create: bool,
+    /// The file with what the project has seen of the cluster.
+    record_path: Option<PathBuf>,
     second: Option<Arc<Location>>,
     /// When the second location was listed, and what it had.
     listed: Option<Instant>,
@@ -95,14 +102,17 @@ impl Backups {
             ("pg_secrets", folder("pg_secrets", "files/secrets")),
         ];
         keys.dedup_by(|a, b| a.1 == b.1);
+        let record_path = Record::path(&scope, cluster.name());
         Self {
             folder: folder("etcd_backup_dir", &format!("files/backup/{}", cluster.name())),
             owner: Owner {
                 name: cluster.name().to_owned(),
                 peers: cluster.spec.members.iter().map(peer).collect(),
                 ca: std::fs::read(&cluster.pki.ca).ok().map(|pem| hex(&hash_of(pem.trim_ascii())[..16])),
+                identity: Record::read(record_path.as_deref()).identity,
                 ..Owner::default()
             },
+            record_path,
             keys: if unless_off(&scope, "etcd_backup_keys") { keys } else { Vec::new() },
             may_create: flag(&scope, "etcd_sync_create"),
             second: text(&scope, "etcd_backup_copy")
@@ -204,6 +214,9 @@ impl Backups {
     /// The snapshots on the controller, and those that [`Self::list_copies`] has found.
     pub(crate) fn catalogue(&self, seen: Option<&Observation>) -> Catalogue {
         let mut owner = self.owner.clone();
+        for timer in self.timers.iter().flat_map(|timer| &timer.installed) {
+            owner.identity.merge(&timer.identity);
+        }
         if let Some(seen) = seen {
             owner.ids = seen.cluster_ids.iter().map(ToString::to_string).collect();
             let revisions = seen.members.iter().filter_map(|it| Some(it.status.as_ref()?.revision));
@@ -256,8 +269,28 @@ impl Backups {
         }
     }
 
-    /// The most important one, of the members' timers or of the files.
+    /// The most important one, of the members' timers, of the files, or of the vault with the keys.
     pub(crate) fn report(&self, all: &Catalogue) -> Option<Report> {
+        let vault = vault::report(&self.scope(), &self.context.run.shared.vault);
+        self.report_on_snapshots(all).into_iter().chain(vault).min_by_key(|(_, is_certain, _)| !is_certain)
+    }
+
+    /// The same for `doctor`, whose cures remove the cause. Another run of a timer that has failed does not.
+    pub(crate) fn diagnosis(&self, all: &Catalogue) -> Option<Report> {
+        let (why, is_certain, cure) = self.report(all)?;
+        let has_failed =
+            self.timers.iter().flat_map(|timer| &timer.installed).any(|timer| timer.error.is_some());
+        Some(match cure {
+            Some(Cure::Configure(_)) if has_failed => (
+                format!("{why}. Once that cause is removed, `quorate sync` runs the timer again"),
+                is_certain,
+                None,
+            ),
+            cure => (why, is_certain, cure),
+        })
+    }
+
+    fn report_on_snapshots(&self, all: &Catalogue) -> Option<Report> {
         let describe = |trouble: Trouble| {
             // `sync` sets up the timers of the members again
             let cure =
@@ -297,17 +330,37 @@ impl Backups {
     }
 
     /// Adds to the planner's inventory whether the cluster has existed before.
-    pub(crate) fn inform(&self, inventory: Inventory) -> Inventory {
+    pub(crate) fn inform(&self, mut inventory: Inventory) -> Inventory {
         if self.may_create {
             return inventory;
         }
         let all = self.catalogue(None);
+        inventory.evidence.former_hosts = self.former_hosts(&all);
         let snapshot = all.sign_of_life().map(|it| quorate_value::quote::shell(&self.name(it)));
         Inventory { snapshot, unlisted: self.unlisted().filter(|_| all.entries.is_empty()), ..inventory }
     }
 
+    /// The same for a report, with all that speaks against the members' answers.
+    pub(crate) async fn with_evidence(
+        &mut self,
+        inventory: Inventory,
+        (facts, seen): (&Facts, &Observation),
+        reach: &ClusterConnections,
+    ) -> Inventory {
+        let mut inventory = self.inform(inventory);
+        inventory.evidence.restoring = self.restoring(facts);
+        inventory.evidence.other_run = Box::pin(lease::other_run(reach, seen)).await;
+        // that run may be replacing the data
+        if inventory.evidence.other_run.is_none() {
+            inventory.evidence.other_data = Box::pin(self.other_data(seen)).await;
+            self.remember(seen);
+        }
+        inventory
+    }
+
     /// The same after a look at the second location, if no host has data of a cluster that has served.
-    pub(crate) async fn complete(&mut self, inventory: Inventory, facts: &Facts) -> Inventory {
+    pub(crate) async fn complete(&mut self, mut inventory: Inventory, facts: &Facts) -> Inventory {
+        inventory.evidence.restoring = self.restoring(facts);
         let mut data = facts.hosts.values().filter_map(|host| host.data.as_ref());
         let has_data = data.any(|it| it.damage.is_none() && it.log.as_ref().is_some_and(|log| log.term > 1));
         if has_data || facts.hosts.is_empty() || facts.cluster.commits() || self.may_create {
@@ -383,13 +436,16 @@ pub(crate) fn relative(path: &Path) -> String {
 
 /// A location with the inventory's settings for S3.
 pub(crate) fn location(scope: &TaskScope, place: &str) -> Location {
-    let s3 = s3_settings(|name| text(scope, &format!("etcd_backup_s3_{name}")).unwrap_or_default());
+    let s3 = s3_settings(scope, |name| text(scope, &format!("etcd_backup_s3_{name}")).unwrap_or_default());
     Location::new(place, &s3, Vec::new())
 }
 
-/// The settings with the names `endpoint`, `region`, `access_key`, `secret_key` and `ca_file`.
-pub(crate) fn s3_settings(setting: impl Fn(&str) -> String) -> S3Settings {
+/// The settings with the names `endpoint`, `region`, `access_key`, `secret_key` and `ca_file`, and the inventory's options.
+pub(crate) fn s3_settings(scope: &TaskScope, setting: impl Fn(&str) -> String) -> S3Settings {
     let [endpoint, region, access_key, secret_key, ca_file] =
         ["endpoint", "region", "access_key", "secret_key", "ca_file"].map(setting);
-    S3Settings { endpoint, region, access_key, secret_key, ca_file }
+    let given = value(scope, "etcd_backup_s3_options");
+    let options = given.iter().filter_map(Value::as_dict).flat_map(|all| all.iter());
+    let options = options.map(|(name, value)| (name.json_text().into_owned(), str_of(value))).collect();
+    S3Settings { endpoint, region, access_key, secret_key, ca_file, options }
 }

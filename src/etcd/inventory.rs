@@ -5,7 +5,7 @@
 use super::backups::Backups;
 use crate::etcd::guard::cluster::{Cluster, GuardContext, expression, flag, text, value};
 use crate::vars::TaskScope;
-use quorate_planner::{DEFAULT_QUOTA, Inventory, Limits, Runtime, WantedHost};
+use quorate_planner::{DEFAULT_QUOTA, Evidence, Inventory, Limits, Runtime, WantedHost};
 use quorate_value::{Dict, dict};
 
 const DATA: &str = "/data/etcd";
@@ -49,10 +49,21 @@ pub(crate) fn of(context: &GuardContext, cluster: &Cluster) -> Inventory {
             && first.as_ref().and_then(|scope| text(scope, "pki_ca_file")).is_none_or(|file| file.is_empty()),
         has_neighbours: super::clients::group(context, "etcd").len() > cluster.spec.members.len(),
         rewrites_addresses: first.as_ref().is_some_and(|scope| flag(scope, "etcd_new_addresses")),
+        may_rename: first.as_ref().is_some_and(|scope| flag(scope, "etcd_sync_rename")),
+        confirms_removals: first.as_ref().and_then(|scope| text(scope, "etcd_sync_destroy")).as_deref()
+            == Some("0"),
+        evidence: Evidence { skipped: skipped(context), ..Evidence::default() },
         allow_shrink: first.is_some_and(|scope| unless_off(&scope, "etcd_allow_shrink")),
         override_guard: cluster.policy.override_quorum,
         ..Inventory::default()
     })
+}
+
+/// The first part of the inventory that was skipped or overridden, after its position.
+pub(super) fn skipped(context: &GuardContext) -> Option<String> {
+    let part = context.run.shared.inventory().skipped().into_iter().next()?;
+    let place = crate::diag::short_place(part.span);
+    Some(format!("{}: {}", place.trim_end_matches(":0:0"), part.what))
 }
 
 fn limits(scope: &TaskScope) -> Limits {

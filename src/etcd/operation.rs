@@ -6,18 +6,19 @@
 use super::addresses::Rewrite;
 use super::backups::Backups;
 use super::facts::{self, Patience};
-use super::{inventory, next_command, removed_host, request, restore, salvage};
+use super::{inventory, next_command, removal, removed_host, request, restore, salvage};
 use crate::etcd::actions::session::EtcdSession;
-use crate::etcd::guard::RefusedStep;
 use crate::etcd::guard::cluster::{GuardContext, inventories};
+use crate::etcd::guard::{RefusedStep, lease};
 use crate::program;
 use crate::report::Event;
 use crate::run::task::TaskFailure;
 use quorate_etcd::{ClusterSpec, MemberId, Observation, SeenMember};
 use quorate_planner::facts::{Health, Member};
-use quorate_planner::{Facts, Inventory, Operation, Plan, Problem, Removal, Request, Step};
+use quorate_planner::{Doubt, Facts, Inventory, Operation, Plan, Problem, Removal, Request, Step};
 use quorate_value::{Dict, Value, dict};
 use std::collections::HashMap;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -92,6 +93,8 @@ struct Progress {
     /// The first URL that each member advertises to clients.
     client_urls: HashMap<MemberId, String>,
     has_tried_ports: bool,
+    /// The members whose removal a user at a terminal was shown.
+    announced: Vec<MemberId>,
     /// An earlier play has carried the request out.
     is_repeated: bool,
     /// The hosts that the previewed restore would check as they are now.
@@ -220,6 +223,29 @@ impl Progress {
         Ok(Answer { hosts, file: step.name(), report, shared })
     }
 
+    /// Collects the facts. Before the first step, it waits for another run, whose steps would look like faults.
+    async fn collect(
+        &self,
+        session: &mut EtcdSession<'_>,
+        patience: Patience,
+    ) -> Result<(Facts, Observation), TaskFailure> {
+        let (call, context) = (session.call, GuardContext::of(session.call));
+        let (facts, seen) = facts::collect(&context, &session.cluster, &mut session.reach, patience).await;
+        let is_real = !call.check || call.run.saved_plan.get().is_some();
+        let may_wait = self.operation.is_none() && is_real && !session.args.bool("show");
+        if !may_wait || lease::other_run(&session.reach, &seen).await.is_none() {
+            return Ok((facts, seen));
+        }
+        let (name, endpoints) = (session.cluster.name(), session.endpoints(&seen));
+        let locked =
+            call.run.guard.acquire_run_lock(call, name, &session.reach.access, &endpoints, &seen).await;
+        locked.map_err(|refused| {
+            call.run.guard.record_refusal();
+            refused.reported(call.run)
+        })?;
+        Ok(facts::collect(&context, &session.cluster, &mut session.reach, patience).await)
+    }
+
     /// Collects the facts, and asks the planner.
     async fn plan(
         &mut self,
@@ -243,8 +269,7 @@ impl Progress {
         let is_outage = matches!(last, Some(Step::StopForRestore(_) | Step::PutInPlace(_)));
         let hurried = Patience { data: Duration::ZERO, settle: Duration::ZERO, ..Patience::OPERATION };
         let patience = if is_outage { hurried } else { Patience::OPERATION };
-        let (mut facts, seen) =
-            facts::collect(&context, &session.cluster, &mut session.reach, patience).await;
+        let (mut facts, seen) = Box::pin(self.collect(session, patience)).await?;
         let is_lost =
             |member: &&SeenMember| member.host.as_ref().is_none_or(|host| !facts.hosts.contains_key(host));
         self.lost = seen.members.iter().filter(is_lost).map(SeenMember::label).collect();
@@ -296,14 +321,45 @@ impl Progress {
                 .insert(inventory.cluster.clone(), seen.clone());
         }
         let is_untouched = operation.done().iter().all(Step::only_looks);
-        let mut plan = operation.next(&facts, &inventory).map_err(|problem| {
-            refusal(
-                session,
-                &request::describe(operation.request(), &inventory.cluster),
-                &problem,
-                is_untouched,
-            )
-        })?;
+        let has_new_data = operation.done().iter().any(begins_life);
+        let has_begun = operation
+            .done()
+            .last()
+            .is_some_and(|step| begins_life(step) || matches!(step, Step::StartRestored(_)));
+        let planned = operation.next(&facts, &inventory);
+        let is_dry = session.call.check && context.run.saved_plan.get().is_none();
+        // again at the end, when all hosts have members
+        if has_new_data
+            && !is_dry
+            && (has_begun || !planned.as_ref().is_ok_and(|plan| !plan.steps.is_empty()))
+        {
+            Box::pin(Backups::of(&context, &session.cluster).begin_life(&seen)).await;
+        }
+        let mut plan = match planned {
+            Ok(plan) => plan,
+            Err(problem) => {
+                let other_run = Box::pin(lease::other_run(&session.reach, &seen)).await;
+                let problem = other_run.map_or(problem, |holder| Problem {
+                    reason: Box::new(Doubt::OtherRun(holder).into()),
+                    advice: None,
+                });
+                let what = request::describe(operation.request(), &inventory.cluster);
+                return Err(refusal(session, &what, &problem, is_untouched));
+            }
+        };
+        if let (Request::Restore(restore), Some(Step::Stage { .. })) =
+            (operation.request(), plan.steps.first())
+            && !is_dry
+        {
+            let source = session
+                .args
+                .value("snapshot")
+                .and_then(|it| it.get("src"))
+                .map(quorate_value::str_of)
+                .unwrap_or_default();
+            Backups::of(&context, &session.cluster)
+                .remember_restore(&restore.snapshot.sha256, Path::new(&source));
+        }
         check_extra_init(session, &plan)?;
         if plan.steps.is_empty() && is_untouched {
             context.run.operations.note_settled(session, seen);
@@ -324,8 +380,8 @@ impl Progress {
         }
         self.remaining = plan.steps.iter().rev().cloned().collect();
         (self.facts, self.collected) = (facts, Some(Instant::now()));
-        let is_dry = session.call.check && context.run.saved_plan.get().is_none();
         if plan.confirm.is_none() && !plan.steps.is_empty() && !is_dry && !session.args.bool("show") {
+            removal::announce(session.call, &plan, &mut self.announced).await?;
             keys.iter().try_for_each(restore::SavedKeys::unpack)?;
             let has_changed = files.unpack(&context).await? || Box::pin(base.deliver(session, &plan)).await?;
             let has_moved = Box::pin(rewrite.apply(&context)).await.map_err(TaskFailure::action)?;
@@ -336,6 +392,11 @@ impl Progress {
         }
         Ok(plan)
     }
+}
+
+/// Whether the cluster has other data after this step, as the user has asked.
+fn begins_life(step: &Step) -> bool {
+    matches!(step, Step::Create(_) | Step::ForceNew { .. } | Step::PutInPlace(_))
 }
 
 /// Each step sets `etcd_init` for the role. `-e` would override that, and with `new` the role purges a member.

@@ -20,7 +20,7 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) async fn plan(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     let context = GuardContext::of(session.call);
     let mut inventory = inventory::of(&context, &session.cluster);
-    inventory.snapshot = None;
+    (inventory.snapshot, inventory.evidence.former_hosts) = (None, Vec::new());
     let began = Instant::now();
     let (facts, seen) = loop {
         let seen = session.look().await;

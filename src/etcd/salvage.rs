@@ -87,7 +87,11 @@ impl Base {
         backups.owner.ids = vec![end.cluster.to_string()];
         backups.list_copies(FOR_DECISION).await;
         base.warnings.extend(backups.unlisted().map(|why| format!("cannot list the snapshots in {why}")));
-        let newest = backups.catalogue(None).of_this_life().next().map(|entry| backups.name(entry));
+        let newest = backups
+            .catalogue(None)
+            .of_this_life()
+            .find(|entry| !entry.is_stray)
+            .map(|entry| backups.name(entry));
         if let Some(name) = newest {
             let store = snapshot(&backups, &name).await;
             base.offer(facts, &host, best, format!("the snapshot {name}"), store);

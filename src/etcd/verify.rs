@@ -3,11 +3,13 @@
 //! It is right if it takes a write and all its voters are healthy. Otherwise the task fails with the planner's findings,
 //! and with the command that leads on. The hosts are asked only then.
 
+use super::backups::Backups;
 use super::facts::Patience;
 use super::{advice, inventory, next_command};
 use crate::etcd::actions::session::{EtcdSession, PAUSE};
 use crate::etcd::guard::cluster::{Cluster, GuardContext, inventories};
 use crate::etcd::guard::reach::ClusterConnections;
+use crate::report::Event;
 use crate::run::FailureCause;
 use crate::run::task::TaskFailure;
 use quorate_etcd::{EtcdError, Observation};
@@ -47,6 +49,7 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
                     "cluster {name} takes writes: {} of {} voters healthy, {spare}",
                     count.healthy, count.voters
                 );
+                Box::pin(compare_with_earlier(session, &seen)).await;
                 session.call.run.operations.note_settled(session, seen);
                 return Ok(dict! {"changed" => false, "state" => state});
             }
@@ -68,6 +71,30 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
         diagnose(&GuardContext::of(session.call), &session.cluster, &mut session.reach).await.unwrap_or(why);
     Err(TaskFailure::action(format!("cluster {name} is not healthy: {problems}"))
         .because(FailureCause::Refused))
+}
+
+/// `request: begin`: the cluster was created on purpose, so it need not be the one that it was.
+pub(super) async fn begin_life(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
+    if !session.call.check
+        && let Ok((_, seen)) = session.any_voter().await
+    {
+        Backups::of(&GuardContext::of(session.call), &session.cluster).begin_life(&seen).await;
+    }
+    Ok(dict! {"changed" => false})
+}
+
+/// Records what the members report, and warns if they have other data than before. The evidence may be out of date, so
+/// it fails no operation.
+async fn compare_with_earlier(session: &EtcdSession<'_>, seen: &Observation) {
+    let context = GuardContext::of(session.call);
+    let mut backups = Backups::of(&context, &session.cluster);
+    if let Some(data) = backups.other_data(seen).await {
+        session
+            .call
+            .run
+            .emit(Event::Warning(super::backups::identity::warning(data, &inventories(&context))));
+    }
+    backups.remember(seen);
 }
 
 /// Whether the next write raises the alarm. etcd does not defragment a learner, and a new member may replay the history that

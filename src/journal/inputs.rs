@@ -112,6 +112,10 @@ pub(super) fn digest(path: &Path) -> Option<String> {
     while let Some(folder) = folders.pop() {
         for entry in std::fs::read_dir(&folder).ok()?.flatten() {
             let Ok(kind) = entry.file_type() else { continue };
+            // commands that only look write there, and no task reads it
+            if entry.path().ends_with(quorate_inventory::IDENTITY_FOLDER) {
+                continue;
+            }
             if kind.is_dir() {
                 folders.push(entry.path());
             } else {

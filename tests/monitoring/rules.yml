@@ -109,6 +109,9 @@ tests:
       - { series: 'etcd_backup_timer_newest_timestamp_seconds{cluster="b"}', values: "0x1680" }
       - { series: 'etcd_backup_timer_period_seconds{cluster="b"}', values: "3600x1680" }
       - { series: 'etcd_backup_timer_failed{cluster="b"}', values: "1x1680" }
+      - { series: 'etcd_backup_timer_other_data{cluster="b"}', values: "1x1680" }
+      - { series: 'etcd_backup_other_data{cluster="a"}', values: "1x1680" }
+      - { series: 'etcd_backup_other_data{cluster="c"}', values: "0x1680" }
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 27h
@@ -129,3 +132,4 @@ tests:
           - { labels: '{alertname="EtcdBackupIsNotTested"}', value: 1 }
           - { labels: '{alertname="EtcdBackupIsLate"}', value: 1 }
           - { labels: '{alertname="EtcdBackupFails"}', value: 1 }
+          - { labels: '{alertname="EtcdHasOtherData"}', value: 2 }

@@ -4,6 +4,7 @@ etcd_backup_copy: ""        # second location for snapshots: a folder on the con
 etcd_backup_copy_keep: "{{ etcd_backup_keep }}"   # number of snapshots to keep there
 etcd_backup_copy_retention: "{{ etcd_backup_retention }}"   # hours, days and weeks whose last snapshot is kept there, too
 etcd_backup_copy_plain: false # true: copy plain snapshots, although earlier ones are encrypted
+etcd_backup_accept: false   # true: the present data is right, although the cluster had another ID or a higher revision before
 etcd_backup_keys: true      # true: each encrypted snapshot has an encrypted archive of the project's keys and passwords
 etcd_backup_test: false     # true: restore the newest snapshot into a temporary member, and read its keys
 etcd_backup_test_host: "{{ etcd_here | last }}"   # host of the cluster that runs the temporary member
@@ -16,6 +17,7 @@ etcd_backup_s3_region: ""
 etcd_backup_s3_access_key: "" # empty: the controller's AWS credentials: AWS_ACCESS_KEY_ID, ~/.aws/credentials, or the role of the machine
 etcd_backup_s3_secret_key: ""
 etcd_backup_s3_ca_file: ""    # file on the controller with the endpoint's CA, if the system does not trust it
+etcd_backup_s3_options: {}    # more options of rclone's backend s3, such as { server_side_encryption: "aws:kms" }
 
 # ── Timers on the members (etcd-sync.yml) ───────────────────────────────────────────────────────────────────
 etcd_backup_on_members: ""  # the members save one snapshot in each such period, such as 1h; false removes their timers; empty leaves them as they are

@@ -18,6 +18,10 @@ argument_specs:
         type: bool
         default: false
         description: Copy plain snapshots to the second location, although earlier ones are encrypted.
+      etcd_backup_accept:
+        type: bool
+        default: false
+        description: Confirm that the present data is right, although the cluster had another ID or a higher revision before. Pass it to one run, and do not put it into the inventory.
       etcd_backup_keys:
         type: bool
         default: true
@@ -58,6 +62,10 @@ argument_specs:
         type: path
         default: ""
         description: File on the controller with the endpoint's CA, if the system does not trust it.
+      etcd_backup_s3_options:
+        type: dict
+        default: {}
+        description: More options of rclone's backend s3, by their names in rclone's configuration, such as `server_side_encryption` and `sse_kms_key_id`.
       etcd_backup_on_members:
         type: raw
         default: ""

@@ -16,6 +16,9 @@
       # HELP etcd_backup_size_bytes Size of the newest snapshot.
       # TYPE etcd_backup_size_bytes gauge
       etcd_backup_size_bytes{cluster={{ etcd_cluster | to_json }}} {{ etcd_backup_file.stat.size }}
+      # HELP etcd_backup_other_data 1 if the cluster had another ID or a higher revision before.
+      # TYPE etcd_backup_other_data gauge
+      etcd_backup_other_data{cluster={{ etcd_cluster | to_json }}} {{ etcd_backup.other_data | default(false) | int }}
       {% if tested or etcd_backup_test | bool %}
       # HELP etcd_backup_last_test_timestamp_seconds Time when a snapshot of the cluster was last restored as a test, in seconds since 1970.
       # TYPE etcd_backup_last_test_timestamp_seconds gauge

@@ -154,6 +154,13 @@ groups:
           summary: "the last backup of etcd cluster {{ $labels.cluster }} on {{ $labels.instance }} has failed"
           description: The other members may still save snapshots.
           action: "quorate status names the cause, and quorate sync runs the timers again"
+      - alert: EtcdHasOtherData
+        expr: max by (cluster) (etcd_backup_timer_other_data) == 1 or max by (cluster) (etcd_backup_other_data) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "etcd cluster {{ $labels.cluster }} is not the cluster that it was"
+          description: It has another ID, or its revision has fallen, as after a start with an empty disk. No snapshot of the earlier data expires.
+          action: "quorate status names the snapshot to restore. If the present data is right: quorate backup --accept-data"
       - alert: EtcdBackupIsNotTested
         expr: time() - etcd_backup_last_test_timestamp_seconds > 7 * 86400
         labels: { severity: warning }

@@ -8,17 +8,19 @@
 use super::session::{EtcdSession, to_failure};
 use super::snapshot::passphrase;
 use crate::etcd::backups::policy::KEEP;
-use crate::etcd::backups::{Backups, s3_settings};
+use crate::etcd::backups::{Backups, identity, s3_settings};
 use crate::etcd::clients::certificates::project;
-use crate::etcd::guard::cluster::{Cluster, GuardContext, flag};
+use crate::etcd::guard::cluster::{Cluster, GuardContext, flag, inventories};
 use crate::etcd::guard::reach::ClusterConnections;
 use crate::report::Event;
+use crate::run::FailureCause;
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
 use quorate_agent::args::Args;
 use quorate_etcd::snapshot::{Agreement, agreement};
 use quorate_etcd::{
-    Access, EtcdError, MemberClient, MemberCondition, MemberRole, Observation, SeenMember, peer_http,
+    Access, ClusterId, EtcdError, MemberClient, MemberCondition, MemberRole, Observation, SeenMember,
+    peer_http,
 };
 use quorate_planner::clients::secrets::VAULT;
 use quorate_store::catalogue::{self, Catalogue, Entry, Flaw, Owner};
@@ -28,6 +30,7 @@ use quorate_store::location::Location;
 use quorate_store::retention::Retention;
 use quorate_value::{Dict, Value, dict};
 use quorate_vault::VaultSecrets;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -55,11 +58,33 @@ pub(super) async fn snapshot(call: &ActionCall<'_>) -> Result<Dict, TaskFailure>
     if std::path::absolute(folder).ok() != std::path::absolute(&backups.folder).ok() {
         (backups.folder, backups.keys) = (folder.to_owned(), Vec::new());
     }
+    // the snapshots of operations may precede the cure
+    let is_backup = args.has("keep");
+    if is_backup && args.nonempty("host").is_none() {
+        check_one_cluster(&seen).map_err(|why| TaskFailure::action(why).because(FailureCause::Refused))?;
+    }
+    if is_backup {
+        Box::pin(backups.ask_timers()).await;
+    }
+    let accepts = is_backup && flag(call.scope, "etcd_backup_accept");
+    if accepts && !call.check {
+        if !seen.commits() {
+            return Err(session.without_quorum(&seen));
+        }
+        Box::pin(backups.begin_life(&seen)).await;
+    }
+    let other_data = Box::pin(backups.other_data(&seen)).await;
+    let has_other_data = other_data.is_some();
+    other_data
+        .into_iter()
+        .for_each(|data| warn(identity::warning(data, &inventories(&GuardContext::of(call)))));
     let before = backups.catalogue(Some(&seen));
-    let is_enough = |it: &&Entry| is_folder && it.age() < max_age && (!format.encrypts() || it.is_encrypted);
+    let is_enough =
+        |it: &&Entry| is_folder && !accepts && it.age() < max_age && (!format.encrypts() || it.is_encrypted);
     if let Some(newest) = before.of_this_life().next().filter(is_enough) {
         let path = dest.join(&newest.name).display().to_string();
-        return Ok(dict! {"changed" => false, "dest" => path, "age" => newest.age().as_secs() as i64});
+        let age = newest.age().as_secs() as i64;
+        return Ok(dict! {"changed" => false, "dest" => path, "age" => age, "other_data" => has_other_data});
     }
     let retention = args.has("keep").then(|| retention(args)).filter(|_| is_folder);
     let mut senders =
@@ -75,8 +100,7 @@ pub(super) async fn snapshot(call: &ActionCall<'_>) -> Result<Dict, TaskFailure>
             reserved.0.clone()
         }
     };
-    let mut result =
-        dict! {"changed" => true, "dest" => path.display().to_string(), "from" => senders[0].member.label()};
+    let mut result = dict! {"changed" => true, "dest" => path.display().to_string(), "from" => senders[0].member.label(), "other_data" => has_other_data};
     if call.check {
         return Ok(result);
     }
@@ -123,6 +147,30 @@ pub(super) async fn snapshot(call: &ActionCall<'_>) -> Result<Dict, TaskFailure>
         "removed" => expired.iter().map(|old| Value::from(old.display().to_string())).collect::<Value>(),
     });
     Ok(result)
+}
+
+/// Checks that the hosts that answer are of one cluster. An etcd that a package has started, and that is unused, is none.
+fn check_one_cluster(seen: &Observation) -> Result<(), String> {
+    let mut clusters: BTreeMap<ClusterId, (Vec<String>, i64)> = BTreeMap::new();
+    for (member, status) in seen.members.iter().filter_map(|member| Some((member, member.status.as_ref()?))) {
+        if !status.cluster.is_unused(1, status.revision) {
+            let (members, revision) = clusters.entry(status.cluster).or_default();
+            members.push(member.label());
+            *revision = status.revision.max(*revision);
+        }
+    }
+    if clusters.len() < 2 {
+        return Ok(());
+    }
+    let each = clusters
+        .iter()
+        .map(|(id, (members, revision))| format!("{id} with revision {revision} on {}", members.join(", ")));
+    Err(format!(
+        "the members form {} clusters: {}. No snapshot was saved, and none was deleted. To save the data that clients \
+         need: -e etcd_backup_from=HOST",
+        clusters.len(),
+        each.collect::<Vec<_>>().join("; ")
+    ))
 }
 
 /// The snapshots to delete. Warns if the default retention does not suit frequent backups.
@@ -192,14 +240,21 @@ async fn save(
     })?;
     let v2_keys = from.v2_keys().await.unwrap_or(0);
     let source = backups.source(format, |text| call.run.emit(Event::Warning(text))).await;
-    tokio::task::block_in_place(|| {
-        writer.finish(&info, Source { v2_keys, ..source }).map_err(|error| local(&error))
-    })
+    let identity = backups.catalogue(None).owner.identity.condensed();
+    let finish = || {
+        let facts = writer.finish(&info, Source { v2_keys, identity, ..source })?;
+        if matches!(member.condition, MemberCondition::Healthy | MemberCondition::Stranger(_)) {
+            return Ok(facts);
+        }
+        let facts = Facts { no_quorum: true, ..facts };
+        facts.write(path).map(|()| facts)
+    };
+    tokio::task::block_in_place(finish).map_err(|error: std::io::Error| local(&error))
 }
 
 pub(super) async fn sync(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let args = super::checked(call)?;
-    let s3 = s3_settings(|name| args.text(&format!("s3_{name}")).to_owned());
+    let s3 = s3_settings(call.scope, |name| args.text(&format!("s3_{name}")).to_owned());
     let (from, dest) = (Path::new(args.text("src")), args.text("dest"));
     let location = Location::new(dest, &s3, call.environment.clone());
     let (context, name) = (GuardContext::of(call), args.text("cluster"));
@@ -297,8 +352,10 @@ impl Sender {
             return Err(trouble.clone());
         }
         let is_wanted = |member: &&SeenMember| {
-            member.id.is_some()
-                && host.map_or(member.status.is_some(), |host| member.host.as_deref() == Some(host))
+            // a host that is named may have the data that the listed members lack
+            host.map_or(member.id.is_some() && member.status.is_some(), |host| {
+                member.host.as_deref() == Some(host) && (member.id.is_some() || member.status.is_some())
+            })
         };
         let mut members: Vec<&SeenMember> = seen.members.iter().filter(is_wanted).collect();
         members.sort_by_key(|member| {

@@ -31,6 +31,9 @@ pub(super) async fn info(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
         tokio::time::sleep(PAUSE).await;
         seen = session.look().await;
     }
+    if session.args.bool("recent") {
+        check_names(&session, &seen)?;
+    }
     let mut result = cluster_result(&session.cluster, &seen, session.reach.trouble.as_deref());
     if session.args.bool("compare") {
         let differing = differing_voters(&session.reach, &seen).await.unwrap_or_default();
@@ -38,6 +41,30 @@ pub(super) async fn info(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
         result.insert("differ", labels.map(Value::from).collect::<Value>());
     }
     Ok(result)
+}
+
+/// The role `etcd` asks for the members before it writes their names, which a skipped part of the inventory may change.
+fn check_names(session: &EtcdSession<'_>, seen: &Observation) -> Result<(), TaskFailure> {
+    let context = super::context(session.call);
+    let Some(part) = crate::etcd::inventory::skipped(&context) else { return Ok(()) };
+    let is_renamed = |wanted: &&quorate_etcd::SpecMember| {
+        let name =
+            seen.find(&TargetMember::host(&wanted.host)).map(|it| &it.name).filter(|name| !name.is_empty());
+        name.zip(wanted.name.as_ref()).is_some_and(|(name, wanted)| name != wanted)
+            && !crate::etcd::guard::cluster::flag(&context.scope(&wanted.host), "etcd_keep")
+    };
+    session
+        .cluster
+        .spec
+        .members
+        .iter()
+        .find(is_renamed)
+        .map_or(Ok(()), |member| Err(read_in_part(&format!("rename the member on {}", member.host), part)))
+}
+
+fn read_in_part(what: &str, part: String) -> TaskFailure {
+    TaskFailure::action(format!("cannot {what}: {}", quorate_planner::Doubt::ReadInPart(part)))
+        .because(crate::run::FailureCause::Refused)
 }
 
 /// Voters whose data differs from that of the majority. `None` if this cannot be determined.
@@ -259,6 +286,11 @@ pub(super) async fn guard(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
         hosts.iter().find(|host| !cluster.spec.members.iter().any(|member| member.host == **host))
     {
         return Err(TaskFailure::action(format!("hosts: {stranger} is not a host of this cluster")));
+    }
+    if args.text("step") == "purge"
+        && let Some(part) = crate::etcd::inventory::skipped(&super::context(call))
+    {
+        return Err(read_in_part(&format!("purge {}", hosts.join(", ")), part));
     }
     call.run.guard.question(call, cluster, intent, &hosts).await.map_err(|refusal| refusal.reported(call.run))
 }

@@ -72,10 +72,10 @@ async fn arguments(
         |name: &str| Some((name.to_owned(), STANDARD.encode(std::fs::read(backups.folder.join(name)).ok()?)));
     let archives: BTreeMap<String, String> = source.archives().filter_map(content).collect();
     let setting = |name: &str| policy::text(call.scope, &format!("etcd_backup_s3_{name}"));
-    for name in ["endpoint", "region", "access_key", "secret_key", "ca_file"] {
+    for name in ["endpoint", "region", "access_key", "secret_key", "ca_file", "options"] {
         setting(name)?;
     }
-    let mut s3 = s3_settings(|name| setting(name).ok().flatten().unwrap_or_default());
+    let mut s3 = s3_settings(call.scope, |name| setting(name).ok().flatten().unwrap_or_default());
     // the host gets the content
     s3.ca_file.clear();
     let s3_ca = path(call.scope, "etcd_backup_s3_ca_file").map(std::fs::read_to_string).transpose();
@@ -85,7 +85,8 @@ async fn arguments(
     let job = Job { policy, source, s3, s3_ca, credentials, files: hashes.remove(&member.host) };
     Ok(dict! {
         "state" => "present", "cluster" => &backups.owner.name, "job" => serde_json::json!(job).to_string(),
-        "archives" => serde_json::json!(archives).to_string(),
+        "archives" => serde_json::json!(archives).to_string(), "rename" => super::flag(call.scope, "etcd_sync_rename"),
+        "identity" => serde_json::json!(backups.owner.identity.condensed()).to_string(),
     })
 }
 

@@ -91,6 +91,9 @@ struct Backup {
     origin: Origin,
     /// Why it does not count as a backup.
     flaw: Option<String>,
+    /// Whether it has other data than the cluster had before.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    stray: bool,
     /// Whether the second location has it intact, if that is known.
     copied: Option<bool>,
     /// Whether it is on the host of the member that has saved it.
@@ -109,7 +112,8 @@ impl Backup {
             }
             _ => (self.copied == Some(false)).then(|| "not copied".into()),
         };
-        let remarks: Vec<String> = self.flaw.iter().cloned().chain(origin).collect();
+        let stray = self.stray.then(|| "not the data that the cluster had before".to_owned());
+        let remarks: Vec<String> = self.flaw.iter().cloned().chain(stray).chain(origin).collect();
         if remarks.is_empty() {
             self.file.clone()
         } else {
@@ -145,7 +149,8 @@ async fn list(args: &Args, session: &Session) -> Result<String, CommandError> {
 pub(super) fn restore_commands(session: &Session) -> Result<Vec<String>, CommandError> {
     let commands = |one: &ConfiguredCluster| {
         let Cluster { backups, options, .. } = cluster(session, one);
-        let usable = backups.into_iter().filter(|it| it.origin != Origin::Other && it.flaw.is_none());
+        let usable =
+            backups.into_iter().filter(|it| it.origin != Origin::Other && it.flaw.is_none() && !it.stray);
         usable.take(5).map(move |it| format!("quorate restore {}{options}", quote(&it.file)))
     };
     Ok(clusters::selected(&session.project, &session.context, &[])?.iter().flat_map(commands).collect())
@@ -164,6 +169,7 @@ fn cluster(session: &Session, configured: &ConfiguredCluster) -> Cluster {
         verified: it.facts.verified,
         origin: it.origin,
         flaw: it.flaw.map(|flaw| flaw.to_string()),
+        stray: it.is_stray,
         copied: (backups.knows_copies() && (!it.is_copy || it.on_member.is_some()))
             .then(|| intact_copy(it).is_some()),
         on_member: it.on_member.is_some(),
@@ -221,8 +227,10 @@ fn text(cluster: &Cluster) -> String {
             lines.join("\n")
         );
     };
+    let is_passed_over = backups.iter().chain(copies).any(|it| it.stray && it.age <= newest.age);
+    let which = if is_passed_over { " with the earlier data" } else { "" };
     lines.push(format!(
-        "  to restore the newest one, which loses all later writes: quorate restore {}{options}",
+        "  to restore the newest one{which}, which loses all later writes: quorate restore {}{options}",
         quote(&newest.file)
     ));
     if newest.file.ends_with(".age") {

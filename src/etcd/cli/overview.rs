@@ -214,7 +214,9 @@ async fn examine(one: &mut Watched, guard: &GuardContext, settle: Duration) -> O
         one.values = etcd::advice::values(&facts, &one.reach, &seen).await;
     }
     facts.cluster.values = one.values;
-    one.known = (facts, one.backups.inform(inventory::of(guard, &one.cluster)));
+    let inventory = inventory::of(guard, &one.cluster);
+    let inventory = one.backups.with_evidence(inventory, (&facts, &seen), &one.reach).await;
+    one.known = (facts, inventory);
     one.problems = quorate_planner::findings(&one.known.0, &one.known.1);
     let clients = inspected.complete(guard, &one.cluster, &one.reach, &seen, HOST_TIMEOUT).await;
     one.clients = Some((clients, etcd::clients::wanted(guard, &one.cluster)));
@@ -267,7 +269,9 @@ fn cluster_states(watched: &[Watched], answers: &HostAnswers, inventory: &str) -
             advise: &|cure| quorate_planner::advise(&one.known.0, &one.known.1, cure),
             has_vault: one.has_vault,
             has_saved_keys: one.backups.with_keys(&saved).is_some(),
-            older_backup: backup.is_none() && saved.best().is_some_and(|it| it.flaw.is_none()),
+            older_backup: backup.is_none()
+                && one.known.1.evidence.other_data.is_none()
+                && saved.best().is_some_and(|it| it.flaw.is_none()),
             backup: backup.map(|it| Backup { file: one.backups.name(it), age: it.age().as_secs() }),
             backup_trouble: one.backups.report(&saved),
             inventory,

@@ -10,11 +10,13 @@
 //! Without a quorum, and while an alarm is raised, there is no lock. The steps that are possible then are started manually, and show first what they
 //! will do.
 
+use super::reach::ClusterConnections;
 use super::{Guard, GuardRequest, POLL_INTERVAL, RefusedStep};
 use crate::report::Event;
 use crate::run::actions::ActionCall;
 use quorate_etcd::error::Answer;
-use quorate_etcd::lock::{EtcdLock, LockError, evict};
+use quorate_etcd::kv::ReadConsistency;
+use quorate_etcd::lock::{EtcdLock, LockError, any_voter, evict};
 use quorate_etcd::{Access, Endpoint, EtcdError, MemberRole, Observation};
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -25,7 +27,7 @@ pub(crate) const KEY: &str = "quorate/lock";
 const TTL: u32 = 15;
 /// Maximum time to wait for another run.
 const TRANSIENT_TIMEOUT: Duration = Duration::from_mins(1);
-/// Maximum time to release the locks, so that this does not delay the end of the run.
+/// Maximum time to read a lock or to release all, so that this does not delay a report or the end of the run.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The locks of this run, by cluster and key.
@@ -33,7 +35,7 @@ pub(super) type Locks = tokio::sync::Mutex<HashMap<(String, String), EtcdLock>>;
 
 impl Guard {
     /// Acquires the cluster's lock for the rest of this run. If `seen` has no quorum, there is no lock.
-    pub(super) async fn acquire_run_lock(
+    pub(crate) async fn acquire_run_lock(
         &self,
         call: &ActionCall<'_>,
         cluster: &str,
@@ -160,6 +162,24 @@ impl GuardRequest<'_> {
         let name = self.cluster.name().to_owned();
         guard.acquire_run_lock(self.call, &name, &self.reach.access, &endpoints, &seen).await
     }
+}
+
+/// The other run that holds the cluster's lock, if the lock can be read.
+pub(crate) async fn other_run(reach: &ClusterConnections, seen: &Observation) -> Option<String> {
+    if !seen.commits() {
+        return None;
+    }
+    let read = async {
+        let client = any_voter(&endpoints(&reach.spec, seen), &reach.access).await.ok()?;
+        client.get(KEY.as_bytes(), ReadConsistency::Linearizable).await.ok()?
+    };
+    let owner = quorate_store::key_text(&tokio::time::timeout(RELEASE_TIMEOUT, read).await.ok()??.value);
+    (owner != identity() && !is_dead(&owner)).then(|| shown(&owner).to_owned())
+}
+
+/// An owner without the part that is meant for [`is_dead`].
+fn shown(owner: &str) -> &str {
+    owner.rsplit_once(" [").map_or(owner, |(words, _)| words)
 }
 
 /// The endpoints for the lock: healthy voters first, then the others.

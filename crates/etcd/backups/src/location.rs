@@ -31,6 +31,9 @@ pub struct S3Settings {
     pub secret_key: String,
     /// A file with the endpoint's CA.
     pub ca_file: String,
+    /// More options of rclone's backend, by their names. They override those above.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub options: BTreeMap<String, String>,
 }
 
 /// A place for snapshots.
@@ -85,15 +88,17 @@ impl Location {
             ("ACCESS_KEY_ID", &s3.access_key),
             ("SECRET_ACCESS_KEY", &s3.secret_key),
         ];
-        let settings =
-            settings.map(|(name, value)| (format!("RCLONE_CONFIG_QUORATE_{name}"), value.to_owned()));
+        let options = s3.options.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let settings = settings.into_iter().chain(options).map(|(name, value)| {
+            (format!("RCLONE_CONFIG_QUORATE_{}", name.to_uppercase().replace('-', "_")), value.to_owned())
+        });
         // rclone 1.60 fails if AWS_CA_BUNDLE is set, so it gets that file by its own setting
         let bundle =
             environment.iter().rfind(|(name, _)| name == "AWS_CA_BUNDLE").map(|(_, file)| file.clone());
         let ca = Some(s3.ca_file.clone()).filter(|file| !file.is_empty()).or(bundle);
         let ca = ca.or_else(|| std::env::var("AWS_CA_BUNDLE").ok()).unwrap_or_default();
         environment.push(("AWS_CA_BUNDLE".into(), String::new()));
-        let settings = settings.into_iter().chain([("RCLONE_CA_CERT".into(), ca)]);
+        let settings = settings.chain([("RCLONE_CA_CERT".into(), ca)]);
         environment.extend(settings.filter(|(_, value)| !value.is_empty()));
         // the user's configuration of rclone is not read
         environment.push(("RCLONE_CONFIG".into(), String::new()));

@@ -3,6 +3,7 @@
 mod agreement;
 mod certificates;
 mod clients;
+mod doubts;
 mod later;
 mod load;
 mod membership;
@@ -27,6 +28,10 @@ pub(crate) fn findings(cluster: &Cluster) -> Vec<Finding> {
     let of_status = cluster.problems();
     cluster.facts.is_diagnosed = true;
     let cluster = &cluster;
+    let doubts = doubts::findings(cluster, &of_status);
+    if doubts::replace_others(cluster, &of_status) {
+        return doubts.into_iter().map(|it| printable(Finding { kind: Kind::Down, ..it })).collect();
+    }
     if let Some(finding) = membership::separate_stores(cluster).or_else(|| network::new_addresses(cluster)) {
         return vec![printable(finding)];
     }
@@ -44,6 +49,9 @@ pub(crate) fn findings(cluster: &Cluster) -> Vec<Finding> {
     all.extend(later::findings(cluster, &limits));
     all.extend(cluster.members.iter().filter_map(|it| later::control_plane(cluster, it)));
     all.extend(clients::findings(cluster, &all));
+    // `membership` has a general finding for every problem of the planner
+    all.retain(|it| doubts.iter().all(|doubt| doubt.cause != it.cause));
+    all.extend(doubts);
     all.sort_by_key(|it| it.kind);
     let mut merged: Vec<Finding> = Vec::new();
     for finding in all.into_iter().map(|it| agreement::same_cure(cluster, &of_status, it)) {

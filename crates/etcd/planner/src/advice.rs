@@ -65,6 +65,7 @@ pub(crate) fn cure(
         Reason::OnlyStopped(_) | Reason::Disconnected(_) if is_moved_node(state) => {
             vec![request(Some("since the node has a new address"), Request::SHOW_RECOVERY)]
         }
+        Reason::Doubt(doubt) => Vec::from_iter(doubt.cure(state)),
         _ if needs_diagnosis(state, reason) => vec![diagnosis(state)],
         Reason::NotCreated
         | Reason::OnlyStopped(_)
@@ -209,11 +210,24 @@ fn first_accepted(
     let mut obstacle = None;
     for advice in candidates {
         match advice.accepted(state) {
-            Ok(advice) => return Ok(advice),
+            Ok(advice) => return Ok(with_count(state, advice)),
             Err(other) => obstacle = obstacle.or(other.filter(|other| other != reason)),
         }
     }
     Err(obstacle)
+}
+
+/// The advice with the confirmation for one removal, if the inventory demands that.
+fn with_count(state: &State<'_>, advice: Advice) -> Advice {
+    let needs_count = state.inventory.confirms_removals
+        && advice.cure == Cure::Request(Request::SYNC)
+        && state.clone().sync(0) != Ok(None)
+        && state.clone().sync(1) == Ok(None);
+    if needs_count {
+        Advice { cure: Cure::Configure(vec![("etcd_sync_destroy", "1".to_owned())]), ..advice }
+    } else {
+        advice
+    }
 }
 
 /// Whether several hosts and members are not as the inventory wants them, and one `sync` cures all, at the latest once a

@@ -2,14 +2,16 @@
 
 use crate::facts::{Health, Member, Process};
 use crate::state::{Data, Host, State};
-use crate::{Facts, Inventory, Problem, Reason, Runtime, advice};
+use crate::{Doubt, Facts, Inventory, Problem, Reason, Runtime, advice};
 
 /// Returns the problems of a cluster, the most urgent first. Without a quorum, there is only that one, and
 /// what the user has to repair before its cure.
 pub fn findings(facts: &Facts, inventory: &Inventory) -> Vec<Problem> {
     let state = State::new(facts, inventory, &[]);
-    let blocking = state
-        .check_identities()
+    let unfinished = state.unfinished_restore().filter(|_| !state.quorum);
+    let blocking = unfinished
+        .map_or(Ok(()), Err)
+        .and_then(|()| state.check_identities())
         .and_then(|()| state.check_urls())
         .and_then(|()| state.check_quorum())
         .and_then(|()| state.check_one_cluster());
@@ -17,6 +19,7 @@ pub fn findings(facts: &Facts, inventory: &Inventory) -> Vec<Problem> {
         blocking.map_or_else(|reason| vec![state.unless_never_started(reason)], |()| state.problems());
     let obstacles = state.obstacles(&reasons);
     reasons.extend(obstacles.into_iter().filter(|it| !reasons.contains(it)).collect::<Vec<_>>());
+    reasons.splice(0..0, state.doubts());
     reasons.extend(state.due().into_iter().map(Reason::Due));
     reasons.sort_by_key(|reason| !reason.is_acute());
     let mut problems: Vec<Problem> = Vec::new();
@@ -35,11 +38,22 @@ pub fn findings(facts: &Facts, inventory: &Inventory) -> Vec<Problem> {
         (!matches!(*it.reason, Reason::CertificatesExpired(_)), !it.reason.is_acute(), !keeps_members_out)
     });
     advice::unite(&state, &mut problems);
+    // what is wrong may be a step of that run, or a mistake in the inventory
+    let comes_first = |it: &Problem| {
+        matches!(
+            *it.reason,
+            Reason::Doubt(Doubt::OtherRun(_) | Doubt::ReadInPart(_) | Doubt::OtherName { .. })
+        )
+    };
+    problems.sort_by_key(|it| !comes_first(it));
+    if inventory.evidence.other_run.is_some() {
+        problems.iter_mut().for_each(|it| it.advice = None);
+    }
     problems
 }
 
 impl State<'_> {
-    /// The reason itself, unless it counts a host as lost that runs and could not be examined.
+    /// The reason itself, unless it counts a host as lost that runs and could not be examined, or has a known cause.
     pub(crate) fn unless_unknown(&self, reason: Reason) -> Reason {
         let concerns = |(host, _): &(String, String)| match &reason {
             Reason::Unreachable(silent) => silent == host,
@@ -50,7 +64,11 @@ impl State<'_> {
             _ => false,
         };
         let hosts: Vec<_> = self.facts.unexamined.clone().into_iter().filter(concerns).collect();
-        if hosts.is_empty() { reason } else { Reason::Unexamined(hosts) }
+        if hosts.is_empty() {
+            self.unless_elsewhere(self.unless_restoring(reason))
+        } else {
+            Reason::Unexamined(hosts)
+        }
     }
 
     /// The reason itself, unless all voters that have ever run have their data.

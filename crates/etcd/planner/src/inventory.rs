@@ -32,6 +32,12 @@ pub struct Inventory {
     pub snapshot: Option<String>,
     /// The second location of snapshots and the reason, if it cannot be listed.
     pub unlisted: Option<String>,
+    /// `etcd_sync_rename`: members may get other names.
+    pub may_rename: bool,
+    /// `etcd_sync_destroy: 0`: `sync` removes no member without a confirmation.
+    pub confirms_removals: bool,
+    /// What speaks against the inventory, or against the members' answers.
+    pub evidence: crate::Evidence,
 }
 
 /// A host of the cluster in the inventory.

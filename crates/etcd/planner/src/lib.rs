@@ -24,6 +24,7 @@ mod advice;
 pub mod certificates;
 pub mod clients;
 mod cure;
+mod doubt;
 mod due;
 pub mod endpoint;
 pub mod facts;
@@ -49,6 +50,7 @@ pub mod urls;
 
 pub use advice::Problem;
 pub use cure::{Advice, Cure, advise};
+pub use doubt::{Doubt, Evidence, OtherData};
 pub use due::{DEFAULT_QUOTA, Due, Limits, larger_quota};
 pub use facts::Facts;
 pub use findings::findings;

@@ -33,7 +33,7 @@ impl Operation {
             Some(step) if self.done.iter().filter(|done| *done == step).count() >= MAX_REPEATS => {
                 Err(Reason::NoProgress(step.clone()))
             }
-            _ => Ok(plan),
+            _ => state.check_doubts(&self.request, &plan.steps).map(|()| plan),
         });
         let plan =
             plan.map_err(|reason| advice::for_refusal(facts, inventory, Some(&self.request), reason))?;

@@ -8,7 +8,7 @@ use crate::facts::{Denied, NextStart};
 use crate::id::ClusterId;
 use crate::quorum::VoterCount;
 use crate::setting::Setting;
-use crate::{Due, MigrateRefusal, NewAddress, RestoreRefusal, Step, UpgradeRefusal};
+use crate::{Doubt, Due, MigrateRefusal, NewAddress, RestoreRefusal, Step, UpgradeRefusal};
 
 /// The reason for a refusal, or a finding. A `String` is a host, unless the variant says otherwise.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,6 +26,7 @@ pub enum Reason {
         host: String,
         name: String,
     },
+    Doubt(Doubt),
     // why there is no quorum
     NotCreated,
     OnlyStopped(Vec<String>),
@@ -260,6 +261,9 @@ impl Reason {
 
     /// Whether clients suffer from this now, or the cluster tolerates fewer failures than its size promises.
     pub fn is_acute(&self) -> bool {
+        if let Self::Doubt(doubt) = self {
+            return doubt.is_acute();
+        }
         !matches!(
             self,
             Self::Hazard { .. }
@@ -281,7 +285,12 @@ impl Reason {
 
     /// Whether nothing has to be done about this.
     pub fn is_advice(&self) -> bool {
-        matches!(self, Self::FoundsAlone(_) | Self::Due(Due::FreePages(_) | Due::MixedReleases(_)))
+        matches!(
+            self,
+            Self::FoundsAlone(_)
+                | Self::Doubt(Doubt::OtherRun(_))
+                | Self::Due(Due::FreePages(_) | Due::MixedReleases(_))
+        )
     }
 }
 
@@ -309,6 +318,7 @@ impl fmt::Display for Reason {
             Self::NameTaken { host, name } => {
                 format!("member {name} runs on another host than {host}: give {host} an etcd_seq of its own")
             }
+            Self::Doubt(doubt) => doubt.to_string(),
             Self::NotCreated => "the cluster does not exist: no host has any data".to_owned(),
             Self::OnlyStopped(hosts) => format!(
                 "the cluster has no quorum, but a majority of the members still has its data: etcd is not running \
@@ -501,6 +511,11 @@ impl fmt::Display for Reason {
                 "a restart would make the cluster unavailable: it has only {voters} {}. If the outage is acceptable: \
                  -e etcd_allow_outage=true",
                 if *voters == 1 { "voter" } else { "voters" }
+            ),
+            Self::TooManyRemovals { members, allowed: 0 } => format!(
+                "this run would remove {}, but etcd_sync_destroy is 0, so it needs --remove-members {}",
+                list(members),
+                members.len()
             ),
             Self::TooManyRemovals { members, allowed } => format!(
                 "this run would remove {} members ({}), but without confirmation it removes at most {allowed}",

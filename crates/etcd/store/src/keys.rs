@@ -50,6 +50,8 @@ impl Keys {
         for entry in tar::Archive::new(archive::open(path, secrets)?.as_slice()).entries()? {
             let (mut entry, mut content) = (entry?, Zeroizing::new(Vec::new()));
             let name = entry.path()?.into_owned();
+            // as `tar -c .` writes it
+            let name = name.strip_prefix(".").unwrap_or(&name).to_owned();
             if entry.header().entry_type().is_file()
                 && name.components().all(|it| matches!(it, Component::Normal(_)))
             {
@@ -73,14 +75,23 @@ impl Keys {
         Ok(Some(archive.into_inner()?.into()).filter(|_| !self.0.is_empty()))
     }
 
-    /// The files that these folders lack, with their content. The CA's certificate is the last one, so a project that has
-    /// it has the others, too.
-    pub fn missing(&self, folders: &Folders) -> Vec<(PathBuf, &[u8])> {
+    /// The content of a file.
+    pub fn get(&self, name: &Path) -> Option<&[u8]> {
+        self.0.get(name).map(|content| content.as_slice())
+    }
+
+    /// The files by their paths in these folders, with their content.
+    pub fn placed<'a>(&'a self, folders: &Folders) -> impl Iterator<Item = (PathBuf, &'a [u8])> {
         let place = |name: &Path| {
             folders.iter().find_map(|(top, folder)| Some(folder.join(name.strip_prefix(top).ok()?)))
         };
-        let mut files: Vec<_> =
-            self.0.iter().filter_map(|(name, content)| Some((place(name)?, content.as_slice()))).collect();
+        self.0.iter().filter_map(move |(name, content)| Some((place(name)?, content.as_slice())))
+    }
+
+    /// The files that these folders lack, with their content. The CA's certificate is the last one, so a project that has
+    /// it has the others, too.
+    pub fn missing(&self, folders: &Folders) -> Vec<(PathBuf, &[u8])> {
+        let mut files: Vec<_> = self.placed(folders).collect();
         files.retain(|(path, _)| !path.exists());
         files.sort_by_key(|(path, _)| path.ends_with("ca.crt"));
         files

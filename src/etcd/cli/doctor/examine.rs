@@ -26,7 +26,7 @@ use quorate_planner::clients::endpoints::{Keeper, Stale};
 use quorate_planner::clients::{WantedClients, faults};
 use quorate_planner::facts::HostFacts;
 use quorate_planner::{Facts, Inventory, WantedHost};
-use quorate_store::catalogue::{Catalogue, Listing, Owner};
+use quorate_store::catalogue::{Catalogue, Entry, Listing, Owner};
 use quorate_store::timer::HostTimer;
 use quorate_value::{Dict, Value, dict};
 use std::time::{Duration, Instant};
@@ -65,19 +65,20 @@ pub(super) async fn configured(context: &GuardContext, of: &ConfiguredCluster, w
     crate::etcd::salvage::consider(context, &of.cluster, &mut facts).await;
     let saved = backups.catalogue(Some(&seen));
     let backup = saved.entries.iter().find(|it| it.is_usable()).map(|it| it.age().as_secs());
-    let backup_trouble = backups.report(&saved);
+    let backup_trouble = backups.diagnosis(&saved);
     let inspected = Box::pin(clients::inspect(context, of.cluster.name(), &[], patience.host)).await;
     let found = Box::pin(inspected.complete(context, &of.cluster, &reach, &seen, patience.host)).await;
     let others = clients::clusters(context).into_iter().filter(|it| it.name() != of.cluster.name());
     let others: Vec<String> = others.flat_map(|it| it.spec.members).map(|it| it.client.to_string()).collect();
     let stale = Stale::faults(&files.stale(&of.cluster.spec, &seen, &others));
     let project = quorate_doctor::Project { backup, backup_trouble, ..Default::default() };
+    let inventory = backups.with_evidence(inventory::of(context, &of.cluster), (&facts, &seen), &reach).await;
     let cluster = Cluster {
         members,
         unexamined: group.unexamined,
         clients: [faults(&found, &clients::wanted(context, &of.cluster)), stale].concat(),
         facts,
-        inventory: backups.inform(inventory::of(context, &of.cluster)),
+        inventory,
         project,
         ..Cluster::default()
     };
@@ -120,8 +121,10 @@ pub(super) async fn found(context: &GuardContext, group: Group, window: Duration
             tokio::time::sleep(Duration::from_millis(1500)).await;
         }
     };
-    let ((mut facts, seen), members, project) =
+    let ((mut facts, seen), members, (project, saved)) =
         tokio::join!(collect, measure(&group, window), timers(&group, &mut inventory));
+    inventory.evidence.other_data =
+        saved.and_then(|all| backups::identity::compare(&all, &seen, name_on_member));
     let unexamined: Vec<quorate_doctor::Unexamined> = group
         .missing
         .iter()
@@ -156,22 +159,29 @@ pub(super) async fn found(context: &GuardContext, group: Group, window: Duration
 }
 
 /// What the backup timers of the members have saved. The inventory gets the newest snapshot.
-async fn timers(group: &Group, inventory: &mut Inventory) -> quorate_doctor::Project {
+async fn timers(group: &Group, inventory: &mut Inventory) -> (quorate_doctor::Project, Option<Catalogue>) {
     let timers: Vec<HostTimer> =
         join_all(group.members.iter().map(Found::timer)).await.into_iter().flatten().collect();
     let Some(first) = timers.iter().find_map(|timer| timer.installed.as_ref()) else {
-        return quorate_doctor::Project::default();
+        return (quorate_doctor::Project::default(), None);
     };
-    let owner = Owner { name: first.cluster.clone(), peers: first.source.peers.clone(), ..Owner::default() };
+    let (name, peers, ca) = (first.cluster.clone(), first.source.peers.clone(), first.source.ca.clone());
+    let mut owner = Owner { name, peers, ca, ..Owner::default() };
+    for timer in timers.iter().flat_map(|timer| &timer.installed) {
+        owner.identity.merge(&timer.identity);
+    }
     let places: Vec<_> = timers.iter().filter_map(HostTimer::snapshots).collect();
     let all = Catalogue::with_members("".as_ref(), owner, &Listing::default(), &places);
     let newest = all.entries.iter().find(|entry| entry.is_usable() && entry.on_member.is_some());
-    inventory.snapshot = newest.and_then(|entry| {
-        Some(quorate_value::quote::shell(&format!("{}/{}", entry.on_member.as_ref()?, entry.name)))
-    });
+    let best = all.best().filter(|entry| entry.on_member.is_some());
+    inventory.snapshot = best.map(|entry| quorate_value::quote::shell(&name_on_member(entry)));
     let (backup, backup_trouble) =
         (newest.map(|entry| entry.age().as_secs()), backups::report_on_found(&timers, &all));
-    quorate_doctor::Project { backup, backup_trouble, ..Default::default() }
+    (quorate_doctor::Project { backup, backup_trouble, ..Default::default() }, Some(all))
+}
+
+fn name_on_member(entry: &Entry) -> String {
+    format!("{}/{}", entry.on_member.as_deref().unwrap_or_default(), entry.name)
 }
 
 /// An inventory with what was found. Quorate has written none of these hosts' files, as far as it knows.

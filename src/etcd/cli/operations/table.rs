@@ -87,7 +87,9 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation!("sync", "etcd-sync.yml",
         about: "Create clusters, and change them to match the inventory",
         flags: &[
-            flag("remove-members", value("etcd_sync_destroy", "COUNT", count), "Confirm that so many members may be removed; one needs no confirmation"),
+            flag("remove-members", value("etcd_sync_destroy", "COUNT", count), "Confirm that so many members may be removed; one needs no confirmation, unless the inventory sets etcd_sync_destroy: 0"),
+            flag("yes", Effect::Sets("etcd_sync_confirmed=true"), "On a terminal: do not wait ten seconds before a member is removed"),
+            flag("rename", Effect::Sets("etcd_sync_rename=true"), "Confirm that running members get the names that etcd_cluster and etcd_seq now give them"),
             flag("clients", Effect::Runs("etcd-clients.yml"), "Change no member: only update the endpoints of clients, and restart a Patroni or vip-manager that does not work"),
         ],
         details: "A new host in the inventory gets a member, and the member of a deleted host is removed. A host that has lost its data gets a new member. If the run is interrupted, the same command finishes it.",
@@ -144,6 +146,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
             flag("copy-to", value("etcd_backup_copy", "LOCATION", location), "Also copy snapshots to a folder, to HOST:FOLDER or to s3://BUCKET/FOLDER"),
             flag("test", Effect::Sets("etcd_backup_test=true"), "Restore the snapshot into a temporary member, and read its keys"),
             flag("max-age", value("etcd_backup_max_age", "AGE", seconds), "Save none if the newest snapshot is younger than this, such as 1h"),
+            flag("accept-data", Effect::Sets("etcd_backup_accept=true"), "Confirm that the present data is right, although the cluster had another ID or a higher revision before. Earlier snapshots expire again"),
         ],
         details: "A snapshot contains every secret in the store: encrypt it, or keep it where only you can read it. `quorate backups` lists the snapshots. Older ones are deleted as etcd_backup_keep and etcd_backup_retention in the inventory say.\n\nFor backups that go on while the controller is off or lost, set these variables in the inventory, and run `quorate sync`: etcd_backup_on_members (such as 1h), etcd_backup_recipients (a list of public keys from age-keygen), etcd_backup_copy (a second location) and, for restores, etcd_backup_identity (the file with the private key). The members copy by themselves, so for HOST:FOLDER, root on each member needs an ssh key and the host key of HOST. Encrypted backups include the CA and the passwords of the project.",
     ),

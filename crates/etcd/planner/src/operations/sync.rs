@@ -15,6 +15,9 @@ impl State<'_> {
         if let Some(host) = self.hosts.iter().find(|host| host.wanted.outside_run) {
             return Err(Reason::OutsideRun(host.name()));
         }
+        self.check_whole_inventory()?;
+        self.check_names(true)?;
+        self.check_no_restore()?;
         self.check_one_cluster()?;
         self.hosts
             .iter()
@@ -76,6 +79,7 @@ impl State<'_> {
             && (is_begun || is_absent)
             && self.inventory.snapshot.is_none()
             && self.inventory.unlisted.is_none()
+            && (is_begun || self.inventory.evidence.former_hosts.is_empty())
     }
 
     /// A healthy member that the cluster cannot do without now waits for the `last` turn, after the others are repaired.

@@ -30,6 +30,18 @@ impl World {
                 self.circumstances.keys = ProjectKeys::Unreadable("etcd.keys: damaged".into());
             }
             ("lose-keys", []) => self.circumstances.keys = ProjectKeys::NewCa,
+            ("skip-line", []) => self.evidence.skipped = Some("inventory.yml:5:3: `h2` is skipped".into()),
+            ("misspell-cluster", []) => self.is_misnamed = true,
+            ("confirm-removals", []) => self.confirms_removals = true,
+            ("lock", []) => self.evidence.other_run = Some("ann on desk, process 7".into()),
+            ("remember", _) => {
+                self.evidence.former_hosts = hosts.into_iter().map(crate::raft::name).collect();
+            }
+            ("remember-more-data", []) => {
+                let (before, now) = (("a1".into(), 22), ("a1".into(), 1));
+                let (time, snapshot) = ("2030-01-01 00:00 UTC".into(), Some("last.db".into()));
+                self.evidence.other_data = Some(quorate_planner::OtherData { before, time, now, snapshot });
+            }
             ("measure-disks", []) => self.knows_disks = true,
             ("fragment", []) => self.fragmented = true,
             ("near-quota", []) => self.near_quota = true,

@@ -32,9 +32,10 @@ impl World {
 
     /// The inventory, for a run on these hosts.
     pub(crate) fn inventory(&self, run: &[String]) -> Inventory {
+        let cluster = if self.is_misnamed { "ectd" } else { "etcd" };
         let host = |at: usize| WantedHost {
             name: name(at),
-            member: format!("etcd-{}", self.hosts[at].seq.unwrap_or(at)),
+            member: format!("{cluster}-{}", self.hosts[at].seq.unwrap_or(at)),
             peer: url(at, self.hosts[at].address + usize::from(self.hosts[at].has_next_address), 2380)
                 .to_string()
                 .replace("http:", if self.hosts[at].is_listed_with_tls { "https:" } else { "http:" }),
@@ -50,7 +51,12 @@ impl World {
         };
         let hosts = self.listed().into_iter().map(host).collect();
         Inventory {
-            cluster: "etcd".into(),
+            cluster: cluster.into(),
+            evidence: quorate_planner::Evidence {
+                restoring: Some("last.db".into()),
+                ..self.evidence.clone()
+            },
+            confirms_removals: self.confirms_removals,
             hosts,
             allow_shrink: !self.keeps_size,
             allow_outage: self.allows_outage,

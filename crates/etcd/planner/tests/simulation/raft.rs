@@ -223,6 +223,11 @@ pub(crate) struct World {
     pub(crate) circumstances: quorate_planner::Circumstances,
     /// The snapshot in the second location, or why that cannot be listed.
     pub(crate) copy: Option<Result<String, String>>,
+    pub(crate) evidence: quorate_planner::Evidence,
+    /// `etcd_cluster` has a typo.
+    pub(crate) is_misnamed: bool,
+    /// `etcd_sync_destroy: 0`.
+    pub(crate) confirms_removals: bool,
     /// The tokens of all restores.
     pub(crate) tokens: Vec<String>,
     pub(crate) seconds: i64,
@@ -270,6 +275,9 @@ impl World {
             snapshot: None,
             circumstances: quorate_planner::Circumstances::default(),
             copy: None,
+            evidence: quorate_planner::Evidence::default(),
+            is_misnamed: false,
+            confirms_removals: false,
             tokens: Vec::new(),
             seconds: 0,
             archive: None,
