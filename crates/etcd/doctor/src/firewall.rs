@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use crate::finding::word;
 use crate::survey::Filters;
 
-/// The files from which the unit `nftables` loads its rules.
+/// The files from which the unit `nftables` may load its rules.
 const NFTABLES_FILES: &str = "/etc/nftables.conf /etc/sysconfig/nftables.conf";
 
 /// The program that manages a firewall.
@@ -81,7 +81,7 @@ impl Firewall {
     }
 
     /// A script that opens the port for good, or fails before it changes anything: a port that closes at the next boot
-    /// could cost the quorum.
+    /// could cost the quorum. A package ships its file with an empty table, also if another unit loads the real one.
     pub fn open_for_good(&self, port: u16, from: IpAddr) -> Option<String> {
         let now = self.open(port, from).join(" && ");
         match self {
@@ -92,6 +92,8 @@ impl Firewall {
                     (word(&format!("table {}", chain.get(..2)?.join(" "))), word(now.strip_prefix("nft ")?));
                 Some(format!(
                     r#"file=$(grep -lswF {table} {NFTABLES_FILES} | head -n 1) && [ -n "$file" ] &&
+                       grep -Eq '^[^#]*policy[[:space:]]+drop' "$file" && systemctl is-enabled -q nftables &&
+                       systemctl show -p ExecStart nftables | grep -qF " $file" &&
                        {{ [ -e "$file.before-etcd" ] || cp -p "$file" "$file.before-etcd"; }} &&
                        {{ grep -qxF {rule} "$file" || printf '\n%s\n' {rule} >>"$file"; }} && {now}"#
                 ))
