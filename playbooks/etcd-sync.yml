@@ -77,6 +77,14 @@
         tasks_from: steps
       when: etcd_next.is_full | default(false)
 
+    - name: Export the expiry dates of the certificates for monitoring
+      ansible.builtin.include_role:
+        name: etcd_cert
+        tasks_from: metric
+      vars:
+        etcd_cert_files: "{{ etcd_renewal.needed + etcd_renewal.beside + ['/etc/etcd/ca.crt'] }}"
+      when: etcd_textfile_dir | default('') != '' and etcd_runner.has_host
+
 - name: etcd-sync update monitoring
   hosts: infra
   gather_facts: false

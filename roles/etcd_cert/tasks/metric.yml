@@ -18,6 +18,6 @@
         content: "\
           # HELP etcd_certificate_not_after_seconds Time when a certificate expires, in seconds since 1970.\n\
           # TYPE etcd_certificate_not_after_seconds gauge\n\
-          {{ lookup('quorate.etcd', 'expiry_metrics') | join('\n') }}\n"
+          {{ lookup('quorate.etcd', 'expiry_metrics') | unique | sort | join('\n') }}\n"
         dest: "{{ etcd_textfile_dir }}/etcd_certificates.prom"
         mode: "0644"
