@@ -32,6 +32,15 @@ pub fn hash_of(bytes: &[u8]) -> Hash {
     blake3::hash(bytes).into()
 }
 
+/// A container on a host.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ContainerName {
+    /// `docker` or `podman`.
+    pub runtime: String,
+    /// Its name.
+    pub name: String,
+}
+
 /// Serializes file content as one byte string. `serde` handles each element of a `Vec<u8>` separately by default, which
 /// takes longer than the transfer.
 mod bytes {
@@ -112,6 +121,8 @@ pub enum Request {
         host: String,
         /// The port.
         port: u16,
+        /// The container in whose network the port is, if not in that of the host.
+        container: Option<ContainerName>,
     },
     /// Bytes to send through a tunnel.
     TunnelData {

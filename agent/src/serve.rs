@@ -134,7 +134,7 @@ fn handle(request: Request, replies: &Replies, jobs: &Jobs, spools: &Spools, tun
         Request::NoContent { hash, why } => spools.refuse(&hash, why),
         Request::Cancel { id } => jobs.cancel(id),
         Request::Withdraw { id } => jobs.withdraw(id),
-        Request::TunnelOpen { id, host, port } => tunnels.open(id, host, port),
+        Request::TunnelOpen { id, host, port, container } => tunnels.open(id, host, port, container),
         Request::TunnelData { id, data } => tunnels.data(id, data),
         Request::TunnelClose { id } => tunnels.close(id),
         Request::Read { id, path, offset } => jobs.read(id, path, offset),

@@ -3,12 +3,14 @@
 //! `doctor`, `import` and the search for credentials all use it. **Invariants:** nothing is changed, and a loopback URL
 //! means the host that has reported it.
 
+pub(crate) mod container;
 pub(crate) mod credentials;
 pub(crate) mod host;
 
 use crate::etcd::guard::cluster::{self, GuardContext};
 use futures::future::join_all;
 use host::{Host, PATIENCE, Route, Routes, Unexamined};
+use quorate_agent::protocol::ContainerName;
 use quorate_doctor::setup::{Configuration, Setup, is_loopback, urls};
 use quorate_doctor::survey::{ClientFiles, Probe, Runtime};
 use quorate_etcd::observation::ListedMember;
@@ -34,7 +36,7 @@ pub(crate) struct Found {
     pub(crate) answers: bool,
     /// The member list that it returns, or else the one in its log.
     pub(crate) listed: Vec<ListedMember>,
-    /// Its host has other members, too.
+    /// Its host has other members, too, which may be of another cluster.
     pub(crate) has_neighbours: bool,
     /// The peer URLs of its cluster.
     peers: Vec<Endpoint>,
@@ -52,6 +54,14 @@ pub(crate) struct Group {
     pub(crate) unexamined: Vec<Unexamined>,
     /// Other hosts that the user has named, and that have no member.
     pub(crate) idle: Vec<String>,
+}
+
+impl Group {
+    /// Whether its members are containers on one host, each with its own network. They go by the names of these.
+    pub(crate) fn is_side_by_side(&self) -> bool {
+        let is_beside = |it: &Found| it.setup.has_own_network() && it.host.name == self.members[0].host.name;
+        self.members.len() > 1 && self.members.iter().all(is_beside)
+    }
 }
 
 /// Why there is no cluster, with a line for each host.
@@ -178,6 +188,11 @@ fn sorted(found: Vec<Found>) -> Vec<Group> {
     groups.sort_by_key(|group| std::cmp::Reverse(group.members.len()));
     for group in &mut groups {
         let names: Vec<String> = group.members.iter().map(|it| it.host.name.clone()).collect();
+        if group.is_side_by_side() {
+            group.members.iter_mut().for_each(|it| it.label.clone_from(&it.setup.launcher.name));
+            group.members.sort_by(|a, b| a.label.cmp(&b.label));
+            continue;
+        }
         for member in group
             .members
             .iter_mut()
@@ -231,7 +246,10 @@ async fn members_on(context: &GuardContext, host: &Arc<Host>) -> Vec<Found> {
     for member in &mut members {
         member.new_address = member.find_new_address(&host.name, &host.survey.addresses);
     }
-    let has_neighbours = members.len() > 1;
+    let is_with =
+        |one: &Setup, other: &Setup| one.has_own_network() && one.first_peers().contains(&other.peer());
+    let has_neighbours =
+        members.len() > 1 && !members.iter().all(|it| members.iter().all(|other| is_with(it, other)));
     let operator = crate::etcd::guard::reach::identity(&cluster::pki(&context.scope(&host.name))).0;
     let complete = async |setup: Setup| {
         let path = |name: &str| setup.readable(setup.current(name)?);
@@ -271,10 +289,17 @@ async fn members_on(context: &GuardContext, host: &Arc<Host>) -> Vec<Found> {
     .await
 }
 
-/// The member on a host of an inventory: the one with its peer URL or port, else the first one.
+/// The member on a host of an inventory: the one in its container, or with its peer URL or port, else the first one.
 pub(crate) async fn member_at(context: &GuardContext, host: Host, peer: &Endpoint) -> Option<Found> {
+    let container = cluster::text(&context.scope(&host.name), "etcd_container");
     let all = members_on(context, &Arc::new(host)).await.into_iter();
-    all.min_by_key(|it| (!it.is_at(peer), it.setup.peer().address().port != peer.address().port))
+    all.min_by_key(|it| {
+        (
+            container.as_ref() != Some(&it.setup.launcher.name),
+            !it.is_at(peer),
+            it.setup.peer().address().port != peer.address().port,
+        )
+    })
 }
 
 impl Found {
@@ -284,11 +309,26 @@ impl Found {
         set.iter().chain([&self.setup.peer()]).any(|own| own.address() == url.address())
     }
 
+    /// The URL that selects it on its host. Several containers may have the same loopback URL.
+    pub(crate) fn selector(&self) -> Endpoint {
+        let peer = self.setup.peer();
+        if is_loopback(&peer) && self.setup.has_own_network() {
+            Endpoint::new(peer.scheme(), &self.setup.launcher.name, peer.address().port)
+        } else {
+            peer
+        }
+    }
+
+    /// Its container, if that has a network of its own.
+    fn container(&self) -> Option<ContainerName> {
+        let (runtime, name) = (self.setup.runtime().name().to_owned(), self.setup.launcher.name.clone());
+        self.setup.has_own_network().then_some(ContainerName { runtime, name })
+    }
+
     fn belongs_with(&self, other: &Self) -> bool {
+        let shares_loopback = self.host.name == other.host.name && self.container() == other.container();
         let lists = |one: &Self, other: &Self| {
-            one.peers
-                .iter()
-                .any(|url| other.is_at(url) && (!is_loopback(url) || one.host.name == other.host.name))
+            one.peers.iter().any(|url| other.is_at(url) && (!is_loopback(url) || shares_loopback))
         };
         lists(self, other) || lists(other, self)
     }
@@ -321,6 +361,7 @@ impl Found {
             host: self.host.clone(),
             public: public.address().clone(),
             local: local.address().clone(),
+            container: self.container(),
         };
         [route(self.client(), any.unwrap_or(advertised)), route(self.peer(), self.peer())]
     }

@@ -92,6 +92,8 @@ async fn check(session: &EtcdSession<'_>, new: &[String], serving: &[String]) ->
     }
     let is_new = |host: &str| new.iter().any(|it| it == host);
     ways.retain(|way| way.from != way.to.host && !way.url.address().is_loopback());
+    // the hosts are not in the networks of containers
+    ways.retain(|way| inventory::unless_off(&context.scope(&way.to.host), "etcd_published"));
     ways.retain(|way| opens || is_new(way.from) || is_new(&way.to.host));
     let mut failed = try_all(context, &ways, new).await;
     if opens && !failed.is_empty() {

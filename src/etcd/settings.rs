@@ -110,7 +110,7 @@ async fn change(
 ) -> Result<Change, String> {
     let name = &member.host;
     let host = Host::open(context, name).await.map_err(|failed| failed.why)?;
-    let Found { setup, .. } =
+    let Found { host, setup, .. } =
         discovery::member_at(context, host, &member.peer).await.ok_or("no member was found")?;
     let (unit, launcher) = (inventory::process_arguments(&context.scope(name)), setup.launcher_name());
     let is_listed = unit.get("unit").and_then(Value::as_str) == Some(&setup.launcher.name);
@@ -126,13 +126,12 @@ async fn change(
     let mode = needs_mode.then(|| Setting { name: "auto-compaction-mode", value: "periodic".to_owned() });
     let settings: Vec<Setting> = mode.into_iter().chain(settings.iter().cloned()).collect();
     let mut change = Change::default();
-    for setting in settings.iter().filter(|setting| !has(setup.next(setting.name), setting)) {
-        if setup.has_settings_in_container() {
-            change.lines.push(format!("{name}: {launcher}, which is created again"));
-            change.lines.extend(setup.next(setting.name).map(|old| format!("  - {}={old}", setting.name)));
-            change.lines.push(format!("  + {setting}"));
-            continue;
-        }
+    let mut due: Vec<&Setting> =
+        settings.iter().filter(|setting| !has(setup.next(setting.name), setting)).collect();
+    if setup.has_settings_in_container() {
+        change.lines = discovery::container::difference(&host, &setup, &std::mem::take(&mut due)).await?;
+    }
+    for setting in due {
         let unknown = format!(
             "no line was found in which {} can be set: change it by hand, and run this command again",
             setting.name

@@ -7,7 +7,9 @@ for unit in docker containerd; do printf '[Service]\nLimitNOFILE=\nLimitNOFILE=1
 cat >/usr/local/sbin/runc-lab <<'S3'
 #!/bin/sh
 for word; do
-  shift; set -- "$@" "$word"
+  # Docker sets kernel settings for a container that has a network of its own
+  [ "${last-}" != --bundle ] || sed -i 's/"sysctl":{[^}]*}/"sysctl":{}/' "$word/config.json"
+  shift; set -- "$@" "$word"; last=$word
   case $word in create|run) set -- "$@" --no-new-keyring ;; esac
 done
 exec /usr/sbin/runc --rootless=true "$@"

@@ -2,11 +2,13 @@
 //!
 //! Not here: whether the member may stop (the guard), the settings of etcd (the role `etcd`).
 
+mod compose;
 pub(crate) mod container;
 mod engine;
 pub(crate) mod kubelet;
 mod like;
 pub mod manifest;
+pub mod network;
 mod owner;
 pub(crate) mod pod;
 mod runtime;
@@ -15,7 +17,7 @@ mod unit;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, ParamType, Spec};
-pub(crate) use engine::{create_container, old_name};
+pub(crate) use engine::{create_container, difference, old_name};
 pub(crate) use owner::add_owner;
 use quorate_value::{Dict, Value};
 pub(crate) use runtime::{Change, Runtime, runtime};
@@ -43,7 +45,7 @@ pub const PROCESS: &[Param] = &[
     Param::list("like_most", ParamType::Dict).doc(
         "Processes of members on other hosts, each as `process.shape` in the result of `etcd_live`. If this host has no container or manifest yet, the new one gets what most of them have in common: image, flags, network, limits, and mounts of directories of etcd and its certificates. `swap` in a process contains words to replace, each with its value for this host.",
     ),
-    Param::new("flags", ParamType::Dict).doc("Flags to set for etcd, in containers and pods that Quorate did not create."),
+    Param::new("flags", ParamType::Dict).doc("Flags to set for etcd, in containers and pods that Quorate did not create. For a container of Compose, they are written into its file."),
     Param::str("mark").doc("Shell command that prints the settings with which etcd starts. Its output is written to `/run/etcd/started`."),
 ];
 

@@ -8,6 +8,7 @@
 //! Not here: the state of the data, which `etcd_facts` verifies.
 
 mod certificates;
+mod containers;
 mod files;
 mod load;
 pub(crate) mod log;
@@ -19,9 +20,10 @@ pub(crate) mod shared;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Module, Outcome};
 use crate::spec::{Param, ParamType, Spec};
+pub(crate) use containers::launch_in;
 pub(crate) use files::access;
 pub(crate) use members::{file_of_process, launch_of_process, settings_of_process};
-pub(crate) use network::{listening_ports, local_ports};
+pub(crate) use network::{listening_ports, local_ports, sockets_of_thread};
 use quorate_value::Value;
 use serde_json::{Value as Json, json};
 use std::path::Path;
@@ -36,14 +38,15 @@ static SPEC: Spec = Spec::new(
 )
 .collection("quorate.etcd")
 .params(&[
-    Param::str("gather").choices(&["members", "client", "listen", "ports", "filters", "state"]).default_str("state").doc(
+    Param::str("gather").choices(&["members", "client", "listen", "ports", "filters", "change", "state"]).default_str("state").doc(
         "`members`: processes, units, containers, manifests and data directories of etcd. `client`: the paths of a client \
          certificate near `certificates`, of its key and of its CA. `listen`: answer at the ports in `listen` until \
          the next such call, and return those that were free. `ports`: only try `ports`. `filters`: the rules that drop \
-         packets. `state`: all that the other parameters ask for.",
+         packets. `change`: the lines that `flags` would change in the compose files of a container. `state`: all that the other parameters ask for.",
     ),
     Param::str("runtime").doc("What runs the member: `systemd`, `podman`, `docker` or `staticpod`. With it, the log is read."),
     Param::str("name").doc("Name of the unit or container."),
+    Param::new("flags", ParamType::Dict).doc("New settings of etcd, by the names of their flags."),
     Param::int("pid").doc("The member's process."),
     Param::str("user").doc("The user that the member starts as. Default: root."),
     Param::list("groups", ParamType::Str).doc("Its group, and further groups, if they are not only those of the user."),
@@ -81,6 +84,7 @@ impl Module for EtcdSurvey {
             "listen" => ports::listen(&args.strings("listen")),
             "ports" => network::probe(&args.strings("ports"), 1),
             "filters" => network::filters(ctx),
+            "change" => super::etcd_service::difference(ctx, args)?,
             _ => state(args, ctx),
         };
         Ok(Outcome::ok().with("survey", Value::from(survey)))

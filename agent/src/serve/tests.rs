@@ -156,7 +156,7 @@ fn tunnels_transfer_data_in_both_directions() {
         stream.write_all(&bytes).unwrap();
     });
     let mut helper = Helper::start();
-    helper.send(&Request::TunnelOpen { id: 5, host: "127.0.0.1".into(), port });
+    helper.send(&Request::TunnelOpen { id: 5, host: "127.0.0.1".into(), port, container: None });
     assert!(matches!(helper.next(), Reply::TunnelOpened { id: 5 }));
     helper.send(&Request::TunnelData { id: 5, data: b"hello".to_vec() });
     helper.send(&Request::TunnelData { id: 5, data: Vec::new() });

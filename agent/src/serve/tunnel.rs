@@ -1,7 +1,8 @@
 //! Tunnels: TCP connections from the host, whose data is sent in frames between controller and helper.
 
 use super::Replies;
-use crate::protocol::{CHUNK, Reply};
+use crate::modules::etcd_service::network;
+use crate::protocol::{CHUNK, ContainerName, Reply};
 use std::collections::HashMap;
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, TcpStream, ToSocketAddrs as _};
@@ -26,11 +27,17 @@ impl Tunnels {
         Tunnels { replies, open: HashMap::new() }
     }
 
-    pub(crate) fn open(&mut self, id: u64, host: String, port: u16) {
+    pub(crate) fn open(&mut self, id: u64, host: String, port: u16, container: Option<ContainerName>) {
         let (sender, receiver) = channel();
         self.open.insert(id, sender);
         let replies = self.replies.clone();
-        let run = move || run_tunnel(&replies, id, &host, port, &receiver);
+        let run = move || {
+            let stream = match container {
+                Some(container) => network::connect(&container, &host, port).map_err(TunnelError::from),
+                None => connect(&host, port),
+            };
+            run_tunnel(&replies, id, stream, &receiver);
+        };
         if let Err(error) = std::thread::Builder::new().spawn(run) {
             self.open.remove(&id);
             self.replies.send(&Reply::TunnelClosed { id, error: Some(error.to_string()) });
@@ -89,9 +96,14 @@ fn connect(host: &str, port: u16) -> Result<TcpStream, TunnelError> {
     Err(last)
 }
 
-fn run_tunnel(replies: &Replies, id: u64, host: &str, port: u16, commands: &Receiver<Command>) {
+fn run_tunnel(
+    replies: &Replies,
+    id: u64,
+    stream: Result<TcpStream, TunnelError>,
+    commands: &Receiver<Command>,
+) {
     let closed = |error| replies.send(&Reply::TunnelClosed { id, error });
-    let (mut stream, mut back) = match connect(host, port).and_then(|stream| {
+    let (mut stream, mut back) = match stream.and_then(|stream| {
         let back = stream.try_clone()?;
         Ok((stream, back))
     }) {

@@ -60,6 +60,7 @@ etcd_runtime: systemd       # systemd: a unit. podman, docker: a container. stat
 etcd_unit: etcd             # name of the unit, for members that Quorate did not set up (etcd_keep)
 etcd_image: ""              # image of the container; a container with a different image is recreated
 etcd_container: etcd        # name of the container
+etcd_published: true        # false: the member's ports exist only in the network of its container
 etcd_manifest: /etc/kubernetes/manifests/etcd.yaml  # manifest of the static pod
 
 # ── Settings of etcd ────────────────────────────────────────────────────────────────────────────────────────

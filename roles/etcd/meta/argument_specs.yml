@@ -135,6 +135,12 @@ argument_specs:
         type: str
         default: etcd
         description: Name of the container.
+      etcd_published:
+        type: bool
+        default: true
+        description: >-
+          Whether the member's address and ports can be used outside the network of its container. If not, Quorate connects from
+          inside that network, through the host.
       etcd_unit:
         type: str
         default: etcd

@@ -1,5 +1,5 @@
-# Starts a new member in a unit, container or static pod that Quorate did not create. The files of a unit stay as they are; of the
-# others, only the flags of the join change.
+# Starts a new member in a unit, container or static pod that Quorate did not create. The files of a unit or of Compose stay as they
+# are; of the others, only the flags of the join change.
 - name: Check that the member may start without data
   ansible.builtin.assert:
     that: etcd_setup.start_refusal == ''
@@ -23,6 +23,6 @@
     state: joining
     member: "{{ etcd_entry.id }}"
     cluster: "{{ etcd_known.cluster_id }}"
-  when: etcd_keeps_unit
+  when: etcd_keeps_unit or (etcd_seen.process.compose | default('', true) != '' and etcd_seen.process.wal == '')
 
 - ansible.builtin.import_tasks: wake.yml

@@ -22,7 +22,7 @@
   loop: "{{ etcd_do.run.peers }}"
   delegate_to: "{{ item }}"
   become: false
-  when: not ansible_check_mode
+  when: not ansible_check_mode and etcd_published | bool
 
 - name: Wait until the member answers
   etcd_health:

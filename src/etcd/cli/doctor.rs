@@ -177,8 +177,9 @@ fn selecting(args: &Args, group: &Group) -> String {
     let as_typed = |name: &String| {
         args.hosts.iter().find(|it| it.starts_with(&format!("{name}:"))).unwrap_or(name).clone()
     };
-    let hosts: Vec<String> = group.members.iter().map(|it| as_typed(&it.host.name)).collect();
-    let peer = group.members.iter().any(|it| it.has_neighbours).then(|| group.members[0].setup.peer());
+    let mut hosts: Vec<String> = group.members.iter().map(|it| as_typed(&it.host.name)).collect();
+    hosts.dedup();
+    let peer = group.members.iter().any(|it| it.has_neighbours).then(|| group.members[0].selector());
     hosted::selecting(&hosts, peer.as_ref())
 }
 

@@ -197,7 +197,13 @@ fn prepare(matches: &ArgMatches, operation: &str) -> Result<Site, CommandError> 
     write(&inventory, &found.inventory_for(&selecting(&hosts, peer), &removed))?;
     let mut options = vec![format!("--inventory={}", inventory.display())];
     options.extend(shape.user.filter(|_| had_user.is_none()).map(|user| format!("--user={user}")));
-    Ok(Site { options, hosts: [present, removed].concat(), unfinished, pki: folder.join("files/pki"), keys })
+    Ok(Site {
+        options,
+        hosts: [found.machines(), removed].concat(),
+        unfinished,
+        pki: folder.join("files/pki"),
+        keys,
+    })
 }
 
 fn write(path: &std::path::Path, text: &str) -> Result<(), CommandError> {

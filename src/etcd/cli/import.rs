@@ -228,7 +228,7 @@ async fn describe(
 ) -> Result<(FoundCluster, Option<ClientKeys>), String> {
     let (group, own_keys) = (choose(groups, wanted.peer)?, wanted.keys);
     for member in &group.members {
-        if member.label != member.host.name {
+        if member.label != member.host.name && !group.is_side_by_side() {
             return Err(format!(
                 "{} has several members of this cluster, and only one is supported",
                 member.host.name
@@ -252,7 +252,8 @@ async fn describe(
     site.needs_password = read.as_ref().is_err_and(EtcdError::denies_access);
     site.is_down = !best.answers && read.is_err() && !site.needs_password;
     let mut outputs = host_script::ScriptOutputs::new();
-    for Found { host, .. } in &group.members {
+    for Found { host, .. } in group.members.iter().take(if group.is_side_by_side() { 1 } else { usize::MAX })
+    {
         let output =
             crate::etcd::clients::script::run(context, &host.name, &patroni::script(), &[], "").await;
         outputs.extend(output.map(|text| (host.name.clone(), Ok(text))));
@@ -269,9 +270,9 @@ async fn describe(
 /// The cluster that is meant. One that merely runs is not: the user may want to repair its neighbour.
 pub(super) fn choose(mut groups: Vec<Group>, peer: Option<&Endpoint>) -> Result<Group, String> {
     let line = |group: &Group| {
-        let Found { host, setup, .. } = &group.members[0];
+        let first @ Found { host, setup, .. } = &group.members[0];
         let data = setup.data().unwrap_or_default();
-        format!("\n  {} --peer-url {}    # {}, {data}", host.name, setup.peer(), setup.launcher_name())
+        format!("\n  {} --peer-url {}    # {}, {data}", host.name, first.selector(), setup.launcher_name())
     };
     let choices: String = groups.iter().map(line).collect();
     let is_of_application = |it: &Found| {
@@ -279,7 +280,9 @@ pub(super) fn choose(mut groups: Vec<Group>, peer: Option<&Endpoint>) -> Result<
             && it.setup.launcher.running.as_ref().is_some_and(|it| it.is_in_pod)
     };
     match peer {
-        Some(peer) => groups.retain(|group| group.members.iter().any(|it| it.is_at(peer))),
+        Some(peer) => {
+            groups.retain(|group| group.members.iter().any(|it| it.is_at(peer) || it.selector() == *peer));
+        }
         // beside the etcd of Kubernetes, pods may have their own
         None if groups.len() > 1 => groups.retain(|group| !group.members.iter().all(is_of_application)),
         None => {}

@@ -5,7 +5,7 @@ use crate::connect::{Become, ConnectionKind, Link, Target};
 use crate::etcd::guard::cluster::GuardContext;
 use base64::Engine as _;
 use futures::future::BoxFuture;
-use quorate_agent::protocol::Job;
+use quorate_agent::protocol::{ContainerName, Job};
 use quorate_agent::system::shlex;
 pub(crate) use quorate_doctor::Unexamined;
 use quorate_doctor::{Shell, survey};
@@ -148,6 +148,8 @@ pub(crate) struct Route {
     pub(crate) public: Address,
     /// The address for its own host.
     pub(crate) local: Address,
+    /// The container in whose network that address is.
+    pub(crate) container: Option<ContainerName>,
 }
 
 impl Routes {
@@ -166,9 +168,11 @@ impl Dialer for Routes {
     fn dial<'a>(&'a self, to: &'a Address) -> BoxFuture<'a, io::Result<BoxStream>> {
         Box::pin(async move {
             let own = self.0.iter().find(|route| route.public == *to);
-            let host = &own.or(self.0.first()).ok_or(io::ErrorKind::NotConnected)?.host;
+            let Route { host, container, .. } = own.or(self.0.first()).ok_or(io::ErrorKind::NotConnected)?;
+            // such as the port of its metrics
+            let container = container.clone().filter(|_| own.is_some() || to.is_loopback());
             let to = own.map_or(to, |route| &route.local);
-            match host.link.tunnel(&to.host, to.port).await {
+            match host.link.tunnel_in(container, &to.host, to.port).await {
                 Ok(stream) => Ok(Box::new(stream) as BoxStream),
                 Err(error) if error.to_string().to_lowercase().contains("connection refused") => {
                     Err(io::ErrorKind::ConnectionRefused.into())

@@ -3,11 +3,14 @@
 //! In: a cluster, and the hosts whose helpers can forward connections. Out: an [`Access`] for `quorate_etcd`.
 //!
 //! **Invariants.** An address that does not answer is waited for once, not in every observation. A loopback address
-//! means the host of its member, and the controller only if that is the same machine.
+//! means the host of its member, and the controller only if that is the same machine. An address that
+//! exists only in the network of a container is tried nowhere else, where it may be that of another etcd.
 
-use super::cluster::GuardContext;
-use crate::connect::{Become, ConnectionKind, Link, Target};
+use super::cluster::{GuardContext, text};
+use crate::connect::{Become, ConnectionKind, Link, Target, Tunnel};
+use crate::etcd::inventory;
 use futures::future::BoxFuture;
+use quorate_agent::protocol::ContainerName;
 use quorate_etcd::{Access, Address, BoxStream, ClientIdentity, ClusterSpec, Dialer};
 use std::collections::{HashMap, HashSet};
 use std::io;
@@ -99,8 +102,32 @@ fn access_by(
             memory: memory.clone(),
         }));
     }
-    dialers.push(Arc::new(FromMemberHost { hosts, context: context.clone(), memory }));
+    dialers.push(Arc::new(FromMemberHost { hosts, context: context.clone(), memory: memory.clone() }));
+    let mut inside = HashMap::new();
+    for member in &spec.members {
+        if let Some(container) = closed_container(context, &member.host) {
+            let place = (member.host.clone(), container);
+            inside.extend([&member.client, &member.peer].map(|url| (url.address().clone(), place.clone())));
+        }
+    }
+    if !inside.is_empty() {
+        let except = |dialer| {
+            Arc::new(Except { dialer, addresses: inside.keys().cloned().collect() }) as Arc<dyn Dialer>
+        };
+        dialers = dialers.into_iter().map(except).collect();
+        dialers.insert(0, Arc::new(InContainer { inside, context: context.clone(), memory }));
+    }
     Access { dialers, ..Access::direct(identity) }
+}
+
+/// The container of a host's member, if its ports are not published.
+fn closed_container(context: &GuardContext, host: &str) -> Option<ContainerName> {
+    let scope = context.has_host(host).then(|| context.scope(host))?;
+    let runtime = inventory::runtime(&scope);
+    (runtime.is_container() && !inventory::unless_off(&scope, "etcd_published")).then(|| ContainerName {
+        runtime: runtime.name().to_owned(),
+        name: text(&scope, "etcd_container").unwrap_or_else(|| "etcd".to_owned()),
+    })
 }
 
 /// Whether a host is the controller itself, or has its ports forwarded to it.
@@ -277,8 +304,79 @@ impl Dialer for FromMemberHost {
     }
 }
 
+/// Connects from inside the network of a member's container.
+struct InContainer {
+    /// Hosts and their containers, by address.
+    inside: HashMap<Address, (String, ContainerName)>,
+    context: GuardContext,
+    memory: Arc<FailedAttempts>,
+}
+
+impl Dialer for InContainer {
+    fn name(&self) -> &'static str {
+        "via the member's container"
+    }
+
+    fn dial<'a>(&'a self, to: &'a Address) -> BoxFuture<'a, io::Result<BoxStream>> {
+        Box::pin(async move {
+            let (host, container) = self.inside.get(to).ok_or(io::ErrorKind::NotConnected)?;
+            let link = if let Some(link) = running_root_helper(&self.context, host) {
+                link
+            } else {
+                self.memory.begin_attempt(self.name(), to)?;
+                root_helper(&self.context, host).await?
+            };
+            let stream = link.tunnel_in(Some(container.clone()), &to.host, to.port).await;
+            self.memory.end_attempt(self.name(), to, stream_of(stream, false))
+        })
+    }
+}
+
+/// A way that is not tried for some addresses.
+struct Except {
+    dialer: Arc<dyn Dialer>,
+    addresses: HashSet<Address>,
+}
+
+impl Dialer for Except {
+    fn name(&self) -> &str {
+        self.dialer.name()
+    }
+
+    fn dial<'a>(&'a self, to: &'a Address) -> BoxFuture<'a, io::Result<BoxStream>> {
+        if self.addresses.contains(to) {
+            return Box::pin(std::future::ready(Err(io::ErrorKind::NotConnected.into())));
+        }
+        self.dialer.dial(to)
+    }
+}
+
+fn running_root_helper(context: &GuardContext, host: &str) -> Option<Arc<Link>> {
+    let (target, become_) = context.as_root(host).ok()?;
+    let ready = |target: &Target| context.run.pool.ready(target, become_.as_ref());
+    ready(&target).or_else(|| ready(&apart(target)))
+}
+
+/// Returns a helper that may enter the network of a container.
+async fn root_helper(context: &GuardContext, host: &str) -> io::Result<Arc<Link>> {
+    let (target, become_) = context.as_root(host).map_err(io::Error::other)?;
+    context.run.pool.started(host).await;
+    match running_root_helper(context, host) {
+        Some(link) => Ok(link),
+        None => start_helper(context, apart(target), become_).await,
+    }
+}
+
+/// A target that differs from the one for tasks, so that a failure here does not make later tasks fail.
+fn apart(target: Target) -> Target {
+    Target { timeout: target.timeout + Duration::from_millis(1), retries: 0, ..target }
+}
+
 /// Returns the helper on a member's host, and starts it if no task has done so yet.
 async fn helper_on_member_host(context: &GuardContext, host: &str) -> io::Result<Arc<Link>> {
+    if closed_container(context, host).is_some() {
+        return root_helper(context, host).await;
+    }
     let scope = context.scope(host);
     let resolved = crate::run::target::resolve(&context.run, &scope, &scope, &context.step, Some(host));
     let (target, _) = resolved.map_err(|problem| io::Error::other(problem.text))?;
@@ -292,9 +390,7 @@ async fn helper_on_member_host(context: &GuardContext, host: &str) -> io::Result
     if began.elapsed() >= target.timeout {
         return Err(io::ErrorKind::TimedOut.into());
     }
-    // this target differs from the one for tasks, so that a failure here does not make later tasks fail
-    let target = Target { timeout: target.timeout + Duration::from_millis(1), retries: 0, ..target };
-    start_helper(context, target, None).await
+    start_helper(context, apart(target), None).await
 }
 
 /// Starts the helpers on these hosts, and waits until each one runs or has failed. This is needed before observing
@@ -320,7 +416,14 @@ async fn start_helper(
 /// Opens a connection from the helper's host. If `own` is true, the address belongs to this host, so "no route" proves
 /// that nothing listens there.
 async fn tunnel(link: &Link, to: &Address, own: bool) -> io::Result<BoxStream> {
-    match link.tunnel(&to.host, to.port).await {
+    stream_of(link.tunnel(&to.host, to.port).await, own)
+}
+
+fn stream_of(
+    tunnel: Result<Tunnel, impl std::error::Error + Send + Sync + 'static>,
+    own: bool,
+) -> io::Result<BoxStream> {
+    match tunnel {
         Ok(stream) => Ok(Box::new(stream)),
         Err(error) => {
             let text = error.to_string().to_ascii_lowercase();

@@ -42,7 +42,7 @@ impl StartSettings {
     pub(super) fn beside(ctx: &Ctx, process: &Dict, unit: &str, running: Option<i64>) -> Self {
         let name = process.get("name").map(str_of).unwrap_or_default();
         let mut settings = Self::default();
-        if let Some(shape) = process.get("shape").and_then(Value::as_dict) {
+        if let Some(shape) = process.get("launch").or(process.get("shape")).and_then(Value::as_dict) {
             let source = if process.contains_key("manifest") { name } else { format!("container {name}") };
             let spec = ContainerSpec::from_dict(shape);
             settings.add_variables(spec.env.iter().map(String::as_str), &source);

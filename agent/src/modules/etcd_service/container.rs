@@ -7,7 +7,7 @@
 //! **Invariant:** a container that is recreated keeps everything that was not requested to change: name, image,
 //! command, environment, mounts, network, published ports, log settings, labels and limits.
 
-use quorate_settings::{Paths, variable};
+use quorate_settings::{Paths, is_server, variable};
 use quorate_value::{Dict, Value, dict, from_json_str, str_of};
 
 /// The configuration file of etcd in containers that the role `etcd` creates.
@@ -37,6 +37,21 @@ pub(crate) struct Container {
     pub(crate) running: bool,
     /// The time of its last start, in the format of the tool.
     pub(crate) started: String,
+    pub(crate) id: String,
+    pub(crate) name: String,
+    /// Its first process; 0 if it has none.
+    pub(crate) pid: i64,
+    /// It has ended, and its restart policy will start it again.
+    pub(crate) is_restarting: bool,
+    pub(crate) is_out_of_memory: bool,
+    /// Its working directory.
+    pub(crate) directory: String,
+    /// Directories of the host, also those of named volumes, each with its path in the container.
+    pub(crate) volumes: Vec<(String, String)>,
+    /// Ports of the host, each with the container's own.
+    pub(crate) published: Vec<(u16, u16)>,
+    /// Its names and addresses in its networks.
+    pub(crate) names: Vec<String>,
 }
 
 fn texts(value: Option<&Value>) -> Vec<String> {
@@ -82,12 +97,46 @@ impl Container {
             network,
             restart,
         };
+        let is = |name: &str| state.and_then(|state| state.get(name)?.as_bool()).unwrap_or(false);
+        let listed =
+            one.get("Mounts").and_then(Value::as_list).unwrap_or_default().iter().map(Value::as_dict);
+        let volumes = listed.map(|mount| (text(mount, "Source"), text(mount, "Destination")));
+        let name = text(Some(one), "Name").trim_start_matches('/').to_owned();
         Some(Container {
-            spec,
-            running: state.and_then(|state| state.get("Running")?.as_bool()).unwrap_or(false),
+            running: is("Running"),
             started: text(state, "StartedAt"),
+            id: text(Some(one), "Id"),
+            pid: number(state, "Pid"),
+            is_restarting: is("Restarting"),
+            is_out_of_memory: is("OOMKilled"),
+            directory: text(config, "WorkingDir"),
+            volumes: volumes.filter(|(source, _)| source.starts_with('/')).collect(),
+            published: spec.options.iter().filter_map(|option| published(option)).collect(),
+            names: names(part("NetworkSettings")).chain([text(config, "Hostname"), name.clone()]).collect(),
+            name,
+            spec,
         })
     }
+}
+
+/// The port of the host and that of the container in an option `--publish`.
+fn published(option: &str) -> Option<(u16, u16)> {
+    let mut ports = option.strip_prefix("--publish=")?.strip_suffix("/tcp")?.rsplit(':');
+    let inner = ports.next()?.parse().ok()?;
+    Some((ports.next()?.parse().ok()?, inner))
+}
+
+/// The aliases and addresses of a container in all its networks.
+fn names(settings: Option<&Dict>) -> impl Iterator<Item = String> {
+    let networks = settings.and_then(|it| it.get("Networks")?.as_dict()).into_iter().flatten();
+    let of_network = |joined: &Value| {
+        let addresses = [
+            text(joined.as_dict(), "IPAddress"),
+            text(joined.get("IPAMConfig").and_then(Value::as_dict), "IPv4Address"),
+        ];
+        texts(joined.get("Aliases")).into_iter().chain(addresses)
+    };
+    networks.flat_map(move |(_, joined)| of_network(joined)).filter(|name| !name.is_empty())
 }
 
 /// The name of a container's network. podman has the mode `bridge` for every network that a user has created.
@@ -270,6 +319,11 @@ impl ContainerSpec {
         self.flag("config-file").as_deref() == Some(ETCD_CONFIG)
     }
 
+    /// Whether another program starts etcd, and may give it other flags and variables.
+    pub(crate) fn has_script(&self) -> bool {
+        !self.argv.first().is_some_and(|program| is_server(program))
+    }
+
     /// The value of a flag of etcd, from the command line or the environment.
     pub(crate) fn flag(&self, name: &str) -> Option<String> {
         flag(&self.argv, name).or_else(|| {
@@ -279,14 +333,28 @@ impl ContainerSpec {
     }
 
     /// Sets a flag of etcd. If the environment has it, it is changed there, since etcd does not start if a setting is
-    /// both a flag and an environment variable.
+    /// both a flag and an environment variable. A script gets a new one as a variable, since it may drop its arguments.
     pub(crate) fn set_flag(&mut self, name: &str, value: &str) {
         let prefix = format!("{}=", variable(name));
         if let Some(pair) = self.env.iter_mut().find(|pair| pair.starts_with(&prefix)) {
             *pair = format!("{prefix}{value}");
             return;
         }
-        set_flag(&mut self.argv, name, value);
+        if !self.has_script() || flag(&self.argv, name).is_some() {
+            return set_flag(&mut self.argv, name, value);
+        }
+        // as in `sh -c "etcd --name a"`
+        let read = |line: &str| flag(&line.split_whitespace().map(str::to_owned).collect::<Vec<_>>(), name);
+        for line in &mut self.argv {
+            let Some(old) = read(line) else { continue };
+            let new = super::compose::replacements(line, name, &old, value)
+                .find(|new| read(new).as_deref() == Some(value));
+            if let Some(new) = new {
+                *line = new;
+                return;
+            }
+        }
+        self.env.push(format!("{prefix}{value}"));
     }
 
     /// The path on the host for a path in the container; `None` if it is not mounted from the host.

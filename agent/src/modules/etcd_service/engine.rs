@@ -1,14 +1,18 @@
 //! A member in a container of podman or docker.
 //!
 //! **Invariant:** a container is recreated only if its settings differ from the wanted ones. The old container is
-//! renamed. It is deleted if the new one keeps running, and restored if not.
+//! renamed. It is deleted if the new one keeps running, and restored if not. One of Compose is recreated by Compose.
 
+use super::compose::Service;
 use super::container::{Container, ContainerSpec, same_image};
 use super::runtime::{Change, Runtime, add_settings, like_most, pairs, process_name, write_started_settings};
 use crate::args::Args;
 use crate::module::{Ctx, Failure, Outcome};
+use crate::modules::etcd_survey::launch_in;
+use crate::system::files::io_failure;
 use crate::system::process::{Command, Output};
 use quorate_value::{Dict, Value, dict};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// The time that a container gets to stop, in seconds, before it is killed.
@@ -19,6 +23,10 @@ const START_CHECK: Duration = Duration::from_secs(3);
 const STOP_TRIES: usize = 60;
 /// The unit that starts podman's containers at boot.
 const PODMAN_AT_BOOT: &str = "podman-restart.service";
+/// Has a file for each container of Compose that gets the restart policy `always` back at its next start.
+const KEPT_STOPPED: &str = "/var/lib/quorate/stopped-containers";
+/// The flags that a member reads only if it has no log.
+const OF_FIRST_START: [&str; 2] = ["initial-cluster", "initial-cluster-state"];
 
 /// The name of a container while it is replaced.
 pub(crate) fn old_name(name: &str) -> String {
@@ -38,6 +46,36 @@ pub(crate) fn create_container(ctx: &Ctx, process: &Args, spec: &ContainerSpec) 
     let engine = Engine::new(ctx, process, process.text("runtime"));
     engine.create(spec, false)?;
     if spec.restart == "no" { Ok(()) } else { engine.enable_at_boot().map(drop) }
+}
+
+/// The compose files that would change for the `flags` of a container, each with its lines. It is a failure if etcd
+/// cannot be given these flags.
+pub(crate) fn difference(ctx: &Ctx, process: &Args) -> Result<serde_json::Value, Failure> {
+    let (engine, flags) = (Engine::new(ctx, process, process.text("runtime")), pairs(process, "flags"));
+    let (_, found) = engine
+        .find()?
+        .ok_or_else(|| Failure::new(format!("the container {} does not exist", engine.name)))?;
+    let launch = engine.launch(&found);
+    let is_of_script = |(name, _): &&(String, String)| {
+        super::container::flag(&launch.argv, name).is_some()
+            && !found.spec.argv.iter().any(|word| word.contains(name))
+    };
+    if let Some((name, value)) = flags.iter().find(is_of_script) {
+        return Err(Failure::new(format!(
+            "a script in the container {} gives etcd the flag --{name}: change it there to {value}",
+            engine.name
+        )));
+    }
+    let Some(service) = Service::of(&found.spec) else { return Ok(serde_json::json!([])) };
+    Ok(serde_json::json!(service.change(ctx, &launch, &flags).map_err(Failure::new)?.difference()))
+}
+
+/// The data directory in a container, if it is known to be in no volume.
+fn data_without_volume(found: &Container, launch: &ContainerSpec) -> Option<String> {
+    let default = || format!("{}.etcd", launch.flag("name").unwrap_or_else(|| "default".to_owned()));
+    let data = Path::new("/").join(&found.directory).join(launch.flag("data-dir").unwrap_or_else(default));
+    let is_known = !launch.has_script() && launch.flag("config-file").is_none();
+    Some(data.display().to_string()).filter(|data| is_known && launch.on_host(data).is_none())
 }
 
 /// A container and the program that manages it, podman or docker.
@@ -124,6 +162,69 @@ impl<'a> Engine<'a> {
             }
         }
         Ok(None)
+    }
+
+    /// What etcd gets in the container.
+    fn launch(&self, found: &Container) -> ContainerSpec {
+        launch_in(self.ctx, self.process.text("runtime"), found)
+    }
+
+    /// Starts or restarts a container of Compose. `None` if it needs the flags of a join, which belong in no compose file.
+    fn start_service(&self, service: &Service, found: &Container) -> Result<Option<bool>, Failure> {
+        if let Some(image) =
+            self.process.nonempty("image").filter(|image| !same_image(image, &found.spec.image))
+        {
+            return Err(Failure::new(format!(
+                "the container {} belongs to Compose: give {} the line `image: {image}`, and let Compose create it again",
+                self.name,
+                service.place()
+            )));
+        }
+        let (launch, mut flags) = (self.launch(found), pairs(self.process, "flags"));
+        let is_of_join = |(name, _): &(String, String)| OF_FIRST_START.contains(&name.as_str());
+        let data = launch.flag("data-dir").and_then(|inside| launch.on_host(&inside));
+        if flags.iter().any(is_of_join)
+            && !data.is_some_and(|data| Path::new(&data).join("member/wal").is_dir())
+        {
+            return Ok(None);
+        }
+        flags.retain(|it| {
+            !is_of_join(it)
+                && launch.flag("config-file").is_none()
+                && launch.flag(&it.0).as_ref() != Some(&it.1)
+        });
+        self.keep_stopped(found, false)?;
+        if flags.is_empty() {
+            self.start_as_it_is(found.running)?;
+        } else {
+            service
+                .change(self.ctx, &launch, &flags)
+                .map_err(Failure::new)?
+                .apply(self.ctx, || self.stays_up())?;
+        }
+        Ok(Some(!flags.is_empty()))
+    }
+
+    fn start_as_it_is(&self, is_running: bool) -> Result<(), Failure> {
+        let wait = STOP_SECONDS.to_string();
+        let verb: &[&str] =
+            if is_running { &["restart", "-t", wait.as_str(), &self.name] } else { &["start", &self.name] };
+        self.run_ok(verb)
+    }
+
+    /// Keeps a stopped container of Compose from starting when the host boots, or ends that. Docker starts it only with
+    /// the policy `always`.
+    fn keep_stopped(&self, found: &Container, keeps: bool) -> Result<(), Failure> {
+        let mark = Path::new(KEPT_STOPPED).join(&found.id);
+        let failed = |error| io_failure("could not write", KEPT_STOPPED, &error);
+        if keeps && found.spec.restart == "always" {
+            std::fs::create_dir_all(KEPT_STOPPED).and_then(|()| std::fs::write(&mark, "")).map_err(failed)?;
+            self.run_ok(&["update", "--restart=unless-stopped", &found.id])?;
+        } else if !keeps && mark.is_file() {
+            self.run_ok(&["update", "--restart=always", &found.id])?;
+            std::fs::remove_file(&mark).map_err(failed)?;
+        }
+        Ok(())
     }
 
     /// The settings that the container should have.
@@ -216,9 +317,17 @@ impl<'a> Engine<'a> {
             return Ok(());
         }
         self.run_ok(&["start", &self.name])?;
+        self.stays_up()
+    }
+
+    /// It is a failure if the container exits within [`START_CHECK`].
+    fn stays_up(&self) -> Result<(), Failure> {
         let (began, mut started) = (Instant::now(), None);
         while began.elapsed() < START_CHECK {
-            let now = self.container(&self.name)?.filter(|found| found.running).map(|found| found.started);
+            let now = self
+                .container(&self.name)?
+                .filter(|found| found.running && !found.is_restarting)
+                .map(|found| found.started);
             // if the start time changes, the container has exited and its restart policy has started it again
             if now.is_none() || started.get_or_insert_with(|| now.clone()) != &now {
                 let logs = self.run(&["logs", "--tail", "5", &self.name])?;
@@ -283,12 +392,25 @@ impl<'a> Engine<'a> {
     ) -> Result<bool, Failure> {
         let Some((name, found)) = found else { return Ok(false) };
         let mut off = if change.sets_flags { self.wanted_spec(Some(&found))? } else { found.spec.clone() };
-        if let Some(enabled) = change.enabled {
+        let is_service = self.process.text("runtime") == "docker" && Service::of(&found.spec).is_some();
+        if let Some(enabled) = change.enabled.filter(|_| !is_service) {
             off.set_enabled(enabled);
+        }
+        // such a task stops the member to work on its data
+        if change.data.is_some()
+            && !removes
+            && let Some(data) = data_without_volume(&found, &self.launch(&found))
+        {
+            return Err(Failure::new(format!(
+                "the container {name} has its data in no volume, so Quorate cannot change it. Give it a volume at {data}"
+            )));
         }
         let changes = removes || found.running || !off.is_equivalent(&found.spec);
         if self.ctx.check {
             return Ok(changes);
+        }
+        if let Some(enabled) = change.enabled.filter(|_| is_service) {
+            self.keep_stopped(&found, !enabled)?;
         }
         if found.running && change.kill {
             // fails if the container has just ended
@@ -319,8 +441,14 @@ impl Runtime for Engine<'_> {
         }
         let found = self.find()?.map(|(_, found)| found);
         let running = found.as_ref().is_some_and(|found| found.running);
+        let launch = found.as_ref().map(|found| self.launch(found));
         let spec = match found {
             Some(found) => {
+                details.insert(
+                    "lacks_volume",
+                    launch.as_ref().and_then(|launch| data_without_volume(&found, launch)),
+                );
+                details.insert("compose", Service::of(&found.spec).map(|service| service.name));
                 details
                     .update(&dict! {"exists" => true, "started" => found.started, "definition" => "present"});
                 Some(found.spec)
@@ -329,7 +457,9 @@ impl Runtime for Engine<'_> {
         };
         if let Some(spec) = spec {
             details.insert("own", spec.is_managed());
-            add_settings(&mut details, &spec);
+            add_settings(&mut details, launch.as_ref().unwrap_or(&spec));
+            details.insert("shape", spec.to_dict());
+            details.insert("launch", launch.unwrap_or(spec).to_dict());
         }
         Ok((Value::from(if running { "active" } else { "inactive" }), details))
     }
@@ -354,11 +484,14 @@ impl Runtime for Engine<'_> {
             .as_ref()
             .is_some_and(|(name, found)| *name == self.name && found.spec.is_equivalent(&wanted));
         write_started_settings(self.ctx, self.process)?;
+        if let Some((_, found)) = found.as_ref().filter(|(name, _)| *name == self.name)
+            && let Some(service) = Service::of(&found.spec)
+            && let Some(is_new) = self.start_service(&service, found)?
+        {
+            return Ok(outcome(true).with("recreated", is_new));
+        }
         if same {
-            let wait = STOP_SECONDS.to_string();
-            let verb: &[&str] =
-                if running { &["restart", "-t", wait.as_str(), &self.name] } else { &["start", &self.name] };
-            self.run_ok(verb)?;
+            self.start_as_it_is(running)?;
             // its restart policy would start it at the next boot
             self.delete_old()?;
         } else {

@@ -1,6 +1,6 @@
 //! Whether a member can use its files, its disk and its program.
 
-use super::{entries, output, text};
+use super::{entries, file_name, output, text};
 use crate::module::Ctx;
 use crate::system::users;
 use rustix::fs::{Access, Gid, Uid};
@@ -104,7 +104,11 @@ pub(super) fn disk(path: &Path, data: &[String]) -> Option<Json> {
     let largest = (free < size / 10 && free < 2 << 30)
         .then(|| largest_file(&existing, Path::new(&point), data))
         .flatten();
+    let broken = entries(path.join("member/snap"))
+        .into_iter()
+        .filter(|file| file_name(file).ends_with(".snap.broken"));
     Some(json!({
+        "broken": broken.filter_map(|file| file.symlink_metadata().ok()).map(|file| file.blocks() * 512).sum::<u64>(),
         "path": path.to_string_lossy(), "mount": point, "kind": kind, "free": free, "size": size,
         "free_inodes": (disk.f_files > 0).then_some(disk.f_favail),
         "largest": largest.map(|(bytes, path)| (path.display().to_string(), bytes)),

@@ -1,13 +1,13 @@
 //! Finds everything that runs etcd or would run it, and the data directories in the usual places.
 
 use super::shared::{is_general_service, is_shared};
-use super::{Process, entries, file_name, now, output, text};
+use super::{Process, containers, entries, file_name, now, output, text};
 use crate::module::Ctx;
 use crate::modules::etcd_facts::settings::StartSettings;
-use crate::modules::etcd_service::container::{Container, ContainerSpec};
+use crate::modules::etcd_service::container::ContainerSpec;
 use crate::modules::etcd_service::manifest::Manifest;
 use crate::system::{bolt, wal};
-use quorate_settings::is_server;
+use quorate_settings::{Paths, Start, is_server};
 use quorate_value::dict;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,9 +35,10 @@ pub(super) fn find(ctx: &Ctx) -> Json {
         processes.iter().position(|it| is_its(*it)).and_then(|at| running(ctx, processes.remove(at)))
     };
     let mut launchers = Vec::new();
-    for (mut container, pid) in ["docker", "podman"].into_iter().flat_map(|tool| containers(ctx, tool)) {
-        container["running"] =
-            json!(take(&|it| it.0 == pid || pid > 1 && it.stat().get(1) == Some(&pid.to_string())));
+    for (mut container, process) in
+        ["docker", "podman"].into_iter().flat_map(|tool| containers::find(ctx, tool))
+    {
+        container["running"] = json!(take(&|it| Some(it) == process));
         launchers.push(container);
     }
     for (path, manifest) in manifests() {
@@ -64,6 +65,7 @@ pub(super) fn find(ctx: &Ctx) -> Json {
     );
     let mut directories = BTreeSet::new();
     directories.extend(launchers.iter().filter_map(|it| it["data"].as_str()).map(PathBuf::from));
+    directories.extend(launchers.iter().filter_map(data_of_container));
     for parent in DATA_PARENTS {
         search(Path::new(parent), 3, &mut directories);
     }
@@ -79,7 +81,7 @@ pub(super) fn find(ctx: &Ctx) -> Json {
     })
 }
 
-fn words(process: Process, file: &str) -> Vec<String> {
+pub(super) fn words(process: Process, file: &str) -> Vec<String> {
     process.read(file).split_terminator('\0').map(str::to_owned).collect()
 }
 
@@ -88,11 +90,11 @@ pub(super) fn is_member(process: Process) -> bool {
         && words(process, "cmdline").get(1).is_none_or(|word| word.starts_with('-') && word != "--version")
 }
 
-fn is_setting(name: &str) -> bool {
+pub(super) fn is_setting(name: &str) -> bool {
     name.starts_with("ETCD_") && !name.contains("PASSWORD")
 }
 
-fn variables(process: Process) -> Vec<(String, String)> {
+pub(super) fn variables(process: Process) -> Vec<(String, String)> {
     let all = words(process, "environ");
     let pairs = all.iter().filter_map(|pair| pair.split_once('=')).filter(|(name, _)| is_setting(name));
     pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
@@ -121,13 +123,23 @@ pub(crate) fn settings_of_process(pid: i64) -> Option<quorate_settings::Settings
     })
 }
 
-fn launcher(runtime: &str, name: &str, spec: &ContainerSpec) -> Json {
+pub(super) fn launcher(runtime: &str, name: &str, spec: &ContainerSpec) -> Json {
     let variables =
         spec.env.iter().filter_map(|pair| pair.split_once('=')).filter(|(name, _)| is_setting(name));
     json!({
         "runtime": runtime, "name": name, "commands": [spec.argv], "variables": variables.collect::<Vec<_>>(),
         "mounts": spec.paths().mounts,
     })
+}
+
+/// The data directory of a container or a pod on the host, which may be anywhere.
+fn data_of_container(launcher: &Json) -> Option<PathBuf> {
+    let field = |name: &str| launcher[name].clone();
+    let directory = launcher["properties"]["WorkingDirectory"].as_str().unwrap_or_default().to_owned();
+    let paths = Paths { directory, mounts: Some(serde_json::from_value(field("mounts")).ok()?) };
+    let commands: Vec<Vec<String>> = serde_json::from_value(field("commands")).ok()?;
+    let variables: Vec<(String, String)> = serde_json::from_value(field("variables")).ok()?;
+    Start::new(&commands, &variables, paths).path("data-dir").map(PathBuf::from)
 }
 
 /// A static pod. The property `Invalid` says why its manifest cannot be read; its lines still show the flags.
@@ -168,35 +180,6 @@ fn running(ctx: &Ctx, process: Process) -> Option<Json> {
         "output": Some(process.link("fd/2")).filter(|path| Path::new(path).is_file()),
     });
     is_member(process).then_some(described)
-}
-
-/// The containers of etcd, each with its first process.
-fn containers(ctx: &Ctx, tool: &str) -> Vec<(Json, i64)> {
-    let listed = output(
-        ctx,
-        &[tool, "ps", "--all", "--no-trunc", "--format", "{{.ID}} {{.Names}} {{.Image}} {{.Command}}"],
-    );
-    let ids = listed.lines().filter(|line| line.contains("etcd") && !line.contains(" k8s_"));
-    let ids =
-        ids.filter_map(|line| line.split(' ').next()).filter(|id| id.chars().all(|c| c.is_ascii_hexdigit()));
-    let one = |id: &str| {
-        let printed = output(ctx, &[tool, "container", "inspect", id]);
-        let all: Json = serde_json::Deserializer::from_str(&printed).into_iter().next()?.ok()?;
-        let (found, spec) = (all.get(0)?, Container::parse(&all.to_string())?.spec);
-        spec.argv.iter().flat_map(|word| word.split_whitespace()).find(|word| is_server(word))?;
-        let mut container = launcher(tool, found["Name"].as_str()?.trim_start_matches('/'), &spec);
-        // only these have the directories of named volumes
-        let mounts = found["Mounts"].as_array().into_iter().flatten();
-        container["mounts"] = mounts
-            .filter_map(|mount| Some(json!([mount["Source"].as_str()?, mount["Destination"].as_str()?])))
-            .collect();
-        container["properties"] = json!({
-            "Result": if found["State"]["OOMKilled"] == true { "oom-kill" } else { "" },
-            "Image": spec.image, "Network": spec.network,
-        });
-        Some((container, found["State"]["Pid"].as_i64()?))
-    };
-    ids.filter_map(one).collect()
 }
 
 fn manifests() -> Vec<(PathBuf, String)> {

@@ -71,6 +71,12 @@ pub(crate) fn listening_ports() -> BTreeSet<u16> {
     socket_tables().lines().filter_map(listener).map(|(_, address)| address.port()).collect()
 }
 
+/// The listening TCP sockets in the network of this thread.
+pub(crate) fn sockets_of_thread() -> Vec<SocketAddr> {
+    let all = text("/proc/thread-self/net/tcp") + &text("/proc/thread-self/net/tcp6");
+    all.lines().filter_map(listener).map(|(_, address)| address).collect()
+}
+
 /// The ports that no other host can reach.
 pub(crate) fn local_ports() -> BTreeSet<u16> {
     let all = socket_tables();

@@ -7,7 +7,9 @@
 
 use super::process::Channel;
 use super::{ConnectError, ConnectStage, local};
-use quorate_agent::protocol::{self, Assembler, Content, ContentChecksums, Hash, Job, Reply, Request};
+use quorate_agent::protocol::{
+    self, Assembler, ContainerName, Content, ContentChecksums, Hash, Job, Reply, Request,
+};
 use quorate_agent::system::files::Algorithm;
 use quorate_value::Dict;
 use std::collections::HashMap;
@@ -18,6 +20,19 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::{mpsc, oneshot};
+
+/// What a helper does for a tunnel, in the controller's own process.
+async fn connect_here(
+    container: Option<ContainerName>,
+    host: String,
+    port: u16,
+) -> std::io::Result<tokio::net::TcpStream> {
+    let Some(container) = container else { return tokio::net::TcpStream::connect((host, port)).await };
+    let connect = move || quorate_agent::modules::etcd_service::network::connect(&container, &host, port);
+    let stream = tokio::task::spawn_blocking(connect).await??;
+    stream.set_nonblocking(true)?;
+    tokio::net::TcpStream::from_std(stream)
+}
 
 /// Content that a job may ask for.
 #[derive(Debug, Clone)]
@@ -332,8 +347,19 @@ impl Link {
 
     /// Connects from the host to a TCP port.
     pub async fn tunnel(&self, host: &str, port: u16) -> Result<Tunnel, HostError> {
+        self.tunnel_in(None, host, port).await
+    }
+
+    /// The same from inside the network of a container, which takes a helper of root.
+    pub async fn tunnel_in(
+        &self,
+        container: Option<ContainerName>,
+        host: &str,
+        port: u16,
+    ) -> Result<Tunnel, HostError> {
         let Some(remote) = &self.remote else {
-            let stream = tokio::net::TcpStream::connect((host, port)).await.map_err(|e| HostError::of(&e))?;
+            let stream =
+                connect_here(container, host.to_owned(), port).await.map_err(|e| HostError::of(&e))?;
             return Ok(Box::pin(stream));
         };
         let id = remote.next_id.fetch_add(1, Ordering::Relaxed);
@@ -341,7 +367,7 @@ impl Link {
         let (data, mut incoming) = mpsc::channel::<Vec<u8>>(TUNNEL_PIECES);
         remote.put(id, Pending::Tunnel { opened: Some(opened_tx), data });
         remote
-            .send(&Request::TunnelOpen { id, host: host.to_owned(), port })
+            .send(&Request::TunnelOpen { id, host: host.to_owned(), port, container })
             .await
             .map_err(|()| HostError(remote.lost().message))?;
         opened.await.map_err(|_| HostError(remote.lost().message))??;

@@ -91,6 +91,8 @@ pub(crate) enum FileRepair {
         to: String,
     },
     Empty(String),
+    /// Delete the files `*.snap.broken` of this data directory.
+    DeleteBroken(String),
 }
 
 #[derive(Debug, Clone)]

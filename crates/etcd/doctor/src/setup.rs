@@ -103,7 +103,11 @@ impl Setup {
             setup.stored = open.or_else(|| directories.iter().find(is_named).cloned());
         }
         all.retain(|it| {
-            it.pid().is_some() || !it.next.is_empty() || it.configuration.is_some() || it.is_masked()
+            it.pid().is_some()
+                || !it.next.is_empty()
+                || it.configuration.is_some()
+                || it.is_masked()
+                || it.launcher.container.is_some()
         });
         all.sort_by_key(|it| (it.pid().is_none(), !it.has_peers(), !it.is_wanted(), it.stored.is_none()));
         let mut members: Vec<Self> = Vec::new();
@@ -112,14 +116,22 @@ impl Setup {
             let serves_alone = setup.stored.is_some()
                 && !is_loopback(&setup.client())
                 && members.iter().all(|it| it.client() != setup.client());
-            let is_another =
-                (setup.has_peers() || serves_alone) && members.iter().all(|it| it.peer() != setup.peer());
+            // each container has a loopback address of its own
+            let is_apart = !setup.has_peers() && setup.has_own_network();
+            let is_another = (setup.has_peers() || serves_alone)
+                && members.iter().all(|it| it.peer() != setup.peer())
+                || is_apart && (setup.stored.is_none() || members.iter().all(|it| it.data() != setup.data()));
+            let is_container = setup.launcher.container.is_some();
+            // a stopped container may be left over from an earlier setup
+            let is_listed = members.iter().any(|it| it.first_peers().contains(&setup.peer()));
+            let is_beside = is_apart && setup.stored.is_some() && members.iter().all(Self::has_own_network);
+            let is_expected = is_container && (is_listed && setup.has_peers() || is_beside);
             let is_first =
                 members.iter().all(|it| it.pid().is_some() && !it.has_peers() && setup.has_peers());
-            let is_used = setup.stored.is_some() || setup.is_wanted();
+            let is_used = setup.stored.is_some() || setup.is_wanted() || is_container;
             if setup.pid().is_some()
                 || is_first && (is_used || setup.has_peers() || setup.configuration.is_some())
-                || is_another && setup.is_wanted()
+                || is_another && (setup.is_wanted() || is_expected)
             {
                 members.push(setup);
             } else if setup.is_read_by_kubelet()
@@ -163,7 +175,10 @@ impl Setup {
                     || self.is_masked()
             }
             Runtime::StaticPod => self.launcher.name.starts_with("/etc/kubernetes/manifests/"),
-            Runtime::Docker | Runtime::Podman | Runtime::Process => false,
+            Runtime::Docker | Runtime::Podman => {
+                self.launcher.container.as_ref().is_some_and(|it| it.is_active)
+            }
+            Runtime::Process => false,
         }
     }
 
@@ -339,6 +354,21 @@ impl Setup {
             Runtime::Process => self.launcher.running.as_ref().is_some_and(|it| it.root.is_none()),
             Runtime::Systemd | Runtime::StaticPod => true,
         }
+    }
+
+    /// Whether it is in a container that has another network than its host.
+    pub fn has_own_network(&self) -> bool {
+        self.launcher.container.is_some() && !self.is_on_host_network()
+    }
+
+    /// Whether one of its URLs may lead to it from outside its container.
+    pub fn is_published(&self, url: &Endpoint) -> bool {
+        let address = url.address();
+        self.launcher.container.as_ref().filter(|_| self.has_own_network()).is_none_or(|container| {
+            container.published.contains(&address.port)
+                && !address.is_loopback()
+                && !container.names.iter().any(|name| name.eq_ignore_ascii_case(&address.host))
+        })
     }
 
     /// Whether Quorate's roles wrote its configuration.

@@ -39,6 +39,32 @@ pub struct Launcher {
     pub mounts: Vec<(String, String)>,
     /// As `systemctl show` names them.
     pub properties: BTreeMap<String, String>,
+    pub container: Option<Container>,
+}
+
+/// A container of Docker or podman.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Container {
+    /// It runs, or is started again and again.
+    pub is_active: bool,
+    /// Its names and addresses in its networks.
+    pub names: Vec<String>,
+    /// The ports of the host that lead to it.
+    pub published: Vec<u16>,
+    /// The directory of the host for its data, if its user cannot write there.
+    pub closed: Option<ClosedDirectory>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct ClosedDirectory {
+    pub path: String,
+    /// The container's user, as `UID:GID`.
+    pub user: String,
+    /// Its owner and its mode.
+    pub rights: String,
+    /// It is the data directory, and has data.
+    pub has_data: bool,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -174,6 +200,8 @@ pub struct Disk {
     pub free_inodes: Option<u64>,
     /// If it is almost full: the largest file that is not the member's data, and its bytes.
     pub largest: Option<(String, u64)>,
+    /// The bytes of the files `*.snap.broken`, which etcd has set aside and never reads again.
+    pub broken: u64,
 }
 
 /// What the program of the next start says to its flags.

@@ -2,9 +2,9 @@
 
 use std::process::Command;
 
-use quorate_planner::WantedHost;
 use quorate_planner::facts::{self, DataFacts, Health, HostFacts, ListState, LogEnd, Process};
 use quorate_planner::id::{ClusterId, MemberId};
+use quorate_planner::{Reason, Request, WantedHost};
 use serde_json::{from_value, json};
 
 use crate::metrics::{Metrics, Window};
@@ -189,6 +189,61 @@ fn slow_member_is_named_with_its_cause_only() {
         )
         .unwrap();
     });
+}
+
+#[test]
+fn members_that_run_and_are_not_reached_are_unknown_and_not_recovered() {
+    for (count, health) in [(3, Health::Unreachable), (1, Health::Down), (1, Health::Silent)] {
+        let mut cluster = healthy();
+        cluster.members.truncate(count);
+        cluster.inventory.hosts.truncate(count);
+        let seen = &mut cluster.facts.cluster;
+        (seen.list, seen.members) = (ListState::Partial, Vec::new());
+        seen.ports.values_mut().for_each(|port| *port = health.clone());
+        let diagnosis = diagnose(&cluster);
+        assert_eq!(diagnosis.summary(), "its state is unknown", "{:#?}", diagnosis.findings);
+        assert_eq!(diagnosis.findings[0].code, "not-reached");
+        let recovery = quorate_planner::plan(&cluster.facts, &cluster.inventory, &Request::SHOW_RECOVERY);
+        assert!(matches!(*recovery.unwrap_err().reason, Reason::Unexamined(_)));
+    }
+}
+
+#[test]
+fn pods_without_a_shell_are_unknown() {
+    let mut inventory = healthy().inventory;
+    inventory.hosts.iter_mut().for_each(|host| host.runtime = quorate_planner::Runtime::StatefulSet);
+    let problems = quorate_planner::findings(&facts::Facts::default(), &inventory);
+    assert!(matches!(&*problems[0].reason, Reason::Unexamined(pods) if pods.len() == 3), "{problems:?}");
+}
+
+#[test]
+fn containers_with_the_same_loopback_url_are_different_members() {
+    let container = |name: &str, is_active: bool| {
+        let launcher = json!({
+            "runtime": "docker", "name": name, "commands": [["run.sh"]], "properties": {"Network": name},
+            "container": {"is_active": is_active, "names": ["etcd"], "published": [2379]},
+        });
+        Setup::new(from_value(launcher).unwrap())
+    };
+    let members =
+        Setup::members(vec![container("old", false), container("a", true), container("b", true)], &[]);
+    assert_eq!(members.iter().map(|it| it.launcher.name.as_str()).collect::<Vec<_>>(), ["a", "b"]);
+    let is_published = |place: &str| members[0].is_published(&format!("http://{place}").parse().unwrap());
+    assert_eq!(
+        ["db1:2379", "db1:2380", "etcd:2379", "0.0.0.0:2379"].map(is_published),
+        [true, false, false, false]
+    );
+}
+
+#[test]
+fn broken_snapshots_are_deleted_from_a_full_disk() {
+    expect(
+        &[r#"disk-full h1: ssh h1 'find /d/member/snap -maxdepth 1 -name "*.snap.broken" -delete'"#],
+        |it| {
+            let disk = json!([{"path": "/d", "mount": "/d", "size": 300_000_000, "broken": 200_000_000}]);
+            it.members[0].state.disks = from_value(disk).unwrap();
+        },
+    );
 }
 
 #[test]

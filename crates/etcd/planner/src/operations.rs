@@ -235,7 +235,10 @@ impl State<'_> {
         let reason = self.first_cause();
         let may_follow = match &reason {
             Reason::OnlyStopped(hosts) => self.named(hosts).iter().any(|host| self.has_old_address(host)),
-            Reason::Disconnected(_) | Reason::Certificates(_) | Reason::MajorityLost { .. } => true,
+            Reason::Disconnected(_)
+            | Reason::Unexamined(_)
+            | Reason::Certificates(_)
+            | Reason::MajorityLost { .. } => true,
             _ => false,
         };
         self.check_addresses().err().filter(|_| may_follow).unwrap_or(reason)
@@ -269,13 +272,18 @@ impl State<'_> {
         if with_data.len() >= self.need() {
             let found = with_data.iter().filter(|host| !self.is_lost_to_others(host)).count();
             let is_cut = stopped.is_empty() || found < self.need();
-            return if is_cut {
+            return if let Some(reason) = self.unreached(&with_data) {
+                reason
+            } else if is_cut {
                 Reason::Disconnected(names(&with_data))
             } else {
                 Reason::OnlyStopped(names(&stopped))
             };
         }
         if let Some(reason) = self.hosts.iter().find_map(|host| self.check_directory(host).err()) {
+            return reason;
+        }
+        if let Some(reason) = self.unreached_pods() {
             return reason;
         }
         let silent = self.silent();
@@ -304,6 +312,40 @@ impl State<'_> {
         } else {
             Reason::NothingLeft(self.inventory.snapshot.clone())
         }
+    }
+
+    /// The reason if the voters that run may well have a quorum, since they give no answer that says otherwise. An only
+    /// voter needs no other member, so its own answer is the reason.
+    fn unreached(&self, with_data: &[&Host<'_>]) -> Option<Reason> {
+        let running =
+            with_data.iter().filter(|host| host.process == Process::Running && !self.has_moved(host));
+        let (is_alone, mut unknown) = (self.voters().count() == 1, Vec::new());
+        for host in running {
+            let why = match self.facts.cluster.ports.get(&host.wanted.name).unwrap_or(&Health::Unreachable) {
+                Health::Down => "etcd runs, but connections to its client port are refused",
+                Health::Unreachable => "etcd runs, but its client port cannot be reached from here",
+                Health::Silent if is_alone => "etcd runs, but does not answer",
+                Health::NotServing(why) if is_alone => {
+                    return Some(Reason::NotServing { member: host.name(), why: why.clone() });
+                }
+                _ => continue,
+            };
+            unknown.push((host.name(), why.to_owned()));
+        }
+        (unknown.len() >= self.need()).then_some(Reason::Unexamined(unknown))
+    }
+
+    /// The reason if the members in pods cannot be asked. Their pods report nothing else about them.
+    fn unreached_pods(&self) -> Option<Reason> {
+        let is_unreached = |host: &&Host<'_>| {
+            !host.wanted.runtime.has_host()
+                && host.data == Data::Unknown
+                && self.facts.cluster.ports.get(&host.wanted.name).is_none_or(|it| *it == Health::Unreachable)
+        };
+        let why = "no connection through its pod, which takes a running container with sh";
+        let pods: Vec<_> =
+            self.hosts.iter().filter(is_unreached).map(|host| (host.name(), why.to_owned())).collect();
+        (!pods.is_empty()).then_some(Reason::Unexamined(pods))
     }
 
     /// Whether other voters, or the original of a clone, have another address for the host's member.

@@ -67,6 +67,8 @@ pub(super) struct FoundMember {
     learner: bool,
     /// Its host and its setup there, or why these are unknown.
     seen: Result<(String, Setup), String>,
+    /// The machine of a container that is a host of the inventory.
+    machine: Option<String>,
 }
 
 impl FoundMember {
@@ -88,6 +90,7 @@ impl FoundMember {
             client_port,
             learner: false,
             seen,
+            machine: None,
         }
     }
 
@@ -104,11 +107,11 @@ impl FoundMember {
                     Err(failure.map_or("no etcd was found there".into(), |failed| failed.why.clone())),
                 );
             };
-            Self::new(
-                name,
-                &found.setup.at_present(peer.clone()),
-                Ok((found.host.name.clone(), found.setup.clone())),
-            )
+            let seen = Ok((found.label.clone(), found.setup.clone()));
+            Self {
+                machine: Some(found.host.name.clone()).filter(|machine| *machine != found.label),
+                ..Self::new(name, &found.setup.at_present(peer.clone()), seen)
+            }
         };
         let listed = |entry: &ListedMember| {
             let mut member =
@@ -143,7 +146,7 @@ impl FoundMember {
             other.answers && peers.into_iter().any(|peer| best.is_at(&peer))
         };
         for found in group.members.iter().filter(|it| named.contains(&it.host.name) || awaits_best(it)) {
-            if !all.iter().any(|it| it.seen.as_ref().is_ok_and(|(host, _)| *host == found.host.name)) {
+            if !all.iter().any(|it| it.seen.as_ref().is_ok_and(|(host, _)| *host == found.label)) {
                 all.push(at(found.setup.name(), &found.setup.peer()));
             }
         }
@@ -155,6 +158,8 @@ impl FoundMember {
 #[derive(Debug, PartialEq, Eq)]
 struct Row {
     host: String,
+    /// Where ssh connects to.
+    machine: String,
     seq: u64,
     name: String,
     /// Variables of this host, in order.
@@ -250,7 +255,8 @@ impl FoundCluster {
                 _ => at as u64 + 1,
             };
             let mut vars: Vec<(&'static str, String)> = Vec::new();
-            if host != member.address {
+            vars.extend(member.machine.clone().map(|machine| ("ansible_host", machine)));
+            if host != member.address || member.machine.is_some() {
                 vars.push(("etcd_address", member.address.clone()));
             }
             if member.peer_address != member.address {
@@ -302,13 +308,19 @@ impl FoundCluster {
                     "in no known unit or container".clone_into(&mut location);
                 }
                 vars.extend(name.filter(|name| *name != "etcd").map(|name| (variable, name.clone())));
+                let for_clients = Endpoint::new(client, &member.address, client_url(setup).address().port);
+                let has_closed_peer = !is_loopback(&setup.peer()) && !setup.is_published(&setup.peer());
+                if !setup.is_published(&for_clients) || has_closed_peer {
+                    vars.push(("etcd_published", "false".into()));
+                }
                 // Quorate needs the image for new members; in other clusters, it copies existing containers
                 if is_quorates(setup) && !setup.property("Image").is_empty() {
                     vars.push(("etcd_image", setup.property("Image").to_owned()));
                 }
             }
             let not_checked = member.seen.as_ref().err().cloned();
-            rows.push(Row { not_checked, host, seq, name: member.name.clone(), vars, location });
+            let machine = member.machine.clone().unwrap_or_else(|| host.clone());
+            rows.push(Row { not_checked, host, machine, seq, name: member.name.clone(), vars, location });
         }
         rows.sort_by_key(|row| row.seq);
         let adopted = adopted || rows.iter().any(|row| row.not_checked.is_some());
@@ -339,7 +351,7 @@ impl FoundCluster {
         for row in &mut self.rows {
             let port = typed
                 .iter()
-                .find_map(|host| host.strip_prefix(&row.host)?.strip_prefix(':')?.parse::<u16>().ok());
+                .find_map(|host| host.strip_prefix(&row.machine)?.strip_prefix(':')?.parse::<u16>().ok());
             row.vars.extend(port.map(|port| ("ansible_port", port.to_string())));
         }
     }
@@ -347,6 +359,13 @@ impl FoundCluster {
     /// The hosts of the members.
     pub(crate) fn hosts(&self) -> Vec<String> {
         self.rows.iter().map(|row| row.host.clone()).collect()
+    }
+
+    /// The machines of these hosts.
+    pub(crate) fn machines(&self) -> Vec<String> {
+        let mut all: Vec<String> = self.rows.iter().map(|row| row.machine.clone()).collect();
+        all.dedup();
+        all
     }
 
     /// The text of an inventory that stands for these options of a command. It has the hosts that an interrupted run has

@@ -67,8 +67,9 @@ fn of_files(repair: &FileRepair) -> Vec<String> {
         FileRepair::OwnData(denied) => return denied.repair(word),
         FileRepair::OwnDirectory { user, path, all } => {
             let (chown, chmod) = if *all { ("chown -RH", "chmod -R") } else { ("chown", "chmod") };
-            let (user, path) = (word(user), word(path));
-            return vec![format!("{chown} {user}: {path}"), format!("{chmod} u+rwX {path}")];
+            // without a group, it is the user's own
+            let (user, path) = (word(user) + if user.contains(':') { "" } else { ":" }, word(path));
+            return vec![format!("{chown} {user} {path}"), format!("{chmod} u+rwX {path}")];
         }
         FileRepair::OwnFile { user, path } => {
             return vec![format!("chown {} {}", word(user), word(path)), format!("chmod u+r {}", word(path))];
@@ -83,6 +84,12 @@ fn of_files(repair: &FileRepair) -> Vec<String> {
         }
         // deleting a file that a program has open would free nothing
         FileRepair::Empty(path) => format!("truncate -s 0 {}", word(path)),
+        FileRepair::DeleteBroken(data) => {
+            format!(
+                "find {} -maxdepth 1 -name \"*.snap.broken\" -delete",
+                word(&format!("{data}/member/snap"))
+            )
+        }
     }]
 }
 

@@ -141,9 +141,10 @@ fn is_explained(cluster: &Cluster, reason: &Reason, acute: &[&Finding]) -> bool 
         Reason::Stopped { host, .. } if has_former_data(cluster, host) => false,
         Reason::Stopped { host, .. } | Reason::Hazard { host, .. } => cluster.member(host).is_some(),
         Reason::OnlyStopped(hosts) => hosts.iter().all(|it| cluster.member(it).is_some()),
-        Reason::Unexamined(hosts) => {
-            hosts.iter().all(|(host, _)| cluster.unexamined.iter().any(|failed| failed.host == *host))
-        }
+        Reason::Unexamined(hosts) => hosts.iter().all(|(host, _)| {
+            cluster.unexamined.iter().any(|failed| failed.host == *host)
+                || acute.iter().any(|it| it.concerns(host))
+        }),
         Reason::NotCreated => !cluster.members.is_empty(),
         // other rules add what they have measured; the last one only says why a command would be refused
         Reason::Due(Due::LittleRoom { .. } | Due::Expiring { .. } | Due::NearQuota { .. })
@@ -291,6 +292,9 @@ fn other_problem(cluster: &Cluster, problem: &Problem) -> Option<Finding> {
         Reason::Due(Due::FreePages(_)) => plain(Kind::Full, "free-pages"),
         Reason::Due(Due::Outdated(_)) => plain(Kind::Later, "outdated"),
         Reason::Due(Due::MixedReleases(_)) => plain(Kind::Advice, "releases"),
+        Reason::Unexamined(hosts) if hosts.iter().all(|(host, _)| cluster.facts.hosts.contains_key(host)) => {
+            plain(Kind::Unknown, "not-reached")
+        }
         Reason::Unexamined(_) => plain(Kind::Unknown, "no-ssh"),
         Reason::Cut(_) => plain(Kind::Slow, "cut"),
         Reason::ListensLocally(_) => plain(Kind::Later, "not-listening"),

@@ -59,7 +59,9 @@ fn ways<'a>(
     for to in cluster.members.iter().filter(|it| it.load().is_some_and(|load| !load.ended)) {
         let url = url(&to.setup);
         let port = url.address().port;
-        if to.state.listeners.iter().any(|it| it.port == port && !it.address.is_loopback()) {
+        let listens = to.state.listeners.iter().any(|it| it.port == port && !it.address.is_loopback());
+        // the hosts have measured, and they are not in the networks of containers
+        if listens && to.setup.is_published(&url) {
             let probe = |from: &'a Member| {
                 Some(Way { from, to, port, probe: probes(from).iter().find(|it| it.url == url.to_string())? })
             };

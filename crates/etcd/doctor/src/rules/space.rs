@@ -88,6 +88,15 @@ fn free_disk(disk: &Disk, obstacle: Obstacle) -> Obstacle {
         "delete files, or enlarge the disk; to see what fills it",
         format!("du -axh -d 3 -t {}M {mount}", (disk.size / (20 << 20)).clamp(1, 100)),
     );
+    if disk.broken >= LOG_FILE {
+        let evidence = format!(
+            "{} are files *.snap.broken, which etcd has set aside and never reads again",
+            size(disk.broken)
+        );
+        return obstacle
+            .shown_by(evidence)
+            .fixed_by(vec![FileRepair::DeleteBroken(disk.path.clone()).into()]);
+    }
     let Some((path, bytes)) = disk.largest.as_ref().filter(|(_, bytes)| *bytes >= 2 * LOG_FILE) else {
         return obstacle;
     };

@@ -61,7 +61,7 @@ impl Obstacle {
 type Rule = fn(&Cluster, &Member) -> Option<Obstacle>;
 
 /// In the order in which a start meets them.
-const RULES: [Rule; 18] = [
+const RULES: [Rule; 19] = [
     unmounted,
     masked,
     program,
@@ -73,6 +73,7 @@ const RULES: [Rule; 18] = [
     timing,
     other_directory,
     access,
+    closed_volume,
     certificates::obstacle,
     address,
     port,
@@ -512,6 +513,19 @@ fn access(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     };
     // etcd reads its certificate for each connection
     Some(Obstacle { is_immediate: !cluster.is_healthy(member), ..obstacle })
+}
+
+fn closed_volume(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
+    let closed = member.setup.launcher.container.as_ref()?.closed.as_ref()?;
+    // only modes were compared, so the log has to agree
+    let is_denied =
+        member.log_since_ready().iter().any(|line| line.text.to_lowercase().contains("permission denied"));
+    let (user, path) = (closed.user.clone(), closed.path.clone());
+    (is_denied && cluster.is_down(member)).then(|| {
+        Obstacle::new("permissions", format!("its user {user} may not write to {path}"))
+            .shown_by(format!("{path} has {}", closed.rights))
+            .fixed_by(vec![FileRepair::OwnDirectory { user, path, all: closed.has_data }.into()])
+    })
 }
 
 fn grant(cluster: &Cluster, member: &Member, refusal: &Refusal, user: String) -> FileRepair {

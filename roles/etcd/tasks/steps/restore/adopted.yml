@@ -19,6 +19,15 @@
   check_mode: false
   when: etcd_runner.is_unit
 
+- name: Check that the container has its data in a volume
+  ansible.builtin.assert:
+    that: etcd_seen.process.lacks_volume | default('', true) == ''
+    fail_msg: >-
+      the container {{ etcd_container }} has its data in no volume, so Quorate cannot replace it. Nothing was changed. Create the
+      container again with a volume at {{ etcd_seen.process.lacks_volume | default('') }}, and run the same command again
+    quiet: true
+  when: etcd_runner.is_container
+
 - name: Get the members of the cluster
   etcd_info:
   register: etcd_before
