@@ -201,11 +201,8 @@ async fn change(
     let settings: Vec<Setting> = mode.into_iter().chain(settings.iter().cloned()).collect();
     let (mut change, mut args) = (Change::default(), found.trial_arguments().unwrap_or_default());
     let trial = if setup.has_settings_in_container() {
-        for setting in settings.iter().filter(|setting| !has(setup.next(&setting.name), setting)) {
-            change.lines.push(format!("{name}: {launcher}, which is created again"));
-            change.lines.extend(setup.next(&setting.name).map(|old| format!("  - {}={old}", setting.name)));
-            change.lines.extend((!setting.value.is_empty()).then(|| format!("  + {setting}")));
-        }
+        let due: Vec<&Setting> = settings.iter().filter(|it| !has(setup.next(&it.name), it)).collect();
+        change.lines = discovery::container::difference(host, setup, &due).await?;
         args.insert("process", dict! {"runtime" => setup.runtime().name(), "name" => &setup.launcher.name, "flags" => as_flags(&settings)});
         if change.lines.is_empty() {
             Trial::NotNeeded

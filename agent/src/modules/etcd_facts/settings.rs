@@ -105,7 +105,7 @@ impl StartSettings {
         let read = |path: &str| bytes(path).map(|bytes| as_text(&bytes));
         let name = process.get("name").map(str_of).unwrap_or_default();
         let mut settings = Self { is_manifest: process.contains_key("manifest"), ..Self::default() };
-        if let Some(shape) = process.get("shape").and_then(Value::as_dict) {
+        if let Some(shape) = process.get("launch").or(process.get("shape")).and_then(Value::as_dict) {
             let edited = texts.get(&name).map(|text| Manifest::read(text).unwrap_or_default().spec);
             let spec = edited.unwrap_or_else(|| ContainerSpec::from_dict(shape));
             settings.sources.extend(settings.is_manifest.then(|| name.clone()));
