@@ -2,7 +2,10 @@
 
 use std::fmt;
 
+use quorate_value::quote::{shell, shell_always};
+
 use crate::facts::HostFacts;
+use crate::runtime::run_on;
 use crate::setting::Setting;
 use crate::state::{Data, Host, State};
 use crate::{Defrag, Facts, Inventory, Reason, Request, Runtime, Step, operations};
@@ -79,20 +82,20 @@ impl fmt::Display for Cure {
             Self::Request(request) => request.fmt(f),
             Self::Configure(variables) => {
                 Request::SYNC.fmt(f)?;
-                variables.iter().try_for_each(|(name, value)| write!(f, " -e {name}={value}"))
+                variables.iter().try_for_each(|(name, value)| write!(f, " -e {name}={}", shell(value)))
             }
             Self::Set(settings) => {
                 write!(
                     f,
                     "quorate set {}",
-                    settings.iter().map(Setting::to_string).collect::<Vec<_>>().join(",")
+                    shell(&settings.iter().map(Setting::to_string).collect::<Vec<_>>().join(","))
                 )
             }
             Self::NewAddresses => f.write_str("quorate recover --new-addresses"),
-            Self::StartUnit(host, unit) => write!(f, "quorate run {host} -b -a 'systemctl start {unit}'"),
-            Self::RestartUnit(host, unit) => write!(f, "quorate run {host} -b -a 'systemctl restart {unit}'"),
+            Self::StartUnit(host, unit) => f.write_str(&run_on(host, &["systemctl", "start", unit])),
+            Self::RestartUnit(host, unit) => f.write_str(&run_on(host, &["systemctl", "restart", unit])),
             Self::StartApiServer(host) => {
-                write!(f, "quorate run {host} -b -m etcd_apiserver -a state=started")
+                write!(f, "quorate run {} -b -m etcd_apiserver -a state=started", shell(host))
             }
             Self::StartTimer(unit) => write!(f, "systemctl start {unit}.timer"),
             Self::Renew => f.write_str("quorate renew"),
@@ -104,11 +107,11 @@ impl fmt::Display for Cure {
             Self::Diagnose => f.write_str("quorate doctor"),
             Self::RenewExpiring => f.write_str("quorate renew --expiring"),
             Self::UpdateClients => f.write_str("quorate sync --clients"),
-            Self::Client(name) => write!(f, "quorate client {name}"),
+            Self::Client(name) => write!(f, "quorate client {}", shell(name)),
             Self::SetUpPostgres => f.write_str("quorate play playbooks/pgsql.yml"),
             Self::MoveToEtcd3 => f.write_str("quorate play playbooks/pgsql-etcd3.yml"),
             Self::Schedule(every) if every.is_empty() => f.write_str("quorate backup --every 'never'"),
-            Self::Schedule(every) => write!(f, "quorate backup --every '{}'", every.replace('\'', "")),
+            Self::Schedule(every) => write!(f, "quorate backup --every {}", shell_always(every)),
         }
     }
 }
@@ -120,7 +123,7 @@ impl fmt::Display for Advice {
         if self.allows_outage {
             f.write_str(" -e etcd_allow_outage=true")?;
         }
-        if self.limit.is_empty() { Ok(()) } else { write!(f, " -l {}", self.limit.join(",")) }
+        if self.limit.is_empty() { Ok(()) } else { write!(f, " -l {}", shell(&self.limit.join(","))) }
     }
 }
 
