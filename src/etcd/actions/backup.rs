@@ -75,9 +75,9 @@ pub(super) async fn snapshot(call: &ActionCall<'_>) -> Result<Dict, TaskFailure>
     }
     let other_data = Box::pin(backups.other_data(&seen)).await;
     let has_other_data = other_data.is_some();
-    other_data
-        .into_iter()
-        .for_each(|data| warn(identity::warning(data, &inventories(&GuardContext::of(call)))));
+    if let Some(data) = other_data {
+        warn(identity::warning(data, &inventories(&GuardContext::of(call))));
+    }
     let before = backups.catalogue(Some(&seen));
     let is_enough =
         |it: &&Entry| is_folder && !accepts && it.age() < max_age && (!format.encrypts() || it.is_encrypted);

@@ -47,7 +47,9 @@ pub fn findings(facts: &Facts, inventory: &Inventory) -> Vec<Problem> {
     };
     problems.sort_by_key(|it| !comes_first(it));
     if inventory.evidence.other_run.is_some() {
-        problems.iter_mut().for_each(|it| it.advice = None);
+        for problem in &mut problems {
+            problem.advice = None;
+        }
     }
     problems
 }
