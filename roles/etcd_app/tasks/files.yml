@@ -8,7 +8,10 @@
         mode: "0644"
       loop: "{{ ['endpoints', 'env.sh'] + (['ca.crt'] if etcd_tls | bool else []) }}"
       register: etcd_app_written
-      when: etcd_app_now.folder is directory    # a plan has not created it
+      # a plan has not created the folder, and that of a new cluster has no CA yet
+      when: >-
+        etcd_app_now.folder is directory
+        or etcd_app_has_folder | default(false) and (not etcd_tls | bool or (pki_dir ~ '/ca.crt') is file)
 
     - name: Report that the application needs its new files
       ansible.builtin.debug:

@@ -36,3 +36,5 @@
   when: not etcd_app_now.has_password
 
 - ansible.builtin.import_tasks: files.yml
+  vars:
+    etcd_app_has_folder: true
