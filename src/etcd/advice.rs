@@ -2,13 +2,15 @@
 //! `etcd.yml`, of a move and of a change of certificates.
 
 use super::backups::Backups;
+use super::clients::certificates;
 use super::facts::{self, Patience};
 use super::{contents, inventory, next_command, salvage};
-use crate::etcd::guard::cluster::{Cluster, GuardContext, inventories};
+use crate::etcd::guard::cluster::{Cluster, GuardContext, flag, inventories};
 use crate::etcd::guard::reach::ClusterConnections;
 use crate::run::actions::ActionCall;
 use quorate_etcd::{Observation, Refusal, RefusalReason};
 use quorate_planner::clients::Fault;
+use quorate_planner::clients::secrets::{KeyCopy, VAULT};
 use quorate_planner::{Facts, Inventory, Reason, Request};
 use std::time::Duration;
 
@@ -34,6 +36,25 @@ pub(crate) async fn known(
     facts.cluster.values = values(&facts, reach, &seen).await;
     let inventory = Backups::of(context, cluster).complete(inventory::of(context, cluster), &facts).await;
     (facts, inventory, seen)
+}
+
+/// Whether the project of a cluster has a vault with its keys.
+pub(crate) fn has_vault(context: &GuardContext, cluster: &Cluster) -> bool {
+    let first = cluster.spec.members.first().map_or("localhost", |it| it.host.as_str());
+    certificates::project(&context.scope(first)).join(VAULT).is_file()
+}
+
+/// The fault of a project that reaches its own cluster only with a certificate from a host.
+pub(crate) fn lacking_keys(
+    context: &GuardContext,
+    cluster: &Cluster,
+    reach: &ClusterConnections,
+    backups: &Backups,
+) -> Option<Fault> {
+    let is_own = !flag(&context.scope(&cluster.spec.members.first()?.host), "etcd_keep");
+    let why = reach.borrows.clone().filter(|_| is_own)?;
+    let saved = || backups.with_keys(&backups.catalogue(None)).map(|_| KeyCopy::Backup);
+    Some(Fault::LacksKeys { why, copy: has_vault(context, cluster).then_some(KeyCopy::Vault).or_else(saved) })
 }
 
 /// The bytes that the present values need, if the store is full. Its cure depends on them.

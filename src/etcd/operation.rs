@@ -6,9 +6,7 @@
 use super::addresses::Rewrite;
 use super::backups::Backups;
 use super::facts::{self, Patience};
-use super::{
-    inventory, next_command, removal, removed_host, request, restore, salvage, trial, upgrade,
-};
+use super::{inventory, next_command, removal, removed_host, request, restore, salvage, trial, upgrade};
 use crate::etcd::actions::session::EtcdSession;
 use crate::etcd::guard::cluster::{GuardContext, inventories};
 use crate::etcd::guard::{RefusedStep, lease};

@@ -14,6 +14,7 @@
 
 - name: Get the state of the cluster
   etcd_info:
+    borrow: true
   register: etcd_now
 
 - name: Get the metrics of the member
@@ -90,3 +91,10 @@
     that: lookup('quorate.etcd', 'check_failure') == ''
     fail_msg: "{{ lookup('quorate.etcd', 'check_failure') }}"
     quiet: true
+
+- name: Fail if anything is wrong with the cluster or its clients (with etcd_check_fail)
+  ansible.builtin.assert:
+    that: etcd_check_judged.general | length == 0
+    fail_msg: "{{ etcd_check_judged.general | join('; ') }}"
+    quiet: true
+  when: inventory_hostname == etcd_speaker and etcd_check_fail | bool

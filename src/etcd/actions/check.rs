@@ -4,9 +4,10 @@
 
 use super::cluster::differing_voters;
 use super::session::EtcdSession;
-use crate::etcd::advice;
+use crate::etcd::backups::Backups;
 use crate::etcd::facts::Patience;
 use crate::etcd::guard::cluster::{GuardContext, inventories};
+use crate::etcd::{advice, clients};
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
 use quorate_doctor::check::{Known, Measured};
@@ -27,9 +28,20 @@ pub(super) async fn check(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
         let ids = differing_voters(&session.reach, &seen).await.unwrap_or_default();
         differing.extend(ids.into_iter().filter_map(|id| Some(seen.find(&TargetMember::Id(id))?.label())));
     }
+    let (cluster, reach) = (&session.cluster, &session.reach);
+    let mut faults =
+        Vec::from_iter(advice::lacking_keys(&context, cluster, reach, &Backups::of(&context, cluster)));
+    // while etcd takes no writes, clients only show the symptoms
+    if facts.has_quorum() && !facts.cluster.no_space {
+        let patience = Patience::REPORT.host;
+        let inspected = Box::pin(clients::inspect(&context, cluster.name(), &[], patience)).await;
+        let found = Box::pin(inspected.complete(&context, cluster, reach, &seen, patience)).await;
+        faults.extend(quorate_planner::clients::faults(&found, &clients::wanted(&context, cluster)));
+    }
     let report = measured.judge(&Known {
         facts,
         inventory,
+        faults,
         differing,
         options: inventories(&context),
         now: jiff::Timestamp::now().as_second(),
@@ -38,7 +50,6 @@ pub(super) async fn check(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     for (host, found) in report.findings {
         findings.insert(host.as_str(), found.into_iter().collect::<Value>());
     }
-    Ok(
-        dict! {"changed" => false, "findings" => findings, "lines" => report.lines.into_iter().collect::<Value>()},
-    )
+    let (general, lines) = (Value::from_iter(report.general), Value::from_iter(report.lines));
+    Ok(dict! {"changed" => false, "findings" => findings, "general" => general, "lines" => lines})
 }

@@ -77,7 +77,7 @@ impl<'a> EtcdSession<'a> {
         };
         let fallback = if login.is_some() || pki != base {
             Fallback::Nothing
-        } else if call.module == "etcd_snapshot" {
+        } else if matches!(call.module.as_str(), "etcd_snapshot" | "etcd_check") || args.bool("borrow") {
             Fallback::Hosts
         } else {
             Fallback::Inventory

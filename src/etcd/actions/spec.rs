@@ -69,6 +69,7 @@ pub static SPECS: &[Spec] = &[
     module("etcd_info", "Return the state of an etcd cluster").params(cluster![
         Param::int("timeout").default_int(0).doc("Seconds to wait for a quorum, for example during an election. The wait is longer if `etcd_election_timeout` is more than a second. Without a quorum, the module returns the state that it can read."),
         Param::bool("recent").default_bool(false).doc("Whether an observation of the last seconds is enough, if `etcd_plan` has found the cluster healthy with it, and no task has changed anything since."),
+        Param::bool("borrow").default_bool(false).doc("Whether to use a certificate or a password from a member's host, if the members accept none of the project."),
         Param::bool("compare").default_bool(false).doc("Whether to compare the data of the voters, too: `differ` lists the voters whose data differs from the majority. Each voter reads its whole database for this."),
     ]),
     module("etcd_live", "Return whether a host has a running etcd member, a stopped one, or only data").params(&[

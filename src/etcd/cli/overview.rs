@@ -19,11 +19,10 @@ use super::operations;
 use crate::cli::common::{self, CommonArgs, Project};
 use crate::cli::error::CommandError;
 use crate::etcd::backups::{Backups, FOR_REPORT};
-use crate::etcd::clients::certificates;
 use crate::etcd::discovery::host::Host;
 use crate::etcd::discovery::{self};
 use crate::etcd::facts::{self, Patience};
-use crate::etcd::guard::cluster::{Cluster, GuardContext, flag, inventories};
+use crate::etcd::guard::cluster::{Cluster, GuardContext, inventories};
 use crate::etcd::guard::reach::{ClusterConnections, Fallback};
 use crate::etcd::{self, inventory};
 use crate::report::display;
@@ -32,8 +31,7 @@ use clap::Parser;
 use judge::{Backup, ClusterStatus};
 use quorate_agent::system::pki::cert::Certificate;
 use quorate_etcd::{Observation, Scheme, SpecMember};
-use quorate_planner::clients::secrets;
-use quorate_planner::clients::{Clients, WantedClients};
+use quorate_planner::clients::{Clients, Fault, WantedClients};
 use quorate_planner::facts::HostFacts;
 use quorate_planner::{Facts, Inventory, Problem, Reason};
 use std::path::Path;
@@ -101,8 +99,7 @@ struct Watched {
     backups: Backups,
     /// The project has a vault with keys.
     has_vault: bool,
-    /// `etcd_keep`: the operator's certificate is only a copy of one on a host.
-    is_imported: bool,
+    lacks_keys: Option<Fault>,
 }
 
 fn overview(args: &Args) -> Result<u8, CommandError> {
@@ -217,6 +214,7 @@ async fn examine(one: &mut Watched, guard: &GuardContext, settle: Duration) -> O
     let inventory = inventory::of(guard, &one.cluster);
     let inventory = one.backups.with_evidence(inventory, (&facts, &seen), &one.reach).await;
     one.known = (facts, inventory);
+    one.lacks_keys = etcd::advice::lacking_keys(guard, &one.cluster, &one.reach, &one.backups);
     one.problems = quorate_planner::findings(&one.known.0, &one.known.1);
     let clients = inspected.complete(guard, &one.cluster, &one.reach, &seen, HOST_TIMEOUT).await;
     one.clients = Some((clients, etcd::clients::wanted(guard, &one.cluster)));
@@ -264,11 +262,10 @@ fn cluster_states(watched: &[Watched], answers: &HostAnswers, inventory: &str) -
             knows_hosts: one.clients.is_some(),
             clients: one.clients.as_ref(),
             access_problem: one.reach.trouble.as_deref(),
-            lacks_keys: one.reach.borrows.as_deref().filter(|_| !one.is_imported),
+            lacks_keys: one.lacks_keys.as_ref(),
             hosts: &one.known.0.hosts,
             advise: &|cure| quorate_planner::advise(&one.known.0, &one.known.1, cure),
             has_vault: one.has_vault,
-            has_saved_keys: one.backups.with_keys(&saved).is_some(),
             older_backup: backup.is_none()
                 && one.known.1.evidence.other_data.is_none()
                 && saved.best().is_some_and(|it| it.flaw.is_none()),
@@ -290,15 +287,13 @@ fn watched_clusters(
     let found = clusters::selected(project, guard, &args.clusters)?;
     let one = |ConfiguredCluster { cluster, backups }| {
         let reach = ClusterConnections::new(guard, &cluster, None).or(Fallback::Hosts);
-        let scope = guard.scope(cluster.spec.members.first().map_or("localhost", |it| it.host.as_str()));
-        let is_imported = flag(&scope, "etcd_keep");
-        let has_vault = certificates::project(&scope).join(secrets::VAULT).is_file();
+        let has_vault = etcd::advice::has_vault(guard, &cluster);
         Watched {
             reach,
             cluster,
             seen: None,
             known: Default::default(),
-            is_imported,
+            lacks_keys: None,
             values: None,
             problems: Vec::new(),
             clients: None,

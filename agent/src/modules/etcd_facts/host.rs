@@ -373,6 +373,7 @@ fn next_start(settings: &StartSettings, data: &Path) -> Dict {
         "config_file" => settings.config_file(),
         "certificate_ends" => first.as_ref().map(|(end, _)| *end),
         "ca_ends" => cas.filter_map(|path| last_end(Path::new(&path))).min(),
+        "is_disabled" => settings.is_disabled,
         "dated" => dated,
         "dated_flags" => settings.flag_names().into_iter().filter(|name| is_dated(name)).collect::<Value>(),
         "expired_certificate" => first.filter(|(end, _)| *end <= now()).map(|(_, path)| path),

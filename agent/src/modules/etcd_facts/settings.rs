@@ -14,7 +14,7 @@ use quorate_settings::{Paths, Settings, Start, flags, is_server, readable_part, 
 use quorate_value::{Dict, Value, str_of};
 use std::collections::BTreeMap;
 
-const UNIT_PROPERTIES: [&str; 12] = [
+const UNIT_PROPERTIES: [&str; 13] = [
     "ExecStart",
     "Environment",
     "EnvironmentFiles",
@@ -27,6 +27,7 @@ const UNIT_PROPERTIES: [&str; 12] = [
     "SupplementaryGroups",
     "WorkingDirectory",
     "RootDirectory",
+    "UnitFileState",
 ];
 
 /// The value of a setting, and where it is written.
@@ -60,6 +61,8 @@ pub(crate) struct StartSettings {
     pub(crate) user: Option<(String, Vec<String>)>,
     /// The unit's files have changed, and systemd has not reloaded them: both versions are in these settings.
     pub(super) is_reload_pending: bool,
+    /// Its unit does not start when the host boots.
+    pub(super) is_disabled: bool,
     /// The files that have its flags and variables, or may get them.
     pub(crate) sources: Vec<String>,
     pub(crate) is_manifest: bool,
@@ -164,6 +167,7 @@ impl StartSettings {
             values("User").find(|user| !user.is_empty() && values("DynamicUser").all(|it| it != "yes"));
         self.user = user.map(|user| (user.to_owned(), groups.map(str::to_owned).collect()));
         self.is_reload_pending = values("NeedDaemonReload").any(|value| value == "yes");
+        self.is_disabled = values("UnitFileState").any(|value| value == "disabled");
         let files = values("FragmentPath").chain(values("DropInPaths")).flat_map(str::split_whitespace);
         self.sources.extend(files.clone().map(str::to_owned));
         self.unit_command = commands.last().map(|(command, _)| command.clone());

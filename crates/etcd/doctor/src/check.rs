@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_planner::clients::Fault;
+use quorate_planner::clients::{Fault, Severity};
 use quorate_planner::{Cure, Due, Facts, Inventory, Limits, Problem, Reason, Request, advise};
 use serde::Deserialize;
 
@@ -72,6 +72,8 @@ pub struct Known {
     pub facts: Facts,
     /// The inventory of the cluster.
     pub inventory: Inventory,
+    /// What is wrong with its clients.
+    pub faults: Vec<Fault>,
     /// The hosts whose data differs.
     pub differing: Vec<String>,
     /// The options of each command, each with a space in front.
@@ -103,6 +105,8 @@ impl Known {
 pub struct Report {
     /// By host.
     pub findings: BTreeMap<String, Vec<String>>,
+    /// Of the cluster as a whole, and of its clients. Advice is left out.
+    pub general: Vec<String>,
     /// The state of the cluster, then all findings.
     pub lines: Vec<String>,
 }
@@ -117,6 +121,7 @@ impl Measured {
     pub fn judge(&self, known: &Known) -> Report {
         let (mut lines, mut findings) = (self.summary(&known.inventory.cluster), BTreeMap::new());
         let mut due: Vec<(String, String)> = Vec::new();
+        let mut general = Vec::new();
         for problem in quorate_planner::findings(&known.facts, &known.inventory) {
             match &*problem.reason {
                 // each certificate gets a line below, also those of the CA and of etcdctl
@@ -124,8 +129,17 @@ impl Measured {
                 Reason::Due(one) if one.host().is_some() => {
                     due.extend(one.host().map(|host| (host.to_owned(), known.line(&problem))));
                 }
-                _ => lines.push(known.line(&problem)),
+                reason => {
+                    lines.push(known.line(&problem));
+                    general.extend((!reason.is_advice()).then(|| known.line(&problem)));
+                }
             }
+        }
+        let has_line =
+            |fault: &Fault| *fault == Fault::AuthOff && self.hosts.iter().any(|it| it.lacks_authentication);
+        for fault in known.faults.iter().filter(|it| it.severity() < Severity::Omitted && !has_line(it)) {
+            lines.push(known.fault(fault));
+            general.push(known.fault(fault));
         }
         for host in &self.hosts {
             let found = match &host.survey {
@@ -143,7 +157,7 @@ impl Measured {
             lines.extend(found.iter().map(|finding| format!("{}: {finding}", host.name)));
             findings.insert(host.name.clone(), found);
         }
-        Report { findings, lines }
+        Report { findings, general, lines }
     }
 
     fn summary(&self, name: &str) -> Vec<String> {

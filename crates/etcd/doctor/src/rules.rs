@@ -50,8 +50,6 @@ pub(crate) fn findings(cluster: &Cluster) -> Vec<Finding> {
     all.extend(later::findings(cluster, &limits));
     all.extend(cluster.members.iter().filter_map(|it| later::control_plane(cluster, it)));
     all.extend(clients::findings(cluster, &all));
-    // `membership` has a general finding for every problem of the planner
-    all.retain(|it| doubts.iter().all(|doubt| doubt.cause != it.cause));
     all.extend(doubts);
     all.sort_by_key(|it| it.kind);
     let mut merged: Vec<Finding> = Vec::new();

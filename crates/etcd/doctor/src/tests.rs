@@ -468,6 +468,13 @@ fn check_blames_only_the_far_host() {
     (inventory.cluster, inventory.limits.space) = ("c".to_owned(), 87.5);
     let store = |at| (MemberId::new(at), facts::Store { size: 85 + at, in_use: 1, quota: Some(100) });
     facts.cluster.stores = [1, 2, 3].map(store).into();
-    let known = crate::check::Known { facts, inventory, now: NOW, ..Default::default() };
-    assert_eq!(from_value::<crate::check::Measured>(measured).unwrap().judge(&known).lines, expected);
+    let mut known = crate::check::Known { facts, inventory, now: NOW, ..Default::default() };
+    let measured = from_value::<crate::check::Measured>(measured).unwrap();
+    assert_eq!(measured.judge(&known).lines, expected);
+
+    known.faults = vec![
+        quorate_planner::clients::Fault::NoPrimary("pg".into()),
+        quorate_planner::clients::Fault::Paused("other".into()),
+    ];
+    assert_eq!(measured.judge(&known).general, [known.faults[0].to_string()]);
 }

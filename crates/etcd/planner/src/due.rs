@@ -66,6 +66,7 @@ pub fn larger_quota(size: u64, values: u64, quota: u64) -> Option<u64> {
 pub enum Due {
     LittleRoom { host: String, free: u64 },
     Outdated(String),
+    Disabled(String),
     Expiring { host: String, seconds: i64 },
     CaExpiring { host: String, seconds: i64 },
     Ignored { host: String, names: Vec<String> },
@@ -81,6 +82,7 @@ impl Due {
         match self {
             Self::LittleRoom { host, .. }
             | Self::Outdated(host)
+            | Self::Disabled(host)
             | Self::Expiring { host, .. }
             | Self::CaExpiring { host, .. }
             | Self::Ignored { host, .. }
@@ -125,7 +127,7 @@ impl Due {
             Self::CaExpiring { .. } => vec![Cure::RenewCa, Cure::Diagnose],
             Self::NearQuota { is_mostly_free: true, .. } => vec![Cure::Defrag(Defrag::ALL)],
             // only a look at the keys tells history from values
-            Self::NearQuota { .. } => vec![Cure::Diagnose],
+            Self::NearQuota { .. } | Self::Disabled(_) => vec![Cure::Diagnose],
             Self::FreePages(_) => vec![Cure::Defrag(Defrag::USUAL), Cure::Defrag(Defrag::ALL)],
             Self::MixedReleases(all) => Vec::from_iter(all.last().map(|newest| upgrade(newest, false))),
             // once a member has gone back, the owner has meant it
@@ -148,6 +150,9 @@ impl fmt::Display for Due {
             ),
             Self::Outdated(host) => {
                 write!(f, "{host} runs with an older configuration than the one on its disk")
+            }
+            Self::Disabled(host) => {
+                write!(f, "etcd on {host} will not start after a reboot, since its unit is disabled")
             }
             Self::Expiring { seconds, .. } => write!(f, "a certificate expires {}", when(*seconds)),
             Self::CaExpiring { seconds, .. } if *seconds <= 0 => f.write_str("the CA has expired"),
@@ -201,6 +206,11 @@ impl State<'_> {
         all.extend(
             members().filter(|(_, facts)| facts.is_outdated).map(|(host, _)| Due::Outdated(host.name())),
         );
+        // if all units are disabled, the owner has meant it
+        if !members().all(|(_, facts)| facts.next_start.is_disabled) {
+            let disabled = members().filter(|(_, facts)| facts.next_start.is_disabled);
+            all.extend(disabled.map(|(host, _)| Due::Disabled(host.name())));
+        }
         let early = |end: fn(&NextStart) -> Option<i64>| {
             members().filter_map(move |(host, facts)| {
                 Some((limits.early_end(end(&facts.next_start), facts.clock)? - facts.clock, host.name()))

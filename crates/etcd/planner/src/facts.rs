@@ -395,6 +395,9 @@ pub struct NextStart {
     /// When the first of its files with CAs expires.
     #[serde(default)]
     pub ca_ends: Option<i64>,
+    /// Its unit does not start when the host boots.
+    #[serde(default)]
+    pub is_disabled: bool,
     /// Its settings that only some releases read.
     #[serde(default)]
     pub dated: quorate_settings::Settings,

@@ -73,10 +73,11 @@ pub(super) async fn configured(context: &GuardContext, of: &ConfiguredCluster, w
     let stale = Stale::faults(&files.stale(&of.cluster.spec, &seen, &others));
     let project = quorate_doctor::Project { backup, backup_trouble, ..Default::default() };
     let inventory = backups.with_evidence(inventory::of(context, &of.cluster), (&facts, &seen), &reach).await;
+    let keys = Vec::from_iter(crate::etcd::advice::lacking_keys(context, &of.cluster, &reach, &backups));
     let cluster = Cluster {
         members,
         unexamined: group.unexamined,
-        clients: [faults(&found, &clients::wanted(context, &of.cluster)), stale].concat(),
+        clients: [keys, faults(&found, &clients::wanted(context, &of.cluster)), stale].concat(),
         facts,
         inventory,
         project,

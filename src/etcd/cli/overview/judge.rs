@@ -126,14 +126,12 @@ pub(super) struct ClusterFacts<'a> {
     pub(super) clients: Option<&'a (Clients, WantedClients)>,
     /// Why healthy members may not answer, such as a missing client certificate.
     pub(super) access_problem: Option<&'a str>,
-    /// Why a certificate from a host was needed, although operations need the project's keys.
-    pub(super) lacks_keys: Option<&'a str>,
+    /// A certificate from a host was needed, although operations need the project's keys.
+    pub(super) lacks_keys: Option<&'a Fault>,
     /// The facts of the hosts that have answered.
     pub(super) hosts: &'a BTreeMap<String, HostFacts>,
     /// The project has a vault with keys.
     pub(super) has_vault: bool,
-    /// A backup has the keys of the project.
-    pub(super) has_saved_keys: bool,
     pub(super) backup: Option<Backup>,
     /// There are backups of an earlier cluster of this name.
     pub(super) older_backup: bool,
@@ -181,21 +179,13 @@ pub(super) fn judge(facts: &ClusterFacts<'_>) -> ClusterStatus {
     let known = quorum || seen.members.iter().any(tells);
     let access_problem = facts.access_problem.filter(|_| !known || seen.is_denied);
     next.extend(access_problem.map(|why| facts.problem(why.to_owned(), None)));
-    next.extend(facts.lacks_keys.map(|why| {
-        facts.problem(
-            format!("{why}. Copy the project's keys into pki_dir, since changes of the cluster need them"),
-            None,
-        )
-    }));
-    if facts.has_vault && (facts.lacks_keys.is_some() || access_problem.is_some() && !known) {
+    next.extend(facts.lacks_keys.map(|fault| facts.fault(fault)));
+    if facts.has_vault && facts.lacks_keys.is_none() && access_problem.is_some() && !known {
         next.push(NextStep {
             why: "the keys of this project are in a vault; to unpack them:".to_owned(),
             run: Some(quorate_planner::clients::secrets::UNPACK.to_owned()),
             advice: false,
         });
-    } else if facts.has_saved_keys && facts.lacks_keys.is_some() {
-        let why = "an encrypted backup has the keys of this project; to unpack them:";
-        next.push(facts.problem(why.to_owned(), Some("quorate backups --unpack-keys")));
     }
     next.extend(facts.problems.iter().map(|problem| facts.finding(problem)));
     let is_whole = quorum

@@ -113,7 +113,6 @@ fn facts<'a>(cluster: &'a Cluster, seen: &'a Observation, answers: &'a HostAnswe
         lacks_keys: None,
         hosts: const { &BTreeMap::new() },
         has_vault: false,
-        has_saved_keys: false,
         older_backup: false,
         backup_trouble: None,
         advise: &|cure| {

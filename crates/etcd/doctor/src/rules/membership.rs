@@ -149,11 +149,13 @@ fn is_explained(cluster: &Cluster, reason: &Reason, acute: &[&Finding]) -> bool 
         // other rules add what they have measured; the last one only says why a command would be refused
         Reason::Due(
             Due::LittleRoom { .. }
+            | Due::Disabled(_)
             | Due::Expiring { .. }
             | Due::CaExpiring { seconds: 1.., .. }
             | Due::NearQuota { .. },
         )
         | Reason::NoSpace { .. }
+        | Reason::Doubt(_)
         | Reason::KeepsFiles(_) => true,
         _ => false,
     }

@@ -3,6 +3,7 @@
 use quorate_value::quote::shell;
 
 use super::endpoints::{Keeper, Stale};
+use super::secrets::{KeyCopy, UNPACK};
 use super::{Fault, Obstacle};
 use crate::setting::Setting;
 use crate::{Advice, Cure, Reason};
@@ -70,9 +71,13 @@ impl Fault {
         })
     }
 
-    /// The command that shows more about a fault without a cure.
+    /// The command for a fault that no operation cures: it shows more, or changes only the project.
     fn closer_look(&self, options: &str) -> Option<String> {
         match self {
+            Self::LacksKeys { copy: Some(KeyCopy::Vault), .. } => Some(UNPACK.to_owned()),
+            Self::LacksKeys { copy: Some(KeyCopy::Backup), .. } => {
+                Some(format!("quorate backups --unpack-keys{options}"))
+            }
             Self::ControlPlaneCertificate { host, .. } => Some(format!(
                 "quorate run {} -b -a 'kubeadm certs check-expiration'{}",
                 shell(host),

@@ -7,6 +7,7 @@ use quorate_value::quote::shell;
 use super::apps::Leaky;
 use super::auth::Gateway;
 use super::kubernetes::{ApiServer, Expiry};
+use super::secrets::KeyCopy;
 use super::{
     Api, Astray, Behaviour, Clients, ClusterKeys, Obstacle, Patroni, PauseOwner, Standby, UnitState,
     VipManager, WantedClients, dotted,
@@ -150,6 +151,14 @@ pub enum Fault {
     VipNeedsLeader(String),
     #[error("{0}")]
     Leaky(Leaky),
+    #[error(
+        "{why}. {}, since changes of the cluster need them", match .copy {
+            None => "Copy the project's keys into pki_dir",
+            Some(KeyCopy::Vault) => "Unpack the project's keys from their vault",
+            Some(KeyCopy::Backup) => "Unpack the project's keys from an encrypted backup",
+        }
+    )]
+    LacksKeys { why: String, copy: Option<KeyCopy> },
 }
 
 impl Fault {
@@ -180,6 +189,7 @@ impl Fault {
             | Self::AppCertificate { .. }
             | Self::AppUser(_)
             | Self::LockedOut { .. }
+            | Self::LacksKeys { .. }
             | Self::Outdated(_)
             | Self::Stale(_)
             | Self::Postgres { .. }

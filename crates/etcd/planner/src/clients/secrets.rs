@@ -7,6 +7,15 @@ pub const VAULT: &str = "files/keys.vault";
 /// The command that takes them out of it.
 pub const UNPACK: &str = "quorate vault decrypt --output - files/keys.vault | tar -xz -C files";
 
+/// Where a project has a copy of its keys.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum KeyCopy {
+    /// In [`VAULT`].
+    Vault,
+    /// In an encrypted backup.
+    Backup,
+}
+
 /// What a file on the controller contains.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Content {
