@@ -131,7 +131,7 @@ def can_be_tried(world: World, event: Event) -> bool:
     if event.says:
         return all(attempt.needs(world) for attempt in attempts)
     leaves_data = fault and not (
-        fault.destroys_data and (event.on == "all" or int(world.size) < 2 + (event.on == "most"))
+        fault.loses_data(world) and (event.on == "all" or int(world.size) < 2 + (event.on == "most"))
     )
     return bool(all(attempt.weight for attempt in attempts) and leaves_data and event.killed == "never")
 

@@ -39,9 +39,13 @@ class Fault:
     is_gone: str = ""  # for a quiet one: a script that succeeds on the hosts that it has hit, once it is cured
     strikes_at_restart: bool = False
     destroys_data: bool = False
+    destroys_store: bool = False  # only a log that was never cut still has the data
     is_of_cluster: bool = False  # it belongs to no host
     spares: int = 0  # the other hosts that it needs
     drawn_as: str = "event={}"  # the events of a seed that draws it
+
+    def loses_data(self, world: World) -> bool:
+        return self.destroys_data or self.destroys_store and world.age != "new"
 
 
 FAULTS: dict[str, Fault] = {}
@@ -276,7 +280,7 @@ def log_cut(site: Site, hosts: list[str]) -> None:
     )
 
 
-@fault(4, has_steps=True)
+@fault(4, has_steps=True, destroys_store=True)
 def store_damaged(site: Site, hosts: list[str]) -> None:
     while_stopped(
         site, hosts, "db=$DATA/member/snap/db; size=$(stat -c %s $db); truncate -s 8192 $db; truncate -s $size $db"

@@ -38,7 +38,7 @@ class Trial:
         count = {"one": 1, "two": 2, "most": len(site.hosts) // 2 + 1, "all": len(site.hosts)}[event.on]
         self.hit = site.hosts[-count:]
         self.is_hopeless = bool(
-            self.fault and self.fault.destroys_data and self.hit == site.hosts and not site.learners
+            self.fault and self.fault.loses_data(site.world) and self.hit == site.hosts and not site.learners
         )
         self.is_quiet = bool(self.fault and self.fault.is_quiet)
         self.operation = OPERATIONS.get(event.does or event.event)
