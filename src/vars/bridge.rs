@@ -118,7 +118,7 @@ pub(crate) fn warn_if_untested(version: &str) {
         WARNING.call_once(|| {
             let newest = Release::NEWEST;
             crate::report::display::warning(&format!(
-                "ansible-core {version} on this controller is newer than {newest}, the newest release that Quorate is tested with. \
+                "ansible-core {version} on this controller is newer than {newest}, the newest release that Quorate supports. \
                  Its modules and plug-ins may print secrets, or give other results: update Quorate, or put an older ansible-playbook first on the PATH"
             ));
         });

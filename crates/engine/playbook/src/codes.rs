@@ -142,7 +142,7 @@ pub const CODES: &[Code] = &[
     ("G0120", "On this release of etcd, changing the addresses of a learner makes it a voter.", "Promote it first, or remove it and add it again."),
     ("G0121", "One command stops several members of a cluster.", "Stop one pod at a time, or use `quorate restart`."),
     ("G0122", "A member would start under its old identity, but without its data.", "Replace the member: quorate replace HOST"),
-    ("G0123", "A member would start with a setting that harms its cluster: `force-new-cluster`, a quota below the size of its store, or an expired certificate.", "Correct the setting in the file that the message names."),
+    ("G0123", "A member would not start again, as a trial has shown, or it would start with a setting that harms its cluster: `force-new-cluster`, a quota below the size of its store, or an expired certificate.", "Correct the setting in the file that the message names."),
     ("G0124", "A host that is to be purged is the machine of a member, under another name.", "Delete the second name from the inventory."),
     ("W0303", "An inventory has a key that is probably a mistake.", "Correct the key, or delete it."),
     ("W0103", "A variable has the same name as a playbook keyword or a template function.", "Give it another name."),

@@ -238,7 +238,7 @@ pub(crate) fn given(vars: &Vars<'_>) -> Result<String> {
         }),
         is_old.then(|| "WARNING: this release gets no more fixes, not even for security.".to_owned()),
         (is_old && is_packaged && missed.is_empty()).then(|| {
-            "For the newest release that Quorate is tested with, set etcd_source: release and etcd_version: \"3.7\"".to_owned()
+            "For the newest release that Quorate supports, set etcd_source: release and etcd_version: \"3.7\"".to_owned()
         }),
     ];
     Ok(sentences.into_iter().flatten().collect::<Vec<_>>().join(" "))
