@@ -50,7 +50,9 @@ fn is_quorates(setup: &Setup) -> bool {
 
 /// The data directory on the host, as the settings name it: the open files do not show symbolic links.
 fn data_directory(setup: &Setup) -> Option<String> {
-    let named = setup.current("data-dir").map(|path| setup.on_host(path).unwrap_or_else(|| path.to_owned()));
+    // the host may have other data at the path that a container without a volume uses
+    let find = if setup.launcher.container.is_some() { Setup::readable } else { Setup::on_host };
+    let named = setup.current("data-dir").map(|path| find(setup, path).unwrap_or_else(|| path.to_owned()));
     named.or_else(|| setup.data()).map(|path| path.trim_end_matches('/').to_owned())
 }
 
