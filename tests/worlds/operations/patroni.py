@@ -54,10 +54,11 @@ def pgsql(site: Site, _: Operator) -> None:
 
 @operation(1, needs=plain(origin="quorate", size="1", clients="pgsql"), spares=1)
 def create_on_another_host(site: Site, operator: Operator) -> None:
-    """The inventory has another only host, and the project no snapshot. Patroni follows into the new, empty cluster."""
+    """The inventory has another only host, and the project no snapshot. Patroni follows into the cluster that is asked for."""
     new = list_spare(site)
     edit_inventory(site, line_of(site.hosts[0]), "")
-    operator.request("etcd-sync.yml")
+    operator.refuses("etcd-sync.yml", f"quorate move {site.hosts[0]} {new}")
+    operator.request("etcd-sync.yml -e etcd_sync_create=true")
     site.run(site.hosts, "systemctl disable --now etcd")
     site.hosts = [new]
     forget_writes(site)

@@ -211,6 +211,7 @@ impl World {
             "outdate" => host.outdated = true,
             "expire-soon" => host.expiring = true,
             "ca-expires-soon" => host.ca_expiring = true,
+            "disable-unit" => host.is_disabled = true,
             "old-name" => host.has_old_name = true,
             "raise-quota-in-file" => host.gets_more_room = true,
             "v2-entry" => host.replays_v2 = true,

@@ -118,7 +118,7 @@ impl World {
                 .into_iter()
                 .collect(),
             dated_flags: Vec::new(),
-            is_disabled: false,
+            is_disabled: host.is_disabled,
             config_file: (host.configured && !host.keeps_files).then(|| CONFIGURATION.into()),
             certificate_ends: host.expiring.then_some(10 * 86_400),
             peer: host.written_address.map(|address| url(at, address, 2380).to_string()),
