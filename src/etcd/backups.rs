@@ -206,6 +206,12 @@ impl Backups {
         Some(format!("{}: {}", self.second.as_ref()?, self.unlisted.as_ref()?))
     }
 
+    /// The sentence about older and deleted versions in the bucket of the second location, if there are any.
+    pub(crate) fn hidden(&self) -> Option<String> {
+        let second = self.second.as_ref().filter(|_| self.knows_copies())?;
+        tokio::task::block_in_place(|| second.hidden(&self.owner.name))
+    }
+
     /// Whether the content of a second location is known.
     pub(crate) fn knows_copies(&self) -> bool {
         self.listed.is_some() && self.unlisted.is_none()
@@ -306,7 +312,7 @@ impl Backups {
     fn trouble(&self, all: &Catalogue) -> Option<Trouble> {
         let keys = self.timers.first().and_then(|timer| {
             let tar = Keys::collect(&self.keys).ok()?.tar().ok()??;
-            Some(archive::name_for_age(&self.owner.name, &tar, &timer.wanted.recipients))
+            Some(archive::name_for_age(&self.owner.name, &tar, &timer.wanted.recipients, false))
         });
         let invalid = self.policies().err().map(TimerFault::Invalid);
         let fault =

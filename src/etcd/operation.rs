@@ -298,6 +298,9 @@ impl Progress {
             Request::Restore(it) => {
                 (it.circumstances, keys) = restore::circumstances(session, &seen).await;
                 files = Box::pin(restore::SavedFiles::find(session, &facts)).await?;
+                if let Some(keys) = &keys {
+                    files.notes.extend(Box::pin(keys.check(session)).await?);
+                }
             }
             _ => {
                 let mut backups = Backups::of(&context, &session.cluster);

@@ -14,7 +14,6 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use quorate_etcd::Observation;
 use quorate_planner::clients::secrets::VAULT;
 use quorate_planner::{Circumstances, ProjectKeys};
-use quorate_store::archive;
 use quorate_store::catalogue::Origin;
 use quorate_store::file::{self, Facts};
 use quorate_store::keys::Keys;
@@ -22,14 +21,28 @@ use quorate_value::{Value, dict, str_of};
 use std::path::{Path, PathBuf};
 
 /// Keys that were saved with a snapshot, and the folders of the project that lack some of them.
-pub(super) struct SavedKeys(Keys, Vec<(&'static str, PathBuf)>);
+pub(super) struct SavedKeys {
+    keys: Keys,
+    folders: Vec<(&'static str, PathBuf)>,
+    /// Their archive, if any member could have written it.
+    doubtful: Option<PathBuf>,
+}
 
 impl SavedKeys {
+    /// The warning for the preview, if their origin is doubtful.
+    pub(super) async fn check(&self, session: &EtcdSession<'_>) -> Result<Option<String>, TaskFailure> {
+        let Some(archive) = &self.doubtful else { return Ok(None) };
+        let backups = Backups::of(&GuardContext::of(session.call), &session.cluster);
+        let paths: Vec<String> =
+            self.keys.missing(&self.folders).iter().map(|(path, _)| relative(path)).collect();
+        Box::pin(backups.doubt(archive, &paths, false)).await.map(Some).map_err(refused)
+    }
+
     /// The certificate of the CA, if the project lacks it.
     pub(super) fn ca(&self) -> Option<String> {
-        let (_, folder) = self.1.iter().find(|(name, _)| *name == "pki")?;
+        let (_, folder) = self.folders.iter().find(|(name, _)| *name == "pki")?;
         let (_, pem) =
-            self.0.missing(&self.1).into_iter().find(|(path, _)| *path == folder.join("ca.crt"))?;
+            self.keys.missing(&self.folders).into_iter().find(|(path, _)| *path == folder.join("ca.crt"))?;
         Some(String::from_utf8_lossy(pem).into_owned())
     }
 
@@ -37,7 +50,7 @@ impl SavedKeys {
         let failed = |error| {
             TaskFailure::action(format!("cannot unpack the project's keys: {error}. No host was changed"))
         };
-        self.0.unpack(&self.1).map_err(failed)
+        self.keys.unpack(&self.folders).map_err(failed)
     }
 }
 
@@ -69,8 +82,8 @@ impl SavedFiles {
                 continue;
             }
             let path = snapshot.with_file_name(name);
-            let tar = match backups.secrets(&path).and_then(|secrets| archive::open(&path, &secrets)) {
-                Ok(tar) => STANDARD.encode(tar.as_slice()),
+            let (tar, is_own) = match backups.open(&path, Some(host)) {
+                Ok((tar, is_own)) => (STANDARD.encode(tar.as_slice()), is_own),
                 Err(error) => {
                     files.notes.push(format!(
                         "WARNING: cannot read the saved files of {host} in {}: {error}",
@@ -81,7 +94,11 @@ impl SavedFiles {
             };
             let result = unpack_on(&context, host, &tar, true).await?;
             if let Some(paths) = result.get("files").and_then(Value::as_list) {
-                let paths = paths.iter().map(str_of).collect::<Vec<_>>().join(", ");
+                let paths: Vec<String> = paths.iter().map(str_of).collect();
+                if !is_own {
+                    files.notes.push(Box::pin(backups.doubt(&path, &paths, false)).await.map_err(refused)?);
+                }
+                let paths = paths.join(", ");
                 files.notes.push(format!("{host} gets its unit, settings and certificates back: {paths}"));
                 files.due.push((host.clone(), tar));
             } else if let Some(path) = result.get("lacks") {
@@ -99,7 +116,7 @@ impl SavedFiles {
             without_etcd.join(", "),
             facts.version
         );
-        Err(TaskFailure::action(refusal).because(crate::run::FailureCause::Refused))
+        Err(refused(refusal))
     }
 
     pub(super) fn are_due_on(&self, host: &str) -> bool {
@@ -113,6 +130,10 @@ impl SavedFiles {
         }
         Ok(!self.due.is_empty())
     }
+}
+
+fn refused(why: String) -> TaskFailure {
+    TaskFailure::action(why).because(crate::run::FailureCause::Refused)
 }
 
 async fn unpack_on(
@@ -182,7 +203,10 @@ fn keys(
     if makes_ca && flag(&scope, "etcd_restore_new_ca") {
         return (ProjectKeys::NewCa, None);
     }
-    let open = |archive: &Path| Keys::open(archive, &backups.secrets(archive)?);
+    let open = |archive: &Path| {
+        let (tar, is_own) = backups.open(archive, None)?;
+        std::io::Result::Ok((Keys::of_tar(&tar)?, (!is_own).then(|| archive.to_owned())))
+    };
     // a project that has its CA may keep the CA's key elsewhere on purpose
     let folders: Vec<_> =
         backups.keys.iter().filter(|(name, _)| ours.is_none() || *name != "pki").cloned().collect();
@@ -190,8 +214,8 @@ fn keys(
         |keys: &Keys| keys.missing(&folders).iter().any(|(path, _)| !makes_ca || path.ends_with("ca.crt"));
     let archive = facts.keys().map(|name| snapshot.with_file_name(name));
     let keys = match archive.map(|it| (relative(&it), open(&it))) {
-        Some((name, Ok(keys))) if is_needed(&keys) => {
-            return (ProjectKeys::Saved(name), Some(SavedKeys(keys, folders)));
+        Some((name, Ok((keys, doubtful)))) if is_needed(&keys) => {
+            return (ProjectKeys::Saved(name), Some(SavedKeys { keys, folders, doubtful }));
         }
         _ if !makes_ca => ProjectKeys::Present,
         _ if project(&scope).join(VAULT).is_file() => ProjectKeys::InVault,

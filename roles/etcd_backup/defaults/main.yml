@@ -22,7 +22,10 @@ etcd_backup_s3_options: {}    # more options of rclone's backend s3, such as { s
 # ── Timers on the members (etcd-sync.yml) ───────────────────────────────────────────────────────────────────
 etcd_backup_on_members: ""  # the members save one snapshot in each such period, such as 1h; false removes their timers; empty leaves them as they are
 etcd_backup_recipients: []  # public keys of age, to which snapshots are encrypted
-etcd_backup_identity: ""    # file on the controller with a private key of age; only commands that read a snapshot need it
+etcd_backup_identity: ""    # file on the controller with a private key of age; commands that read a snapshot need it, and archives are sealed with it
+etcd_backup_trust: ""       # archives without a seal that may be unpacked, separated by commas; a refusal names them
+etcd_backup_host_s3_access_key: ""  # a key for the members alone, which need not delete; empty: etcd_backup_s3_access_key
+etcd_backup_host_s3_secret_key: ""
 etcd_backup_host_dir: "/var/backups/quorate/{{ etcd_cluster }}"   # folder for snapshots on each member's host
 etcd_backup_host_textfile_dir: ""   # directory of node_exporter's textfile collector there; empty: no metrics
 

@@ -79,6 +79,18 @@ argument_specs:
         type: str
         default: ""
         description: File on the controller with a private key of age. Only commands that read a snapshot need it.
+      etcd_backup_trust:
+        type: str
+        default: ""
+        description: The names of archives of keys or files that may be unpacked although they have no seal, separated by commas.
+      etcd_backup_host_s3_access_key:
+        type: str
+        default: ""
+        description: The access key that the members' timers use. It needs no permission to delete. If it is empty, they use `etcd_backup_s3_access_key`.
+      etcd_backup_host_s3_secret_key:
+        type: str
+        default: ""
+        description: The secret of that key.
       etcd_backup_host_dir:
         type: str
         default: "/var/backups/quorate/{{ etcd_cluster }}"

@@ -292,7 +292,10 @@ pub(super) async fn sync(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
             "{dest} lacks the project's keys, which are copied only encrypted: set etcd_backup_passphrase"
         ))
     }));
-    let notes = notes.chain(synced.undeleted.iter().map(|why| Value::from(format!("WARNING: {why}"))));
+    let hidden =
+        (!synced.deleted.is_empty()).then(|| tokio::task::block_in_place(|| location.hidden(name))).flatten();
+    let notes =
+        notes.chain(synced.undeleted.iter().chain(&hidden).map(|why| Value::from(format!("WARNING: {why}"))));
     let list = |names: &[String]| names.iter().map(Value::from).collect::<Value>();
     Ok(dict! {
         "changed" => synced.copied.len() + synced.deleted.len() > 0, "copied" => list(&synced.copied),

@@ -52,13 +52,13 @@ async fn arguments(
     policy: Policy,
 ) -> Result<Dict, String> {
     let format = Format { recipients: policy.recipients.clone(), ..Format::default() };
-    let save = |tar: &[u8], _: Option<&str>| {
+    let save = |tar: &[u8], _: Option<&str>, seal: Option<&str>| {
         static TURN: std::sync::Mutex<()> = std::sync::Mutex::new(());
         let _turn = TURN.lock();
         if call.check {
-            return Ok(archive::name_for_age(&backups.owner.name, tar, &format.recipients));
+            return Ok(archive::name_for_age(&backups.owner.name, tar, &format.recipients, seal.is_some()));
         }
-        archive::save(tar, &backups.folder, &backups.owner.name, &format, None)
+        archive::save(tar, &backups.folder, &backups.owner.name, &format, None, seal)
     };
     // for an empty name, the host keeps the archive that it has
     let unknown = Source {
@@ -76,6 +76,11 @@ async fn arguments(
         setting(name)?;
     }
     let mut s3 = s3_settings(call.scope, |name| setting(name).ok().flatten().unwrap_or_default());
+    if let Some(key) = policy::text(call.scope, "etcd_backup_host_s3_access_key")? {
+        let secret = policy::text(call.scope, "etcd_backup_host_s3_secret_key")?;
+        let missing = "etcd_backup_host_s3_access_key needs etcd_backup_host_s3_secret_key";
+        (s3.access_key, s3.secret_key) = (key, secret.ok_or(missing)?);
+    }
     // the host gets the content
     s3.ca_file.clear();
     let s3_ca = path(call.scope, "etcd_backup_s3_ca_file").map(std::fs::read_to_string).transpose();

@@ -131,6 +131,9 @@ async fn list(args: &Args, session: &Session) -> Result<String, CommandError> {
         if let Some(why) = one.backups.unlisted() {
             display::warning(&format!("cannot list the snapshots in {why}"));
         }
+        if let Some(hidden) = one.backups.hidden() {
+            display::warning(&hidden);
+        }
         if args.unpack_keys {
             unpacked.push(Box::pin(one.backups.unpack_keys()).await.map_err(CommandError::start)?);
         }

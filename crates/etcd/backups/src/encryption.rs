@@ -8,7 +8,7 @@ use age::{Identity, Recipient, pq, x25519};
 use std::io::{self, BufReader, Read, Write};
 
 /// The beginning of a private key.
-const PRIVATE: &str = "AGE-SECRET-KEY-";
+pub const PRIVATE: &str = "AGE-SECRET-KEY-";
 
 /// Encrypts what is written. Its output is complete only after `finish`.
 pub type Writer<W> = StreamWriter<W>;

@@ -6,7 +6,7 @@
 
 use crate::catalogue::Listing;
 use crate::file::{self, files_in, with_suffix};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, Write as _};
@@ -148,6 +148,33 @@ impl Location {
             Some((name.collect::<Vec<_>>().join(" "), size))
         };
         Ok(text.lines().filter_map(entry).collect())
+    }
+
+    /// A sentence about the files of a cluster that a bucket with versions keeps after they were deleted or overwritten.
+    /// `None` if there are none, or if they may not be listed.
+    pub fn hidden(&self, cluster: &str) -> Option<String> {
+        let list = |more: &[&str]| {
+            let words = ["lsf", "--files-only", "--format=sp", "--separator= ", &self.path("")];
+            self.checked(&self.output(&[&words, more].concat()).ok()?).ok()
+        };
+        let all = matches!(self.kind, Kind::S3).then(|| list(&["--s3-versions"]))??;
+        let shown = list(&[])?;
+        let shown: BTreeSet<&str> = shown.lines().collect();
+        let is_ours = |name: &str| name.strip_prefix(cluster).is_some_and(|rest| rest.starts_with('-'));
+        let hidden: BTreeMap<&str, u64> = all
+            .lines()
+            .filter(|line| !shown.contains(line))
+            .filter_map(|line| line.split_once(' ').and_then(|(size, name)| Some((name, size.parse().ok()?))))
+            .filter(|(name, _)| is_ours(name) && !name.contains(".json"))
+            .collect();
+        let newest = hidden.keys().rfind(|name| name.contains(".db")).or(hidden.keys().next_back())?;
+        Some(format!(
+            "{self} keeps hidden versions of files that were deleted or overwritten: {} with {} MiB, such as {}. A \
+             lifecycle rule for noncurrent versions deletes them, and `rclone copy --s3-versions` reads them",
+            hidden.len(),
+            hidden.values().sum::<u64>().div_ceil(1 << 20),
+            newest.escape_debug()
+        ))
     }
 
     /// The files there, with the facts of the snapshots that have this cluster's name.

@@ -6,7 +6,7 @@
 //! Not here: the units and the run of a job (`etcd_timer` in the helper).
 
 use crate::catalogue::{Catalogue, Entry, Listing};
-use crate::file::Source;
+use crate::file::{SEALED, Source};
 use crate::identity::Identity;
 use crate::location::S3Settings;
 use crate::retention::Retention;
@@ -171,7 +171,9 @@ impl TimerFault {
         let of_host = |HostTimer { host, wanted, installed }: &HostTimer| {
             let host = host.clone();
             let Some(installed) = installed else { return Some(Self::Missing(host)) };
-            let has_other_keys = keys.is_some() && keys != installed.source.keys.as_deref();
+            // not every controller has the key for a seal
+            let saved = installed.source.keys.as_ref().map(|name| name.replace(SEALED, ".keys.age"));
+            let has_other_keys = keys.is_some() && keys != saved.as_deref();
             let uncopied =
                 newest.filter(|entry| is_settled && wanted.copy.is_some() && entry.on_member.is_some());
             let is_late =

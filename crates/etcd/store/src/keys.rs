@@ -46,8 +46,13 @@ impl Keys {
 
     /// Reads an archive.
     pub fn open(path: &Path, secrets: &VaultSecrets) -> io::Result<Self> {
+        Self::of_tar(&archive::open(path, secrets)?.tar)
+    }
+
+    /// Reads the content of one.
+    pub fn of_tar(tar: &[u8]) -> io::Result<Self> {
         let mut keys = Self::default();
-        for entry in tar::Archive::new(archive::open(path, secrets)?.as_slice()).entries()? {
+        for entry in tar::Archive::new(tar).entries()? {
             let (mut entry, mut content) = (entry?, Zeroizing::new(Vec::new()));
             let name = entry.path()?.into_owned();
             // as `tar -c .` writes it

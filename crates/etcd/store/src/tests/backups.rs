@@ -243,13 +243,34 @@ async fn two_runs_get_different_names() {
 }
 
 #[test]
+fn archive_is_own_only_with_the_seal_for_its_content_and_its_host() {
+    use crate::archive::{open, save, seals};
+    // made for this test
+    const AGE_PRIVATE: &str = "AGE-SECRET-KEY-1Q6MLV2UUL8LNA0C2RVPH4EEUWAUGWJJ0093TW3ZDL7MHZGQ7TKQQZUSN9X";
+    const AGE_PUBLIC: &str = "age1ctk8p7vv3rs5pwfcxcdngxl77nzzcyalqmcfat9dt76c3wftldwqqhaa8y";
+    let (folder, mut secrets) = (tempdir().unwrap(), VaultSecrets::new());
+    secrets.push("default", VaultPassword::new(AGE_PRIVATE.as_bytes()).unwrap());
+    let format = Format { recipients: vec![AGE_PUBLIC.to_owned()], ..Format::default() };
+    let saved = |tar: &[u8], seal: Option<&str>| {
+        let name = save(tar, folder.path(), "etcd", &format, None, seal).unwrap();
+        open(&folder.path().join(name), &secrets).unwrap()
+    };
+    let seal = seals(AGE_PRIVATE.as_bytes(), Some("a"), b"files").next();
+    let own = saved(b"files", seal.as_deref());
+    assert_eq!([Some("a"), Some("b"), None].map(|host| own.is_own(&secrets, host)), [true, false, false]);
+    assert!(!saved(b"other files", seal.as_deref()).is_own(&secrets, Some("a")));
+    let unsealed = saved(b"files", None);
+    assert!(*unsealed.tar == b"files" && !unsealed.is_own(&secrets, Some("a")));
+}
+
+#[test]
 fn keys_are_saved_when_they_change_and_replace_no_file() {
     let [old, new, saved] = [(); 3].map(|()| tempdir().unwrap());
     let folders = |it: &TempDir| [("pki", it.path().to_owned())];
     let save = |last: Option<&str>| {
         let format = Format { passphrase: Some(phrase()), ..Format::default() };
         let tar = Keys::collect(&folders(&old)).unwrap().tar().unwrap()?;
-        Some(crate::archive::save(&tar, saved.path(), "etcd", &format, last).unwrap())
+        Some(crate::archive::save(&tar, saved.path(), "etcd", &format, last, None).unwrap())
     };
     assert_eq!(save(None), None);
     std::fs::create_dir(old.path().join("etcd")).unwrap();
