@@ -111,6 +111,60 @@ fn the_architecture_lists_the_dependencies() {
     assert!(wrong.is_empty(), "only in ARCHITECTURE.md, or only in a Cargo.toml: {wrong:?}");
 }
 
+/// The folders of `src/etcd`, from the lowest to the highest.
+const FLOORS: [&str; 7] = ["context", "looking", "guard", "operations", "actions", "supervisor", "commands"];
+
+/// The code of a module and of those below it, without comments.
+fn code_of(module: &str) -> String {
+    let path = root().join("src").join(module);
+    let mut code = std::fs::read_to_string(path.with_extension("rs")).unwrap_or_default();
+    if path.is_dir() {
+        sources(&path, &mut code);
+    }
+    assert!(!code.is_empty(), "src/{module} has no code");
+    code.lines().filter(|line| !line.trim_start().starts_with("//")).collect::<Vec<_>>().join("\n")
+}
+
+/// Whether code names a module at the top of `parent`: in a path, or in a list that is imported.
+fn uses(code: &str, parent: &str, module: &str) -> bool {
+    let is_word = |c: char| c.is_alphanumeric() || c == '_';
+    let begins =
+        |text: &str| text.trim_start().strip_prefix(module).is_some_and(|rest| !rest.starts_with(is_word));
+    code.match_indices(&format!("{parent}::")).any(|(at, found)| {
+        let rest = &code[at + found.len()..];
+        let list = rest.strip_prefix('{').and_then(|list| list.split(';').next());
+        !code[..at].ends_with(is_word) && list.map_or(begins(rest), |list| list.split(',').any(begins))
+    })
+}
+
+#[test]
+fn each_floor_of_the_etcd_part_uses_only_those_below_it() {
+    let found = std::fs::read_dir(root().join("src/etcd")).expect("src/etcd").flatten();
+    let found: BTreeSet<String> =
+        found.filter_map(|entry| Some(entry.path().file_stem()?.to_str()?.to_owned())).collect();
+    assert_eq!(found, FLOORS.map(str::to_owned).into());
+    for (at, floor) in FLOORS.iter().enumerate() {
+        let code = code_of(&format!("etcd/{floor}"));
+        let top = std::fs::read_to_string(root().join(format!("src/etcd/{floor}.rs"))).expect("a floor");
+        for higher in &FLOORS[at + 1..] {
+            let is_used = uses(&code, "etcd", higher)
+                || uses(&code, "super::super", higher)
+                || uses(&top, "super", higher);
+            assert!(!is_used, "src/etcd/{floor} uses src/etcd/{higher}");
+        }
+    }
+}
+
+#[test]
+fn the_engine_imports_nothing_from_the_etcd_part() {
+    for part in ["run", "vars", "forecast"] {
+        assert!(
+            !uses(&code_of(part), "crate", "etcd"),
+            "src/{part} uses src/etcd; extend src/run/supervisor.rs"
+        );
+    }
+}
+
 /// Whether an expression of SPDX is met by licences that are allowed.
 fn allowed(expression: &str, list: &BTreeSet<&str>) -> bool {
     let expression = expression.replace('/', " OR ").replace(['(', ')'], " ");

@@ -11,7 +11,7 @@ use super::error::CommandError;
 use crate::connect::Pool;
 use crate::diag::Diag;
 use crate::report::{DefaultCallback, Event, EventSink as _, OutputOptions, display, file};
-use crate::run::{Guard, Run};
+use crate::run::Run;
 use crate::settings::Settings;
 use crate::vars::{OwnPlugins, SharedVars};
 use quorate_inventory::Limit;
@@ -456,7 +456,7 @@ fn new_run(project: &Project, reader: Box<dyn FnMut(Event) + Send>) -> Arc<Run> 
     Arc::new(Run {
         shared: project.shared.clone(),
         pool: pool(&project.shared.settings),
-        guard: Guard::default(),
+        supervisor: Box::<crate::etcd::supervisor::Etcd>::default(),
         interrupted: AtomicU8::new(0),
         stopping: tokio::sync::Notify::new(),
         contents: crate::run::actions::ContentCache::default(),
@@ -468,9 +468,7 @@ fn new_run(project: &Project, reader: Box<dyn FnMut(Event) + Send>) -> Arc<Run> 
         journal: std::sync::OnceLock::new(),
         resume: std::sync::OnceLock::new(),
         forecast: std::sync::OnceLock::new(),
-        probe: std::sync::OnceLock::new(),
         saved_plan: std::sync::OnceLock::new(),
-        operations: crate::etcd::Operations::default(),
         switches: crate::run::actions::rollback::RollbackBlocks::default(),
         summary: crate::run::summary::RunSummary::default(),
         events: Mutex::new(reader),
@@ -629,7 +627,8 @@ pub fn watch_interrupts(run: &Arc<Run>) {
                     continue;
                 }
                 // tasks that end with this process have not failed, so nothing is printed after this message
-                let pauses = run.guard.postgres.left_open().into_iter().map(|it| format!("\nWARNING: {it}"));
+                let pauses =
+                    run.etcd().guard.postgres.left_open().into_iter().map(|it| format!("\nWARNING: {it}"));
                 let words = match run.journal.get() {
                     _ if run.shared.options.ansible_mode => "[ERROR]: User interrupted execution".to_owned(),
                     Some(journal) => {

@@ -105,7 +105,7 @@ pub(crate) fn main(args: &[String]) -> u8 {
     let mut words = args.to_vec();
     words.push("--help".into());
     let is_command =
-        COMMANDS.iter().copied().chain(crate::etcd::cli::operations::names()).any(|name| name == word);
+        COMMANDS.iter().copied().chain(crate::etcd::commands::operations::names()).any(|name| name == word);
     if is_command && !matches!(word.as_str(), "help" | "version") {
         return super::command(&words);
     }

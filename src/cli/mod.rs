@@ -27,7 +27,7 @@ pub(crate) mod units;
 mod unknown_names;
 mod vault;
 
-use crate::etcd::cli::{backups, doctor, du, etcdctl, hosted, import, init, operations, overview, undo};
+use crate::etcd::commands::{backups, doctor, du, etcdctl, hosted, import, init, operations, undo};
 use crate::settings::Settings;
 use error::CommandError;
 use std::process::ExitCode;
@@ -264,7 +264,7 @@ fn command(words: &[String]) -> u8 {
     {
         return command(&words);
     }
-    crate::etcd::cli::set::only(words)
+    crate::etcd::commands::set::only(words)
         .unwrap_or_else(|| hosted::run(words, |with_inventory| dispatch(with_inventory, words)))
 }
 
@@ -286,7 +286,7 @@ fn dispatch(words: &[String], typed: &[String]) -> u8 {
         Some("plan") => plan_command(rest),
         Some("graph") => graph::main(rest),
         Some("history") => history::main(rest),
-        Some("status") => overview::main(rest),
+        Some("status") => crate::etcd::commands::status::main(rest),
         Some("doctor") => doctor::main(rest),
         Some("backups") => backups::main(rest),
         Some("du") => du::main(rest),
@@ -366,7 +366,7 @@ pub(crate) fn commands() -> Vec<(&'static str, clap::Command)> {
         ("galaxy", galaxy::command()),
         ("plan", plan::command()),
         ("graph", graph::command()),
-        ("status", overview::command()),
+        ("status", crate::etcd::commands::status::command()),
         ("doctor", doctor::command()),
         ("backups", backups::command()),
         ("du", du::command()),

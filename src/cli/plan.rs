@@ -238,7 +238,7 @@ pub(super) fn dry_run(
             let plan =
                 Planned { playbooks, is_shipped: is_shipped(&paths), items: &items, forecast: &forecast };
             for (cluster, now) in super::play::closing::observe(project, &run).await {
-                summary.add_cluster(&crate::etcd::cli::clusters::context(&run), &cluster, &now, &plan);
+                summary.add_cluster(&crate::etcd::commands::clusters::context(&run), &cluster, &now, &plan);
             }
         }
         run.pool.close().await;

@@ -141,7 +141,8 @@ pub(crate) fn operation(words: &[String], typed: &[String]) -> u8 {
         return status::CHANGES_PENDING;
     }
     for confirm in &args.unconfirmed {
-        let confirmed = crate::etcd::cli::operations::confirmed(typed, confirm, args.unconfirmed.len() == 1);
+        let confirmed =
+            crate::etcd::commands::operations::confirmed(typed, confirm, args.unconfirmed.len() == 1);
         let command = [vec!["quorate".to_owned()], confirmed].concat();
         display::err(&format!("  {}", quorate_agent::system::shlex::join(&command)));
     }
@@ -371,7 +372,7 @@ async fn run_to_end(
         start_probe(&run, &runner, books, args.shape.check)?;
     }
     let mut code = run_books(&mut runner, &run, project, books, ansible).await?;
-    let probed = run.probe.get().map(|probe| probe.end()).unwrap_or_default();
+    let probed = run.etcd().probe.get().map(|probe| probe.end()).unwrap_or_default();
     for probed in &probed {
         run.emit(crate::report::Event::Probed(Arc::new(probed.clone())));
     }
@@ -391,7 +392,7 @@ async fn run_to_end(
     for line in probed.iter().flat_map(crate::report::probed::ProbeResults::lines) {
         display::out(&line);
     }
-    run.guard.close().await;
+    run.etcd().guard.close().await;
     if code == status::DONE && runner.status() == 0 && !run.is_interrupted() {
         forget_stored_results(&run).await;
     }
@@ -480,7 +481,7 @@ fn exit_status(run: &Run, command: u8, hosts: u8, ansible: bool) -> u8 {
         _ if run.saved_plan.get().is_some_and(|plan| !plan.deviations().is_empty()) => status::OUT_OF_DATE,
         _ if run.is_interrupted() => status::INTERRUPTED,
         (0, 2 | 4) if !ansible && rolled_back(run) => status::ROLLED_BACK,
-        (0, 2) if run.guard.refused() && !ansible => status::REFUSED,
+        (0, 2) if run.etcd().guard.refused() && !ansible => status::REFUSED,
         (0, code) | (code, _) => code,
     }
 }
@@ -508,8 +509,9 @@ fn start_probe(run: &Arc<Run>, runner: &Runner, books: &[Playbook], check: bool)
             }
         }
     }
-    let project = crate::etcd::guard::cluster::GuardContext { run: run.clone(), play: Arc::default(), step };
-    let Some(probe) = crate::etcd::probe::ClusterProbes::begin(&project, &hosts) else {
+    let project =
+        crate::etcd::context::cluster::GuardContext { run: run.clone(), play: Arc::default(), step };
+    let Some(probe) = crate::etcd::looking::probe::ClusterProbes::begin(&project, &hosts) else {
         return Err(CommandError::start(
             "--probe: none of these hosts belongs to an etcd cluster (they have no `etcd_cluster`)",
         ));
@@ -518,7 +520,7 @@ fn start_probe(run: &Arc<Run>, runner: &Runner, books: &[Playbook], check: bool)
         let lines = probe.clone();
         running.probe(move || lines.now());
     }
-    run.probe.set(probe).ok();
+    run.etcd().probe.set(probe).ok();
     Ok(())
 }
 

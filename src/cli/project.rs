@@ -5,7 +5,7 @@
 //! Not here: the files in the program (`vars::shipped`).
 
 use super::error::CommandError;
-use crate::etcd::cli::operations::find_playbook;
+use crate::etcd::commands::operations::find_playbook;
 use crate::vars::shipped;
 use quorate_agent::system::shlex::quote;
 use std::os::unix::fs::MetadataExt as _;
@@ -81,7 +81,7 @@ pub(super) fn shipped_playbook(path: &Path) -> Result<Option<PathBuf>, CommandEr
 
 /// The playbook of an operation, as an argument of `quorate play`.
 pub(crate) fn operation_playbook(name: &str, inventories: &[String]) -> Result<PathBuf, CommandError> {
-    if crate::etcd::cli::hosted::has_written(inventories) {
+    if crate::etcd::commands::hosted::has_written(inventories) {
         return Ok(shipped_folder()?.join(name));
     }
     let here = Path::new(".");

@@ -385,7 +385,7 @@ pub(super) fn role_variables() -> Vec<String> {
 /// The schemas of the variables of the shipped roles, from their argument specifications.
 fn variables() -> Map<String, Value> {
     let mut all = Map::new();
-    for (path, text) in crate::etcd::cli::init::PROJECT {
+    for (path, text) in crate::etcd::commands::init::PROJECT {
         if !path.ends_with("meta/argument_specs.yml") {
             continue;
         }

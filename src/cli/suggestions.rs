@@ -101,17 +101,20 @@ mod tests {
             for word in *words {
                 assert!(seen.insert(*word), "{word} is there twice");
                 let known = super::super::help::COMMANDS.contains(word);
-                assert!(!known && !crate::etcd::cli::operations::names().any(|name| name == *word), "{word}");
+                assert!(
+                    !known && !crate::etcd::commands::operations::names().any(|name| name == *word),
+                    "{word}"
+                );
             }
             for (command, _) in *commands {
                 let mut parts = command.split(' ').skip(1);
                 let name = parts.next().unwrap_or_default();
                 let known = super::super::help::COMMANDS.contains(&name)
-                    || crate::etcd::cli::operations::names().any(|operation| operation == name);
+                    || crate::etcd::commands::operations::names().any(|operation| operation == name);
                 assert!(known, "{command}");
                 for playbook in parts.filter(|part| part.starts_with("playbooks/")) {
                     assert!(
-                        crate::etcd::cli::init::PROJECT.iter().any(|(path, _)| *path == playbook),
+                        crate::etcd::commands::init::PROJECT.iter().any(|(path, _)| *path == playbook),
                         "{command}"
                     );
                 }

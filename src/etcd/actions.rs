@@ -10,7 +10,6 @@ pub(crate) mod backup;
 mod check;
 pub(crate) mod cluster;
 pub(crate) mod copy;
-pub(crate) mod host;
 mod keys;
 mod live;
 mod logins;
@@ -19,23 +18,19 @@ pub(crate) mod member;
 pub(crate) mod patroni;
 mod rbac;
 pub(crate) mod release;
-pub(crate) mod session;
 mod settings;
 pub(crate) mod snapshot;
-mod spec;
 
-use crate::etcd::guard::cluster::{GuardContext, Pki};
-use crate::run::FailureCause;
+use crate::etcd::context::arguments::{checked, endpoint, required};
+use crate::etcd::context::cluster::{GuardContext, Pki};
 use crate::run::actions::{ActionCall, ActionResult, Function};
 use crate::run::task::TaskFailure;
 use futures::future::BoxFuture;
-use quorate_agent::args::{Args, CheckedOn, check};
-use quorate_agent::module::FailureKind;
-use quorate_etcd::{Address, Endpoint};
-use quorate_value::{Dict, str_of};
+use quorate_etcd::Address;
+use quorate_value::Dict;
 use std::path::PathBuf;
 
-pub use spec::SPECS;
+pub use crate::etcd::context::spec::SPECS;
 
 /// The function of each module in [`SPECS`].
 pub(crate) const FUNCTIONS: &[(&str, Function)] = &[
@@ -52,7 +47,7 @@ pub(crate) const FUNCTIONS: &[(&str, Function)] = &[
     ("etcd_backup_timer", |call| {
         boxed(async move {
             checked(call)?;
-            crate::etcd::backups::timer::apply(call).await
+            crate::etcd::looking::backups::timer::apply(call).await
         })
     }),
     ("etcd_restore", |call| boxed(snapshot::restore(call))),
@@ -63,12 +58,14 @@ pub(crate) const FUNCTIONS: &[(&str, Function)] = &[
     ("etcd_role", |call| boxed(rbac::role(call))),
     ("etcd_auth", |call| boxed(rbac::auth(call))),
     ("etcd_patroni", |call| boxed(patroni::patroni(call))),
-    ("etcd_client_plan", |call| boxed(async move { crate::etcd::clients::plan(call, checked(call)?).await })),
+    ("etcd_client_plan", |call| {
+        boxed(async move { crate::etcd::looking::clients::plan(call, checked(call)?).await })
+    }),
     ("etcd_key", |call| boxed(keys::key(call))),
     ("etcd_lock", |call| boxed(keys::lock(call))),
     ("etcd_release", |call| boxed(release::release(call))),
     ("etcd_settings", |call| boxed(settings::settings(call))),
-    ("etcd_plan", |call| boxed(crate::etcd::plan(call))),
+    ("etcd_plan", |call| boxed(crate::etcd::operations::plan(call))),
 ];
 
 /// Converts the result of a module to that of an action without effects.
@@ -76,33 +73,6 @@ fn boxed<'a>(
     work: impl Future<Output = Result<Dict, TaskFailure>> + Send + 'a,
 ) -> BoxFuture<'a, ActionResult> {
     Box::pin(async { work.await.map(|result| (result, Vec::new())) })
-}
-
-/// Checks and converts the arguments by the module's table.
-fn checked(call: &ActionCall<'_>) -> Result<Args, TaskFailure> {
-    let spec = spec::of(&call.module);
-    let checked = check(spec, &call.module, &call.args, CheckedOn::Controller);
-    match checked.error {
-        None => Ok(Args::new(checked.args, spec)),
-        Some(error) => {
-            let hint = error.hint.map(|near| format!(" Did you mean `{near}`?")).unwrap_or_default();
-            let failure = TaskFailure::action(format!("{}{hint}", error.msg));
-            Err(TaskFailure { cause: error.kind.map(FailureCause::from), ..failure })
-        }
-    }
-}
-
-fn required(call: &ActionCall<'_>, name: &str) -> Result<String, TaskFailure> {
-    let given = call.args.get(name).filter(|value| !value.is_null()).map(str_of);
-    given.ok_or_else(|| {
-        TaskFailure::action(format!("missing required arguments: {name}"))
-            .because(FailureKind::MissingArgument)
-    })
-}
-
-/// Parses the endpoint in the parameter `name`.
-fn endpoint(name: &str, text: &str) -> Result<Endpoint, TaskFailure> {
-    text.parse().map_err(|error| TaskFailure::action(format!("{name}: {error}")))
 }
 
 /// The paths in the parameters `ca`, `cert` and `key`.

@@ -10,32 +10,32 @@
 //! of the run.
 //!
 //! Not here: the arithmetic (`quorate_etcd::guard`), which tasks concern a member ([`recognise`]), who the members are
-//! ([`cluster`]), and how to connect to them ([`reach`]).
+//! (`context::cluster`), and how to connect to them (`looking::reach`).
 
 mod change;
-pub(crate) mod cluster;
 mod files;
 mod group;
+pub(crate) mod host;
 mod identity;
 pub(crate) mod lease;
 mod paths;
 mod pods;
 mod question;
-pub(crate) mod reach;
 mod recognise;
-pub(crate) mod routes;
 mod runtime;
 mod settle;
 pub(crate) mod shell;
 mod start;
+pub(crate) mod watch;
 mod words;
 
-use crate::etcd::actions::host;
-use crate::etcd::advice;
+use crate::etcd::context::cluster::{Cluster, GuardContext};
+use crate::etcd::context::refusal::RefusedStep;
+use crate::etcd::looking::advice;
+use crate::etcd::looking::reach::ClusterConnections;
+use crate::etcd::looking::routes::{self, FailedAttempts, HelperRoute};
 use crate::report::Event;
 use crate::run::actions::ActionCall;
-use crate::run::task::TaskFailure;
-use cluster::{Cluster, GuardContext};
 use group::GroupDecision;
 pub(crate) use question::Intent;
 use quorate_etcd::guard::GrantNote;
@@ -43,10 +43,8 @@ use quorate_etcd::{
     Claim, ClaimEffect, Claims, ClusterChange, GrantedStep, GuardPolicy, MemberCondition, MemberId,
     Observation, RefusalReason, SeenMember, TargetMember, check_step,
 };
-use quorate_value::{Dict, Value, dict};
-use reach::ClusterConnections;
+use quorate_value::Dict;
 use recognise::{DetectedEffect, Subject};
-use routes::{FailedAttempts, HelperRoute};
 pub use settle::Permit;
 use settle::{SettleCondition, StoppedMember};
 use shell::DetectedAction;
@@ -76,13 +74,13 @@ pub struct Guard {
     refused: AtomicBool,
     shared: Arc<GuardState>,
     memory: Arc<FailedAttempts>,
-    credentials: crate::etcd::discovery::credentials::HostCredentials,
+    pub(crate) credentials: crate::etcd::looking::discovery::credentials::HostCredentials,
     locks: lease::Locks,
     /// The clusters whose members answer reads, but skip writes.
     skipping: Mutex<std::collections::HashSet<String>>,
     groups: group::HostGroups,
     /// The PostgreSQL clusters that depend on the run.
-    pub(crate) postgres: crate::etcd::actions::patroni::watch::Watched,
+    pub(crate) postgres: crate::etcd::guard::watch::Watched,
 }
 
 /// State that all permits of a run share.
@@ -127,86 +125,6 @@ struct State {
     last_release: Option<Instant>,
     /// The last observation. It shows since when a member has not answered.
     seen: Option<Observation>,
-}
-
-/// Why a step is refused.
-#[derive(Debug, Clone)]
-pub struct RefusedStep {
-    /// The complete text for the terminal.
-    pub text: String,
-    /// The reason in one line.
-    pub message: String,
-    /// The error code.
-    pub code: String,
-    /// The members, the numbers and the advice, one line each.
-    pub facts: Vec<String>,
-}
-
-/// The last line of a refusal.
-const UNCHANGED: &str = "nothing was changed";
-
-impl RefusedStep {
-    fn new(why: &quorate_etcd::Refusal, trouble: Option<&str>) -> Self {
-        let mut facts = why.facts();
-        if let Some(trouble) = trouble {
-            facts.insert(1.min(facts.len()), trouble.to_owned());
-        }
-        Self::of(why.code(), why.to_string(), facts)
-    }
-
-    /// Creates a refusal with these lines below its headline.
-    pub(crate) fn of(code: &str, message: String, facts: Vec<String>) -> Self {
-        let mut text = format!("refused[{code}]: {message}");
-        for line in facts.iter().map(String::as_str).chain([UNCHANGED]) {
-            text.push_str(&format!("\n  {line}"));
-        }
-        RefusedStep { text, message, code: code.to_owned(), facts }
-    }
-
-    /// Prints the refusal, and returns it as the failure of its task.
-    pub(crate) fn reported(self, run: &crate::run::Run) -> TaskFailure {
-        let start = self.text.strip_suffix(UNCHANGED).filter(|_| run.operations.has_changed());
-        let text = start
-            .map(|start| format!("{start}nothing was changed by this step; earlier changes of the run stay"));
-        run.emit(Event::Refused { text: text.unwrap_or_else(|| self.text.clone()) });
-        self.into_failure()
-    }
-
-    /// The text of the warning in check mode.
-    fn check_mode_text(&self) -> String {
-        let facts = self.facts.join("\n  ");
-        format!(
-            "in a run without --check the guard would refuse [{}]: {}\n  {facts}",
-            self.code, self.message
-        )
-    }
-
-    /// The warning about a refusal that `--override-guard=quorum` has overridden. It has no advice, because the user
-    /// has decided.
-    fn overridden(why: &quorate_etcd::Refusal, trouble: Option<&str>) -> Self {
-        let mut refusal =
-            RefusedStep::new(&quorate_etcd::Refusal { way_out: Vec::new(), ..why.clone() }, trouble);
-        refusal.text = refusal.override_text();
-        refusal
-    }
-
-    fn override_text(&self) -> String {
-        let facts = self.facts.iter().map(|line| format!("\n  {line}"));
-        format!("GUARD OVERRIDDEN [{}]: {}{}", self.code, self.message, facts.collect::<String>())
-    }
-
-    /// The refusal as part of the result of a step that ran nevertheless.
-    fn into_record(self) -> Dict {
-        let facts: Value = self.facts.iter().map(Value::from).collect();
-        dict! {"code" => self.code, "message" => self.message, "facts" => facts}
-    }
-
-    /// The refusal as the result of a task.
-    pub(crate) fn into_failure(self) -> TaskFailure {
-        let facts: Value = self.facts.iter().map(Value::from).collect();
-        let result = dict! {"changed" => false, "failed" => true, "msg" => self.message, "refused" => self.code, "facts" => facts};
-        TaskFailure { result, ..TaskFailure::default() }
-    }
 }
 
 /// Whether a module with these arguments stops a member of an etcd cluster, as far as the arguments show.
@@ -546,7 +464,7 @@ impl Guard {
             run: request.call.run.clone(),
             cluster: request.cluster.name().to_owned(),
             db_size: member.status.as_ref().map_or(0, |status| status.db_size),
-            runtime: super::inventory::runtime(request.call.scope),
+            runtime: crate::etcd::looking::inventory::runtime(request.call.scope),
             afterwards,
             cluster_lock: request.cluster_lock,
             reach: request.reach,

@@ -550,15 +550,13 @@ impl Runner {
         true
     }
 
-    /// Informs the clock, the probe and the live view that a task begins on a host.
+    /// Informs the clock, the supervisor and the live view that a task begins on a host.
     fn begin(&mut self, batch: &mut Batch, host: usize, step: &Arc<Step>, at: usize) {
         let name = batch.names[host].clone();
         if let Some(clock) = self.run.clock.get() {
             clock.begin(step.id, &name, batch.schedule.barriers_up_to(at));
         }
-        if let Some(probe) = self.run.probe.get() {
-            probe.begin_step(step, &name);
-        }
+        self.run.supervisor.begin_step(step, &name);
         if let Some(running) = self.run.running.get() {
             running.begin(step, &name);
         }
@@ -571,9 +569,7 @@ impl Runner {
         if let Some(clock) = self.run.clock.get() {
             clock.end(step, host);
         }
-        if let Some(probe) = self.run.probe.get() {
-            probe.end_step(step, host);
-        }
+        self.run.supervisor.end_step(step, host);
         if let Some(running) = self.run.running.get() {
             running.end(step, host);
         }

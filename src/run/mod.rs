@@ -18,15 +18,14 @@ mod results;
 mod runner;
 mod schedule;
 pub mod summary;
+pub(crate) mod supervisor;
 pub mod target;
 pub mod task;
 
-pub use crate::etcd::guard::Guard;
 pub use cause::FailureCause;
 pub use runner::{Playbook, Runner};
 
 use crate::connect::Pool;
-use crate::etcd::{self, probe};
 use crate::report::Event;
 use crate::vars::SharedVars;
 use std::sync::Arc;
@@ -38,8 +37,8 @@ pub struct Run {
     pub shared: Arc<SharedVars>,
     /// Connections.
     pub pool: Pool,
-    /// Decides whether a task may stop a member of an etcd cluster.
-    pub guard: Guard,
+    /// Knows the clusters, and decides whether a task may stop a member.
+    pub(crate) supervisor: Box<dyn supervisor::Supervisor>,
     /// How often Ctrl-C was pressed: 1 = running tasks end normally, 2 = the run ends at once.
     pub interrupted: AtomicU8,
     /// Wakes the tasks that wait for an interruption.
@@ -63,12 +62,8 @@ pub struct Run {
     pub resume: std::sync::OnceLock<Arc<crate::journal::Resume>>,
     /// The predicted changes, in a run of `quorate plan`.
     pub forecast: std::sync::OnceLock<Arc<crate::forecast::Forecast>>,
-    /// Measures whether clients can read and write during the run (`--probe`).
-    pub probe: std::sync::OnceLock<Arc<probe::ClusterProbes>>,
     /// The saved plan from which this run must not deviate (`--plan`).
     pub saved_plan: std::sync::OnceLock<Arc<crate::forecast::PlanEnforcer>>,
-    /// The operations on etcd clusters that are under way.
-    pub(crate) operations: etcd::Operations,
     /// Blocks that are rolled back unless confirmed (`rollback_after`).
     pub switches: actions::rollback::RollbackBlocks,
     /// Messages that are repeated after the recap.

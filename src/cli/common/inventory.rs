@@ -37,7 +37,7 @@ pub(super) fn load(
     let in_python =
         Arc::new(PythonSources::new(own.clone(), settings.clone(), vault.clone(), dir.clone(), !inspects));
     let options = InventoryOptions {
-        playbook_dir: Some(dir).filter(|_| !crate::etcd::cli::hosted::has_written(&resolved.sources)),
+        playbook_dir: Some(dir).filter(|_| !crate::etcd::commands::hosted::has_written(&resolved.sources)),
         extra_vars: extra.clone(),
         decrypt: Some(Arc::new(VaultDecrypt(vault.clone()))),
         plugins: Some(in_python.clone()),

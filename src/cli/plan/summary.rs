@@ -6,7 +6,7 @@
 //! **Invariant:** "no keys" is said only of a shipped playbook, or of a plan without unknown tasks.
 
 use crate::cli::check::count;
-use crate::etcd::guard::cluster::{self, Cluster, GuardContext};
+use crate::etcd::context::cluster::{self, Cluster, GuardContext};
 use crate::forecast::{ClusterEffects, ExpectedStatus, Forecast, PlanItem, PlannedCall};
 use crate::report::progress::{Line, Progress};
 use crate::report::{Event, Recap, Status};

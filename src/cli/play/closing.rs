@@ -2,9 +2,9 @@
 
 use crate::cli::common::{self, CommonArgs, Project};
 use crate::cli::status;
-use crate::etcd::cli::clusters;
-use crate::etcd::guard::cluster::Cluster;
-use crate::etcd::guard::reach::ClusterConnections;
+use crate::etcd::commands::clusters;
+use crate::etcd::context::cluster::Cluster;
+use crate::etcd::looking::reach::ClusterConnections;
 use crate::report::progress::Progress;
 use crate::report::{RunningSteps, ShortView};
 use crate::run::Run;

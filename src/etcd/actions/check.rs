@@ -2,12 +2,12 @@
 //!
 //! Not here: the rules (`quorate_doctor::check`).
 
-use super::cluster::differing_voters;
-use super::session::EtcdSession;
-use crate::etcd::backups::Backups;
-use crate::etcd::facts::Patience;
-use crate::etcd::guard::cluster::{GuardContext, inventories};
-use crate::etcd::{advice, clients};
+use crate::etcd::context::cluster::{GuardContext, inventories};
+use crate::etcd::looking::backups::Backups;
+use crate::etcd::looking::facts::Patience;
+use crate::etcd::looking::senders::differing_voters;
+use crate::etcd::looking::session::EtcdSession;
+use crate::etcd::looking::{advice, clients};
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
 use quorate_doctor::check::{Known, Measured};

@@ -1,19 +1,17 @@
 //! `etcd_info`, `etcd_health` and `etcd_guard`: query the state of a cluster from the controller, and check that its
 //! members may stop.
 
-use super::session::EtcdSession;
+use crate::etcd::context::cluster::Cluster;
 use crate::etcd::guard::Intent;
-use crate::etcd::guard::cluster::Cluster;
-use crate::etcd::guard::reach::{ClusterConnections, answered};
+use crate::etcd::looking::reach::{ClusterConnections, answered};
+use crate::etcd::looking::senders::differing_voters;
+use crate::etcd::looking::session::EtcdSession;
 use crate::report::Event;
 use crate::run::FailureCause;
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
 use quorate_etcd::settle::DEAD_AFTER;
-use quorate_etcd::snapshot::{Agreement, agreement};
-use quorate_etcd::{
-    MemberClient, MemberCondition, MemberId, MemberRole, Observation, SeenMember, TargetMember,
-};
+use quorate_etcd::{MemberCondition, MemberRole, Observation, SeenMember, TargetMember};
 use quorate_value::{Dict, Value, dict};
 use std::time::{Duration, Instant};
 
@@ -46,12 +44,12 @@ pub(super) async fn info(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
 /// The role `etcd` asks for the members before it writes their names, which a skipped part of the inventory may change.
 fn check_names(session: &EtcdSession<'_>, seen: &Observation) -> Result<(), TaskFailure> {
     let context = super::context(session.call);
-    let Some(part) = crate::etcd::inventory::skipped(&context) else { return Ok(()) };
+    let Some(part) = crate::etcd::looking::inventory::skipped(&context) else { return Ok(()) };
     let is_renamed = |wanted: &&quorate_etcd::SpecMember| {
         let name =
             seen.find(&TargetMember::host(&wanted.host)).map(|it| &it.name).filter(|name| !name.is_empty());
         name.zip(wanted.name.as_ref()).is_some_and(|(name, wanted)| name != wanted)
-            && !crate::etcd::guard::cluster::flag(&context.scope(&wanted.host), "etcd_keep")
+            && !crate::etcd::context::cluster::flag(&context.scope(&wanted.host), "etcd_keep")
     };
     session
         .cluster
@@ -67,27 +65,6 @@ fn read_in_part(what: &str, part: String) -> TaskFailure {
         .because(crate::run::FailureCause::Refused)
 }
 
-/// Voters whose data differs from that of the majority. `None` if this cannot be determined.
-pub(crate) async fn differing_voters(
-    reach: &ClusterConnections,
-    seen: &Observation,
-) -> Option<Vec<MemberId>> {
-    let answers =
-        |voter: &&SeenMember| matches!(voter.condition, MemberCondition::Healthy | MemberCondition::Corrupt);
-    let voters: Vec<&SeenMember> =
-        seen.voters().filter(answers).filter(|voter| voter.status.is_some()).collect();
-    let mut clients = Vec::new();
-    for voter in &voters {
-        clients.push(MemberClient::connect(&reach.spec.client_url(voter)?, &reach.access).await.ok()?);
-    }
-    match agreement(&clients.iter().collect::<Vec<_>>(), usize::MAX).await {
-        Agreement::Agrees { differing, is_complete: true, .. } | Agreement::Disputed(differing) => {
-            differing.into_iter().map(|at| voters[at].id).collect()
-        }
-        _ => (voters.len() == 1).then(Vec::new),
-    }
-}
-
 /// The result of the modules, from an observation.
 fn cluster_result(cluster: &Cluster, seen: &Observation, trouble: Option<&str>) -> Dict {
     let live = answered(seen);
@@ -95,7 +72,7 @@ fn cluster_result(cluster: &Cluster, seen: &Observation, trouble: Option<&str>) 
         let id = member.id?;
         let list = |urls: &[String]| urls.iter().map(Value::from).collect::<Value>();
         Some(Value::from(dict! {
-            "id" => super::member::id_text(id), "name" => &member.name,
+            "id" => crate::etcd::looking::session::id_text(id), "name" => &member.name,
             "peer_urls" => list(&member.peer_urls), "client_urls" => list(&member.client_urls),
             "learner" => member.role == MemberRole::Learner, "started" => !member.name.is_empty(),
             "healthy" => member.role == MemberRole::Voter && member.condition == MemberCondition::Healthy,
@@ -193,7 +170,7 @@ pub(super) async fn health(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
             let help = unreachable.map(|spec| {
                 format!(
                     "read the log of etcd: {}",
-                    super::host::log_command(&super::context(call), &spec.host)
+                    crate::etcd::guard::host::log_command(&super::context(call), &spec.host)
                 )
             });
             return Err(TaskFailure { help, ..TaskFailure::action(message) }.because(FailureCause::Unhealthy));
@@ -222,7 +199,7 @@ async fn diagnosis(call: &ActionCall<'_>) -> Option<String> {
     let context = super::context(call);
     let cluster = Cluster::of(&context, call.host).filter(|_| !call.run.is_interrupted())?;
     let mut reach = ClusterConnections::new(&context, &cluster, None);
-    Box::pin(crate::etcd::diagnose(&context, &cluster, &mut reach)).await
+    Box::pin(crate::etcd::operations::diagnose(&context, &cluster, &mut reach)).await
 }
 
 /// The conditions that do not hold yet, as shown to the user.
@@ -288,9 +265,14 @@ pub(super) async fn guard(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
         return Err(TaskFailure::action(format!("hosts: {stranger} is not a host of this cluster")));
     }
     if args.text("step") == "purge"
-        && let Some(part) = crate::etcd::inventory::skipped(&super::context(call))
+        && let Some(part) = crate::etcd::looking::inventory::skipped(&super::context(call))
     {
         return Err(read_in_part(&format!("purge {}", hosts.join(", ")), part));
     }
-    call.run.guard.question(call, cluster, intent, &hosts).await.map_err(|refusal| refusal.reported(call.run))
+    call.run
+        .etcd()
+        .guard
+        .question(call, cluster, intent, &hosts)
+        .await
+        .map_err(|refusal| refusal.reported(call.run))
 }

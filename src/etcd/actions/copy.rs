@@ -3,11 +3,11 @@
 //! **Invariant:** the hash is verified before the snapshot is copied, and an encrypted snapshot is decrypted only into a
 //! file without a name.
 
-use super::snapshot::{passphrase, saved_at, stamp};
-use crate::etcd::backups::{self, hosts};
+use super::snapshot::{passphrase, stamp};
+use crate::etcd::looking::backups::{self, saved_at};
 use crate::run::actions::{ActionCall, files};
 use crate::run::task::TaskFailure;
-use quorate_agent::protocol::{Job, hex};
+use quorate_agent::protocol::hex;
 use quorate_agent::system::{alarms, bolt, revision};
 use quorate_store::database::{self, Database};
 use quorate_value::{Dict, Value, dict};
@@ -61,7 +61,8 @@ pub(super) async fn copy(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
         "members" => members, "peers" => peers, "store_size" => bolt::size(&plain.file).unwrap_or(size) as i64,
     };
     let Some(dest) = args.nonempty("dest") else {
-        let settings = tokio::task::block_in_place(|| super::patroni::restored::read(&plain.file));
+        let settings =
+            tokio::task::block_in_place(|| crate::etcd::looking::patroni::saved::read(&plain.file));
         result.insert("patroni", settings.ok());
         return Ok(result);
     };
@@ -74,21 +75,6 @@ pub(super) async fn copy(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     result.insert("changed", copied.get("changed").cloned());
     result.insert("dest", dest);
     Ok(result)
-}
-
-/// Copies an open file to any host of the inventory, where only root can read it.
-pub(crate) async fn send(
-    call: &ActionCall<'_>,
-    file: &std::fs::File,
-    host: &str,
-    dest: &str,
-) -> Result<(), TaskFailure> {
-    let blob = files::blob(call, Path::new(&format!("/proc/self/fd/{}", file.as_raw_fd()))).await?;
-    let size = file.metadata().map_or(0, |file| file.len());
-    let args = dict! {"dest" => dest, "mode" => "0600", "_content" => hex(&blob.hash), "_size" => size};
-    let job = Job { module: "ansible.builtin.copy".to_owned(), args, ..Job::default() };
-    let sent = hosts::run(&super::context(call), host, job, vec![blob]).await;
-    sent.map(drop).map_err(|why| TaskFailure::action(format!("cannot write {dest} on {host}: {why}")))
 }
 
 /// The IDs and the peer URLs of the members in a database, as far as it can be read.

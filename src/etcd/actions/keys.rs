@@ -1,6 +1,6 @@
 //! `etcd_key` and `etcd_lock`: set or delete a key, and hold a lock.
 
-use super::session::{EtcdSession, to_failure};
+use crate::etcd::looking::session::{EtcdSession, to_failure};
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
 use quorate_etcd::kv::ReadConsistency;
@@ -47,7 +47,7 @@ pub(super) async fn lock(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let mut session = EtcdSession::open(call).await?;
     let key = session.args.text("name").to_owned();
     let cluster = session.cluster.name().to_owned();
-    let guard = &call.run.guard;
+    let guard = &call.run.etcd().guard;
     if call.check {
         return Ok(dict! {"changed" => true});
     }

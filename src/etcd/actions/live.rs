@@ -5,8 +5,8 @@
 //! counts as "may be running".
 
 use super::{checked, context, endpoint, pki, required, shown};
-use crate::etcd::guard::reach::identity;
-use crate::etcd::guard::routes::{HelperRoute, access};
+use crate::etcd::looking::reach::identity;
+use crate::etcd::looking::routes::{HelperRoute, access};
 use crate::run::actions::{ActionCall, remote};
 use crate::run::task::TaskFailure;
 use quorate_etcd::live::{Liveness, LivenessFacts};

@@ -3,8 +3,8 @@
 //! In: the name of a cluster. Out: the hosts whose Patroni has no etcd user. Only variables are read, and no host is
 //! queried.
 
-use crate::etcd::clients;
-use crate::etcd::guard::cluster::{GuardContext, flag, text};
+use crate::etcd::context::cluster::{GuardContext, flag, text};
+use crate::etcd::looking::clients;
 
 /// Hosts of the group `pgsql` whose Patroni stores its state in this cluster and has no login. Patroni uses etcd's JSON
 /// gateway, which does not authenticate users by certificate. The rules are those of the role `patroni`.
@@ -25,7 +25,7 @@ pub(super) fn patroni_without_login(context: &GuardContext, cluster: &str) -> Ve
 #[cfg(test)]
 mod tests {
     use super::patroni_without_login;
-    use crate::etcd::guard::cluster::tests::context;
+    use crate::etcd::context::cluster::tests::context;
 
     /// Hosts whose Patroni would lose access to cluster `a`.
     fn locked_out(etcd: &str, pgsql: &str) -> Vec<String> {

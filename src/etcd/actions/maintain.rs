@@ -1,6 +1,6 @@
 //! `etcd_defrag`, `etcd_compact` and `etcd_alarm`: free disk space, and disarm alarms.
 
-use super::session::{EtcdSession, to_failure};
+use crate::etcd::looking::session::{EtcdSession, to_failure};
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
 use quorate_etcd::observation::Alarm;
@@ -52,14 +52,14 @@ pub(super) async fn defrag(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     if !worth(member) {
         return Ok(sizes_result(false, before));
     }
-    let (id, target) = (member.id, super::session::MemberRef::target(member));
+    let (id, target) = (member.id, crate::etcd::looking::session::MemberRef::target(member));
     let step = ClusterChange::Defragment(target.clone());
     if call.check {
-        call.run.guard.would_refuse(call, &session.cluster, &step, &seen);
+        call.run.etcd().guard.would_refuse(call, &session.cluster, &step, &seen);
         return Ok(sizes_result(true, used));
     }
     let wanted = |seen: &Observation| named.find(seen).is_some_and(worth).then(|| step.clone());
-    let change = call.run.guard.begin(call, &session.cluster, wanted).await;
+    let change = call.run.etcd().guard.begin(call, &session.cluster, wanted).await;
     let Some(change) = change.map_err(|refusal| session.refused(refusal))? else {
         return Ok(sizes_result(false, before));
     };

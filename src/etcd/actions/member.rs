@@ -5,8 +5,8 @@
 //! **Invariant:** a request with an unknown outcome is never repeated without checking: the member list is read again,
 //! and shows whether the change was made.
 
-use super::session::{EtcdSession, MemberRef, message, to_failure};
-use crate::forecast::{ANNOUNCED, MemberChange, is_planned};
+use crate::etcd::looking::session::{EtcdSession, MemberRef, id_text, list, message, to_failure};
+use crate::forecast::MemberChange;
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
 use quorate_agent::module::FailureKind;
@@ -19,7 +19,7 @@ use quorate_etcd::{
     ClusterChange, Endpoint, EtcdError, MemberCondition, MemberId, MemberRole, Observation, SeenMember,
     SettleTiming, wait_settled_after,
 };
-use quorate_value::{Dict, Value, dict};
+use quorate_value::{Dict, dict};
 use std::time::Duration;
 
 /// Time to repeat requests while the cluster reports that it is unhealthy: releases below 3.5.30 do so until every
@@ -60,33 +60,11 @@ fn result(session: &EtcdSession<'_>, seen: &Observation, member: Option<&SeenMem
     result
 }
 
-/// An ID in results; a placeholder for a member that is only planned.
-pub(super) fn id_text(id: MemberId) -> String {
-    if is_planned(id) { ANNOUNCED.to_owned() } else { id.to_string() }
-}
-
 /// Records for the plan how this task would change the member list.
 fn record_planned_change(session: &EtcdSession<'_>, change: MemberChange) {
     if let Some(forecast) = session.call.run.forecast.get() {
         forecast.record_member_change(session.cluster.name(), change);
     }
-}
-
-/// The member list in results.
-pub(crate) fn list(seen: &Observation) -> Value {
-    let urls = |urls: &[String]| urls.iter().map(Value::from).collect::<Value>();
-    seen.members
-        .iter()
-        .filter_map(|member| {
-            let id = member.id?;
-            Some(Value::from(dict! {
-                "id" => id_text(id), "name" => &member.name, "host" => member.host.as_deref().unwrap_or_default(),
-                "peer_urls" => urls(&member.peer_urls), "client_urls" => urls(&member.client_urls),
-                "learner" => member.role == MemberRole::Learner, "started" => !member.name.is_empty(),
-                "healthy" => member.role == MemberRole::Voter && member.condition == MemberCondition::Healthy,
-            }))
-        })
-        .collect()
 }
 
 /// Gives an only member with a loopback URL that of its host, so that a second member can reach it.
@@ -123,12 +101,12 @@ async fn present(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
         return Ok(result(session, &seen, Some(member), false));
     }
     if session.call.check {
-        session.call.run.guard.would_refuse(session.call, &session.cluster, &step, &seen);
+        session.call.run.etcd().guard.would_refuse(session.call, &session.cluster, &step, &seen);
         record_planned_change(session, MemberChange::Announced { peer: peer.to_string(), learner });
         return Ok(result(session, &seen, None, true));
     }
     let wanted = |seen: &Observation| named.find(seen).is_none().then(|| step.clone());
-    let change = session.call.run.guard.begin(session.call, &session.cluster, wanted).await;
+    let change = session.call.run.etcd().guard.begin(session.call, &session.cluster, wanted).await;
     let change = change.map_err(|refusal| session.refused(refusal))?;
     let mut changed = false;
     if let Some(change) = &change {
@@ -201,7 +179,7 @@ async fn promoted(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
             let member = named.find(seen)?;
             (member.role == MemberRole::Learner).then(|| ClusterChange::Promote(MemberRef::target(member)))
         };
-        let change = session.call.run.guard.begin(session.call, &session.cluster, wanted).await;
+        let change = session.call.run.etcd().guard.begin(session.call, &session.cluster, wanted).await;
         if let Some(change) = change.map_err(|refusal| session.refused(refusal))? {
             let client = session.voter(&change.seen, None).await?;
             let id = id.ok_or_else(|| TaskFailure::action(format!("{named} has no ID")))?;
@@ -263,7 +241,7 @@ async fn absent(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     let id = member.id.ok_or_else(|| TaskFailure::action(format!("{named} has no ID")))?;
     if session.call.check {
         let step = ClusterChange::Remove(MemberRef::target(member));
-        session.call.run.guard.would_refuse(session.call, &session.cluster, &step, &seen);
+        session.call.run.etcd().guard.would_refuse(session.call, &session.cluster, &step, &seen);
         record_planned_change(session, MemberChange::Removed { id });
         if let (Some(forecast), Some(host)) = (session.call.run.forecast.get(), &member.host) {
             forecast.record_member_stop(host);
@@ -272,7 +250,7 @@ async fn absent(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     }
     let wanted =
         |seen: &Observation| named.find(seen).map(|member| ClusterChange::Remove(MemberRef::target(member)));
-    let change = session.call.run.guard.begin(session.call, &session.cluster, wanted).await;
+    let change = session.call.run.etcd().guard.begin(session.call, &session.cluster, wanted).await;
     let Some(change) = change.map_err(|refusal| session.refused(refusal))? else {
         let seen = session.look().await;
         return Ok(result(session, &seen, None, false));
@@ -339,7 +317,7 @@ async fn updated(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
         let member = seen.members.iter().find(|member| member.id == Some(id))?;
         (is_there(seen) != Some(id)).then(|| ClusterChange::UpdatePeer(MemberRef::target(member)))
     };
-    let change = session.call.run.guard.begin(session.call, &session.cluster, wanted).await;
+    let change = session.call.run.etcd().guard.begin(session.call, &session.cluster, wanted).await;
     let change = change.map_err(|refusal| session.refused(refusal))?;
     if let Some(change) = &change {
         let client = session.voter(&change.seen, Some(id)).await?;

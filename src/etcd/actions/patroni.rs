@@ -4,29 +4,25 @@
 //! In: hosts with Patroni. Out: what was restarted, and why.
 //!
 //! **Invariants:** PostgreSQL is never stopped. A Patroni restarts only while its cluster is paused, or has no settings in
-//! etcd yet. A pause by an operator is kept. Any other pause ends: here ([`pause`], [`watch`]), in the next run, or by a timer
+//! etcd yet. A pause by an operator is kept. Any other pause ends: here ([`pause`], `guard::watch`), in the next run, or by a timer
 //! on the hosts. Every wait has a deadline.
 //!
 //! Not here: the processes on hosts ([`host`]), Patroni's keys ([`keys`]), changes to configurations that Quorate did not
 //! write ([`adopted`]), and which Patroni restarts next (`quorate_planner::clients`). Roles write their own files.
 
 mod adopted;
-pub(crate) mod host;
-pub(crate) mod keys;
 mod pause;
-pub(crate) mod restored;
-mod sources;
-mod vip;
-pub(crate) mod watch;
+mod restored;
 
-use super::session::{EtcdSession, PAUSE, message};
-use crate::etcd::clients;
-use crate::etcd::guard::cluster::{GuardContext, flag, text};
+use crate::etcd::context::cluster::{GuardContext, flag, text};
+use crate::etcd::looking::clients;
+use crate::etcd::looking::patroni::host::{self, Instance};
+use crate::etcd::looking::patroni::keys::{self, Store};
+use crate::etcd::looking::patroni::saved::Saved;
+use crate::etcd::looking::session::{EtcdSession, PAUSE, message};
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
 use futures::future::join_all;
-use host::Instance;
-use keys::Store;
 use quorate_planner::clients::endpoints::pair;
 use quorate_planner::clients::progress::{Progress, Verdict, next_restart};
 use quorate_planner::clients::{Api, UnitState, auth, configuration, operations};
@@ -43,7 +39,7 @@ pub(super) async fn patroni(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> 
     let args = &session.args;
     let seconds = |name| Duration::from_secs(args.int(name).unwrap_or(0).clamp(1, 86_400) as u64);
     let (state, hosts) = (args.text("state").to_owned(), args.strings("hosts"));
-    let saved = restored::Saved::of(args.dict("snapshot"));
+    let saved = Saved::of(args.dict("snapshot"));
     let member = args.nonempty("member").map(str::to_owned);
     if hosts.is_empty() && saved.is_empty() {
         return Ok(dict! {"changed" => false, "changes" => Value::list(Vec::new())});
@@ -80,7 +76,7 @@ pub(super) async fn patroni(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> 
     }
     if member.is_some() && !found.is_empty() && !call.check {
         // otherwise the guard would wait during the pause
-        tokio::time::sleep(call.run.guard.cooldown(work.store.session.cluster.name())).await;
+        tokio::time::sleep(call.run.etcd().guard.cooldown(work.store.session.cluster.name())).await;
     }
     let failure = if found.is_empty() { None } else { work.store.connect().await.err() };
     found.retain(|it| it.api == Api::V3 || matches!(state.as_str(), "working" | "etcd3"));

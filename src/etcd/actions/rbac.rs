@@ -3,8 +3,8 @@
 //! **Invariant:** authentication is turned on only if a login as root is possible afterwards.
 
 use super::logins::patroni_without_login;
-use super::session::{EtcdSession, to_failure};
-use crate::etcd::clients::certificates::common_name;
+use crate::etcd::looking::clients::certificates::common_name;
+use crate::etcd::looking::session::{EtcdSession, to_failure};
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
 use quorate_etcd::error::Answer;

@@ -18,17 +18,6 @@ pub(super) fn passphrase(args: &Args) -> Result<Option<quorate_vault::VaultPassw
         .map_err(|error| TaskFailure::action(error.to_string()))
 }
 
-/// The time in a file's name. The time of the file itself changes when it is copied or decrypted.
-pub(crate) fn saved_at(path: &Path) -> Option<jiff::Timestamp> {
-    let name = path.file_name()?.to_str()?;
-    let stamp = name.split_once(".db")?.0.rsplit('-').next()?;
-    jiff::civil::DateTime::strptime("%Y%m%dT%H%M%SZ", stamp)
-        .ok()?
-        .to_zoned(jiff::tz::TimeZone::UTC)
-        .ok()
-        .map(|at| at.timestamp())
-}
-
 /// A time in the format of file names: `20261121T134501Z`.
 pub(super) fn stamp(at: SystemTime) -> String {
     let at = jiff::Timestamp::try_from(at).unwrap_or_default();

@@ -7,9 +7,10 @@
 //! it makes the observation that decides. A timeout of a step does not mean that it failed: the module observes the
 //! cluster again to find out.
 
-use super::cluster::{Cluster, GuardContext};
-use super::reach::ClusterConnections;
-use super::{ClusterLock, Guard, GuardRequest, GuardState, RefusedStep};
+use super::{ClusterLock, Guard, GuardRequest, GuardState};
+use crate::etcd::context::cluster::{Cluster, GuardContext};
+use crate::etcd::context::refusal::RefusedStep;
+use crate::etcd::looking::reach::ClusterConnections;
 use crate::report::Event;
 use crate::run::actions::ActionCall;
 use quorate_etcd::guard::GrantNote;

@@ -12,11 +12,12 @@
 //! The hosts of a group are known only when they have reached the step, because a condition, a dynamic include or a
 //! failure may exclude some. So the guard determines which hosts are expected, and waits for them.
 
-use super::cluster::Cluster;
 use super::question::{self, Intent};
 use super::recognise::{self, DetectedEffect, Subject};
 use super::shell::DetectedAction;
-use super::{Guard, GuardRequest, POLL_INTERVAL, RefusedStep};
+use super::{Guard, GuardRequest, POLL_INTERVAL};
+use crate::etcd::context::cluster::Cluster;
+use crate::etcd::context::refusal::RefusedStep;
 use crate::playbook::number;
 use crate::playbook::{InheritedKeyword, Loop};
 use crate::program::{Step, StepId};

@@ -6,8 +6,8 @@
 //! **Invariant:** a host with the data of a listed member counts as that member's, unless the member's own host answers,
 //! and is another machine.
 
-use super::cluster::{Cluster, GuardContext};
-use crate::etcd::facts::query;
+use crate::etcd::context::cluster::{Cluster, GuardContext};
+use crate::etcd::looking::facts::query;
 use quorate_etcd::{ClusterSpec, MemberRole, Observation, TargetMember};
 use std::time::Duration;
 

@@ -6,10 +6,11 @@
 //! because Kubernetes does not guarantee that no other member stops meanwhile. If only Kubernetes knows which pods are
 //! concerned (such as those on a node), the cluster must keep its quorum without any one of the possible pods.
 
-use super::cluster::{GuardContext, text};
 use super::recognise::{DetectedEffect, PodSelection, Subject};
 use super::shell::DetectedAction;
-use super::{Guard, GuardRequest, RefusedStep, step};
+use super::{Guard, GuardRequest, step};
+use crate::etcd::context::cluster::{GuardContext, text};
+use crate::etcd::context::refusal::RefusedStep;
 use crate::report::Event;
 use quorate_planner::Runtime;
 

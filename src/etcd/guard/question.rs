@@ -7,12 +7,11 @@
 //! stop, and so may hosts that are in no member list. If other members are already unhealthy, the role decides, not the
 //! guard.
 
-use super::cluster::{Cluster, GuardContext};
 use super::identity::{Identity, identify};
-use super::reach::{ClusterConnections, answered};
-use super::{
-    Allowed, ELECTION_TIMEOUT, Guard, POLL_INTERVAL, RefusedStep, TRANSIENT_TIMEOUT, is_unsettled, record,
-};
+use super::{Allowed, ELECTION_TIMEOUT, Guard, POLL_INTERVAL, TRANSIENT_TIMEOUT, is_unsettled, record};
+use crate::etcd::context::cluster::{Cluster, GuardContext};
+use crate::etcd::context::refusal::RefusedStep;
+use crate::etcd::looking::reach::{ClusterConnections, answered};
 use crate::report::Event;
 use crate::run::actions::ActionCall;
 use quorate_etcd::guard::GrantNote;
@@ -94,7 +93,7 @@ impl Guard {
         };
         cluster_lock.state().seen = Some(seen.clone());
         if !call.check && answer.is_ok() && !self.has_run_lock(cluster.name()).await {
-            let endpoints = super::lease::endpoints(&reach.spec, &seen);
+            let endpoints = crate::etcd::looking::lock::endpoints(&reach.spec, &seen);
             self.acquire_run_lock(call, cluster.name(), &reach.access, &endpoints, &seen).await.inspect_err(
                 |_| {
                     self.refused.store(true, Ordering::Relaxed);
@@ -106,7 +105,7 @@ impl Guard {
             Err(mut why) => {
                 self.record_refusal();
                 let trouble = reach.trouble.clone();
-                crate::etcd::advice::add(&mut why, &context, cluster, &mut reach).await;
+                crate::etcd::looking::advice::add(&mut why, &context, cluster, &mut reach).await;
                 return Err(RefusedStep::new(&why, trouble.as_deref()));
             }
         };

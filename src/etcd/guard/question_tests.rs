@@ -1,5 +1,5 @@
 use super::*;
-use crate::etcd::guard::cluster::Pki;
+use crate::etcd::context::cluster::Pki;
 use quorate_etcd::endpoint::Scheme;
 use quorate_etcd::observation::{ListAgreement, StatusResponse};
 use quorate_etcd::observe::{ClusterSpec, SpecMember};
@@ -19,7 +19,7 @@ fn cluster(hosts: &[&str]) -> Cluster {
         units: Vec::new(),
         policy: GuardPolicy::default(),
         pki: Pki { ca: "/ca".into(), cert: "/cert".into(), key: "/key".into() },
-        election: crate::etcd::guard::cluster::ELECTION,
+        election: crate::etcd::context::cluster::ELECTION,
     }
 }
 

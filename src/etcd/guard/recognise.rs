@@ -5,13 +5,13 @@
 //!
 //! **Invariant:** on a host without a member, this costs one lookup of a variable, and string comparisons.
 
-use super::cluster::{GuardContext, MANIFEST, data_directories, text};
 use super::files::{MemberFiles, PATH_PARAMETERS};
 use super::paths::Pattern;
 pub(super) use super::shell::DetectedEffect;
 use super::shell::{self, DetectedAction};
 pub(super) use super::shell::{PodSelection, Subject};
 use super::{runtime, words};
+use crate::etcd::context::cluster::{GuardContext, MANIFEST, data_directories, text};
 use crate::run::actions::ActionCall;
 use quorate_value::{Dict, Value, dict, str_of};
 

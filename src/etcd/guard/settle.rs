@@ -6,10 +6,10 @@
 //! **Invariant:** if a permit is dropped without this check, no further step on its cluster is allowed, because the
 //! effect of the step is unknown.
 
-use super::reach::ClusterConnections;
 use super::recognise::DetectedEffect;
 use super::shell::DetectedAction;
 use super::{ClusterLock, GuardState, POLL_INTERVAL, record};
+use crate::etcd::looking::reach::ClusterConnections;
 use crate::report::Event;
 use crate::run::actions::ActionCall;
 use crate::run::task::{PlayEffect, TaskFailure};

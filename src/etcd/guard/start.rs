@@ -8,14 +8,15 @@
 //! In: a task that starts etcd. Out: nothing, or a [`RefusedStep`]. The host is queried first, and the cluster only if
 //! something is suspicious.
 
-use super::cluster::{Cluster, GuardContext, text};
-use super::reach::ClusterConnections;
+use super::Observation;
 use super::recognise::{DetectedEffect, Subject};
-use super::routes::HelperRoute;
 use super::shell::DetectedAction;
-use super::{Observation, RefusedStep};
-use crate::etcd::actions::host;
-use crate::etcd::{advice, inventory, trial};
+use crate::etcd::context::cluster::{Cluster, GuardContext, text};
+use crate::etcd::context::refusal::RefusedStep;
+use crate::etcd::guard::host;
+use crate::etcd::looking::reach::ClusterConnections;
+use crate::etcd::looking::routes::HelperRoute;
+use crate::etcd::looking::{advice, inventory, trial};
 use crate::run::actions::ActionCall;
 use quorate_etcd::observation::Alarm;
 use quorate_etcd::{MemberRole, TargetMember};
@@ -84,7 +85,7 @@ async fn harm(
     }
     // if the host does not answer, the start is not refused
     let facts = host::facts(call, args).await?;
-    let host = facts.get("host").and_then(crate::etcd::facts::parse).unwrap_or_default();
+    let host = facts.get("host").and_then(crate::etcd::looking::facts::parse).unwrap_or_default();
     let is_running = matches!(host.process, Process::Running | Process::Frozen);
     // a member that is down already costs nothing if it does not come back
     let next = NextStart {
@@ -123,7 +124,7 @@ async fn harm(
         return Some(RefusedStep::of("G0122", message, vec![objection]));
     }
     let facts = vec![
-        format!("replace the member:  {replace}{}", super::cluster::inventories(context)),
+        format!("replace the member:  {replace}{}", crate::etcd::context::cluster::inventories(context)),
         format!(
             "or manually:  etcdctl member remove {id}, then etcdctl member add, then start etcd with \
              initial-cluster-state: existing"

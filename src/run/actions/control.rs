@@ -258,9 +258,7 @@ pub(super) async fn assert(call: &ActionCall<'_>) -> ActionResult {
         if !met {
             let mut msg = message(["fail_msg", "msg"], "Assertion failed");
             if call.scope.lookup("quorate_advice").and_then(|it| it.to_bool_loose()) == Some(true) {
-                let refusal = str_of(&msg);
-                let (cause, next) = Box::pin(crate::etcd::advice::checked(call, &refusal)).await;
-                msg = Value::from(format!("{cause}{next}"));
+                msg = Value::from(call.run.supervisor.advised(call, &str_of(&msg)).await);
             }
             let mut result = dict! {
                 "changed" => false, "failed" => true, "evaluated_to" => evaluated, "assertion" => condition.clone(),

@@ -14,9 +14,9 @@ mod synchronize;
 
 use super::Run;
 use super::ahead::PipelinedTask;
+use super::supervisor::Permit;
 use super::task::{Emit, PlayEffect, TaskFailure};
 use crate::connect::{Become, Target};
-use crate::etcd::actions as etcd;
 use crate::forecast::CallRequest;
 use crate::program::Step;
 use crate::report::Event;
@@ -116,14 +116,9 @@ pub fn written_name(step: &Step) -> String {
 }
 
 /// Saves what `rollback_after` needs of a call, and asks the guard whether it may run.
-pub(super) async fn permit(call: &ActionCall<'_>) -> Result<Option<crate::etcd::guard::Permit>, TaskFailure> {
+pub(super) async fn permit(call: &ActionCall<'_>) -> Result<Option<Box<dyn Permit>>, TaskFailure> {
     rollback::before(call).await?;
-    call.run.guard.check_step(call).await.map_err(|refusal| {
-        if let Some(journal) = call.run.journal.get() {
-            journal.refused(&refusal.text);
-        }
-        refusal.reported(call.run)
-    })
+    call.run.supervisor.permit(call).await
 }
 
 /// Runs the action, and reports the deprecations in its result.
@@ -171,8 +166,8 @@ fn deprecation_text(entry: &Value) -> String {
 /// The function of an action.
 pub(crate) type Function = for<'a> fn(&'a ActionCall<'a>) -> BoxFuture<'a, ActionResult>;
 
-/// The functions of the actions in [`crate::playbook::actions::ACTIONS`]; those for etcd are in [`etcd`].
-const FUNCTIONS: &[(&str, Function)] = &[
+/// The functions of the actions in [`crate::playbook::actions::ACTIONS`]; the supervisor has those for etcd.
+pub(crate) const FUNCTIONS: &[(&str, Function)] = &[
     ("add_host", |call| Box::pin(std::future::ready(control::add_host(call)))),
     ("ansible.posix.patch", |call| Box::pin(files::patch(call))),
     ("ansible.posix.synchronize", |call| Box::pin(synchronize::synchronize(call))),
@@ -213,7 +208,7 @@ async fn dispatch(call: &ActionCall<'_>) -> ActionResult {
     let function = match call.run.shared.plugins.own.action(&call.step.task.action.written) {
         Some(OwnAction::Unsupported(why)) => return Err(TaskFailure::action(why)),
         Some(OwnAction::Module(_) | OwnAction::Plugin(_)) => None,
-        None => FUNCTIONS.iter().chain(etcd::FUNCTIONS).find(|(name, _)| *name == module),
+        None => FUNCTIONS.iter().chain(call.run.supervisor.actions()).find(|(name, _)| *name == module),
     };
     if let Some((_, function)) = function {
         return function(call).await;
@@ -223,25 +218,4 @@ async fn dispatch(call: &ActionCall<'_>) -> ActionResult {
     }
     let result = remote::module(call, &call.module_as_written, call.args.clone(), Vec::new()).await;
     result.map(|result| (result, Vec::new()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::playbook::actions::{ACTIONS, Executor};
-    use std::collections::BTreeSet;
-
-    #[test]
-    fn every_action_has_a_function() {
-        // `async_status` is a module, but the messages of its failures are those of an action
-        let has_function = |action: &&crate::playbook::actions::ActionSpec| {
-            matches!(action.runs, Executor::Controller | Executor::Both) && action.name != "async_status"
-        };
-        let known: BTreeSet<&str> = ACTIONS.iter().filter(has_function).map(|action| action.name).collect();
-        let implemented: BTreeSet<&str> =
-            FUNCTIONS.iter().chain(etcd::FUNCTIONS).map(|(name, _)| *name).collect();
-        assert_eq!(known, implemented);
-        let specified: BTreeSet<&str> = etcd::SPECS.iter().map(|spec| spec.name).collect();
-        assert_eq!(specified, etcd::FUNCTIONS.iter().map(|(name, _)| *name).collect());
-    }
 }

@@ -482,7 +482,7 @@ impl TaskExecution<'_> {
             let failure = match self.execute(scope).await {
                 Ok(attempt) => {
                     if matches!(attempt.status, Status::Changed | Status::Failed | Status::Unreachable) {
-                        self.run.operations.note_change(attempt.status == Status::Changed);
+                        self.run.supervisor.note_change(attempt.status == Status::Changed);
                     }
                     return self.with_forecast(attempt);
                 }
@@ -682,7 +682,7 @@ impl TaskExecution<'_> {
         }
         let is_plugin = actions::action_plugins::of(call).is_some();
         if let Some(pipelined) = self.pipelined
-            && (is_plugin || super::Guard::is_interested(call) || actions::rollback::is_armed(call))
+            && (is_plugin || self.run.supervisor.is_interested(call) || actions::rollback::is_armed(call))
         {
             pipelined.forbid_next();
             if pipelined.defer() {

@@ -9,7 +9,7 @@
 //! * Causes come before their symptoms, and a symptom whose cause is known is left out.
 //! * Text from a host is quoted in commands, and escaped in the page.
 //!
-//! Not here: collecting the facts (`src/etcd/cli/doctor`, and the helper's module `etcd_survey`).
+//! Not here: collecting the facts (`src/etcd/commands/doctor`, and the helper's module `etcd_survey`).
 
 pub mod check;
 mod cluster;

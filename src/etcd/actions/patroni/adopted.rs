@@ -3,11 +3,11 @@
 //! **Invariants.** Patroni's file is replaced only after `patronictl` has worked with the new one. In a move to `etcd3`, the keys
 //! of the v2 API stay paused for good, and the primary moves first. So wherever the run ends, no replica is promoted.
 
-use super::super::session::{PAUSE, message};
 use super::Work;
-use super::host::Instance;
-use super::keys;
-use crate::etcd::clients::script::ScriptError;
+use crate::etcd::looking::clients::script::ScriptError;
+use crate::etcd::looking::patroni::host::Instance;
+use crate::etcd::looking::patroni::keys;
+use crate::etcd::looking::session::{PAUSE, message};
 use crate::run::task::TaskFailure;
 use quorate_planner::clients::{Api, Patroni, PauseOwner, configuration, departure, operations};
 use quorate_value::quote::shell;
@@ -59,7 +59,9 @@ impl Work<'_> {
         };
         let scheme = if vip.has_tls { "https" } else { "http" };
         let urls: Vec<String> = list.iter().map(|it| format!("{scheme}://{it}")).collect();
-        let written = match super::vip::with_urls(&instance.vip_text, &urls).filter(|_| vip.has_list) {
+        let written = match crate::etcd::looking::patroni::vip::with_urls(&instance.vip_text, &urls)
+            .filter(|_| vip.has_list)
+        {
             None => Err("they are not from a list in its file that can be updated".to_owned()),
             Some(_) if !self.is_in_charge(instance) => Err("its host is in the group pgsql".to_owned()),
             Some(_) if self.call.check => Ok(()),

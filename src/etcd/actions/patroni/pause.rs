@@ -1,11 +1,11 @@
 //! Begins and ends the pause of a PostgreSQL cluster.
 //!
-//! Not here: which cluster needs one (`quorate_planner::clients::pause`), and its early end ([`super::watch`]).
+//! Not here: which cluster needs one (`quorate_planner::clients::pause`), and its early end ([`crate::etcd::guard::watch`]).
 
-use super::super::session::{PAUSE, message};
 use super::Work;
-use super::host::Instance;
-use super::watch::Pause;
+use crate::etcd::guard::watch::Pause;
+use crate::etcd::looking::patroni::host::Instance;
+use crate::etcd::looking::session::{PAUSE, message};
 use crate::run::task::TaskFailure;
 use futures::future::join_all;
 use quorate_etcd::{IdleConnection, MemberCondition};
@@ -141,8 +141,13 @@ impl Work<'_> {
     pub(super) async fn end_pause(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
         let keys = self.store.read(&instances[0].prefix).await?;
         // a Patroni that has lost its login meanwhile would let its primary step down
-        let was_paused =
-            self.call.run.guard.postgres.has_paused(self.store.session.cluster.name(), &instances[0].prefix);
+        let was_paused = self
+            .call
+            .run
+            .etcd()
+            .guard
+            .postgres
+            .has_paused(self.store.session.cluster.name(), &instances[0].prefix);
         let restarted = if was_paused || is_ours(&keys, instances) || is_pause_hidden(&keys, instances) {
             self.restart_patronis(instances, vec![None; instances.len()], false).await
         } else {
@@ -182,7 +187,7 @@ impl Work<'_> {
             member: member.map(str::to_owned),
             after,
         };
-        self.call.run.guard.postgres.watch(pause, process);
+        self.call.run.etcd().guard.postgres.watch(pause, process);
         Ok(())
     }
 
@@ -236,7 +241,8 @@ impl Work<'_> {
         if resumes || is_marked {
             self.store.set_pause(prefix, false).await?;
         }
-        let was_paused = self.call.run.guard.postgres.forget(self.store.session.cluster.name(), prefix);
+        let was_paused =
+            self.call.run.etcd().guard.postgres.forget(self.store.session.cluster.name(), prefix);
         if was_paused || self.armed.is_some() || is_marked || instances.iter().any(|it| it.has_pause_file) {
             join_all(instances.iter().map(|it| it.forget_pause(&self.context))).await;
         }

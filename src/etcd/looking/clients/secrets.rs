@@ -1,0 +1,153 @@
+//! Finds the keys and passwords that hosts use and the controller lacks.
+//!
+//! Only hosts for which a file is missing are asked. A password that the inventory sets needs no file.
+
+use super::certificates::{self, folder, project};
+use super::script::{self, Printed};
+use super::{auth_state, group, voter};
+use crate::etcd::context::cluster::{Cluster, GuardContext, flag, text};
+use crate::etcd::looking::reach::ClusterConnections;
+use crate::run::task::TaskFailure;
+use crate::vars::TaskScope;
+use futures::future::join_all;
+use quorate_planner::clients::secrets::{self, Content, Lacking, Means};
+use std::path::{Path, PathBuf};
+
+/// A file on the controller, and the names that `certificates.sh` prints if it is in use.
+struct File {
+    path: PathBuf,
+    content: Content,
+    proof: &'static [&'static str],
+}
+
+/// In a proof: authentication is on.
+const AUTH: &str = "auth";
+
+/// Fails if the controller lacks files that cannot be made again. With a `leaf` of the role `pki`, checks only its key.
+pub(super) async fn check(
+    context: &GuardContext,
+    scope: &TaskScope,
+    leaf: Option<&str>,
+) -> Result<(), TaskFailure> {
+    let mut missing: Vec<(String, Vec<File>)> = Vec::new();
+    let members = group(context, "etcd");
+    for name in ["etcd", "pgsql", "infra"] {
+        for host in group(context, name)
+            .into_iter()
+            .filter(|host| leaf.is_none_or(|leaf| leaf.contains(host.as_str())))
+        {
+            let mut files = files(context, name, &host, members.contains(&host));
+            files.retain(|it| {
+                !it.path.is_file() && leaf.is_none_or(|leaf| it.path.ends_with(format!("{leaf}.key")))
+            });
+            missing.extend((!files.is_empty()).then_some((host, files)));
+        }
+    }
+    let lacking = join_all(missing.iter().map(|(host, files)| in_use(context, host, files))).await.concat();
+    let means = Means {
+        signs: folder(scope, "pki_dir", "files/pki").join("ca.key").is_file(),
+        new_keys: flag(scope, "pki_new_keys"),
+        vault: project(scope).join(secrets::VAULT).is_file(),
+    };
+    secrets::check(&lacking, means).map_err(TaskFailure::action)
+}
+
+/// The files that the roles keep on the controller for a host in a group.
+fn files(context: &GuardContext, group: &str, host: &str, is_member: bool) -> Vec<File> {
+    let scope = context.scope(host);
+    let pki = folder(&scope, "pki_dir", "files/pki");
+    let is_set = |name| text(&scope, name).is_some_and(|it| !it.is_empty());
+    let pair = |leaf: String, proof: &'static [&'static str]| {
+        let file = |suffix, content| File { path: pki.join(format!("{leaf}.{suffix}")), content, proof };
+        // given keys are copied again
+        let key = (!is_set("pki_key_file")).then(|| file("key", Content::HostKey));
+        key.into_iter().chain([file("crt", Content::HostCertificate)]).collect::<Vec<File>>()
+    };
+    let password = |variable: &str, folder: &Path, name: String, proof: &'static [&'static str]| {
+        scope.lookup(variable).is_none().then(|| File {
+            path: folder.join(name),
+            content: Content::Password,
+            proof,
+        })
+    };
+    let shared = |name: &str, content| File { path: pki.join(name), content, proof: &["member"] };
+    let mut files = Vec::new();
+    match (group, text(&scope, "etcd_cluster"), text(&scope, "pg_cluster")) {
+        ("etcd", Some(cluster), _) if !flag(&scope, "etcd_keep") => {
+            files.push(shared("ca.crt", Content::Ca));
+            files.extend((!is_set("pki_ca_file")).then(|| shared("ca.key", Content::CaKey)));
+            files.extend(["etcd/root.crt", "etcd/root.key"].map(|name| shared(name, Content::Operator)));
+            files.extend(pair(format!("etcd/{host}"), &["member", "server"]));
+            files.extend(pair(format!("etcd/{host}-client"), &["member", "etcdctl"]));
+            let secrets = folder(&scope, "etcd_secrets", "files/secrets");
+            let root =
+                password("etcd_root_password", &secrets, format!("{cluster}-etcd-root"), &["member", AUTH]);
+            files.extend(root.filter(|_| flag(&scope, "etcd_auth")));
+        }
+        ("pgsql", _, Some(cluster)) => {
+            files.extend(pair(format!("patroni/{host}"), &["postgres", "patroni"]));
+            let secrets = folder(&scope, "pg_secrets", "files/secrets");
+            for user in ["superuser", "replication"] {
+                files.extend(password(
+                    &format!("pg_{user}_password"),
+                    &secrets,
+                    format!("{cluster}-{user}"),
+                    &["postgres"],
+                ));
+            }
+            let etcd =
+                text(&scope, "pg_etcd_cluster").or_else(|| super::first_cluster(context)).unwrap_or_default();
+            files.extend(password("pg_etcd_password", &secrets, format!("{etcd}-patroni"), &["login"]));
+        }
+        ("infra", ..) => {
+            files.extend(pair(format!("etcd/{host}-prometheus"), &["prometheus"]));
+            files
+                .extend(pair(format!("etcd/{host}-client"), &["etcdctl"]).into_iter().filter(|_| !is_member));
+        }
+        _ => {}
+    }
+    files
+}
+
+/// Those of the files that the host uses. A certificate of another CA is about to be replaced, so it does not count.
+async fn in_use(context: &GuardContext, host: &str, files: &[File]) -> Vec<Lacking> {
+    let printed: Printed = certificates::on_host(context, host, script::TIMEOUT).await;
+    if printed.file("server").is_some_and(|certificate| is_of_another_host(context, host, &certificate)) {
+        return Vec::new();
+    }
+    let has_auth = printed.has("member")
+        && files.iter().any(|it| it.proof.contains(&AUTH))
+        && may_have_auth(context, host).await;
+    let scope = context.scope(host);
+    let ca = std::fs::read_to_string(folder(&scope, "pki_dir", "files/pki").join("ca.crt")).ok();
+    let holds = |name: &&str| match printed.file(name).filter(|pem| !pem.is_empty()).zip(ca.as_ref()) {
+        Some((certificate, ca)) => certificates::is_signed_by(&certificate, ca),
+        None => printed.has(name) || *name == AUTH && has_auth,
+    };
+    let project = project(&scope);
+    let lacking = |it: &File| Lacking {
+        path: it.path.strip_prefix(&project).unwrap_or(&it.path).display().to_string(),
+        content: it.content,
+    };
+    files.iter().filter(|it| it.proof.iter().all(holds)).map(lacking).collect()
+}
+
+/// Whether the controller has a member's certificate under the name of another host. The two are then one machine, or
+/// one is a clone, which the planner reports.
+fn is_of_another_host(context: &GuardContext, host: &str, certificate: &str) -> bool {
+    let pki = folder(&context.scope(host), "pki_dir", "files/pki");
+    let kept = |other: &String| std::fs::read_to_string(pki.join(format!("etcd/{other}.crt"))).ok();
+    let others = group(context, "etcd").into_iter().filter(|other| other != host);
+    others
+        .filter_map(|other| kept(&other))
+        .any(|it| !certificate.is_empty() && it.contains(certificate.trim()))
+}
+
+/// Whether the host's cluster authenticates its clients, or cannot be asked.
+async fn may_have_auth(context: &GuardContext, host: &str) -> bool {
+    let Some(cluster) = Cluster::of(context, host) else { return false };
+    let mut reach = ClusterConnections::new(context, &cluster, None);
+    let seen = reach.observe().await;
+    let Some(client) = voter(&reach, &seen).await else { return true };
+    auth_state(&client).await.is_none_or(|auth| auth.enabled)
+}

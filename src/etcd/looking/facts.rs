@@ -1,0 +1,193 @@
+//! Collects the planner's [`Facts`]: from the members over gRPC, and from the helpers on all hosts of the cluster, also
+//! those that `-l` excludes.
+//!
+//! **Invariant:** nothing is changed. Log and store are read whole only on hosts whose member is not healthy.
+
+use super::discovery::host::cause;
+use super::inventory;
+use crate::etcd::context::cluster::{Cluster, GuardContext, flag, text};
+use crate::etcd::looking::reach::ClusterConnections;
+use crate::etcd::looking::routes;
+use crate::etcd::looking::senders::differing_voters;
+use futures::future::join_all;
+use quorate_agent::protocol::Job;
+use quorate_etcd::observation::Alarm;
+use quorate_etcd::{MemberCondition, MemberRole, Observation, TargetMember};
+use quorate_planner::certificates::distrusts;
+use quorate_planner::facts::{HostFacts, Offer, Process};
+use quorate_planner::{Facts, Release, Runtime};
+use quorate_value::{Value, str_of, to_json};
+use std::time::{Duration, Instant};
+
+/// Time between two attempts while the facts are unsettled.
+const PAUSE: Duration = Duration::from_millis(300);
+/// How many times longer pods get to connect. A restarted pod has a new address, and the DNS of Kubernetes keeps the old
+/// one for 30 s.
+const POD_FACTOR: u32 = 6;
+
+/// The facts of a host. Otherwise the reason, unless the host may be off.
+type Answer = Result<HostFacts, Option<String>>;
+
+/// How long to wait for facts.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Patience {
+    /// For the first answer of a host.
+    pub(crate) host: Duration,
+    /// For a host to read its log and its store. Zero: they are not read.
+    pub(crate) data: Duration,
+    /// For an election, or for a member that is starting.
+    pub(crate) settle: Duration,
+}
+
+impl Patience {
+    /// For facts that are only reported.
+    pub(crate) const REPORT: Self =
+        Self { host: Duration::from_secs(20), data: Duration::from_secs(20), settle: Duration::ZERO };
+    /// For facts that decide about changes.
+    pub(crate) const OPERATION: Self =
+        Self { host: Duration::from_mins(1), data: Duration::from_mins(15), settle: Duration::from_secs(10) };
+}
+
+/// Returns the facts, and the observation that they come from.
+pub(crate) async fn collect(
+    context: &GuardContext,
+    cluster: &Cluster,
+    reach: &mut ClusterConnections,
+    patience: Patience,
+) -> (Facts, Observation) {
+    let is_pod = |host: &&str| inventory::runtime(&context.scope(host)) == Runtime::StatefulSet;
+    let (pods, hosts): (Vec<&str>, Vec<&str>) =
+        cluster.spec.members.iter().map(|it| it.host.as_str()).partition(is_pod);
+    let has_pods = !pods.is_empty();
+    // only pods may be able to resolve the names of pods
+    routes::start_helpers(context, pods).await;
+    let began = Instant::now();
+    let (mut answers, seen) = loop {
+        let answers =
+            join_all(hosts.iter().map(|host| examine(context, cluster, host, "settings", patience.host)));
+        let (answers, seen) = tokio::join!(answers, reach.observe_with_cuts());
+        let settle = patience.settle * if has_pods && !seen.cuts.is_empty() { POD_FACTOR } else { 1 };
+        let is_late = began.elapsed() >= cluster.election_timeout(settle) || context.run.is_interrupted();
+        if patience.settle.is_zero() || is_late || !assemble(cluster, &seen, &hosts, &answers).is_unsettled()
+        {
+            break (answers, seen);
+        }
+        tokio::time::sleep(PAUSE).await;
+    };
+    let is_healthy = |host: &str| {
+        let member = seen.find(&TargetMember::host(host));
+        member.is_some_and(|it| it.role != MemberRole::Unlisted && it.condition == MemberCondition::Healthy)
+    };
+    let verified = hosts.iter().zip(&mut answers).map(async |(host, answer)| {
+        if answer.as_ref().is_ok_and(|it| it.process != Process::Stopped || it.data.is_some() || it.store)
+            && !is_healthy(host)
+            && !patience.data.is_zero()
+            && let Some(verified) = query(context, cluster, host, "data", patience.data).await
+        {
+            *answer = Ok(verified);
+        }
+    });
+    join_all(verified).await;
+    let mut facts = assemble(cluster, &seen, &hosts, &answers);
+    add_quotas(&mut facts, reach).await;
+    // with a certificate from a host, the controller's CA is no reason why members do not answer
+    facts.hosts.values_mut().for_each(|host| host.distrusts &= reach.borrows.is_none());
+    if seen.member_with_alarm(Alarm::Corrupt).is_some() {
+        let differing = differing_voters(reach, &seen).await;
+        facts.cluster = quorate_etcd::facts::cluster_facts(&seen, cluster.policy.max_lag, differing);
+    }
+    context.run.etcd().guard.record_skipping(cluster.name(), facts.cluster.commits() && !facts.has_quorum());
+    context.run.record_cluster(cluster.name(), &seen, cluster.policy.max_lag);
+    (facts, seen)
+}
+
+/// Asks the members whose quota neither their status nor their hosts show: before 3.6, only their metrics have it.
+async fn add_quotas(facts: &mut Facts, reach: &ClusterConnections) {
+    for member in &reach.spec.members {
+        let entry = facts.cluster.members.iter().find(|entry| entry.host.as_ref() == Some(&member.host));
+        let store =
+            entry.and_then(|entry| facts.cluster.stores.get(&entry.id)).filter(|store| store.quota.is_none());
+        if let Some(host) =
+            facts.hosts.get_mut(&member.host).filter(|host| store.is_some() && host.running_quota.is_none())
+        {
+            host.running_quota = quorate_etcd::metrics::quota(&member.client, &reach.access).await;
+        }
+    }
+}
+
+fn assemble(cluster: &Cluster, seen: &Observation, hosts: &[&str], answers: &[Answer]) -> Facts {
+    let answered = hosts
+        .iter()
+        .zip(answers)
+        .filter_map(|(host, answer)| Some(((*host).to_owned(), answer.clone().ok()?)));
+    let unexamined = hosts
+        .iter()
+        .zip(answers)
+        .filter_map(|(host, answer)| Some(((*host).to_owned(), answer.as_ref().err()?.clone()?)));
+    Facts {
+        is_diagnosed: false,
+        cluster: quorate_etcd::facts::cluster_facts(seen, cluster.policy.max_lag, None),
+        hosts: answered.collect(),
+        unexamined: unexamined.collect(),
+    }
+}
+
+/// The facts of one host; `None` if it does not answer. `depth` is a value of `inspect` of the module `etcd_facts`.
+pub(crate) async fn query(
+    context: &GuardContext,
+    cluster: &Cluster,
+    host: &str,
+    depth: &str,
+    limit: Duration,
+) -> Option<HostFacts> {
+    examine(context, cluster, host, depth, limit).await.ok()
+}
+
+async fn examine(
+    context: &GuardContext,
+    cluster: &Cluster,
+    host: &str,
+    depth: &str,
+    limit: Duration,
+) -> Answer {
+    let (scope, (target, become_)) = (context.scope(host), context.as_root(host)?);
+    let mut args = inventory::process_arguments(&scope);
+    args.insert("inspect", depth);
+    let job = Job { module: "etcd_facts".to_owned(), args, ..Job::default() };
+    let run = async {
+        let link = context.run.pool.link(&target, become_.as_ref()).await;
+        let link = link.map_err(|error| error.is_answer().then(|| cause(&error.message)))?;
+        link.run(job, Vec::new(), None).await.map_err(|_| None)
+    };
+    let result = tokio::time::timeout(limit, run).await.map_err(|_| None)??;
+    let failure = || {
+        result
+            .get("msg")
+            .map_or("its data cannot be read without root".to_owned(), |message| cause(&str_of(message)))
+    };
+    let answer = result.get("host").filter(|answer| !answer.is_null()).ok_or_else(failure)?;
+    let found = parse(answer).ok_or_else(|| "its answer was not understood".to_owned())?;
+    let trusted = answer.get("trusts").filter(|text| !text.is_null()).map(str_of).unwrap_or_default();
+    let ours = std::fs::read_to_string(&cluster.pki.ca).unwrap_or_default();
+    // the steps of an upgrade record these
+    let release = |name| text(&scope, name).and_then(|it| Release::parse(it.split_whitespace().next_back()?));
+    let offer = Offer { installed: release("etcd_installed_release"), newest: release("etcd_newest") };
+    // as soon as an imported member runs, a certificate from its host is used
+    let will_borrow = ours.is_empty() && flag(&scope, "etcd_keep");
+    let mut facts = HostFacts { distrusts: !will_borrow && distrusts(&trusted, &ours), offer, ..found };
+    // a copy of the roles of an earlier release cannot start a new member in a unit of others
+    if scope.lookup("etcd_operator").is_some() && scope.lookup("etcd_keeps_unit").is_none() {
+        facts.next_start.peer = None;
+    }
+    Ok(match cluster.spec.members.iter().find(|it| it.host == host) {
+        Some(member) => facts.placed(&member.peer),
+        None => facts,
+    })
+}
+
+/// Reads `host` in the result of `etcd_facts`.
+pub(crate) fn parse(answer: &Value) -> Option<HostFacts> {
+    serde_json::from_str(&to_json(answer))
+        .inspect_err(|error| tracing::debug!(%error, "facts of a host"))
+        .ok()
+}

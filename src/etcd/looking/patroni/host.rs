@@ -1,0 +1,481 @@
+//! Patroni and vip-manager on a host: what their processes know, and their restarts.
+//!
+//! Patroni reads the endpoints of etcd only when it starts, and does not report them. So it knows those in its configuration
+//! if it started after the file was written, or if a record from the last check has this process with these settings.
+//!
+//! **Invariant:** Patroni is ended by SIGKILL. After SIGTERM it stops PostgreSQL, unless it has read the pause from etcd,
+//! which a Patroni that has lost etcd cannot do.
+
+use super::keys::{self, MARK};
+use super::sources::Sources;
+use crate::connect::quote;
+use crate::etcd::context::cluster::{GuardContext, text};
+use crate::etcd::looking::clients::certificates::common_name;
+use crate::etcd::looking::clients::script::{self, Printed, ScriptError};
+use crate::run::task::TaskFailure;
+use quorate_agent::protocol::hex;
+use quorate_agent::system::pki::{cert::Certificate, times};
+use quorate_planner::clients::credentials::Credentials;
+use quorate_planner::clients::endpoints::{self, Known, pair};
+use quorate_planner::clients::{
+    Api, Obstacle, Patroni, UnitState, VipManager, configuration, operations, release,
+};
+use quorate_value::quote::shell;
+use quorate_value::{Dict, Value, dict, from_json_str, to_json};
+use sha2::{Digest as _, Sha256};
+use std::time::Duration;
+use zeroize::Zeroizing;
+
+/// The script that finds the Patronis of a host.
+pub(crate) const INSPECT: &str = include_str!("inspect.sh");
+/// The configuration that `pgsql.yml` writes.
+const CONFIG: &str = "/etc/patroni/config.yml";
+/// Runs a command with Patroni's variables from the process of the unit `$1`. They may have passwords, so they are no
+/// arguments of a program.
+const WITH_ENVIRONMENT: &str = r#"environ=/proc/$(systemctl show --value -p MainPID "$1")/environ; shift
+for name in $(grep -aszo '^PATRONI_[A-Z0-9_]*' "$environ" | tr '\0' ' '); do
+  export "$name=$(sed -zn "s/^$name=//p" "$environ" | tr -d '\0')"
+done
+exec "$@""#;
+
+/// A Patroni with what is needed to change it.
+#[derive(Clone)]
+pub(crate) struct Instance {
+    pub(crate) facts: Patroni,
+    /// etcd's history when the clients last worked.
+    pub(crate) history: Option<String>,
+    /// Whether it has the file with which roles of earlier releases mark their pause.
+    pub(crate) has_pause_file: bool,
+    /// Its configuration.
+    pub(crate) text: Zeroizing<String>,
+    /// Whether its endpoints are written with `https://`.
+    pub(crate) has_urls: bool,
+    /// Its password in etcd.
+    pub(crate) password: Option<Zeroizing<String>>,
+    /// The shell words that run `patronictl` as Patroni's user; `None` if the host does not have it.
+    patronictl: Option<String>,
+    /// The settings of its cluster as it last saw them.
+    pub(crate) dynamic: Option<Dict>,
+    /// The system identifier of its data.
+    pub(crate) identifier: Option<String>,
+    /// PostgreSQL's data directory.
+    data: String,
+    /// The name and the password of PostgreSQL's superuser.
+    superuser: (String, Zeroizing<String>),
+    /// The configuration of its vip-manager.
+    pub(crate) vip_text: Zeroizing<String>,
+    /// When that has started, in seconds since 1970.
+    pub(crate) vip_started: Option<i64>,
+    digest: String,
+    recorded: String,
+}
+
+impl std::ops::Deref for Instance {
+    type Target = Patroni;
+
+    fn deref(&self) -> &Patroni {
+        &self.facts
+    }
+}
+
+pub(crate) fn unit_state(active_state: &str) -> UnitState {
+    match active_state {
+        "active" | "activating" | "reloading" => UnitState::Running,
+        "failed" => UnitState::Failed,
+        _ => UnitState::Stopped,
+    }
+}
+
+/// The endpoints in a text with commas.
+pub(crate) fn pairs(list: &str) -> Vec<String> {
+    list.split(',').filter(|it| !it.trim().is_empty()).map(pair).collect()
+}
+
+/// The main process of a unit.
+pub(crate) fn process(facts: &Printed) -> Option<u32> {
+    facts.text("MainPID").parse().ok().filter(|id| *id != 0)
+}
+
+/// The prefix of a cluster's keys, with `/` at both ends.
+pub(crate) fn prefix(namespace: &str, scope: &str) -> String {
+    let parts = namespace.split('/').chain(scope.split('/')).filter(|part| !part.is_empty());
+    parts.fold("/".to_owned(), |path, part| path + part + "/")
+}
+
+impl Instance {
+    /// The Patronis of a host that use etcd.
+    pub(crate) async fn inspect(context: &GuardContext, host: &str) -> Result<Vec<Self>, ScriptError> {
+        match script::run(context, host, INSPECT, &[], "").await {
+            Ok(printed) => {
+                let mut all = Self::parse(host, &printed)?;
+                for instance in
+                    all.iter_mut().filter(|it| !it.managed || it.vip.as_ref().is_some_and(|vip| !vip.managed))
+                {
+                    instance.look_up(context).await?;
+                }
+                Ok(all)
+            }
+            Err(ScriptError::Unreachable(_)) => Ok(Self::of_inventory(context, host).into_iter().collect()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Adds what the configuration only names: the addresses of hosts, and certificates.
+    async fn look_up(&mut self, context: &GuardContext) -> Result<(), ScriptError> {
+        let script = r#"for it; do case $it in
+            /*) echo "$it=$(sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/p' "$it" | base64 -w0)"
+                echo "changed $it=$(stat -L -c %Z "$it")" ;;
+            *) echo "$it=$(timeout 3 getent ahosts -- "$it" | awk '/STREAM/ { printf "%s ", $1 }')" & ;;
+            esac; done; wait"#;
+        let Patroni { host, endpoints, vip, addresses, certificates, credentials, managed, .. } =
+            &mut self.facts;
+        let all = endpoints.iter().chain(vip.iter().flat_map(|it| &it.endpoints));
+        let names: Vec<String> = all.filter_map(|it| endpoints::name(it).map(str::to_owned)).collect();
+        let files = credentials.files().chain(vip.iter_mut().flat_map(|it| it.credentials.files()));
+        let asked: Vec<&str> =
+            files.map(|file| file.path.as_str()).chain(names.iter().map(String::as_str)).collect();
+        if asked.is_empty() {
+            return Ok(());
+        }
+        let printed = Printed::of(script::run(context, host, script, &asked, "").await?.lines());
+        for name in names {
+            addresses.extend(printed.text(&name).split_whitespace().map(|it| (name.clone(), it.to_owned())));
+        }
+        // Patroni reads its files for each connection, vip-manager only when it starts
+        let read = |credentials: &mut Credentials, started: Option<i64>| {
+            for file in credentials.files() {
+                file.text = printed.file(&file.path).unwrap_or_default();
+                file.is_unread = started.is_some()
+                    && printed.text(&format!("changed {}", file.path)).parse().ok() > started;
+            }
+        };
+        read(credentials, None);
+        if let Some(vip) = vip {
+            read(&mut vip.credentials, self.vip_started);
+            vip.user = vip.user.take().or_else(|| common_name(&vip.credentials.certificate.as_ref()?.text));
+        }
+        let own = credentials.certificate.as_ref();
+        let of_vip = vip
+            .iter()
+            .flat_map(|it| &it.credentials.certificate)
+            .filter(|it| own.is_none_or(|own| own.path != it.path));
+        certificates.extend(own.filter(|_| !*managed).into_iter().chain(of_vip).filter_map(|file| {
+            let ends = Certificate::load(file.text.as_bytes()).ok()?.not_after;
+            Some((file.path.clone(), (ends - times::now()).div_euclid(86_400)))
+        }));
+        Ok(())
+    }
+
+    /// Whether PostgreSQL would take a write. If its superuser cannot log in, whether it runs as a primary.
+    pub(crate) async fn takes_writes(&self, context: &GuardContext) -> bool {
+        let (user, password) = &self.superuser;
+        let args = [self.data.as_str(), user];
+        self.primary
+            && !script::run(context, &self.host, include_str!("writes.sh"), &args, password)
+                .await
+                .is_ok_and(|it| it == "f")
+    }
+
+    /// The same Patroni as it is now.
+    pub(crate) async fn again(&self, context: &GuardContext) -> Result<Self, TaskFailure> {
+        if self.state == UnitState::Unreachable {
+            return Ok(self.clone());
+        }
+        let all =
+            Self::inspect(context, &self.host).await.map_err(|error| cannot_inspect(&self.host, &error))?;
+        Ok(all
+            .into_iter()
+            .find(|it| it.config == self.config && it.prefix == self.prefix)
+            .unwrap_or_else(|| self.clone()))
+    }
+
+    /// Reads the output of [`INSPECT`].
+    pub(crate) fn parse(host: &str, printed: &str) -> Result<Vec<Self>, ScriptError> {
+        let lines: Vec<&str> = printed.lines().collect();
+        let mut all = Vec::new();
+        for lines in
+            lines.chunk_by(|_, next| !next.starts_with("config=") && !next.starts_with("vip_manager="))
+        {
+            let facts = Printed::of(lines.iter().copied());
+            if facts.has("vip_manager") {
+                super::vip::attach(&mut all, &facts);
+                continue;
+            }
+            let texts: Vec<String> =
+                (0..lines.len()).map_while(|number| facts.file(&format!("text{number}"))).collect();
+            // the parser's message could have a password
+            let config = Sources::parse(&texts, facts.file("environment").unwrap_or_default())
+                .ok_or_else(|| ScriptError::Failed(format!("{} is not valid YAML", facts.text("config"))))?;
+            let text = texts.first().filter(|_| facts.has("is_file"));
+            all.extend(Self::of(host, &facts, &config, text.map_or("", String::as_str)));
+        }
+        Ok(all)
+    }
+
+    fn of(host: &str, facts: &Printed, config: &Sources, text: &str) -> Option<Self> {
+        let (api, section) = config.section()?;
+        let etcd = |name| config.text(&format!("{section}.{name}"));
+        let superuser = |name| config.text(&format!("postgresql.authentication.superuser.{name}"));
+        // a file of the v2 API counts in any case, since it makes an upgrade unsafe
+        let scope = config.text("scope").or_else(|| (api == Api::V2).then(String::new))?;
+        let group = config.text("citus.group").unwrap_or_default();
+        let written = config.in_files(section).map(to_json).unwrap_or_default();
+        let digest = hex(&Sha256::digest(format!("{} {written}", facts.text("InvocationID"))));
+        let dynamic = facts.file("settings").and_then(|text| from_json_str(&text).ok()?.as_dict().cloned());
+        let record = facts.text("record").split_once(' ');
+        let given = |name| Some(facts.text(name)).filter(|text| !text.is_empty());
+        let user = quote(given("User").unwrap_or("root"));
+        let has_urls = config.members(section).is_some_and(|it| it.1.contains("https://"));
+        let patroni = Patroni {
+            host: host.to_owned(),
+            prefix: prefix(
+                config.text("namespace").as_deref().unwrap_or("service"),
+                &format!("{scope}/{group}"),
+            ),
+            has_group: !group.is_empty(),
+            name: config.text("name").unwrap_or_else(|| facts.text("hostname").to_owned()),
+            config: if facts.has("config") { facts.text("config") } else { CONFIG }.to_owned(),
+            unit: given("unit").map(str::to_owned),
+            state: given("ActiveState").map_or(UnitState::Unreachable, unit_state),
+            starts_at_boot: facts.text("UnitFileState") == "enabled",
+            keeps_postgres: facts.text("KillMode") == "process",
+            managed: facts.has("managed"),
+            api,
+            endpoints: config.endpoints(section),
+            has_tls: etcd("protocol").as_deref() == Some("https") || has_urls,
+            has_list: config.obeys_list() && configuration::with_hosts(text, &[]).is_some(),
+            connections: pairs(facts.text("connections")),
+            api_address: pair(
+                &config
+                    .text("restapi.connect_address")
+                    .or_else(|| config.text("restapi.listen"))
+                    .unwrap_or_default(),
+            ),
+            knows_config: facts.has("knows_config") || record.is_some_and(|it| it.1 == digest),
+            user: etcd("username"),
+            credentials: Credentials::new(etcd("password").as_deref(), etcd("cacert"), etcd("cert")),
+            process: process(facts),
+            certified: facts.text("certified").parse().ok(),
+            obstacle: facts.file("error").and_then(|line| Obstacle::in_log(&line)),
+            waits: facts.has("waits").then(|| {
+                let line = facts.file("error").unwrap_or_default();
+                keys::printable(line.split_once("ERROR: ").map_or(&*line, |it| it.1).trim())
+                    .chars()
+                    .take(300)
+                    .collect()
+            }),
+            release: release(facts.text("release")),
+            primary: facts.has("primary"),
+            replicates: facts.has("replicates"),
+            settings: dynamic.as_ref().and_then(keys::settings),
+            ..Patroni::default()
+        };
+        let environment = given("environment")
+            .map(|_| format!("sh -c {} sh {} ", quote(WITH_ENVIRONMENT), quote(facts.text("unit"))));
+        Some(Instance {
+            facts: patroni,
+            history: record.map(|it| it.0.to_owned()),
+            has_pause_file: facts.has("pause_file"),
+            text: Zeroizing::new(text.to_owned()),
+            has_urls,
+            password: etcd("password").map(Zeroizing::new),
+            patronictl: given("ctl").map(|ctl| {
+                format!("{}runuser -u {user} -- timeout 45 {}", environment.unwrap_or_default(), quote(ctl))
+            }),
+            dynamic: dynamic.filter(|it| !it.is_empty()),
+            identifier: given("identifier").map(str::to_owned),
+            data: facts.text("data").to_owned(),
+            superuser: (
+                superuser("username").unwrap_or_else(|| "postgres".into()),
+                Zeroizing::new(superuser("password").unwrap_or_default()),
+            ),
+            vip_text: Zeroizing::default(),
+            vip_started: None,
+            digest,
+            recorded: facts.text("record").to_owned(),
+        })
+    }
+
+    /// The Patroni of a host that does not answer, with the names that the role `patroni` gives it.
+    pub(crate) fn of_inventory(context: &GuardContext, host: &str) -> Option<Self> {
+        let scope = context.scope(host);
+        let cluster = text(&scope, "pg_cluster")?;
+        let config = dict! {
+            "namespace" => text(&scope, "pg_namespace").unwrap_or_else(|| "/pg".into()),
+            "name" => format!("{cluster}-{}", text(&scope, "pg_seq")?),
+            "scope" => cluster,
+            "etcd3" => Value::Null,
+        };
+        Self::of(host, &Printed::default(), &Sources::of(Value::dict(config)), "")
+    }
+
+    /// How long it may repeat a request with its present login, whose failure would make its primary step down.
+    pub(crate) fn repeats_with_login(&self) -> Duration {
+        let settings = self.settings.unwrap_or_default();
+        let is_at_risk = self.runs() && self.primary && self.user.is_some() && settings.pause.is_none();
+        if is_at_risk { settings.retry_timeout + Duration::from_secs(1) } else { Duration::ZERO }
+    }
+
+    /// Whether it is a client of the cluster. If the inventory `is_listing` the host as one, a Patroni at the usual
+    /// place counts even if it has lost all members.
+    pub(crate) fn uses(&self, known: &Known, is_listing: bool) -> bool {
+        !self.reached(known, &self.endpoints).is_empty()
+            || is_listing && self.api == Api::V3 && self.config == CONFIG
+    }
+
+    /// Whether Quorate has changed lines in a configuration that is not its own.
+    pub(crate) fn is_changed(&self) -> bool {
+        self.text.contains(configuration::MARK)
+    }
+
+    /// Runs `patronictl` with these shell words, and returns its output.
+    pub(crate) async fn patronictl(
+        &self,
+        context: &GuardContext,
+        words: &str,
+    ) -> Result<String, ScriptError> {
+        if self.patronictl.is_none() {
+            return Err(ScriptError::Failed("patronictl is not installed".into()));
+        }
+        script::run(context, &self.host, &format!("cd /; {} {words}", self.ctl()), &[], "").await
+    }
+
+    /// The shell words that run `patronictl` with its configuration.
+    fn ctl(&self) -> String {
+        let ctl = self.patronictl.as_deref().unwrap_or("patronictl");
+        if self.config.is_empty() { ctl.to_owned() } else { format!("{ctl} -c {}", quote(&self.config)) }
+    }
+
+    /// Checks that PostgreSQL would keep running, and that a new Patroni process could read its keys.
+    pub(crate) async fn check_restart(&self, context: &GuardContext) -> Result<(), TaskFailure> {
+        operations::restartable(self).map_err(|refusal| TaskFailure::action(refusal.to_string()))?;
+        if self.patronictl.is_none() {
+            return Ok(());
+        }
+        self.patronictl(context, "list -f json").await.map(drop).map_err(|error| {
+            TaskFailure::action(format!(
+                "Patroni on {} was not restarted, since it could not use etcd afterwards: {error}. Check that the host \
+                 reaches {}, and the login: `patronictl -c {} list` has to work there",
+                self.host,
+                self.endpoints.join(", "),
+                shell(&self.config)
+            ))
+        })
+    }
+
+    /// Checks that `patronictl` works with another configuration. If it `replaces` the present one, that is kept as a
+    /// copy.
+    pub(crate) async fn try_config(
+        &self,
+        context: &GuardContext,
+        text: &str,
+        replaces: bool,
+    ) -> Result<(), TaskFailure> {
+        let ctl = self.patronictl.as_deref().unwrap_or("patronictl");
+        let test = format!(r#"{ctl} -c "$new" list -f json >/dev/null"#);
+        let done = self.write(context, &self.config, text, &test, replaces).await;
+        done.map_err(|error| {
+            TaskFailure::action(format!(
+                "{} on {} was not changed, since `patronictl list` fails with the change: {error}",
+                self.config, self.host
+            ))
+        })
+    }
+
+    /// Writes `text` beside a file of others, and runs `test` on `$new`. If it `replaces` the file, that is kept as a copy.
+    pub(crate) async fn write(
+        &self,
+        context: &GuardContext,
+        path: &str,
+        text: &str,
+        test: &str,
+        replaces: bool,
+    ) -> Result<(), ScriptError> {
+        let script = format!(
+            r#"set -e; cd /; file=$(readlink -f "$1"); new=$(mktemp "$file.XXXXXX"); trap 'rm -f "$new"' EXIT
+            cat >"$new"; chmod --reference="$file" "$new"; chown --reference="$file" "$new"
+            {test}
+            if [ "$2" = true ]; then ln -f "$file" "$file.before-quorate"; sync "$new"; mv -T "$new" "$file"; fi"#
+        );
+        script::run(context, &self.host, &script, &[path, &replaces.to_string()], text).await.map(drop)
+    }
+
+    /// Restarts Patroni, and leaves PostgreSQL running.
+    pub(crate) async fn restart_patroni(&self, context: &GuardContext) -> Result<(), TaskFailure> {
+        let script = r#"process=$(systemctl show --value -p MainPID "$1")
+            if [ "$process" != 0 ] && kill -9 "$process"; then while [ -d "/proc/$process" ]; do sleep 0.1; done; fi
+            systemctl reset-failed "$1"; systemctl start "$1""#;
+        self.restart(context, self.unit_name(), script).await
+    }
+
+    pub(crate) async fn restart_vip_manager(
+        &self,
+        context: &GuardContext,
+        vip: &VipManager,
+    ) -> Result<(), TaskFailure> {
+        self.restart(context, &vip.unit, r#"systemctl reset-failed "$1"; systemctl restart "$1""#).await
+    }
+
+    async fn restart(&self, context: &GuardContext, unit: &str, script: &str) -> Result<(), TaskFailure> {
+        script::run(context, &self.host, script, &[unit], "").await.map(drop).map_err(|error| {
+            TaskFailure::action(format!(
+                "cannot restart {unit} on {}: {error}. Fix the cause that `journalctl -u {}` shows there",
+                self.host,
+                shell(unit)
+            ))
+        })
+    }
+
+    pub(crate) fn unit_name(&self) -> &str {
+        self.unit.as_deref().unwrap_or("patroni")
+    }
+
+    /// The unit that ends a pause if the controller does not.
+    fn timer(&self) -> String {
+        format!("quorate-resume-{}", self.unit_name().replace('@', "-"))
+    }
+
+    /// Sets a timer that ends a playbook's pause. Its service repeats until it succeeds.
+    pub(crate) async fn set_timer(&self, context: &GuardContext, after: Duration) {
+        let script = r#"systemctl stop "$1.timer" "$1.service" 2>/dev/null
+            systemd-run --quiet --collect --unit="$1" --on-active="$2" --timer-property=AccuracySec=1s \
+              -p Restart=on-failure -p RestartSec=5 -p StartLimitIntervalSec=0 sh -c "$3""#;
+        let (ctl, edit) = (self.ctl(), keys::edit_pause(false));
+        let resume = format!("case $({ctl} show-config) in '') exit 1 ;; *{MARK}:*) {ctl} {edit} ;; esac");
+        self.try_run(context, script, &[&self.timer(), &after.as_secs().to_string(), &resume]).await;
+    }
+
+    /// Removes the timer and the file of a pause that has ended.
+    pub(crate) async fn forget_pause(&self, context: &GuardContext) {
+        self.try_run(
+            context,
+            r#"rm -f "$2.paused"; systemctl stop "$1.timer" "$1.service""#,
+            &[&self.timer(), &self.config],
+        )
+        .await;
+    }
+
+    /// Records that the running processes work with this history of etcd, and with the present configuration.
+    pub(crate) async fn record(&self, context: &GuardContext, history: &str) {
+        let Ok(now) = self.again(context).await else { return };
+        let line = format!("{history} {}", if now.knows_config { &now.digest } else { "" });
+        if line != now.recorded {
+            let script =
+                r#"mkdir -p /var/lib/quorate && umask 077 && printf '%s\n' "$2" >"/var/lib/quorate/$1""#;
+            self.try_run(context, script, &[self.unit_name(), &line]).await;
+        }
+    }
+
+    /// Runs a script whose failure does no harm: other hosts have a timer, too, and a missing record costs a restart.
+    async fn try_run(&self, context: &GuardContext, script: &str, args: &[&str]) {
+        if self.state != UnitState::Unreachable
+            && let Err(error) = script::run(context, &self.host, script, args, "").await
+        {
+            tracing::debug!("{}: {error}", self.host);
+        }
+    }
+}
+
+pub(crate) fn cannot_inspect(host: &str, error: &ScriptError) -> TaskFailure {
+    TaskFailure::action(format!("cannot inspect Patroni on {host}: {error}"))
+}

@@ -1,0 +1,299 @@
+//! Observes a cluster by whichever way and with whichever credentials work.
+//!
+//! In: a cluster. Out: an [`Access`] for `quorate_etcd`, and the observations that are made with it.
+//!
+//! **Invariant:** a cluster is not taken for down before its hosts were asked over ssh, since a firewall between the
+//! controller and the cluster may drop or refuse connections.
+//!
+//! Not here: the connections ([`routes`]), and decisions that are based on the observations.
+
+use super::routes::{self, CONTROLLER, HelperRoute, access};
+use crate::etcd::context::cluster::{Cluster, GuardContext, Pki, flag, text};
+use crate::etcd::looking::discovery::credentials::Credentials;
+use crate::vars::TaskScope;
+use quorate_etcd::endpoint::Scheme;
+use quorate_etcd::observe::ClusterSpec;
+use quorate_etcd::tls::ClientIdentity;
+use quorate_etcd::{Access, Endpoint, EtcdLogin, MemberCondition, Observation, SeenMember, observe};
+use std::io;
+use std::sync::PoisonError;
+use std::sync::atomic::Ordering;
+use zeroize::Zeroizing;
+
+/// What is tried if the members reject the operator's certificate.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Fallback {
+    /// Nothing: a task has chosen its credentials.
+    Nothing,
+    /// The password in `etcd_root_password`. With `etcd_keep`, also what the hosts have: the operator's certificate is
+    /// only a copy from there. Other operations need the project's keys, and must not begin without them.
+    Inventory,
+    /// That password, and the certificates and passwords on the hosts.
+    Hosts,
+}
+
+/// The connections to a cluster.
+#[derive(Clone)]
+pub(crate) struct ClusterConnections {
+    /// The members.
+    pub(crate) spec: ClusterSpec,
+    /// How to connect to them.
+    pub(crate) access: Access,
+    /// Why members may not answer although they are healthy.
+    pub(crate) trouble: Option<String>,
+    /// Why a certificate from a host is used instead of the operator's.
+    pub(crate) borrows: Option<String>,
+    fallback: Fallback,
+    context: Option<GuardContext>,
+    through: Option<HelperRoute>,
+}
+
+impl ClusterConnections {
+    /// Prepares the connections to a cluster.
+    pub(crate) fn new(context: &GuardContext, cluster: &Cluster, through: Option<HelperRoute>) -> Self {
+        let tls = |member: &quorate_etcd::observe::SpecMember| member.client.scheme() == Scheme::Https;
+        let plain = !cluster.spec.members.is_empty() && !cluster.spec.members.iter().any(tls);
+        let (identity, trouble) = if plain { (None, None) } else { identity(&cluster.pki) };
+        let access = access(context, &cluster.spec, identity, through.clone());
+        // the guard's step may be of any playbook, whose project has no keys
+        let fallback = if through.is_some() { Fallback::Hosts } else { Fallback::Inventory };
+        let context = Some(context.clone());
+        Self { trouble, fallback, context, through, ..Self::with_access(cluster.spec.clone(), access) }
+    }
+
+    /// Connections to a cluster that no inventory describes.
+    pub(crate) fn with_access(spec: ClusterSpec, access: Access) -> Self {
+        Self {
+            spec,
+            access,
+            trouble: None,
+            borrows: None,
+            fallback: Fallback::Nothing,
+            context: None,
+            through: None,
+        }
+    }
+
+    /// The same connections with another fallback.
+    pub(crate) fn or(self, fallback: Fallback) -> Self {
+        Self { fallback, ..self }
+    }
+
+    /// From now on, only helpers that are already running are used. The host may be rebooting, and a failed start of
+    /// its helper would also make later tasks fail.
+    pub(crate) fn use_running_helpers_only(&self) {
+        if let Some(through) = &self.through {
+            through.start.store(false, Ordering::Relaxed);
+        }
+    }
+
+    /// Observes the cluster, and which of its members reach each other.
+    pub(crate) async fn observe_with_cuts(&mut self) -> Observation {
+        let (spec, access) = (self.spec.clone(), self.access.clone());
+        let (mut seen, early) =
+            tokio::join!(self.observe(), Box::pin(quorate_etcd::links::Connections::read(&spec, &access)));
+        if !early.are_complete(&seen, &self.spec) {
+            Box::pin(quorate_etcd::links::add_cuts(&mut seen, &self.spec, &self.access)).await;
+        }
+        seen
+    }
+
+    /// Observes the cluster.
+    pub(crate) async fn observe(&mut self) -> Observation {
+        let may_start = self.through.as_ref().is_none_or(|it| it.start.load(Ordering::Relaxed));
+        let Some(context) = self.context.clone().filter(|_| may_start) else {
+            return self.observe_once().await;
+        };
+        let hosts = self.spec.members.iter().map(|it| &it.host);
+        let unconnected: Vec<String> =
+            hosts.filter(|it| context.run.pool.running(it).is_none()).cloned().collect();
+        let mut seen = self.observe_once().await;
+        if Box::pin(connects_more(&context, &unconnected, &seen)).await {
+            seen = self.observe_once().await;
+        }
+        if self.add_voters(&context, &seen) {
+            seen = self.observe_once().await;
+        }
+        if standing(&seen) < Standing::Accepted && self.fallback != Fallback::Nothing {
+            seen = Box::pin(self.try_other_credentials(&context, seen)).await;
+        }
+        seen
+    }
+
+    /// If only a learner is observed, its status may need a login at a voter. Adds the other hosts of its cluster then,
+    /// and returns whether there are any.
+    fn add_voters(&mut self, context: &GuardContext, seen: &Observation) -> bool {
+        let [only] = &seen.members[..] else { return false };
+        let is_mute = only.via.is_some() && only.status.is_none() && only.id.is_none();
+        let host = only.host.as_ref().filter(|host| is_mute && context.has_host(host));
+        let Some(cluster) = host.and_then(|host| Cluster::of(context, host)) else { return false };
+        self.spec.members.extend(cluster.spec.members.into_iter().filter(|it| Some(&it.host) != host));
+        self.access.dialers = access(context, &self.spec, None, self.through.clone()).dialers;
+        self.spec.members.len() > 1
+    }
+
+    /// If there is no client certificate, plain `http` is tried first.
+    async fn observe_once(&mut self) -> Observation {
+        if self.access.identity.is_none()
+            && self.spec.members.iter().any(|m| m.client.scheme() == Scheme::Https)
+        {
+            let plain = without_tls(&self.spec);
+            let seen = Box::pin(observe(&plain, &self.access)).await;
+            if answered(&seen) {
+                self.spec = plain;
+                self.trouble = None;
+                // the inventory has not agreed to a password without TLS
+                self.fallback = Fallback::Nothing;
+                return seen;
+            }
+        }
+        Box::pin(observe(&self.spec, &self.access)).await
+    }
+
+    /// Keeps the credentials that get furthest. Only hosts whose members have answered are asked for theirs.
+    async fn try_other_credentials(&mut self, context: &GuardContext, mut seen: Observation) -> Observation {
+        let fallback = std::mem::replace(&mut self.fallback, Fallback::Nothing);
+        let has_answered = |host: &String| {
+            seen.members.iter().any(|it| it.host.as_ref() == Some(host) && (it.via.is_some() || rejects(it)))
+        };
+        let mut members = self.spec.members.clone();
+        members.retain(|it| has_answered(&it.host) && context.has_host(&it.host));
+        let Some(scope) = members.first().map(|it| context.scope(&it.host)) else { return seen };
+        let root = root_login(&scope);
+        if seen.is_denied && root.is_some() {
+            self.try_credentials(Credentials { identity: None, login: root.clone() }, &mut seen).await;
+        }
+        members.retain(|it| fallback == Fallback::Hosts || flag(&context.scope(&it.host), "etcd_keep"));
+        for member in &members {
+            if standing(&seen) == Standing::Accepted {
+                break;
+            }
+            for found in context.run.etcd().guard.credentials.of(context, member).await {
+                self.try_credentials(found, &mut seen).await;
+            }
+            if seen.is_denied && root.is_some() && self.borrows.is_some() {
+                self.try_credentials(Credentials { identity: None, login: root.clone() }, &mut seen).await;
+            }
+        }
+        if seen.is_denied {
+            let cure = if root.is_some() { "correct" } else { "set" };
+            self.trouble = Some(format!(
+                "etcd demands a login: {cure} root's password in the variable etcd_root_password, in the inventory or in a file for -e @FILE"
+            ));
+        }
+        seen
+    }
+
+    /// Keeps these credentials if they get further than the present ones, with what they have seen.
+    pub(crate) async fn try_credentials(&mut self, credentials: Credentials, seen: &mut Observation) {
+        if standing(seen) == Standing::Accepted {
+            return;
+        }
+        let identity = credentials.identity.or_else(|| self.access.identity.clone());
+        let access = Access { identity, login: credentials.login, ..self.access.clone() };
+        let other = Box::pin(observe(&self.spec, &access)).await;
+        if standing(&other) > standing(seen) {
+            if standing(seen) == Standing::Rejected {
+                let rejected = || "the members reject the operator's certificate".to_owned();
+                self.borrows = Some(self.trouble.take().unwrap_or_else(rejected));
+            }
+            (self.access, *seen) = (access, other);
+        }
+    }
+}
+
+/// The login with the password in `etcd_root_password`.
+pub(crate) fn root_login(scope: &TaskScope) -> Option<EtcdLogin> {
+    let password = text(scope, "etcd_root_password").filter(|it| !it.is_empty())?;
+    Some(EtcdLogin::new("root", Zeroizing::new(password)))
+}
+
+/// How far credentials get.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Standing {
+    /// The handshake or the login fails.
+    Rejected,
+    /// Members answer, but allow no read.
+    Denied,
+    Accepted,
+}
+
+fn rejects(member: &SeenMember) -> bool {
+    matches!(member.condition, MemberCondition::Tls(_) | MemberCondition::Denied(_))
+}
+
+fn standing(seen: &Observation) -> Standing {
+    if !seen.commits() && seen.members.iter().any(rejects) {
+        Standing::Rejected
+    } else if seen.is_denied {
+        Standing::Denied
+    } else {
+        Standing::Accepted
+    }
+}
+
+/// Waits for the helpers on those of these hosts whose members did not answer, and returns whether any runs now. If the
+/// controller reaches a quorum directly, no firewall is in the way.
+async fn connects_more(context: &GuardContext, unconnected: &[String], seen: &Observation) -> bool {
+    let direct = seen.voters().filter(|it| it.via.as_deref() == Some(CONTROLLER)).count();
+    if direct >= quorate_etcd::quorum(seen.voters().count()) {
+        return false;
+    }
+    let memory = context.run.etcd().guard.failed_attempts();
+    let silent = || memory.silent.lock().unwrap_or_else(PoisonError::into_inner);
+    let mute =
+        seen.members.iter().filter(|it| it.via.is_none() && !rejects(it)).filter_map(|it| it.host.clone());
+    let hosts: Vec<String> = mute
+        .filter(|host| unconnected.contains(host) && context.has_host(host) && !silent().contains(host))
+        .collect();
+    routes::start_helpers(context, hosts.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    let (connected, failed): (Vec<_>, Vec<_>) =
+        hosts.into_iter().partition(|it| context.run.pool.running(it).is_some());
+    silent().extend(failed);
+    !connected.is_empty()
+}
+
+/// Whether any member answered over gRPC.
+pub(crate) fn answered(seen: &Observation) -> bool {
+    seen.members.iter().any(|member| member.status.is_some() || member.via.is_some())
+}
+
+fn without_tls(spec: &ClusterSpec) -> ClusterSpec {
+    let mut plain = spec.clone();
+    for member in &mut plain.members {
+        for endpoint in [&mut member.client, &mut member.peer] {
+            *endpoint = Endpoint::new(Scheme::Http, &endpoint.address().host, endpoint.address().port);
+        }
+    }
+    plain
+}
+
+/// Why a file of the operator's identity cannot be used.
+#[derive(Debug, thiserror::Error)]
+enum IdentityFileError {
+    #[error("{}: {}", .0.display(), crate::os::plain_io(.1))]
+    Read(std::path::PathBuf, io::Error),
+    #[error("{path}: {1}", path = .0.display())]
+    Content(std::path::PathBuf, quorate_etcd::tls::IdentityError),
+}
+
+/// Loads the CA, certificate and key. Returns nothing and the reason if this fails.
+pub(crate) fn identity(pki: &Pki) -> (Option<ClientIdentity>, Option<String>) {
+    let read = |path: &std::path::Path| {
+        std::fs::read(path).map_err(|error| IdentityFileError::Read(path.to_owned(), error))
+    };
+    let made = || -> Result<ClientIdentity, IdentityFileError> {
+        let ca = read(&pki.ca)?;
+        if !pki.cert.exists() && !pki.key.exists() {
+            return ClientIdentity::trust_only(&ca)
+                .map_err(|error| IdentityFileError::Content(pki.ca.clone(), error));
+        }
+        let (cert, key) = (read(&pki.cert)?, Zeroizing::new(read(&pki.key)?));
+        ClientIdentity::new(&ca, &cert, key)
+            .map_err(|error| IdentityFileError::Content(pki.cert.clone(), error))
+    };
+    match made() {
+        Ok(identity) => (Some(identity), None),
+        Err(why) => (None, Some(format!("the controller cannot connect to members that use TLS: {why}"))),
+    }
+}

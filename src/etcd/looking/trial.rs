@@ -1,0 +1,77 @@
+//! Trial starts on the hosts of members: before the first step of an operation, and for the guard before each restart.
+//!
+//! In: a host whose member is about to restart. Out: nothing, or the refusal of that restart in etcd's own words.
+//!
+//! **Invariant:** a trial that proves nothing is a warning, and stops nothing.
+//!
+//! Not here: the trial itself (the helper's module `etcd_trial`).
+
+use super::backups::hosts;
+use super::inventory;
+use crate::etcd::context::cluster::{GuardContext, inventories};
+use crate::etcd::context::refusal::RefusedStep;
+use crate::report::Event;
+use crate::run::task::TaskFailure;
+use futures::future::join_all;
+use quorate_agent::protocol::Job;
+use quorate_planner::Runtime;
+use quorate_settings::trial::Trial;
+use quorate_value::{Dict, to_json};
+
+/// The arguments by which `etcd_trial` and `etcd_setting` find the member of a host.
+pub(crate) fn arguments(context: &GuardContext, host: &str) -> Dict {
+    let all = inventory::process_arguments(&context.scope(host));
+    let mut args = Dict::new();
+    for name in ["process", "data"] {
+        args.insert(name, all.get(name).cloned());
+    }
+    args
+}
+
+/// Reads the result of one of these modules.
+pub(crate) fn of_result(result: Result<Dict, String>) -> Trial {
+    let read = |result: Dict| serde_json::from_str(&to_json(result.get("trial")?)).ok();
+    result.map_or_else(Trial::Inconclusive, |result| read(result).unwrap_or_default())
+}
+
+/// Why the running member of a host must not restart. `args` are those of `etcd_trial`.
+pub(crate) async fn refusal(context: &GuardContext, host: &str, mut args: Dict) -> Option<RefusedStep> {
+    if inventory::runtime(&context.scope(host)) == Runtime::StatefulSet {
+        return None;
+    }
+    args.insert("if_running", true);
+    let job = Job { module: "etcd_trial".to_owned(), args, ..Job::default() };
+    match of_result(Box::pin(hosts::run(context, host, job, Vec::new())).await) {
+        Trial::Refused(refusal) => Some(RefusedStep::of(
+            "G0123",
+            format!("if etcd on {host} started again, {}", refusal.consequence()),
+            vec![format!("it keeps running. To find the cure:  quorate doctor{}", inventories(context))],
+        )),
+        Trial::Inconclusive(why) => {
+            context.run.emit(Event::Warning(doubt(host, &why)));
+            None
+        }
+        Trial::NotNeeded | Trial::Starts => None,
+    }
+}
+
+/// Checks that the members on these hosts would start again. With `reload`, systemd reads their units first.
+pub(crate) async fn check_restarts(
+    context: &GuardContext,
+    hosts: &[String],
+    reload: bool,
+) -> Result<(), TaskFailure> {
+    let tried = hosts.iter().map(|host| {
+        let mut args = arguments(context, host);
+        args.insert("reload", reload);
+        refusal(context, host, args)
+    });
+    let Some(refused) = join_all(tried).await.into_iter().flatten().next() else { return Ok(()) };
+    context.run.etcd().guard.record_refusal();
+    Err(refused.reported(&context.run))
+}
+
+/// The warning about a trial that proves nothing.
+pub(crate) fn doubt(host: &str, why: &str) -> String {
+    format!("{host}: {}", quorate_settings::trial::doubt(why))
+}

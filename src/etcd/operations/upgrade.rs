@@ -1,0 +1,93 @@
+//! The steps of an upgrade that only talk to the cluster. `etcd_plan` carries them out itself, so they work with every
+//! copy of the roles.
+//!
+//! **Invariant:** neither changes a key, a file of settings or a process.
+
+use crate::etcd::context::cluster::GuardContext;
+use crate::etcd::looking::backups::hosts;
+use crate::etcd::looking::session::{EtcdSession, PAUSE};
+use crate::run::task::TaskFailure;
+use futures::future::join_all;
+use futures::{StreamExt as _, TryStreamExt as _};
+use quorate_planner::Step;
+use quorate_value::{Value, dict};
+use std::time::{Duration, Instant};
+
+/// The entries that are written between two looks at the logs, and how many are under way at a time.
+const BATCH: usize = 5_000;
+const AT_ONCE: usize = 32;
+/// More entries than any usual `snapshot-count`.
+const MOST_ENTRIES: usize = 1_100_000;
+/// How long the leader may take to raise the cluster's release.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(30);
+
+pub(super) async fn carry_out(session: &mut EtcdSession<'_>, step: &Step) -> Result<(), TaskFailure> {
+    let done = match step {
+        Step::RetireV2(hosts) => retire_v2(session, hosts).await?,
+        _ => cancel_downgrade(session).await?,
+    };
+    session.call.run.etcd().operations.note_change(false);
+    done.map_err(|why| TaskFailure::action(format!("cannot {step}: {why}")))
+}
+
+/// etcd saves a snapshot of its log after `snapshot-count` entries, and never replays what is before that. A request for
+/// the alarms is an entry that changes nothing.
+async fn retire_v2(
+    session: &mut EtcdSession<'_>,
+    hosts: &[String],
+) -> Result<Result<(), String>, TaskFailure> {
+    let context = GuardContext::of(session.call);
+    let replays = async |host: &String| {
+        let facts = hosts::module(&context, host, "etcd_facts", dict! {"inspect" => "replay"}, false).await;
+        facts
+            .map(|facts| facts.get("replays_v2").is_some_and(Value::is_truthy))
+            .map_err(|why| format!("{host}: {why}"))
+    };
+    let mut left = hosts.to_vec();
+    for _ in 0..MOST_ENTRIES / BATCH {
+        let answers: Vec<bool> = match join_all(left.iter().map(&replays)).await.into_iter().collect() {
+            Ok(answers) => answers,
+            Err(why) => return Ok(Err(why)),
+        };
+        left = left.into_iter().zip(answers).filter(|(_, replays)| *replays).map(|(host, _)| host).collect();
+        if left.is_empty() {
+            return Ok(Ok(()));
+        } else if context.run.is_interrupted() {
+            return Ok(Err("the run was interrupted".to_owned()));
+        }
+        let (client, _) = session.any_voter().await?;
+        let entries = futures::stream::iter(0..BATCH).map(|_| client.alarms()).buffer_unordered(AT_ONCE);
+        if let Err(error) = entries.try_for_each(async |_| Ok(())).await {
+            return Ok(Err(format!("{error}. Run the same command again")));
+        }
+    }
+    Ok(Err(format!(
+        "{} saved none within {MOST_ENTRIES} entries: lower its setting snapshot-count",
+        left.join(", ")
+    )))
+}
+
+async fn cancel_downgrade(session: &mut EtcdSession<'_>) -> Result<Result<(), String>, TaskFailure> {
+    let (client, seen) = session.any_voter().await?;
+    if let Err(error) = client.cancel_downgrade().await {
+        return Ok(Err(error.to_string()));
+    }
+    // until then, a member of the present release cannot join
+    let minor = |release: &str| release.split('.').take(2).collect::<Vec<_>>().join(".");
+    let statuses =
+        seen.members.iter().map(|member| member.status.as_ref().map(|status| minor(&status.version)));
+    let Some(oldest) = statuses.min().flatten() else { return Ok(Ok(())) };
+    let began = Instant::now();
+    while began.elapsed() < RELEASE_TIMEOUT {
+        let answer = quorate_etcd::peer_http::get(client.endpoint(), &session.reach.access, "/version").await;
+        let versions =
+            answer.ok().and_then(|answer| serde_json::from_slice::<serde_json::Value>(&answer.body).ok());
+        if versions
+            .is_some_and(|versions| versions["etcdcluster"].as_str().map(minor).as_ref() == Some(&oldest))
+        {
+            return Ok(Ok(()));
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+    Ok(Err(format!("the cluster has not returned to {oldest} within {} s", RELEASE_TIMEOUT.as_secs())))
+}

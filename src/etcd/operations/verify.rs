@@ -1,0 +1,141 @@
+//! `etcd_plan` with `request: verify`: checks that a cluster is right at the end of an operation.
+//!
+//! It is right if it takes a write and all its voters are healthy. Otherwise the task fails with the planner's findings,
+//! and with the command that leads on. The hosts are asked only then.
+
+use crate::etcd::context::cluster::{Cluster, GuardContext, inventories};
+use crate::etcd::context::next_command;
+use crate::etcd::looking::backups::Backups;
+use crate::etcd::looking::facts::Patience;
+use crate::etcd::looking::reach::ClusterConnections;
+use crate::etcd::looking::session::{EtcdSession, PAUSE};
+use crate::etcd::looking::{advice, inventory};
+use crate::report::Event;
+use crate::run::FailureCause;
+use crate::run::task::TaskFailure;
+use quorate_etcd::{EtcdError, Observation};
+use quorate_planner::DEFAULT_QUOTA;
+use quorate_value::{Dict, dict};
+use std::time::{Duration, Instant};
+
+/// How long a member that was just started or restarted may take to be healthy.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a member may take to apply a write, and to raise an alarm for it.
+const ALARM_DELAY: Duration = Duration::from_secs(1);
+
+pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
+    if session.call.check {
+        return Ok(dict! {"changed" => false, "state" => ""});
+    }
+    let (began, name) = (Instant::now(), session.cluster.name().to_owned());
+    let why = loop {
+        let seen = session.look().await;
+        let count = seen.count_voters(session.cluster.policy.max_lag);
+        let is_whole = count.healthy == count.voters || session.cluster.policy.allow_degraded;
+        let written = write(session, &seen).await;
+        let seen = if is_beyond_quota(session, &seen) {
+            tokio::time::sleep(ALARM_DELAY).await;
+            session.look().await
+        } else {
+            seen
+        };
+        let why = match written {
+            Ok(()) if is_whole && seen.alarms.is_empty() => {
+                let spare = if count.spare() == 0 {
+                    "none may fail".to_owned()
+                } else {
+                    format!("{} more may fail", count.spare())
+                };
+                let state = format!(
+                    "cluster {name} takes writes: {} of {} voters healthy, {spare}",
+                    count.healthy, count.voters
+                );
+                Box::pin(compare_with_earlier(session, &seen)).await;
+                session.call.run.etcd().operations.note_settled(session, seen);
+                return Ok(dict! {"changed" => false, "state" => state});
+            }
+            Ok(()) => seen.members_line(Instant::now()),
+            Err(error) => format!("it takes no write: {error}"),
+        };
+        // a member that is down, or an alarm, does not pass by waiting
+        let is_lasting = !seen.alarms.is_empty()
+            || seen.voters().all(|it| it.status.is_none() || it.serves(session.cluster.policy.max_lag));
+        if is_lasting && began.elapsed() >= TIMEOUT / 5
+            || began.elapsed() >= session.cluster.election_timeout(TIMEOUT)
+            || session.call.run.is_interrupted()
+        {
+            break why;
+        }
+        tokio::time::sleep(PAUSE).await;
+    };
+    let problems =
+        diagnose(&GuardContext::of(session.call), &session.cluster, &mut session.reach).await.unwrap_or(why);
+    Err(TaskFailure::action(format!("cluster {name} is not healthy: {problems}"))
+        .because(FailureCause::Refused))
+}
+
+/// `request: begin`: the cluster was created on purpose, so it need not be the one that it was.
+pub(super) async fn begin_life(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
+    if !session.call.check
+        && let Ok((_, seen)) = session.any_voter().await
+    {
+        Backups::of(&GuardContext::of(session.call), &session.cluster).begin_life(&seen).await;
+    }
+    Ok(dict! {"changed" => false})
+}
+
+/// Records what the members report, and warns if they have other data than before. The evidence may be out of date, so
+/// it fails no operation.
+async fn compare_with_earlier(session: &EtcdSession<'_>, seen: &Observation) {
+    let context = GuardContext::of(session.call);
+    let mut backups = Backups::of(&context, &session.cluster);
+    if let Some(data) = backups.other_data(seen).await {
+        session.call.run.emit(Event::Warning(crate::etcd::looking::backups::identity::warning(
+            data,
+            &inventories(&context),
+        )));
+    }
+    backups.remember(seen);
+}
+
+/// Whether the next write raises the alarm. etcd does not defragment a learner, and a new member may replay the history that
+/// has once filled the store.
+fn is_beyond_quota(session: &EtcdSession<'_>, seen: &Observation) -> bool {
+    let inventory = inventory::of(&GuardContext::of(session.call), &session.cluster);
+    let wanted = inventory.hosts.iter().filter_map(|host| host.quota).filter(|quota| *quota > 0).min();
+    let mut stores = seen.members.iter().filter_map(|member| member.status.as_ref());
+    stores.any(|store| store.db_size >= store.db_quota.or(wanted).unwrap_or(DEFAULT_QUOTA))
+}
+
+/// The acute problems of the cluster, with the first command that leads on; `None` if the planner finds none.
+pub(crate) async fn diagnose(
+    context: &GuardContext,
+    cluster: &Cluster,
+    reach: &mut ClusterConnections,
+) -> Option<String> {
+    let patience = Patience { settle: Duration::ZERO, ..Patience::OPERATION };
+    let (facts, inventory, _) = Box::pin(advice::known(context, cluster, reach, patience)).await;
+    let mut problems = quorate_planner::findings(&facts, &inventory);
+    problems.retain(|problem| problem.reason.is_acute());
+    let reasons: Vec<String> = problems.iter().map(|problem| problem.reason.to_string()).collect();
+    let next = problems
+        .iter()
+        .find(|problem| problem.advice.is_some())
+        .map(|problem| next_command(problem, &inventories(context)));
+    (!reasons.is_empty()).then(|| reasons.join("; ") + &next.unwrap_or_default())
+}
+
+/// Creates a lease and revokes it. etcd refuses that whenever it refuses writes, and no key or revision changes.
+async fn write(session: &EtcdSession<'_>, seen: &Observation) -> Result<(), EtcdError> {
+    let client = quorate_etcd::lock::any_voter(&session.endpoints(seen), &session.reach.access).await?;
+    match client.lease_grant(60).await {
+        Ok(lease) => {
+            // otherwise it expires
+            let _revoked = client.lease_revoke(lease).await;
+            Ok(())
+        }
+        // without a login, the linearizable read that has found this voter is all that can be tried
+        Err(error) if error.denies_access() => Ok(()),
+        Err(error) => Err(error),
+    }
+}
