@@ -155,16 +155,6 @@ fn each_floor_of_the_etcd_part_uses_only_those_below_it() {
     }
 }
 
-#[test]
-fn the_engine_imports_nothing_from_the_etcd_part() {
-    for part in ["run", "vars", "forecast"] {
-        assert!(
-            !uses(&code_of(part), "crate", "etcd"),
-            "src/{part} uses src/etcd; extend src/run/supervisor.rs"
-        );
-    }
-}
-
 /// Whether an expression of SPDX is met by licences that are allowed.
 fn allowed(expression: &str, list: &BTreeSet<&str>) -> bool {
     let expression = expression.replace('/', " OR ").replace(['(', ')'], " ");
@@ -200,7 +190,7 @@ const ORDER: [(&str, &[&str]); 2] = [
         "crates/engine/playbook/src",
         &["codes", "os", "place", "secrets", "diag", "settings", "playbook", "program"],
     ),
-    ("src", &["heap", "trace", "vars", "compile", "journal", "forecast", "run", "cli"]),
+    ("src", &["heap", "trace", "vars", "compile", "journal", "forecast", "run", "etcd", "cli"]),
 ];
 
 #[test]
@@ -210,10 +200,9 @@ fn modules_use_only_what_is_below_them() {
         let level = |path: &str| {
             let mut parts =
                 path.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').filter(|part| !part.is_empty());
-            // the engine and etcd's half call each other, on the level of a run and on that of the commands
+            // the commands of both halves use each other
             let name = match (parts.next()?, parts.next()) {
-                ("etcd", Some("cli")) => "cli",
-                ("etcd", _) => "run",
+                ("etcd", Some("commands")) => "cli",
                 (name, _) => name,
             };
             order.iter().position(|module| *module == name)
