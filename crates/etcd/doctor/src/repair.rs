@@ -6,6 +6,8 @@
 
 mod commands;
 
+pub(crate) use commands::SIGN;
+
 pub(crate) use commands::lines;
 
 use std::net::IpAddr;

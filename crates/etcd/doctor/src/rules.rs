@@ -63,6 +63,7 @@ pub(crate) fn findings(cluster: &Cluster) -> Vec<Finding> {
             None => merged.push(finding),
         }
     }
+    let mut merged = certificates::together(merged);
     agreement::start_after_repairs(cluster, &of_status, &mut merged);
     merged.into_iter().map(printable).collect()
 }

@@ -153,6 +153,9 @@ fn delete(rule: &PacketRule) -> String {
     }
 }
 
+/// The command with which a CA signs a certificate again.
+pub(crate) const SIGN: &str = "openssl x509 -req";
+
 /// Signing needs OpenSSL 3.
 fn pipeline(cluster: &Cluster, member: &Member, path: &str, source: &Source) -> String {
     let shell = |label: &str| &cluster.member(label).unwrap_or(member).shell;
@@ -165,7 +168,7 @@ fn pipeline(cluster: &Cluster, member: &Member, path: &str, source: &Source) -> 
                 word(key)
             );
             let sign = format!(
-                "openssl x509 -req -copy_extensions copy -days 365 -set_serial {} -CA {} -CAkey {}",
+                "{SIGN} -copy_extensions copy -days 365 -set_serial {} -CA {} -CAkey {}",
                 cluster.now,
                 word(ca),
                 word(ca_key)

@@ -180,6 +180,40 @@ fn sign_again(
     (finding, Some(vec![Repair::Certify(certificate.path.clone(), Source::Signed { key, host, ca, ca_key })]))
 }
 
+/// Makes one finding of the certificates that have ended, or soon will, and that are signed again without a restart.
+pub(super) fn together(findings: Vec<Finding>) -> Vec<Finding> {
+    let is_signed = |it: &Finding| {
+        ["expired", "expiring"].contains(&it.code)
+            && it.cures
+            && !it.interrupts
+            && it.command.iter().all(|line| line.contains(crate::repair::SIGN))
+    };
+    let mut groups: Vec<Vec<Finding>> = Vec::new();
+    for new in findings {
+        let fits = |it: &Finding| {
+            is_signed(it) && (it.kind, it.code, &it.condition) == (new.kind, new.code, &new.condition)
+        };
+        match groups.iter_mut().find(|group| is_signed(&new) && fits(&group[0])) {
+            Some(group) => group.push(new),
+            None => groups.push(vec![new]),
+        }
+    }
+    let unite = |mut group: Vec<Finding>| {
+        if group.len() == 1 {
+            return group.remove(0);
+        }
+        let verb = if group[0].code == "expired" { "have expired" } else { "expire soon" };
+        let evidence = group.iter().map(|it| format!("{}: {}", it.hosts.join(", "), it.cause)).collect();
+        let mut all = Finding { cause: format!("several certificates {verb}"), evidence, ..group.remove(0) };
+        for other in group {
+            super::add_new(&mut all.hosts, other.hosts);
+            all.command.extend(other.command);
+        }
+        all
+    };
+    groups.into_iter().map(unite).collect()
+}
+
 pub(super) fn expiring(cluster: &Cluster, member: &Member, limits: &Limits) -> Vec<Finding> {
     let repaired = |(finding, fix): Renewal| finding.repair(cluster, member, &fix.unwrap_or_default());
     let finding = |certificate: &Certificate| {
