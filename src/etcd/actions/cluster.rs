@@ -3,7 +3,7 @@
 
 use crate::etcd::context::cluster::Cluster;
 use crate::etcd::guard::Intent;
-use crate::etcd::looking::reach::{ClusterConnections, answered};
+use crate::etcd::looking::reach::ClusterConnections;
 use crate::etcd::looking::senders::differing_voters;
 use crate::etcd::looking::session::EtcdSession;
 use crate::report::Event;
@@ -67,7 +67,7 @@ fn read_in_part(what: &str, part: String) -> TaskFailure {
 
 /// The result of the modules, from an observation.
 fn cluster_result(cluster: &Cluster, seen: &Observation, trouble: Option<&str>) -> Dict {
-    let live = answered(seen);
+    let live = seen.has_answer();
     let one = |member: &SeenMember| {
         let id = member.id?;
         let list = |urls: &[String]| urls.iter().map(Value::from).collect::<Value>();

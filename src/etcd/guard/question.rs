@@ -3,46 +3,21 @@
 //! In: the intended step, its hosts, and the whole cluster. Out: the reasons why it is allowed, or a [`RefusedStep`].
 //! After a permission, the role's later steps on these hosts are allowed without another decision (`Allowed`).
 //!
-//! The rule is only arithmetic: the remaining members must be a quorum of the current member list. A whole cluster may
-//! stop, and so may hosts that are in no member list. If other members are already unhealthy, the role decides, not the
-//! guard.
+//! Not here: the rule (`quorate_etcd::guard::check_intent`).
 
 use super::identity::{Identity, identify};
 use super::{Allowed, ELECTION_TIMEOUT, Guard, POLL_INTERVAL, TRANSIENT_TIMEOUT, is_unsettled, record};
 use crate::etcd::context::cluster::{Cluster, GuardContext};
 use crate::etcd::context::refusal::RefusedStep;
-use crate::etcd::looking::reach::{ClusterConnections, answered};
+use crate::etcd::looking::reach::ClusterConnections;
 use crate::report::Event;
 use crate::run::actions::ActionCall;
-use quorate_etcd::guard::GrantNote;
-use quorate_etcd::{
-    Claims, ClusterChange, MemberCondition, Observation, RefusalReason, SeenMember, TargetMember, check_step,
-};
+pub(crate) use quorate_etcd::guard::Intent;
+use quorate_etcd::guard::{Approval, Question, check_intent};
+use quorate_etcd::{Claims, Observation, RefusalReason, SeenMember};
 use quorate_value::{Dict, Value, dict};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
-
-/// What will be done to the members on the hosts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Intent {
-    /// They are stopped, and their data is moved aside.
-    Purge,
-    /// They are stopped.
-    Stop,
-    /// They are restarted.
-    Restart,
-}
-
-impl Intent {
-    fn describe(self, hosts: &[String]) -> String {
-        let hosts = hosts.join(", ");
-        match self {
-            Intent::Purge => format!("purging etcd on {hosts}"),
-            Intent::Stop => format!("stopping etcd on {hosts}"),
-            Intent::Restart => format!("restarting etcd on {hosts}"),
-        }
-    }
-}
 
 impl Guard {
     /// Decides about a role's request. After a permission, the role's later steps on these hosts are allowed.
@@ -182,16 +157,7 @@ pub(super) fn patience(
     }
 }
 
-/// A permission with its reasons.
-#[derive(Debug)]
-pub(super) struct Approval {
-    why: Vec<String>,
-    /// Whether all voters are on these hosts.
-    pub(super) whole: bool,
-    overridden: Option<quorate_etcd::Refusal>,
-}
-
-/// Applies the rule of this module to one observation. Pure.
+/// The rule, for a cluster of the inventory.
 pub(super) fn decide(
     cluster: &Cluster,
     intent: Intent,
@@ -199,85 +165,9 @@ pub(super) fn decide(
     claims: &Claims,
     seen: &Observation,
 ) -> Result<Approval, Box<quorate_etcd::Refusal>> {
-    // the confirmation that a host is off does not count for a member that answers
-    let is_fenced = |member: &SeenMember| member.status.is_none() && cluster.fenced.contains(&member.label());
-    let is_dead = |member: &SeenMember| member.condition.proven_dead() || is_fenced(member);
-    let goes = |member: &SeenMember| {
-        member.host.as_ref().is_some_and(|host| hosts.contains(host)) || is_fenced(member)
-    };
-    let all_of_inventory = cluster.spec.members.iter().all(|member| {
-        hosts.contains(&member.host) || seen.find(&TargetMember::host(&member.host)).is_some_and(is_fenced)
-    });
-    let line = seen.members_line(Instant::now());
-    let yes = |why: String, whole: bool| Approval {
-        why: vec![why, format!("members: {line}")],
-        whole,
-        overridden: None,
-    };
-    // if members return different lists, "all voters" may be the claim of a single member
-    let fenced = seen.members.iter().filter(|member| is_fenced(member)).map(SeenMember::label);
-    let leaving: Vec<String> = hosts.iter().cloned().chain(fenced).collect();
-    if claims.poisoned.is_none() && !seen.is_disputed_beyond(&leaving) {
-        if !answered(seen) {
-            // The member list is unknown. If a remaining member and one that stops may both be running, they may be a
-            // quorum together.
-            let doubtful =
-                |stays: bool| seen.members.iter().any(|member| goes(member) != stays && !is_dead(member));
-            if all_of_inventory || !(doubtful(true) && doubtful(false)) {
-                return Ok(yes("no member answers, so there is no quorum to lose".into(), all_of_inventory));
-            }
-        }
-        // a learner returns no member list and has no vote
-        let voteless = seen.members.iter().all(|member| match &member.status {
-            Some(status) => status.learner,
-            None => is_dead(member),
-        });
-        if all_of_inventory && voteless {
-            return Ok(yes("no voter is left, only learners answer".into(), true));
-        }
-        let voters = || seen.voters();
-        let going = || voters().filter(|voter| goes(voter));
-        if going().next().is_some() && going().count() == voters().count() {
-            return Ok(yes("all voters stop, as requested".into(), true));
-        }
-        // these voters were added but have never started, so the cluster does not use them yet
-        if going().next().is_some() && going().all(|voter| voter.condition == MemberCondition::Unstarted) {
-            return Ok(yes("these members have never started".into(), false));
-        }
-    }
-    let mut policy = cluster.policy.clone();
-    policy.allow_degraded = true;
-    let step = match (intent, hosts) {
-        // in a cluster of two voters there is no quorum without this member, but the inventory may allow the outage
-        (Intent::Restart, [host])
-            if policy.allow_outage && seen.find(&TargetMember::host(host)).is_some() =>
-        {
-            ClusterChange::Restart(TargetMember::host(host))
-        }
-        (Intent::Stop, [host]) if policy.allow_outage && seen.find(&TargetMember::host(host)).is_some() => {
-            ClusterChange::Stop(TargetMember::host(host))
-        }
-        _ => ClusterChange::Purge { hosts: hosts.to_vec() },
-    };
-    let verdict = check_step(&step, seen, claims, &policy, Instant::now()).map_err(|mut refusal| {
-        refusal.step = intent.describe(hosts);
-        if intent != Intent::Purge {
-            refusal.way_out.retain(|line| !line.contains("etcdctl member remove"));
-        }
-        if let Some(rest) =
-            refusal.way_out.first().and_then(|first| first.strip_prefix("or ")).map(str::to_owned)
-        {
-            refusal.way_out[0] = rest;
-        }
-        Box::new(refusal)
-    })?;
-    let tally = verdict.during;
-    let mut why =
-        vec![format!("{} of {} voters stay healthy, needed: {}", tally.healthy, tally.voters, tally.need)];
-    why.push(format!("members: {line}"));
-    let is_shown = |note: &&GrantNote| !matches!(note, GrantNote::StillListed(_) | GrantNote::Overridden(_));
-    why.extend(verdict.notes.iter().filter(is_shown).map(ToString::to_string));
-    Ok(Approval { why, whole: false, overridden: verdict.overridden().cloned() })
+    let listed: Vec<String> = cluster.spec.members.iter().map(|member| member.host.clone()).collect();
+    let question = Question { intent, hosts, listed: &listed, fenced: &cluster.fenced };
+    check_intent(&question, seen, claims, &cluster.policy, Instant::now())
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@ use crate::etcd::context::cluster::Pki;
 use quorate_etcd::endpoint::Scheme;
 use quorate_etcd::observation::{ListAgreement, StatusResponse};
 use quorate_etcd::observe::{ClusterSpec, SpecMember};
-use quorate_etcd::{ClusterId, Endpoint, GuardPolicy, MemberId, MemberRole, SeenMember};
+use quorate_etcd::{ClusterId, Endpoint, GuardPolicy, MemberCondition, MemberId, MemberRole, SeenMember};
 
 fn cluster(hosts: &[&str]) -> Cluster {
     let member = |host: &&str| SpecMember {

@@ -139,7 +139,7 @@ impl ClusterConnections {
         {
             let plain = without_tls(&self.spec);
             let seen = Box::pin(observe(&plain, &self.access)).await;
-            if answered(&seen) {
+            if seen.has_answer() {
                 self.spec = plain;
                 self.trouble = None;
                 // the inventory has not agreed to a password without TLS
@@ -251,11 +251,6 @@ async fn connects_more(context: &GuardContext, unconnected: &[String], seen: &Ob
         hosts.into_iter().partition(|it| context.run.pool.running(it).is_some());
     silent().extend(failed);
     !connected.is_empty()
-}
-
-/// Whether any member answered over gRPC.
-pub(crate) fn answered(seen: &Observation) -> bool {
-    seen.members.iter().any(|member| member.status.is_some() || member.via.is_some())
 }
 
 fn without_tls(spec: &ClusterSpec) -> ClusterSpec {

@@ -23,8 +23,10 @@ use crate::refusal::{Refusal, RefusalReason};
 mod display;
 mod membership;
 mod purge;
+mod question;
 mod step;
 
+pub use question::{Approval, Intent, Question, check_intent};
 pub use step::{
     Claim, ClaimEffect, Claims, ClusterChange, GrantNote, GrantedStep, GuardPolicy, TargetMember,
 };

@@ -315,6 +315,11 @@ pub struct Observation {
 }
 
 impl Observation {
+    /// Whether any member has answered over gRPC.
+    pub fn has_answer(&self) -> bool {
+        self.members.iter().any(|member| member.status.is_some() || member.via.is_some())
+    }
+
     /// Takes over the last answers of an earlier observation, for members that do not answer now.
     #[must_use]
     pub fn with_earlier_answers(mut self, before: &Self) -> Self {

@@ -8,7 +8,7 @@
 
 use crate::observation::url;
 use crate::raft::{SeededRandom, World, name};
-use quorate_etcd::{Claims, ClusterChange, GuardPolicy, MemberId, check_step};
+use quorate_etcd::MemberId;
 use quorate_planner::facts::{CONFIGURATION, Process};
 use quorate_planner::live::Liveness;
 use quorate_planner::setup::{
@@ -154,11 +154,8 @@ impl Runs {
         let purged: Vec<usize> =
             setups.iter().filter(|(_, setup)| setup.purge).map(|(host, _)| *host).collect();
         if !purged.is_empty() {
-            let (seen, purge) = (
-                self.world.observe(&self.world.listed()),
-                ClusterChange::Purge { hosts: purged.iter().copied().map(name).collect() },
-            );
-            if check_step(&purge, &seen, &Claims::default(), &GuardPolicy::default(), seen.taken).is_err() {
+            let hosts: Vec<String> = purged.iter().copied().map(name).collect();
+            if self.world.may_purge(&hosts, &[]).is_err() {
                 return End::Failed;
             }
             let is_whole = purged.len() * 2 > self.configured_state.len();

@@ -1,8 +1,9 @@
 //! What each step does to the world, and what etcd refuses.
 
 use crate::observation::url;
-use crate::raft::{Disk, FIRST_CLUSTER, Payload, Peer, RELEASE, World, index};
-use quorate_etcd::{Claims, ClusterChange, GuardPolicy, TargetMember, check_step};
+use crate::raft::{Disk, FIRST_CLUSTER, Payload, Peer, RELEASE, World, index, name};
+use quorate_etcd::guard::{Intent, Question, check_intent};
+use quorate_etcd::{Claims, ClusterChange, GuardPolicy, SeenMember, TargetMember, check_step};
 use quorate_planner::Step;
 use std::rc::Rc;
 
@@ -182,9 +183,33 @@ impl World {
             Step::Pack(host) => ClusterChange::Stop(TargetMember::host(host)),
             Step::Restart(host) | Step::Upgrade(host) => ClusterChange::Restart(TargetMember::host(host)),
             Step::MoveAside(host) | Step::Purge(host) => ClusterChange::Purge { hosts: vec![host.clone()] },
+            Step::Abandon(_) | Step::ForceNew { .. } => {
+                let (facts, seen) = (self.facts(), self.observe(&self.listed()));
+                let is_lost =
+                    |it: &&SeenMember| it.host.as_ref().is_none_or(|host| !facts.hosts.contains_key(host));
+                let lost: Vec<String> = seen.members.iter().filter(is_lost).map(SeenMember::label).collect();
+                let reachable: Vec<String> = facts.hosts.into_keys().collect();
+                let answer = self.may_purge(&reachable, &lost);
+                // the guard cannot ask a member whose certificate has expired, and may then refuse what the planner accepts
+                if let Some(why) =
+                    answer.as_ref().err().filter(|_| !self.hosts.iter().any(|host| host.expired))
+                {
+                    self.violations.push(format!("the guard refuses to {step}: {why}"));
+                }
+                return answer;
+            }
             _ => return Ok(()),
         };
         self.check_with_guard(&change, &step.to_string(), matches!(step, Step::Restart(_)))
+    }
+
+    /// The answer of the guard to a role that will move the data of these hosts aside.
+    pub(crate) fn may_purge(&self, hosts: &[String], fenced: &[String]) -> Result<(), String> {
+        let (seen, listed) =
+            (self.observe(&self.listed()), self.listed().into_iter().map(name).collect::<Vec<_>>());
+        let question = Question { intent: Intent::Purge, hosts, listed: &listed, fenced };
+        let answer = check_intent(&question, &seen, &Claims::default(), &GuardPolicy::default(), seen.taken);
+        answer.map(drop).map_err(|refusal| refusal.to_string())
     }
 
     /// A member of so many voters answers nobody for a while.
