@@ -72,7 +72,7 @@ const GOOD: [(&str, &[(&str, &str)]); 5] = [
     ),
 ];
 
-/// The text with one line indented, doubled or joined to the next, or with one character dropped or swapped.
+/// The text with one line indented, moved, doubled or joined to the next, or with one character dropped or swapped.
 fn mistakes(text: &str) -> BTreeSet<String> {
     let (mut all, mut start) = (BTreeSet::new(), 0);
     for line in text.split_inclusive('\n') {
@@ -82,6 +82,8 @@ fn mistakes(text: &str) -> BTreeSet<String> {
         all.insert(format!("{before}\t{bare}{after}"));
         all.insert(format!("{before}{line}{line}{after}"));
         all.insert(format!("{before}{} {}", line.trim_end(), after.trim_start()));
+        let rest: Vec<&str> = [before, after].iter().flat_map(|part| part.split_inclusive('\n')).collect();
+        all.extend((0..=rest.len()).map(|at| [&rest[..at], &[line], &rest[at..]].concat().concat()));
         start += line.len();
     }
     for at in 0..text.len() {

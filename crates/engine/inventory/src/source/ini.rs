@@ -305,6 +305,10 @@ fn add(inventory: &mut Inventory, lines: Vec<Line>) -> Vec<InventoryError> {
                 if comment {
                     inventory.warnings.push(InventoryWarning::CommentInValue { name: name.clone(), span });
                 }
+                if let Some((host, _)) = name.split_once(char::is_whitespace) {
+                    let what = format!("`{host}` looks like a host, but is in a section of variables");
+                    inventory.skipped.push(Skipped { what, span });
+                }
                 let name = Key::from(name);
                 match &undefined {
                     Some(group) => waiting_vars.push((group.clone(), name, value, span)),
