@@ -154,7 +154,10 @@ pub(super) fn unexplained(cluster: &Cluster, known: &[Finding]) -> Vec<Finding> 
     };
     for member in cluster.members.iter().filter(is_killed) {
         let kills = member.logged(600.0, &["code=killed, status=9", "code=dumped"]);
-        if let [.., _, _, last] = kills[..]
+        // a restore kills the members through systemd
+        let is_restored = cluster.host(member).is_some_and(|host| host.restored.is_some());
+        let own = if is_restored { member.logged(600.0, &["on client request"]).len() } else { 0 };
+        if let [.., _, _, last] = kills[own.min(kills.len())..]
             && last.age.is_some_and(|age| age < 120.0)
         {
             let finding =
