@@ -319,6 +319,8 @@ impl Location {
     fn rsync_failure(&self, errors: &str) -> String {
         let joined = |text: &str| text.lines().collect::<Vec<_>>().join("; ");
         match errors.split_once("rsync: connection unexpectedly closed (0 bytes") {
+            // the login has worked
+            Some((of_ssh, _)) if of_ssh.contains("rrsync error") => joined(of_ssh),
             Some((of_ssh, _)) if self.machine == MEMBER => format!(
                 "{}. Root on each member logs in there itself, without the inventory and the controller's ssh settings, \
                  and needs rsync there. As root on this host, create a key with ssh-keygen if there is none, and run: \

@@ -153,7 +153,10 @@ pub enum TimerFault {
     Missing(String),
     #[error("the backup timer on {0} differs from the inventory")]
     Differs(String),
-    #[error("the copy of the newest snapshot, {0}, is missing or truncated in the second location")]
+    #[error(
+        "the copy of the newest snapshot, {0}, is missing or truncated in the second location. If that is a folder, check \
+         first that the members and the controller have the same share mounted there"
+    )]
     NotCopied(String),
     #[error("the members have saved no snapshot in the last two periods")]
     Late,
