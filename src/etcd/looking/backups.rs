@@ -341,7 +341,10 @@ impl Backups {
             return inventory;
         }
         let all = self.catalogue(None);
-        inventory.evidence.former_hosts = self.former_hosts(&all);
+        (inventory.evidence.former_name, inventory.evidence.former_hosts) = match self.former_name(&all) {
+            Some((name, hosts)) => (Some(name), hosts),
+            None => (None, self.former_hosts(&all)),
+        };
         let snapshot = all.sign_of_life().map(|it| quorate_value::quote::shell(&self.name(it)));
         Inventory { snapshot, unlisted: self.unlisted().filter(|_| all.entries.is_empty()), ..inventory }
     }

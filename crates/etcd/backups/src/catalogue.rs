@@ -298,12 +298,15 @@ impl Catalogue {
     }
 
     /// The snapshot to restore: the newest one that is not stray. A controller that has snapshots of the cluster
-    /// recognises the later ones, so it prefers those.
+    /// recognises the later ones, so it prefers those, unless all that it has are empty.
     pub fn best(&self) -> Option<&Entry> {
+        let is_empty = |it: &Entry| it.facts.revision == 1;
         let knows_own = self.own().any(|it| !it.is_copy);
+        let has_data = self.own().any(|it| !is_empty(it) && !it.is_copy);
         let intact =
             self.entries.iter().filter(|it| it.flaw <= Some(Flaw::Future) && it.origin != Origin::Other);
-        intact.filter(|it| !it.is_stray).min_by_key(|it| (knows_own && it.origin != Origin::Own, it.flaw))
+        let rank = |it: &&Entry| (!has_data && is_empty(it), knows_own && it.origin != Origin::Own, it.flaw);
+        intact.filter(|it| !it.is_stray).min_by_key(rank)
     }
 
     /// A snapshot that shows that the cluster has existed, unless it was purged since. If the inventory has only new

@@ -19,6 +19,8 @@ pub struct Evidence {
     pub skipped: Option<String>,
     /// The hosts on which the cluster was last seen, and which the inventory lacks.
     pub former_hosts: Vec<String>,
+    /// The other name under which the cluster was last seen. `former_hosts` are then hosts of the inventory.
+    pub former_name: Option<String>,
     /// The members answer with other data than before.
     pub other_data: Option<OtherData>,
     /// The snapshot of the restore that has left its marks on the hosts, as a word of a command.
@@ -46,7 +48,7 @@ pub struct OtherData {
 pub enum Doubt {
     ReadInPart(String),
     OtherName { host: String, name: String, wanted: String },
-    OtherHosts { former: Vec<String>, new: String },
+    OtherHosts { former: Vec<String>, new: String, name: Option<String> },
     OtherData(Box<OtherData>),
     RestoreCutOff { staged: Vec<String>, placed: Vec<String>, serves: bool },
     OtherRun(String),
@@ -76,7 +78,10 @@ impl Doubt {
             // the earlier data is probably on that disk
             Self::OtherData(_) if !state.unmounted().is_empty() => return None,
             Self::OtherData(data) => ("to bring the earlier data back", Some(data.snapshot.clone()?)),
-            Self::RestoreCutOff { .. } => ("to finish it", state.inventory.evidence.restoring.clone()),
+            Self::RestoreCutOff { .. } => match &state.inventory.evidence.restoring {
+                Some(snapshot) => ("to finish it", Some(snapshot.clone())),
+                None => ("to finish it, with its snapshot, which the project that began it has", None),
+            },
             Self::ReadInPart(_) | Self::OtherName { .. } | Self::OtherRun(_) => return None,
         };
         Some(state.advice(Some(condition), Cure::Restore(snapshot)))
@@ -96,7 +101,13 @@ impl fmt::Display for Doubt {
                 "the member on {host} is named {name}, but etcd_cluster and etcd_seq make it {wanted}. If that is a \
                  mistake, correct the inventory. To rename it: quorate sync --rename"
             ),
-            Self::OtherHosts { former, new } => {
+            Self::OtherHosts { former, name: Some(name), .. } => write!(
+                f,
+                "no host has data, and this project has last seen {} in the cluster {name}. If that is this cluster, correct \
+                 etcd_cluster. To create an empty cluster instead: -e etcd_sync_create=true",
+                former.join(", ")
+            ),
+            Self::OtherHosts { former, new, name: None } => {
                 write!(
                     f,
                     "no host of the inventory has data, but the cluster was last seen on {}. ",
@@ -241,7 +252,10 @@ impl State<'_> {
             _ => false,
         };
         match self.hosts.first().filter(|_| applies) {
-            Some(new) => Doubt::OtherHosts { former: former.clone(), new: new.name() }.into(),
+            Some(new) => {
+                let name = self.inventory.evidence.former_name.clone();
+                Doubt::OtherHosts { former: former.clone(), new: new.name(), name }.into()
+            }
             None => reason,
         }
     }

@@ -14,7 +14,7 @@ use crate::vars::TaskScope;
 use futures::future::join_all;
 use quorate_etcd::{MemberCondition, Observation};
 use quorate_planner::{Doubt, Facts, OtherData};
-use quorate_store::catalogue::{Catalogue, Entry};
+use quorate_store::catalogue::{Catalogue, Entry, Listing, Owner};
 use quorate_store::file;
 use quorate_store::identity::{Event, Identity, Sighting};
 use quorate_value::{dict, quote};
@@ -184,6 +184,26 @@ impl Backups {
         let hosts = if is_known { hosts.into_values().collect() } else { self.certified_hosts() };
         let is_purged = all.owner.identity.has_ended() || all.entries.first().is_some_and(|it| it.is_purged);
         hosts.iter().filter(|_| !is_purged).map(|host| quote::shell(host)).collect()
+    }
+
+    /// Another cluster that the project has seen at these addresses, with its hosts, if it has never seen this one.
+    pub(super) fn former_name(&self, all: &Catalogue) -> Option<(String, Vec<String>)> {
+        let own = self.record_path.as_ref().filter(|own| !own.exists() && all.entries.is_empty())?;
+        let pattern = Record::path(&self.scope(), "*")?;
+        let (start, end) = pattern.file_name()?.to_str()?.rsplit_once('*')?;
+        file::files_in(file::folder_of(own)).ok()?.into_keys().find_map(|file| {
+            let name = file.strip_prefix(start)?.strip_suffix(end).filter(|name| !name.contains(".lab-"))?;
+            let mut record = Record::read(Some(&own.with_file_name(&file)));
+            record.hosts.retain(|peer, _| self.owner.peers.contains(peer));
+            let owner = Owner { name: name.to_owned(), identity: record.identity, ..self.owner.clone() };
+            let has_ended = |folder: &PathBuf| {
+                let theirs = Catalogue::read(folder, owner.clone(), &Listing::default());
+                theirs.owner.identity.has_ended() || theirs.entries.first().is_some_and(|it| it.is_purged)
+            };
+            let is_gone = [self.folder.clone(), self.folder.with_file_name(name)].iter().any(has_ended);
+            (!record.hosts.is_empty() && !is_gone)
+                .then(|| (name.to_owned(), record.hosts.into_values().collect()))
+        })
     }
 
     /// The hosts for whose members the project has certificates, unless the inventory has one of them. A clone of the

@@ -34,6 +34,7 @@ impl World {
             ("misspell-cluster", []) => self.is_misnamed = true,
             ("confirm-removals", []) => self.confirms_removals = true,
             ("lock", []) => self.evidence.other_run = Some("ann on desk, process 7".into()),
+            ("remember-other-name", []) => self.evidence.former_name = Some("main".into()),
             ("remember", _) => {
                 self.evidence.former_hosts = hosts.into_iter().map(crate::raft::name).collect();
             }

@@ -153,6 +153,20 @@ fn projects_in_one_location_keep_their_own_copies() {
 }
 
 #[test]
+fn earlier_data_of_these_hosts_is_advised_before_an_empty_cluster() {
+    in_each_location(|location, _| {
+        let (mut lost, mut new) = (Project::new(1, "a"), Project::new(1, "a"));
+        (lost.owner.ca, new.owner.ca) = (Some("old".into()), Some("new".into()));
+        Facts { revision: 50, ..lost.save("0100") }.write(&lost.path("0100")).unwrap();
+        lost.sync(location, None).unwrap();
+        let empty = new.save("0200");
+        assert_eq!(names(new.read(Some(location)).best()), [name("0100")]);
+        Facts { revision: 2, ..empty }.write(&new.path("0200")).unwrap();
+        assert_eq!(names(new.read(Some(location)).best()), [name("0200")]);
+    });
+}
+
+#[test]
 fn cut_or_missing_copy_is_found_and_repaired() {
     in_each_location(|location, there| {
         let (project, copy) = (Project::new(1, "a"), there.join(name("0100")));
