@@ -159,10 +159,11 @@ fn earlier_data_of_these_hosts_is_advised_before_an_empty_cluster() {
         (lost.owner.ca, new.owner.ca) = (Some("old".into()), Some("new".into()));
         Facts { revision: 50, ..lost.save("0100") }.write(&lost.path("0100")).unwrap();
         lost.sync(location, None).unwrap();
-        let empty = new.save("0200");
-        assert_eq!(names(new.read(Some(location)).best()), [name("0100")]);
-        Facts { revision: 2, ..empty }.write(&new.path("0200")).unwrap();
-        assert_eq!(names(new.read(Some(location)).best()), [name("0200")]);
+        let facts = new.save("0200");
+        for (revision, best) in [(1, "0100"), (2, "0200")] {
+            Facts { revision, ..facts.clone() }.write(&new.path("0200")).unwrap();
+            assert_eq!(names(new.read(Some(location)).best()), [name(best)]);
+        }
     });
 }
 
