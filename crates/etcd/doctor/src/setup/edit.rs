@@ -50,8 +50,13 @@ impl Setup {
                     .chain([format!("systemctl restart --no-block {name}")])
                     .collect()
             }
-            Runtime::Docker => vec![format!("docker restart {name}")],
-            Runtime::Podman => vec![format!("podman restart {name}")],
+            Runtime::Docker | Runtime::Podman => {
+                // Its restart policy may start it first, and etcd does not recover from a stop during its first start.
+                let is_closed = self.launcher.container.as_ref().is_some_and(|it| it.closed.is_some());
+                let verb = if is_closed { "start" } else { "restart" };
+                let program = if self.launcher.runtime == Runtime::Docker { "docker" } else { "podman" };
+                vec![format!("{program} {verb} {name}")]
+            }
             Runtime::StaticPod if !self.is_wanted() => vec![format!("mv -n {name} {MANIFESTS}/etcd.yaml")],
             // kubelet waits up to five minutes before it tries a failed pod again, unless it is restarted
             Runtime::StaticPod => vec!["systemctl restart kubelet".to_owned()],
