@@ -58,10 +58,8 @@ pub(super) fn find(ctx: &Ctx) -> Installation {
     }
     let loose = processes.into_iter().filter_map(|process| running(ctx, process));
     launchers.extend(loose.map(|running| Launcher { running: Some(running), ..Launcher::default() }));
-    let mut directories: BTreeSet<PathBuf> = launchers.iter().filter_map(data).map(PathBuf::from).collect();
-    for parent in DATA_PARENTS {
-        search(Path::new(parent), 3, &mut directories);
-    }
+    let mut directories = usual_directories();
+    directories.extend(launchers.iter().filter_map(data).map(PathBuf::from));
     let has_distribution =
         |name: &&str| Path::new(&format!("/var/lib/rancher/{name}/server/db/etcd")).is_dir();
     Installation {
@@ -269,6 +267,15 @@ fn unit(ctx: &Ctx, name: &str) -> Option<Launcher> {
             .collect(),
         ..Launcher::default()
     })
+}
+
+/// The data directories in the usual places.
+pub(super) fn usual_directories() -> BTreeSet<PathBuf> {
+    let mut found = BTreeSet::new();
+    for parent in DATA_PARENTS {
+        search(Path::new(parent), 3, &mut found);
+    }
+    found
 }
 
 /// Adds the data directories below a directory. Only paths with `etcd` in them are followed.

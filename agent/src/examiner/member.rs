@@ -6,6 +6,7 @@ use super::files::access;
 use super::installation::{launch_of_process, machine};
 use super::log;
 use super::network::local_ports;
+use super::oddities;
 use super::settings::StartSettings;
 use super::shared::{self, unit_properties};
 use crate::module::Ctx;
@@ -17,7 +18,7 @@ use crate::system::wal::{self, history};
 use crate::system::{alarms, bolt, revision, users};
 use quorate_host::id::MemberId;
 use quorate_host::member::{
-    CONFIGURATION, DataFacts, Definition, Denied, LoggedMember, Mark, MemberReport, NextStart,
+    CONFIGURATION, DataFacts, Definition, Denied, LoggedMember, Mark, MemberReport, NextStart, Oddity,
     OtherDirectory, Process, Room,
 };
 use quorate_host::question::Depth;
@@ -73,6 +74,23 @@ impl Presence {
         wal::rewrite::Entries::read(&self.log).replays_v2()
     }
 
+    /// `open` is the end of the log that its process has open.
+    fn oddities(&self, settings: &StartSettings, open: Option<wal::WalEnd>, has_unit: bool) -> Vec<Oddity> {
+        // `renew` includes the clients of Quorate's members and of kubeadm's
+        let is_by_hand = settings.config_file() != Some(CONFIGURATION)
+            && self.process.get("runtime").and_then(Value::as_str) != Some("staticpod");
+        let mut all = if is_by_hand { oddities::of_clients(settings) } else { Vec::new() };
+        if let Some(end) = open {
+            all.extend(
+                (has_unit && self.is_active)
+                    .then(|| oddities::starts_elsewhere(settings, &self.data))
+                    .flatten(),
+            );
+            all.extend(oddities::longer_log(&self.data, end, is_by_hand));
+        }
+        all
+    }
+
     /// `None` if this user cannot read the data, which is then neither missing nor damaged.
     pub(crate) fn report(&self, ctx: &Ctx, depth: Depth) -> Option<MemberReport> {
         let (has_log, member) = (self.has_log?, self.data.join("member"));
@@ -101,10 +119,8 @@ impl Presence {
         let lacks_unit = is_unit
             && (shared::is_shared(ctx, &self.unit)
                 || !self.is_active && running.is_some_and(|pid| shared::is_detached(ctx, pid)));
-        let is_of_others = is_unit && running.is_some() && settings.config_file() != Some(CONFIGURATION);
-        let oddities = || super::oddities::of(&settings, self.is_active && !lacks_unit, &self.data, end);
         Some(MemberReport {
-            oddities: if is_of_others { oddities() } else { Vec::new() },
+            oddities: self.oddities(&settings, end.filter(|_| running.is_some()), is_unit && !lacks_unit),
             machine: machine(),
             process: match &self.holders {
                 None => Process::Running,

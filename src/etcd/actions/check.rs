@@ -24,7 +24,7 @@ pub(super) async fn check(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let (facts, inventory, seen) =
         Box::pin(advice::reported(&context, &session.cluster, &mut session.reach)).await;
     let mut differing = Vec::new();
-    if measured.largest_store().is_some_and(|size| size < limit) {
+    if facts.cluster.stores.values().map(|it| it.in_use).max().is_some_and(|size| size < limit) {
         let ids = differing_voters(&session.reach, &seen).await.unwrap_or_default();
         differing.extend(ids.into_iter().filter_map(|id| Some(seen.find(&TargetMember::Id(id))?.label())));
     }
@@ -41,6 +41,11 @@ pub(super) async fn check(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let report = measured.judge(&Known {
         facts,
         inventory,
+        conditions: seen
+            .members
+            .iter()
+            .filter_map(|it| Some((it.host.clone()?, it.condition.to_string())))
+            .collect(),
         faults,
         differing,
         options: inventories(&context),

@@ -1,51 +1,31 @@
 //! The report of `etcd-check.yml`: the planner's findings, and what its tasks have measured on the hosts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_planner::clients::{Fault, Severity};
-use quorate_planner::{Cure, Due, Facts, Inventory, Kind, Limits, Reason, Request, advise};
+use quorate_planner::facts::{Health, Member};
+use quorate_planner::{Cure, Due, Facts, Finding, Hazard, Inventory, Kind, Limits, Reason, Request, advise};
 use serde::Deserialize;
 
 use crate::limits::{far_hosts, longest_round_trip};
 use crate::metrics::Metrics;
 use crate::units::date;
-use quorate_host::surroundings::{Probe, Surroundings};
+use quorate_host::surroundings::{Certificate, Probe, Surroundings};
 
 /// The arguments of the module `etcd_check`.
 #[derive(Debug, Deserialize)]
 pub struct Measured {
-    state: Cluster,
+    state: Quoted,
     hosts: Vec<Host>,
     /// `etcd_zone` of each host of the cluster; empty if it has none.
     zones: Vec<(String, String)>,
 }
 
-/// The result of `etcd_info`.
+/// What the report quotes from the result of `etcd_info`.
 #[derive(Debug, Deserialize)]
-struct Cluster {
-    quorum: bool,
-    members: Vec<Member>,
+struct Quoted {
     alarms: Vec<String>,
     why: Vec<String>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Member {
-    name: String,
-    host: String,
-    peer_urls: Vec<String>,
-    learner: bool,
-    healthy: bool,
-    leader: bool,
-    condition: String,
-    status: Status,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct Status {
-    version: Option<String>,
-    db_in_use: u64,
 }
 
 #[derive(Debug, Deserialize)]
@@ -72,6 +52,8 @@ pub struct Known {
     pub facts: Facts,
     /// The inventory of the cluster.
     pub inventory: Inventory,
+    /// How the member of each host answers, in the words of `etcd_info`.
+    pub conditions: BTreeMap<String, String>,
     /// What is wrong with its clients.
     pub faults: Vec<Fault>,
     /// The hosts whose data differs.
@@ -83,6 +65,11 @@ pub struct Known {
 }
 
 impl Known {
+    /// The members that answer.
+    fn answering(&self) -> impl Iterator<Item = &Member> {
+        self.facts.cluster.members.iter().filter(|it| self.facts.cluster.stores.contains_key(&it.id))
+    }
+
     /// The sentence with a command, if the planner accepts it.
     fn next(&self, cure: Cure) -> String {
         let advice = advise(&self.facts, &self.inventory, cure);
@@ -107,27 +94,48 @@ pub struct Report {
 }
 
 impl Measured {
-    /// The bytes in use of the largest store.
-    pub fn largest_store(&self) -> Option<u64> {
-        self.state.members.iter().filter(|it| it.status.version.is_some()).map(|it| it.status.db_in_use).max()
+    /// The planner's facts with the certificates that only these tasks read.
+    fn facts(&self, known: &Known) -> Facts {
+        let mut facts = known.facts.clone();
+        for host in &self.hosts {
+            let Some(next) = facts.hosts.get_mut(&host.name).map(|it| &mut it.next_start) else { continue };
+            for it in host.survey.iter().flat_map(|survey| &survey.certificates) {
+                let end = if it.is_ca { &mut next.ca_ends } else { &mut next.certificate_ends };
+                *end = end.iter().copied().chain(it.not_after).min();
+            }
+        }
+        facts
     }
 
-    /// Judges the measurements, and adds the planner's findings.
-    pub fn judge(&self, known: &Known) -> Report {
-        let (mut lines, mut findings) = (self.summary(&known.inventory.cluster), BTreeMap::new());
-        let mut due: Vec<(String, String)> = Vec::new();
-        let mut general = Vec::new();
-        let names_file = |is_ca: bool| {
-            self.hosts.iter().any(|host| {
-                let mut all = host.survey.iter().flat_map(|survey| &survey.certificates);
-                all.any(|it| it.is_ca == is_ca && host.limits.early_end(it.not_after, known.now).is_some())
-            })
+    /// For a finding about the end of certificates: each file that it concerns, with its host.
+    fn files(&self, known: &Known, problem: &Finding) -> Vec<(String, String)> {
+        let is_ca = match &*problem.reason {
+            Reason::Due(Due::CaExpiring { .. }) => true,
+            Reason::Due(Due::Expiring { .. })
+            | Reason::CertificatesExpired(_)
+            | Reason::Hazard { hazard: Hazard::Expired(_), .. } => false,
+            _ => return Vec::new(),
         };
-        for problem in quorate_planner::findings(&known.facts, &known.inventory) {
+        let line = |certificate: &Certificate| {
+            let end = known.inventory.limits.early_end(certificate.not_after, known.now)?;
+            let verb = if end <= known.now { "EXPIRED" } else { "expires" };
+            Some(format!("{} {verb} on {}{}", certificate.path, date(end), problem.next(&known.options)))
+        };
+        let of_host = |host: &Host| -> Vec<(String, String)> {
+            let all = host.survey.iter().flat_map(|survey| &survey.certificates);
+            all.filter(|it| it.is_ca == is_ca).filter_map(line).map(|it| (host.name.clone(), it)).collect()
+        };
+        self.hosts.iter().flat_map(of_host).collect()
+    }
+
+    /// Adds the measurements to the planner's findings.
+    pub fn judge(&self, known: &Known) -> Report {
+        let (mut lines, mut findings) = (self.summary(known), BTreeMap::new());
+        let (mut due, mut general) = (Vec::new(), Vec::new());
+        for problem in quorate_planner::findings(&self.facts(known), &known.inventory) {
+            let files = self.files(known, &problem);
             match &*problem.reason {
-                // the lines below name the files, if the role knows them
-                Reason::Due(Due::Expiring { .. }) if names_file(false) => {}
-                Reason::Due(Due::CaExpiring { .. }) if names_file(true) => {}
+                Reason::Due(_) if !files.is_empty() => {}
                 Reason::Due(_) if !problem.hosts.is_empty() => {
                     due.extend(problem.hosts.iter().map(|host| (host.clone(), problem.text(&known.options))));
                 }
@@ -135,6 +143,9 @@ impl Measured {
                     lines.push(problem.text(&known.options));
                     general.extend((problem.kind != Kind::Advice).then(|| problem.text(&known.options)));
                 }
+            }
+            for file in files {
+                due.extend((!due.contains(&file)).then_some(file));
             }
         }
         let has_line =
@@ -147,11 +158,10 @@ impl Measured {
             let found = match &host.survey {
                 None => vec!["the host is unreachable".to_owned()],
                 Some(survey) => [
-                    self.member(host, known),
-                    self.network(host),
+                    member(host, known),
+                    self.network(host, known),
                     surroundings(host, survey),
                     due.iter().filter(|(name, _)| *name == host.name).map(|(_, line)| line.clone()).collect(),
-                    certificates(host, survey, known),
                     host.stale.clone(),
                 ]
                 .concat(),
@@ -162,10 +172,12 @@ impl Measured {
         Report { findings, general, lines }
     }
 
-    fn summary(&self, name: &str) -> Vec<String> {
-        let Cluster { quorum, members, alarms, why } = &self.state;
+    fn summary(&self, known: &Known) -> Vec<String> {
+        let (name, cluster, Quoted { alarms, why }) =
+            (&known.inventory.cluster, &known.facts.cluster, &self.state);
+        let (members, quorum) = (&cluster.members, known.facts.has_quorum());
         let voters = members.iter().filter(|it| !it.learner).count();
-        let serving: Vec<&Member> = members.iter().filter(|it| it.healthy).collect();
+        let serving: Vec<&Member> = members.iter().filter(|it| !it.learner && is_healthy(it)).collect();
         let count = quorate_planner::quorum::VoterCount::new(serving.len(), voters);
         let mut lines = vec![match count.spare() {
             _ if !quorum => format!("cluster {name}: NO QUORUM"),
@@ -175,20 +187,18 @@ impl Measured {
                 serving.len()
             ),
         }];
-        let releases: std::collections::BTreeSet<&str> =
-            members.iter().filter_map(|it| it.status.version.as_deref()).collect();
-        let leader = members.iter().find(|it| it.leader).map_or("none", |it| &it.name);
+        let releases: BTreeSet<String> = cluster.releases.values().map(ToString::to_string).collect();
+        let leader = members.iter().find(|it| Some(it.id) == cluster.leader).map_or("none", |it| &it.name);
         lines.extend(
             (!releases.is_empty())
                 .then(|| format!("leader {leader}, release {}", Vec::from_iter(releases).join(" and "))),
         );
-        lines.extend(why.iter().filter(|_| members.is_empty()).cloned());
+        lines.extend(why.iter().filter(|_| known.answering().next().is_none()).cloned());
         lines.extend(alarms.iter().map(|alarm| format!("ALARM {alarm}")));
         let learners: Vec<&str> = members.iter().filter(|it| it.learner).map(|it| it.name.as_str()).collect();
         lines.extend((!learners.is_empty()).then(|| format!("learners: {}", learners.join(", "))));
         for (at, (_, zone)) in self.zones.iter().enumerate().filter(|(_, (_, zone))| !zone.is_empty()) {
-            let there =
-                serving.iter().filter(|it| self.zones.contains(&(it.host.clone(), zone.clone()))).count();
+            let there = serving.iter().filter(|it| self.zones.contains(&(it.label(), zone.clone()))).count();
             if there > 0
                 && serving.len() - there < count.need
                 && self.zones[..at].iter().all(|(_, other)| other != zone)
@@ -199,47 +209,9 @@ impl Measured {
         lines
     }
 
-    fn entry(&self, host: &Host) -> Option<&Member> {
-        self.state.members.iter().find(|it| it.peer_urls.contains(&host.peer))
-    }
-
-    fn member(&self, host: &Host, known: &Known) -> Vec<String> {
-        let name = &host.name;
-        let health = match self.entry(host) {
-            None if self.state.members.is_empty() => Some("no member answers".to_owned()),
-            None => Some("the host is not in the cluster's member list".to_owned()),
-            Some(it) => {
-                (!it.healthy && !it.learner).then(|| format!("the member is not healthy: {}", it.condition))
-            }
-        };
-        let found = [
-            health,
-            host.lacks_authentication.then(|| known.fault(&Fault::AuthOff)),
-            known.differing.contains(name).then(|| {
-                let replace = Request::Replace { hosts: vec![name.clone()], discard_data: true };
-                // for the alarm, the planner has a finding with its own cure
-                let next = (!known.facts.cluster.corrupt).then(|| known.next(Cure::Request(replace)));
-                format!("ITS DATA DIFFERS from that of the other members{}", next.unwrap_or_default())
-            }),
-        ];
-        found.into_iter().flatten().collect()
-    }
-
-    /// The connections of a host to the other members that answer.
-    fn ways<'a>(&'a self, host: &'a Host) -> impl Iterator<Item = (&'a Member, &'a Probe)> {
-        let others =
-            self.state.members.iter().filter(|it| it.status.version.is_some() && it.host != host.name);
-        others.filter_map(|it| {
-            Some((
-                it,
-                host.survey.as_ref()?.peers.iter().find(|probe| Some(&probe.url) == it.peer_urls.first())?,
-            ))
-        })
-    }
-
-    fn network(&self, host: &Host) -> Vec<String> {
+    fn network(&self, host: &Host, known: &Known) -> Vec<String> {
         let (longest, heartbeat) = (longest_round_trip(host.heartbeat, host.election), host.heartbeat);
-        let fastest = |host| self.ways(host).filter_map(|(_, probe)| probe.fastest()).collect::<Vec<f64>>();
+        let fastest = |host| ways(host, known).filter_map(|(_, probe)| probe.fastest()).collect::<Vec<f64>>();
         let round_trips: Vec<(&str, Vec<f64>)> =
             self.hosts.iter().map(|it| (it.name.as_str(), fastest(it))).collect();
         let far = far_hosts(&round_trips, longest);
@@ -254,7 +226,7 @@ impl Measured {
                 Some(_) if probe.drops_large => {
                     Some(format!("the path to {place} drops large packets: check its MTU"))
                 }
-                Some(ms) => (ms > longest && !is_far && !far.contains(&other.host.as_str())).then(|| {
+                Some(ms) => (ms > longest && !is_far && !far.contains(&other.label().as_str())).then(|| {
                     format!("slow network: {ms:.0} ms to {place}, with a heartbeat of {heartbeat} ms")
                 }),
             }
@@ -265,8 +237,40 @@ impl Measured {
                 "slow network: {ms:.0} ms or more to every other member, with a heartbeat of {heartbeat} ms"
             )
         });
-        self.ways(host).filter_map(finding).chain(to_all).collect()
+        ways(host, known).filter_map(finding).chain(to_all).collect()
     }
+}
+
+fn is_healthy(member: &Member) -> bool {
+    matches!(member.health, Health::Healthy | Health::Behind(_))
+}
+
+fn member(host: &Host, known: &Known) -> Vec<String> {
+    let (name, members) = (&host.name, &known.facts.cluster.members);
+    let health = match members.iter().find(|it| it.peer_urls.contains(&host.peer)) {
+        _ if known.answering().next().is_none() => Some("no member answers".to_owned()),
+        None => Some("the host is not in the cluster's member list".to_owned()),
+        Some(it) if is_healthy(it) || it.learner => None,
+        Some(_) => known.conditions.get(name).map(|it| format!("the member is not healthy: {it}")),
+    };
+    let found = [
+        health,
+        host.lacks_authentication.then(|| known.fault(&Fault::AuthOff)),
+        known.differing.contains(name).then(|| {
+            let replace = Request::Replace { hosts: vec![name.clone()], discard_data: true };
+            // for the alarm, the planner has a finding with its own cure
+            let next = (!known.facts.cluster.corrupt).then(|| known.next(Cure::Request(replace)));
+            format!("ITS DATA DIFFERS from that of the other members{}", next.unwrap_or_default())
+        }),
+    ];
+    found.into_iter().flatten().collect()
+}
+
+/// The connections of a host to the other members that answer.
+fn ways<'a>(host: &'a Host, known: &'a Known) -> impl Iterator<Item = (&'a Member, &'a Probe)> {
+    known.answering().filter(|it| it.label() != host.name).filter_map(|it| {
+        Some((it, host.survey.as_ref()?.peers.iter().find(|probe| Some(&probe.url) == it.peer_urls.first())?))
+    })
 }
 
 fn surroundings(host: &Host, survey: &Surroundings) -> Vec<String> {
@@ -287,14 +291,4 @@ fn surroundings(host: &Host, survey: &Surroundings) -> Vec<String> {
         )
     });
     slow.into_iter().chain(clock).collect()
-}
-
-fn certificates(host: &Host, survey: &Surroundings, known: &Known) -> Vec<String> {
-    let line = |certificate: &quorate_host::surroundings::Certificate| {
-        let end = host.limits.early_end(certificate.not_after, known.now)?;
-        let verb = if end <= known.now { "EXPIRED" } else { "expires" };
-        let cure = if certificate.is_ca { Cure::RenewCa } else { Cure::Renew };
-        Some(format!("{} {verb} on {}{}", certificate.path, date(end), known.next(cure)))
-    };
-    survey.certificates.iter().filter_map(line).collect()
 }

@@ -48,7 +48,6 @@ pub(crate) fn findings(cluster: &Cluster) -> Vec<Finding> {
     all.extend(gateway::findings(cluster));
     all.extend(later::findings(cluster));
     all.extend(clients::findings(cluster, &all));
-    let mut all = planned::without_explained_oddities(&all);
     all.sort_by_key(|it| it.kind);
     let mut merged: Vec<Finding> = Vec::new();
     for finding in all {

@@ -488,11 +488,7 @@ fn copy_of_a_manifest_counts_only_where_the_kubelet_reads_it() {
 
 #[test]
 fn check_blames_only_the_far_host() {
-    let url = |at: u8| format!("https://10.0.0.{at}:2380");
-    let member = |at| {
-        json!({"name": format!("m{at}"), "host": format!("h{at}"), "peer_urls": [url(at)], "learner": false, "healthy": true,
-               "leader": at == 1, "condition": "healthy", "status": {"version": "3.5.1", "db_size": 85 + at, "db_in_use": 1}})
-    };
+    let url = |at: u8| format!("http://10.0.0.{at}:2380");
     let host = |at| {
         let peers =
             [1, 2, 3].map(|to| json!({"url": url(to), "ms": [if at == 2 || to == 2 { 500 } else { 1 }]}));
@@ -500,7 +496,7 @@ fn check_blames_only_the_far_host() {
                "is_outdated": false, "stale": [], "limits": {"days": 30, "space": 87.5, "free": 5, "skew": 1}, "fsync": 0.01,
                "quota": 100, "heartbeat": 100, "election": 1000})
     };
-    let state = json!({"quorum": true, "members": ([1, 2, 3].map(member)), "alarms": [], "why": []});
+    let state = json!({"alarms": [], "why": []});
     let measured = json!({"state": state, "hosts": ([1, 2, 3].map(host)), "zones": [["h1", "a"], ["h2", "a"], ["h3", "b"]]});
     let expected = [
         "cluster c: 3 of 3 voters are healthy, 1 more may fail",
@@ -513,6 +509,8 @@ fn check_blames_only_the_far_host() {
     (inventory.cluster, inventory.limits.space) = ("c".to_owned(), 87.5);
     let store = |at| (MemberId::new(at), facts::Store { size: 85 + at, in_use: 1, quota: Some(100) });
     facts.cluster.stores = [1, 2, 3].map(store).into();
+    facts.cluster.leader = Some(MemberId::new(1));
+    facts.cluster.releases = [(MemberId::new(1), quorate_planner::Release::parse("3.5.1").unwrap())].into();
     let mut known = crate::check::Known { facts, inventory, now: NOW, ..Default::default() };
     let measured = from_value::<crate::check::Measured>(measured).unwrap();
     assert_eq!(measured.judge(&known).lines, expected);
@@ -522,4 +520,34 @@ fn check_blames_only_the_far_host() {
         quorate_planner::clients::Fault::Paused("other".into()),
     ];
     assert_eq!(measured.judge(&known).general, [known.faults[0].to_string()]);
+}
+
+#[test]
+fn check_names_the_file_that_only_its_tasks_read_with_the_planners_cure() {
+    let host = json!({"name": "h2", "peer": "http://10.0.0.2:2380", "metrics": [], "lacks_authentication": false, "stale": [],
+        "survey": {"certificates": [{"path": "/c.crt", "not_after": NOW - 1}, {"path": "/s.crt", "not_after": 2 * NOW}]},
+        "limits": quorate_planner::Limits::default(), "fsync": 0.01, "heartbeat": 100, "election": 1000});
+    let measured = json!({"state": {"alarms": [], "why": []}, "hosts": [host], "zones": []});
+    let Cluster { mut facts, inventory, .. } = healthy();
+    facts.cluster.stores = [(MemberId::new(1), facts::Store::default())].into();
+    facts.hosts.values_mut().for_each(|host| host.clock = NOW);
+    let known = crate::check::Known { facts, inventory, now: NOW, ..Default::default() };
+    let report = from_value::<crate::check::Measured>(measured).unwrap().judge(&known);
+    assert_eq!(report.findings["h2"], ["/c.crt EXPIRED on 2027-01-15. Next: quorate renew"]);
+}
+
+#[test]
+fn oddities_of_a_host_get_their_causes_once() {
+    let client =
+        from_value(json!({"path": "/tls/app.crt", "key": "/tls/app.key", "not_after": NOW - 1})).unwrap();
+    for (oddity, code) in [
+        (facts::Oddity::DataBeside { path: "/srv/etcd".to_owned(), index: 900 }, "abandoned-data"),
+        (facts::Oddity::StartsElsewhere("/var/lib/etcd".to_owned()), "other-directory"),
+        (facts::Oddity::ClientExpired(client), "expired"),
+    ] {
+        let mut cluster = healthy();
+        cluster.facts.hosts.get_mut("h2").unwrap().oddities.push(oddity);
+        let found = diagnose(&cluster).findings.into_iter().filter(|it| it.hosts == ["h2"]);
+        assert_eq!(found.map(|it| it.code).collect::<Vec<_>>(), [code]);
+    }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::id::{ClusterId, MemberId};
+use crate::surroundings::Certificate;
 
 /// Main configuration file of the members that Quorate sets up.
 pub const CONFIGURATION: &str = "/etc/etcd/etcd.conf";
@@ -23,7 +24,7 @@ pub struct MemberReport {
     pub is_outdated: bool,
     /// The quota of the process, or 0 for etcd's default; `None` if the host does not know it.
     pub running_quota: Option<u64>,
-    /// What is wrong around a running unit that others have set up.
+    /// What is wrong around it.
     pub oddities: Vec<Oddity>,
     /// The host's time, in seconds since 1970.
     pub clock: i64,
@@ -209,19 +210,21 @@ pub struct LoggedMember {
     pub served: bool,
 }
 
-/// Something that a member serves in spite of. Each has a path.
+/// Something that a member can serve in spite of.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Oddity {
     /// Its next start would use this other data directory.
     StartsElsewhere(String),
-    /// This directory beside its own has a longer log of the same member.
-    DataBeside(String),
+    /// Another directory has a longer log of the same member.
+    DataBeside {
+        /// That directory.
+        path: String,
+        /// The last entry of its log.
+        index: u64,
+    },
     /// A client's certificate beside its own has expired.
-    ClientExpired(String),
+    ClientExpired(Box<Certificate>),
 }
-
-/// Each start adds so many entries at most, also to a store that nobody uses.
-pub const ENTRIES_OF_STARTS: u64 = 10;
 
 /// Whether a path says that its data was put out of use.
 pub fn is_set_aside(path: &str) -> bool {

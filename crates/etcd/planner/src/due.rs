@@ -159,12 +159,13 @@ impl fmt::Display for Due {
             Self::Odd { host, what: Oddity::StartsElsewhere(path) } => {
                 write!(f, "at its next start, etcd on {host} would use {path}, and not its present data")
             }
-            Self::Odd { host, what: Oddity::DataBeside(path) } => {
+            Self::Odd { host, what: Oddity::DataBeside { path, .. } } => {
                 write!(f, "etcd on {host} seems to have begun anew: {path} has more data of the same member")
             }
-            Self::Odd { host, what: Oddity::ClientExpired(path) } => {
-                write!(f, "the client certificate {path} on {host} has expired")
+            Self::Odd { host, what: Oddity::ClientExpired(certificate) } => {
+                write!(f, "the client certificate {} on {host} has expired", certificate.path)
             }
+            Self::Expiring { seconds: ..=0, .. } => f.write_str("a certificate has expired"),
             Self::Expiring { seconds, .. } => write!(f, "a certificate expires {}", when(*seconds)),
             Self::CaExpiring { seconds, .. } if *seconds <= 0 => f.write_str("the CA has expired"),
             Self::CaExpiring { seconds, .. } => write!(f, "the CA expires {}", when(*seconds)),
@@ -201,7 +202,7 @@ fn when(seconds: i64) -> String {
 }
 
 impl State<'_> {
-    /// What is due. Without a quorum, only the disks matter.
+    /// What is due. Without a quorum, only what the hosts have found.
     pub(crate) fn due(&self) -> Vec<Due> {
         let limits = self.inventory.limits;
         let hosts = || self.hosts.iter().filter_map(|host| Some((host, host.facts?)));
@@ -212,16 +213,20 @@ impl State<'_> {
                 of_data.into_iter().chain(facts.log_room).find(|room| limits.is_little(room.free, room.size));
             all.extend(little.map(|room| Due::LittleRoom { host: host.name(), free: room.free }));
         }
+        let members = || hosts().filter(|(host, _)| host.data == Data::Own);
+        for (host, facts) in members() {
+            // `sync` writes the inventory's directory into the settings of an outdated member
+            let is_due =
+                |what: &&Oddity| host.wanted.keeps_files || matches!(what, Oddity::DataBeside { .. });
+            let odd = facts.oddities.iter().filter(is_due);
+            all.extend(odd.map(|what| Due::Odd { host: host.name(), what: what.clone() }));
+        }
         if !self.quorum {
             return all;
         }
-        let members = || hosts().filter(|(host, _)| host.data == Data::Own);
         all.extend(
             members().filter(|(_, facts)| facts.is_outdated).map(|(host, _)| Due::Outdated(host.name())),
         );
-        for (host, facts) in members().filter(|(host, _)| host.wanted.keeps_files) {
-            all.extend(facts.oddities.iter().map(|what| Due::Odd { host: host.name(), what: what.clone() }));
-        }
         // if all units are disabled, the owner has meant it
         if !members().all(|(_, facts)| facts.next_start.is_disabled) {
             let disabled = members().filter(|(_, facts)| facts.next_start.is_disabled);
@@ -234,8 +239,8 @@ impl State<'_> {
         };
         // a new CA comes with new certificates
         all.extend(early(|next| next.ca_ends).min().map(|(seconds, host)| Due::CaExpiring { host, seconds }));
-        // one that has expired is a hazard
-        let first = early(|next| next.certificate_ends).filter(|(seconds, _)| *seconds > 0).min();
+        // one of the member that has expired is a hazard
+        let first = early(|next| next.certificate_ends.filter(|_| next.expired_certificate.is_none())).min();
         all.extend(first.map(|(seconds, host)| Due::Expiring { host, seconds }));
         all.extend(self.facts.cluster.downgrade.map(Due::OpenDowngrade));
         all.extend(members().filter(|(_, facts)| !facts.is_outdated).find_map(|(host, _)| {

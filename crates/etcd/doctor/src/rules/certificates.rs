@@ -234,14 +234,10 @@ pub(super) fn expiring(cluster: &Cluster, of_cas: bool) -> Vec<Finding> {
     all.filter(|(_, it)| it.key.is_none() == of_cas).filter_map(|(member, it)| one(member, it)).collect()
 }
 
-/// The certificates of clients beside those of a member that have expired. `renew` includes those of Quorate and kubeadm.
-pub(super) fn of_clients(cluster: &Cluster, member: &Member) -> Vec<Finding> {
-    let one = |certificate: &Certificate| {
-        let finding = finding(Kind::Later, Cause::ClientExpired(certificate.path.clone())).on(member);
-        let finding = finding.provided("unless no client uses it");
-        let (finding, fix) = sign_again(cluster, member, certificate, certificate.key.clone()?, finding);
-        Some(finding.repair(cluster, member, &fix.unwrap_or_default()))
-    };
-    let is_by_hand = !member.setup.is_quorates() && member.setup.launcher.runtime != Runtime::StaticPod;
-    member.state.expired_clients.iter().filter(|_| is_by_hand).filter_map(one).collect()
+/// A client's certificate that has expired, with its cure.
+pub(super) fn of_client(cluster: &Cluster, member: &Member, certificate: &Certificate) -> Option<Finding> {
+    let finding = finding(Kind::Later, Cause::ClientExpired(certificate.path.clone())).on(member);
+    let finding = finding.provided("unless no client uses it");
+    let (finding, fix) = sign_again(cluster, member, certificate, certificate.key.clone()?, finding);
+    Some(finding.repair(cluster, member, &fix.unwrap_or_default()))
 }

@@ -1,10 +1,9 @@
 //! What works today and will fail: apart from the next start, which `start` examines.
 
-use quorate_host::installation::{Directory, Runtime};
-use quorate_host::member::ENTRIES_OF_STARTS;
+use quorate_host::installation::Runtime;
 use quorate_planner::{Cure, Kind, Reason};
 
-use super::{certificates, set_everywhere};
+use super::set_everywhere;
 use crate::cause::Cause;
 use crate::cluster::{Cluster, Member};
 use crate::repair::Repair;
@@ -15,16 +14,12 @@ use crate::units::{DAY, span};
 const LONG_HISTORY: i64 = 100_000;
 
 pub(super) fn findings(cluster: &Cluster) -> Vec<Finding> {
-    let mut all: Vec<Finding> =
-        cluster.members.iter().flat_map(|it| certificates::of_clients(cluster, it)).collect();
-    all.extend(cluster.members.iter().filter_map(second_manifest));
+    let mut all: Vec<Finding> = cluster.members.iter().filter_map(second_manifest).collect();
     for member in
         cluster.members.iter().filter(|it| cluster.is_healthy(it) && cluster.entry(&it.label).is_some())
     {
         all.extend(
-            [abandoned_data, all_disabled, volatile_data, small_quota]
-                .iter()
-                .filter_map(|rule| rule(cluster, member)),
+            [all_disabled, volatile_data, small_quota].iter().filter_map(|rule| rule(cluster, member)),
         );
     }
     if cluster.members.iter().any(|it| cluster.is_healthy(it)) {
@@ -35,23 +30,20 @@ pub(super) fn findings(cluster: &Cluster) -> Vec<Finding> {
 }
 
 /// The member has begun anew after its data or its `data-dir` was moved. With the same URL, it has the same ID again.
-fn abandoned_data(cluster: &Cluster, member: &Member) -> Option<Finding> {
+pub(super) fn abandoned_data(cluster: &Cluster, member: &Member, other: &str, index: u64) -> Option<Finding> {
     let (setup, own) = (&member.setup, member.setup.stored.as_ref()?);
-    let is_ahead = |other: &&Directory| {
-        own.member.is_some() && other.member == own.member && other.index > own.index + ENTRIES_OF_STARTS
-    };
-    let other = setup.spare.iter().find(is_ahead).filter(|_| own.index > 0)?;
-    let cause = Cause::AbandonedData { own: own.path.clone(), other: other.path.clone() };
+    let cause = Cause::AbandonedData { own: own.path.clone(), other: other.to_owned() };
+    let logs = [(own.path.as_str(), own.index), (other, index)];
     let finding = finding(Kind::Later, cause)
         .on(member)
-        .shown_by([own, other].map(|data| format!("the log in {} has {} entries", data.path, data.index)));
-    let otherwise = format!("otherwise rename it to {}.old", other.path);
+        .shown_by(logs.map(|(path, index)| format!("the log in {path} has {index} entries")));
+    let otherwise = format!("otherwise rename it to {other}.old");
     // of several members, one must never go back to other data alone
     let is_simple = cluster.facts.cluster.members.len() == 1
         && setup.launcher.runtime == Runtime::Systemd
         && !cluster.manages(&member.label)
         && Repair::START.check(cluster, member).is_ok();
-    Some(match setup.set("data-dir", Some(&other.path)).filter(|_| is_simple) {
+    Some(match setup.set("data-dir", Some(other)).filter(|_| is_simple) {
         Some(edit) => finding
             .provided(format!(
                 "if clients miss their keys: it restarts with that data, and newer writes stay in {}; {otherwise}",
@@ -61,7 +53,7 @@ fn abandoned_data(cluster: &Cluster, member: &Member) -> Option<Finding> {
         None => finding.look(
             member,
             &format!("if clients miss their keys, restore this file with `quorate restore --bare`; {otherwise}"),
-            Look::Listing(format!("{}/member/snap/db", other.path)),
+            Look::Listing(format!("{other}/member/snap/db")),
         ),
     })
 }

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 use quorate_host::installation::Runtime;
 use quorate_host::surroundings::{Hindrance, Listener, Refusal};
-use quorate_planner::facts::Process;
+use quorate_planner::facts::{Oddity, Process};
 use quorate_planner::setting::Setting;
 use quorate_planner::{Cure, Hazard, Kind, endpoint::Endpoint};
 use quorate_settings::flags;
@@ -232,15 +232,9 @@ fn other_directory(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
         None => cluster.facts.cluster.members.is_empty() && it.name.as_deref() == setup.next("name"),
     };
     let there = match &setup.stored {
-        // a symbolic link leads to the same data
-        Some(open) if cluster.is_healthy(member) => Some(open).filter(|_| {
-            let is_same = cluster
-                .host(member)
-                .is_none_or(|it| it.other_directory.is_none() && setup.launcher.runtime != Runtime::Systemd);
-            !is_same
-                && setup.next("data-dir").is_some()
-                && open.path != named
-                && !setup.spare.iter().any(|it| it.path == named && it.member == open.member)
+        Some(open) if cluster.is_healthy(member) => cluster.host(member).and_then(|host| {
+            let is_odd = host.oddities.iter().any(|it| matches!(it, Oddity::StartsElsewhere(_)));
+            (is_odd || host.other_directory.is_some() && open.path != named).then_some(open)
         }),
         Some(own) if own.index > 0 && is_ours(&own) || cluster.is_foreign(member) => None,
         _ => setup.spare.iter().find(is_ours),

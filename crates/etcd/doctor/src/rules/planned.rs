@@ -33,25 +33,17 @@ pub(super) fn with_causes(cluster: &Cluster, known: &Planned, found: &[Finding])
         Reason::Due(Due::Disabled(_)) => {
             Vec::from_iter(member.map(|it| later::disabled(cluster, it, known.kind)))
         }
+        Reason::Due(Due::Odd { what: Oddity::DataBeside { path, index }, .. }) => {
+            Vec::from_iter(member.and_then(|it| later::abandoned_data(cluster, it, path, *index)))
+        }
+        Reason::Due(Due::Odd { what: Oddity::ClientExpired(certificate), .. }) => {
+            Vec::from_iter(member.and_then(|it| certificates::of_client(cluster, it, certificate)))
+        }
         Reason::Due(Due::Expiring { .. }) => certificates::expiring(cluster, false),
         Reason::Due(Due::CaExpiring { seconds: 1.., .. }) => certificates::expiring(cluster, true),
         _ => Vec::from_iter(membership::with_cause(cluster, known)),
     };
     if measured.is_empty() { vec![as_it_is(cluster, known)] } else { measured }
-}
-
-/// Leaves out what the planner knows from a quick look, if a rule has found the same with its cure.
-pub(super) fn without_explained_oddities(all: &[Finding]) -> Vec<Finding> {
-    let is_explained = |finding: &Finding| {
-        let Cause::Planned(Reason::Due(Due::Odd { host, what })) = &finding.reason else { return false };
-        all.iter().filter(|other| other.concerns(host)).any(|other| match (what, &other.reason) {
-            (Oddity::StartsElsewhere(_), Cause::NextStartFails(cause)) => cause.hides_data(),
-            (Oddity::DataBeside(_), Cause::AbandonedData { .. })
-            | (Oddity::ClientExpired(_), Cause::ClientExpired(_)) => true,
-            _ => false,
-        })
-    };
-    all.iter().filter(|finding| !is_explained(finding)).cloned().collect()
 }
 
 /// Whether one of these findings names its cause, or the rules for a member that is down will.
@@ -91,6 +83,9 @@ fn is_explained(cluster: &Cluster, known: &Planned, found: &[Finding]) -> bool {
                 || acute().any(|it| it.concerns(host))
         }),
         Reason::NotCreated => !cluster.members.is_empty(),
+        Reason::Due(Due::Odd { host, what: Oddity::StartsElsewhere(_) }) => {
+            found.iter().any(|it| it.concerns(host) && it.reason.hides_data())
+        }
         // a restart would fail on what a rule has found
         Reason::Due(Due::Outdated(host)) => found.iter().any(|it| it.concerns(host)),
         Reason::Due(Due::LittleRoom { host, .. }) => {

@@ -5,6 +5,7 @@ use crate::cluster::{Cluster, Member};
 use crate::repair::{FileRepair, Limit, PacketRule, Repair, Source};
 use crate::setup::Setup;
 use quorate_host::installation::Runtime;
+use quorate_host::member::Oddity;
 use quorate_host::surroundings::Consumer;
 
 /// The lines for the controller that make these repairs in their order. The steps on the host share a login.
@@ -124,7 +125,10 @@ fn start(setup: &Setup) -> Vec<String> {
 /// A serial number that no other certificate of the same cure has, nor the next renewal of this one.
 fn serial(cluster: &Cluster, member: &Member, path: &str) -> String {
     let of_member = cluster.members.iter().position(|it| it.label == member.label).unwrap_or(0);
-    let mut files = member.state.certificates.iter().chain(&member.state.expired_clients).enumerate();
+    let oddities = cluster.host(member).into_iter().flat_map(|host| &host.oddities);
+    let of_clients =
+        oddities.filter_map(|it| if let Oddity::ClientExpired(it) = it { Some(&**it) } else { None });
+    let mut files = member.state.certificates.iter().chain(of_clients).enumerate();
     let (of_file, end) =
         files.find(|(_, it)| it.path == path).map_or((0, None), |(at, it)| (at, it.not_after));
     format!("{}{of_member}{of_file}", end.unwrap_or(cluster.now))
