@@ -2,8 +2,9 @@
 
 import re
 from collections.abc import Callable
-from dataclasses import dataclass, field
-from typing import Any
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import Any, TypeVar
 
 from authority import hand_over, sign_requests
 from hosts import APP, Site
@@ -14,6 +15,7 @@ from programs import ENGINE
 from world import Ending, World, plain
 
 Perform = Callable[[Site, Operator], None]
+Script = TypeVar("Script", bound=Perform)
 FILES_OF_CLIENTS = "patroni|vip-manager|kube-apiserver"
 CONVERGE = "etcd.yml -e etcd_init=existing"
 REBUILD = "etcd.yml -e etcd_safeguard=false"
@@ -46,12 +48,27 @@ class Operation:
 OPERATIONS: dict[str, Operation] = {}
 
 
-def operation(weight: int, **traits: Any) -> Callable[[Perform], Perform]:
-    def register(perform: Perform) -> Perform:
-        OPERATIONS[perform.__name__.strip("_").replace("_", "-")] = Operation(perform, weight, **traits)
+def operation(weight: int, **traits: Any) -> Callable[[Script], Script]:
+    def register(perform: Script) -> Script:
+        OPERATIONS[name_of(perform)] = Operation(perform, weight, **traits)
         return perform
 
     return register
+
+
+def name_of(perform: Callable[..., None]) -> str:
+    return perform.__name__.strip("_").replace("_", "-")
+
+
+def variant(name: str, of: Callable[..., None], arguments: dict[str, Any], **traits: Any) -> None:
+    """The same operation with other arguments. It has its traits, and what it `needs` as well."""
+    first, needs = OPERATIONS[name_of(of)], traits.pop("needs", lambda _: True)
+    OPERATIONS[name] = replace(
+        first,
+        perform=partial(of, **arguments),
+        needs=lambda world: first.needs(world) and needs(world),
+        **{"weight": 1} | traits,
+    )
 
 
 def expect(holds: object, otherwise: str) -> None:

@@ -1,5 +1,6 @@
 """A cluster is created on hosts with empty disks, or is built again."""
 
+from collections.abc import Callable
 from dataclasses import replace
 
 from hosts import Site
@@ -20,6 +21,7 @@ from .common import (
     operation,
     reinstall,
     restoring,
+    variant,
 )
 
 
@@ -55,16 +57,6 @@ def create_after_a_kill(site: Site, operator: Operator) -> None:
     forget_writes(site)
 
 
-@operation(1, needs=THREE_ALONE)
-def create_after_half_a_copy(site: Site, operator: Operator) -> None:
-    """Keys are copied before their certificates and the CA."""
-    site.run(site.hosts[1:2], "rm $TLS/ca.crt $TLS/server.crt")
-    site.run(site.hosts[2:], "cp $TLS/client.key $TLS/server.key")
-    site.run(site.hosts, "systemctl stop etcd; rm -r $DATA")
-    operator.request(REBUILD)
-    forget_writes(site)
-
-
 @operation(1, needs=REINSTALLED)
 def create_and_serve_unseen(site: Site, operator: Operator) -> None:
     """The run fails, and the members then find each other. Without their disks, they must not count as a new cluster."""
@@ -81,36 +73,42 @@ def create_and_serve_unseen(site: Site, operator: Operator) -> None:
     operator.again("etcd.yml -t etcd_conf")
 
 
-def keeps_old_data(site: Site, value: str) -> None:
-    holds(site, [site.client], f"grep -las {value} $DATA{{,/.aside/etcd}}.purged-*/member/snap/db | grep .")
-
-
 @operation(1, needs=can_be_rebuilt)
-def rebuild(site: Site, operator: Operator) -> None:
-    operator.request(REBUILD)
-    keeps_old_data(site, site.recent_value(1))
+def rebuild(site: Site, operator: Operator, before: Callable[[Site], object] | None = None, times: int = 1) -> None:
+    """The copies of later, empty clusters must not push out the only one with data."""
+    old = site.layout.data
+    if before:
+        before(site)
+    has_data = site.layout.data == old and site.try_on(site.client, "test -d $DATA").returncode == 0
+    for _ in range(times):
+        operator.request(REBUILD)
+    holds(site, site.hosts, "test -d $DATA/member")
+    copies = "$DATA{,/.aside/etcd}.purged-*/member/snap/db"
+    holds(site, [site.client] * has_data, f"grep -las {site.recent_value(1)} {copies} | grep .")
     forget_writes(site)
     if site.databases:
         operator.request("etcd-verify.yml", may_be_killed=False)
 
 
-@operation(1, needs=THREE_ALONE)
-def rebuild_while_stopped(site: Site, operator: Operator) -> None:
-    """No snapshot can be saved, so the copies of later, empty clusters must not push out the only one with data."""
+def stop_all(site: Site) -> None:
     site.run(site.hosts, "systemctl stop etcd")
-    for _ in range(5):
-        operator.request(REBUILD)
-    keeps_old_data(site, site.recent_value(1))
-    forget_writes(site)
 
 
-@operation(1, needs=THREE_ALONE)
-def rebuild_elsewhere(site: Site, operator: Operator) -> None:
+def choose_another_directory(site: Site) -> None:
     set_variables(site, etcd_data="/data/other")
     site.layout = replace(site.layout, data="/data/other")
-    operator.request(REBUILD)
-    holds(site, site.hosts, "test -d $DATA/member")
-    forget_writes(site)
+
+
+def leave_half_a_copy(site: Site) -> None:
+    """Keys are copied before their certificates and the CA."""
+    site.run(site.hosts[1:2], "rm $TLS/ca.crt $TLS/server.crt")
+    site.run(site.hosts[2:], "cp $TLS/client.key $TLS/server.key")
+    site.run(site.hosts, "systemctl stop etcd; rm -r $DATA")
+
+
+variant("rebuild-while-stopped", rebuild, {"before": stop_all, "times": 5}, needs=THREE_ALONE)
+variant("rebuild-elsewhere", rebuild, {"before": choose_another_directory}, needs=THREE_ALONE)
+variant("create-after-half-a-copy", rebuild, {"before": leave_half_a_copy}, needs=THREE_ALONE)
 
 
 @operation(1, needs=THREE_ALONE)

@@ -23,6 +23,7 @@ from .common import (
     newest_snapshot,
     operation,
     twice,
+    variant,
 )
 
 
@@ -36,11 +37,14 @@ def replace(site: Site, operator: Operator) -> None:
 
 
 @operation(4, needs=can_grow, has_steps=True, spares=1, grows=1, changes=FILES_OF_CLIENTS)
-def add(site: Site, operator: Operator) -> None:
-    new = list_spare(site)
+def add(site: Site, operator: Operator, count: int = 1, command: str = "add {}") -> None:
+    new = [list_spare(site) for _ in range(count)]
     make_way(site, operator)
-    twice(site, operator, f"add {new}")
-    site.hosts.append(new)
+    twice(site, operator, command.format(*new))
+    site.hosts += new
+
+
+variant("list-two", add, {"count": 2, "command": "sync"}, needs=lambda world: int(world.size) <= 3, spares=2, grows=2)
 
 
 @operation(
@@ -95,19 +99,30 @@ def add_of_another_kind(site: Site, operator: Operator) -> None:
 
 
 @operation(2, needs=lambda world: world.has_peers, has_steps=True, grows=-1, changes=FILES_OF_CLIENTS)
-def remove(site: Site, operator: Operator) -> None:
-    leave(site, operator, f"remove {site.hosts[-1]}")
-    if is_ours(site.world) and site.hosts[-1] in site.added:
-        expect(
-            f"etcd-{31 + site.added.index(site.hosts[-1])}" not in site.ask("user list").stdout,
-            "its user is still there",
-        )
-    site.spares.append(old := site.hosts.pop())
-    if site.world.has_project:
-        edit_inventory(site, line_of(old), "")
-    elif f"/etc/profile.d/etcdctl.sh:4 names {old}" in operator.printed:
-        # without the project that has written the file, the owner edits the line that was named
-        site.run([*site.hosts, old], f"sed -i -E '4s#,[a-z]+://{old}:[0-9]+##' /etc/profile.d/etcdctl.sh")
+def remove(site: Site, operator: Operator, count: int = 1, leads: bool = False, is_lost: bool = False) -> None:
+    leaving = site.hosts[-count:]
+    if leads:
+        site.make_leader(leaving[0])
+    if is_lost:
+        site.switch_off(site.hosts.pop())
+        operator.request(f"remove {leaving[0]}")
+    else:
+        leave(site, operator, f"remove {' '.join(leaving)}")
+        del site.hosts[-count:]
+        site.spares += leaving
+    for old in leaving:
+        if is_ours(site.world) and old in site.added:
+            expect(f"etcd-{31 + site.added.index(old)}" not in site.ask("user list").stdout, "its user is still there")
+        if site.world.has_project:
+            edit_inventory(site, line_of(old), "")
+        elif f"/etc/profile.d/etcdctl.sh:4 names {old}" in operator.printed:
+            # without the project that has written the file, the owner edits the line that was named
+            site.run([*site.hosts, *leaving], f"sed -i -E '4s#,[a-z]+://{old}:[0-9]+##' /etc/profile.d/etcdctl.sh")
+
+
+variant("remove-two", remove, {"count": 2}, needs=lambda world: world.size == "5", grows=-2)
+variant("remove-leader", remove, {"leads": True})
+variant("remove-lost-host", remove, {"is_lost": True}, needs=lambda world: world.can_lose_one and world.has_project)
 
 
 @operation(
@@ -136,102 +151,41 @@ def voter_becomes_learner(site: Site, operator: Operator) -> None:
     expect(listed == ",".join(map(site.url, site.hosts)), f"the API server has the endpoints {listed}")
 
 
-@operation(1, needs=lambda world: world.size == "5", has_steps=True, grows=-2, changes=FILES_OF_CLIENTS)
-def remove_two(site: Site, operator: Operator) -> None:
-    leave(site, operator, f"remove {' '.join(site.hosts[-2:])}")
-    for old in site.hosts[-2:] * site.world.has_project:
-        edit_inventory(site, line_of(old), "")
-    del site.hosts[-2:]
-
-
-@operation(1, needs=lambda world: world.has_peers, has_steps=True, grows=-1, changes=FILES_OF_CLIENTS)
-def remove_leader(site: Site, operator: Operator) -> None:
-    site.make_leader(site.hosts[-1])
-    remove(site, operator)
-
-
-@operation(
-    1, needs=lambda world: world.can_lose_one and world.has_project, has_steps=True, grows=-1, changes=FILES_OF_CLIENTS
-)
-def remove_lost_host(site: Site, operator: Operator) -> None:
-    site.switch_off(lost := site.hosts.pop())
-    operator.request(f"remove {lost}")
-    edit_inventory(site, line_of(lost), "")
-
-
-@operation(1, needs=lambda world: world.has_peers and world.has_whole_project, grows=-1, changes=FILES_OF_CLIENTS)
-def unlist(site: Site, operator: Operator) -> None:
-    edit_inventory(site, line_of(site.hosts[-1]), "")
-    leave(site, operator, "sync")
-    site.hosts.pop()
-
-
-@operation(
-    1,
-    needs=lambda world: can_grow(world) and int(world.size) <= 3,
-    has_steps=True,
-    spares=2,
-    grows=2,
-    changes=FILES_OF_CLIENTS,
-)
-def list_two(site: Site, operator: Operator) -> None:
-    new = [list_spare(site), list_spare(site)]
-    make_way(site, operator)
-    twice(site, operator, "sync")
-    site.hosts += new
-
-
-@operation(1, needs=lambda world: world.can_lose_one and world.has_whole_project, grows=-2, changes=FILES_OF_CLIENTS)
-def unlist_two(site: Site, operator: Operator) -> None:
-    """That may be a slip, so `sync` wants to be told the number."""
-    before = must(site.ask("member list"))
-    for host in site.hosts[-2:]:
+@operation(1, needs=lambda world: world.has_whole_project and world.has_peers, grows=-1, changes=FILES_OF_CLIENTS)
+def unlist(site: Site, operator: Operator, count: int = 1, successors: int = 0) -> None:
+    """Two missing lines may be a slip, so `sync` wants to be told the number."""
+    before, new = must(site.ask("member list")), [list_spare(site) for _ in range(successors)]
+    for host in site.hosts[-count:]:
         edit_inventory(site, line_of(host), "")
-    operator.fails("sync", "would remove 2 members")
-    if is_ours(site.world):
-        operator.request("etcd-sync.yml -t etcd_diff -e etcd_sync_destroy=2", may_be_killed=False)
-        expect(
-            len(set(re.findall(r"remove (etcd-\d+)", operator.printed))) == 2, "its list of changes lacks the removals"
-        )
-    expect(site.ask("member list").stdout == before, "the members have changed before that was confirmed")
-    leave(site, operator, "sync -e etcd_sync_destroy=2")
-    del site.hosts[-2:]
+    if count > 1:
+        operator.fails("sync", f"would remove {count} members")
+        if is_ours(site.world):
+            operator.request(f"etcd-sync.yml -t etcd_diff -e etcd_sync_destroy={count}", may_be_killed=False)
+            expect(len(set(re.findall(r"remove (etcd-\d+)", operator.printed))) == count, "it lists other removals")
+        expect(site.ask("member list").stdout == before, "the members have changed before that was confirmed")
+    leave(site, operator, "sync" + f" -e etcd_sync_destroy={count}" * (count > 1))
+    site.spares += site.hosts[-count:] * successors
+    site.hosts[-count:] = new
+
+
+variant("unlist-two", unlist, {"count": 2}, needs=lambda world: world.can_lose_one, grows=-2)
+variant("swap", unlist, {"successors": 1}, needs=can_grow, weight=2, has_steps=True, spares=1, grows=0)
 
 
 @operation(3, needs=can_grow, has_steps=True, spares=1, changes=FILES_OF_CLIENTS)
-def move(site: Site, operator: Operator) -> None:
-    move_last(site, operator)
-
-
-def move_last(site: Site, operator: Operator, options: str = "") -> None:
-    new = list_spare(site)
+def move(site: Site, operator: Operator, with_data: bool = False) -> None:
+    before, new = with_data and site.member_id(site.hosts[-1]), list_spare(site)
     make_way(site, operator)
-    leave(site, operator, f"move {site.hosts[-1]} {new}{options}")
+    leave(site, operator, f"move {site.hosts[-1]} {new}" + " --with-data" * with_data)
     edit_inventory(site, line_of(site.hosts[-1]), "")
     site.spares.append(site.hosts.pop())
     site.hosts.append(new)
     if site.databases:
         operator.again("etcd-clients.yml")
+    expect(not before or site.member_id(new) == before, "the member has another ID")
 
 
-@operation(
-    1, needs=lambda world: is_ours(world) and world.can_lose_one, has_steps=True, spares=1, changes=FILES_OF_CLIENTS
-)
-def move_data(site: Site, operator: Operator) -> None:
-    before = site.member_id(site.hosts[-1])
-    move_last(site, operator, " --with-data")
-    expect(site.member_id(site.hosts[-1]) == before, "the member has another ID")
-
-
-@operation(
-    2, needs=lambda world: can_grow(world) and world.has_peers, has_steps=True, spares=1, changes=FILES_OF_CLIENTS
-)
-def swap(site: Site, operator: Operator) -> None:
-    new = list_spare(site)
-    edit_inventory(site, line_of(site.hosts[-1]), "")
-    leave(site, operator, "sync")
-    site.spares.append(site.hosts.pop())
-    site.hosts.append(new)
+variant("move-data", move, {"with_data": True}, needs=lambda world: is_ours(world) and world.can_lose_one)
 
 
 @operation(1, needs=THREE, spares=1)

@@ -25,6 +25,7 @@ from .common import (
     reinstall,
     restoring,
     value_of,
+    variant,
 )
 
 
@@ -46,27 +47,20 @@ def restore(site: Site, operator: Operator) -> None:
     site.lab.write(site.client, {f"{APP}/written": ""})
 
 
-def restore_from_host(site: Site, operator: Operator, path: str, options: str = "") -> None:
+@operation(2, needs=lambda world: world.has_units, has_steps=True, interrupts=True)
+def restore_of_etcdctl(site: Site, operator: Operator, is_bare: bool = False) -> None:
+    """The other members are down, and the owner has a snapshot of the first one. Or all are, and it is a copy of a store."""
+    time.sleep(0.5)  # etcd writes its store every 100 ms
+    path = "$DATA/member/snap/db" if is_bare else f"{APP}/saved.db"
+    if not is_bare:
+        must(site.ask(f"snapshot save {path}"))
+    site.run(site.hosts if is_bare else site.hosts[1:], "stop")
     (site.lab.work / "their copy.db").write_bytes(base64.b64decode(site.run([site.client], f"base64 {path}")))
-    operator.request(f"restore '../their copy.db'{options}")
+    operator.request("restore '../their copy.db'" + " --bare" * is_bare)
     site.lab.write(site.client, {f"{APP}/written": ""})
 
 
-@operation(2, needs=lambda world: world.has_units, has_steps=True, interrupts=True)
-def restore_of_etcdctl(site: Site, operator: Operator) -> None:
-    """All other members are down, and the owner has saved a snapshot of the first one."""
-    time.sleep(0.5)  # etcd writes its store every 100 ms
-    must(site.ask(f"snapshot save {APP}/saved.db"))
-    site.run(site.hosts[1:], "stop")
-    restore_from_host(site, operator, f"{APP}/saved.db")
-
-
-@operation(2, needs=lambda world: world.has_units, has_steps=True, interrupts=True)
-def restore_of_store(site: Site, operator: Operator) -> None:
-    """All members are down, and the owner has only a copy of one store."""
-    time.sleep(0.5)
-    site.run(site.hosts, "stop")
-    restore_from_host(site, operator, "$DATA/member/snap/db", " --bare")
+variant("restore-of-store", restore_of_etcdctl, {"is_bare": True}, weight=2)
 
 
 @operation(1, needs=lambda world: world.has_units and not world.has_peers, interrupts=True)

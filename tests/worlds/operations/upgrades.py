@@ -26,6 +26,7 @@ from .common import (
     operation,
     restoring,
     twice,
+    variant,
 )
 
 
@@ -62,9 +63,18 @@ NEWER = {"release": "3.5"}
 
 
 @operation(3, needs=is_packaged, has_steps=True, becomes=NEWER)
-def upgrade(site: Site, operator: Operator) -> None:
-    operator.request(with_packages(f"upgrade 3.5{consent(site)}"))
+def upgrade(site: Site, operator: Operator, cut_off: int = 0) -> None:
+    """On so many hosts, a run was cut off while dpkg was at work: the packages are unpacked, and services may not start."""
+    for host in (hosts := site.hosts[1 : 1 + cut_off]):
+        site.lab.copy(host, "/tmp/new", *programs.newer_packages())
+        site.lab.write(host, {"/usr/sbin/policy-rc.d": "#!/bin/sh\n# by etcd-upgrade.yml, for a moment\nexit 101\n"})
+        site.run([host], "chmod 755 /usr/sbin/policy-rc.d; dpkg --unpack --force-confold /tmp/new/*.deb")
+    twice(site, operator, with_packages(f"upgrade 3.5{consent(site)}"))
     runs(site, "3.5.")
+    holds(site, hosts, '[ -z "$(dpkg --audit)" ] && [ ! -e /usr/sbin/policy-rc.d ]')
+
+
+variant("upgrade-after-half-an-installation", upgrade, {"cut_off": 1}, needs=THREE)
 
 
 @operation(1, needs=lambda world: THREE(world) and is_packaged(world), spares=1, grows=1, becomes=NEWER)
@@ -84,18 +94,6 @@ def upgrade_and_add(site: Site, operator: Operator) -> None:
     operator.request(with_packages(f"etcd-add.yml -l {new}"))
     site.hosts.append(new)
     runs(site, "3.5.")
-
-
-@operation(1, needs=lambda world: THREE(world) and is_packaged(world), becomes=NEWER)
-def upgrade_after_half_an_installation(site: Site, operator: Operator) -> None:
-    """A run was cut off while dpkg was at work: the packages are unpacked, and services may not start."""
-    host = site.hosts[1]
-    site.lab.copy(host, "/tmp/new", *programs.newer_packages())
-    site.lab.write(host, {"/usr/sbin/policy-rc.d": "#!/bin/sh\n# by etcd-upgrade.yml, for a moment\nexit 101\n"})
-    site.run([host], "chmod 755 /usr/sbin/policy-rc.d; dpkg --unpack --force-confold /tmp/new/*.deb")
-    twice(site, operator, with_packages("etcd-upgrade.yml -e etcd_version=3.5"))
-    runs(site, "3.5.")
-    holds(site, [host], '[ -z "$(dpkg --audit)" ] && [ ! -e /usr/sbin/policy-rc.d ]')
 
 
 @operation(

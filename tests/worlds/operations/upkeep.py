@@ -22,6 +22,7 @@ from .common import (
     one_after_another,
     operation,
     twice,
+    variant,
 )
 
 
@@ -90,15 +91,14 @@ def reboot(site: Site, operator: Operator) -> None:
 
 
 @operation(3)
-def defrag(site: Site, operator: Operator) -> None:
-    changes_everywhere(site, operator, "defrag --all", "stat -c %i,%w $DATA/member/snap/db")
+def defrag(site: Site, operator: Operator, compacts: bool = False) -> None:
+    changes_everywhere(site, operator, "defrag --all" + " --compact" * compacts, "stat -c %i,%w $DATA/member/snap/db")
+    if compacts:
+        expect("compacted" in site.ask("get /try --rev 2").stderr, "the history is still there")
+        operator.again("defrag")
 
 
-@operation(1, needs=lambda world: world.clients in ("none", "writer"))
-def compact(site: Site, operator: Operator) -> None:
-    changes_everywhere(site, operator, "defrag --all --compact", "stat -c %i,%w $DATA/member/snap/db")
-    expect("compacted" in site.ask("get /try --rev 2").stderr, "the history is still there")
-    operator.again("defrag")
+variant("compact", defrag, {"compacts": True}, needs=lambda world: world.clients in ("none", "writer"))
 
 
 @operation(1, needs=is_ours)
