@@ -63,11 +63,12 @@ def name_of(perform: Callable[..., None]) -> str:
 def variant(name: str, of: Callable[..., None], arguments: dict[str, Any], **traits: Any) -> None:
     """The same operation with other arguments. It has its traits, and what it `needs` as well."""
     first, needs = OPERATIONS[name_of(of)], traits.pop("needs", lambda _: True)
+    traits.setdefault("weight", 1)
     OPERATIONS[name] = replace(
         first,
         perform=partial(of, **arguments),
         needs=lambda world: first.needs(world) and needs(world),
-        **{"weight": 1} | traits,
+        **traits,
     )
 
 
