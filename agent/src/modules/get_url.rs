@@ -337,13 +337,19 @@ impl Drop for TemporaryFile {
 /// Downloads a package for another module. Package managers accept only files with the usual `extension`. The file is
 /// removed when the returned value is dropped.
 pub(super) fn fetch_package(ctx: &Ctx, url: &str, extension: &str) -> Result<TemporaryFile, Failure> {
+    fetch_file(ctx, url, true)?.with_extension(extension)
+}
+
+/// The same for any file. With `verifies`, the certificate of the server has to be trusted.
+pub(super) fn fetch_file(ctx: &Ctx, url: &str, verifies: bool) -> Result<TemporaryFile, Failure> {
     let failed = |why: String| Failure::new(format!("Failure downloading {url}, {why}"));
-    let mut response =
-        http::fetch(&web::plain_request(ctx, url)).map_err(|trouble| failed(trouble.to_string()))?;
+    let mut request = web::plain_request(ctx, url);
+    request.tls.insecure |= !verifies;
+    let mut response = http::fetch(&request).map_err(|trouble| failed(trouble.to_string()))?;
     if !response.is_good() {
         return Err(failed(response.message()));
     }
     let mut file = TemporaryFile::new(&ctx.temporary_directory()?)?;
     file.write_all_from(ctx, &mut response.body).map_err(|error| failed(error.to_string()))?;
-    file.with_extension(extension)
+    Ok(file)
 }

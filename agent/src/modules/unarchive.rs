@@ -8,6 +8,7 @@ mod extract;
 mod options;
 mod program;
 
+use super::get_url::fetch_file;
 use crate::args::Args;
 use crate::module::{Ctx, Failure, FileContent, Module, Outcome};
 use crate::protocol::hash_from_hex;
@@ -29,7 +30,7 @@ static SPEC: Spec = Spec::new("unarchive", "Unpacks an archive into a directory 
     .params(&[
         Param::path("src")
             .required()
-            .doc("The archive, on the controller or, with `remote_src`, on the host."),
+            .doc("The archive, on the controller or, with `remote_src`, on the host or at a URL."),
         Param::path("dest").required().doc("Directory to unpack into. It must exist."),
         Param::bool("remote_src").default_bool(false).doc("Whether the archive is already on the host."),
         Param::path("creates").doc("Path or pattern. If it exists, nothing is unpacked."),
@@ -49,7 +50,9 @@ static SPEC: Spec = Spec::new("unarchive", "Unpacks an archive into a directory 
             .default(ConstValue::List(&[]))
             .doc("More options for `tar` or `unzip`."),
         Param::int("io_buffer_size").default_int(65536).doc("Accepted for compatibility; has no effect."),
-        Param::bool("validate_certs").default_bool(true).doc("Accepted for compatibility; has no effect."),
+        Param::bool("validate_certs")
+            .default_bool(true)
+            .doc("Whether to verify the certificate of a URL's server."),
         Param::bool("copy")
             .default_bool(true)
             .doc("Whether the archive is on the controller; the opposite of `remote_src`."),
@@ -74,9 +77,11 @@ impl Module for Unarchive {
         if let Some(path) = args.nonempty("creates").filter(|path| glob::matches_any(path, None)) {
             return Ok(Outcome::ok().with("skipped", true).msg(format!("skipped, since {path} exists")));
         }
-        let job = Job::of(args, ctx)?;
-        let outcome = job.run()?;
-        Ok(outcome)
+        let src = args.text("src");
+        let is_url = src.contains("://") && !args.has("_content");
+        let download = is_url.then(|| fetch_file(ctx, src, args.bool("validate_certs"))).transpose()?;
+        let path = download.as_ref().map(|file| file.path().to_string_lossy());
+        Job::of(args, path.as_deref().unwrap_or(src), ctx)?.run()
     }
 }
 
@@ -93,7 +98,8 @@ struct Job<'a> {
 }
 
 impl<'a> Job<'a> {
-    fn of(args: &'a Args, ctx: &'a Ctx) -> Result<Job<'a>, Failure> {
+    /// `path` is the archive on the host, unless the controller has sent it.
+    fn of(args: &'a Args, path: &str, ctx: &'a Ctx) -> Result<Job<'a>, Failure> {
         let dest = args.text("dest").to_owned();
         let (body, src) = match args.str("_content") {
             Some(hash) => {
@@ -107,13 +113,8 @@ impl<'a> Job<'a> {
                 };
                 (body, args.str("_source").unwrap_or(args.text("src")).to_owned())
             }
-            None => (FileContent::File(PathBuf::from(args.text("src"))), args.text("src").to_owned()),
+            None => (FileContent::File(PathBuf::from(path)), path.to_owned()),
         };
-        if src.contains("://") && !args.has("_content") {
-            return Err(Failure::new(format!(
-                "Failed to download {src}: URLs are not supported; download the archive with `get_url` first"
-            )));
-        }
         let mut reader = body.open().map_err(|error| match error.kind() {
             std::io::ErrorKind::NotFound => Failure::new(format!("Source '{src}' does not exist")),
             std::io::ErrorKind::PermissionDenied => Failure::new(format!("Source '{src}' not readable")),

@@ -1,6 +1,6 @@
 //! Runs `tar` or `unzip`, for options that only these programs support.
 
-use super::Job;
+use super::{Job, Unpacked};
 use crate::module::{Failure, Outcome};
 use crate::system::archive::ArchiveFormat;
 use crate::system::process::errno;
@@ -8,6 +8,7 @@ use crate::system::scratch::Scratch;
 use quorate_value::{Value, dict};
 use std::fs::File;
 use std::io::{Seek as _, SeekFrom};
+use std::path::Path;
 
 pub(super) fn run(job: &Job<'_>) -> Result<Outcome, Failure> {
     // an archive from the controller is deleted when `_scratch` is dropped
@@ -22,7 +23,9 @@ pub(super) fn run(job: &Job<'_>) -> Result<Outcome, Failure> {
         .with("handler", job.format.handler())
         .with("src", job.src.as_str())
         .with("dest", job.dest.as_str());
+    let list: Vec<String>;
     let extract: Vec<String> = if zip {
+        list = vec![program.clone(), "-Z1".into(), src.clone()];
         let mut words = vec![program, "-o".into()];
         words.extend(extra);
         words.extend([src, "-d".into(), job.dest.clone()]);
@@ -46,8 +49,19 @@ pub(super) fn run(job: &Job<'_>) -> Result<Outcome, Failure> {
             words
         };
         let same = job.ctx.run(&job.ctx.command(common("--diff")).env("LC_ALL", "C"))?;
-        if same.ok() {
-            outcome.set_changed(false);
+        list = common("--list");
+        let wanted = [
+            ("Uid", job.wanted.owner.is_some()),
+            ("Gid", job.wanted.group.is_some()),
+            ("Mode", job.wanted.mode.is_some()),
+        ];
+        let is_wanted = |line: &str| {
+            wanted.iter().any(|(part, is_set)| *is_set && line.ends_with(&format!(": {part} differs")))
+        };
+        if same.ok()
+            || same.rc == 1 && same.stdout_text().lines().all(is_wanted) && same.stderr_text().is_empty()
+        {
+            outcome.set_changed(apply_attributes(job, &list)?);
             return Ok(outcome);
         }
         common("--extract")
@@ -64,7 +78,28 @@ pub(super) fn run(job: &Job<'_>) -> Result<Outcome, Failure> {
         return Err(Failure::new(format!("failed to unpack {} to {}", job.src, job.dest))
             .with("extract_results", results));
     }
+    apply_attributes(job, &list)?;
     Ok(outcome.with("extract_results", results))
+}
+
+/// Gives the task's owner, group and mode to the files that this command lists, as far as they are in the destination.
+fn apply_attributes(job: &Job<'_>, list: &[String]) -> Result<bool, Failure> {
+    let command =
+        job.ctx.command(list).env("TAR_OPTIONS", "--show-transformed-names --quoting-style=literal");
+    let (names, dest) = (job.ctx.run(&command)?.stdout_text(), Path::new(&job.dest));
+    let is_inside = |path: &Path| {
+        let real = path.file_name().and(path.parent()).and_then(|parent| parent.canonicalize().ok());
+        real.zip(dest.canonicalize().ok()).is_some_and(|(parent, dest)| parent.starts_with(dest))
+    };
+    let mut unpacked = Unpacked::default();
+    for path in
+        names.lines().map(|name| dest.join(name.trim_start_matches('/'))).filter(|path| is_inside(path))
+    {
+        unpacked.add_top_directory(&job.dest, &path);
+        unpacked.paths.insert(path.components().collect());
+    }
+    unpacked.paths.retain(|path| is_inside(path));
+    job.apply_attributes(&unpacked)
 }
 
 fn compression(format: ArchiveFormat) -> Option<&'static str> {
