@@ -259,8 +259,7 @@ impl PlayCompiler {
                 None => {}
             }
         }
-        let tags: Vec<String> = base.keywords.tags.iter().map(|t| t.as_str().to_owned()).collect();
-        let tags = if tags.is_empty() { vec!["always".to_owned()] } else { tags };
+        let tags = implicit_tags(base);
         if !self.tags.selects(&tags) {
             return Ok(None);
         }
@@ -280,7 +279,7 @@ impl PlayCompiler {
             Diag::error("E0205", format!("validate_argspec: {why}")).at(span_of(written, play.span))
         };
         let value = render::value(scope, written).map_err(|e| wrong(e.to_string()))?;
-        let tags = vec!["always".to_owned()];
+        let tags = implicit_tags(base);
         let name = match value.to_bool_loose() {
             _ if value.is_null() || !self.tags.selects(&tags) => return Ok(None),
             Some(false) => return Ok(None),
@@ -401,3 +400,9 @@ fn open_blocks(passed: Program) -> Program {
 
 #[cfg(test)]
 pub(crate) use hosts::repeated_sizes;
+
+/// The tags of a step that a play has before its tasks.
+fn implicit_tags(base: &StepContext) -> Vec<String> {
+    let tags: Vec<String> = base.keywords.tags.iter().map(|t| t.as_str().to_owned()).collect();
+    if tags.is_empty() { vec!["always".to_owned()] } else { tags }
+}

@@ -187,6 +187,10 @@ impl StepFacts for Rendered<'_> {
         self.flag(step, host, InheritedKeyword::AnyErrorsFatal)
     }
 
+    fn spares_others(&self, step: &Arc<Step>, host: usize) -> bool {
+        self.scope(step, host).meets(Change::HandledFailures, step.task.span)
+    }
+
     fn throttle(&self, step: &Arc<Step>, host: usize) -> Result<Option<usize>, Diag> {
         let Some(value) = step.keywords.get(InheritedKeyword::Throttle) else { return Ok(None) };
         let wrong = |why: String| {

@@ -124,6 +124,11 @@ impl Runner {
                     value.insert("failed", true);
                 }
             }
+            if done.status == Status::Skipped
+                && shared.settings.release.is_some_and(|release| release.has(Change::ResultKeys))
+            {
+                value.insert("failed", false);
+            }
             // the results of these modules contain text from the playbook, which may have templates
             let written = matches!(step.module(), "set_fact" | "include_vars");
             let value = if written { Value::dict(value) } else { untrusted(&value, done.looped) };

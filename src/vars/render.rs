@@ -528,7 +528,9 @@ pub fn template_vars(scope: &TaskScope, path: &Path, options: &Dict) -> Dict {
     let mtime = meta.as_ref().and_then(|m| m.modified().ok()).unwrap_or(std::time::UNIX_EPOCH);
     let node = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let managed = scope.lookup("ansible_managed").unwrap_or_else(|| {
-        let text = scope.shared.settings.text("DEFAULT_MANAGED_STR");
+        let quoted = scope.shared.settings.quoted("defaults", "ansible_managed");
+        let quoted = quoted.filter(|_| scope.meets(Change::QuotedHeader, scope.task_span()));
+        let text = quoted.unwrap_or_else(|| scope.shared.settings.text("DEFAULT_MANAGED_STR"));
         if !text.contains(['{', '}', '%']) {
             return Value::from(text);
         }
@@ -540,8 +542,12 @@ pub fn template_vars(scope: &TaskScope, path: &Path, options: &Dict) -> Dict {
             "quorate_time" => mtime.duration_since(std::time::UNIX_EPOCH).map_or(0, |since| since.as_secs()),
             "quorate_file" => options.get("src").map_or_else(|| path.display().to_string(), quorate_value::str_of),
         });
-        let form = "quorate_managed.format(host=quorate_host, uid=quorate_uid, file=quorate_file) | strftime(quorate_time)";
-        expression(&here, &Str::new(form).trusted()).unwrap_or_else(|_| Value::from(text))
+        // the text becomes a template, and the name of a file must not
+        let form = "quorate_managed.format(host='{' ~ '{ quorate_host }}', uid='{' ~ '{ quorate_uid }}', \
+                    file='{' ~ '{ quorate_file }}') | strftime(quorate_time)";
+        expression(&here, &Str::new(form).trusted())
+            .and_then(|text| value(&here, &Value::Str(Str::from(quorate_value::str_of(&text)).trusted())))
+            .unwrap_or_else(|_| Value::from(text))
     });
     dict! {
         "ansible_managed" => managed,

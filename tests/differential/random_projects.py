@@ -211,6 +211,8 @@ class Generator:
                 self.project[args["file"]] = self.entries(depth + 1, roles)
             elif self.dice.random() < 0.3:
                 args[self.dice.choice(["public", "allow_duplicates"])] = self.dice.random() < 0.5
+                if how == "import" and not has(17):
+                    args.pop("public", None)
             if not is_file and self.wants("recent", 0.2):
                 args["rolespec_validate"] = False
             if not is_file and how == "include" and has(21) and self.wants("recent", 0.15):

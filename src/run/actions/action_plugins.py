@@ -21,7 +21,7 @@ from ansible.plugins import loader
 from ansible.plugins.action import ActionBase
 from ansible.template import Templar
 from ansible.utils.display import Display
-from values import find_collections, from_wire, marked, to_line, to_wire
+from values import Trusted, find_collections, from_wire, marked, to_line, to_wire, trust
 
 Entries = dict[str, Any]
 
@@ -213,6 +213,9 @@ def run(asked: Entries) -> Any:
     files.set_basedir(asked["basedir"])
     open_vaults(files, asked["vault"])
     variables = {**marked(asked["variables"]), "hostvars": HostVars()}
+    if trust is Trusted:
+        # up to ansible-core 2.18, this is a variable
+        variables.setdefault("omit", f"__omit_place_holder__{os.urandom(20).hex()}")
     variables["vars"] = dict(variables)
     try:
         return load(asked, files, variables).run(task_vars=variables)

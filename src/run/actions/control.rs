@@ -617,8 +617,11 @@ pub(super) fn group_by(call: &ActionCall<'_>) -> ActionResult {
     let parents: Vec<String> =
         call.args.get("parents").map_or_else(|| vec!["all".into()], words).iter().map(|n| clean(n)).collect();
     let group = clean(&key);
+    let inventory = call.run.shared.inventory();
+    let is_there =
+        inventory.host_id(call.host).is_some_and(|host| inventory.is_grouped(host, &group, &parents));
     let result = dict! {
-        "changed" => true, "add_group" => &group, "parent_groups" => parents.iter().map(Value::from).collect::<Value>(),
+        "changed" => !is_there, "add_group" => &group, "parent_groups" => parents.iter().map(Value::from).collect::<Value>(),
     };
     Ok((result, vec![PlayEffect::GroupBy { host: call.host.clone(), group, parents }]))
 }

@@ -86,12 +86,13 @@ impl Schedule {
             self.share_failure(index, at);
         }
         if once {
-            self.follow(index, step, at, result.status == Status::Failed && !result.ignored);
+            let has_failed = result.status == Status::Failed && !result.ignored;
+            self.follow(index, step, at, has_failed, has_failed && self.spares_others(index, step, facts));
         }
     }
 
     /// A `run_once` step has ended on one host: the others move on as well, or get its failure.
-    fn follow(&mut self, index: usize, step: &Arc<Step>, at: usize, failed: bool) {
+    fn follow(&mut self, index: usize, step: &Arc<Step>, at: usize, failed: bool, is_spared: bool) {
         for other in 0..self.hosts.len() {
             if other == index || self.hosts[other].busy {
                 continue;
@@ -100,10 +101,11 @@ impl Schedule {
             if is_here {
                 self.hosts[other].last = Some(step.id);
             }
-            if failed {
+            if is_spared && is_here && self.hosts[other].has_rescue(&self.program) {
+                self.enter_failure(other, at);
+            } else if failed {
                 // as in ansible-core: once for the step, and once because its failure affects all hosts
-                self.share_failure(other, at);
-                self.share_failure(other, at);
+                (0..2 - usize::from(is_spared)).for_each(|_| self.share_failure(other, at));
             } else if is_here {
                 if let Some(handler) = self.handler_of.get(&step.id) {
                     self.hosts[other].notified.remove(handler);
@@ -163,9 +165,17 @@ impl Schedule {
         if self.rules.max_fail.is_some() {
             self.failed_at = Some(at);
         }
-        if facts.any_errors_fatal(step, 0) {
+        if facts.any_errors_fatal(step, 0) && !self.spares_others(index, step, facts) {
             self.fail_others(index, step, at);
         }
+    }
+
+    fn spares_others(&self, index: usize, step: &Arc<Step>, facts: &dyn StepFacts) -> bool {
+        let host = &self.hosts[index];
+        self.hosts.len() > 1
+            && !is_lost(host)
+            && !host.rescuing.is_empty()
+            && facts.spares_others(step, index)
     }
 
     /// Applies a host's failure to all hosts.
@@ -233,9 +243,14 @@ impl Schedule {
         }
         host.counts_as_failed = true;
         self.actions.extend([Action::ExcludeLater { host: index }, Action::Absent { host: index, at }]);
-        if host.status == HostStatus::Ended || host.has_failed_out_of_block(&self.program) {
-            return;
+        if host.status != HostStatus::Ended && !host.has_failed_out_of_block(&self.program) {
+            self.enter_failure(index, at);
         }
+    }
+
+    /// Moves a host to the `rescue` or the `always` for a failure at a position, or out of the play.
+    fn enter_failure(&mut self, index: usize, at: usize) {
+        let host = &mut self.hosts[index];
         host.rescuing.push_back((Value::Null, Value::dict(Dict::new())));
         if !self.rules.free && !host.behind {
             host.step_back(index, &self.program, &self.passes);

@@ -63,6 +63,10 @@ pub(super) trait StepFacts {
     fn runs_once(&self, step: &Arc<Step>, host: usize) -> bool;
     /// `any_errors_fatal`
     fn any_errors_fatal(&self, step: &Arc<Step>, host: usize) -> bool;
+    /// Whether a failure with a `rescue` or an `always` ends no other host, as in old releases.
+    fn spares_others(&self, _step: &Arc<Step>, _host: usize) -> bool {
+        false
+    }
     /// `throttle`
     fn throttle(&self, step: &Arc<Step>, host: usize) -> Result<Option<usize>, Diag>;
 }

@@ -136,6 +136,9 @@ pub(crate) fn with_newer_keys(result: &mut Dict, status: Status) {
     let without_invocation = |item: &Value| {
         let mut item = item.as_dict().cloned().unwrap_or_default();
         item.remove("invocation");
+        if item.contains_key("skipped") && !item.contains_key("failed") {
+            item.insert("failed", false);
+        }
         Value::dict(item)
     };
     let items = result.get("results").and_then(Value::as_list).unwrap_or_default().iter();

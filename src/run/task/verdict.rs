@@ -90,7 +90,8 @@ impl TaskExecution<'_> {
             match all_true(&here, conditions) {
                 Ok(changed) => {
                     attempt.result.insert("changed", changed);
-                    if scope.follows(Change::ResultKeys) {
+                    // only the releases that have this key know a mapping in `register`
+                    if scope.follows(Change::ResultKeys) || task.projections().is_some() {
                         attempt.result.insert("changed_when_result", changed);
                     }
                 }

@@ -68,13 +68,27 @@ impl Inventory {
         parents: &[impl AsRef<str>],
     ) -> Result<bool, InventoryError> {
         let (group, mut changed) = self.add_group(name, parents)?;
-        if self.group(group).hosts.contains(&host) {
+        if self.is_within(host, group) {
             return Ok(changed);
         }
         changed = true;
         self.add_to_group(group, host);
         self.update_groups(host);
         Ok(changed)
+    }
+
+    /// Whether [`Self::group_by`] would change nothing.
+    pub fn is_grouped(&self, host: HostId, name: &str, parents: &[impl AsRef<str>]) -> bool {
+        self.group_id(name).is_some_and(|group| {
+            let has_it = |parent| self.group(parent).children.contains(&group);
+            self.is_within(host, group)
+                && parents.iter().all(|parent| self.group_id(parent.as_ref()).is_some_and(has_it))
+        })
+    }
+
+    /// Whether a host is in a group, or in one below it.
+    fn is_within(&self, host: HostId, group: GroupId) -> bool {
+        self.host(host).groups.iter().any(|own| *own == group || self.ancestors(*own).contains(&group))
     }
 
     fn find_or_create_group(&mut self, name: &str) -> Result<(GroupId, bool), InventoryError> {

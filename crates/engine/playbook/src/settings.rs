@@ -289,6 +289,11 @@ impl Settings {
         ini::get(&self.file, section, key).map(unquoted)
     }
 
+    /// The value of a key of the file with its quotes, if it has any.
+    pub fn quoted(&self, section: &str, key: &str) -> Option<&str> {
+        ini::get(&self.file, section, key).filter(|written| unquoted(written) != *written)
+    }
+
     /// The source of a value.
     pub fn source(&self, name: &str) -> &SettingSource {
         self.values.get(name).map_or(&SettingSource::Default, |setting| &setting.source)

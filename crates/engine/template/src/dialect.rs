@@ -10,7 +10,7 @@
 use crate::ast::{Expr, ExprKind, Stmt};
 use crate::engine::Template;
 use crate::error::{Error, Result, TemplateErrorKind};
-use crate::eval::Vm;
+use crate::eval::{Frame, Vm};
 use crate::host::Var;
 use crate::rt::{NativeObject, RenderScope, V};
 use quorate_value::{Str, Value, literal};
@@ -60,8 +60,18 @@ impl Vm<'_> {
         self.result_of_body(value)
     }
 
-    /// The result of a template, of a macro, or of a block of `set` or `filter`.
-    pub(crate) fn result_of_body(&self, value: V) -> Result<V> {
+    /// The result of a macro, or of a block of `set` or `filter`. In a file, the old releases read no literal.
+    pub(crate) fn result_of_part(&self, value: V, frame: &Frame) -> Result<V> {
+        if !self.is_older() && value.as_text().is_none_or(|text| looks_like_literal(text)) {
+            self.ctx.world.may_differ(frame.origin);
+        }
+        if self.is_older() && self.prints_file.get() && frame.template.name.is_some() {
+            return self.printed(&value);
+        }
+        self.result_of_body(value)
+    }
+
+    fn result_of_body(&self, value: V) -> Result<V> {
         let is_text = self.ctx.dialect == Dialect::Text;
         match &value {
             _ if !self.is_older() => Ok(value),

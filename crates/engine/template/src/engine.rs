@@ -31,7 +31,7 @@ pub struct Template {
     text: Arc<str>,
     /// The byte at which the template begins, after a header.
     begin: usize,
-    name: Option<Arc<str>>,
+    pub(crate) name: Option<Arc<str>>,
     style: Arc<TemplateSyntax>,
     /// The line end for newlines at the end of the result. A header does not change it.
     newline: Arc<str>,
@@ -362,6 +362,7 @@ impl Engine {
             };
             return Ok(Value::Str(if source.text.is_secret() { text.secret() } else { text }));
         }
+        vm.prints_file.set(result == FileResult::Text);
         let top = Rc::new(Env::default());
         let frame = Frame::new(&template, RenderScope::Root, Rc::clone(&top), source.text.span());
         let (value, secret) = vm.track_secrets(|| {

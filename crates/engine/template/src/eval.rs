@@ -47,6 +47,8 @@ pub(crate) struct Vm<'a> {
     impure: Cell<bool>,
     /// Whether reading an undefined element is an error at once. This is so in most filters.
     raises_undefined: Cell<bool>,
+    /// Whether the result is the text of a file.
+    pub(crate) prints_file: Cell<bool>,
     /// The templates that are being rendered, with their scopes, to detect those that depend on themselves.
     active: RefCell<Vec<(usize, usize)>>,
     /// Results of variables that are templates, if they are the same each time, and have nothing left to render.
@@ -183,6 +185,7 @@ impl<'a> Vm<'a> {
             secret: Cell::new(false),
             impure: Cell::new(false),
             raises_undefined: Cell::new(false),
+            prints_file: Cell::new(false),
             active: RefCell::default(),
             rendered: RefCell::default(),
             stack_limit: base.saturating_sub(STACK),

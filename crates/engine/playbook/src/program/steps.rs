@@ -320,7 +320,12 @@ impl Flattener<'_> {
 
     /// The step that validates the arguments of a role, if the role has a specification.
     fn validation(&self, role: &Arc<RoleUse>, context: &StepContext) -> Option<Arc<Step>> {
-        let spec = role.role.argument_specs.get(&role.entry)?.as_dict().filter(|_| role.validates)?;
+        let spec = role
+            .role
+            .argument_specs
+            .get(&role.entry)?
+            .as_dict()
+            .filter(|spec| role.validates && !spec.is_empty())?;
         let options = spec.get("options").cloned().unwrap_or_else(|| Value::dict(Dict::new()));
         let mut title = format!("Validating arguments against arg spec '{}'", role.entry);
         if let Some(about) = spec.get("short_description").and_then(Value::as_str) {

@@ -125,11 +125,17 @@ changes! {
     UncountedRoles Some(16), None,
         "`include_role` is neither printed as `included` nor counted in the recap",
         "it counts as `ok`";
+    HandledFailures Some(16), None,
+        "a failure that has a `rescue` or an `always` does not end other hosts, in spite of `any_errors_fatal`; after one with `run_once`, all hosts run the `rescue`",
+        "`any_errors_fatal` fails all hosts at once, and after `run_once`, the other hosts fail without the `rescue`";
+    QuotedHeader Some(16), None,
+        "quotes around the value of `ansible_managed` in `ansible.cfg` are a part of it",
+        "they are removed";
     KeptAttributes Some(16), None,
         "a file that `copy` with `remote_src` replaces keeps its mode and its owner",
         "it gets the mode of the source, and belongs to the user who copies";
     ResultsAreText Some(18), None,
-        "a template's number becomes text, and its text becomes a list, a mapping or a boolean if it looks like one",
+        "a template's number and its null become text, and its text becomes a list, a mapping or a boolean if it looks like one",
         "the result of a single expression keeps its type, and text stays text";
     OctalModes Some(18), None,
         "a template such as `{{ 640 }}` is the mode 0640",
@@ -168,7 +174,7 @@ changes! {
         "a variable that a task's conditions read can use `_task`",
         "`_task` is defined only if the task names it, too";
     ResultKeys None, Some(21),
-        "results have `changed_when_result`; loops have `failed`, but no false `skipped` and no `invocation`",
+        "results have `changed_when_result`; loops and skipped tasks have `failed`; loops have no false `skipped` and no `invocation`",
         "the other way round";
     LocalCommits None, Some(22),
         "`git` without `force` fails if the branch in `version` has commits that only the host has",

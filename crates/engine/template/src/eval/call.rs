@@ -343,7 +343,7 @@ impl Vm<'_> {
         }
         let mut out = RenderOutput::default();
         self.exec(&definition.body, &object.frame, &env, &mut out)?;
-        self.result_of_body(out.finish())
+        self.result_of_part(out.finish(), &object.frame)
     }
 
     /// Runs a filter. Unless the filter accepts undefined arguments, its result is undefined if an argument is, or an

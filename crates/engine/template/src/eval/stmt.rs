@@ -213,7 +213,7 @@ impl Vm<'_> {
         let mut inner = RenderOutput::default();
         let scope = Env::inside(env);
         self.exec(body, frame, &scope, &mut inner)?;
-        let mut value = match self.result_of_body(inner.finish())? {
+        let mut value = match self.result_of_part(inner.finish(), frame)? {
             V::Null => V::str(""),
             other => other,
         };
