@@ -94,6 +94,17 @@ pub fn check_intent(
                 return Ok(yes("no member answers, so there is no quorum to lose".into(), all_of_inventory));
             }
         }
+        // With passwords, etcd returns nothing without a login, and no login succeeds without a quorum.
+        let has_no_login = |member: &SeenMember| {
+            member.status.is_none() && matches!(member.condition, MemberCondition::NotServing(_))
+        };
+        if all_of_inventory
+            && seen.voters().next().is_none()
+            && !seen.is_denied
+            && seen.members.iter().all(|member| has_no_login(member) || is_dead(member))
+        {
+            return Ok(yes("no member serves, so there is no quorum to lose".into(), true));
+        }
         // a learner returns no member list and has no vote
         let voteless = seen.members.iter().all(|member| match &member.status {
             Some(status) => status.learner,
