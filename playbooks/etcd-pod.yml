@@ -1,10 +1,10 @@
 #!/usr/bin/env -S quorate play
 #
-#   ./etcd-pod.yml -l etcd-0      replace a member whose pod belongs to a StatefulSet and has lost its volume: the old member is
-#                                 removed, and a new one is added with an empty volume, as a learner until it has caught up
+#   ./etcd-pod.yml -l etcd-0      replace a member whose pod belongs to a StatefulSet and has lost its volume, as etcd-replace.yml
+#                                 does it
 #
-# The pods are hosts of the inventory with ansible_connection: kubectl and etcd_runtime: statefulset. A pod that still has its
-# volume needs nothing: it comes back as the same member. If the run is interrupted, the same command finishes it.
+# The pods are hosts of the inventory with ansible_connection: kubectl and etcd_runtime: statefulset. If the run is interrupted,
+# the same command finishes it.
 ---
 - name: etcd-pod
   hosts: etcd

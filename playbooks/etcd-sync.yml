@@ -70,6 +70,7 @@
         name: etcd
       vars:
         etcd_init: existing
+      when: etcd_runner.has_host    # a StatefulSet configures its pods
 
     # with a larger quota, the alarm NOSPACE can be cleared now
     - ansible.builtin.import_role:

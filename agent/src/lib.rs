@@ -19,3 +19,6 @@ pub mod result_store;
 pub mod serve;
 pub mod spec;
 pub mod system;
+mod volume;
+
+pub use examiner::log::last_error_in;

@@ -322,9 +322,12 @@ fn run_in_directory(
 }
 
 fn run_job(job: Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel) -> Dict {
-    let examiner =
-        (job.module == quorate_host::EXAMINER).then_some(&crate::examiner::Examiner as &dyn Module);
-    let Some(module) = examiner.or_else(|| modules::find(&job.module)) else {
+    let internal: Option<&dyn Module> = match job.module.as_str() {
+        quorate_host::EXAMINER => Some(&crate::examiner::Examiner),
+        quorate_host::VOLUME => Some(&crate::volume::Volume),
+        _ => None,
+    };
+    let Some(module) = internal.or_else(|| modules::find(&job.module)) else {
         let hint = modules::nearest(&job.module).map(|name| format!("did you mean `{name}`?"));
         let mut result = Failure::new(format!("The module {} was not found.", job.module)).into_result();
         if let Some(hint) = hint {

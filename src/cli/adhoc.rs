@@ -208,7 +208,7 @@ fn adhoc(args: &Args, ansible: bool) -> Result<u8, CommandError> {
         let mut runner = Runner::new(run.clone(), TagFilter::default(), project.limit.clone(), None);
         let book = Playbook { path: "__adhoc_playbook__".into(), plays: vec![play] };
         let outcome = runner.playbook(&book).await;
-        run.etcd().guard.close().await;
+        run.etcd().close().await;
         run.pool.close().await;
         if let Err(diag) = outcome {
             let text =

@@ -241,6 +241,7 @@ pub(super) fn dry_run(
                 summary.add_cluster(&crate::etcd::commands::clusters::context(&run), &cluster, &now, &plan);
             }
         }
+        run.etcd().close().await;
         run.pool.close().await;
         if run.is_interrupted() {
             return Err(CommandError::new(status::INTERRUPTED, "interrupted; nothing was changed"));

@@ -395,7 +395,7 @@ async fn run_to_end(
     for line in probed.iter().flat_map(crate::report::probed::ProbeResults::lines) {
         display::out(&line);
     }
-    run.etcd().guard.close().await;
+    run.etcd().close().await;
     if code == status::DONE && runner.status() == 0 && !run.is_interrupted() {
         forget_stored_results(&run).await;
     }

@@ -16,6 +16,7 @@ mod logins;
 mod maintain;
 pub(crate) mod member;
 pub(crate) mod patroni;
+mod pod;
 mod rbac;
 pub(crate) mod release;
 mod settings;
@@ -41,6 +42,7 @@ pub(crate) const FUNCTIONS: &[(&str, Function)] = &[
     ("etcd_guard", |call| boxed(cluster::guard(call))),
     ("etcd_member", |call| boxed(member::member(call))),
     ("etcd_leader", |call| boxed(member::leader(call))),
+    ("etcd_pod", |call| boxed(pod::pod(call))),
     ("etcd_snapshot", |call| boxed(backup::snapshot(call))),
     ("etcd_snapshot_copy", |call| boxed(copy::copy(call))),
     ("etcd_snapshot_sync", |call| boxed(backup::sync(call))),

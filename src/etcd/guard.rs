@@ -326,6 +326,16 @@ impl Guard {
         clusters.entry(cluster.to_owned()).or_default().clone()
     }
 
+    /// Whether `etcd_guard` has allowed the member of a host to stop.
+    pub(crate) fn allows(&self, host: &str) -> bool {
+        self.allowed().contains_key(host)
+    }
+
+    /// Ends that permission, since the member counts for the quorum again.
+    pub(crate) fn revoke(&self, host: &str) {
+        self.allowed().remove(host);
+    }
+
     fn allowed(&self) -> MutexGuard<'_, HashMap<String, Allowed>> {
         self.shared.allowed.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -9,6 +9,7 @@ pub(crate) mod facts;
 pub(crate) mod inventory;
 pub(crate) mod lock;
 pub(crate) mod patroni;
+pub(crate) mod pods;
 pub(crate) mod probe;
 pub(crate) mod reach;
 pub(crate) mod report;

@@ -20,6 +20,8 @@ pub(crate) struct Etcd {
     pub(crate) guard: Guard,
     /// The operations that are under way.
     pub(crate) operations: Operations,
+    /// The StatefulSets whose pods are members.
+    pub(crate) sets: super::looking::pods::Sets,
     /// Measures whether clients can read and write during the run (`--probe`).
     pub(crate) probe: OnceLock<Arc<ClusterProbes>>,
 }
@@ -28,6 +30,16 @@ impl Run {
     /// Its state for etcd.
     pub(crate) fn etcd(&self) -> &Etcd {
         (&*self.supervisor as &dyn Any).downcast_ref().expect("no other type is a supervisor")
+    }
+}
+
+impl Etcd {
+    /// Ends what the run has begun in its clusters.
+    pub(crate) async fn close(&self) {
+        self.guard.close().await;
+        for why in self.sets.close(self.operations.has_changed()).await {
+            crate::report::display::warning(&format!("a stand-in pod is left: {why}"));
+        }
     }
 }
 

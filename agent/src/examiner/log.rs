@@ -32,6 +32,16 @@ pub(crate) fn last_error(ctx: &Ctx, runtime: &str, name: &str) -> Option<String>
     last_fatal(lines(ctx, runtime, name, &[]))
 }
 
+/// The same from the log of a container. If that `has_ended` without such a message, its last line tells most.
+pub fn last_error_in(log: &str, has_ended: bool) -> Option<String> {
+    let lines: Vec<Line> = log.lines().filter_map(parse).collect();
+    let is_removed = lines.iter().find(|(.., text)| text.contains("permanently removed"));
+    let last = is_removed
+        .or(lines.last().filter(|_| has_ended))
+        .map(|(.., text)| text.replace(char::is_control, " "));
+    last_fatal(lines).or(last)
+}
+
 /// The message with which a process that has printed this has ended.
 pub(crate) fn last_words(printed: &str) -> Option<String> {
     let lines: Vec<Line> = printed.lines().filter_map(parse).collect();

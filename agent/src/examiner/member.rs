@@ -101,9 +101,15 @@ impl Presence {
         let last_error =
             (depth == Depth::Data && statuses.is_empty()).then(|| last_error(ctx, self)).flatten();
         let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
-        let is_recent = age(Path::new(JOINED)).is_some_and(|age| age < Duration::from_hours(1));
-        let beside = former_data_path(&self.data, &read("/proc/self/mountinfo"));
-        let (end, store_ahead) = ends(self, !statuses.is_empty());
+        // the stand-in of a pod has only the volume, and does not see the member's process
+        let on_volume = self.process.get("beside").map(str_of);
+        let joined = on_volume.as_ref().map_or(JOINED.to_owned(), |beside| format!("{beside}.joined"));
+        let is_recent = age(Path::new(&joined)).is_some_and(|age| age < Duration::from_hours(1));
+        let (end, store_ahead) = ends(self, !statuses.is_empty() || on_volume.is_some());
+        // a start that has failed for lack of data leaves a store without any
+        let store = member.join("snap/db");
+        let store = store.exists() && (has_log || on_volume.is_none() || salvage::applied(&store) != Some(0));
+        let beside = on_volume.unwrap_or_else(|| former_data_path(&self.data, &read("/proc/self/mountinfo")));
         let verifies = depth == Depth::Data || store_ahead.is_some();
         let (data, is_damaged) = has_log.then(|| data(self, end, verifies, last_error.as_deref())).unzip();
         #[expect(
@@ -140,7 +146,7 @@ impl Presence {
             lacks_unit,
             local_ports: is_alone.then(local_ports).into_iter().flatten().collect(),
             last_error,
-            store: member.join("snap/db").exists(),
+            store,
             other_directory: other_directory(&settings, &self.data),
             unmounted: unmounted(&self.data, &read("/etc/fstab"), &read("/proc/self/mounts")),
             free: free_bytes(&self.data).map(i64::unsigned_abs),
@@ -154,11 +160,12 @@ impl Presence {
             },
             settings: settings.describe(),
             next_start: next_start(&settings, &self.data),
-            joined: read(JOINED).parse().ok().filter(|_| is_recent),
+            joined: read(&joined).parse().ok().filter(|_| is_recent),
             restored: restore_mark(&self.data),
             staged: restore_mark(Path::new(&format!("{beside}.restored"))),
             is_unpacked: self.data.join(".moving/member/wal").is_dir(),
             has_official_release: Path::new(OFFICIAL_RELEASE).exists(),
+            pod: None,
             trusts: settings
                 .path("trusted-ca-file")
                 .map(|path| read(&path))
@@ -291,7 +298,7 @@ fn data(
         let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
         entries.filter_map(|entry| entry.metadata().ok()).map(|file| file.len()).sum()
     };
-    let (mut is_damaged, mut differs, mut damage, mut members) = (false, false, None, Vec::new());
+    let (mut damage, mut members) = (None, Vec::new());
     if verifies {
         match history::read(&found.log, &snapshots) {
             Ok(history) => {
@@ -301,27 +308,14 @@ fn data(
             }
             Err(error) => damage = Some(format!("cannot read {}: {error}", found.log.display())),
         }
-        is_damaged = damage.is_some();
-        // the leader knows how far this member's log once was
-        let is_behind = |error: &&str| {
-            end.is_some_and(|end| {
-                error.contains("tocommit") && error.contains(&format!("lastIndex({})", end.index))
-            })
-        };
-        damage = damage.or(last_error
-            .filter(is_behind)
-            .map(|_| "it is older than the cluster expects, as after a restore of the machine".into()));
-        // etcd's check at its start
-        differs = damage.is_none()
-            && last_error.is_some_and(|it| it.contains("found data inconsistency with peers"));
-        damage = damage.or(differs.then(|| "it differs from the data of the other members".into()));
     }
     let alarms = || std::fs::File::open(&store).and_then(|file| alarms::read(&file)).ok();
     let started = found.holders.iter().flatten().filter_map(|pid| process_status(*pid)?.1).min();
-    let facts = DataFacts {
+    let is_damaged = damage.is_some();
+    let mut facts = DataFacts {
         log: end.as_ref().map(log_end),
         damage,
-        differs,
+        differs: false,
         members,
         store_size: std::fs::File::open(&store).and_then(|file| bolt::size(&file)).unwrap_or(0),
         size: sizes(&found.log) + sizes(&snapshots),
@@ -329,6 +323,7 @@ fn data(
         revision: verifies.then(|| revision::read(&store).ok()).flatten(),
         alarms: verifies.then(alarms).flatten().unwrap_or_default(),
     };
+    facts.add_last_error(last_error);
     (facts, is_damaged)
 }
 
@@ -347,6 +342,7 @@ fn last_error(ctx: &Ctx, found: &Presence) -> Option<String> {
             found.is_active || !unit_properties(ctx, &found.unit, &["Result"])?.contains("=success"),
         ),
         "staticpod" => (name.as_str(), found.is_active),
+        "statefulset" => return None,
         _ => (name.as_str(), true),
     };
     has_failed.then(|| log::last_error(ctx, &runtime, name))?

@@ -138,6 +138,9 @@ impl Module for EtcdLog {
 fn start_with(args: &Args, ctx: &Ctx, member: &Path) -> Trial {
     let (process, wishes) =
         (etcd_service::process(args), Wishes { copy_of: Some(member), ..Wishes::default() });
+    if process.text("runtime") == "statefulset" {
+        return Trial::Inconclusive("a pod cannot cut it off from the network".to_owned());
+    }
     let found =
         Member::find(ctx, &process, args.nonempty("data")).map_err(|failure| failure.message().to_owned());
     found.map_or_else(Trial::Inconclusive, |found| next_start(ctx, &found, &wishes))

@@ -12,6 +12,7 @@ pub mod network;
 mod owner;
 pub(crate) mod pod;
 mod runtime;
+mod stand_in;
 mod unit;
 
 use crate::args::Args;
@@ -29,8 +30,8 @@ pub struct EtcdService;
 pub const PROCESS: &[Param] = &[
     Param::str("runtime")
         .default_str("systemd")
-        .choices(&["systemd", "podman", "docker", "staticpod"])
-        .doc("What runs etcd."),
+        .choices(&["systemd", "podman", "docker", "staticpod", "statefulset"])
+        .doc("What runs etcd. `statefulset` is only for the module `etcd_pod`."),
     Param::str("name").default_str("etcd").doc("Name of the unit or container, or path of the static pod's manifest."),
     Param::str("image").doc("Image of the container."),
     Param::list("argv", ParamType::Str).doc("Program and arguments for a new container."),

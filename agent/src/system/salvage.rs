@@ -212,7 +212,9 @@ pub(crate) fn fill(new: &Path, like: &Path, write: impl FnOnce() -> io::Result<(
     directories.iter().try_for_each(|path| DirBuilder::new().recursive(true).mode(0o700).create(path))?;
     write()?;
     let owner = std::fs::metadata(like)?;
-    let give = |path: &Path| chown(path, Some(owner.uid()), Some(owner.gid()));
+    // in a pod, the volume may belong to root, and be writable through a group
+    let is_root = rustix::process::geteuid().is_root();
+    let give = |path: &Path| if is_root { chown(path, Some(owner.uid()), Some(owner.gid())) } else { Ok(()) };
     for directory in &directories {
         for entry in std::fs::read_dir(directory)? {
             let path = entry?.path();

@@ -16,12 +16,3 @@
   vars:
     quorate_summary: true
   when: etcd_warnings != ''
-
-# The controller may not be able to resolve the pods' names: etcd is queried through a pod that can be reached.
-- name: Connect to the pods
-  ansible.builtin.wait_for_connection:
-    timeout: 5
-    sleep: 1
-  loop: "{{ etcd_runner.pods }}"
-  delegate_to: "{{ item }}"
-  failed_when: false

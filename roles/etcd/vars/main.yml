@@ -54,8 +54,6 @@ etcd_do:
   api_servers: "{{ lookup('quorate.etcd', 'api_servers') }}"
   api_revision: "{{ lookup('quorate.etcd', 'api_revision') }}"
   kubelet_note: "{{ lookup('quorate.etcd', 'kubelet_note') }}"
-  pod: "{{ lookup('quorate.etcd', 'pod') }}"
-  statefulset: "{{ lookup('quorate.etcd', 'statefulset') }}"
 # Why the run must not continue; empty if it may.
 etcd_refusal:
   inventory: "{{ lookup('quorate.etcd', 'inventory_refusal') }}"

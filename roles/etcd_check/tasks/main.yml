@@ -23,6 +23,7 @@
     return_content: true
     timeout: 5
   register: etcd_metric
+  when: etcd_runner.has_host
   failed_when: false
   ignore_unreachable: true
   any_errors_fatal: false   # otherwise an unreachable host would end the play for all hosts, without a message
@@ -35,6 +36,7 @@
     certificates: "{{ etcd_check_certificates | map('community.general.dict_kv', 'path') | list }}"
     sent: "{{ now().timestamp() }}"
   register: etcd_measured
+  when: etcd_runner.has_host
   failed_when: false
   ignore_unreachable: true
   any_errors_fatal: false   # otherwise an unreachable host would end the play for all hosts, without a message
@@ -56,7 +58,7 @@
     etcd_check_host:
       name: "{{ inventory_hostname }}"
       peer: "{{ etcd_me.peer }}"
-      survey: "{{ etcd_measured.survey | default(none) }}"
+      survey: "{{ etcd_measured.survey | default(none if etcd_runner.has_host else {}) }}"
       metrics: "{{ etcd_metric.content | default('') | regex_findall('etcd_disk_wal_fsync_duration_seconds_(?:sum|count) .*') }}"
       lacks_authentication: "{{ etcd_check_auth is not skipped and (etcd_check_auth is changed or not etcd_check_auth.enabled | default(false)) }}"
       stale: "{{ etcd_stale }}"

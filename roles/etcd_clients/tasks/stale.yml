@@ -19,6 +19,7 @@
       - sh
       - "{{ (etcd_stale_files + (etcd_client_table + etcd_client_more) | map(attribute='file')) | unique | join(' ') }}"
   register: etcd_named
+  when: etcd_runtime | default('') != 'statefulset'
   changed_when: false
   failed_when: false
   check_mode: false

@@ -22,7 +22,7 @@
   vars:
     etcd_room: "{{ lookup('quorate.etcd', 'defrag').writes }}"
     etcd_room_for: defragmenting the store
-  when: etcd_room | int > 0
+  when: etcd_runner.has_host and etcd_room | int > 0
 
 - when: inventory_hostname == etcd_speaker
   block:

@@ -2,6 +2,8 @@
 - ansible.builtin.import_role:
     name: etcd
     tasks_from: assert
+  vars:
+    etcd_pods: true
 
 - name: Record whether the host is off, so that no task waits for it
   ansible.builtin.set_fact:

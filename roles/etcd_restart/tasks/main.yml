@@ -2,7 +2,7 @@
     name: etcd
     tasks_from: assert
   vars:
-    etcd_pods: "{{ etcd_since is not defined }}"    # the start time of etcd in a pod is unknown
+    etcd_pods: true
 
 - ansible.builtin.include_role:
     name: etcd_bound

@@ -1,6 +1,8 @@
 - ansible.builtin.import_role:
     name: etcd
     tasks_from: assert
+  vars:
+    etcd_pods: true
 
 - name: Check that the run names a snapshot
   ansible.builtin.assert:

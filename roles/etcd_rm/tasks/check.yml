@@ -2,6 +2,8 @@
 - ansible.builtin.import_role:
     name: etcd
     tasks_from: assert
+  vars:
+    etcd_pods: true
 
 - name: Check that -l names the members to remove
   ansible.builtin.assert:

@@ -1,6 +1,8 @@
 - ansible.builtin.import_role:
     name: etcd
     tasks_from: assert
+  vars:
+    etcd_pods: true
 
 - name: Check the address of the only node of kubeadm
   ansible.builtin.include_role:

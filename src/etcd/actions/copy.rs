@@ -66,6 +66,11 @@ pub(super) async fn copy(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
         result.insert("patroni", settings.ok());
         return Ok(result);
     };
+    if crate::etcd::looking::pods::is_pod(&super::context(call), call.host) {
+        super::pod::send(call, &plain.file, dest).await?;
+        result.update(&dict! {"changed" => true, "dest" => dest});
+        return Ok(result);
+    }
     let to = dict! {"dest" => dest, "mode" => "0600"};
     let blob = files::blob(call, from).await?;
     let copied = files::put(call, to, blob, size).await?;

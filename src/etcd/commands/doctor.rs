@@ -28,7 +28,7 @@ use std::time::Duration;
 #[command(
     name = "quorate doctor",
     disable_version_flag = true,
-    after_help = "Exit status: 0 no problem was found (there may be advice), 10 there are findings, 4 no host could be examined, 1 the hosts have no etcd.\n\nExamples:\n  quorate doctor db1.example.com\n  quorate doctor admin@10.10.10.10 --report etcd.html\n  quorate doctor --seconds 60       # in a project, for a problem that comes and goes\n\nOne host is enough, also if no member runs: the others are found from there. The login needs root, or sudo."
+    after_help = "Exit status: 0 no problem was found (there may be advice), 10 there are findings, 4 no host could be examined, 1 the hosts have no etcd.\n\nExamples:\n  quorate doctor db1.example.com\n  quorate doctor admin@10.10.10.10 --report etcd.html\n  quorate doctor --statefulset milvus/milvus-etcd\n  quorate doctor --seconds 60       # in a project, for a problem that comes and goes\n\nOne host is enough, also if no member runs: the others are found from there. The login needs root, or sudo."
 )]
 struct Args {
     /// Hosts with a member, or clusters of the project. Default: all clusters of the project
@@ -54,7 +54,8 @@ pub(crate) fn command() -> clap::Command {
     let shown = ["report", "timeout", "private_key", "ssh_common_args", "ask_pass", "ask_become_pass"];
     let command = super::store::without_run_options(<Args as clap::CommandFactory>::command());
     let command = shown.iter().fold(command, |command, id| command.mut_arg(*id, |arg| arg.hide(false)));
-    command.mut_arg("report", |arg| {
+    let [set, context] = super::import::statefulset::options();
+    command.args([set.conflicts_with_all(["hosts", "inventory"]), context]).mut_arg("report", |arg| {
         arg.help("Also write an HTML page with charts, without values of keys or secrets")
     })
 }

@@ -1,10 +1,11 @@
-//! `--host HOST`: runs a command on the cluster of a host, without a project.
+//! `--host HOST` and `--statefulset NAME`: run a command on the cluster of a host or of pods, without a project.
 //!
 //! In: a command line with that option. Out: the same with `-i`, for an inventory that is imported anew each time.
 //!
 //! **Invariants.** The inventory has `etcd_keep`, and only `renew` copies a key, for as long as it runs. An operation
 //! that has not ended may have taken hosts out of the member list, so they are remembered until one ends well.
 
+use super::import::statefulset;
 use super::{import, operations};
 use crate::cli::common::CommonArgs;
 use crate::cli::error::CommandError;
@@ -21,18 +22,21 @@ pub(super) const OPERATIONS: [&str; 11] =
     ["sync", "restart", "add", "remove", "replace", "backup", "restore", "recover", "defrag", "set", "renew"];
 /// Those of them that take members out of the member list.
 const REBUILDING: [&str; 6] = ["sync", "add", "remove", "replace", "restore", "recover"];
-const OPTIONS: [&str; 2] = ["--host", "--peer-url"];
+const OPTIONS: [&str; 4] = ["--host", "--peer-url", "--statefulset", "--context"];
 
-/// Adds `--host` and `--peer-url` to a command.
+/// Adds these options to a command.
 pub(super) fn with_options(command: Command) -> Command {
     let host =
         Arg::new("host").long("host").value_name("HOST").value_delimiter(',').action(ArgAction::Append);
     let peer = Arg::new("peer-url").long("peer-url").value_name("URL").value_parser(str::parse::<Endpoint>);
+    let [set, context] = statefulset::options();
     command.next_help_heading("Without a project").args([
         host.conflicts_with("inventory")
             .help("Work on the cluster of this host; the other hosts are found from there"),
         peer.requires("host")
             .help("If the host has several clusters: the peer URL of a member of the one that is meant"),
+        set.conflicts_with_all(["inventory", "host"]),
+        context,
     ])
 }
 
@@ -68,6 +72,22 @@ pub(crate) fn has_written(inventories: &[String]) -> bool {
 pub(crate) fn run(words: &[String], act: impl FnOnce(&[String]) -> u8) -> u8 {
     let Some((names, rest, matches)) = parse(words) else { return act(words) };
     let operation = names.last().map_or("", String::as_str);
+    if let Some(set) = statefulset::Named::of(&matches) {
+        let done = set.read().and_then(|found| {
+            let named = named_hosts(&matches, operation);
+            if let Some(host) =
+                named.iter().find(|host| operation == "replace" && !found.pods.iter().any(|pod| pod == *host))
+            {
+                return Err(without_member(operation, host, &found.pods));
+            }
+            let inventory = private_folder(&found.key)?.join("inventory.yml");
+            write(&inventory, &found.inventory(true))?;
+            Ok(act(
+                &[names, &[format!("--inventory={}", inventory.display())], &without_options(&rest)].concat()
+            ))
+        });
+        return crate::cli::finish(done, false);
+    }
     let done = prepare(&matches, operation).and_then(|site| {
         let rebuilds = REBUILDING.contains(&names[0].as_str()) && !matches.get_flag("check");
         let was_unfinished = site.unfinished.exists();
@@ -118,16 +138,18 @@ fn without_member(operation: &str, host: &str, hosts: &[String]) -> CommandError
 /// The name of a command with `--host`, such as `plan restart`, its other words, and their meaning. The command itself
 /// reports a wrong command line.
 fn parse(words: &[String]) -> Option<(&[String], Vec<String>, ArgMatches)> {
-    words.iter().find(|word| word.starts_with("--h"))?;
+    words.iter().find(|word| word.starts_with("--h") || word.starts_with("--st"))?;
     let (names, rest) = words.split_at_checked(if words[0] == "plan" { 2 } else { 1 })?;
     let command = match names {
         [_, name] => operations::for_plan(name)?,
         _ => crate::cli::commands().into_iter().find(|(name, _)| *name == names[0])?.1,
     };
-    command.get_arguments().find(|arg| arg.get_id() == "peer-url")?;
+    command.get_arguments().find(|arg| arg.get_id() == "statefulset").filter(|_| names[0] != "import")?;
     let rest = short::expand_options(&command, rest);
     let matches = command.try_get_matches_from([&names[..1], &rest].concat()).ok()?;
-    matches.contains_id("host").then_some((names, rest, matches))
+    // `doctor` examines hosts without an inventory
+    (matches.contains_id("statefulset") || matches.contains_id("host") && names[0] != "doctor")
+        .then_some((names, rest, matches))
 }
 
 fn without_options(words: &[String]) -> Vec<String> {
@@ -174,7 +196,7 @@ fn prepare(matches: &ArgMatches, operation: &str) -> Result<Site, CommandError> 
     }
     let port = peer.map(|peer| format!("-{}", peer.address())).unwrap_or_default();
     let name = format!("{}{port}", hosts[0]).replace([':', '[', ']', '%'], "-");
-    let folder = folder().join(name);
+    let folder = folder().join(&name);
     let (inventory, unfinished) = (folder.join("inventory.yml"), folder.join("unfinished"));
     let earlier = std::fs::read_to_string(&unfinished).unwrap_or_default();
     let earlier: Vec<String> =
@@ -192,8 +214,7 @@ fn prepare(matches: &ArgMatches, operation: &str) -> Result<Site, CommandError> 
             _ => return Err(without_member(operation, host, &present)),
         }
     }
-    let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&folder);
-    created.map_err(|error| CommandError::start(format!("cannot create {}: {error}", folder.display())))?;
+    private_folder(&name)?;
     write(&inventory, &found.inventory_for(&selecting(&hosts, peer), &removed))?;
     let mut options = vec![format!("--inventory={}", inventory.display())];
     options.extend(shape.user.filter(|_| had_user.is_none()).map(|user| format!("--user={user}")));
@@ -204,6 +225,14 @@ fn prepare(matches: &ArgMatches, operation: &str) -> Result<Site, CommandError> 
         pki: folder.join("files/pki"),
         keys,
     })
+}
+
+/// Creates the folder for the inventory of one cluster.
+fn private_folder(name: &str) -> Result<PathBuf, CommandError> {
+    let folder = folder().join(name);
+    let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&folder);
+    created.map_err(|error| CommandError::start(format!("cannot create {}: {error}", folder.display())))?;
+    Ok(folder)
 }
 
 fn write(path: &std::path::Path, text: &str) -> Result<(), CommandError> {

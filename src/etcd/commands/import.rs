@@ -10,6 +10,7 @@
 
 mod found;
 mod patroni;
+pub(super) mod statefulset;
 
 use super::clusters;
 use crate::cli::common::{self, CommonArgs};
@@ -33,11 +34,11 @@ use zeroize::Zeroizing;
 #[command(
     name = "quorate import",
     disable_version_flag = true,
-    after_help = "Examples:\n  quorate import 10.10.10.10\n  quorate import etcd1,etcd2 -u admin -o inventories/prod.yml\n\nOne host is enough: the other hosts are found in the cluster's member list."
+    after_help = "Examples:\n  quorate import 10.10.10.10\n  quorate import etcd1,etcd2 -u admin -o inventories/prod.yml\n  quorate import --statefulset milvus/milvus-etcd\n\nOne host is enough: the other hosts are found in the cluster's member list."
 )]
 struct Args {
     /// Hosts of the cluster; one is enough
-    #[arg(value_name = "HOST", required = true, value_delimiter = ',')]
+    #[arg(value_name = "HOST", required_unless_present = "statefulset", value_delimiter = ',')]
     hosts: Vec<String>,
     /// Inventory file to write
     #[arg(short, long, value_name = "FILE", default_value = "inventory.yml")]
@@ -78,20 +79,34 @@ struct Args {
 }
 
 pub(crate) fn command() -> clap::Command {
-    <Args as clap::CommandFactory>::command()
+    let [set, context] = statefulset::options();
+    <Args as clap::CommandFactory>::command().args([set.conflicts_with("hosts"), context])
 }
 
 /// Runs the command and returns its exit status.
 pub(crate) fn main(args: &[String]) -> u8 {
-    crate::cli::run(crate::cli::parsed("quorate import", args, false), |args: Args| import(&args))
+    let matches = crate::cli::parse_words(command(), "quorate import", args, false);
+    crate::cli::run(matches, |matches| {
+        let args = <Args as clap::FromArgMatches>::from_arg_matches(&matches).map_err(CommandError::usage)?;
+        import(&args, statefulset::Named::of(&matches))
+    })
 }
 
-fn import(args: &Args) -> Result<(), CommandError> {
+fn import(args: &Args, set: Option<statefulset::Named>) -> Result<(), CommandError> {
     if args.output.symlink_metadata().is_ok() {
         return Err(CommandError::start(format!(
             "`{}` already exists; nothing was written. Choose another file with -o",
             args.output.display()
         )));
+    }
+    if let Some(set) = set {
+        let found = set.read()?;
+        let file = create(&args.output, found.inventory(false).as_bytes(), 0o600)?;
+        let (file, pods) = (quorate_value::quote::shell(&file.to_string_lossy()), found.pods.join(", "));
+        display::out(&format!(
+            "wrote {file}, with the pods {pods}\n\nnext:\n  quorate status -i {file}    # show the state of the cluster"
+        ));
+        return Ok(());
     }
     let dir = args.output.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let pki = args.pki.clone().unwrap_or_else(|| dir.join("files/pki"));

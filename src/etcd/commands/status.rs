@@ -191,10 +191,14 @@ async fn examine(one: &mut Watched, guard: &GuardContext, settle: Duration) -> O
             seen.members.iter().any(|it| it.host.as_ref() == Some(&member.host) && it.via.is_some());
         let is_unknown =
             facts.hosts.get(&member.host).is_none_or(|it| it.next_start.certificate_ends.is_none());
-        if answers && is_unknown && guard.run.pool.running(&member.host).is_some() {
+        if answers
+            && is_unknown
+            && facts.statefulset.is_none()
+            && guard.run.pool.running(&member.host).is_some()
+        {
             let end = certificate_of_process(guard, member).await;
-            let pod = || MemberReport { clock: judge::now(), ..MemberReport::default() };
-            facts.hosts.entry(member.host.clone()).or_insert_with(pod).next_start.certificate_ends = end;
+            let blank = || MemberReport { clock: judge::now(), ..MemberReport::default() };
+            facts.hosts.entry(member.host.clone()).or_insert_with(blank).next_start.certificate_ends = end;
         }
     }
     // with `--watch`, a backup is read again only if the data has changed
@@ -222,7 +226,7 @@ async fn examine(one: &mut Watched, guard: &GuardContext, settle: Duration) -> O
     seen
 }
 
-/// When the certificate of a member expires whose next start is unknown, as in the pod of a StatefulSet.
+/// When the certificate of a member expires whose next start is unknown.
 async fn certificate_of_process(guard: &GuardContext, member: &SpecMember) -> Option<i64> {
     let found =
         discovery::member_at(guard, Host::open(guard, &member.host).await.ok()?, &member.peer).await?;

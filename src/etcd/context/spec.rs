@@ -98,6 +98,19 @@ pub static SPECS: &[Spec] = &[
         Param::list("away_from", ParamType::Str).doc("Hosts that must not lead. Default: the host of the task."),
     ])
     .rules(ParamRules { mutually_exclusive: &[&["to", "away_from"]], ..ParamRules::NONE }),
+    module("etcd_pod", "Stop or start the member of a pod in a StatefulSet, and change its data; for the steps of operations").params(cluster![
+        Param::str("state").required().choices(&["held", "started", "restarted", "emptied", "joined", "alone", "staged", "restored"]).doc(
+            "`held`: the pod ends, and Kubernetes cannot create it again. `started`: ends a hold, and waits until the member serves. `restarted`: both. `emptied`: held, with all files of its volume moved aside. `joined`: started with the log of a member that was just added. `alone`: started as the only member. `staged`: restored data is beside the member's. `restored`: held, with that data in place.",
+        ),
+        Param::int("timeout").default_int(180).doc("Seconds to wait until the pod has ended, and until its member serves."),
+        Param::bool("separate").default_bool(false).doc("Whether the pod runs another cluster, whose quorum does not matter."),
+        Param::bool("copy").default_bool(true).doc("For `alone`: whether to keep a copy of the data on the volume."),
+        Param::str("snapshot").doc("For `staged`: the `dest` of `etcd_snapshot_copy`."),
+        Param::str("sha256").doc("For `staged`: the SHA-256 of that snapshot."),
+        Param::bool("bare").default_bool(false).doc("For `staged`: whether it is the copy of a store, without a hash."),
+        Param::str("token").no_log_false().doc("For `staged`: the token of the restored cluster."),
+        Param::int("revision").default_int(0).doc("For `staged`: the revision to which the data is raised."),
+    ]),
     module("etcd_snapshot", "Save a snapshot of an etcd cluster on the controller, and verify it").params(cluster![
         Param::path("dest").required().doc("File on the controller, or a directory (an existing one, or a path that ends with `/`). In a directory, the file name has the cluster's name and the time."),
         HOST.doc("Host of the member that sends the snapshot. Default: the follower with the newest data, among the members whose data is the same as that of another one."),

@@ -19,7 +19,7 @@ use std::time::Duration;
 
 /// The guard has waited already, and a host that is off must not delay the refusal much.
 const PATIENCE: Patience =
-    Patience { host: Duration::from_secs(3), data: Duration::from_secs(30), settle: Duration::ZERO };
+    Patience { host: Duration::from_secs(3), data: Duration::from_secs(30), ..Patience::REPORT };
 
 /// The planner's commands are for users of Quorate's playbooks, so elsewhere a refusal stays as it is.
 fn may_ask(context: &GuardContext) -> bool {

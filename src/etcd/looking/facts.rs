@@ -4,10 +4,9 @@
 //! **Invariant:** nothing is changed. Log and store are read whole only on hosts whose member is not healthy.
 
 use super::discovery::host::cause;
-use super::{inventory, report};
+use super::{inventory, pods, report};
 use crate::etcd::context::cluster::{Cluster, GuardContext, flag, text};
 use crate::etcd::looking::reach::ClusterConnections;
-use crate::etcd::looking::routes;
 use crate::etcd::looking::senders::differing_voters;
 use futures::future::join_all;
 use quorate_etcd::observation::Alarm;
@@ -16,7 +15,7 @@ use quorate_host::Question;
 use quorate_host::question::Depth;
 use quorate_planner::certificates::distrusts;
 use quorate_planner::facts::{MemberReport, Offer, Process, placed};
-use quorate_planner::{Facts, Release, Runtime};
+use quorate_planner::{Facts, Release};
 use std::time::{Duration, Instant};
 
 /// Time between two attempts while the facts are unsettled.
@@ -26,7 +25,7 @@ const PAUSE: Duration = Duration::from_millis(300);
 const POD_FACTOR: u32 = 6;
 
 /// The facts of a host. Otherwise the reason, unless the host may be off.
-type Answer = Result<MemberReport, Option<String>>;
+pub(super) type Answer = Result<MemberReport, Option<String>>;
 
 /// How long to wait for facts.
 #[derive(Debug, Clone, Copy)]
@@ -37,15 +36,34 @@ pub(crate) struct Patience {
     pub(crate) data: Duration,
     /// For an election, or for a member that is starting.
     pub(crate) settle: Duration,
+    /// Which volumes of pods are read.
+    pub(crate) volumes: Volumes,
+}
+
+/// Reading the volume of a pod takes another pod, and so the right to create one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Volumes {
+    None,
+    /// If a pod has no healthy member.
+    InTrouble,
+    All,
 }
 
 impl Patience {
     /// For facts that are only reported.
-    pub(crate) const REPORT: Self =
-        Self { host: Duration::from_secs(20), data: Duration::from_secs(20), settle: Duration::ZERO };
+    pub(crate) const REPORT: Self = Self {
+        host: Duration::from_secs(20),
+        data: Duration::from_secs(20),
+        settle: Duration::ZERO,
+        volumes: Volumes::None,
+    };
     /// For facts that decide about changes.
-    pub(crate) const OPERATION: Self =
-        Self { host: Duration::from_mins(1), data: Duration::from_mins(15), settle: Duration::from_secs(10) };
+    pub(crate) const OPERATION: Self = Self {
+        host: Duration::from_mins(1),
+        data: Duration::from_mins(15),
+        settle: Duration::from_secs(10),
+        volumes: Volumes::None,
+    };
 }
 
 /// Returns the facts, and the observation that they come from.
@@ -55,18 +73,17 @@ pub(crate) async fn collect(
     reach: &mut ClusterConnections,
     patience: Patience,
 ) -> (Facts, Observation) {
-    let is_pod = |host: &&str| inventory::runtime(&context.scope(host)) == Runtime::StatefulSet;
-    let (pods, hosts): (Vec<&str>, Vec<&str>) =
-        cluster.spec.members.iter().map(|it| it.host.as_str()).partition(is_pod);
-    let has_pods = !pods.is_empty();
-    // only pods may be able to resolve the names of pods
-    routes::start_helpers(context, pods).await;
+    let hosts: Vec<&str> = cluster.spec.members.iter().map(|it| it.host.as_str()).collect();
+    let has_pods = pods::are_pods(context, &cluster.spec);
     let began = Instant::now();
     let (mut answers, seen) = loop {
-        let answers = join_all(
-            hosts.iter().map(|host| examine(context, cluster, host, Depth::Settings, patience.host)),
-        );
-        let (answers, seen) = tokio::join!(answers, reach.observe_with_cuts());
+        let (answers, seen) = if has_pods {
+            Box::pin(pods::facts::look(context, &hosts, reach)).await
+        } else {
+            let each =
+                hosts.iter().map(|host| examine(context, cluster, host, Depth::Settings, patience.host));
+            tokio::join!(join_all(each), reach.observe_with_cuts())
+        };
         let settle = patience.settle * if has_pods && !seen.cuts.is_empty() { POD_FACTOR } else { 1 };
         let is_late = began.elapsed() >= cluster.election_timeout(settle) || context.run.is_interrupted();
         if patience.settle.is_zero() || is_late || !assemble(cluster, &seen, &hosts, &answers).is_unsettled()
@@ -79,8 +96,15 @@ pub(crate) async fn collect(
         let member = seen.find(&TargetMember::host(host));
         member.is_some_and(|it| it.role != MemberRole::Unlisted && it.condition == MemberCondition::Healthy)
     };
+    let is_troubled = !hosts.iter().all(|host| is_healthy(host));
     let verified = hosts.iter().zip(&mut answers).map(async |(host, answer)| {
-        if answer.as_ref().is_ok_and(|it| it.process != Process::Stopped || it.data.is_some() || it.store)
+        if has_pods {
+            if patience.volumes == Volumes::All || patience.volumes == Volumes::InTrouble && is_troubled {
+                Box::pin(pods::facts::read_volume(context, host, answer, is_healthy(host), patience)).await;
+            }
+        } else if answer
+            .as_ref()
+            .is_ok_and(|it| it.process != Process::Stopped || it.data.is_some() || it.store)
             && !is_healthy(host)
             && !patience.data.is_zero()
             && let Some(verified) = query(context, cluster, host, Depth::Data, patience.data).await
@@ -90,6 +114,9 @@ pub(crate) async fn collect(
     });
     join_all(verified).await;
     let mut facts = assemble(cluster, &seen, &hosts, &answers);
+    if has_pods {
+        facts.statefulset = Box::pin(pods::facts::of_set(context, &hosts)).await;
+    }
     add_quotas(&mut facts, reach).await;
     add_own_knowledge(&mut facts, context, cluster, reach);
     if seen.member_with_alarm(Alarm::Corrupt).is_some() {
@@ -156,7 +183,7 @@ fn assemble(cluster: &Cluster, seen: &Observation, hosts: &[&str], answers: &[An
     }
 }
 
-/// The facts of one host; `None` if it does not answer.
+/// The facts of one host; `None` if it does not answer, or is a pod.
 pub(crate) async fn query(
     context: &GuardContext,
     cluster: &Cluster,
@@ -164,6 +191,9 @@ pub(crate) async fn query(
     depth: Depth,
     limit: Duration,
 ) -> Option<MemberReport> {
+    if pods::is_pod(context, host) {
+        return None;
+    }
     examine(context, cluster, host, depth, limit).await.ok()
 }
 

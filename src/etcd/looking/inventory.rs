@@ -15,7 +15,8 @@ const MANIFEST: &str = "/etc/kubernetes/manifests/etcd.yaml";
 pub(crate) fn of(context: &GuardContext, cluster: &Cluster) -> Inventory {
     let host = |member: &quorate_etcd::SpecMember| {
         let scope = context.scope(&member.host);
-        let keeps_files = flag(&scope, "etcd_keep");
+        let is_pod = runtime(&scope) == Runtime::StatefulSet;
+        let keeps_files = is_pod || flag(&scope, "etcd_keep");
         WantedHost {
             name: member.host.clone(),
             member: member.name.clone().unwrap_or_default(),
@@ -24,6 +25,7 @@ pub(crate) fn of(context: &GuardContext, cluster: &Cluster) -> Inventory {
             data: data(&scope),
             runtime: runtime(&scope),
             quota: match scope.lookup("etcd_quota") {
+                _ if is_pod => None,
                 Some(_) => expression(&scope, "{{ etcd_quota | string | human_to_bytes }}")
                     .and_then(|it| it.parse().ok()),
                 None => Some(DEFAULT_QUOTA),

@@ -7,6 +7,7 @@
 //!
 //! Not here: the connections ([`routes`]), and decisions that are based on the observations.
 
+use super::pods;
 use super::routes::{self, CONTROLLER, HelperRoute, access};
 use crate::etcd::context::cluster::{Cluster, GuardContext, Pki, flag, text};
 use crate::etcd::looking::discovery::credentials::Credentials;
@@ -15,6 +16,7 @@ use quorate_etcd::endpoint::Scheme;
 use quorate_etcd::observe::ClusterSpec;
 use quorate_etcd::tls::ClientIdentity;
 use quorate_etcd::{Access, Endpoint, EtcdLogin, MemberCondition, Observation, SeenMember, observe};
+use quorate_planner::Reason;
 use std::io;
 use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
@@ -89,6 +91,7 @@ impl ClusterConnections {
 
     /// Observes the cluster, and which of its members reach each other.
     pub(crate) async fn observe_with_cuts(&mut self) -> Observation {
+        Box::pin(self.use_secrets()).await;
         let (spec, access) = (self.spec.clone(), self.access.clone());
         let (mut seen, early) =
             tokio::join!(self.observe(), Box::pin(quorate_etcd::links::Connections::read(&spec, &access)));
@@ -100,6 +103,9 @@ impl ClusterConnections {
 
     /// Observes the cluster.
     pub(crate) async fn observe(&mut self) -> Observation {
+        if let Some(member) = Box::pin(self.use_secrets()).await {
+            return Box::pin(self.observe_pods(&member)).await;
+        }
         let may_start = self.through.as_ref().is_none_or(|it| it.start.load(Ordering::Relaxed));
         let Some(context) = self.context.clone().filter(|_| may_start) else {
             return self.observe_once().await;
@@ -117,6 +123,53 @@ impl ClusterConnections {
         if standing(&seen) < Standing::Accepted && self.fallback != Fallback::Nothing {
             seen = Box::pin(self.try_other_credentials(&context, seen)).await;
         }
+        seen
+    }
+
+    /// For pods: returns the first member. Its certificate stands in for that of the operator.
+    async fn use_secrets(&mut self) -> Option<Result<quorate_pods::Definition, quorate_pods::Error>> {
+        let context = self.context.as_ref().filter(|context| pods::are_pods(context, &self.spec))?;
+        let member = pods::definition(context, &self.spec.members[0].host).await;
+        if self.access.identity.is_none() {
+            self.access.identity =
+                member.as_ref().ok().and_then(|member| member.identities().into_iter().next());
+            self.trouble = None;
+        }
+        Some(member)
+    }
+
+    /// Also tries the other credentials in the Secrets of the pods.
+    async fn observe_pods(
+        &mut self,
+        member: &Result<quorate_pods::Definition, quorate_pods::Error>,
+    ) -> Observation {
+        let mut seen = Box::pin(observe(&self.spec, &self.access)).await;
+        let member = match member {
+            Ok(member) if standing(&seen) < Standing::Accepted && self.fallback != Fallback::Nothing => {
+                member
+            }
+            _ => return seen,
+        };
+        for identity in member
+            .identities()
+            .into_iter()
+            .filter(|_| standing(&seen) == Standing::Rejected)
+            .collect::<Vec<_>>()
+        {
+            self.try_credentials(Credentials { identity: Some(identity), login: None }, &mut seen).await;
+        }
+        let root =
+            self.context.as_ref().and_then(|context| root_login(&context.scope(&self.spec.members[0].host)));
+        for login in root.into_iter().chain(member.login()) {
+            self.try_credentials(Credentials { identity: None, login: Some(login) }, &mut seen).await;
+        }
+        self.borrows = None;
+        self.trouble = match (standing(&seen), member.unread()) {
+            (Standing::Accepted, _) => None,
+            (_, Some(why)) => Some(format!("the credentials of the pods cannot be read: {why}")),
+            (Standing::Denied, None) => Some(Reason::NoLogin.to_string()),
+            (Standing::Rejected, None) => Some("no certificate in the Secrets of the pods is accepted: put ca.crt, etcd/root.crt and etcd/root.key into pki_dir".to_owned()),
+        };
         seen
     }
 

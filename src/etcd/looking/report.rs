@@ -38,6 +38,11 @@ pub(crate) async fn ask(
     question: Question,
     limit: Duration,
 ) -> Result<Box<HostReport>, NoReport> {
+    if super::pods::is_pod(context, host) {
+        // a pod has no clients and no files of Quorate, and only an operation reads its volume
+        let Some(link) = super::pods::stand_in(context, host).await else { return Ok(Box::default()) };
+        return over(&link, Question { member: question.member, ..Question::default() }, limit).await;
+    }
     let (target, become_) = context.as_root(host).map_err(NoReport::Failed)?;
     let asked = async {
         let link = context.run.pool.link(&target, become_.as_ref()).await.map_err(NoReport::NoLogin)?;

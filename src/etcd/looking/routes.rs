@@ -8,7 +8,7 @@
 
 use crate::connect::{Become, ConnectionKind, Link, Target, Tunnel};
 use crate::etcd::context::cluster::{GuardContext, text};
-use crate::etcd::looking::inventory;
+use crate::etcd::looking::{inventory, pods};
 use futures::future::BoxFuture;
 use quorate_agent::protocol::ContainerName;
 use quorate_etcd::{Access, Address, BoxStream, ClientIdentity, ClusterSpec, Dialer};
@@ -82,6 +82,16 @@ fn access_by(
             [&member.client, &member.peer].map(|url| (url.address().host.clone(), member.host.clone()))
         })
         .collect();
+    if pods::are_pods(context, spec) {
+        let otherwise = Arc::new(FromMemberHost { hosts, context: context.clone(), memory });
+        let urls = spec
+            .members
+            .iter()
+            .flat_map(|it| [&it.client, &it.peer].map(|url| (url.address().clone(), it.host.clone())));
+        let dialer = pods::ThroughPods { hosts: urls.collect(), context: context.clone(), otherwise };
+        let deadlines = quorate_etcd::Deadlines { connect: pods::FOR_CONNECTION, ..Default::default() };
+        return Access { dialers: vec![Arc::new(dialer)], deadlines, ..Access::direct(identity) };
+    }
     let has_members =
         spec.members.iter().any(|it| it.client.address().is_loopback() && is_controller(context, &it.host));
     let mut dialers: Vec<Arc<dyn Dialer>> = vec![Arc::new(FromController {

@@ -60,7 +60,7 @@ async fn reach_snapshot(
         report.map(|report| needs_one(&report)).map_err(|why| format!("{host}: {why}"))
     };
     let mut left = hosts.to_vec();
-    for _ in 0..MOST_ENTRIES / BATCH {
+    for round in 0..MOST_ENTRIES / BATCH {
         let answers: Vec<bool> = match join_all(left.iter().map(&replays)).await.into_iter().collect() {
             Ok(answers) => answers,
             Err(why) => return Ok(Err(why)),
@@ -70,6 +70,11 @@ async fn reach_snapshot(
             return Ok(Ok(()));
         } else if context.run.is_interrupted() {
             return Ok(Err("the run was interrupted".to_owned()));
+        }
+        if round == 0 {
+            let text =
+                format!("{} must first save a snapshot of the log, which may take minutes", left.join(", "));
+            context.run.emit(crate::report::Event::Warning(text));
         }
         let (client, _) = session.any_voter().await?;
         let entries = futures::stream::iter(0..BATCH).map(|_| client.alarms()).buffer_unordered(AT_ONCE);

@@ -8,7 +8,7 @@ use super::{cluster_steps, removal, removed_host, request, restore};
 use crate::etcd::context::cluster::{GuardContext, inventories};
 use crate::etcd::context::refusal::RefusedStep;
 use crate::etcd::looking::backups::Backups;
-use crate::etcd::looking::facts::{self, Patience};
+use crate::etcd::looking::facts::{self, Patience, Volumes};
 use crate::etcd::looking::lock;
 use crate::etcd::looking::session::EtcdSession;
 use crate::etcd::looking::{inventory, salvage, trial};
@@ -29,6 +29,21 @@ use std::time::{Duration, Instant};
 const FRESH: Duration = Duration::from_secs(1);
 /// The same for a task that only reads, in a run that changes nothing.
 const RECENT: Duration = Duration::from_secs(15);
+
+/// The steps that have other files for pods.
+const FOR_PODS: [&str; 11] = [
+    "pods/start",
+    "pods/stop",
+    "pods/stop_other_cluster",
+    "pods/move_aside",
+    "pods/join",
+    "pods/abandon",
+    "pods/force_new",
+    "pods/restore/stage",
+    "pods/restore/stop",
+    "pods/restore/put_in_place",
+    "pods/restore/start",
+];
 
 /// The operations of a run.
 #[derive(Default)]
@@ -228,7 +243,10 @@ impl Progress {
         };
         add_details(&mut shared, &step, &context, &inventory, self);
         shared.insert("hosts", list(&hosts));
-        Ok(Answer { hosts, file: step.name(), report, shared })
+        let is_for_pod = inventory.hosts.iter().any(|host| !host.runtime.has_host());
+        let file =
+            FOR_PODS.into_iter().find(|file| is_for_pod && file.strip_prefix("pods/") == Some(step.name()));
+        Ok(Answer { hosts, file: file.unwrap_or(step.name()), report, shared })
     }
 
     /// Collects the facts. Before the first step, it waits for another run, whose steps would look like faults.
@@ -280,7 +298,11 @@ impl Progress {
         let last = self.operation.as_ref().and_then(|it| it.done().last());
         let is_outage = matches!(last, Some(Step::StopForRestore(_) | Step::PutInPlace(_)));
         let hurried = Patience { data: Duration::ZERO, settle: Duration::ZERO, ..Patience::OPERATION };
-        let patience = if is_outage { hurried } else { Patience::OPERATION };
+        // only their volumes show how far a restore has come, and which member is new
+        let needs_marks =
+            matches!(request, Request::Restore(_) | Request::Replace { discard_data: true, .. });
+        let volumes = if needs_marks { Volumes::All } else { Volumes::InTrouble };
+        let patience = Patience { volumes, ..if is_outage { hurried } else { Patience::OPERATION } };
         let (mut facts, seen) = Box::pin(self.collect(session, patience)).await?;
         let is_lost =
             |member: &&SeenMember| member.host.as_ref().is_none_or(|host| !facts.hosts.contains_key(host));
@@ -400,7 +422,10 @@ impl Progress {
                 Box::pin(trial::check_salvage(&context, &survivor.name, &survivor.peer)).await?;
             }
         }
-        if !self.has_tried_ports && super::ports::are_due(operation.request(), &plan) {
+        if !self.has_tried_ports
+            && facts.statefulset.is_none()
+            && super::ports::are_due(operation.request(), &plan)
+        {
             self.has_tried_ports = true;
             Box::pin(super::ports::before_steps(session, &facts, &plan)).await?;
         }
@@ -458,7 +483,7 @@ fn add_details(
         Step::UpdateClients(without) => dict! {"without" => list(without)},
         Step::RemoveMember { id, label, why } => {
             let gone = match why {
-                Removal::NotInInventory { peer, .. } => {
+                Removal::NotInInventory { peer, .. } if facts.statefulset.is_none() => {
                     let client = latest.client_urls.get(id).map(String::as_str);
                     Some(removed_host::describe(context, inventory, *id, label, peer, client))
                 }

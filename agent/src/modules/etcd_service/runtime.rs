@@ -2,8 +2,7 @@
 //!
 //! In: the parameter `process` of a module. Out: its [`Runtime`].
 //!
-//! Not here: pods of a StatefulSet, which only Kubernetes starts and stops (`roles/etcd_pod`), and what the controller
-//! knows about each runtime (`quorate_planner::Runtime`).
+//! Not here: what the controller knows about each runtime (`quorate_planner::Runtime`).
 
 use super::container::{ContainerSpec, same_image};
 use super::engine::Engine;
@@ -57,6 +56,7 @@ pub(crate) fn runtime<'a>(ctx: &'a Ctx, process: &'a Args, unit: &'a str) -> Box
     match process.text("runtime") {
         program @ ("podman" | "docker") => Box::new(Engine::new(ctx, process, program)),
         "staticpod" => Box::new(Pod::of(ctx, process)),
+        "statefulset" => Box::new(super::stand_in::StandIn(ctx)),
         _ => Box::new(Unit { ctx, name: unit }),
     }
 }

@@ -3,7 +3,12 @@
 //! With a token or a password as an option, every user of the controller could read it. So these options are refused,
 //! and the error suggests a kubeconfig file.
 
+use std::io::Read as _;
+
 use quorate_value::{Value, str_of};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+use crate::{Channel, ConnectError, ConnectStage, Link, helpers, process};
 
 /// How to call `kubectl` for a pod.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
@@ -12,6 +17,8 @@ pub struct KubectlOptions {
     pub pod: Option<String>,
     /// The container, if the pod has several.
     pub container: Option<String>,
+    /// The command that stands for `kubectl`; empty for that program itself.
+    pub program: Vec<String>,
     /// The options before `exec`.
     before: Vec<String>,
     /// Environment variables for kubectl.
@@ -120,11 +127,55 @@ impl KubectlOptions {
         Ok(options)
     }
 
+    /// The namespace, unless it is that of the context.
+    pub fn namespace(&self) -> Option<&str> {
+        self.program.iter().chain(&self.before).rev().find_map(|word| word.strip_prefix("--namespace="))
+    }
+
+    /// The command line of kubectl with these options and these words.
+    pub fn command(&self, words: &[&str]) -> Vec<String> {
+        let words = words.iter().map(|word| (*word).to_owned());
+        let usual = self.program.is_empty().then(|| "kubectl".to_owned());
+        usual
+            .into_iter()
+            .chain(self.program.iter().cloned())
+            .chain(self.before.iter().cloned())
+            .chain(words)
+            .collect()
+    }
+
+    /// Starts a command line on the controller, with the variables for kubectl.
+    pub fn spawn(&self, words: &[String]) -> Result<Channel, ConnectError> {
+        process::spawn(words, &self.environment)
+    }
+
+    /// Starts the helper in a pod that has no shell. Its `loader` reads the size of a program, then the program, and runs it.
+    pub async fn through_loader(
+        &self,
+        pod: &str,
+        container: &str,
+        loader: &str,
+    ) -> Result<Link, ConnectError> {
+        let failed = |why: String| ConnectError::new(ConnectStage::Helper, why);
+        let (packed, mut helper) = (&helpers::find(env!("QUORATE_HELPER_ARCH"), pod)?.bytes, Vec::new());
+        flate2::read::GzDecoder::new(&packed[..])
+            .read_to_end(&mut helper)
+            .map_err(|error| failed(error.to_string()))?;
+        let container = format!("--container={container}");
+        let mut channel =
+            self.spawn(&self.command(&["exec", "-i", pod, &container, "--", loader, "quorate-agent"]))?;
+        let size = (helper.len() as u64).to_le_bytes();
+        if channel.stdin.write_all(&size).await.is_err() || channel.stdin.write_all(&helper).await.is_err() {
+            let mut said = String::new();
+            channel.stderr.read_to_string(&mut said).await.ok();
+            return Err(failed(format!("the helper does not start in {pod}: {}", said.trim())));
+        }
+        Link::handshake(channel, pod).await
+    }
+
     /// The command line up to `--`; the command to run in the pod follows.
     pub(super) fn exec(&self, pod: &str) -> Vec<String> {
-        let mut words = vec!["kubectl".to_owned()];
-        words.extend(self.before.iter().cloned());
-        words.extend(["exec".into(), "-i".into(), pod.to_owned()]);
+        let mut words = self.command(&["exec", "-i", pod]);
         if let Some(container) = &self.container {
             words.push(format!("--container={container}"));
         }

@@ -50,7 +50,7 @@ pub(crate) fn spawn(words: &[String], environment: &[(String, String)]) -> Resul
 impl Channel {
     /// Closes the standard input after this text, and returns the output and the exit status of the command when it has
     /// ended.
-    pub(crate) async fn collect(mut self, input: &str) -> Result<RawOutput, ConnectError> {
+    pub async fn collect(mut self, input: &str) -> Result<RawOutput, ConnectError> {
         let mut stdin = self.stdin;
         let write = async move {
             // if the command does not read its input, its output and its exit status show why

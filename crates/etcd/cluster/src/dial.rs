@@ -32,6 +32,11 @@ pub trait Dialer: Send + Sync {
     /// The name of the vantage point in observations, for example `controller` or `via 10.10.10.11`.
     fn name(&self) -> &str;
 
+    /// Whether the members get a new IP address with each restart, as pods do.
+    fn has_changing_addresses(&self) -> bool {
+        false
+    }
+
     /// Opens a connection. The caller sets the timeout.
     fn dial<'a>(&'a self, to: &'a Address) -> BoxFuture<'a, io::Result<BoxStream>>;
 }

@@ -59,9 +59,14 @@ pub async fn add_cuts(seen: &mut Observation, spec: &ClusterSpec, access: &Acces
         let lost = ids.iter().filter(|other| **other != id && !peers.contains(other));
         cuts.extend(lost.map(|other| (id.min(*other), id.max(*other))));
     }
-    cuts.sort_unstable();
-    cuts.dedup();
-    seen.cuts = cuts;
+    seen.cuts = distinct(cuts, access.dialers.iter().any(|dialer| dialer.has_changing_addresses()));
+}
+
+/// Each pair once. After a late failure at its former address, etcd calls a connected member inactive for good, so with
+/// `needs_both` only a pair counts that both members report.
+fn distinct(mut pairs: Vec<(MemberId, MemberId)>, needs_both: bool) -> Vec<(MemberId, MemberId)> {
+    pairs.sort_unstable();
+    pairs.chunk_by(PartialEq::eq).filter(|same| !needs_both || same.len() > 1).map(|same| same[0]).collect()
 }
 
 /// The members that these metrics report as connected; `None` if they lack the metric.
@@ -77,6 +82,13 @@ fn connected(metrics: &str) -> Option<Vec<MemberId>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn report_of_one_pod_is_no_cut() {
+        let [one, both] = [2, 3].map(|other| (MemberId::new(1), MemberId::new(other)));
+        assert_eq!(distinct(vec![both, one, both], false), [one, both]);
+        assert_eq!(distinct(vec![both, one, both], true), [both]);
+    }
 
     #[test]
     fn only_active_peers_are_connected() {

@@ -54,7 +54,7 @@ pub fn diagnose(cluster: &Cluster) -> Diagnosis {
         quorum: cluster.facts.has_quorum(),
         voters: voters.count(),
         healthy,
-        members: cluster.members.iter().map(|it| row(cluster, it)).collect(),
+        members: cluster.members.iter().map(|it| row(cluster, it)).chain(rows_of_pods(cluster)).collect(),
         elections: rules::elections(cluster),
         contents: cluster.contents.clone(),
         findings,
@@ -98,6 +98,40 @@ fn row(cluster: &Cluster, member: &Member) -> Row {
     }
 }
 
+/// Nothing is measured in pods, so their rows have only what the planner knows.
+fn rows_of_pods(cluster: &Cluster) -> impl Iterator<Item = Row> {
+    let pods = cluster.inventory.hosts.iter().filter_map(|wanted| {
+        Some((&wanted.name, cluster.facts.hosts.get(&wanted.name).filter(|report| report.pod.is_some())?))
+    });
+    pods.map(|(host, report)| {
+        let (seen, entry) = (&cluster.facts.cluster, cluster.entry(host));
+        let state = match entry {
+            _ if report.process != Process::Running && report.pod.as_ref().is_some_and(|pod| pod.is_held) => {
+                "held"
+            }
+            _ if report.process != Process::Running => "not running",
+            None if seen.members.is_empty() => "not serving",
+            None => "not a member",
+            Some(entry) if entry.health != Health::Healthy => "not serving",
+            Some(entry) if entry.learner => "learner",
+            Some(entry) if Some(entry.id) == seen.leader => "leader",
+            Some(_) => "follower",
+        };
+        Row {
+            host: one_line(host),
+            name: entry.map(|it| one_line(&it.name)).unwrap_or_default(),
+            runs_as: "pod".to_owned(),
+            state,
+            release: entry.and_then(|it| seen.releases.get(&it.id)).map(ToString::to_string),
+            store_bytes: entry.and_then(|it| it.size),
+            quota_bytes: report.next_start.quota.unwrap_or(quorate_planner::DEFAULT_QUOTA),
+            fsync_ms: None,
+            commit_ms: None,
+            round_trip_ms: None,
+        }
+    })
+}
+
 impl Diagnosis {
     /// Such as `2 of 3 voters are healthy`.
     pub(crate) fn summary(&self) -> String {
@@ -132,6 +166,9 @@ impl Diagnosis {
 
     /// The sentence for a cluster without findings.
     pub(crate) fn all_clear(&self) -> String {
+        if self.members.iter().all(|it| it.runs_as == "pod") {
+            return "No problem was found. Disks and the network are not measured in pods.".to_owned();
+        }
         let is_idle = self.members.iter().all(|it| it.fsync_ms.is_none());
         format!(
             "No problem was found.{}",

@@ -22,7 +22,7 @@ use quorate_planner::setting::Setting;
 use quorate_planner::{Cure, Kind};
 
 use crate::cluster::{Cluster, Member};
-use crate::treatment::{Finding, Look, Treat as _};
+use crate::treatment::{Finding, Look, Step, Treat as _};
 
 pub(crate) use load::elections;
 
@@ -95,9 +95,10 @@ fn add_new<T: PartialEq>(to: &mut Vec<T>, items: Vec<T>) {
 
 /// Adds the cure that changes settings of all members, and restarts them one by one.
 fn set_everywhere(cluster: &Cluster, finding: Finding, settings: &[(&'static str, String)]) -> Finding {
-    let Some(first) = cluster.members.first() else { return finding };
     let settings: Vec<Setting> =
         settings.iter().cloned().map(|(name, value)| Setting::new(name, value)).collect();
+    // for pods, the planner says what to change in their manifest
+    let Some(first) = cluster.members.first() else { return finding.only(Step::Status) };
     if cluster.manages(&first.label) {
         let variables = settings.into_iter().filter_map(|setting| Some((setting.variable()?, setting.value)));
         let condition = finding.advice.condition.as_ref().map(|it| format!("{it}; ")).unwrap_or_default();

@@ -210,14 +210,6 @@ fn members_that_run_and_are_not_reached_are_unknown_and_not_recovered() {
 }
 
 #[test]
-fn pods_without_a_shell_are_unknown() {
-    let mut inventory = healthy().inventory;
-    inventory.hosts.iter_mut().for_each(|host| host.runtime = quorate_planner::Runtime::StatefulSet);
-    let problems = quorate_planner::findings(&facts::Facts::default(), &inventory);
-    assert!(matches!(&*problems[0].reason, Reason::Unexamined(pods) if pods.len() == 3), "{problems:?}");
-}
-
-#[test]
 fn containers_with_the_same_loopback_url_are_different_members() {
     let container = |name: &str, is_active: bool| {
         let launcher = json!({

@@ -39,6 +39,10 @@ pub(crate) enum Step {
     /// A command of the planner that only shows more, or changes only the project.
     Closer(Advice),
     Status,
+    /// The log of a host's pod, or what Kubernetes says about one that it does not start.
+    Pod {
+        host: String,
+    },
     /// Log in to a host that could not be examined.
     Login {
         host: String,

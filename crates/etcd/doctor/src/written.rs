@@ -96,6 +96,15 @@ fn lines(cluster: &Cluster, step: &Step) -> Vec<String> {
             cluster.member(host).map(|member| member.shell.line(&[looks::command(&member.setup, look)])),
         ),
         Step::Status => vec![format!("quorate status{}", project.options)],
+        Step::Pod { host } => {
+            let pod = cluster.facts.hosts.get(host).and_then(|report| report.pod.as_ref());
+            let kubectl = cluster.facts.statefulset.iter().flat_map(|set| &set.kubectl).map(String::as_str);
+            let words = match pod {
+                Some(pod) if pod.waits.is_none() => ["logs", "--tail=50", &pod.name],
+                _ => ["describe", "pod", pod.map_or(host, |pod| &pod.name)],
+            };
+            vec![kubectl.chain(words).map(word).collect::<Vec<_>>().join(" ")]
+        }
         Step::Login { host } => {
             let failed = cluster.unexamined.iter().filter(|failed| failed.host == *host);
             failed.take(1).map(|failed| failed.shell.line(&["true".to_owned()])).collect()

@@ -27,6 +27,11 @@ pub use site::Site;
 /// The name under which the helper takes a [`Question`]. It is no module for playbooks.
 pub const EXAMINER: &str = "quorate.etcd.examiner";
 
+/// The same for changes to the volume of a pod.
+pub const VOLUME: &str = "quorate.etcd.volume";
+/// The variable of a stand-in pod with the mount points of its member's volumes, the one with the data first.
+pub const VOLUMES: &str = "QUORATE_VOLUMES";
+
 /// The answer of a host. Each field answers that of the same name in the [`Question`].
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct HostReport {

@@ -74,6 +74,30 @@ pub struct MemberReport {
     pub is_unpacked: bool,
     /// The programs of an official release are installed.
     pub has_official_release: bool,
+    /// Its pod, if that belongs to a StatefulSet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pod: Option<PodReport>,
+}
+
+/// The pod of a member in a StatefulSet.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PodReport {
+    /// The name of the pod in which the member runs.
+    pub name: String,
+    /// A run has put its finalizer on it.
+    pub is_held: bool,
+    /// The member runs in another pod meanwhile.
+    pub has_substitute: bool,
+    /// Nothing is known about its data.
+    pub is_unread: bool,
+    /// Its log says that its data is that of a removed member.
+    pub is_removed: bool,
+    /// Its data would be deleted with it.
+    pub loses_data: bool,
+    /// The end of the log of a container that runs, and does not answer.
+    pub last_line: Option<String>,
+    /// Why Kubernetes does not start it, or ends it again.
+    pub waits: Option<String>,
 }
 
 /// The bytes of a disk.
@@ -193,6 +217,22 @@ pub struct DataFacts {
     pub revision: Option<i64>,
     /// The alarms in the store, if it was read.
     pub alarms: StoredAlarms,
+}
+
+impl DataFacts {
+    /// Adds the damage that only etcd's last words show.
+    pub fn add_last_error(&mut self, error: Option<&str>) {
+        let Some(error) = error.filter(|_| self.damage.is_none()) else { return };
+        // the leader knows how far this member's log once was
+        let ends_here = |log: LogEnd| error.contains(&format!("lastIndex({})", log.index));
+        if error.contains("tocommit") && self.log.is_some_and(ends_here) {
+            self.damage =
+                Some("it is older than the cluster expects, as after a restore of the machine".into());
+        } else if error.contains("found data inconsistency with peers") {
+            (self.differs, self.damage) =
+                (true, Some("it differs from the data of the other members".into()));
+        }
+    }
 }
 
 /// An entry of the member list in a log.
@@ -343,8 +383,11 @@ impl MemberReport {
     /// Whether its data is that of a cluster which [nobody has used](ClusterId::is_unused).
     pub fn is_unused(&self) -> bool {
         let Some((data, log)) = self.data.as_ref().zip(self.log()) else { return false };
-        data.damage.is_none()
-            && data.revision.is_some_and(|revision| log.cluster.is_unused(data.members.len(), revision))
+        // new pods of a StatefulSet form such a cluster together
+        let is_new = |revision| {
+            self.pod.is_some() && revision <= 1 || log.cluster.is_unused(data.members.len(), revision)
+        };
+        data.damage.is_none() && data.revision.is_some_and(is_new)
     }
 
     /// The end of the log, if it has any entry.

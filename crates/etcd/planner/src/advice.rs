@@ -47,6 +47,7 @@ pub(crate) fn cure(
     usual_cure(state, reason, refused).map(|advice| Advice { is_tentative, ..advice })
 }
 
+#[expect(clippy::too_many_lines, reason = "a table with the cures of each reason")]
 fn usual_cure(
     state: &State<'_>,
     reason: &Reason,
@@ -68,6 +69,13 @@ fn usual_cure(
             vec![request(Some("since the node has a new address"), Request::SHOW_RECOVERY)]
         }
         Reason::Doubt(doubt) => Vec::from_iter(doubt.cure(state)),
+        Reason::Pods(crate::PodTrouble::Damaged(_)) => return Ok(request(None, Request::SHOW_RECOVERY)),
+        Reason::Pods(trouble) => trouble.cures(state),
+        Reason::CertificatesExpired(_) | Reason::Hazard { hazard: Hazard::Expired(_), .. }
+            if state.has_pods() =>
+        {
+            other(None, Cure::Renew)
+        }
         _ if needs_diagnosis(state, reason) => vec![diagnosis(state)],
         Reason::NotCreated
         | Reason::OnlyStopped(_)

@@ -180,7 +180,7 @@ impl State<'_> {
         }
         let is_denied = self.facts.cluster.is_denied;
         match cure {
-            _ if self.lacks_keys_for(cure) => Ok(false),
+            _ if !self.allows_cure(cure)? || self.lacks_keys_for(cure) => Ok(false),
             Cure::Request(request) => match operations::plan(self.clone(), request)?.steps {
                 steps if is_denied && steps.iter().any(needs_root) => Err(Reason::NoLogin),
                 steps if steps.iter().any(|step| !matches!(step, Step::Stop(_))) => Ok(true),

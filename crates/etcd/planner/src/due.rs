@@ -11,7 +11,7 @@ use quorate_settings::releases::carry_over;
 use crate::facts::{Member, NextStart, Oddity, Room, Store};
 use crate::setting::{QUOTA, Setting};
 use crate::state::{Data, Host, State};
-use crate::{Advice, Cure, Defrag, Release, Request, Runtime};
+use crate::{Advice, Cure, Defrag, Release, Request};
 
 const MIB: u64 = 1 << 20;
 const DAY: i64 = 86_400;
@@ -124,6 +124,7 @@ impl Due {
             }
             // not a restart: etcd may not start with that configuration, so `sync` first writes that of the inventory
             Self::Outdated(_) | Self::Ignored { .. } => vec![Cure::Configure(Vec::new())],
+            Self::Expiring { .. } | Self::CaExpiring { .. } if state.has_pods() => vec![Cure::Renew],
             Self::Expiring { .. } => vec![Cure::Renew, Cure::Diagnose],
             Self::CaExpiring { host, .. } if keeps_files(host) => vec![Cure::Diagnose],
             Self::CaExpiring { .. } => vec![Cure::RenewCa, Cure::Diagnose],
@@ -299,7 +300,7 @@ impl State<'_> {
         } else {
             "current values fill it"
         };
-        (first.runtime != Runtime::StatefulSet).then(|| self.advice(Some(why), set))
+        Some(self.advice(Some(why), set))
     }
 
     /// Whether a member's store is near its quota, or beyond it; `None` if that is unknown.

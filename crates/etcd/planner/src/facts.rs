@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use quorate_host::member::{
     CONFIGURATION, DataFacts, Definition, Denied, LogEnd, LoggedMember, Mark, MemberReport, NextStart,
-    Oddity, OtherDirectory, Process, Room, Salvage, SalvageSource, StoredAlarms,
+    Oddity, OtherDirectory, PodReport, Process, Room, Salvage, SalvageSource, StoredAlarms,
 };
 use serde::{Deserialize, Serialize};
 
@@ -25,6 +25,8 @@ pub struct Facts {
     pub hosts: BTreeMap<String, MemberReport>,
     /// Those of the missing hosts that are not off, each with the reason why it could not be examined.
     pub unexamined: BTreeMap<String, String>,
+    /// The StatefulSet, if the members are its pods.
+    pub statefulset: Option<crate::SetFacts>,
     /// The hosts whose members trust none of the CAs on the controller.
     #[serde(skip)]
     pub distrusting: BTreeSet<String>,

@@ -93,6 +93,15 @@ impl State<'_> {
             | Reason::ForeignData { host, .. }
             | Reason::NotMember(host)
             | Reason::Stopped { host, .. } => Vec::from_iter(data(host)),
+            Reason::Unexamined(_) | Reason::Frozen(_) => {
+                let line = |host: &String| {
+                    Some(format!(
+                        "the log of {host} ends with: {}",
+                        self.host(host)?.pod()?.last_line.as_ref()?
+                    ))
+                };
+                reason.hosts().iter().filter_map(line).collect()
+            }
             _ => Vec::new(),
         };
         Finding::of(reason, advice).shown_by(evidence)
@@ -120,6 +129,7 @@ pub fn data_evidence(facts: &Facts, inventory: &Inventory, host: &str) -> Option
                 log.member, log.cluster, log.index
             )
         }
+        _ if report.pod.as_ref().is_some_and(|pod| pod.is_unread) => return None,
         (None, None) if report.store => format!("{path} has a store, but no log"),
         _ => format!("{path} has no data"),
     })

@@ -2,7 +2,7 @@
 
 use crate::facts::{Health, Member, Process};
 use crate::state::{Data, Host, State};
-use crate::{Doubt, Facts, Finding, Inventory, Reason, Runtime, advice};
+use crate::{Doubt, Facts, Finding, Inventory, Reason, advice};
 
 /// Returns the problems of a cluster, the most urgent first. Without a quorum, there is only that one, and
 /// what the user has to repair before its cure.
@@ -19,6 +19,7 @@ pub fn findings(facts: &Facts, inventory: &Inventory) -> Vec<Finding> {
         blocking.map_or_else(|reason| vec![state.unless_never_started(reason)], |()| state.problems());
     let obstacles = state.obstacles(&reasons);
     reasons.extend(obstacles.into_iter().filter(|it| !reasons.contains(it)).collect::<Vec<_>>());
+    state.add_pod_troubles(&mut reasons);
     reasons.splice(0..0, state.doubts());
     reasons.extend(state.due().into_iter().map(Reason::Due));
     reasons.sort_by_key(|reason| !reason.is_acute());
@@ -59,13 +60,15 @@ impl State<'_> {
     pub(crate) fn unless_unknown(&self, reason: Reason) -> Reason {
         let concerns = |(host, _): &(String, String)| match &reason {
             Reason::Unreachable(silent) => silent == host,
+            Reason::Restore(crate::RestoreRefusal::NoAnswerFrom(silent)) => silent == host && self.has_pods(),
             Reason::NoAnswer(_)
             | Reason::MajorityLost { .. }
             | Reason::NothingLeft(_)
             | Reason::Disconnected(_) => true,
             _ => false,
         };
-        let hosts: Vec<_> = self.facts.unexamined.clone().into_iter().filter(concerns).collect();
+        let hosts: Vec<_> =
+            self.facts.unexamined.clone().into_iter().chain(self.silent_pods()).filter(concerns).collect();
         if hosts.is_empty() {
             self.unless_elsewhere(self.unless_restoring(reason))
         } else {
@@ -103,8 +106,7 @@ impl State<'_> {
             Data::Unknown => Some(Reason::Unreachable(host.name())),
             _ => self.check_directory(host).and_then(|()| self.check_quota(host)).err(),
         };
-        let hosts = self.hosts.iter().filter(|host| host.wanted.runtime != Runtime::StatefulSet);
-        let mut reasons: Vec<Reason> = hosts.filter_map(of_host).collect();
+        let mut reasons: Vec<Reason> = self.hosts.iter().filter_map(of_host).collect();
         reasons.dedup();
         reasons
     }
@@ -117,7 +119,7 @@ impl State<'_> {
             reasons.push(Reason::Corrupt(self.differing()));
         }
         if self.facts.cluster.no_space {
-            reasons.push(Reason::NoSpace { size: self.store_size() });
+            reasons.push(self.no_space());
         }
         if !self.cuts().is_empty() {
             reasons.push(Reason::Cut(self.cuts()));
@@ -155,10 +157,7 @@ impl State<'_> {
             Health::Down => not_serving("nothing listens at its port"),
             Health::Unreachable => not_serving("the controller cannot connect to it"),
         };
-        let Some(host) = self.host_of(member).filter(|host| host.wanted.runtime != Runtime::StatefulSet)
-        else {
-            return by_its_answer();
-        };
+        let Some(host) = self.host_of(member) else { return by_its_answer() };
         let is_joining = member.learner && (!member.served || member.is_healthy() && !host.wanted.learner);
         match (&host.data, &member.health) {
             _ if self.has_old_address(host) => None,

@@ -85,7 +85,7 @@ pub enum Runtime {
     Docker,
     /// A static pod of kubelet.
     StaticPod,
-    /// A pod of a `StatefulSet`. Its process and its data cannot be inspected.
+    /// A pod of a `StatefulSet`.
     StatefulSet,
 }
 

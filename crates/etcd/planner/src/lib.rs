@@ -35,6 +35,7 @@ pub mod live;
 pub mod naming;
 mod operation;
 mod operations;
+mod pods;
 pub mod quorum;
 mod reason;
 mod release;
@@ -59,6 +60,7 @@ pub use operation::Operation;
 pub use operations::{
     Defrag, MigrateRefusal, NewAddress, RestoreRefusal, UpgradeRefusal, assume_new_addresses,
 };
+pub use pods::{PodTrouble, SetFacts};
 pub use quorate_host::id;
 pub use reason::{Damage, Hazard, Reason};
 pub use release::Release;

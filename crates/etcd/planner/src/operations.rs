@@ -53,6 +53,9 @@ pub(crate) fn plan(mut state: State<'_>, request: &Request) -> Result<Plan, Reas
         Request::Upgrade { hosts, to, downgrade } => state.upgrade(hosts, *to, *downgrade)?,
         Request::Migrate { from, to, with_data } => state.migrate(from, to, *with_data)?,
     }
+    if state.has_pods() {
+        state.finish_for_pods(request)?;
+    }
     // any other step may write a peer URL
     let keeps_urls = |step: &crate::Step| {
         matches!(step, crate::Step::Start(_) | crate::Step::Stop(_) | crate::Step::Restart(_))
@@ -151,7 +154,14 @@ impl State<'_> {
         if self.contested { Err(self.two_clusters()) } else { Ok(()) }
     }
 
+    pub(crate) fn no_space(&self) -> Reason {
+        Reason::NoSpace { size: self.store_size(), of_pods: self.has_pods() }
+    }
+
     fn two_clusters(&self) -> Reason {
+        if self.has_pods() {
+            return crate::PodTrouble::Apart(self.pods_apart()).into();
+        }
         Reason::TwoClusters(
             self.hosts.iter().filter_map(|host| Some((host.name(), host.log()?.cluster))).collect(),
         )
@@ -289,9 +299,6 @@ impl State<'_> {
         if let Some(reason) = self.hosts.iter().find_map(|host| self.check_directory(host).err()) {
             return reason;
         }
-        if let Some(reason) = self.unreached_pods() {
-            return reason;
-        }
         let silent = self.silent();
         let has_entries = |host: &Host<'_>| {
             host.data == Data::Own && self.entry(&host.wanted.name).is_some_and(|it| it.served)
@@ -339,19 +346,6 @@ impl State<'_> {
             unknown.push((host.name(), why.to_owned()));
         }
         (unknown.len() >= self.need()).then_some(Reason::Unexamined(unknown))
-    }
-
-    /// The reason if the members in pods cannot be asked. Their pods report nothing else about them.
-    fn unreached_pods(&self) -> Option<Reason> {
-        let is_unreached = |host: &&Host<'_>| {
-            !host.wanted.runtime.has_host()
-                && host.data == Data::Unknown
-                && self.facts.cluster.ports.get(&host.wanted.name).is_none_or(|it| *it == Health::Unreachable)
-        };
-        let why = "no connection through its pod, which takes a running container with sh";
-        let pods: Vec<_> =
-            self.hosts.iter().filter(is_unreached).map(|host| (host.name(), why.to_owned())).collect();
-        (!pods.is_empty()).then_some(Reason::Unexamined(pods))
     }
 
     /// Whether other voters, or the original of a clone, have another address for the host's member.

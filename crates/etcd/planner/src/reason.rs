@@ -8,7 +8,7 @@ use crate::facts::{Denied, NextStart};
 use crate::id::ClusterId;
 use crate::quorum::VoterCount;
 use crate::setting::Setting;
-use crate::{Doubt, Due, MigrateRefusal, NewAddress, RestoreRefusal, Step, UpgradeRefusal};
+use crate::{Doubt, Due, MigrateRefusal, NewAddress, PodTrouble, RestoreRefusal, Step, UpgradeRefusal};
 
 /// The reason for a refusal, or a finding. A `String` is a host, unless the variant says otherwise.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -100,12 +100,14 @@ pub enum Reason {
     // the cluster
     NoSpace {
         size: u64,
+        of_pods: bool,
     },
     JoinsFull(String),
     NoLogin,
     Corrupt(Vec<String>),
     Cut(Vec<(String, String)>),
     Due(Due),
+    Pods(PodTrouble),
     // the request
     OutsideRun(String),
     Intact {
@@ -288,6 +290,7 @@ impl Reason {
             | Self::Moved(host)
             | Self::PeersWithoutTls(host)
             | Self::Joining(host) => vec![host.clone()],
+            Self::Pods(trouble) => trouble.hosts(),
             Self::Due(due) => Vec::from_iter(due.host().map(str::to_owned)),
             _ => Vec::new(),
         }
@@ -308,8 +311,10 @@ impl Reason {
 
     /// Whether clients suffer from this now, or the cluster tolerates fewer failures than its size promises.
     pub fn is_acute(&self) -> bool {
-        if let Self::Doubt(doubt) = self {
-            return doubt.is_acute();
+        match self {
+            Self::Doubt(doubt) => return doubt.is_acute(),
+            Self::Pods(trouble) => return trouble.is_acute(),
+            _ => {}
         }
         !matches!(
             self,
@@ -387,7 +392,7 @@ impl fmt::Display for Reason {
                 list(urls)
             ),
             Self::Unexamined(hosts) => format!(
-                "the state of etcd is unknown on hosts that run, but could not be examined: {}. Repair that first",
+                "the state of etcd is unknown on hosts that may run, but could not be examined: {}. Repair that first",
                 list(&hosts.iter().map(|(host, why)| format!("{host} ({})", why.trim_end_matches('.'))).collect::<Vec<_>>())
             ),
             Self::MajorityLost { left: 0, .. } => "the cluster takes no writes: no voter has intact data, but data is left to rebuild it from".to_owned(),
@@ -490,11 +495,15 @@ impl fmt::Display for Reason {
                  etcd there, and run quorate recover"
             ),
             Self::Joining(host) => format!("{host} has not finished joining the cluster"),
-            Self::NoSpace { size } => format!(
+            Self::NoSpace { size, of_pods } => format!(
                 "the cluster refuses writes: the store has reached its quota, at {}. If compacting it does not free \
-                 enough, delete keys, or raise the quota: by etcd_quota, or on an imported cluster by \
-                 quorate set quota-backend-bytes=SIZE",
-                mib(*size)
+                 enough, delete keys, or raise the quota: {}",
+                mib(*size),
+                if *of_pods {
+                    "quota-backend-bytes in the manifest of the StatefulSet"
+                } else {
+                    "by etcd_quota, or on an imported cluster by quorate set quota-backend-bytes=SIZE"
+                }
             ),
             Self::JoinsFull(host) => format!(
                 "{host} cannot join a full store, and the members do not have the larger etcd_quota yet: run sync once \
@@ -508,6 +517,7 @@ impl fmt::Display for Reason {
             }
             Self::Cut(cuts) => format!("{} cannot reach each other: check the network and the peer port between them", pairs(cuts)),
             Self::Due(due) => due.to_string(),
+            Self::Pods(trouble) => trouble.to_string(),
             Self::OutsideRun(host) => format!("{host} is not in this run, and is needed: run the command without -l"),
             Self::Intact { host, is_new: false } => format!(
                 "{host} does not need to be replaced: its member is not healthy, but still has its data. \

@@ -12,7 +12,7 @@ use crate::facts::{
 };
 use crate::id::{ClusterId, MemberId};
 use crate::quorum::{VoterCount, largest_connected, quorum};
-use crate::{Damage, Inventory, Runtime, Step, WantedHost};
+use crate::{Damage, Inventory, Step, WantedHost};
 
 /// Whose data a host has.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -125,9 +125,12 @@ impl<'a> State<'a> {
             *copies.entry(cluster).or_default() += 1;
         }
         let most = copies.iter().max_by_key(|(_, count)| **count).map(|(id, _)| *id);
-        let cluster = if quorum { seen.id.or(most) } else { most.or(seen.id) };
+        // pods that have lost their data found another cluster, so a majority of them proves nothing
+        let has_pods = hosts.iter().any(Host::is_pod);
+        let cluster = if quorum || has_pods { seen.id.or(most) } else { most.or(seen.id) };
         let own = cluster.and_then(|id| copies.remove(&id)).unwrap_or(0);
-        let contested = !copies.is_empty() && own <= copies.values().sum();
+        let contested =
+            !copies.is_empty() && own <= copies.values().sum() && (quorum || !has_pods || seen.id.is_none());
         let members = if quorum { seen.members.clone() } else { list_without_quorum(facts, &hosts, cluster) };
         let (steps, notes, corrupt) = (Vec::new(), Vec::new(), seen.corrupt);
         let mut state =
@@ -171,10 +174,13 @@ impl<'a> State<'a> {
         let entry = self.entry(&host.wanted.name);
         let differs =
             |it: &Member| self.facts.cluster.differing.as_ref().is_some_and(|all| all.contains(&it.id));
-        if host.wanted.runtime == Runtime::StatefulSet {
-            return if entry.is_some() { Data::Own } else { Data::Unknown };
-        }
         let Some(facts) = host.facts else { return Data::Unknown };
+        if host.is_unread() {
+            return match entry {
+                Some(entry) if entry.served && host.pod().is_some_and(|pod| !pod.is_removed) => Data::Own,
+                _ => Data::Removed,
+            };
+        }
         if self.corrupt && entry.is_some_and(differs) && self.is_outvoted() {
             return Data::Damaged(Damage::Differs);
         }
@@ -444,7 +450,7 @@ fn list_without_quorum(facts: &Facts, hosts: &[Host<'_>], cluster: Option<Cluste
     let lists = logs.filter(|(log, data)| Some(log.cluster) == cluster && !data.members.is_empty());
     let Some((_, newest)) = lists.clone().max_by_key(|(log, data)| (log.rank(), data.damage.is_none()))
     else {
-        if !seen.members.is_empty() || cluster.is_none() {
+        if !seen.members.is_empty() || cluster.is_none() && hosts.iter().all(|host| !host.is_unread()) {
             return seen.members.clone();
         }
         let assumed = |(index, host): (usize, &Host<'_>)| {

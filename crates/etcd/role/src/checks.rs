@@ -5,7 +5,9 @@
 use crate::cluster::{Listen, is_any};
 use crate::reports::{Cluster, Output};
 use crate::vars::{Result, Vars, flag, is_name, text, unique, without};
+use quorate_planner::PodTrouble;
 use quorate_planner::Runtime;
+use quorate_planner::setting::Setting;
 use quorate_value::to_json;
 use std::net::IpAddr;
 
@@ -69,13 +71,22 @@ fn init(vars: &Vars<'_>) -> Result<Option<String>> {
 
 fn runtime(vars: &Vars<'_>) -> Result<Option<String>> {
     let name = vars.text("etcd_runtime")?;
+    let asked = |name: &str| vars.text(name).ok().filter(|value| !value.is_empty());
     let why = match Runtime::named(&name) {
-        None => "expected systemd, podman, docker, staticpod or statefulset",
+        None => "expected systemd, podman, docker, staticpod or statefulset".to_owned(),
         Some(runtime) if runtime.has_host() || vars.flag("etcd_pods")? => return Ok(None),
-        Some(_) => {
-            "the StatefulSet creates its pods, with their volumes and flags. These commands work with pods: \
-             status, restart, backup, defrag, and quorate play playbooks/etcd-pod.yml -l POD, which replaces a member"
-        }
+        Some(_) => match asked("etcd_settings").and_then(|all| Setting::parse_all(&all).ok()) {
+            Some(settings) => return Ok(Some(PodTrouble::SettingsInManifest(settings).to_string())),
+            None if asked("etcd_cert").is_some() => return Ok(Some(PodTrouble::CertificatesInSecret.to_string())),
+            None if asked("etcd_version").is_some() => format!(
+                "the StatefulSet determines the release: set the image of etcd {} in its manifest, or in the values \
+                 of its chart, at most one minor release ahead",
+                vars.text("etcd_version")?
+            ),
+            None => "the StatefulSet creates its pods, with their volumes and flags. For other members, change `replicas` in \
+                     its manifest, or in the values of its chart, and then run quorate sync"
+                .to_owned(),
+        },
     };
     Ok(Some(format!("this playbook does not support etcd_runtime {name}: {why}")))
 }
@@ -96,6 +107,8 @@ fn names(vars: &Vars<'_>) -> Result<Option<String>> {
             Some(format!(
                 "invalid etcd_cluster `{cluster}`: use only letters, digits, `_`, `.` and `-`, and begin with a letter or a digit"
             ))
+        } else if !vars.runtime()?.has_host() {
+            None
         } else if levels.len() < 3 || !levels[0].is_empty() || levels[1..].contains(&"") {
             Some(format!(
                 "invalid etcd_data `{data}`: expected an absolute path with at least two levels, such as /data/etcd, since a \

@@ -1,4 +1,5 @@
-//! The replacement of a member whose pod belongs to a `StatefulSet` (the role `etcd_pod`).
+//! The replacement of a member whose pod belongs to a `StatefulSet` for copies of the role `etcd_pod` up to 0.4.
+//! Today's role uses none of this.
 //!
 //! **Invariant:** a volume is deleted only if its member is removed or has never started, and only once a pod without
 //! data would join the cluster instead of creating another one.

@@ -135,7 +135,7 @@ fn mistakes_of_the_inventory_are_refused() {
         (json!({"hostvars": {"d": {"etcd_address": "10.0.0.1"}}}), "the same address"),
         (json!({"hostvars": {"d": {"etcd_init": "existing"}}}), "`new` on some hosts"),
         (json!({"etcd_runtime": "lxc"}), "expected systemd"),
-        (json!({"etcd_runtime": "statefulset"}), "etcd-pod.yml"),
+        (json!({"etcd_runtime": "statefulset"}), "change `replicas`"),
         (json!({"etcd_runtime": "docker", "etcd_image": "a';id"}), "a character that"),
         (json!({"etcd_data": "/data"}), "invalid etcd_data"),
         (json!({"etcd_data": "/data/"}), "invalid etcd_data"),

@@ -42,7 +42,8 @@ pub(super) async fn configured(context: &GuardContext, of: &ConfiguredCluster, w
         Ok(discovery::member_at(context, Host::open(context, &wanted.host).await?, &wanted.peer).await)
     };
     let mut group = Group::default();
-    for visited in join_all(of.cluster.spec.members.iter().map(visit)).await {
+    let has_hosts = !crate::etcd::looking::pods::are_pods(context, &of.cluster.spec);
+    for visited in join_all(of.cluster.spec.members.iter().filter(|_| has_hosts).map(visit)).await {
         match visited {
             Ok(found) => group.members.extend(found),
             Err(why) => group.unexamined.push(why),
@@ -53,6 +54,7 @@ pub(super) async fn configured(context: &GuardContext, of: &ConfiguredCluster, w
         host: Duration::from_secs(if group.unexamined.is_empty() { 12 } else { 5 }),
         data: PATIENCE,
         settle: Duration::from_secs(3),
+        ..Patience::REPORT
     };
     let mut backups = of.backups.clone();
     let ((mut facts, seen), members, files, ()) = tokio::join!(

@@ -506,7 +506,7 @@ fn comment_text(text: &str) -> String {
 }
 
 /// A value for a flow mapping. It comes from a host, so it must never be a template.
-fn scalar(text: &str) -> String {
+pub(super) fn scalar(text: &str) -> String {
     let plain = !text.is_empty()
         && text.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '.' | '-' | '/'))
         && !text.starts_with('-');

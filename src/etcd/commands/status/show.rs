@@ -113,7 +113,7 @@ fn block(cluster: &ClusterStatus, look: OutputStyle) -> String {
         out.extend(next.run.iter().map(|run| format!("      {run}")));
     }
     if cluster.state != ClusterState::Ok && !cluster.absent {
-        out.push("  `quorate doctor` looks for causes on the hosts".into());
+        out.push("  `quorate doctor` looks for the causes".into());
     }
     out.join("\n")
 }

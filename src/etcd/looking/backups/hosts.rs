@@ -3,6 +3,7 @@
 use crate::connect::{Blob, Link};
 use crate::etcd::context::cluster::GuardContext;
 use crate::etcd::looking::inventory::process_arguments;
+use crate::etcd::looking::pods;
 use crate::run::actions::{ActionCall, files};
 use crate::run::task::TaskFailure;
 use quorate_agent::protocol::{Job, hex};
@@ -14,6 +15,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 async fn link(context: &GuardContext, host: &str) -> Result<Arc<Link>, String> {
+    if pods::is_pod(context, host) {
+        return pods::stand_in(context, host)
+            .await
+            .ok_or_else(|| "the volume of its pod was not read".to_owned());
+    }
     let (target, become_) = context.as_root(host)?;
     context.run.pool.link(&target, become_.as_ref()).await.map_err(|error| error.message.clone())
 }
@@ -40,6 +46,9 @@ pub(crate) async fn module(
     mut args: Dict,
     check: bool,
 ) -> Result<Dict, String> {
+    if pods::is_pod(context, host) {
+        return Err("it is a pod".to_owned());
+    }
     args.update(&process_arguments(&context.scope(host)));
     Box::pin(run(context, host, Job { module: name.to_owned(), args, check, ..Job::default() }, Vec::new()))
         .await

@@ -91,6 +91,7 @@ pub const ACTIONS: &[ActionSpec] = &[
     action("etcd_info", Controller).again(),
     action("etcd_key", Controller),
     action("etcd_leader", Controller),
+    action("etcd_pod", Controller),
     action("etcd_live", Controller).again(),
     action("etcd_lock", Controller).again(),
     action("etcd_member", Controller),

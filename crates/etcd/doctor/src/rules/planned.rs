@@ -114,11 +114,17 @@ pub(super) fn advised(cluster: &Cluster, known: &Planned, mut finding: Finding) 
     let Some(advice) = known.advice.as_ref().filter(|advice| advice.cure != Cure::Diagnose) else {
         return match known.hosts.first().and_then(|it| cluster.member(it)).or(cluster.members.first()) {
             Some(member) => finding.look(member, "the log may say more", Look::Log),
-            None => finding.only(Step::Status),
+            None => match known.hosts.first().filter(|_| cluster.facts.statefulset.is_some()) {
+                Some(host) if known.reason.is_acute() => finding.only(Step::Pod { host: host.clone() }),
+                _ => finding.only(Step::Status),
+            },
         };
     };
     let shows = advice.cure == Cure::Request(Request::SHOW_RECOVERY);
     let usual = shows.then(|| "it shows which data is left, and asks before it changes anything".to_owned());
+    let is_guess = advice.is_tentative && cluster.facts.statefulset.is_some();
+    let usual =
+        usual.or_else(|| is_guess.then(|| "unless the pod's log shows a mistake in its manifest".to_owned()));
     finding.advice.condition = advice.condition.map(str::to_owned).or(finding.advice.condition).or(usual);
     finding.follow(advice)
 }

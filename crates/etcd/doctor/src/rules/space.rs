@@ -96,9 +96,10 @@ fn free_disk(disk: &Disk, obstacle: Obstacle) -> Obstacle {
 /// What fills a store that the planner finds full, or nearly so.
 pub(super) fn store(cluster: &Cluster, known: &Planned) -> Option<Finding> {
     let named = known.hosts.first().and_then(|host| cluster.member(host));
-    let (member, status) =
-        named.and_then(|it| Some((it, it.status.as_ref()?))).or_else(|| cluster.fullest())?;
-    let (quota, has_alarm) = (member.quota(), cluster.facts.cluster.no_space);
+    let member = named.filter(|it| it.status.is_some()).or_else(|| Some(cluster.fullest()?.0));
+    let of_member = member.and_then(|it| Some((&it.label, it.status.clone()?, it.quota())));
+    let (label, status, quota) = of_member.or_else(|| fullest_pod(cluster))?;
+    let has_alarm = cluster.facts.cluster.no_space;
     let needed = cluster.contents.as_ref().map(|it| it.needed(status.size, status.in_use));
     let larger = needed.and_then(|needed| larger_quota(status.size, needed, quota));
     let filling = match &cluster.contents {
@@ -111,16 +112,11 @@ pub(super) fn store(cluster: &Cluster, known: &Planned) -> Option<Finding> {
     };
     let free = size(status.size.saturating_sub(status.in_use));
     let mut finding = finding(known.kind, Cause::Store { has_alarm, filling })
-        .shown_by([format!(
-            "{} has used {} of its quota of {}",
-            member.label,
-            size(status.size),
-            size(quota)
-        )])
+        .shown_by([format!("{label} has used {} of its quota of {}", size(status.size), size(quota))])
         .shown_by(has_alarm.then(|| "the alarm NOSPACE is raised".to_owned()))
         .shown_by(cluster.contents.iter().flat_map(contents))
         .shown_by(match filling {
-            Filling::History => Some(super::later::compaction_evidence(member)),
+            Filling::History => member.map(super::later::compaction_evidence),
             Filling::Unknown => {
                 Some(format!("{free} are free pages; no snapshot could be read to tell values from history"))
             }
@@ -136,7 +132,7 @@ pub(super) fn store(cluster: &Cluster, known: &Planned) -> Option<Finding> {
             Some("this drops the history; `quorate undo` then needs a snapshot")
         }
         (None | Some(Cure::FreeSpace), Filling::Unknown) => Some("this drops the history"),
-        (Some(Cure::Request(_)), _) if cluster.entry(&member.label).is_some_and(|entry| entry.learner) => {
+        (Some(Cure::Request(_)), _) if cluster.entry(label).is_some_and(|entry| entry.learner) => {
             Some("since etcd does not defragment a learner")
         }
         _ => None,
@@ -148,6 +144,17 @@ pub(super) fn store(cluster: &Cluster, known: &Planned) -> Option<Finding> {
         (None, None) if has_alarm => finding.operate(cluster, Cure::FreeSpace),
         (None, None) => finding.operate(cluster, Cure::Defrag(Defrag { compact: compacts, ..Defrag::ALL })),
     })
+}
+
+/// The pod with the largest store, and its quota.
+fn fullest_pod(cluster: &Cluster) -> Option<(&String, Status, u64)> {
+    let pods =
+        cluster.facts.hosts.iter().filter(|(_, report)| report.pod.is_some()).filter_map(|(host, report)| {
+            let store = cluster.facts.cluster.stores.get(&cluster.entry(host)?.id)?;
+            let status = Status { size: store.size, in_use: store.in_use, ..Status::default() };
+            Some((host, status, report.next_start.quota.unwrap_or(DEFAULT_QUOTA)))
+        });
+    pods.max_by_key(|(_, status, _)| status.size)
 }
 
 fn contents(contents: &Contents) -> Vec<String> {

@@ -47,7 +47,9 @@ impl State<'_> {
             } else if !entry.is_healthy() {
                 return Err(Reason::Intact { host: host.name(), is_new: discard_data });
             } else if self.done.is_empty() {
-                let why = if discard_data {
+                let why = if discard_data && host.is_pod() {
+                    "has joined within the last hour, so it is not replaced again; for that, remove it and run sync"
+                } else if discard_data {
                     "has joined within the last hour, so it is not replaced again; for that, remove it and add it"
                 } else {
                     "is healthy, so it is not replaced; --discard-data replaces it all the same"
@@ -92,6 +94,9 @@ impl State<'_> {
         let announces = arrivals.iter().any(is_announced);
         for host in &arrivals {
             self.push_once(Step::Prepare(host.name()));
+        }
+        if !arrivals.is_empty() {
+            self.stop_pods_apart();
         }
         if announces && !self.corrupt {
             self.push_once(Step::Snapshot);
@@ -194,7 +199,11 @@ impl State<'_> {
                 // it is configured again until it has served
                 return if entry.is_some_and(|it| it.served) { Ok(()) } else { self.check_quota(host) };
             }
-            Data::Foreign if !(may_discard || host.wanted.may_purge && is_idle) => {
+            Data::Foreign
+                if !(may_discard
+                    || host.wanted.may_purge && is_idle
+                    || host.is_pod() && host.is_unused()) =>
+            {
                 return Err(self.data_problem(host));
             }
             // the other host may be this machine under another name
@@ -247,7 +256,7 @@ impl State<'_> {
         if self.facts.cluster.no_space {
             let waits =
                 self.is_quota_raised() && !self.has_raised_quota() && self.entry(&host.wanted.name).is_none();
-            return Err(if waits { Reason::JoinsFull(host.name()) } else { Reason::NoSpace { size } });
+            return Err(if waits { Reason::JoinsFull(host.name()) } else { self.no_space() });
         }
         if let Some(quota) = host.wanted.quota.filter(|quota| (1..size).contains(quota)) {
             return Err(Reason::QuotaTooSmall { quota, size });
@@ -265,9 +274,14 @@ impl State<'_> {
     fn remove_for_successor(&mut self, host: &Host<'_>, why: Removal) -> Planned {
         let Some(entry) = self.entry(&host.wanted.name).cloned() else { return Ok(()) };
         if host.data == Data::Foreign && host.has_process() {
-            self.push(Step::StopOtherCluster(host.name()));
+            if !host.is_pod() {
+                self.push(Step::StopOtherCluster(host.name()));
+            }
         } else if host.has_process() && !entry.is_healthy() && host.data != Data::Own {
-            self.push(Step::Stop(host.name()));
+            // a pod that is held has no log, which may be all that shows the damage
+            if !(host.is_pod() && matches!(host.data, Data::Damaged(_))) {
+                self.push(Step::Stop(host.name()));
+            }
         }
         self.remove_member(&entry, why)
     }
@@ -296,6 +310,9 @@ impl State<'_> {
         }
         if host.data != Data::Own && (host.data != Data::Missing || host.has_process()) {
             self.push(Step::MoveAside(host.name()));
+        } else if host.data == Data::Missing && host.is_pod() && !self.was_abandoned(&host) {
+            // Kubernetes must not start it between the announcement and the join
+            self.push_once(Step::MoveAside(host.name()));
         }
         if self.entry(name).is_none() {
             if let Some(other) = self.members.iter().find(|it| it.learner || !it.served && !it.is_healthy()) {

@@ -95,7 +95,12 @@ impl<'a> State<'a> {
         {
             return self.start(&self.hosts.clone());
         }
-        if self.hosts.iter().any(|host| host.data == Data::Foreign) {
+        // only for pods that run is it known that their cluster has taken fewer writes
+        let is_known = |host: &Host<'_>| {
+            host.is_pod()
+                && (host.is_unused() || host.process == Process::Running && self.facts.cluster.id.is_some())
+        };
+        if self.hosts.iter().any(|host| host.data == Data::Foreign && !is_known(host)) {
             return Err(self.two_clusters());
         }
         let reason = self.without_quorum();
@@ -128,10 +133,20 @@ impl<'a> State<'a> {
         }
         if self.done.is_empty() {
             self.notes.extend(survey(self));
+            let apart = self.pods_apart();
+            self.notes.extend((!apart.is_empty()).then(|| {
+                format!(
+                    "WARNING: all that clients have written to the other cluster, in {}, is lost",
+                    apart.join(", ")
+                )
+            }));
         }
         // no member of the old cluster may start again beside the new one
         for host in self.hosts.clone() {
-            let is_used = host.has_process() || host.data != Data::Missing;
+            // Kubernetes starts a pod again, also without data
+            let is_loose = host.pod().is_some_and(|pod| !pod.is_held)
+                && !self.done.contains(&Step::Abandon(host.name()));
+            let is_used = host.has_process() || host.data != Data::Missing || is_loose;
             if is_used && host.data != Data::Unknown && host.wanted != survivor.wanted {
                 self.push(Step::Abandon(host.name()));
             }
@@ -151,8 +166,10 @@ impl<'a> State<'a> {
             )
         };
         let hosts = self.hosts.iter().rev();
-        let sound =
-            hosts.clone().filter(|host| host.data == Data::Own && host.log().is_some()).max_by_key(weight);
+        let sound = hosts
+            .clone()
+            .filter(|host| host.data == Data::Own && (host.log().is_some() || host.is_unread()))
+            .max_by_key(weight);
         // scattered pages are no state that the cluster ever had
         let keeps = |host: &&Host<'_>| {
             host.salvage().map(|it| (weight(host).0, it.source != SalvageSource::Pages, it.index))
@@ -258,11 +275,12 @@ pub(crate) fn survey(state: &State<'_>) -> Vec<String> {
             .unwrap_or_default();
         let what = match &host.data {
             Data::Unknown => state.facts.unexamined.get(&host.wanted.name).map_or("no answer".to_owned(), |why| {
-format!("WARNING: it runs, and may have a member with newer data, but could not be examined: {why}")
+format!("WARNING: it may run, and may have a member with newer data, but could not be examined: {why}")
 }),
             Data::StoreOnly if host.salvage().is_some() => {
                 "a store, but no log; if a disk is missing, mount it first".to_owned()
             }
+            Data::Missing | Data::Blank | Data::StoreOnly if host.is_pod() => "no data on its volume".to_owned(),
             Data::Missing | Data::Blank | Data::StoreOnly => {
                 "no data; if a disk is missing on this host, mount it first".to_owned()
             }

@@ -53,7 +53,9 @@ impl State<'_> {
             }
             _ => matches!(step, Step::Start(_) | Step::Stop(_)),
         };
-        !self.steps.is_empty() && self.steps.iter().all(repairs)
+        // a refusal leaves no pod held in vain
+        let helps = |step: &Step| !self.has_pods() || !matches!(step, Step::Stop(_));
+        self.steps.iter().any(helps) && self.steps.iter().all(repairs)
     }
 
     /// Whether the cluster is yet to be created, or its creation was interrupted before it elected a leader.

@@ -193,7 +193,7 @@ impl State<'_> {
             return Err(Reason::Corrupt(self.differing()));
         }
         if self.facts.cluster.no_space {
-            return Err(Reason::NoSpace { size: self.store_size() });
+            return Err(self.no_space());
         }
         let releases = self.facts.cluster.releases.values().copied();
         let (oldest, newest) = (releases.clone().min().unwrap_or(to), releases.clone().max().unwrap_or(to));

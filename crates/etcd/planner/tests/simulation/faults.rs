@@ -43,6 +43,11 @@ impl World {
                 let (time, snapshot) = ("2030-01-01 00:00 UTC".into(), Some("last.db".into()));
                 self.evidence.other_data = Some(quorate_planner::OtherData { before, time, now, snapshot });
             }
+            ("pods", []) => self.make_pods(),
+            ("operator", []) => self.statefulset.as_mut().unwrap().owner = Some("EtcdCluster main".into()),
+            ("more-replicas", [pod]) => {
+                self.statefulset.as_mut().unwrap().unlisted.push(crate::raft::name(*pod));
+            }
             ("measure-disks", []) => self.knows_disks = true,
             ("begin-downgrade", []) => self.downgrade = Some(6),
             ("fragment", []) => self.fragmented = true,
@@ -90,7 +95,7 @@ impl World {
         for host in self.hosts.iter_mut().filter(|it| it.disk.is_none() && it.unmounted.is_none()) {
             (host.denied, host.other_directory) = (false, false);
         }
-        self.settle();
+        self.run_pods();
     }
 
     #[expect(clippy::too_many_lines, reason = "a table with the effect of each fault")]
@@ -239,7 +244,10 @@ impl World {
             "official" => host.official = true,
             "pin" => host.pinned = true,
             "container" => host.runtime = Runtime::Podman,
-            "pod" => (host.runtime, host.no_ssh) = (Runtime::StatefulSet, true),
+            "other-node" => (host.off, host.gone, host.disk) = (false, false, None),
+            "hold" => host.in_set.is_held = true,
+            "empty-dir" => host.in_set.loses_data = true,
+            "unschedulable" => host.in_set.waits = true,
             "image" => host.image = true,
             "kubeadm" => (host.keeps_files, host.pod) = (true, Some(Definition::Present)),
             "no-kubelet" => (host.configured, host.pod) = (false, Some(Definition::NoKubelet)),

@@ -4,6 +4,7 @@ use crate::operator::{End, Operator, cuts_of};
 use crate::raft::{Disk, FIRST_CLUSTER, Host, SeededRandom, index, name};
 use quorate_etcd::{Claims, ClusterChange, GuardPolicy, TargetMember, check_step};
 use quorate_planner::{Advice, Cure, Due, Facts, Finding, Hazard, Reason, Request, Step, findings};
+use std::iter::repeat_with;
 
 #[rustfmt::skip] // a list of words
 const FAULTS: [&str; 36] = [
@@ -12,6 +13,14 @@ const FAULTS: [&str; 36] = [
     "list", "unlist", "second-name", "clone", "chown", "founds-alone", "other-directory", "remove-by-hand", "roll-back",
     "outdate", "expire-soon",
 ];
+
+/// Those that pods can have, and that no change of their manifest is needed for.
+#[rustfmt::skip]
+const OF_PODS: [&str; 15] = [
+    "off", "on", "freeze", "cut", "heal", "lose-data", "damage", "campaign", "list", "unlist", "remove-by-hand", "separate", "write",
+    "backup", "fill-with-history",
+];
+const FOR_PODS: [&str; 6] = ["replace", "restart", "recover", "sync", "restore", "defrag"];
 
 /// The advice takes at most so many commands until the cluster is healthy, and as many until nothing else is left.
 const MAX_COMMANDS: usize = 3;
@@ -117,6 +126,7 @@ impl Operator {
                             || self.world.cuts.iter().any(|(one, other)| [*one, *other].contains(&at))
                     }
                     "list" => host.runs && !host.listed,
+                    "thaw" => host.frozen,
                     "mount" => host.unmounted.is_some(),
                     _ => host.disk.as_ref().is_some_and(|disk| disk.cluster < FIRST_CLUSTER) && !host.off,
                 };
@@ -142,6 +152,15 @@ impl Operator {
                 on(&all, &["on", "heal"]);
             }
             Reason::TooFewVisible => on(&all, &["on", "heal", "list"]),
+            // the user deletes the claim and the pod of a node that is lost
+            Reason::Unexamined(pods)
+                if let Some((pod, _)) = pods.iter().find(|(pod, _)| gone[index(pod)]) =>
+            {
+                self.fault(&format!("other-node {pod}"));
+            }
+            Reason::Unexamined(pods) => {
+                on(&pods.iter().map(|(pod, _)| index(pod)).collect::<Vec<_>>(), &["on", "thaw"]);
+            }
             Reason::Disconnected(_) | Reason::Cut(_) => on(&all, &["heal"]),
             Reason::Unmounted { .. } => on(&all, &["mount"]),
             Reason::TooSmallToMove(host) => {
@@ -189,9 +208,16 @@ impl Operator {
         }
         let end = self.complete(&advice.to_string(), None);
         match (&advice.cure, &end) {
+            // no report knows what the volume of a held pod has, or whether a damaged one can be salvaged
+            (_, End::Refused(problem, _))
+                if self.world.statefulset.is_some() && matches!(*problem.reason, Reason::NothingLeft(_)) =>
+            {
+                return None;
+            }
+            (_, End::Refused(..)) if self.world.hosts.iter().any(|host| host.in_set.is_held) => {}
             (_, End::Refused(_, 0)) => self.world.violations.push("the advised command is refused".into()),
             // the user deletes the line of a removed member
-            (Cure::Request(Request::Remove { hosts }), End::Done) => {
+            (Cure::Request(Request::Remove { hosts }), End::Done) if self.world.statefulset.is_none() => {
                 self.fault(&format!("unlist {}", hosts[0]));
             }
             _ => {}
@@ -270,21 +296,25 @@ impl Operator {
 }
 
 /// Runs one history. Returns whether it ends with a healthy cluster, or what has gone wrong, and how.
-fn run_history(seed: u64) -> Result<bool, String> {
+fn run_history(seed: u64, has_pods: bool) -> Result<bool, String> {
     let mut dice = SeededRandom(seed);
     let voters = [3, 3, 3, 5, 5, 4, 2, 1][dice.below(8)];
     let mut it = Operator::with_cluster(voters, Some(SeededRandom(!seed)));
-    it.fault("offer 3.6.14");
+    it.fault(if has_pods { "pods" } else { "offer 3.6.14" });
+    let suits = |line: &String, word: usize, known: &[&str]| {
+        !has_pods || line.split(' ').nth(word).is_some_and(|word| known.contains(&word))
+    };
     if dice.chance(30) {
         it.fault(&format!("list h{}", voters + 1));
     }
-    if dice.chance(25) {
+    if dice.chance(25) && !has_pods {
         it.fault(&format!("list-learner h{voters}"));
         it.run("quorate sync", None);
     }
     for _ in 0..=dice.below(4) {
         for _ in 0..dice.below(4) {
-            it.fault(&random_fault(&it, &mut dice));
+            let fault = repeat_with(|| random_fault(&it, &mut dice)).find(|line| suits(line, 0, &OF_PODS));
+            it.fault(&fault.unwrap());
             it.fault("write");
         }
         // writes that only the faults have destroyed
@@ -304,7 +334,8 @@ fn run_history(seed: u64) -> Result<bool, String> {
         }
         it.world.hosts.iter_mut().for_each(|host| host.joined = None);
         let cut = dice.chance(60).then(|| dice.below(9));
-        it.complete(&random_command(&it, &mut dice), cut);
+        let command = repeat_with(|| random_command(&it, &mut dice)).find(|line| suits(line, 1, &FOR_PODS));
+        it.complete(&command.unwrap(), cut);
         if !it.world.violations.is_empty() {
             break;
         }
@@ -328,9 +359,18 @@ fn run_history(seed: u64) -> Result<bool, String> {
 
 #[test]
 fn no_history_loses_a_write_or_a_quorum_and_advice_leads_out() {
+    run_histories(false);
+}
+
+#[test]
+fn no_history_of_pods_loses_a_write_or_a_quorum_and_advice_leads_out() {
+    run_histories(true);
+}
+
+fn run_histories(has_pods: bool) {
     let (mut healthy, mut failures) = (0, Vec::new());
     for seed in crate::seeds() {
-        match run_history(seed) {
+        match run_history(seed, has_pods) {
             Ok(is_healthy) => healthy += usize::from(is_healthy),
             Err(history) => failures.push(history),
         }

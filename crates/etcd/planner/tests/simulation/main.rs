@@ -9,6 +9,7 @@ mod faults;
 mod histories;
 mod observation;
 mod operator;
+mod pods;
 mod raft;
 mod restore;
 mod scenarios;

@@ -76,7 +76,7 @@ impl World {
     }
 
     pub(crate) fn facts(&self) -> Facts {
-        let seen = self.observe(&self.listed());
+        let seen = self.observe(&self.observed());
         let answering =
             seen.voters().filter(|it| it.condition == MemberCondition::Healthy).filter_map(|it| it.id);
         let differs = |id: &MemberId| {
@@ -108,7 +108,11 @@ impl World {
             distrusting: answering().filter(|at| machine(*at).distrusts).map(name).collect(),
             offers: answering().map(|at| (name(at), machine(at).offer)).collect(),
             hosts: hosts.collect(),
-            unexamined: refusing.map(|at| (name(at), "Permission denied".into())).collect(),
+            unexamined: refusing
+                .map(|at| (name(at), "Permission denied".into()))
+                .chain(self.silent_pods())
+                .collect(),
+            statefulset: self.statefulset.clone(),
             cluster,
         }
     }
@@ -183,7 +187,7 @@ impl World {
             alarms: Some(self.alarms()).filter(|_| verifies).unwrap_or_default(),
         };
         let elsewhere = host.disk.as_ref().filter(|_| host.other_directory);
-        (!host.off && !host.hidden && !host.no_ssh).then(|| MemberReport {
+        let report = (!host.off && !host.hidden && !host.no_ssh).then(|| MemberReport {
             machine: name(machine),
             process: match host {
                 Host { by_hand: true, .. } => Process::Stopped,
@@ -224,7 +228,8 @@ impl World {
             is_unpacked: host.unpacked.is_some(),
             has_official_release: host.official,
             ..MemberReport::default()
-        })
+        })?;
+        Some(if host.is_pod() { self.as_pod(at, report) } else { report })
     }
 
     /// An observation that starts with these hosts, and finds the others through the member list.

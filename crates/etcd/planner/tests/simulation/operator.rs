@@ -132,7 +132,7 @@ impl Operator {
 
     pub(crate) fn status(&mut self) -> Vec<Finding> {
         self.transcript.push("quorate status".into());
-        self.world.allows_outage = false;
+        (self.world.allows_outage, self.world.only_looks) = (false, true);
         let problems = findings(&self.world.facts(), &self.world.inventory(&[]));
         for problem in &problems {
             self.print_problem("", problem);
@@ -143,7 +143,8 @@ impl Operator {
     /// Runs a command. The controller is killed after `cut` steps of the planner's loop.
     pub(crate) fn run(&mut self, command: &str, cut: Option<usize>) -> End {
         self.transcript.push(command.to_owned());
-        self.world.allows_outage = command.contains("etcd_allow_outage=true");
+        (self.world.allows_outage, self.world.only_looks) =
+            (command.contains("etcd_allow_outage=true"), false);
         if command.contains("etcd_quota=") {
             // the members have a smaller quota than the inventory from now on
             (self.world.low_quota, self.world.has_long_history) = (false, false);
@@ -156,6 +157,7 @@ impl Operator {
             return self.keep_up(&words, &hosts);
         }
         match self.converge(command, cut) {
+            End::Done if self.world.statefulset.is_some() => End::Done,
             End::Done if words[1] == "sync" && !command.ends_with("--check") => match self.apply_settings() {
                 Ok(true) if self.world.no_space => self.converge(command, None),
                 applied => applied.err().unwrap_or(End::Done),

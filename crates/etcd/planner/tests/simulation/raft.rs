@@ -185,6 +185,7 @@ pub(crate) struct Host {
     pub(crate) written_address: Option<usize>,
     /// Its member is a static pod; `None` for a unit.
     pub(crate) pod: Option<quorate_planner::facts::Definition>,
+    pub(crate) in_set: crate::pods::Pod,
     pub(crate) other_directory: bool,
     pub(crate) runtime: quorate_planner::Runtime,
     pub(crate) image: bool,
@@ -256,6 +257,9 @@ pub(crate) struct World {
     /// The release in the package repositories, and in the image.
     pub(crate) offered: Release,
     pub(crate) downgrade: Option<u32>,
+    pub(crate) statefulset: Option<quorate_planner::SetFacts>,
+    /// The present command is a report.
+    pub(crate) only_looks: bool,
 }
 
 pub(crate) fn name(host: usize) -> String {
@@ -302,6 +306,8 @@ impl World {
             moved: None,
             offered: RELEASE,
             downgrade: None,
+            statefulset: None,
+            only_looks: false,
         }
     }
 

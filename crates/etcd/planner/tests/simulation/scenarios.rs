@@ -79,6 +79,7 @@ fn scenarios_have_their_recorded_answers() {
         variants(include_str!("../../src/reason.rs"), "Reason"),
         variants(include_str!("../../src/due.rs"), "Due"),
         variants(include_str!("../../src/doubt.rs"), "Doubt"),
+        variants(include_str!("../../src/pods.rs"), "PodTrouble"),
         variants(include_str!("../../src/step.rs"), "Step"),
         variants(include_str!("../../src/operations/restore.rs"), "RestoreRefusal"),
         variants(include_str!("../../src/operations/upgrade.rs"), "UpgradeRefusal"),

@@ -15,8 +15,9 @@ impl World {
         if let Some(host) = hosts.iter().find(|host| self.hosts[**host].off || self.hosts[**host].hidden) {
             return Err(format!("h{host} is unreachable"));
         }
+        self.hold_for(step, &hosts);
         self.apply(step, &hosts)?;
-        self.settle();
+        self.run_pods();
         let waits = matches!(
             step,
             Step::Create(_)

@@ -1,4 +1,5 @@
-# A cluster as a StatefulSet, with flags in a shell command. Its pods start side by side, and have no probes.
+# A cluster as a StatefulSet, with flags in a shell command. Its pods start side by side, and have no probes. With the value
+# `computed`, only the shell knows their URLs.
 apiVersion: v1
 kind: Service
 metadata: { name: etcd-headless }
@@ -21,13 +22,13 @@ spec:
       automountServiceAccountToken: false
       containers:
         - name: etcd
-          image: localhost/lab/etcd-shell:ETCD
+          image: localhost/lab/etcd-shell:{{ .Values.tag }}
           volumeMounts: [{ name: data, mountPath: /data }]
           command: [sh, -c]
           args:
+            {{- $host := ternary "`hostname`" "$HOSTNAME" (.Values.computed | default false) }}
             - >-
-              url() { echo "http://$1.etcd-headless:$2"; };
               exec etcd --name $HOSTNAME --data-dir /data/etcd --initial-cluster-state new
-              --initial-cluster "etcd-0=`url etcd-0 2380`,etcd-1=`url etcd-1 2380`,etcd-2=`url etcd-2 2380`"
-              --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls "`url $HOSTNAME 2379`"
-              --listen-peer-urls http://0.0.0.0:2380 --initial-advertise-peer-urls "`url $HOSTNAME 2380`"
+              --initial-cluster etcd-0=http://etcd-0.etcd-headless:2380,etcd-1=http://etcd-1.etcd-headless:2380,etcd-2=http://etcd-2.etcd-headless:2380
+              --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://{{ $host }}.etcd-headless:2379
+              --listen-peer-urls http://0.0.0.0:2380 --initial-advertise-peer-urls http://{{ $host }}.etcd-headless:2380

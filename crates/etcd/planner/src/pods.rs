@@ -1,0 +1,283 @@
+//! The rules for members that are pods of a StatefulSet.
+//!
+//! **Invariant:** no step and no advice changes what the StatefulSet determines: releases, settings, certificates and the
+//! number of members.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::facts::{Member, PodReport, Process};
+use crate::setting::Setting;
+use crate::state::{Data, Host, State};
+use crate::{Advice, Cure, Reason, Request, Runtime, Step};
+
+/// A StatefulSet.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SetFacts {
+    /// Its namespace and its name, with a slash between them.
+    pub name: String,
+    /// The words that run kubectl in its namespace.
+    pub kubectl: Vec<String>,
+    /// The object that controls it.
+    pub owner: Option<String>,
+    /// Its pods that the inventory lacks.
+    pub unlisted: Vec<String>,
+    /// The hosts of the inventory that are none of its pods.
+    pub surplus: Vec<String>,
+}
+
+/// What is wrong with pods. A `String` is a host, unless the sentence says otherwise.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the sentence of each variant explains it and its fields")]
+pub enum PodTrouble {
+    Held(String),
+    Waits { host: String, why: String },
+    Apart(Vec<String>),
+    Damaged(Vec<(String, String)>),
+    LosesData(String),
+    OtherReplicas(Box<SetFacts>),
+    Owned(String),
+    SettingsInManifest(Vec<Setting>),
+    CertificatesInSecret,
+}
+
+impl From<PodTrouble> for Reason {
+    fn from(trouble: PodTrouble) -> Self {
+        Self::Pods(trouble)
+    }
+}
+
+impl fmt::Display for PodTrouble {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&match self {
+            Self::Held(host) => {
+                format!("a run of Quorate holds the pod of {host}. If that run was interrupted, the same command finishes it")
+            }
+            Self::Waits { host, why } => format!("Kubernetes does not run the member of {host}: {why}"),
+            Self::Apart(hosts) => format!(
+                "the pods form two clusters, and a Service sends clients to both: {} did not join the others",
+                hosts.join(", ")
+            ),
+            Self::Damaged(all) => {
+                let each: Vec<String> = all.iter().map(|(host, why)| format!("{host} ({why})")).collect();
+                format!("the cluster has no quorum, and all data that is left is damaged: {}", each.join(", "))
+            }
+            Self::LosesData(host) => format!(
+                "a new pod of {host} would have no data, since that is in no PersistentVolumeClaim: give the StatefulSet a \
+                 volumeClaimTemplate"
+            ),
+            Self::OtherReplicas(set) => format!(
+                "the StatefulSet {0} and the inventory differ in {1}: correct the inventory, or write it again with \
+                 quorate import --statefulset {0}",
+                set.name,
+                [&set.unlisted[..], &set.surplus].concat().join(", ")
+            ),
+            Self::Owned(owner) => format!(
+                "the operator of {owner} owns these pods, and would work against a change: make it through that object"
+            ),
+            Self::SettingsInManifest(settings) => {
+                let each = settings.iter().map(|it| match quorate_settings::variable(&it.name) {
+                    variable if it.value.is_empty() => format!("remove --{} (or the variable {variable})", it.name),
+                    variable => format!("set --{it} (or the variable {variable})"),
+                });
+                format!(
+                    "the StatefulSet determines the settings: {} in its manifest, or in the values of its chart",
+                    each.collect::<Vec<_>>().join(" and ")
+                )
+            }
+            Self::CertificatesInSecret => {
+                "the certificates are in a Secret of the StatefulSet: renew them there. etcd reads a new certificate by \
+                 itself, and a new CA after a restart"
+                    .to_owned()
+            }
+        })
+    }
+}
+
+impl PodTrouble {
+    pub(crate) fn hosts(&self) -> Vec<String> {
+        match self {
+            Self::Held(host) | Self::Waits { host, .. } | Self::LosesData(host) => vec![host.clone()],
+            Self::Apart(hosts) => hosts.clone(),
+            Self::Damaged(all) => all.iter().map(|(host, _)| host.clone()).collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    pub(crate) fn is_acute(&self) -> bool {
+        matches!(self, Self::Held(_) | Self::Waits { .. } | Self::Apart(_) | Self::Damaged(_))
+    }
+
+    /// Its cures, best first.
+    pub(crate) fn cures(&self, state: &State<'_>) -> Vec<Advice> {
+        let is_unused = |host: &Host<'_>| host.data != Data::Foreign || host.is_unused();
+        // the data that answers may be the wrong one
+        let has_data = state.hosts.iter().any(|host| host.data == Data::Own && !host.is_unused());
+        let (condition, request) = match self {
+            // without a quorum, only the interrupted command knows what the volumes have
+            Self::Held(_) if state.quorum => (None, Request::SYNC),
+            Self::Apart(_) if !state.quorum => (None, Request::SHOW_RECOVERY),
+            Self::Apart(_) if state.hosts.iter().all(is_unused) => (None, Request::SYNC),
+            Self::Apart(hosts) if has_data => (
+                Some("if all that clients have written to these pods may be lost"),
+                Request::Replace { hosts: hosts.clone(), discard_data: true },
+            ),
+            _ => return Vec::new(),
+        };
+        vec![state.advice(condition, Cure::Request(request))]
+    }
+}
+
+impl<'a> Host<'a> {
+    pub(crate) fn is_pod(&self) -> bool {
+        self.wanted.runtime == Runtime::StatefulSet
+    }
+
+    pub(crate) fn pod(&self) -> Option<&'a PodReport> {
+        self.facts?.pod.as_ref()
+    }
+
+    /// Whether it is a pod whose volume was not read. It then counts as having the data of its member.
+    pub(crate) fn is_unread(&self) -> bool {
+        self.pod().is_some_and(|pod| pod.is_unread)
+    }
+}
+
+impl State<'_> {
+    pub(crate) fn has_pods(&self) -> bool {
+        self.hosts.iter().any(Host::is_pod)
+    }
+
+    /// The pods that run another cluster, or have its data.
+    pub(crate) fn pods_apart(&self) -> Vec<String> {
+        self.hosts.iter().filter(|host| host.is_pod() && host.data == Data::Foreign).map(Host::name).collect()
+    }
+
+    /// Without a member list, a pod that runs and does not answer may be the whole cluster.
+    pub(crate) fn silent_pods(&self) -> impl Iterator<Item = (String, String)> {
+        let is_silent = |host: &&Host<'_>| {
+            host.is_unread() && host.process == Process::Running && self.facts.cluster.members.is_empty()
+        };
+        self.hosts
+            .iter()
+            .filter(is_silent)
+            .map(|host| (host.name(), "etcd runs, but does not answer".to_owned()))
+    }
+
+    /// Whether this operation has held its pod, and emptied its volume.
+    pub(crate) fn was_abandoned(&self, host: &Host<'_>) -> bool {
+        self.done.iter().chain(&self.steps).any(|step| *step == Step::Abandon(host.name()))
+    }
+
+    fn check_replicas(&self) -> Result<(), Reason> {
+        let set =
+            self.facts.statefulset.clone().filter(|set| !set.unlisted.is_empty() || !set.surplus.is_empty());
+        set.map_or(Ok(()), |set| Err(PodTrouble::OtherReplicas(set.into()).into()))
+    }
+
+    /// Adds what only pods can have, in place of the reasons that it explains.
+    pub(crate) fn add_pod_troubles(&self, reasons: &mut Vec<Reason>) {
+        let of_pod = |host: &Host<'_>| match host.pod()? {
+            pod if pod.is_held || pod.has_substitute => Some(PodTrouble::Held(host.name())),
+            pod => Some(PodTrouble::Waits { host: host.name(), why: pod.waits.clone()? }),
+        };
+        let mut troubles: Vec<PodTrouble> = self.hosts.iter().filter_map(of_pod).collect();
+        let apart = self.pods_apart();
+        troubles.extend((!apart.is_empty()).then_some(PodTrouble::Apart(apart)));
+        // only a recovery reads the volumes, and so knows what can be salvaged
+        let by_log = |host: &Host<'_>| {
+            let facts = host.facts.filter(|facts| facts.pod.is_some() && !facts.store)?;
+            Some((host.name(), facts.data.as_ref()?.damage.clone()?))
+        };
+        let damaged: Vec<_> = self.hosts.iter().filter_map(by_log).collect();
+        for reason in
+            reasons.iter_mut().filter(|it| matches!(it, Reason::NothingLeft(_)) && !damaged.is_empty())
+        {
+            *reason = PodTrouble::Damaged(damaged.clone()).into();
+        }
+        let is_held = troubles.iter().any(|it| matches!(it, PodTrouble::Held(_)));
+        let is_known = |host: &String| troubles.iter().any(|it| it.hosts().contains(host));
+        reasons.retain(|reason| match reason {
+            Reason::Pods(PodTrouble::Apart(_)) => false,
+            Reason::OnlyStopped(_)
+            | Reason::MajorityLost { .. }
+            | Reason::NothingLeft(_)
+            | Reason::Pods(PodTrouble::Damaged(_))
+                if is_held =>
+            {
+                false
+            }
+            Reason::Stopped { .. }
+            | Reason::OnlyStopped(_)
+            | Reason::NotMember(_)
+            | Reason::ForeignData { .. } => !reason.hosts().iter().all(is_known),
+            _ => true,
+        });
+        reasons.splice(0..0, troubles.into_iter().map(Reason::Pods).chain(self.check_replicas().err()));
+    }
+
+    /// Whether pods allow the command of a cure. If it would change the StatefulSet, the error says what to change there.
+    pub(crate) fn allows_cure(&self, cure: &Cure) -> Result<bool, Reason> {
+        use Request::{Add, Migrate, Remove, Upgrade};
+        match cure {
+            _ if !self.has_pods() => Ok(true),
+            Cure::Set(settings) => Err(PodTrouble::SettingsInManifest(settings.clone()).into()),
+            Cure::Renew | Cure::RenewCa | Cure::RenewExpiring => Err(PodTrouble::CertificatesInSecret.into()),
+            // no member can join a full store, and no store is defragmented while a member is missing
+            Cure::Request(Remove { .. }) => Ok(self.facts.cluster.no_space),
+            Cure::Request(Add { .. } | Upgrade { .. } | Migrate { .. }) | Cure::NewAddresses => Ok(false),
+            _ => Ok(true),
+        }
+    }
+
+    /// The pods of a second cluster stop together, since each of them disputes the member list.
+    pub(crate) fn stop_pods_apart(&mut self) {
+        for host in self.named(&self.pods_apart()).iter().filter(|host| host.has_process()) {
+            self.push(Step::StopOtherCluster(host.name()));
+        }
+    }
+
+    /// Ends the holds that an operation has left, and checks that the pods allow its steps.
+    pub(crate) fn finish_for_pods(&mut self, request: &Request) -> Result<(), Reason> {
+        let is_left = |host: &&Host<'_>| {
+            let is_free = |pod: &PodReport| {
+                pod.is_held && !pod.has_substitute || pod.has_substitute && self.broken_voters().is_empty()
+            };
+            host.pod().is_some_and(is_free)
+                && self.entry(&host.wanted.name).is_some_and(Member::is_healthy)
+                && !host.wanted.outside_run
+                && !self.steps.iter().any(|step| step.hosts().contains(&host.wanted.name))
+        };
+        let left: Vec<String> = self.hosts.iter().filter(is_left).map(Host::name).collect();
+        self.steps.extend(left.into_iter().map(|host| Step::Start(vec![host])));
+        // the StatefulSet has given them all that they need
+        self.steps.retain(|step| !matches!(step, Step::Prepare(_) | Step::PrepareRestore(_)));
+        if let Request::Remove { hosts } = request {
+            // a hold would keep the pod after its owner has lowered the replicas
+            self.steps.retain(|step| !matches!(step, Step::Purge(_) | Step::Stop(_)));
+            self.notes.push(format!(
+                "Kubernetes keeps starting {}: lower the replicas of the StatefulSet, or add the member again with sync",
+                hosts.join(", ")
+            ));
+        }
+        if self.steps.is_empty() {
+            return if matches!(request, Request::Sync { .. }) { self.check_replicas() } else { Ok(()) };
+        }
+        if let Some(owner) = self.facts.statefulset.as_ref().and_then(|set| set.owner.clone()) {
+            return Err(PodTrouble::Owned(owner).into());
+        }
+        let hosts = self.steps.iter().flat_map(Step::hosts).filter_map(|name| self.host(name));
+        match hosts.into_iter().find(|host| host.pod().is_some_and(|pod| pod.loses_data)) {
+            Some(host) => Err(PodTrouble::LosesData(host.name()).into()),
+            None if matches!(
+                request,
+                Request::Restart { .. } | Request::Replace { .. } | Request::Remove { .. }
+            ) =>
+            {
+                Ok(())
+            }
+            None => self.check_replicas(),
+        }
+    }
+}

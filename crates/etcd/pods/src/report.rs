@@ -1,0 +1,173 @@
+//! The planner's facts about a member, from the specification, the state and the log of its pod.
+
+use quorate_agent::system::pki::chain;
+use quorate_host::member::{DataFacts, Definition as Defined, MemberReport, NextStart, PodReport, Process};
+
+use crate::{Definition, Error, Pod, Result, Set, stand_in};
+
+/// A container that has run for fewer seconds may be about to end again.
+const YOUNG: i64 = 30;
+/// etcd says this only at a start without data.
+const WITHOUT_DATA: [&str; 3] =
+    ["has already been bootstrapped", "member count is unequal", "[lastIndex(0)]"];
+/// Parts of its messages about files that it cannot read.
+const DAMAGED: [&str; 13] = [
+    "walpb:",
+    "wal: ",
+    "snap: ",
+    "failed to read WAL",
+    "failed to recover v3 backend",
+    "invalid database",
+    "checksum error",
+    "freepages",
+    "Page expected",
+    "invalid page",
+    "invalid freelist",
+    "failed to open database",
+    "tocommit",
+];
+
+impl Set {
+    /// The facts about the member of a pod. Only if it does not answer, its log is read, and may tell about its data.
+    pub async fn report(&self, name: &str, answers: bool) -> Result<MemberReport> {
+        let (member, pod) = (self.definition(name).await?, self.running(name).await?);
+        let (now, started) = (jiff::Timestamp::now().as_second(), pod.as_ref().and_then(Pod::started));
+        let is_held = member.pod.is_held();
+        let (mut last_error, mut waits, mut is_removed) = (None, None, false);
+        match &pod {
+            None => {
+                let first = self.blocker(name).await?.map(|(other, _)| format!(" until {other} is ready"));
+                waits = Some(format!("the StatefulSet does not create it{}", first.unwrap_or_default()));
+            }
+            Some(pod) if answers || pod.is_deleted() || started.is_some_and(|at| now - at > YOUNG) => {}
+            Some(pod) if pod.container_id().is_empty() => {
+                waits = Some(match pod.obstacle() {
+                    Some(why) => {
+                        why + &lost_node(&member).filter(|_| pod.node().is_empty()).unwrap_or_default()
+                    }
+                    None => {
+                        self.warnings(pod).await.pop().unwrap_or_else(|| "it is being created".to_owned())
+                    }
+                });
+            }
+            Some(pod) => {
+                let log = self.last_log(pod).await?;
+                last_error = quorate_agent::last_error_in(&log, started.is_none() && !pod.was_killed());
+                waits = pod.obstacle().or(pod.last_end());
+                if waits.is_none()
+                    && pod.restarts() > 0
+                    && quorate_agent::last_error_in(&log, false).is_none()
+                {
+                    waits = self.warnings(pod).await.iter().find_map(|warning| failed_probe(warning));
+                }
+                is_removed = log.contains("permanently removed from the cluster");
+            }
+        }
+        let last_line = match pod.as_ref().filter(|_| !answers && started.is_some()) {
+            Some(pod) => {
+                self.log(pod, false).await.ok().and_then(|log| quorate_agent::last_error_in(&log, true))
+            }
+            None => None,
+        };
+        let process = match &pod {
+            None => Process::Stopped,
+            Some(pod) if pod.has_ended() => Process::Stopped,
+            Some(_) if started.is_none() || last_error.is_some() || is_removed || waits.is_some() => {
+                Process::Looping
+            }
+            Some(_) => Process::Running,
+        };
+        let said =
+            |texts: &[&str]| last_error.clone().filter(|error| texts.iter().any(|it| error.contains(it)));
+        let is_empty = said(&WITHOUT_DATA).is_some();
+        let damage = said(&DAMAGED).filter(|_| !is_empty);
+        let lives_in_pod =
+            |mount| ["emptyDir", "ephemeral"].iter().any(|kind| !member.pod.volume(mount)[kind].is_null());
+        let report = PodReport {
+            name: pod.as_ref().map_or(name, Pod::name).to_owned(),
+            is_held,
+            is_removed,
+            last_line,
+            has_substitute: pod.is_some_and(|pod| pod.name() == stand_in::substitute(name)),
+            is_unread: !is_empty && damage.is_none(),
+            loses_data: member.data().is_some()
+                && member.mounts().is_none_or(|all| all.into_iter().any(lives_in_pod)),
+            waits,
+        };
+        Ok(MemberReport {
+            data: damage.map(|damage| DataFacts { damage: Some(damage), ..DataFacts::default() }),
+            pod: Some(report),
+            running_quota: Some(
+                member.setting("quota-backend-bytes").and_then(|it| it.parse().ok()).unwrap_or(0),
+            ),
+            next_start: next_start(&member, now),
+            definition: Defined::Present,
+            configured: true,
+            clock: now,
+            process,
+            started,
+            last_error,
+            ..MemberReport::default()
+        })
+    }
+
+    /// The end of the log of the last container of a pod that has ended.
+    async fn last_log(&self, pod: &Pod) -> Result<String> {
+        let runs = pod.started().is_some();
+        if runs && pod.restarts() == 0 {
+            return Ok(String::new());
+        }
+        match self.log(pod, runs).await {
+            Err(error @ Error::Forbidden { .. }) => Err(error),
+            // the kubelet may just have replaced the container
+            log => Ok(log.unwrap_or_default()),
+        }
+    }
+}
+
+impl Definition {
+    /// What to do if its node is lost, after a full stop.
+    pub(crate) fn if_node_is_lost(&self) -> String {
+        lost_node(self).unwrap_or_default()
+    }
+}
+
+/// The cause and the cure, if this warning is about a probe on which the kubelet ends the container.
+fn failed_probe(warning: &str) -> Option<String> {
+    let kind = ["Liveness", "Startup"]
+        .into_iter()
+        .find(|kind| warning.starts_with(&format!("{kind} probe failed")))?;
+    Some(format!(
+        "its {} probe ends etcd before that serves. A large store needs more time: give the container a startupProbe with a \
+         larger failureThreshold in the manifest",
+        kind.to_lowercase()
+    ))
+}
+
+fn lost_node(member: &Definition) -> Option<String> {
+    let namespace = crate::text(&member.pod.json["metadata"]["namespace"]);
+    Some(format!(
+        ". If its node is lost for good, and the volume with it, let Kubernetes create both anew: kubectl -n {namespace} \
+         delete --force --wait=false pvc/{} pod/{}",
+        member.claims()?.join(" pvc/"),
+        member.pod.name()
+    ))
+}
+
+fn next_start(member: &Definition, now: i64) -> NextStart {
+    let ends =
+        |path: &String| Some(chain::load_all(member.file(path)?).ok()?.into_iter().map(|it| it.not_after));
+    let files = member.start.certificates();
+    let first = files.iter().filter_map(|(path, ..)| Some((ends(path)?.next()?, path))).min();
+    NextStart {
+        force_new_cluster: member.start.is_on("force-new-cluster").then(|| "its StatefulSet".to_owned()),
+        quota: member
+            .setting("quota-backend-bytes")
+            .and_then(|it| it.parse().ok())
+            .filter(|quota| *quota > 0),
+        certificate_ends: first.map(|(end, _)| end),
+        expired_certificate: first.filter(|(end, _)| *end <= now).map(|(_, path)| path.clone()),
+        ca_ends: files.iter().filter_map(|(.., ca)| ends(ca.as_ref()?)?.max()).min(),
+        ..NextStart::default()
+    }
+}
