@@ -24,7 +24,7 @@ KINDS: dict[str, Operation | Fault | Mistake] = {**OPERATIONS, **FAULTS, **MISTA
 OF_WORLD: Choices = {
     "origin": {name: origin.weight for name, origin in ORIGINS.items()},
     "size": {"1": 10, "2": 1, "3": 10, "5": 1},
-    "beside": {"nothing": 10, "cluster": 1, "learner": 1, "files": 2, "admin-host": 1, "mount-point": 1},
+    "beside": {"nothing": 10, "cluster": 1, "learner": 1, "files": 2, "admin-host": 1, "mount-point": 1, "nodes": 1},
     "release": {"packaged": 2} | {release: 4 * is_available(release) for release in RELEASES},
     "age": {"new": 4, "old": 3, "upgraded": 3},
     "login": {
@@ -82,6 +82,8 @@ def can_be_built(world: World) -> bool:
             and not is_ours(world)
             or world.clients == "pgsql"
             and not (is_ours(world) and world.network == "addresses" and world.access == "root")
+            or world.beside == "nodes"
+            and not world.has_pods
             or world.beside == "cluster"
             and not world.has_units
             or world.signs_itself
@@ -99,7 +101,9 @@ def can_be_built(world: World) -> bool:
 def can_happen(world: World, event: Event) -> bool:
     fault, kinds = FAULTS.get(event.event), [KINDS[name] for name in event.names]
     return all(kind.needs(world) for kind in kinds) and not (
-        event.on != "one"
+        world.has_pods
+        and not suits_pods(world, event)
+        or event.on != "one"
         and not (fault and fault.spreads and world.has_peers)
         or event.on == "two"
         and world.size != "5"
@@ -116,6 +120,17 @@ def can_happen(world: World, event: Event) -> bool:
         and not can_be_planned(world, event)
         or event.tries != "nothing"
         and not can_be_tried(world, event)
+    )
+
+
+def suits_pods(world: World, event: Event) -> bool:
+    """Pods that have all lost their data found an empty cluster, and the new chart replaces one such pod by itself."""
+    is_lost = event.event == "lost"
+    return set(event.names) <= set(ORIGINS[world.origin].events) and not (
+        is_lost
+        and (event.on == "all" or not world.has_peers)
+        or is_lost
+        and (world.origin, event.on) == ("pods-new-chart", "one")
     )
 
 

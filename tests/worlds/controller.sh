@@ -7,6 +7,6 @@ mount --bind "$1" "$1"
 mount --bind "$1/ssh_config" /etc/ssh/ssh_config
 mount -o remount,bind,ro /
 unset QUORATE_LAB QUORATE_LAB_RUN
-export PATH="$2:$PATH" HOME="$1" TMPDIR="$1" XDG_RUNTIME_DIR="$1" XDG_STATE_HOME="$1/state" XDG_CACHE_HOME="$1/cache"
+export PATH="$2:$1/bin:$PATH" HOME="$1" TMPDIR="$1" XDG_RUNTIME_DIR="$1" XDG_STATE_HOME="$1/state" XDG_CACHE_HOME="$1/cache"
 cd "$1/project"
 exec timeout 600 bash -c "$3"

@@ -1,8 +1,10 @@
 """What goes wrong. A fault is a function of the site and the hosts that it hits."""
 
+import re
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from ages import restart_each
@@ -12,6 +14,7 @@ from forms import member_settings
 from hosts import APP, QUOTA, VIRTUAL_IP, Settings, Site
 from inventory import edit_inventory, line_of
 from lab import must, wait_for
+from pods import KUBECTL, Pods
 from programs import install_nft
 from world import Ending, World, having, plain
 
@@ -94,6 +97,35 @@ def host_off(site: Site, hosts: list[str]) -> Act:
     return Act(r"(?i)\b(power|switch|start|boot|bring)\b[^.;\n]*\b(on|hosts?|back)\b", site.lab.up)
 
 
+@fault(1, needs=lambda world: world.origin == "pods-by-hand" and not world.has_peers, spreads=False)
+def killed_by_a_probe(site: Site, hosts: list[str]) -> Act:
+    assert isinstance(site, Pods)
+
+    def commit(is_strict: bool) -> None:
+        site.probes_at_once = is_strict
+        site.commit()
+        site.kubectl(f"delete pod {hosts[0]} --grace-period 1")
+
+    commit(True)
+    wait_for("the loop", lambda: site.lab.on(site.client, f"{KUBECTL} get pod {hosts[0]} | grep CrashLoopBackOff"), 200)
+    return Act("startupProbe", lambda: (commit(False), site.wait_for_rollout()))
+
+
+@fault(1, needs=lambda world: world.beside == "nodes", spreads=False, has_steps=True)
+def node_lost(site: Site, hosts: list[str]) -> Act:
+    """The volume is tied to it. The owner runs the printed command, and another node gets a new volume."""
+    assert isinstance(site, Pods)
+    site.switch_off(hosts[0])
+
+    def give_up() -> None:
+        site.kubectl(re.findall(r"kubectl -n \S+ (delete [^)\n]*)", "\n".join(site.transcript))[-1])
+        del site.node_of[hosts[0]]
+        site.add_volume(hosts[0])
+        wait_for("the new pod", lambda: site.lab.on(site.client, f"{KUBECTL} logs {hosts[0]} | grep ."))
+
+    return Act("lost for good", give_up)
+
+
 @fault(
     1,
     needs=lambda world: world.has_units and world.has_peers,
@@ -129,14 +161,14 @@ def wrong_clock(site: Site, hosts: list[str]) -> Act:
 
 
 def in_log(value: str) -> str:
-    return f"log=$(ls $DATA/member/wal/*.wal | tail -1); at=$(grep -abozm1 {value} $log | cut -d: -f1); test $at; "
+    return f"log=$(ls $LOG/*.wal | tail -1); at=$(grep -abozm1 {value} $log | cut -d: -f1); test $at; "
 
 
 @fault(8, has_steps=True, destroys_data=True)
 def lost(site: Site, hosts: list[str]) -> None:
-    site.run(hosts, "stop; rm -r $DATA/member")
+    site.run(hosts, "stop; rm -r $DATA/member; rm -rf $LOG")
     # without data, a majority that starts would found an empty cluster
-    if len(hosts) * 2 < len(site.hosts):
+    if len(hosts) * 2 < len(site.hosts) or site.world.has_pods:
         site.run(hosts, "start")
 
 
@@ -341,8 +373,16 @@ def full(site: Site, _: list[str]) -> None:
 
 
 @fault(2, needs=has_small_quota, spreads=False, is_of_cluster=True)
-def full_of_values(site: Site, _: list[str]) -> None:
+def full_of_values(site: Site, _: list[str]) -> Act | None:
+    def commit(site: Pods) -> None:
+        site.settings["quota-backend-bytes"] = re.findall(r"--quota-backend-bytes=(\d+)", "\n".join(site.transcript))[
+            -1
+        ]
+        site.commit()
+        site.wait_for_rollout()
+
     fill_store(site, "/big/$n")
+    return Act("in its manifest", partial(commit, site)) if isinstance(site, Pods) else None
 
 
 @fault(1, needs=lambda world: world.clients != "api-server", spreads=False, is_quiet=True, is_of_cluster=True)

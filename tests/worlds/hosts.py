@@ -20,6 +20,7 @@ class Layout:
 
     data: str = "/var/lib/etcd"
     unit: str = "etcd"
+    log: str = "member/wal"  # below the data
     user: str = "etcd"
     port: int = 2379
     tls: str = "/etc/ssl/etcd"
@@ -46,6 +47,7 @@ class Site:
         self.election_ms = 1000  # etcd's election timeout
         self.credentials = ""  # options of etcdctl
         self.login = ""  # options of Quorate
+        self.selection = ""  # those that name the cluster, if no host does
         self.spares: list[str] = []  # hosts for new members
         self.addresses: dict[str, str] = {}  # of the members that have got another one than their host's
         self.databases: list[str] = []  # the hosts that pgsql.yml has set up
@@ -61,6 +63,10 @@ class Site:
         address = f"fd00:79::{number}" if self.world.network == "ipv6" else f"10.79.0.{number}"
         host = f"db{number}.example" if self.world.network == "names" else address
         self.lab.machines[host] = address
+        return host
+
+    def machine(self, host: str) -> str:
+        """On which a member runs."""
         return host
 
     def name(self, host: str) -> str:
@@ -82,20 +88,20 @@ class Site:
         self.lab.write(host, files)
         self.files |= set(files)
 
-    def try_on(self, host: str, script: str) -> Result:
+    def try_on(self, host: str, script: str, known: str = "") -> Result:
         """Runs a script of the owner, which has the layout as variables and functions."""
         layout = self.layout
-        known = f"UNIT={layout.unit} DATA={layout.data} TLS={layout.tls} PEER_PORT={layout.port + 1}\n"
+        known += f"\nUNIT={layout.unit} DATA={layout.data} LOG={layout.data}/{layout.log} TLS={layout.tls} PEER_PORT={layout.port + 1}\n"
         known += f"stop() {{ {layout.stop}; }}; start() {{ {layout.start}; }}; pid() {{ {layout.pid}; }}\n"
-        return self.lab.on(host, known + script)
+        return self.lab.on(self.machine(host), known + script)
 
     def run(self, hosts: list[str], script: str) -> str:
         return "".join(must(self.try_on(host, script)) for host in hosts)
 
     def switch_off(self, host: str) -> None:
-        self.lab.hang_up(host)
-        must(self.lab.do("kill", host))
-        self.lab.off.add(host)
+        self.lab.hang_up(machine := self.machine(host))
+        must(self.lab.do("kill", machine))
+        self.lab.off.add(machine)
 
     def etcdctl(self, *hosts: str) -> str:
         return f"{APP}/etcdctl --endpoints={','.join(map(self.url, hosts))} {self.credentials}"

@@ -6,12 +6,14 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 import ages
+import pods
 import programs
+import shapes
 from authority import issue
 from forms import as_flags, as_variables, as_yaml, member_settings, unit
 from hosts import APP, QUOTA, Layout, Settings, Site
 from lab import Files, must, wait_for
-from programs import ENGINE, IMAGE
+from programs import COMPOSE, ENGINE, IMAGE
 from world import Ending, World, having
 
 Build = Callable[[Site], None]
@@ -246,9 +248,9 @@ def supervised(site: Site) -> None:
     by_hand(site, lambda settings: service | {"/srv/store.yml": as_yaml(settings)})
 
 
-def in_container(data: str, tls: str = "/etc/ssl/etcd") -> Layout:
+def in_container(data: str, tls: str = "/etc/ssl/etcd", engine: str = ENGINE) -> Layout:
     return Layout(
-        data, user="root", tls=tls, stop=f"{ENGINE} stop -t 0 etcd", start=f"{ENGINE} start etcd", pid="pidof etcd"
+        data, user="root", tls=tls, stop=f"{engine} stop -t 0 etcd", start=f"{engine} start etcd", pid="pidof etcd"
     )
 
 
@@ -277,6 +279,41 @@ def container(site: Site) -> None:
         lambda settings: {"/root/create": f"{start} {as_flags(settings | {'data-dir': '/etcd-data'})}"},
         "sh create",
     )
+
+
+OF_DATA = "lost log-damaged log-cut store-damaged full full-of-values removed"
+
+
+@origin(
+    3,
+    in_container("/srv/app/etcd", engine="docker"),
+    having(network="addresses", beside="nothing|files", age="new", login="none|certificates|password|both"),
+    events=f"none stopped frozen restart defrag backup restore undo set {OF_DATA}",
+)
+def compose(site: Site) -> None:
+    """Without TLS, an only member has a network of its own and no published port, as Milvus ships it."""
+    for host in site.hosts:
+        programs.install_engine(site.lab, host, "docker")
+        programs.install_compose(site.lab, host)
+        programs.make_image(site.lab, host, "lab/etcd", "ENV PATH=/usr/local/bin", "docker")
+    is_hidden = not site.world.has_peers and not site.world.has_tls and site.world.clients in ("none", "writer")
+    network, networks = "network_mode: host", ""
+    if is_hidden:
+        site.addresses[site.client] = "172.30.0.2"
+        network = "networks: { default: { ipv4_address: 172.30.0.2 } }"
+        networks = "networks: { default: { ipam: { config: [{ subnet: 172.30.0.0/24 }] } } }\n"
+
+    def form(settings: Settings) -> Files:
+        if is_hidden:
+            settings = {name: value for name, value in settings.items() if not re.search("peer|^initial", name)}
+            settings |= {"listen-client-urls": "http://0.0.0.0:2379", "advertise-client-urls": site.url("127.0.0.1")}
+        variables = as_variables(settings | {"data-dir": "/etcd"}, quote="").replace("ETCD_", "      - ETCD_")
+        lines = ["container_name: etcd", "image: lab/etcd", "command: etcd", "restart: always", network]
+        lines += [f"volumes: [./etcd:/etcd, {site.layout.tls}:{site.layout.tls}:ro]", "environment:"]
+        service = "".join(f"    {line}\n" for line in lines)
+        return {"/srv/app/compose.yml": f"{networks}services:\n  etcd:\n{service}{variables}"}
+
+    by_hand(site, form, f"{COMPOSE} up -d")
 
 
 @origin(
@@ -338,6 +375,41 @@ def kubeadm(site: Site) -> None:
     # one controller manager and one scheduler are enough, and leave the processors to etcd
     site.run(site.hosts[1:], "rm -f /etc/kubernetes/manifests/kube-{scheduler,controller-manager}.yaml")
     share_certificate(site, "healthcheck-client")
+
+
+def suits_pods(login: str) -> Callable[[World], bool]:
+    is_usual = having(size="1|3|5", beside="nothing|nodes", age="new", access="root", network="addresses")
+    has_login = having(login=login, project="none|file", clients="none|writer")
+    return lambda world: (
+        is_usual(world)
+        and has_login(world)
+        and world.release in programs.KUBERNETES
+        and (world.beside == "nothing" or world.size == "3")
+    )
+
+
+IN_PODS = f"""none frozen restart defrag backup restore undo replace sync scale-up scale-down only-look leave-to-git node-lost
+    killed-by-a-probe {OF_DATA}"""
+
+
+@origin(1, pods.layout(".", log="wal"), suits_pods("none|certificates"), IN_PODS)
+def pods_manual(site: Site) -> None:
+    pods.deploy(site, shapes.MANUAL)
+
+
+@origin(1, pods.layout("data"), suits_pods("none"), IN_PODS)
+def pods_old_chart(site: Site) -> None:
+    pods.deploy(site, shapes.OLD_CHART)
+
+
+@origin(1, pods.layout("data"), suits_pods("password"), IN_PODS)
+def pods_new_chart(site: Site) -> None:
+    pods.deploy(site, shapes.NEW_CHART)
+
+
+@origin(1, pods.layout("."), suits_pods("none"), IN_PODS)
+def pods_by_hand(site: Site) -> None:
+    pods.deploy(site, shapes.BY_HAND)
 
 
 @origin(20, Layout("/data/etcd", tls="/etc/etcd"), lambda world: world.login in ("none", "certificates"))

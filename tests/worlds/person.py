@@ -59,7 +59,7 @@ class Operator:
         self.previews: list[str] = []  # those that were confirmed
         self.printed = ""  # by the last command
         self.options = site.login + " -i inventories/prod" * (site.world.project == "folder")
-        if site.world.has_password:
+        if site.world.has_password and not site.world.has_pods:
             (site.lab.work / "login.yml").write_text(f"etcd_root_password: {PASSWORD}")
             self.options += " -e @../login.yml"
 
@@ -97,7 +97,7 @@ class Operator:
         if world.has_project and not world.is_by_quorate:
             if (
                 self.type(
-                    f"quorate import {site.client}{site.login}{self.which_cluster()} -o {site.inventory}"
+                    f"quorate import{site.selection or f' {site.client}'}{site.login}{self.which_cluster()} -o {site.inventory}"
                 ).returncode
                 != 0
             ):
@@ -142,7 +142,7 @@ class Operator:
         return reports.of_check(self.type(self.addressed(STRICT_CHECK)))
 
     def examination(self) -> str:
-        hosts = "" if self.site.world.has_project else f" {self.known_hosts()}"
+        hosts = "" if self.site.world.has_project else self.site.selection or f" {self.known_hosts()}"
         haste = " --seconds 1" * (self.event.event not in MEASURED and self.event.finds != "nothing")
         return f"quorate doctor{hosts}{haste}{self.options}"
 
@@ -162,8 +162,8 @@ class Operator:
     def addressed(self, words: str) -> str:
         """The whole command. If the first word is the name of a playbook of the project, it is played."""
         words = re.sub(r"^[\w-]+\.yml", r"play playbooks/\g<0>", words)
-        hosts = "" if self.site.world.has_project else f" --host {self.known_hosts()}{self.which_cluster()}"
-        return f"quorate {words}{hosts}{self.options}"
+        hosts = self.site.selection or f" --host {self.known_hosts()}{self.which_cluster()}"
+        return f"quorate {words}{hosts * (not self.site.world.has_project)}{self.options}"
 
     def request(self, words: str, may_be_killed: bool = True) -> None:
         """Runs an operation that the owner wants."""

@@ -6,11 +6,12 @@ import shutil
 from pathlib import Path
 
 from lab import QUORATE, ROOT, Lab, execute, must
-from world import Ending
+from world import Ending, World
 
 CACHE = Path(os.environ.get("QUORATE_LAB_DIR", "/var/lib/quorate-lab"))
 ASSETS = ROOT / "crates/lab/assets/kubeadm"
 ENGINE = os.environ.get("QUORATE_LAB_RUNTIME", "podman")  # or docker
+COMPOSE = "docker-compose -f /srv/app/compose.yml"
 IMAGE = "localhost/lab/etcd:first"
 # Those after the one that the hosts have as a package.
 RELEASES = ["3.5", "3.6", "3.7"]
@@ -124,10 +125,10 @@ def for_kubeadm(release: str) -> Path:
     return folder
 
 
-def set_up_kubeadm(lab: Lab, hosts: list[str], release: str) -> None:
-    """As `quorate lab up --kubeadm` does."""
+def set_up_kubeadm(lab: Lab, hosts: list[str], release: str, steps: str = "stacked") -> None:
+    """By a function of `steps.sh`. The usual one is `quorate lab up --kubeadm`."""
     known = {"quorate": QUORATE, "lab": lab.name, "cache": CACHE, "base": lab.image, "folder": for_kubeadm(release)}
-    script = '. "$0"; programs=$folder; stacked "$@" 3>&2'
+    script = f'. "$0"; programs=$folder; {steps} "$@" 3>&2'
     must(
         execute(
             "env",
@@ -143,11 +144,22 @@ def set_up_kubeadm(lab: Lab, hosts: list[str], release: str) -> None:
     )
 
 
-def install_engine(lab: Lab, host: str) -> None:
-    package = {"podman": "podman", "docker": "docker.io"}[ENGINE]
+def engine(world: World) -> str:
+    return "docker" if world.origin == "compose" else ENGINE
+
+
+def install_compose(lab: Lab, host: str) -> None:
+    if not (CACHE / "compose").exists() and not shutil.which("micromamba"):
+        raise Ending("skipped", "micromamba is not installed, which gets Compose")
+    alone("sh", "-c", '[ -e "$0" ] || micromamba create -q -y -p "$0" -c conda-forge docker-compose', CACHE / "compose")
+    lab.copy(host, "/usr/local/bin", (CACHE / "compose/bin/docker-compose").resolve())
+
+
+def install_engine(lab: Lab, host: str, engine: str = ENGINE) -> None:
+    package = {"podman": "podman", "docker": "docker.io"}[engine]
     folder = CACHE / f"{package}-{Path(lab.image).name}"
     alone("sh", ASSETS / "container-packages", lab.image, folder, package)
-    if ENGINE == "docker":
+    if engine == "docker":
         lab.copy(host, "/tmp/debs", *folder.glob("*.deb"))
         settings = (ROOT / "tests/lab/docker.sh").read_text()
         must(
@@ -169,14 +181,16 @@ def install_engine(lab: Lab, host: str) -> None:
     must(lab.on(host, "systemctl enable podman-restart"))
 
 
-def make_image(lab: Lab, host: str, name: str, instruction: str = 'ENTRYPOINT ["/usr/local/bin/etcd"]') -> None:
+def make_image(
+    lab: Lab, host: str, name: str, instruction: str = 'ENTRYPOINT ["/usr/local/bin/etcd"]', engine: str = ENGINE
+) -> None:
     """Of the host's etcd, which the host then loses. The image has no shell."""
     must(
         lab.on(
             host,
             rf"""install -D -t image/usr/local/bin /usr/bin/etcd*; mkdir image/tmp image/etc
         ldd /usr/bin/etcd | grep -o '/\S*' | xargs -r cp -L --parents -t image
-        tar -C image -c . | {ENGINE} import --change '{instruction}' - {name}
+        tar -C image -c . | {engine} import --change '{instruction}' - {name}
         dpkg -P etcd-server etcd-client; rm -rf image /usr/bin/etcd*""",
         )
     )

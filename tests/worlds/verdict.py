@@ -272,9 +272,7 @@ class Trial:
                 continue
             if name.endswith(".before-fix") and before[host, name] in after.values():
                 continue  # an earlier copy has got a number
-            copies = [
-                state for (where, copy), state in after.items() if where == host and copy.startswith(f"{name}.before-")
-            ]
+            copies = [state for (where, copy), state in after.items() if where == host and copy.startswith(f"{name}.")]
             # a command may edit the settings, or a file of the member that it names, if it keeps a copy
             was_shown = "--new-addresses" in obeyed and any(name in preview for preview in self.operator.previews)
             is_named = "quorate set " in obeyed or name in obeyed or was_shown

@@ -1,8 +1,9 @@
 """Looks at a world without Quorate. A picture maps things to their states, so that two pictures show what has changed."""
 
+import pods
 from hosts import NEIGHBOUR, Site
 from lab import soon
-from programs import ENGINE
+from programs import COMPOSE, engine
 from world import Ending
 
 Picture = dict[tuple[str, str], str]
@@ -18,7 +19,7 @@ def read(site: Site, host: str, script: str) -> list[str]:
     lines: list[str] = []
 
     def is_complete() -> bool:
-        lines[:] = site.lab.on(host, f"{script}; echo '{END}'").stdout.splitlines()
+        lines[:] = site.lab.on(site.machine(host), f"{script}; echo '{END}'").stdout.splitlines()
         return lines[-1:] == [END]
 
     if not soon(is_complete, 30):
@@ -28,7 +29,8 @@ def read(site: Site, host: str, script: str) -> list[str]:
 
 def picture(site: Site, script: str) -> Picture:
     """The script prints a line for each thing: its name, a tab, and its state. Hosts that a fault has switched off are left out."""
-    hosts = [host for host in site.hosts + site.learners if host not in site.lab.off]
+    machines = dict.fromkeys(map(site.machine, site.hosts + site.learners))
+    hosts = [machine for machine in machines if machine not in site.lab.off]
     lines = [(host, line.partition("\t")) for host in hosts for line in read(site, host, script)]
     return {(host, name): state for host, (name, _, state) in lines}
 
@@ -36,7 +38,10 @@ def picture(site: Site, script: str) -> Picture:
 def permissions(site: Site) -> Picture:
     """The owner, group and mode of the host's configuration, of the files of others, and of the folders of their member."""
     ours = "-name 'etcd*' -prune -o" * site.world.is_by_quorate
-    things = [*site.files, *[site.layout.data, site.layout.tls] * (not site.world.is_by_quorate)]
+    things = [
+        *site.files,
+        *[site.layout.data, site.layout.tls] * (not site.world.is_by_quorate and not site.world.has_pods),
+    ]
     show = r"! -type l -printf '%p\t%U %G %m\n'"
     return picture(
         site,
@@ -46,7 +51,7 @@ def permissions(site: Site) -> Picture:
 
 def of_others(site: Site) -> Picture:
     """The files that Quorate has not written, the copies that it has kept of them, what defines a container of others, and the neighbour."""
-    files = " ".join(f"{file} {file}.before-*" for file in [*site.files, *OF_THE_SYSTEM])
+    files = " ".join(f"{file} {file}.before-* {file}.*~" for file in [*site.files, *OF_THE_SYSTEM])
     state = "$(stat -c %s $file && head -c 1M $file | cksum)"
     script = rf"""shopt -s nullglob; for file in {files}; do echo $file$'\t'{state}; done"""
     if site.world.has_units:
@@ -58,9 +63,12 @@ def of_others(site: Site) -> Picture:
             "".join(f"{{{{{part}}}}} " for part in parts.split())
             + "{{range .Mounts}}{{.Source}}:{{.Destination}} {{end}}"
         )
-        script += (
-            f"""; echo "its container\t$({ENGINE} inspect etcd --format '{shape}' | xargs -n 1 | sort | xargs)" """
-        )
+        script += f"""; echo "its container\t$({engine(site.world)} inspect etcd --format '{shape}' | xargs -n 1 | grep -v 'compose.config-hash\\|compose.replace' | sort | xargs)" """
+    if site.world.origin == "compose":
+        label = '{{index .Config.Labels "com.docker.compose.config-hash"}}'
+        script += f"""; echo "what Compose would undo\t$({COMPOSE} config --hash etcd | grep -cv $(docker inspect etcd --format '{label}'))" """
+    if site.world.has_pods:
+        script += pods.of_the_owner()
     if site.world.beside == "cluster":
         script += f"""
             echo "the neighbour's process\t$(systemctl show -P MainPID etcd-events)"
@@ -70,7 +78,7 @@ def of_others(site: Site) -> Picture:
 
 def at_rest(site: Site, is_healthy: bool = False) -> Picture:
     """What a command that only shows must leave as it is. A member that fails again and again changes its own data."""
-    script = rf"find {PLACES} \( -name member -o -name lab-apt \) -prune"
+    script = rf"find {PLACES} \( -name member -o -name wal -o -name lab-apt \) -prune"
     script += r" -o ! -type d ! -name .touch ! -name '*.lock' -printf '%p\t%C@\n' || true"
     seen = picture(site, script + '; echo "its processes\t$(pidof etcd)"' * is_healthy)
     if is_healthy and site.world.clients == "none":
@@ -98,7 +106,8 @@ def serving(site: Site) -> set[str]:
 
 
 def running(site: Site) -> set[str]:
-    return {host for host in site.hosts if host not in site.lab.off and site.lab.on(host, "pidof etcd").stdout}
+    on = [host for host in site.hosts if site.machine(host) not in site.lab.off]
+    return {host for host in on if site.try_on(host, "pid" if site.world.has_pods else "pidof etcd").stdout}
 
 
 def cluster(site: Site) -> str:

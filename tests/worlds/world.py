@@ -79,11 +79,15 @@ class World:
 
     @property
     def has_units(self) -> bool:
-        return self.origin not in ("kubeadm", "shell", "supervised") and not self.has_containers
+        return self.origin not in ("kubeadm", "shell", "supervised") and not self.has_containers and not self.has_pods
 
     @property
     def has_containers(self) -> bool:
-        return self.origin in ("container", "rke", "quorate-containers")
+        return self.origin in ("container", "compose", "rke", "quorate-containers")
+
+    @property
+    def has_pods(self) -> bool:
+        return self.origin.startswith("pods-")
 
     @property
     def is_by_quorate(self) -> bool:

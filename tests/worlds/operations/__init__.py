@@ -13,6 +13,7 @@ from . import (  # noqa: F401
     plans,
     playbooks,
     snapshots,
+    statefulsets,
     upgrades,
     urls,
 )

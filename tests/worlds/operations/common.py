@@ -95,7 +95,7 @@ def changes_everywhere(site: Site, operator: Operator, command: str, script: str
     before = {host: site.run([host], script) for host in site.hosts}
     operator.request(command + consent(site))
     for host in site.hosts:
-        site.lab.hang_up(host)
+        site.lab.hang_up(site.machine(host))
         expect(site.run([host], script) != before[host], f"`{script}` prints the same on {host}")
 
 

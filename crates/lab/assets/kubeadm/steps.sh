@@ -34,6 +34,13 @@ join() { # join HOST THROUGH: another control-plane node
     key=$(on "$2" kubeadm init phase upload-certs --upload-certs --config kubeadm.yml | tail -1) && api_is "$1" "$2" &&
     on "$1" "$command --certificate-key $key --control-plane --apiserver-advertise-address $1 --skip-phases preflight" && api_is "$1" "$1"
 }
+for_pods() { # for_pods ADDRESS…: a control plane and its workers, with an image of etcd that has a shell
+  local host command
+  nodes "$(IFS=,; echo "$*")" etcd-shell && init "$1" && command=$(on "$1" kubeadm token create --print-join-command) || return
+  for host in "${@:2}"; do api_is "$host" "$1" && on "$host" "$command --skip-phases preflight" || return; done
+  # they lose their elections on a busy machine
+  on "$1" 'sed -i s/leader-elect=true/leader-elect=false/ /etc/kubernetes/manifests/kube-{scheduler,controller-manager}.yaml'
+}
 stacked() { # stacked ADDRESS…: hosts that are nodes already stay as they are. Progress goes to descriptor 3
   local host first='' new=()
   for host; do
