@@ -106,9 +106,13 @@ def killed_by_a_probe(site: Site, hosts: list[str]) -> Act:
         site.commit()
         site.kubectl(f"delete pod {hosts[0]} --grace-period 1")
 
+    def mend() -> None:
+        commit(False)
+        site.wait_for_rollout()
+
     commit(True)
     wait_for("the loop", lambda: site.lab.on(site.client, f"{KUBECTL} get pod {hosts[0]} | grep CrashLoopBackOff"), 200)
-    return Act("startupProbe", lambda: (commit(False), site.wait_for_rollout()))
+    return Act("startupProbe", mend)
 
 
 @fault(1, needs=lambda world: world.beside == "nodes", spreads=False, has_steps=True)
