@@ -19,7 +19,8 @@ argument_specs:
       etcd_kubectl:
         type: list
         elements: str
-        description: "The command to run instead of `kubectl`, with its options."
+        default: "{{ ['kubectl']\n   + (['--namespace=' ~ ansible_kubectl_namespace] if ansible_kubectl_namespace is defined else [])\n   + (['--kubeconfig=' ~ (ansible_kubectl_kubeconfig | default(ansible_kubectl_config))] if ansible_kubectl_kubeconfig is defined or ansible_kubectl_config is defined else [])\n   + (['--context=' ~ ansible_kubectl_context] if ansible_kubectl_context is defined else [])\n   + (['--server=' ~ (ansible_kubectl_host | default(ansible_kubectl_server))] if ansible_kubectl_host is defined or ansible_kubectl_server is defined else []) }}"
+        description: "`kubectl` with its options."
       etcd_pod_timeout:
         type: int
         default: 180
