@@ -314,7 +314,7 @@ fn directory(at: &Path, path: &Path) -> Option<Directory> {
     Some(Directory {
         path: path.display().to_string(),
         member: end.map(|end| MemberId::new(end.member)),
-        cluster: end.map(|end| ClusterId::new(end.cluster)),
+        cluster: end.filter(|end| end.cluster != 0).map(|end| ClusterId::new(end.cluster)),
         index: end.map_or(0, |end| end.index),
         name: text(&own["name"]),
         peer: text(&own["peerURLs"][0]),

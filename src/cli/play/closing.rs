@@ -74,6 +74,10 @@ fn state(cluster: &Cluster, seen: &Observation) -> String {
     if !seen.anyone_answers() {
         return format!("no member of cluster {name} answers");
     }
+    // the one with more members need not be the one with the data
+    if seen.cluster_ids.len() > 1 {
+        return format!("the members of {name} belong to {} different clusters", seen.cluster_ids.len());
+    }
     if !seen.commits() {
         return format!("cluster {name} has NO QUORUM");
     }
