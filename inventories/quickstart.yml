@@ -4,4 +4,9 @@ etcd:
     10.10.10.10: { etcd_seq: 1 }
     10.10.10.11: { etcd_seq: 2 }
     10.10.10.12: { etcd_seq: 3 }
-  vars: { etcd_cluster: etcd, etcd_safeguard: true }
+  vars:
+    etcd_cluster: etcd
+    etcd_safeguard: true
+    etcd_source: release
+    etcd_version: "3.7"
+    etcd_source_fallback: package   # if the release could not be downloaded

@@ -44,13 +44,18 @@ pub(crate) fn is_of_another_release(path: &Path) -> bool {
     names.any(|name| name.strip_prefix("quorate-shipped-").is_some_and(|hash| hash != HASH))
 }
 
+/// Quorate's folder in the user's cache.
+pub(crate) fn cache() -> PathBuf {
+    let cache = crate::environment("XDG_CACHE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
+    cache.unwrap_or_else(|| crate::home().join(".cache")).join("quorate")
+}
+
 /// The folder with the playbooks. The first call writes the files that are missing there, or have been changed.
 pub(crate) fn folder() -> io::Result<&'static Path> {
     if let Some(folder) = FOLDER.get() {
         return Ok(folder);
     }
-    let cache = crate::environment("XDG_CACHE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
-    let cache = cache.unwrap_or_else(|| crate::home().join(".cache")).join("quorate/playbooks");
+    let cache = cache().join("playbooks");
     // users in containers often have no home folder
     let spare = std::env::temp_dir().join(format!("quorate-playbooks-{}", user()));
     let folder = unpack(&cache).or_else(|error| {

@@ -60,9 +60,12 @@ pub(super) async fn release(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> 
     environment.extend(call.environment.iter().cloned());
     let wanted = ReleaseRequest {
         version: args.text("version").trim().trim_start_matches('v').to_owned(),
-        architecture: architecture(args.text("machine").trim()).to_owned(),
+        architecture: architecture(args.nonempty("machine").unwrap_or(std::env::consts::ARCH).trim())
+            .to_owned(),
         source,
-        cache: PathBuf::from(args.text("cache")),
+        cache: args
+            .nonempty("cache")
+            .map_or_else(|| crate::vars::shipped::cache().join("etcd"), PathBuf::from),
         check: call.check,
         environment,
     };

@@ -260,8 +260,8 @@ pub static SPECS: &[Spec] = &[
         Param::str("version").doc("The release, such as `3.6.14`. `3.6` means the newest 3.6 release in a folder or, with a URL, the newest one that Quorate was tested with. Optional with `files`."),
         Param::str("url").default_str("https://github.com/etcd-io/etcd/releases/download").doc("URL, or folder on the controller, that has the releases as `vX.Y.Z/etcd-vX.Y.Z-linux-ARCH.tar.gz`, with `SHA256SUMS` beside each tarball."),
         Param::list("files", ParamType::Path).default(ConstValue::List(&[])).doc("Tarballs on the controller to use instead of `url`, with the file names of the release page. If `SHA256SUMS` exists beside a tarball, its checksum is verified."),
-        Param::str("machine").required().doc("Architecture of the host, as printed by `uname -m`."),
-        Param::path("cache").required().doc("Folder on the controller for the unpacked programs. Existing programs are not downloaded again."),
+        Param::str("machine").doc("Architecture of the host, as printed by `uname -m`. Default: that of the controller."),
+        Param::path("cache").doc("Folder on the controller for the unpacked programs. Existing programs are not downloaded again. Default: that of `etcd_release_cache`."),
     ]),
     Spec::new("etcd_settings", "Check that an etcd release supports settings of the configuration file").collection("quorate").params(&[
         Param::new("settings", ParamType::Dict).required().doc("Settings of the configuration file, with their values."),
