@@ -31,15 +31,17 @@ fn shown(owner: &str) -> &str {
     owner.rsplit_once(" [").map_or(owner, |(words, _)| words)
 }
 
-/// The endpoints for the lock: healthy voters first, then the others.
+/// The endpoints for the lock: healthy voters first, from the nearest one on, then the others.
 pub(crate) fn endpoints(spec: &quorate_etcd::ClusterSpec, seen: &Observation) -> Vec<Endpoint> {
     let of = |host: &Option<String>| {
         let known = spec.members.iter().find(|member| Some(&member.host) == host.as_ref());
         known.map(|member| member.client.clone())
     };
-    let mut all: Vec<Endpoint> = seen
-        .voters()
-        .filter(|voter| voter.condition == quorate_etcd::MemberCondition::Healthy)
+    let mut healthy: Vec<_> =
+        seen.voters().filter(|voter| voter.condition == quorate_etcd::MemberCondition::Healthy).collect();
+    healthy.sort_by_key(|voter| voter.status.as_ref().map(|status| status.took));
+    let mut all: Vec<Endpoint> = healthy
+        .into_iter()
         .filter_map(|voter| {
             of(&voter.host).or_else(|| voter.client_urls.iter().find_map(|url| url.parse().ok()))
         })

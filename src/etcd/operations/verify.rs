@@ -27,8 +27,11 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
         return Ok(dict! {"changed" => false, "state" => ""});
     }
     let (began, name) = (Instant::now(), session.cluster.name().to_owned());
+    // in a run that has changed nothing, the observation of the planner still counts
+    let mut is_idle = !session.call.run.etcd().operations.has_changed();
     let why = loop {
-        let seen = session.look().await;
+        let seen =
+            if std::mem::take(&mut is_idle) { session.recent_look().await } else { session.look().await };
         let count = seen.count_voters(session.cluster.policy.max_lag);
         let is_whole = count.healthy == count.voters || session.cluster.policy.allow_degraded;
         let written = write(session, &seen).await;
