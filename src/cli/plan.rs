@@ -13,6 +13,7 @@ use super::check::count;
 use super::common::{self, CommonArgs, Project};
 use super::error::CommandError;
 use super::status;
+use crate::etcd::looking::preview::Preview;
 use crate::forecast::{Forecast, Plan, PlanItem, PlannedCall};
 use crate::program::TagFilter;
 use crate::report::record::{HostResult, RunRecord, TaskRecord};
@@ -69,10 +70,10 @@ pub(crate) fn command() -> clap::Command {
 
 /// Runs the command and returns its exit status.
 pub(crate) fn main(args: &[String]) -> u8 {
-    super::run(super::parsed_with(command(), args, &[]), |args: Args| plan(&args))
+    super::run(super::parsed_with(command(), args, &[]), |args: Args| plan(&args, &Arc::default()))
 }
 
-fn plan(args: &Args) -> Result<u8, CommandError> {
+fn plan(args: &Args, preview: &Arc<Preview>) -> Result<u8, CommandError> {
     let mut shape = args.shape.clone();
     (shape.check, shape.diff) = (true, true);
     let first = super::play::locate(&args.playbooks[0], false)?;
@@ -94,7 +95,7 @@ fn plan(args: &Args) -> Result<u8, CommandError> {
         false,
     )?;
     let filter = TagFilter::new(&args.tags, &args.skip_tags);
-    let dry = dry_run(&project, &books, filter, None, &shape, colour)?;
+    let dry = dry_run(&project, &books, filter, None, &shape, colour, preview)?;
     // a playbook that waits for a confirmation changes nothing, so its plan would hide what is at stake
     if let [confirm] = &dry.confirm[..]
         && !shape.extra_vars.contains(confirm)
@@ -104,7 +105,7 @@ fn plan(args: &Args) -> Result<u8, CommandError> {
     {
         let mut confirmed = args.clone();
         confirmed.shape.extra_vars.push(confirm.clone());
-        return plan(&confirmed);
+        return plan(&confirmed, preview);
     }
     dry.recording.finish(&format!("quorate plan {}{}", args.playbooks.join(" "), shape.shown()))?;
     print(args, &project, dry)
@@ -205,6 +206,7 @@ pub(super) fn dry_run(
     start_at: Option<String>,
     shape: &CommonArgs,
     colour: bool,
+    preview: &Arc<Preview>,
 ) -> Result<DryRun, CommandError> {
     let runtime = common::runtime()?;
     let found = runtime.block_on(async {
@@ -216,6 +218,7 @@ pub(super) fn dry_run(
         let recording = common::collect(&run, shape)?;
         let forecast = Arc::new(Forecast::default());
         run.forecast.set(forecast.clone()).ok();
+        run.etcd().preview.set(preview.clone()).ok();
         run.running.set(Arc::default()).ok();
         common::watch_interrupts(&run);
         let mut runner = Runner::new(run.clone(), filter, project.limit.clone(), start_at);

@@ -343,6 +343,9 @@ async fn start(
     }
     if args.shape.check && !project.shared.options.ansible_mode {
         run.forecast.set(Arc::default()).ok();
+        if run.saved_plan.get().is_none() {
+            run.etcd().preview.set(Arc::default()).ok();
+        }
     }
     if let Some(fleet) = fleet {
         fleet.lead(&run).await?;
@@ -512,8 +515,12 @@ fn start_probe(run: &Arc<Run>, runner: &Runner, books: &[Playbook], check: bool)
             }
         }
     }
-    let project =
-        crate::etcd::context::cluster::GuardContext { run: run.clone(), play: Arc::default(), step };
+    let project = crate::etcd::context::cluster::GuardContext {
+        run: run.clone(),
+        play: Arc::default(),
+        step,
+        is_check: false,
+    };
     let Some(probe) = crate::etcd::looking::probe::ClusterProbes::begin(&project, &hosts) else {
         return Err(CommandError::start(
             "--probe: none of these hosts belongs to an etcd cluster (they have no `etcd_cluster`)",

@@ -10,6 +10,7 @@ pub(crate) mod inventory;
 pub(crate) mod lock;
 pub(crate) mod patroni;
 pub(crate) mod pods;
+pub(crate) mod preview;
 pub(crate) mod probe;
 pub(crate) mod reach;
 pub(crate) mod report;

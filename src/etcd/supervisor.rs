@@ -3,6 +3,7 @@
 use super::actions::FUNCTIONS;
 use super::guard::{self, Guard};
 use super::looking::advice;
+use super::looking::preview::Preview;
 use super::looking::probe::ClusterProbes;
 use super::operations::Operations;
 use crate::program::{Step, StepId};
@@ -20,6 +21,8 @@ pub(crate) struct Etcd {
     pub(crate) guard: Guard,
     /// The operations that are under way.
     pub(crate) operations: Operations,
+    /// The answers that a preview has got. Not set with a saved plan, whose steps run for real after their checks.
+    pub(crate) preview: OnceLock<Arc<Preview>>,
     /// The StatefulSets whose pods are members.
     pub(crate) sets: super::looking::pods::Sets,
     /// Measures whether clients can read and write during the run (`--probe`).
@@ -83,8 +86,11 @@ impl Supervisor for Etcd {
         }
     }
 
-    fn note_change(&self, is_certain: bool) {
+    fn note_change(&self, is_certain: bool, is_check: bool) {
         self.operations.note_change(is_certain);
+        if !is_check {
+            self.preview.get().inspect(|preview| preview.forget());
+        }
     }
 }
 

@@ -30,8 +30,8 @@ pub(crate) trait Supervisor: Any + Send + Sync {
     /// A step has ended on a host.
     fn end_step(&self, step: StepId, host: &Arc<str>);
 
-    /// A task has changed something, or has failed and may have.
-    fn note_change(&self, is_certain: bool);
+    /// A task has changed something, or has failed and may have. In check mode, it only would.
+    fn note_change(&self, is_certain: bool, is_check: bool);
 }
 
 /// The permission for one task.

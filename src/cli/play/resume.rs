@@ -187,6 +187,7 @@ pub(super) fn check_plan_is_current(
         args.start_at_task.clone(),
         &shape,
         project.look.colour,
+        &std::sync::Arc::default(),
     )?;
     if dry.status != 0 {
         let failures = crate::cli::plan::failures(&dry.recording.record());

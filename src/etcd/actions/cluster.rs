@@ -3,6 +3,8 @@
 
 use crate::etcd::context::cluster::Cluster;
 use crate::etcd::guard::Intent;
+use crate::etcd::looking::facts::SHORT_SETTLE;
+use crate::etcd::looking::preview::Preview;
 use crate::etcd::looking::reach::ClusterConnections;
 use crate::etcd::looking::senders::differing_voters;
 use crate::etcd::looking::session::EtcdSession;
@@ -24,9 +26,13 @@ pub(super) async fn info(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
         if session.args.bool("recent") { session.recent_look().await } else { session.look().await };
     let asked = Duration::from_secs(session.args.int("timeout").unwrap_or(0).max(0) as u64);
     let patience = if asked.is_zero() { asked } else { session.cluster.election_timeout(asked) };
-    let began = Instant::now();
+    let context = super::context(call);
+    let preview = Preview::of(&context);
+    let (began, patience) =
+        preview.map_or((Instant::now(), patience), |it| (it.began(), patience.min(SHORT_SETTLE)));
     while !seen.commits() && began.elapsed() < patience && !call.run.is_interrupted() {
         tokio::time::sleep(PAUSE).await;
+        preview.inspect(|preview| preview.forget());
         seen = session.look().await;
     }
     if session.args.bool("recent") {

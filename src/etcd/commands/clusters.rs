@@ -21,7 +21,7 @@ pub(crate) struct ConfiguredCluster {
 pub(crate) fn context(run: &Arc<Run>) -> GuardContext {
     let task = Task::plain("Status", "ansible.builtin.meta", Dict::new(), Span::default());
     let step = crate::program::steps::implicit_step(task, &Arc::default(), Vec::new());
-    GuardContext { run: run.clone(), play: Arc::default(), step }
+    GuardContext { run: run.clone(), play: Arc::default(), step, is_check: run.shared.options.check }
 }
 
 /// The clusters of the inventory with these names, or all if there are no names. An unknown name is an error, and so is

@@ -41,8 +41,6 @@ use std::time::{Duration, Instant};
 
 /// With `--watch`, the files of clients are read at this interval. The members are queried more often.
 const HOSTS_INTERVAL: Duration = Duration::from_mins(1);
-/// The maximum time to wait for the end of an election.
-const MAX_ELECTION: Duration = Duration::from_secs(3);
 /// The maximum time to wait for the facts of a host.
 const HOST_TIMEOUT: Duration = Patience::REPORT.host;
 
@@ -137,7 +135,8 @@ async fn show_states(args: &Args, project: &Project, run: &Arc<Run>) -> Result<u
                 one.problems.retain(|problem| matches!(*problem.reason, Reason::Due(_)));
                 seen
             } else {
-                examine(one, &guard, if args.watch.is_none() { MAX_ELECTION } else { Duration::ZERO }).await
+                examine(one, &guard, if args.watch.is_none() { facts::SHORT_SETTLE } else { Duration::ZERO })
+                    .await
             };
             one.seen = Some(match &one.seen {
                 Some(before) => seen.with_earlier_answers(before),
@@ -239,7 +238,7 @@ async fn observe(one: &mut Watched, waits: bool) -> Observation {
     let began = Instant::now();
     loop {
         let seen = one.reach.observe().await;
-        if !waits || !may_be_electing(&one.cluster, &seen) || began.elapsed() >= MAX_ELECTION {
+        if !waits || !may_be_electing(&one.cluster, &seen) || began.elapsed() >= facts::SHORT_SETTLE {
             return seen;
         }
         tokio::time::sleep(Duration::from_millis(500)).await;

@@ -29,12 +29,14 @@ pub(crate) struct GuardContext {
     pub(crate) play: Arc<PlayVars>,
     /// The step.
     pub(crate) step: Arc<Step>,
+    /// The step runs in check mode.
+    pub(crate) is_check: bool,
 }
 
 impl GuardContext {
     /// The context of a task.
     pub(crate) fn of(call: &crate::run::actions::ActionCall<'_>) -> Self {
-        Self { run: call.run.clone(), play: call.play.clone(), step: call.step.clone() }
+        Self { run: call.run.clone(), play: call.play.clone(), step: call.step.clone(), is_check: call.check }
     }
 
     /// How to reach a host as root, whatever the privileges of this step.

@@ -29,6 +29,7 @@ pub(crate) fn context(dir: &Path, inventory: &str, extra: &[&str]) -> GuardConte
         run: common::start_minimal(&context, false, None),
         play: Arc::default(),
         step: Arc::new(step),
+        is_check: false,
     }
 }
 

@@ -29,9 +29,7 @@ struct Member {
 impl Member {
     /// The member on the host that runs the step, if it has one.
     fn of(call: &ActionCall<'_>) -> Option<Member> {
-        let context =
-            || GuardContext { run: call.run.clone(), play: call.play.clone(), step: call.step.clone() };
-        let delegated = call.delegated.map(|host| context().scope(host));
+        let delegated = call.delegated.map(|host| GuardContext::of(call).scope(host));
         let scope = delegated.as_ref().unwrap_or(call.scope);
         scope.lookup("etcd_cluster")?;
         let or = |name: &str, otherwise: &str| text(scope, name).unwrap_or_else(|| otherwise.to_owned());

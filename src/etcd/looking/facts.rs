@@ -6,6 +6,7 @@
 use super::discovery::host::cause;
 use super::{inventory, pods, report};
 use crate::etcd::context::cluster::{Cluster, GuardContext, flag, text};
+use crate::etcd::looking::preview::Preview;
 use crate::etcd::looking::reach::ClusterConnections;
 use crate::etcd::looking::senders::differing_voters;
 use futures::future::join_all;
@@ -23,6 +24,9 @@ const PAUSE: Duration = Duration::from_millis(300);
 /// How many times longer pods get to connect. A restarted pod has a new address, and the DNS of Kubernetes keeps the old
 /// one for 30 s.
 const POD_FACTOR: u32 = 6;
+
+/// How long a report or a preview waits for the end of an election.
+pub(crate) const SHORT_SETTLE: Duration = Duration::from_secs(3);
 
 /// The facts of a host. Otherwise the reason, unless the host may be off.
 pub(super) type Answer = Result<MemberReport, Option<String>>;
@@ -75,7 +79,12 @@ pub(crate) async fn collect(
 ) -> (Facts, Observation) {
     let hosts: Vec<&str> = cluster.spec.members.iter().map(|it| it.host.as_str()).collect();
     let has_pods = pods::are_pods(context, &cluster.spec);
-    let began = Instant::now();
+    let preview = Preview::of(context);
+    let began = preview.map_or_else(Instant::now, Preview::began);
+    let patience = match preview {
+        Some(_) => Patience { settle: patience.settle.min(SHORT_SETTLE), ..patience },
+        None => patience,
+    };
     let (mut answers, seen) = loop {
         let (answers, seen) = if has_pods {
             Box::pin(pods::facts::look(context, &hosts, reach)).await
@@ -91,6 +100,7 @@ pub(crate) async fn collect(
             break (answers, seen);
         }
         tokio::time::sleep(PAUSE).await;
+        preview.inspect(|preview| preview.forget());
     };
     let is_healthy = |host: &str| {
         let member = seen.find(&TargetMember::host(host));
@@ -206,9 +216,16 @@ async fn examine(
 ) -> Answer {
     let scope = context.scope(host);
     let question = Question { member: Some((inventory::member(&scope), depth)), ..Question::default() };
-    let report = report::ask(context, host, question, limit).await;
-    let report = report.map_err(|why| why.is_answer().then(|| cause(&why.to_string())))?;
-    let mut facts = report.member.ok_or_else(|| "its data cannot be read without root".to_owned())?;
+    let text = serde_json::to_string(&question).unwrap_or_default();
+    let ask = Box::pin(async {
+        let report = report::ask(context, host, question, limit).await;
+        let report = report.map_err(|why| why.is_answer().then(|| cause(&why.to_string())))?;
+        report.member.ok_or_else(|| Some("its data cannot be read without root".to_owned()))
+    });
+    let mut facts = match Preview::of(context) {
+        Some(preview) => preview.report((host.to_owned(), text), ask).await?,
+        None => ask.await?,
+    };
     // a copy of the roles of an earlier release cannot start a new member in a unit of others
     if scope.lookup("etcd_operator").is_some() && scope.lookup("etcd_keeps_unit").is_none() {
         facts.next_start.peer = None;

@@ -8,14 +8,15 @@
 //! Not here: the connections ([`routes`]), and decisions that are based on the observations.
 
 use super::pods;
+use super::preview::Preview;
 use super::routes::{self, CONTROLLER, HelperRoute, access};
 use crate::etcd::context::cluster::{Cluster, GuardContext, Pki, flag, text};
 use crate::etcd::looking::discovery::credentials::Credentials;
 use crate::vars::TaskScope;
 use quorate_etcd::endpoint::Scheme;
-use quorate_etcd::observe::ClusterSpec;
+use quorate_etcd::observe::{ClusterSpec, observe_with};
 use quorate_etcd::tls::ClientIdentity;
-use quorate_etcd::{Access, Endpoint, EtcdLogin, MemberCondition, Observation, SeenMember, observe};
+use quorate_etcd::{Access, Endpoint, EtcdLogin, MemberCondition, Observation, SeenMember};
 use quorate_planner::Reason;
 use std::io;
 use std::sync::PoisonError;
@@ -115,6 +116,7 @@ impl ClusterConnections {
             hosts.filter(|it| context.run.pool.running(it).is_none()).cloned().collect();
         let mut seen = self.observe_once().await;
         if Box::pin(connects_more(&context, &unconnected, &seen)).await {
+            Preview::of(&context).inspect(|preview| preview.members().forget_failures());
             seen = self.observe_once().await;
         }
         if self.add_voters(&context, &seen) {
@@ -143,7 +145,7 @@ impl ClusterConnections {
         &mut self,
         member: &Result<quorate_pods::Definition, quorate_pods::Error>,
     ) -> Observation {
-        let mut seen = Box::pin(observe(&self.spec, &self.access)).await;
+        let mut seen = self.ask(&self.spec, &self.access).await;
         let member = match member {
             Ok(member) if standing(&seen) < Standing::Accepted && self.fallback != Fallback::Nothing => {
                 member
@@ -185,13 +187,18 @@ impl ClusterConnections {
         self.spec.members.len() > 1
     }
 
+    async fn ask(&self, spec: &ClusterSpec, access: &Access) -> Observation {
+        let memory = self.context.as_ref().and_then(Preview::of).map(Preview::members);
+        Box::pin(observe_with(spec, access, memory)).await
+    }
+
     /// If there is no client certificate, plain `http` is tried first.
     async fn observe_once(&mut self) -> Observation {
         if self.access.identity.is_none()
             && self.spec.members.iter().any(|m| m.client.scheme() == Scheme::Https)
         {
             let plain = without_tls(&self.spec);
-            let seen = Box::pin(observe(&plain, &self.access)).await;
+            let seen = self.ask(&plain, &self.access).await;
             if seen.has_answer() {
                 self.spec = plain;
                 self.trouble = None;
@@ -200,7 +207,7 @@ impl ClusterConnections {
                 return seen;
             }
         }
-        Box::pin(observe(&self.spec, &self.access)).await
+        self.ask(&self.spec, &self.access).await
     }
 
     /// Keeps the credentials that get furthest. Only hosts whose members have answered are asked for theirs.
@@ -244,7 +251,7 @@ impl ClusterConnections {
         }
         let identity = credentials.identity.or_else(|| self.access.identity.clone());
         let access = Access { identity, login: credentials.login, ..self.access.clone() };
-        let other = Box::pin(observe(&self.spec, &access)).await;
+        let other = self.ask(&self.spec, &access).await;
         if standing(&other) > standing(seen) {
             if standing(seen) == Standing::Rejected {
                 let rejected = || "the members reject the operator's certificate".to_owned();

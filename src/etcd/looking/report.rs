@@ -1,5 +1,7 @@
 //! Asks the examiner on a host for its report: as root, on any host of the inventory, and also in check mode.
 
+use super::facts::Patience;
+use super::preview::Preview;
 use crate::connect::{ConnectError, Link};
 use crate::etcd::context::cluster::GuardContext;
 use quorate_agent::protocol::Job;
@@ -45,7 +47,13 @@ pub(crate) async fn ask(
     }
     let (target, become_) = context.as_root(host).map_err(NoReport::Failed)?;
     let asked = async {
-        let link = context.run.pool.link(&target, become_.as_ref()).await.map_err(NoReport::NoLogin)?;
+        let login = context.run.pool.link(&target, become_.as_ref());
+        let link = match Preview::of(context) {
+            // as long as `status` waits, and only once: a connection that is open notices a dead host after a minute
+            Some(_) => context.run.pool.give_up_after(Patience::REPORT.host, &target, login).await,
+            None => login.await,
+        };
+        let link = link.map_err(NoReport::NoLogin)?;
         over(&link, question, limit).await
     };
     tokio::time::timeout(limit, Box::pin(asked)).await.map_err(|_| NoReport::Late(limit))?

@@ -483,7 +483,9 @@ impl TaskExecution<'_> {
             let failure = match self.execute(scope).await {
                 Ok(attempt) => {
                     if matches!(attempt.status, Status::Changed | Status::Failed | Status::Unreachable) {
-                        self.run.supervisor.note_change(attempt.status == Status::Changed);
+                        let is_check = self.run.shared.options.check
+                            && self.check_and_diff(scope).is_ok_and(|(check, _)| check);
+                        self.run.supervisor.note_change(attempt.status == Status::Changed, is_check);
                     }
                     return self.with_forecast(attempt);
                 }

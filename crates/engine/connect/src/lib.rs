@@ -355,6 +355,8 @@ pub struct Pool {
     unprivileged: Mutex<HashMap<String, HashSet<(Target, Option<Become>)>>>,
     /// Hosts whose connections are closed before their next use; the cell is set when that is done.
     resets: Mutex<HashMap<String, Arc<OnceCell<()>>>>,
+    /// The hosts to which no further login is tried, with the reason.
+    given_up: Mutex<HashMap<String, ConnectError>>,
     /// When each helper was last requested.
     used: Mutex<HashMap<(Target, Option<Become>), Instant>>,
     /// Limits the handshakes through each jump host or proxy.
@@ -384,6 +386,7 @@ impl Pool {
             links: Mutex::default(),
             unprivileged: Mutex::default(),
             resets: Mutex::default(),
+            given_up: Mutex::default(),
             used: Mutex::default(),
             jump_hosts: Mutex::default(),
             handshakes: Semaphore::new(cores * 8),
@@ -522,6 +525,9 @@ impl Pool {
         target: &Target,
         escalation: Option<&Become>,
     ) -> Result<Arc<Link>, ConnectError> {
+        if let Some(why) = self.given_up.lock().expect("no panic while connecting").get(&target.host) {
+            return Err(why.clone());
+        }
         self.complete_reset(target).await;
         let key = (target.clone(), escalation.cloned());
         if escalation.is_some_and(|become_| become_.user != "root") {
@@ -551,6 +557,23 @@ impl Pool {
         self.forget(&key);
         let slot = Self::slot(&self.links, key);
         slot.get_or_init(|| Box::pin(self.start(target, escalation))).await.clone()
+    }
+
+    /// Waits for a login. If it takes longer than `limit` and than twice the host's timeout, all later ones fail at once.
+    pub async fn give_up_after<T>(
+        &self,
+        limit: Duration,
+        target: &Target,
+        login: impl Future<Output = Result<T, ConnectError>>,
+    ) -> Result<T, ConnectError> {
+        let limit = limit.max(2 * target.timeout);
+        tokio::time::timeout(limit, login).await.unwrap_or_else(|_| {
+            let message = format!("{} has not answered within {} s", target.host, limit.as_secs());
+            let why =
+                ConnectError::new(ConnectStage::Tcp, message).help("if the host is only slow, raise `-T`");
+            let mut all = self.given_up.lock().expect("no panic while connecting");
+            Err(all.entry(target.host.clone()).or_insert(why).clone())
+        })
     }
 
     /// The helper on a host as a user, if it already runs.

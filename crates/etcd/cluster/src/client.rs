@@ -52,7 +52,7 @@ impl Default for Deadlines {
 }
 
 /// A user of etcd's authentication. `Debug` does not print the password.
-#[derive(Clone)]
+#[derive(Clone, PartialEq)]
 pub struct EtcdLogin {
     user: String,
     password: Zeroizing<String>,

@@ -6,6 +6,10 @@
 //! MemberList, Status and a linearizable read. If gRPC does not answer, the peer port is queried. If a slow member
 //! delays the result, the other members are queried again, so that no answer in the result is old.
 
+mod memory;
+
+pub use memory::Memory;
+
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -59,9 +63,19 @@ const MAX_AGE: Duration = Duration::from_millis(800);
 
 /// Queries a cluster. This never fails: a member that does not answer is part of the observation.
 pub async fn observe(spec: &ClusterSpec, access: &Access) -> Observation {
+    observe_with(spec, access, None).await
+}
+
+/// The same, but a member whose answer is in the `memory` is not asked.
+pub async fn observe_with(spec: &ClusterSpec, access: &Access, memory: Option<&Memory>) -> Observation {
+    let query = async |client: &Endpoint, peer: Option<&Endpoint>| match memory
+        .and_then(|it| it.recall(client, access))
+    {
+        Some(probe) => QueriedMember { asked: None, client: None, peer: None, probe, quick: false },
+        None => query_endpoint(client, peer, access).await,
+    };
     let mut started = Instant::now();
-    let queried =
-        spec.members.iter().map(|member| query_endpoint(&member.client, Some(&member.peer), access));
+    let queried = spec.members.iter().map(|member| query(&member.client, Some(&member.peer)));
     let mut queried: Vec<QueriedMember> = join_all(queried).await;
     let probes =
         |queried: &[QueriedMember]| queried.iter().map(|queried| queried.probe.clone()).collect::<Vec<_>>();
@@ -80,7 +94,7 @@ pub async fn observe(spec: &ClusterSpec, access: &Access) -> Observation {
         Some((id, url, peer))
     });
     let elsewhere: Vec<(MemberId, Endpoint, Option<Endpoint>)> = elsewhere.collect();
-    let extra = elsewhere.iter().map(|(_, url, peer)| query_endpoint(url, peer.as_ref(), access));
+    let extra = elsewhere.iter().map(|(_, url, peer)| query(url, peer.as_ref()));
     let mut extra: Vec<(MemberId, QueriedMember)> =
         elsewhere.iter().map(|(id, ..)| *id).zip(join_all(extra).await).collect();
 
@@ -91,6 +105,11 @@ pub async fn observe(spec: &ClusterSpec, access: &Access) -> Observation {
         let again = queried.iter_mut().chain(extra.iter_mut().map(|(_, queried)| queried));
         let again = again.map(|queried| queried.again(access));
         join_all(again).await;
+    }
+    for queried in queried.iter().chain(extra.iter().map(|(_, queried)| queried)) {
+        if let Some((memory, asked)) = memory.zip(queried.asked.clone()) {
+            memory.note(asked, access, queried.probe.clone());
+        }
     }
     let extra = extra.into_iter().map(|(id, queried)| (id, queried.probe)).collect();
     Observation::assemble(spec, &probes(&queried), &extra, started)
@@ -121,6 +140,8 @@ async fn log_in_at_learners(all: Vec<&mut QueriedMember>, access: &Access) {
 
 /// A probe, and the client that was used for it.
 struct QueriedMember {
+    /// `None` if the probe is an earlier one.
+    asked: Option<Endpoint>,
     client: Option<MemberClient>,
     peer: Option<Endpoint>,
     probe: EndpointProbe,
@@ -137,7 +158,7 @@ impl QueriedMember {
 }
 
 async fn query_endpoint(client: &Endpoint, peer: Option<&Endpoint>, access: &Access) -> QueriedMember {
-    let started = Instant::now();
+    let (asked, started) = (Some(client.clone()), Instant::now());
     let grpc = Box::pin(async {
         match MemberClient::connect(client, access).await {
             Err(error) => (None, Err(error)),
@@ -162,7 +183,7 @@ async fn query_endpoint(client: &Endpoint, peer: Option<&Endpoint>, access: &Acc
     };
     let peer_members = peer_members.filter(|_| grpc.is_err());
     let probe = EndpointProbe { grpc, peer: peer_members };
-    QueriedMember { client, peer: peer.cloned(), probe, quick: started.elapsed() <= MAX_AGE }
+    QueriedMember { asked, client, peer: peer.cloned(), probe, quick: started.elapsed() <= MAX_AGE }
 }
 
 async fn query_member(

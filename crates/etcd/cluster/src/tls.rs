@@ -52,6 +52,14 @@ pub struct ClientIdentity {
     grpc: Arc<ClientConfig>,
     http: Arc<ClientConfig>,
     certified: bool,
+    /// The CA and the certificate, as they were given.
+    source: Arc<[u8]>,
+}
+
+impl PartialEq for ClientIdentity {
+    fn eq(&self, other: &Self) -> bool {
+        self.source == other.source
+    }
 }
 
 impl fmt::Debug for ClientIdentity {
@@ -80,13 +88,13 @@ impl ClientIdentity {
             rustls::Error::InconsistentKeys(_) => IdentityError::Mismatch,
             other => IdentityError::Unusable(other),
         })?;
-        Ok(Self::from_config(config, true))
+        Ok(Self::from_config(config, ca_pem, cert_pem))
     }
 
     /// Creates an identity that trusts `ca_pem` and has no client certificate, for clusters with TLS but without client
     /// authentication.
     pub fn trust_only(ca_pem: &[u8]) -> Result<Self, IdentityError> {
-        Ok(Self::from_config(Self::builder(ca_pem)?.with_no_client_auth(), false))
+        Ok(Self::from_config(Self::builder(ca_pem)?.with_no_client_auth(), ca_pem, b""))
     }
 
     /// Creates an identity that accepts any server, for members with `auto-tls`. Each of them signs its own certificate,
@@ -96,7 +104,7 @@ impl ClientIdentity {
         let verifier = unverified::AnyServer(provider.signature_verification_algorithms);
         let builder =
             Self::with_provider(provider).dangerous().with_custom_certificate_verifier(Arc::new(verifier));
-        Self::from_config(builder.with_no_client_auth(), false)
+        Self::from_config(builder.with_no_client_auth(), b"", b"")
     }
 
     fn with_provider(
@@ -122,13 +130,14 @@ impl ClientIdentity {
         Ok(Self::with_provider(provider).with_webpki_verifier(verifier))
     }
 
-    fn from_config(config: ClientConfig, certified: bool) -> Self {
+    fn from_config(config: ClientConfig, ca_pem: &[u8], cert_pem: &[u8]) -> Self {
         let mut grpc = config.clone();
         grpc.alpn_protocols = vec![b"h2".to_vec()];
         let mut http = config;
         // over HTTP/2, the peer port sends incomplete answers
         http.alpn_protocols = vec![b"http/1.1".to_vec()];
-        Self { grpc: Arc::new(grpc), http: Arc::new(http), certified }
+        let source = [ca_pem, cert_pem].join(&0).into();
+        Self { grpc: Arc::new(grpc), http: Arc::new(http), certified: !cert_pem.is_empty(), source }
     }
 
     pub(crate) fn for_grpc(&self) -> Arc<ClientConfig> {
