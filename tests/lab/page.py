@@ -88,7 +88,7 @@ class Page:
 
     def close(self) -> None:
         """Fails if an output differs from the page, unless it is to be recorded."""
-        if self.differences and os.environ.get("QUORATE_RECORD"):
+        if os.environ.get("QUORATE_RECORD"):
             self.path.write_text("\n".join(self.lines) + "\n")
         elif self.differences:
             raise Wrong("the output differs; QUORATE_RECORD=self records it\n" + "\n".join(self.differences))
