@@ -98,6 +98,7 @@ fn plan(args: &Args, preview: &Arc<Preview>) -> Result<u8, CommandError> {
     let dry = dry_run(&project, &books, filter, None, &shape, colour, preview)?;
     // a playbook that waits for a confirmation changes nothing, so its plan would hide what is at stake
     if let [confirm] = &dry.confirm[..]
+        && confirm != crate::run::summary::OTHER_COMMAND
         && !shape.extra_vars.contains(confirm)
         && dry.status == status::DONE
         && args.out.is_none()

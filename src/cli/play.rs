@@ -143,7 +143,7 @@ pub(crate) fn operation(words: &[String], typed: &[String]) -> u8 {
         display::err("nothing was changed");
         return status::CHANGES_PENDING;
     }
-    for confirm in &args.unconfirmed {
+    for confirm in args.unconfirmed.iter().filter(|it| *it != crate::run::summary::OTHER_COMMAND) {
         let confirmed =
             crate::etcd::commands::operations::confirmed(typed, confirm, args.unconfirmed.len() == 1);
         let command = [vec!["quorate".to_owned()], confirmed].concat();

@@ -9,6 +9,9 @@ use quorate_value::{Value, str_of};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
+/// As `quorate_confirm`: changes are pending, and the message names another command for them.
+pub(crate) const OTHER_COMMAND: &str = "other command";
+
 /// Collects the messages of a run, in their order.
 #[derive(Debug, Default)]
 pub struct RunSummary {

@@ -1,5 +1,13 @@
 # Restores the snapshot into a temporary member, which listens on the loopback address. It accepts only a certificate that is made for
 # this test, whose name is that of etcd's user root. Its files are deleted afterwards.
+- name: Check that a host can run the temporary member
+  ansible.builtin.assert:
+    that: etcd_runner.has_host or etcd_backup_test_host not in etcd_hosts
+    fail_msg: >-
+      the snapshot is saved, but a pod cannot test it. Name a host that has etcd {{ (lookup('ansible.builtin.file', etcd_backup.dest ~ '.json') | from_json).version }},
+      for example -e etcd_backup_test_host=localhost
+    quiet: true
+
 - name: Restore the snapshot as a test
   vars:
     scratch: "/var/tmp/etcd-scratch-{{ etcd_cluster }}"

@@ -194,7 +194,7 @@ impl Progress {
         let new_notes: Vec<String> =
             plan.notes.iter().filter(|note| is_news && !self.notes.contains(note)).cloned().collect();
         self.notes.extend(new_notes.iter().cloned());
-        let is_shown = session.args.bool("show") || plan.confirm.is_some();
+        let is_shown = session.args.bool("show") || plan.confirm.is_some() || plan.instead.is_some();
         let step = self.remaining.pop().filter(|_| !is_shown);
         // the steps are certain once nothing is left to find out
         let is_reported = is_untouched && !step.as_ref().is_some_and(Step::only_looks);
@@ -212,6 +212,10 @@ impl Progress {
                     .push(format!("cluster {} has the members that the inventory lists", inventory.cluster));
             }
             report.splice(0..0, std::mem::take(&mut self.notes));
+            if let Some(found) = &plan.instead {
+                report.push(found.text(&inventories(&context)));
+                shared.insert("confirm", crate::run::summary::OTHER_COMMAND);
+            }
             if let Some(confirm) = &plan.confirm {
                 let (sentence, variables) = request::confirmation(
                     confirm,
@@ -396,7 +400,7 @@ impl Progress {
                 .remember_restore(&restore.snapshot.sha256, Path::new(&source));
         }
         check_extra_init(session, &plan)?;
-        if plan.steps.is_empty() && is_untouched {
+        if plan.steps.is_empty() && plan.instead.is_none() && is_untouched {
             context.run.etcd().operations.note_settled(session, seen);
         }
         if is_untouched {

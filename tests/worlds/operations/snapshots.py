@@ -31,7 +31,7 @@ from .common import (
 
 @operation(5)
 def backup(site: Site, operator: Operator) -> None:
-    operator.request("backup --test")
+    operator.request("backup" if site.world.has_pods else "backup --test")
     found = site.lab.shell(f"zgrep -l {site.recent_value(1)} {newest_snapshot(site)}")
     expect(found.stdout, "no snapshot has the last write")
 

@@ -147,6 +147,9 @@ pub struct Source {
     /// What was known about the cluster's life before the snapshot.
     #[serde(skip_serializing_if = "Identity::is_empty")]
     pub identity: Identity,
+    /// The container of the first member, if it was set up by others. Such clusters often have the same addresses and ID.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub container: Option<String>,
 }
 
 impl Source {

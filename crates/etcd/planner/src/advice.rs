@@ -69,14 +69,23 @@ fn usual_cure(
             vec![request(Some("since the node has a new address"), Request::SHOW_RECOVERY)]
         }
         Reason::Doubt(doubt) => Vec::from_iter(doubt.cure(state)),
-        Reason::Pods(crate::PodTrouble::Damaged(_)) => return Ok(request(None, Request::SHOW_RECOVERY)),
-        Reason::Pods(trouble) => trouble.cures(state),
+        Reason::Pods(trouble) => match trouble.question(state) {
+            Some(preview) => return Ok(preview),
+            None => trouble.cures(state),
+        },
         Reason::CertificatesExpired(_) | Reason::Hazard { hazard: Hazard::Expired(_), .. }
             if state.has_pods() =>
         {
             other(None, Cure::Renew)
         }
         _ if needs_diagnosis(state, reason) => vec![diagnosis(state)],
+        // no member can join a full store, and none is defragmented while one is missing
+        Reason::Stopped { host, .. } | Reason::Joining(host)
+            if state.facts.cluster.no_space
+                && state.entry(host).is_some_and(|member| !member.served) =>
+        {
+            vec![sync, request(Some("to continue without it"), remove(host))]
+        }
         Reason::NotCreated
         | Reason::OnlyStopped(_)
         | Reason::Stopped { .. }
@@ -285,6 +294,10 @@ fn may_have_hidden_cause(state: &State<'_>, reason: &Reason) -> bool {
     match reason {
         Reason::OnlyStopped(hosts) => hosts.iter().any(|host| has_failed(state, host)),
         Reason::Stopped { host, .. } => has_failed(state, host),
+        // etcd may not even get as far as its data
+        Reason::NothingLeft(_) => state.hosts.iter().any(|host| {
+            host.data == Data::Missing && !host.is_pod() && host.facts.is_some_and(|it| it.last_error.is_some())
+        }),
         // its disk may hang, or it may lack memory; and podman does not stop a paused container
         Reason::Frozen(host) => {
             state.host(host).is_some_and(|host| !is_frozen(host) || host.wanted.runtime == Runtime::Podman)

@@ -333,7 +333,10 @@ impl Advice {
         let instead =
             |condition, request| state.advice(Some(condition), Cure::Request(request)).accepted(state);
         match state.check_cure(&self.cure) {
-            Ok(true) => Ok(self),
+            Ok(true) => match state.with_empty_volumes() {
+                Some(facts) => self.accepted(&State::new(&facts, state.inventory, &[])).or(Err(None)),
+                None => Ok(self),
+            },
             Ok(false) => Err(None),
             Err(Reason::Outage { .. }) if !self.allows_outage => {
                 let inventory = Inventory { allow_outage: true, ..state.inventory.clone() };

@@ -83,7 +83,7 @@ pub(crate) fn plan(mut state: State<'_>, request: &Request) -> Result<Plan, Reas
     {
         return Err(Reason::NoUnit(host.clone()));
     }
-    Ok(Plan { steps: state.steps, notes: state.notes, confirm })
+    Ok(Plan { steps: state.steps, notes: state.notes, confirm, instead: None })
 }
 
 /// Whether a step stops a member that has to come back. One that is removed ends by itself.

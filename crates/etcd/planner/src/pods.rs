@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::facts::{Member, PodReport, Process};
 use crate::setting::Setting;
 use crate::state::{Data, Host, State};
-use crate::{Advice, Cure, Reason, Request, Runtime, Step};
+use crate::{Advice, Cure, Facts, Finding, Plan, Reason, Request, Runtime, Step};
 
 /// A StatefulSet.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +35,7 @@ pub enum PodTrouble {
     Waits { host: String, why: String },
     Apart(Vec<String>),
     Damaged(Vec<(String, String)>),
+    NoSalvage,
     LosesData(String),
     OtherReplicas(Box<SetFacts>),
     Owned(String),
@@ -63,6 +64,7 @@ impl fmt::Display for PodTrouble {
                 let each: Vec<String> = all.iter().map(|(host, why)| format!("{host} ({why})")).collect();
                 format!("the cluster has no quorum, and all data that is left is damaged: {}", each.join(", "))
             }
+            Self::NoSalvage => "no volume has data that a member can start with, or that can be salvaged".to_owned(),
             Self::LosesData(host) => format!(
                 "a new pod of {host} would have no data, since that is in no PersistentVolumeClaim: give the StatefulSet a \
                  volumeClaimTemplate"
@@ -109,13 +111,18 @@ impl PodTrouble {
         matches!(self, Self::Held(_) | Self::Waits { .. } | Self::Apart(_) | Self::Damaged(_))
     }
 
-    /// Its cures, best first.
+    /// Its cure, if a report cannot know what that will find.
+    pub(crate) fn question(&self, state: &State<'_>) -> Option<Advice> {
+        (matches!(self, Self::Held(_) | Self::Damaged(_)) && state.asks_volumes())
+            .then(|| state.advice(Some("to see what the volumes have"), Cure::Request(Request::SHOW_RECOVERY)))
+    }
+
+    /// Its other cures, best first.
     pub(crate) fn cures(&self, state: &State<'_>) -> Vec<Advice> {
         let is_unused = |host: &Host<'_>| host.data != Data::Foreign || host.is_unused();
         // the data that answers may be the wrong one
         let has_data = state.hosts.iter().any(|host| host.data == Data::Own && !host.is_unused());
         let (condition, request) = match self {
-            // without a quorum, only the interrupted command knows what the volumes have
             Self::Held(_) if state.quorum => (None, Request::SYNC),
             Self::Apart(_) if !state.quorum => (None, Request::SHOW_RECOVERY),
             Self::Apart(_) if state.hosts.iter().all(is_unused) => (None, Request::SYNC),
@@ -215,6 +222,51 @@ impl State<'_> {
             _ => true,
         });
         reasons.splice(0..0, troubles.into_iter().map(Reason::Pods).chain(self.check_replicas().err()));
+        let broken: Vec<String> = reasons.iter().filter(|it| it.is_acute()).flat_map(Reason::hosts).collect();
+        reasons.extend(self.check_deletion(&broken).err().filter(|_| !broken.is_empty()));
+    }
+
+    /// Whether these pods may be deleted.
+    fn check_deletion<'b>(&self, hosts: impl IntoIterator<Item = &'b String>) -> Result<(), Reason> {
+        if let Some(owner) = self.facts.statefulset.as_ref().and_then(|set| set.owner.clone()) {
+            return Err(PodTrouble::Owned(owner).into());
+        }
+        let loses_data = |name: &&String| self.host(name).and_then(Host::pod).is_some_and(|pod| pod.loses_data);
+        hosts.into_iter().find(loses_data).map_or(Ok(()), |host| Err(PodTrouble::LosesData(host.clone()).into()))
+    }
+
+    fn check_deletion_of_all(&self) -> Result<(), Reason> {
+        self.check_deletion(self.hosts.iter().map(|host| &host.wanted.name))
+    }
+
+    /// Whether a report sends the user to the preview of a recovery, since only that reads the volumes. A held pod has
+    /// no log, and a log does not say what can be salvaged.
+    fn asks_volumes(&self) -> bool {
+        let is_open = |host: &Host<'_>| {
+            host.pod().is_some_and(|pod| pod.is_held || pod.has_substitute || matches!(host.data, Data::Damaged(_)))
+        };
+        !self.quorum && self.hosts.iter().any(is_open) && self.check_deletion_of_all().is_ok()
+    }
+
+    /// The facts if the held pods whose volumes were not read have no data. A cure has to be accepted then, too.
+    pub(crate) fn with_empty_volumes(&self) -> Option<Facts> {
+        let is_unknown = |pod: &PodReport| pod.is_held && pod.is_unread;
+        self.hosts.iter().filter_map(Host::pod).find(|pod| self.quorum && is_unknown(pod))?;
+        let mut facts = self.facts.clone();
+        let pods = facts.hosts.values_mut().filter_map(|host| host.pod.as_mut());
+        pods.filter(|pod| is_unknown(pod)).for_each(|pod| pod.is_unread = false);
+        Some(facts)
+    }
+
+    /// The refusal, unless it is what such a preview has found out.
+    pub(crate) fn unless_previewed(&self, request: &Request, mut refusal: Finding) -> Result<Plan, Finding> {
+        if !(matches!(request, Request::Recover { confirmed: false, .. }) && self.asks_volumes()) {
+            return Err(refusal);
+        }
+        if matches!(*refusal.reason, Reason::NothingLeft(_)) {
+            *refusal.reason = PodTrouble::NoSalvage.into();
+        }
+        Ok(Plan { notes: crate::operations::survey(self), instead: Some(refusal), ..Plan::default() })
     }
 
     /// Whether pods allow the command of a cure. If it would change the StatefulSet, the error says what to change there.
@@ -224,6 +276,7 @@ impl State<'_> {
             _ if !self.has_pods() => Ok(true),
             Cure::Set(settings) => Err(PodTrouble::SettingsInManifest(settings.clone()).into()),
             Cure::Renew | Cure::RenewCa | Cure::RenewExpiring => Err(PodTrouble::CertificatesInSecret.into()),
+            Cure::Restore(_) => self.check_deletion_of_all().map(|()| true),
             // no member can join a full store, and no store is defragmented while a member is missing
             Cure::Request(Remove { .. }) => Ok(self.facts.cluster.no_space),
             Cure::Request(Add { .. } | Upgrade { .. } | Migrate { .. }) | Cure::NewAddresses => Ok(false),
@@ -264,20 +317,10 @@ impl State<'_> {
         if self.steps.is_empty() {
             return if matches!(request, Request::Sync { .. }) { self.check_replicas() } else { Ok(()) };
         }
-        if let Some(owner) = self.facts.statefulset.as_ref().and_then(|set| set.owner.clone()) {
-            return Err(PodTrouble::Owned(owner).into());
-        }
-        let hosts = self.steps.iter().flat_map(Step::hosts).filter_map(|name| self.host(name));
-        match hosts.into_iter().find(|host| host.pod().is_some_and(|pod| pod.loses_data)) {
-            Some(host) => Err(PodTrouble::LosesData(host.name()).into()),
-            None if matches!(
-                request,
-                Request::Restart { .. } | Request::Replace { .. } | Request::Remove { .. }
-            ) =>
-            {
-                Ok(())
-            }
-            None => self.check_replicas(),
+        self.check_deletion(self.steps.iter().flat_map(Step::hosts))?;
+        match request {
+            Request::Restart { .. } | Request::Replace { .. } | Request::Remove { .. } => Ok(()),
+            _ => self.check_replicas(),
         }
     }
 }

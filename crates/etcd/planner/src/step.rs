@@ -14,6 +14,8 @@ pub struct Plan {
     pub notes: Vec<String>,
     /// If the steps are only shown: the request that carries them out.
     pub confirm: Option<Request>,
+    /// If a preview has no steps to offer: what it has found.
+    pub instead: Option<crate::Finding>,
 }
 
 /// One step. A `String` is the name of a host in the inventory.

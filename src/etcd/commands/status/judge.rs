@@ -90,6 +90,9 @@ pub(super) struct Backup {
     pub(super) file: String,
     /// Age in seconds.
     pub(super) age: u64,
+    /// The container that it is from, if that is not the member's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) other_container: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

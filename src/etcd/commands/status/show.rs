@@ -90,7 +90,8 @@ fn block(cluster: &ClusterStatus, look: OutputStyle) -> String {
         line("alarms", &cluster.alarms.join(", "));
     }
     if let Some(backup) = &cluster.backup {
-        line("backup", &format!("{} ago, {}", age(backup.age), backup.file));
+        let from = backup.other_container.as_ref().map(|name| format!(", but from the container {name}"));
+        line("backup", &format!("{} ago, {}{}", age(backup.age), backup.file, from.unwrap_or_default()));
     }
     for (label, text) in cluster.clients.lines() {
         line(label, &text);

@@ -116,7 +116,7 @@ fn facts<'a>(cluster: &'a Cluster, seen: &'a Observation, answers: &'a HostAnswe
         older_backup: false,
         backup_trouble: None,
         advise: &|cure| Ok(quorate_planner::Advice::new(None, cure)),
-        backup: Some(Backup { file: "files/backup/etcd/x.db".into(), age: 7300 }),
+        backup: Some(Backup { file: "files/backup/etcd/x.db".into(), age: 7300, other_container: None }),
         inventory: " -i prod.yml",
     }
 }

@@ -1,7 +1,7 @@
 //! What is saved beside an encrypted snapshot: the project's keys, and the files of members that Quorate did not set up.
 
 use super::{Backups, FOR_DECISION, FOR_HOST, hosts, timer};
-use crate::etcd::context::cluster::flag;
+use crate::etcd::context::cluster::{flag, text};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::future::join_all;
 use quorate_etcd::SpecMember;
@@ -127,7 +127,17 @@ impl Backups {
     }
 
     fn bare_source(&self) -> Source {
-        Source { peers: self.owner.peers.clone(), ca: self.owner.ca.clone(), ..Source::default() }
+        let (peers, ca) = (self.owner.peers.clone(), self.owner.ca.clone());
+        Source { peers, ca, container: self.container(), ..Source::default() }
+    }
+
+    fn container(&self) -> Option<String> {
+        text(&self.scope(), "etcd_container").filter(|_| flag(&self.scope(), "etcd_keep"))
+    }
+
+    /// The container that a snapshot was saved from, if the member now runs in another one.
+    pub(crate) fn other_container(&self, source: &Source) -> Option<String> {
+        source.container.clone().filter(|saved| self.container().is_some_and(|now| now != *saved))
     }
 
     /// Passes each `.tar` to `save`, with the name that `last` has for it, and its seal. That name stays if the files cannot be read.

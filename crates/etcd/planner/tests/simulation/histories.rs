@@ -3,7 +3,7 @@
 use crate::operator::{End, Operator, cuts_of};
 use crate::raft::{Disk, FIRST_CLUSTER, Host, SeededRandom, index, name};
 use quorate_etcd::{Claims, ClusterChange, GuardPolicy, TargetMember, check_step};
-use quorate_planner::{Advice, Cure, Due, Facts, Finding, Hazard, Reason, Request, Step, findings};
+use quorate_planner::{Advice, Cure, Due, Facts, Finding, Hazard, PodTrouble, Reason, Request, Step, findings};
 use std::iter::repeat_with;
 
 #[rustfmt::skip] // a list of words
@@ -208,13 +208,7 @@ impl Operator {
         }
         let end = self.complete(&advice.to_string(), None);
         match (&advice.cure, &end) {
-            // no report knows what the volume of a held pod has, or whether a damaged one can be salvaged
-            (_, End::Refused(problem, _))
-                if self.world.statefulset.is_some() && matches!(*problem.reason, Reason::NothingLeft(_)) =>
-            {
-                return None;
-            }
-            (_, End::Refused(..)) if self.world.hosts.iter().any(|host| host.in_set.is_held) => {}
+            (_, End::Found(found)) if !self.repair(&found.reason) => return self.obey(found.advice.as_ref()?),
             (_, End::Refused(_, 0)) => self.world.violations.push("the advised command is refused".into()),
             // the user deletes the line of a removed member
             (Cure::Request(Request::Remove { hosts }), End::Done) if self.world.statefulset.is_none() => {
@@ -258,7 +252,11 @@ impl Operator {
                 }
                 // the reasons that are left are about hosts that never come back, or about data that nothing can vouch for
                 let is_loss = |it: &Finding| matches!(*it.reason, Reason::NoAnswer(_) | Reason::Corrupt(_));
-                if !problems.iter().any(is_loss) {
+                let is_for_owner = |it: &Finding| {
+                    matches!(*it.reason, Reason::Pods(PodTrouble::Owned(_) | PodTrouble::LosesData(_)))
+                        || self.world.no_space && matches!(*it.reason, Reason::Pods(PodTrouble::Held(_)))
+                };
+                if !problems.iter().any(|it| is_loss(it) || is_for_owner(it)) {
                     self.world.violations.push("the advice ends without a healthy cluster".into());
                 }
                 return false;
@@ -339,6 +337,10 @@ fn run_history(seed: u64, has_pods: bool) -> Result<bool, String> {
         if !it.world.violations.is_empty() {
             break;
         }
+    }
+    if has_pods && dice.chance(30) {
+        let host = name(it.world.listed()[0]);
+        it.fault(&["operator".to_owned(), format!("empty-dir {host}"), format!("hold {host}")][dice.below(3)]);
     }
     let is_healthy = it.follow_advice();
     if is_healthy {

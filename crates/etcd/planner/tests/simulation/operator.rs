@@ -17,6 +17,8 @@ pub(crate) enum End {
     /// It is refused after so many steps.
     Refused(Finding, usize),
     /// A step has failed on a host.
+    /// A preview has no steps to offer.
+    Found(Finding),
     Failed,
 }
 
@@ -218,6 +220,10 @@ impl Operator {
             for note in plan.notes.iter().filter(|note| !notes.contains(note)).cloned().collect::<Vec<_>>() {
                 self.print(format!("note: {note}"));
                 notes.push(note);
+            }
+            if let Some(found) = plan.instead {
+                self.print_problem("", &found);
+                return End::Found(found);
             }
             if plan.confirm.is_some() || command.ends_with("--check") {
                 return self.show(plan, command);
