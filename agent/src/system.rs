@@ -16,6 +16,7 @@ pub mod folder;
 pub mod glob;
 pub mod http;
 pub mod kubeadm;
+pub mod mime;
 pub mod mysql;
 pub mod netlink;
 pub mod patroni;

@@ -61,7 +61,7 @@ def loop(site: Site) -> str:
 
 def start(site: Site) -> None:
     name = f"writer-{zlib.crc32(loop(site).encode())}"  # while URLs change, one runs for the old and one for the new
-    script = f"printf %s {shlex.quote(loop(site))} >{APP}/{name}; systemd-run -u {name} bash {APP}/{name}"
+    script = f"printf %s {shlex.quote(loop(site))} >/run/{name}; systemd-run -u {name} bash /run/{name}"
     site.run([site.client], f"touch {APP}/written {APP}/pulse; systemctl is-active {name} || {{ {script}; }}")
 
 

@@ -6,7 +6,7 @@ use crate::spec::{Param, Spec};
 use crate::system::clock::seconds;
 use crate::system::files::{self, Algorithm};
 use crate::system::process::errno;
-use crate::system::users;
+use crate::system::{mime, users};
 use quorate_value::{Dict, Value, dict};
 use rustix::fs::Access;
 use std::fs::Metadata;
@@ -157,12 +157,21 @@ fn selinux_context(path: &str, follows: bool) -> Value {
 fn mime(path: &str, ctx: &Ctx) -> (String, String) {
     let unknown = || ("unknown".to_owned(), "unknown".to_owned());
     let Some(program) = ctx.which("file") else { return unknown() };
-    let command = ctx.command([program.as_str(), "--mime-type", "--mime-encoding", "--", path]);
-    let Ok(output) = ctx.run(&command) else { return unknown() };
-    let text = output.stdout_text();
+    let alone = || {
+        let output = ctx.run(&ctx.command([program.as_str()]).args(mime::OPTIONS).args(["--", path])).ok()?;
+        output.ok().then(|| output.stdout_text())
+    };
+    // variables such as MAGIC change its answer
+    let text = ctx
+        .environment
+        .is_empty()
+        .then(|| mime::ask(&program, path))
+        .flatten()
+        .or_else(alone)
+        .unwrap_or_default();
     let answer = text.trim_end().rsplit_once(": ").map_or("", |(_, answer)| answer);
     match answer.split_once("; charset=") {
-        Some((mimetype, charset)) if output.ok() => (mimetype.to_owned(), charset.to_owned()),
-        _ => unknown(),
+        Some((mimetype, charset)) => (mimetype.to_owned(), charset.to_owned()),
+        None => unknown(),
     }
 }

@@ -273,7 +273,11 @@ fn cluster_states(watched: &[Watched], answers: &HostAnswers, inventory: &str) -
             older_backup: backup.is_none()
                 && one.known.1.evidence.other_data.is_none()
                 && saved.best().is_some_and(|it| it.flaw.is_none()),
-            backup: backup.map(|it| Backup { file: one.backups.name(it), age: it.age().as_secs(), other_container: one.backups.other_container(&it.facts.source) }),
+            backup: backup.map(|it| Backup {
+                file: one.backups.name(it),
+                age: it.age().as_secs(),
+                other_container: one.backups.other_container(&it.facts.source),
+            }),
             backup_trouble: one.backups.report(&saved),
             inventory,
         };

@@ -74,7 +74,9 @@ impl SavedFiles {
             (Backups::of(&context, &session.cluster), file::facts(&snapshot).unwrap_or_default());
         let (mut files, mut without_etcd, mut program) = (Self::default(), Vec::new(), String::new());
         files.notes.extend(backups.other_container(&facts.source).map(|name| {
-            format!("WARNING: the snapshot is from the container {name}, which may belong to another application")
+            format!(
+                "WARNING: the snapshot is from the container {name}, which may belong to another application"
+            )
         }));
         for (host, name) in &facts.source.hosts {
             // the package starts etcd with its defaults, possibly in the same directory

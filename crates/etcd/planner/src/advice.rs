@@ -81,8 +81,7 @@ fn usual_cure(
         _ if needs_diagnosis(state, reason) => vec![diagnosis(state)],
         // no member can join a full store, and none is defragmented while one is missing
         Reason::Stopped { host, .. } | Reason::Joining(host)
-            if state.facts.cluster.no_space
-                && state.entry(host).is_some_and(|member| !member.served) =>
+            if state.facts.cluster.no_space && state.entry(host).is_some_and(|member| !member.served) =>
         {
             vec![sync, request(Some("to continue without it"), remove(host))]
         }
@@ -296,7 +295,9 @@ fn may_have_hidden_cause(state: &State<'_>, reason: &Reason) -> bool {
         Reason::Stopped { host, .. } => has_failed(state, host),
         // etcd may not even get as far as its data
         Reason::NothingLeft(_) => state.hosts.iter().any(|host| {
-            host.data == Data::Missing && !host.is_pod() && host.facts.is_some_and(|it| it.last_error.is_some())
+            host.data == Data::Missing
+                && !host.is_pod()
+                && host.facts.is_some_and(|it| it.last_error.is_some())
         }),
         // its disk may hang, or it may lack memory; and podman does not stop a paused container
         Reason::Frozen(host) => {

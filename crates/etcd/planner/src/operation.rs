@@ -36,7 +36,10 @@ impl Operation {
             _ => state.check_doubts(&self.request, &plan.steps).map(|()| plan),
         });
         let plan = plan.or_else(|reason| {
-            state.unless_previewed(&self.request, advice::for_refusal(facts, inventory, Some(&self.request), reason))
+            state.unless_previewed(
+                &self.request,
+                advice::for_refusal(facts, inventory, Some(&self.request), reason),
+            )
         })?;
         if plan.confirm.is_none() {
             self.hand_out(&plan);

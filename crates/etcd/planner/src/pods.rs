@@ -113,8 +113,9 @@ impl PodTrouble {
 
     /// Its cure, if a report cannot know what that will find.
     pub(crate) fn question(&self, state: &State<'_>) -> Option<Advice> {
-        (matches!(self, Self::Held(_) | Self::Damaged(_)) && state.asks_volumes())
-            .then(|| state.advice(Some("to see what the volumes have"), Cure::Request(Request::SHOW_RECOVERY)))
+        (matches!(self, Self::Held(_) | Self::Damaged(_)) && state.asks_volumes()).then(|| {
+            state.advice(Some("to see what the volumes have"), Cure::Request(Request::SHOW_RECOVERY))
+        })
     }
 
     /// Its other cures, best first.
@@ -231,8 +232,12 @@ impl State<'_> {
         if let Some(owner) = self.facts.statefulset.as_ref().and_then(|set| set.owner.clone()) {
             return Err(PodTrouble::Owned(owner).into());
         }
-        let loses_data = |name: &&String| self.host(name).and_then(Host::pod).is_some_and(|pod| pod.loses_data);
-        hosts.into_iter().find(loses_data).map_or(Ok(()), |host| Err(PodTrouble::LosesData(host.clone()).into()))
+        let loses_data =
+            |name: &&String| self.host(name).and_then(Host::pod).is_some_and(|pod| pod.loses_data);
+        hosts
+            .into_iter()
+            .find(loses_data)
+            .map_or(Ok(()), |host| Err(PodTrouble::LosesData(host.clone()).into()))
     }
 
     fn check_deletion_of_all(&self) -> Result<(), Reason> {
@@ -243,7 +248,8 @@ impl State<'_> {
     /// no log, and a log does not say what can be salvaged.
     fn asks_volumes(&self) -> bool {
         let is_open = |host: &Host<'_>| {
-            host.pod().is_some_and(|pod| pod.is_held || pod.has_substitute || matches!(host.data, Data::Damaged(_)))
+            host.pod()
+                .is_some_and(|pod| pod.is_held || pod.has_substitute || matches!(host.data, Data::Damaged(_)))
         };
         !self.quorum && self.hosts.iter().any(is_open) && self.check_deletion_of_all().is_ok()
     }

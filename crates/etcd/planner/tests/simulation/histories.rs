@@ -3,7 +3,9 @@
 use crate::operator::{End, Operator, cuts_of};
 use crate::raft::{Disk, FIRST_CLUSTER, Host, SeededRandom, index, name};
 use quorate_etcd::{Claims, ClusterChange, GuardPolicy, TargetMember, check_step};
-use quorate_planner::{Advice, Cure, Due, Facts, Finding, Hazard, PodTrouble, Reason, Request, Step, findings};
+use quorate_planner::{
+    Advice, Cure, Due, Facts, Finding, Hazard, PodTrouble, Reason, Request, Step, findings,
+};
 use std::iter::repeat_with;
 
 #[rustfmt::skip] // a list of words
@@ -208,7 +210,9 @@ impl Operator {
         }
         let end = self.complete(&advice.to_string(), None);
         match (&advice.cure, &end) {
-            (_, End::Found(found)) if !self.repair(&found.reason) => return self.obey(found.advice.as_ref()?),
+            (_, End::Found(found)) if !self.repair(&found.reason) => {
+                return self.obey(found.advice.as_ref()?);
+            }
             (_, End::Refused(_, 0)) => self.world.violations.push("the advised command is refused".into()),
             // the user deletes the line of a removed member
             (Cure::Request(Request::Remove { hosts }), End::Done) if self.world.statefulset.is_none() => {
@@ -340,7 +344,9 @@ fn run_history(seed: u64, has_pods: bool) -> Result<bool, String> {
     }
     if has_pods && dice.chance(30) {
         let host = name(it.world.listed()[0]);
-        it.fault(&["operator".to_owned(), format!("empty-dir {host}"), format!("hold {host}")][dice.below(3)]);
+        it.fault(
+            &["operator".to_owned(), format!("empty-dir {host}"), format!("hold {host}")][dice.below(3)],
+        );
     }
     let is_healthy = it.follow_advice();
     if is_healthy {

@@ -58,7 +58,8 @@ impl Operator {
     /// One host that does not answer ends these plays.
     fn log_in(&mut self, hosts: &[String]) -> Ran {
         // nothing runs in pods
-        let is_silent = |at: usize| !self.world.hosts[at].is_pod() && self.world.host_facts(at, false).is_none();
+        let is_silent =
+            |at: usize| !self.world.hosts[at].is_pod() && self.world.host_facts(at, false).is_none();
         let silent = hosts.iter().find(|host| is_silent(index(host)));
         silent.map_or(Ok(()), |host| Err(self.fail(format!("{host} is unreachable"))))
     }
