@@ -92,6 +92,9 @@ def can_be_built(world: World) -> bool:
             and not world.has_tls
             or world.clients.startswith("patroni")
             and world.network == "ipv6"  # vip-manager needs IPv4
+            or world.clients.startswith("patroni")
+            and world.has_password
+            and world.release != "packaged"  # Debian's Patroni lists the members without a login
             or world.clients == "api-server"
             and (world.has_password or world.release == "packaged")
         )

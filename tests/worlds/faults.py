@@ -448,6 +448,24 @@ def unknown_flag(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "start")
 
 
+@fault(1, needs=lambda world: world.origin in ("flags", "mixed", "script", "variables"))
+def not_advertised(site: Site, hosts: list[str]) -> None:
+    for host in hosts:
+        settings = member_settings(site, host)
+        del settings["advertise-client-urls"]
+        site.install(host, site.form(settings))
+    site.run(hosts, "systemctl daemon-reload; start")
+
+
+@fault(1, needs=lambda world: world.origin == "package", spreads=False)
+def start_times_out(site: Site, hosts: list[str]) -> None:
+    """As for a store that takes minutes to load."""
+    path = f"/etc/systemd/system/{site.layout.unit}.service.d/timeout.conf"
+    site.files.add(path)
+    unit = "[Service]\\nTimeoutStartSec=10ms\\nRestart=no\\n"
+    while_stopped(site, hosts, f"mkdir -p $(dirname {path}); printf '{unit}' >{path}; systemctl daemon-reload")
+
+
 @fault(1, needs=lambda world: world.origin == "kubeadm")
 def parked(site: Site, hosts: list[str]) -> None:
     site.run(hosts, "cd /etc/kubernetes; mv manifests/etcd.yaml etcd.yaml.parked; while pidof etcd; do sleep 1; done")

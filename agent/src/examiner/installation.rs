@@ -25,7 +25,8 @@ const UNIT_DIRECTORIES: [&str; 6] = [
     "/lib/systemd/system",
 ];
 const PROPERTIES: &str = "--property=Id,LoadState,ActiveState,SubState,Result,UnitFileState,User,Group,SupplementaryGroups,\
-    DynamicUser,RootDirectory,WorkingDirectory,MemoryMax,LimitNOFILE,NeedDaemonReload,FreezerState,FragmentPath,DropInPaths";
+    DynamicUser,RootDirectory,WorkingDirectory,MemoryMax,LimitNOFILE,NeedDaemonReload,FreezerState,FragmentPath,DropInPaths,\
+    TimeoutStartUSec";
 /// Kubelet watches the first directory. A manifest in the second one was moved there to stop its pod.
 const MANIFEST_DIRECTORIES: [&str; 2] = ["/etc/kubernetes/manifests", "/etc/kubernetes"];
 const DATA_PARENTS: [&str; 6] = ["/var/lib", "/data", "/srv", "/opt", "/mnt", "/var"];
@@ -59,7 +60,11 @@ pub(super) fn find(ctx: &Ctx) -> Installation {
     let loose = processes.into_iter().filter_map(|process| running(ctx, process));
     launchers.extend(loose.map(|running| Launcher { running: Some(running), ..Launcher::default() }));
     let mut directories = usual_directories();
-    directories.extend(launchers.iter().filter_map(data).map(PathBuf::from));
+    for named in launchers.iter().filter_map(data).map(PathBuf::from) {
+        // a member that was started by hand has left its data beside the directory of its unit
+        named.parent().into_iter().for_each(|parent| search(parent, 1, &mut directories));
+        directories.insert(named);
+    }
     let has_distribution =
         |name: &&str| Path::new(&format!("/var/lib/rancher/{name}/server/db/etcd")).is_dir();
     Installation {

@@ -128,6 +128,7 @@ impl Presence {
         Some(MemberReport {
             oddities: self.oddities(&settings, end.filter(|_| running.is_some()), is_unit && !lacks_unit),
             machine: machine(),
+            is_unread: self.process.get("has_log_inside").and_then(Value::as_bool) == Some(true),
             process: match &self.holders {
                 None => Process::Running,
                 Some(_) if statuses.iter().any(|(is_frozen, _)| *is_frozen) => Process::Frozen,

@@ -459,7 +459,11 @@ impl Found {
             let member = question::Member {
                 runtime: runtime.to_owned(),
                 name: name.to_owned(),
-                data: self.setup.data()?,
+                // no process of a container without a volume leads to its data
+                data: self
+                    .setup
+                    .data()
+                    .or_else(|| launcher.container.as_ref().map(|_| "/proc/0/root".to_owned()))?,
             };
             let report = self
                 .host

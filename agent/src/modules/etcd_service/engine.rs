@@ -444,10 +444,12 @@ impl Runtime for Engine<'_> {
         let launch = found.as_ref().map(|found| self.launch(found));
         let spec = match found {
             Some(found) => {
-                details.insert(
-                    "lacks_volume",
-                    launch.as_ref().and_then(|launch| data_without_volume(&found, launch)),
-                );
+                let inside = launch.as_ref().and_then(|launch| data_without_volume(&found, launch));
+                if let Some(data) = inside.as_ref().filter(|_| !running) {
+                    let written = self.run(&["diff", &self.name])?.stdout_text();
+                    details.insert("has_log_inside", written.contains(&format!(" {data}/member/wal/")));
+                }
+                details.insert("lacks_volume", inside);
                 details.insert("compose", Service::of(&found.spec).map(|service| service.name));
                 details
                     .update(&dict! {"exists" => true, "started" => found.started, "definition" => "present"});

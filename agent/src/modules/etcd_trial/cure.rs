@@ -3,14 +3,14 @@
 //! In: a start that etcd refuses, and its words. Out: changes with which a trial has served clients.
 //!
 //! **Invariant:** a setting that says who the member is, where its data is or whom it trusts only ever gets back the value
-//! that the member runs with. etcd would start without it, too.
+//! that the member runs with. etcd would start without it, too. Only missing URLs for clients are derived from others.
 
 use super::Trials;
 use super::attempt::Ending;
 use super::launch::{Launch, Program, Running};
 use crate::system::wal::history::minor_release;
 use quorate_settings::releases::{carry_over, known};
-use quorate_settings::{Changes, is_server, variable};
+use quorate_settings::{Changes, Settings, is_server, variable};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -114,8 +114,31 @@ fn candidates(
         ];
         all.extend(changes.into_iter().flatten().map(|changes| (changes, is_named)));
     }
+    let lost = former.into_iter().flatten().chain(advertised(&settings));
+    for (name, value) in
+        lost.filter(|(name, _)| !settings.contains_key(name) && words.contains(name.as_str()))
+    {
+        all.push((vec![(name, Some(value))], true));
+    }
     all.sort_by_key(|(_, is_named)| !is_named);
     all
+}
+
+/// The URLs at which clients find a member that listens as these settings say.
+fn advertised(settings: &Settings) -> Option<(String, String)> {
+    let host_of = |url: &str| Some(url.split_once("://")?.1.rsplit_once(':')?.0.to_owned());
+    let peer = settings.get("initial-advertise-peer-urls").and_then(|urls| host_of(urls.split(',').next()?));
+    let reachable = |url: &str| match host_of(url) {
+        Some(any) if ["0.0.0.0", "[::]"].contains(&any.as_str()) => {
+            Some(url.replace(&any, peer.as_deref().unwrap_or("localhost")))
+        }
+        host => host.map(|_| url.to_owned()),
+    };
+    let mut urls: Vec<String> =
+        settings.get("listen-client-urls")?.split(',').filter_map(reachable).collect();
+    // other hosts would look for it at their own loopback address
+    urls.sort_by_key(|url| ["//127.", "//localhost:", "//[::1]"].iter().any(|local| url.contains(local)));
+    Some(("advertise-client-urls".to_owned(), urls.into_iter().next()?))
 }
 
 /// Another program of etcd on the host that `works` in place of that of a unit.
@@ -149,5 +172,21 @@ fn find_programs(directory: &Path, depth: usize, found: &mut Vec<PathBuf>) {
             }
             _ => {}
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn advertised_url_is_one_that_other_hosts_can_use() {
+        let advertised = |listen: &str, peer: &str| {
+            let pairs = [("listen-client-urls", listen), ("initial-advertise-peer-urls", peer)];
+            super::advertised(&pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).into())
+                .unwrap()
+                .1
+        };
+        assert_eq!(advertised("http://localhost:4001", ""), "http://localhost:4001");
+        assert_eq!(advertised("http://127.0.0.1:2379,http://10.0.0.1:2379", ""), "http://10.0.0.1:2379");
+        assert_eq!(advertised("https://0.0.0.0:2379", "https://db1:2380"), "https://db1:2379");
     }
 }

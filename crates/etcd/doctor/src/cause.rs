@@ -82,6 +82,9 @@ pub(crate) enum Cause {
     OutOfMemory {
         limit: Option<u64>,
     },
+    StartTimeout {
+        limit: String,
+    },
     Hazard(Hazard),
     DiskFull(String),
     // certificates
@@ -182,11 +185,13 @@ pub(crate) enum Cause {
         copy: String,
     },
     VolatileData,
+    NoVolume,
     SmallQuota {
         own: u64,
         usual: u64,
     },
     AdvertisesItself(String),
+    OnlyInside,
     NoCompaction,
     NoLogin,
     BackupTrouble {
@@ -290,6 +295,7 @@ impl Cause {
     }
 
     /// Its name for scripts, which does not change between releases.
+    #[expect(clippy::too_many_lines, reason = "a table with the name of each cause")]
     pub(crate) fn code(&self) -> &'static str {
         match self {
             Self::Planned(reason) => code_of(reason),
@@ -309,6 +315,7 @@ impl Cause {
             | Self::RefusedSettings { is_in_file: true, .. } => "configuration",
             Self::RefusedSettings { .. } | Self::FlagsAndVariables { .. } => "flag",
             Self::Timing { .. } => "timing",
+            Self::StartTimeout { .. } => "start-timeout",
             Self::OtherDirectory { .. } => "other-directory",
             Self::NoUser { .. }
             | Self::Immutable(_)
@@ -318,7 +325,7 @@ impl Cause {
             Self::MissingFile(_) => "missing-file",
             Self::ForeignAddress { .. } => "address",
             Self::PortTaken(..) => "port",
-            Self::NotListening(_) => "not-listening",
+            Self::NotListening(_) | Self::OnlyInside => "not-listening",
             Self::PeerScheme { .. } => "peer-scheme",
             Self::OutOfMemory { .. } | Self::MemoryLimit(_) => "memory",
             Self::Hazard(Hazard::ForcesNewCluster(_)) => "force-new-cluster",
@@ -384,7 +391,7 @@ impl Cause {
             Self::AbandonedData { .. } => "abandoned-data",
             Self::Disabled => "disabled",
             Self::SecondManifest { .. } => "second-manifest",
-            Self::VolatileData => "volatile-data",
+            Self::VolatileData | Self::NoVolume => "volatile-data",
             Self::AdvertisesItself(_) => "advertised-url",
             Self::NoCompaction => "no-compaction",
             Self::NoLogin => "no-login",

@@ -214,7 +214,7 @@ impl Cluster {
         let Some(own) = log(member) else {
             let is_new = self.unexamined.is_empty()
                 && self.members.iter().all(|it| it.setup.stored.is_none() && it.setup.spare.is_empty());
-            return !facts.store && entry.map_or(is_new, |it| !it.served);
+            return facts.is_unread || !facts.store && entry.map_or(is_new, |it| !it.served);
         };
         let alike = self.members.iter().filter_map(log).filter(|it| it.cluster == own.cluster).count();
         let is_listed = entry.map_or(self.facts.cluster.members.is_empty(), |it| it.id == own.member);

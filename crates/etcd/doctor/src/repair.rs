@@ -49,6 +49,8 @@ pub(crate) enum Repair {
     File(FileRepair),
     /// Remove a limit of the cgroup with this path.
     Lift(Limit, String),
+    /// Let the member's unit wait for its start without a limit.
+    LiftStartTimeout,
     /// Let the running member open so many files.
     AllowFiles(u64),
     End(Consumer),

@@ -70,6 +70,9 @@ pub struct MemberReport {
     pub restored: Option<Mark>,
     /// The restore that has created data beside it, which is not in place yet.
     pub staged: Option<Mark>,
+    /// Its container is stopped, and has data in no volume, which nothing can read there.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_unread: bool,
     /// The data of a member that moves here is unpacked, and not in place yet.
     pub is_unpacked: bool,
     /// The programs of an official release are installed.

@@ -129,7 +129,7 @@ pub fn data_evidence(facts: &Facts, inventory: &Inventory, host: &str) -> Option
                 log.member, log.cluster, log.index
             )
         }
-        _ if report.pod.as_ref().is_some_and(|pod| pod.is_unread) => return None,
+        _ if report.is_unread || report.pod.as_ref().is_some_and(|pod| pod.is_unread) => return None,
         (None, None) if report.store => format!("{path} has a store, but no log"),
         _ => format!("{path} has no data"),
     })

@@ -146,9 +146,9 @@ impl<'a> Host<'a> {
         self.facts?.pod.as_ref()
     }
 
-    /// Whether it is a pod whose volume was not read. It then counts as having the data of its member.
+    /// Whether its data is in a pod or a container, and was not read. It then counts as having the data of its member.
     pub(crate) fn is_unread(&self) -> bool {
-        self.pod().is_some_and(|pod| pod.is_unread)
+        self.facts.is_some_and(|it| it.is_unread) || self.pod().is_some_and(|pod| pod.is_unread)
     }
 }
 

@@ -456,7 +456,7 @@ impl fmt::Display for Reason {
                  each other. Set etcd up on {host} as on the others, and give it `etcd_keep: true`"
             ),
             Self::NoLogin => "etcd demands a login: put root's password into the variable etcd_root_password, in the \
-                              inventory or in a file for -e @FILE"
+                              inventory or in a file for -e @FILE. For a lost password, see the guide to authentication"
                 .to_owned(),
             Self::NotItsUrl(Setting { name, value }) => format!(
                 "{name} can be set only for the only member of a cluster, and only to its peer URL in the inventory, \

@@ -80,6 +80,9 @@ impl fmt::Display for Cause {
                 say!("the kernel kills it at the unit's memory limit of {}", size(*limit))
             }
             Self::OutOfMemory { limit: None } => say!("the kernel kills it for lack of memory"),
+            Self::StartTimeout { limit } => {
+                say!("systemd ends it after its TimeoutStartSec of {limit}, before it is ready")
+            }
             Self::Hazard(Hazard::ForcesNewCluster(_)) => {
                 say!("force-new-cluster would throw all other members out")
             }
@@ -242,6 +245,12 @@ impl fmt::Display for Cause {
                 say!("the kubelet reads {copy} as well as {own}, and may run either")
             }
             Self::VolatileData => say!("a reboot will lose its data, which is only in memory"),
+            Self::NoVolume => {
+                say!("its data is in no volume, and is lost when its container is created again")
+            }
+            Self::OnlyInside => say!(
+                "it listens only at the loopback address of its container, which no other container and no published port reaches"
+            ),
             Self::SmallQuota { own, usual } => {
                 say!(
                     "its quota of {} is below the {} of the others, and stops the writes of all",

@@ -1,4 +1,4 @@
-//! What keeps Patroni from a member that serves etcdctl. Until a Patroni suffers, it is only advice.
+//! What keeps clients from a member that serves etcdctl on its host. What only concerns Patroni is advice until one suffers.
 
 use quorate_planner::Kind;
 use quorate_planner::clients::Severity;
@@ -14,7 +14,33 @@ pub(super) fn findings(cluster: &Cluster) -> Vec<Finding> {
     let suffers = cluster.clients.iter().any(|fault| fault.severity() == Severity::Broken);
     let kind = if suffers { Kind::Down } else { Kind::Advice };
     let members = cluster.members.iter().filter(|it| cluster.is_healthy(it) && !cluster.manages(&it.label));
-    members.flat_map(|it| [advertised(cluster, it, kind), certificate(it, kind)]).flatten().collect()
+    members
+        .flat_map(|it| [only_inside(cluster, it), advertised(cluster, it, kind), certificate(it, kind)])
+        .flatten()
+        .collect()
+}
+
+fn only_inside(cluster: &Cluster, member: &Member) -> Option<Finding> {
+    let setup = Some(&member.setup).filter(|setup| setup.has_own_network())?;
+    let listed = setup.current("listen-client-urls").unwrap_or("http://localhost:2379");
+    let own = urls(Some(listed));
+    let is_inside =
+        |url: &Endpoint| is_loopback(url) && !["0.0.0.0", "::"].contains(&url.address().host.as_str());
+    let first = own.first().filter(|_| own.iter().all(is_inside))?;
+    let at = |host: &str| Endpoint::new(first.scheme(), host, first.address().port).to_string();
+    let settings =
+        [("listen-client-urls", at("0.0.0.0")), ("advertise-client-urls", at(&setup.launcher.name))];
+    let finding =
+        finding(Kind::Down, Cause::OnlyInside).on(member).shown_by([format!("it listens at {listed}")]);
+    let finding = finding.provided("unless its clients share the network of that container");
+    // `set` would create the container again
+    if setup.path("data-dir").is_none() || cluster.members.len() > 1 {
+        let flags = settings.map(|(name, value)| format!("--{name}={value}")).join(" ");
+        let purpose =
+            format!("keep its data in a volume, and start it with {flags}; to see how it is started");
+        return Some(finding.look(member, &purpose, Look::Command));
+    }
+    Some(super::set_everywhere(cluster, finding, &settings))
 }
 
 fn advertised(cluster: &Cluster, member: &Member, kind: Kind) -> Option<Finding> {

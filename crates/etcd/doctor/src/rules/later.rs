@@ -19,7 +19,9 @@ pub(super) fn findings(cluster: &Cluster) -> Vec<Finding> {
         cluster.members.iter().filter(|it| cluster.is_healthy(it) && cluster.entry(&it.label).is_some())
     {
         all.extend(
-            [all_disabled, volatile_data, small_quota].iter().filter_map(|rule| rule(cluster, member)),
+            [all_disabled, volatile_data, no_volume, small_quota]
+                .iter()
+                .filter_map(|rule| rule(cluster, member)),
         );
     }
     if cluster.members.iter().any(|it| cluster.is_healthy(it)) {
@@ -88,6 +90,17 @@ fn volatile_data(cluster: &Cluster, member: &Member) -> Option<Finding> {
     let finding = finding(kind, Cause::VolatileData);
     let finding = finding.on(member).shown_by([format!("{} is on a {}", disk.path, disk.kind)]);
     Some(finding.look(member, "stop it, and move its data to a disk; to see the disks", Look::Disks))
+}
+
+fn no_volume(cluster: &Cluster, member: &Member) -> Option<Finding> {
+    let lacks = |it: &Member| it.setup.launcher.container.is_some() && it.setup.path("data-dir").is_none();
+    let kind = if cluster.members.iter().all(lacks) { Kind::Advice } else { Kind::Later };
+    let finding = lacks(member).then(|| finding(kind, Cause::NoVolume).on(member))?;
+    Some(
+        finding
+            .provided("save a snapshot, give the container a volume, and restore the snapshot")
+            .operate(cluster, Cure::Backup),
+    )
 }
 
 /// The smallest quota stops the writes of all members.

@@ -64,7 +64,7 @@ impl Obstacle {
 type Rule = fn(&Cluster, &Member) -> Option<Obstacle>;
 
 /// In the order in which a start meets them.
-pub(super) const RULES: [Rule; 18] = [
+pub(super) const RULES: [Rule; 19] = [
     unmounted,
     masked,
     program,
@@ -82,6 +82,7 @@ pub(super) const RULES: [Rule; 18] = [
     other_scheme,
     space::full_disk,
     out_of_memory,
+    start_timeout,
     hazard,
 ];
 
@@ -255,11 +256,15 @@ fn access(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
         it.problem == Hindrance::Missing
             && setup.configuration.as_ref().is_some_and(|file| file.path == it.path)
     };
-    // systemd creates such directories; an unmounted disk is the cause of all that is wrong below it
+    let has_failed_on_data = cluster.is_down(member)
+        && member.last_error().zip(setup.data()).is_some_and(|(error, data)| error.text.contains(&data));
+    // systemd may create such directories; an unmounted disk is the cause of all that is wrong below it
     let is_excused = |it: &Refusal| {
         it.writes
             && (cluster.host(member).is_some_and(|it| it.unmounted.is_some())
-                || setup.stored.is_none() && !setup.data().is_some_and(|data| it.path.starts_with(&data)))
+                || setup.stored.is_none()
+                    && !has_failed_on_data
+                    && !setup.data().is_some_and(|data| it.path.starts_with(&data)))
     };
     let all: Vec<&Refusal> =
         member.state.access.iter().filter(|it| !is_configuration(it) && !is_excused(it)).collect();
@@ -327,6 +332,12 @@ fn grant(cluster: &Cluster, member: &Member, refusal: &Refusal, user: String) ->
             FileRepair::OwnDirectory { user, path, all: false }
         }
         None if path != refusal.path => FileRepair::Enter(path),
+        // etcd creates its directory there
+        None if refusal.writes
+            && setup.path("data-dir").is_some_and(|data| data.starts_with(&format!("{path}/"))) =>
+        {
+            FileRepair::OwnDirectory { user, path, all: false }
+        }
         None => FileRepair::OwnFile { user, path },
     }
 }
@@ -492,6 +503,22 @@ fn out_of_memory(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     Some(Obstacle {
         is_immediate: true,
         ..obstacle.or_look("give it more memory; to see what uses it", Look::Memory)
+    })
+}
+
+/// etcd tells systemd that it is ready only once it has read all its data, and has caught up with a leader.
+fn start_timeout(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
+    let setup = &member.setup;
+    let ends = member.logged(600.0, &["start operation timed out"]);
+    let last = ends.last().filter(|_| !cluster.is_healthy(member) && member.last_error().is_none())?;
+    let limit = Some(setup.property("TimeoutStartUSec")).filter(|it| !["", "infinity"].contains(it))?;
+    // otherwise it only waits for the others
+    let has_leader = cluster.facts.has_quorum() || cluster.inventory.hosts.len() == 1;
+    has_leader.then(|| Obstacle {
+        is_immediate: true,
+        ..Obstacle::new(Cause::StartTimeout { limit: limit.to_owned() })
+            .shown_by(format!("its journal: {}", last.text))
+            .fixed_by(vec![Repair::LiftStartTimeout])
     })
 }
 

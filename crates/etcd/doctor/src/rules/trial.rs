@@ -120,6 +120,10 @@ fn other_release(member: &Member, release: &OtherRelease) -> Obstacle {
         Some(Release { minor, .. }) => format!(
             "`quorate upgrade 3.{minor}` prepares the data while the member runs; or install {needed} again. To check the program"
         ),
+        None if is_newer => format!(
+            "install the newest etcd {needed} there again, and start the member. After that, `quorate upgrade` prepares the data \
+             for {installed}. To check the program"
+        ),
         None => format!(
             "install the newest etcd {needed} there again, and start the member; to check the program"
         ),

@@ -81,6 +81,13 @@ fn on_host(cluster: &Cluster, member: &Member, repair: &Repair) -> Vec<String> {
         Repair::Reinstall(path) => format!("install /proc/{pid}/exe {}", word(path)),
         Repair::File(repair) => return of_files(repair),
         Repair::Lift(limit, group) => return lift(limit, group),
+        Repair::LiftStartTimeout => {
+            let folder = format!("/etc/systemd/system/{}.d", setup.property("Id"));
+            let file = word(&format!("{folder}/zz-start-timeout.conf"));
+            let write = format!("(echo \"[Service]\"; echo TimeoutStartSec=infinity) >{file}");
+            let reload = "systemctl daemon-reload".to_owned();
+            return vec![format!("mkdir -p {}", word(&folder)), format!("sh -c {}", word(&write)), reload];
+        }
         Repair::AllowFiles(count) => format!("prlimit --pid {pid} --nofile={count}"),
         // the unit of such a tool may be a database, which has only started it
         Repair::End(other) => format!("kill {}", pids(other)),

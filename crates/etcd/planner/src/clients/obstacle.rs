@@ -17,11 +17,13 @@ pub enum Obstacle {
     )]
     Distrusts,
     #[error(
-        "the members reject its certificate: give it one of their CA, which `quorate client NAME` writes"
+        "the members reject its certificate: give it one of their CA. In a project with the CA's key, `quorate client NAME` writes one"
     )]
     Rejected,
     #[error(
-        "its certificate has a common name, which etcd's JSON gateway rejects: `quorate client NAME --login password` writes one without"
+        "its certificate has a common name, which etcd's JSON gateway rejects while authentication is on: give it one of the \
+         same CA without that name, and set `username` and `password` of an etcd user with its rights in the section `etcd3` \
+         of its configuration"
     )]
     CommonName,
     #[error(

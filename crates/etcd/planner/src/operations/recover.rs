@@ -74,7 +74,11 @@ impl<'a> State<'a> {
         self.silent()
             .into_iter()
             .chain(self.members.iter().filter(is_elsewhere).map(super::address))
-            .collect()
+            // one address can be in the member list twice
+            .fold(Vec::new(), |mut all, name| {
+                all.extend((!all.contains(&name)).then_some(name));
+                all
+            })
     }
 
     fn add_again(&mut self, hosts: &[String]) -> super::Planned {
