@@ -11,6 +11,7 @@ use crate::forecast::{ClusterEffects, ExpectedStatus, Forecast, PlanItem, Planne
 use crate::report::progress::{Line, Progress};
 use crate::report::{Event, Recap, Status};
 use quorate_etcd::Observation;
+use quorate_planner::facts::CONFIGURATION;
 use quorate_value::str_of;
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -48,8 +49,11 @@ struct ClusterSummary {
     is_new: bool,
 }
 
+const SETTINGS: &str = "settings of etcd";
 /// Modules, and what the summary says if one of them changes something.
-const OTHER_CHANGES: [(&str, &str); 5] = [
+const OTHER_CHANGES: [(&str, &str); 7] = [
+    ("etcd_setting", SETTINGS),
+    ("etcd_key", "keys"),
     ("etcd_auth", "authentication is turned on or off"),
     ("etcd_user", "users of etcd"),
     ("etcd_role", "roles of etcd"),
@@ -135,7 +139,13 @@ impl Summary {
             compacts.then_some("the history of all keys, which `quorate undo` uses")
         };
         let is_due = |module: &str| changes.iter().any(|item| item.module.rsplit('.').next() == Some(module));
-        let other_changes = OTHER_CHANGES.iter().filter(|(module, _)| !is_new && is_due(module));
+        let by_module = OTHER_CHANGES.iter().filter(|(module, _)| is_due(module)).map(|(_, what)| *what);
+        let on_members = plan.items.iter().filter(|(item, _)| is_member(&item.key.host));
+        let calls = on_members.flat_map(|(_, calls)| calls).filter(|call| call.changes);
+        let by_path = calls
+            .flat_map(PlannedCall::paths)
+            .map(|path| if path == CONFIGURATION { SETTINGS } else { "files" });
+        let other_changes: BTreeSet<&str> = by_module.chain(by_path).filter(|_| !is_new).collect();
         let is_client =
             |host: &&String| *host != "*" && cluster::text(&context.scope(host), "etcd_cluster").is_none();
         let hosts: BTreeSet<&String> = changes.iter().map(|item| &item.key.host).collect();
@@ -151,7 +161,7 @@ impl Summary {
                 .cloned()
                 .collect(),
             effects,
-            other_changes: other_changes.map(|(_, what)| *what).collect(),
+            other_changes: other_changes.into_iter().collect(),
             lost,
             is_new,
         });

@@ -1,7 +1,7 @@
 //! `etcd_info`, `etcd_health` and `etcd_guard`: query the state of a cluster from the controller, and check that its
 //! members may stop.
 
-use crate::etcd::context::cluster::Cluster;
+use crate::etcd::context::cluster::{Cluster, flag};
 use crate::etcd::guard::Intent;
 use crate::etcd::looking::facts::SHORT_SETTLE;
 use crate::etcd::looking::preview::Preview;
@@ -143,12 +143,15 @@ pub(super) async fn health(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
         return Ok(dict! {"changed" => false, "skipped" => true});
     }
     let EtcdSession { cluster, mut reach, .. } = session;
+    let context = super::context(call);
+    let stays_learner = |host: &str| context.has_host(host) && flag(&context.scope(host), "etcd_learner");
+    let expect_of = |host: &str| if stays_learner(host) { Expect::Learner } else { expect };
     let began = Instant::now();
     let (mut next, mut next_look) = (Duration::from_secs(5), DEAD_AFTER);
     loop {
         let seen = reach.observe().await;
         call.run.record_cluster(cluster.name(), &seen, cluster.policy.max_lag);
-        let missing = missing_conditions(&cluster, &seen, expect, count);
+        let missing = missing_conditions(&cluster, &seen, expect_of, count);
         if missing.is_empty() {
             return Ok(cluster_result(&cluster, &seen, reach.trouble.as_deref()));
         }
@@ -212,13 +215,13 @@ async fn diagnosis(call: &ActionCall<'_>) -> Option<String> {
 fn missing_conditions(
     cluster: &Cluster,
     seen: &Observation,
-    expect: Expect,
+    expect_of: impl Fn(&str) -> Expect,
     count: Option<u64>,
 ) -> Vec<String> {
     let mut missing = Vec::new();
     let mut ids = Vec::new();
     for spec in &cluster.spec.members {
-        let host = &spec.host;
+        let (host, expect) = (&spec.host, expect_of(&spec.host));
         let Some(member) = seen.find(&TargetMember::host(host)) else {
             missing.push(format!("{host} was not queried"));
             continue;

@@ -90,6 +90,7 @@ def auth_with_users(site: Site, operator: Operator) -> None:
 def auth_by_sync(site: Site, operator: Operator) -> None:
     set_variables(site, etcd_auth=True)
     operator.shows("status", "authentication is off, although", status=10)
+    operator.shows("plan sync", "^  also +authentication is turned on.*users of etcd")
     twice(site, operator, "etcd-sync.yml")
     patroni_is_not_root(site)
     # as Python 3.13 does

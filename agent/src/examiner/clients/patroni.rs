@@ -22,6 +22,14 @@ const WAITING: [&str; 3] = ["waiting on etcd", "list of machines", "not get clus
 /// What it logs if etcd does not serve it.
 const COMPLAINTS: [&str; 3] = ["list of machines", "Request to server", "CommonName"];
 
+/// The last error in a log with which Patroni ends, unless it has worked after that.
+fn fatal_error(log: &str) -> Option<&str> {
+    let last = log.lines().rfind(|line| {
+        ["CRITICAL: ", "Lock owner", "no action", "bootstrap"].iter().any(|it| line.contains(it))
+    });
+    Some(last?.split_once("CRITICAL: ")?.1)
+}
+
 pub(super) fn find(ctx: &Ctx, processes: &[Process]) -> Vec<Patroni> {
     let (mut all, mut without_unit) = (Vec::new(), Vec::new());
     if is_ours(OURS) {
@@ -96,7 +104,11 @@ fn describe(ctx: &Ctx, config: &str, unit: Option<&str>, programs: Option<&Path>
     let data = given
         .filter(|it| !it.is_empty())
         .or_else(|| texts.iter().rev().find_map(|text| data_directory(text)));
+    let postgres = data.map(postgres).unwrap_or_default();
+    let idle = unit.filter(|_| main.is_none() || !(postgres.is_primary || postgres.replicates));
+    let earlier = idle.map(|unit| output(ctx, &["journalctl", "-q", "-o", "cat", "-n", "20", "-u", unit]));
     Patroni {
+        fatal: earlier.as_deref().and_then(fatal_error).map(str::to_owned),
         config: config.to_owned(),
         is_file: Path::new(config).is_file(),
         is_ours,
@@ -108,7 +120,7 @@ fn describe(ctx: &Ctx, config: &str, unit: Option<&str>, programs: Option<&Path>
             .ok()
             .filter(|_| is_ours)
             .map(|it| it.mtime()),
-        postgres: data.map(postgres).unwrap_or_default(),
+        postgres,
         texts,
         environment,
         service,
@@ -177,6 +189,14 @@ fn postgres(data: &str) -> Postgres {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn fatal_error_counts_until_patroni_works_again() {
+        let log =
+            "INFO: Lock owner: a; I am b\n12:00 CRITICAL: system ID mismatch\npatroni.service: Failed\n";
+        assert_eq!(fatal_error(log), Some("system ID mismatch"));
+        assert_eq!(fatal_error(&format!("{log}INFO: trying to bootstrap from leader 'a'")), None);
+    }
 
     #[test]
     fn configuration_is_the_last_word_of_a_command_of_patroni() {

@@ -109,6 +109,8 @@ pub struct Patroni {
     pub waits: bool,
     /// Its last complaint about etcd.
     pub error: Option<String>,
+    /// The error with which it has ended, if it has not worked since.
+    pub fatal: Option<String>,
     /// Its release, if it waits or is stopped.
     pub release: String,
     /// Roles of earlier releases have marked their pause.

@@ -180,6 +180,8 @@ pub struct Patroni {
     pub obstacle: Option<Obstacle>,
     /// It has not got an answer from etcd since its start: the last error in its log, which may be empty.
     pub waits: Option<String>,
+    /// The error with which it has ended, if it has not worked since.
+    pub fatal: Option<String>,
     /// Its release, if its host was asked: if it waits or is stopped. Otherwise its key has that.
     pub release: Vec<u32>,
     /// vip-manager on its host.

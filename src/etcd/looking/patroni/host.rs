@@ -253,6 +253,7 @@ impl Instance {
                     .take(300)
                     .collect()
             }),
+            fatal: found.fatal.as_deref().map(|line| keys::printable(line).chars().take(300).collect()),
             release: release(&found.release),
             primary: postgres.is_primary,
             replicates: postgres.replicates,

@@ -40,12 +40,23 @@ pub enum Severity {
     Advice,
 }
 
+fn after_fatal(error: &str) -> &'static str {
+    if error.contains("system ID mismatch") {
+        "Its data directory is of another PostgreSQL cluster than the one that etcd knows under its scope. If the leader has \
+         the right data, stop this Patroni, move its directory aside, and start it: it then copies the leader's data"
+    } else {
+        "Remove that cause, and start it"
+    }
+}
+
 /// Something about the clients that is wrong.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "the message documents each variant")]
 pub enum Fault {
     #[error("{unit} is not running on {host}; `journalctl -u {}` there shows why", shell(.unit))]
     Stopped { host: String, unit: String },
+    #[error("Patroni on {host} ends with an error: {error}. {}", after_fatal(.error))]
+    Ends { host: String, error: String },
     #[error(
         "Patroni on {0} has no key in etcd, and its host does not answer: start the host, or delete it from the \
          inventory if it is lost"
@@ -166,6 +177,7 @@ impl Fault {
     pub fn severity(&self) -> Severity {
         match self {
             Self::Stopped { .. }
+            | Self::Ends { .. }
             | Self::Unreachable(_)
             | Self::Uninspected { .. }
             | Self::Blocked { .. }
@@ -217,6 +229,7 @@ impl Fault {
             Self::LostEtcd { .. }
                 | Self::Blocked { .. }
                 | Self::Waits { .. }
+                | Self::Ends { .. }
                 | Self::NoPrimary(_)
                 | Self::ReadOnly(_)
                 | Self::Astray(_)
@@ -304,6 +317,9 @@ fn of_cluster(clients: &Clients, patronis: &[&Patroni]) -> [Option<Fault>; 5] {
 
 fn of_patroni(clients: &Clients, patroni: &Patroni) -> Option<Fault> {
     let host = patroni.host.clone();
+    if let Some(error) = patroni.fatal.clone() {
+        return Some(Fault::Ends { host, error });
+    }
     if matches!(patroni.state, UnitState::Stopped | UnitState::Failed) {
         return Some(Fault::Stopped { host, unit: patroni.unit.clone().unwrap_or_else(|| "patroni".into()) });
     }
@@ -435,6 +451,7 @@ mod tests {
         #[rustfmt::skip] // read in columns
         let cases: &[(Change, Severity, &str, &str)] = &[
             (|c, _| c.patronis[1].state = UnitState::Failed, Broken, "patroni is not running on r", "'systemctl start patroni' -i x"),
+            (|c, _| c.patronis[1].fatal = Some("system ID mismatch".into()), Broken, "move its directory aside", ""),
             (|c, _| drop(keys(c).members.remove("r")), Broken, "Patroni on r does not work: it has no key", "sync --clients -i x"),
             (|c, _| keys(c).members.get_mut("p").unwrap().age = Duration::from_secs(16), Broken, "Patroni on p does not work: it does not renew", "sync --clients -i x"),
             (|c, _| { c.patronis[1].state = UnitState::Unreachable; keys(c).members.remove("r"); }, Broken, "Patroni on r has no key", ""),
