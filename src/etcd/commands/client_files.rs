@@ -84,9 +84,14 @@ pub(super) async fn of_hosts(
             file,
             line,
             endpoint: pair(&endpoint),
+            addresses: Vec::new(),
         };
         let answer = match report::ask(guard, host, question.clone(), Patience::REPORT.host).await {
-            Ok(report) => Ok(report.endpoints.into_iter().map(found).collect()),
+            Ok(report) => {
+                let mut all: Vec<ClientEndpoint> = report.endpoints.into_iter().map(found).collect();
+                clients::add_addresses(guard, host, &mut all).await;
+                Ok(all)
+            }
             // `status` shows one line for a host, and that of ssh does not say what to do about a changed key
             Err(NoReport::NoLogin(ConnectError {
                 stage: ConnectStage::HostKey, help: Some(help), ..

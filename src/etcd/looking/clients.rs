@@ -29,8 +29,9 @@ use futures::future::join_all;
 use quorate_etcd::error::Answer;
 use quorate_etcd::rbac::AuthState;
 use quorate_etcd::{Access, EtcdError, MemberClient, Observation};
+use quorate_host::Question;
 use quorate_planner::clients::auth::AuthFacts;
-use quorate_planner::clients::endpoints::Keeper;
+use quorate_planner::clients::endpoints::{ClientEndpoint, Keeper, is_loopback, name};
 use quorate_planner::clients::kubernetes::ApiServer;
 use quorate_planner::clients::{Clients, Patroni, Timer, WantedClients};
 use quorate_value::{Value, str_of};
@@ -52,6 +53,23 @@ pub(crate) fn keeper(context: &GuardContext, host: &str, file: &str) -> Keeper {
         Some(_) => Keeper::Owner,
         None if is_in("pgsql") || is_in("etcd_clients") => Keeper::Quorate,
         None => Keeper::Unlisted,
+    }
+}
+
+/// Lets a host look up the names in the endpoints of its files.
+pub(crate) async fn add_addresses(context: &GuardContext, host: &str, found: &mut [ClientEndpoint]) {
+    let names: BTreeSet<&str> =
+        found.iter().filter_map(|it| name(&it.endpoint).filter(|_| !is_loopback(&it.endpoint))).collect();
+    if names.is_empty() {
+        return;
+    }
+    let question = Question { names: names.into_iter().map(str::to_owned).collect(), ..Question::default() };
+    let Ok(report) = super::report::ask(context, host, question, script::TIMEOUT).await else { return };
+    let pairs =
+        report.names.iter().flat_map(|(name, all)| all.iter().map(|it| (name.clone(), it.to_string())));
+    let addresses: Vec<(String, String)> = pairs.collect();
+    for endpoint in found {
+        endpoint.addresses.clone_from(&addresses);
     }
 }
 

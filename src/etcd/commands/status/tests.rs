@@ -270,6 +270,7 @@ fn only_former_endpoints_of_this_cluster_are_wrong() {
         let lines =
             [(1, "a:2379", "x"), (2, "gone:2379", "x"), (3, "localhost:2379", "x"), (1, "other:2379", "y")];
         let found = lines.map(|(line, endpoint, file)| ClientEndpoint {
+            addresses: Vec::new(),
             host: "pg".into(),
             file: file.into(),
             line,

@@ -193,13 +193,15 @@ async fn stale(context: &GuardContext, host: &str, args: &Args) -> Vec<String> {
             file,
             line,
             endpoint,
+            addresses: Vec::new(),
         })
     };
-    let found: Vec<ClientEndpoint> = args.strings("found").iter().filter_map(endpoint).collect();
+    let mut found: Vec<ClientEndpoint> = args.strings("found").iter().filter_map(endpoint).collect();
     // a plan has the members of afterwards, but the files are those of now
     if found.is_empty() || context.run.forecast.get().is_some_and(|it| it.changes_members()) {
         return Vec::new();
     }
+    super::add_addresses(context, host, &mut found).await;
     let items =
         |value: &Value, name: &str| value.get(name).and_then(Value::as_list).unwrap_or_default().to_vec();
     let agreed = args.list("seen").iter().filter(|it| it.get("quorum").is_some_and(Value::is_truthy));

@@ -78,6 +78,9 @@ pub struct ClientEndpoint {
     /// Who updates the file.
     #[serde(skip)]
     pub keeper: Keeper,
+    /// Its host's addresses for the names in its files.
+    #[serde(skip)]
+    pub addresses: Vec<(String, String)>,
 }
 
 impl fmt::Display for ClientEndpoint {
@@ -151,11 +154,18 @@ pub fn stale<'a>(
     let ports: BTreeSet<&str> = members.iter().map(|member| parts(member).1).collect();
     let files: BTreeSet<&String> =
         found.iter().filter(|it| members.contains(&it.endpoint)).map(|it| &it.file).collect();
+    let spelt = |it: &ClientEndpoint| spellings(&it.endpoint, &it.addresses);
+    let reached: BTreeSet<String> = found
+        .iter()
+        .filter(|it| members.contains(&it.endpoint))
+        .flat_map(spelt)
+        .chain(members.iter().cloned())
+        .collect();
     let is_stale = |it: &&ClientEndpoint| {
         let (name, port) = parts(&it.endpoint);
         !LOCAL.contains(&name)
             && ports.contains(port)
-            && !members.contains(&it.endpoint)
+            && !spelt(it).iter().any(|spelling| reached.contains(spelling))
             && !others.contains(&it.endpoint)
             && (inventory.contains(&it.endpoint) || files.contains(&it.file))
     };
@@ -165,6 +175,22 @@ pub fn stale<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn other_name_of_a_member_is_not_stale() {
+        let addresses =
+            [("alias", "10.0.0.1"), ("old", "10.0.0.9")].map(|(name, it)| (name.into(), it.into())).to_vec();
+        let found = ["10.0.0.2:2379", "alias:2379", "old:2379"].map(|endpoint| ClientEndpoint {
+            host: "pg".into(),
+            file: "/f".into(),
+            line: 1,
+            endpoint: endpoint.into(),
+            keeper: Keeper::Owner,
+            addresses: addresses.clone(),
+        });
+        let (members, none) = (["10.0.0.1:2379", "10.0.0.2:2379"].map(String::from).into(), BTreeSet::new());
+        assert_eq!(stale(&found, &members, &none, &none), [&found[2]]);
+    }
 
     #[test]
     fn loopback_and_names_of_hosts_lead_to_members() {
