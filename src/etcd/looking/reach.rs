@@ -47,6 +47,8 @@ pub(crate) struct ClusterConnections {
     /// Why a certificate from a host is used instead of the operator's.
     pub(crate) borrows: Option<String>,
     fallback: Fallback,
+    /// The fallback that was tried with the present members.
+    tried: Option<Fallback>,
     context: Option<GuardContext>,
     through: Option<HelperRoute>,
 }
@@ -72,6 +74,7 @@ impl ClusterConnections {
             trouble: None,
             borrows: None,
             fallback: Fallback::Nothing,
+            tried: None,
             context: None,
             through: None,
         }
@@ -182,9 +185,14 @@ impl ClusterConnections {
         let is_mute = only.via.is_some() && only.status.is_none() && only.id.is_none();
         let host = only.host.as_ref().filter(|host| is_mute && context.has_host(host));
         let Some(cluster) = host.and_then(|host| Cluster::of(context, host)) else { return false };
+        if cluster.spec.members.len() < 2 {
+            return false;
+        }
         self.spec.members.extend(cluster.spec.members.into_iter().filter(|it| Some(&it.host) != host));
         self.access.dialers = access(context, &self.spec, None, self.through.clone()).dialers;
-        self.spec.members.len() > 1
+        // only a voter shows that a password is needed
+        self.fallback = self.tried.take().unwrap_or(self.fallback);
+        true
     }
 
     async fn ask(&self, spec: &ClusterSpec, access: &Access) -> Observation {
@@ -213,6 +221,7 @@ impl ClusterConnections {
     /// Keeps the credentials that get furthest. Only hosts whose members have answered are asked for theirs.
     async fn try_other_credentials(&mut self, context: &GuardContext, mut seen: Observation) -> Observation {
         let fallback = std::mem::replace(&mut self.fallback, Fallback::Nothing);
+        self.tried = Some(fallback);
         let has_answered = |host: &String| {
             seen.members.iter().any(|it| it.host.as_ref() == Some(host) && (it.via.is_some() || rejects(it)))
         };
