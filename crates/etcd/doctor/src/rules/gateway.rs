@@ -1,4 +1,4 @@
-//! What keeps clients from a member that serves etcdctl on its host. What only concerns Patroni is advice until one suffers.
+//! What keeps clients from a member that serves etcdctl on its host. Until a client is seen to suffer, it is only advice.
 
 use quorate_planner::Kind;
 use quorate_planner::clients::Severity;
@@ -15,12 +15,12 @@ pub(super) fn findings(cluster: &Cluster) -> Vec<Finding> {
     let kind = if suffers { Kind::Down } else { Kind::Advice };
     let members = cluster.members.iter().filter(|it| cluster.is_healthy(it) && !cluster.manages(&it.label));
     members
-        .flat_map(|it| [only_inside(cluster, it), advertised(cluster, it, kind), certificate(it, kind)])
+        .flat_map(|it| [only_inside(cluster, it, kind), advertised(cluster, it, kind), certificate(it, kind)])
         .flatten()
         .collect()
 }
 
-fn only_inside(cluster: &Cluster, member: &Member) -> Option<Finding> {
+fn only_inside(cluster: &Cluster, member: &Member, kind: Kind) -> Option<Finding> {
     let setup = Some(&member.setup).filter(|setup| setup.has_own_network())?;
     let listed = setup.current("listen-client-urls").unwrap_or("http://localhost:2379");
     let own = urls(Some(listed));
@@ -30,8 +30,7 @@ fn only_inside(cluster: &Cluster, member: &Member) -> Option<Finding> {
     let at = |host: &str| Endpoint::new(first.scheme(), host, first.address().port).to_string();
     let settings =
         [("listen-client-urls", at("0.0.0.0")), ("advertise-client-urls", at(&setup.launcher.name))];
-    let finding =
-        finding(Kind::Down, Cause::OnlyInside).on(member).shown_by([format!("it listens at {listed}")]);
+    let finding = finding(kind, Cause::OnlyInside).on(member).shown_by([format!("it listens at {listed}")]);
     let finding = finding.provided("unless its clients share the network of that container");
     // `set` would create the container again
     if setup.path("data-dir").is_none() || cluster.members.len() > 1 {
