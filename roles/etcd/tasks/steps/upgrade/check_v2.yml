@@ -28,6 +28,8 @@
     that: etcd_v2.rc == 0
     fail_msg: >-
       {{ inventory_hostname }}: the member has data of the v2 API, which 3.6 cannot read: {{ etcd_v2.stdout_lines | last | default('') }}. Nothing was changed.
-      Delete its keys through the v2 API, or migrate them to v3, as etcd's upgrade guide describes. The log forgets them with its next snapshot: in
-      etcd_extra_config, set `snapshot-count: 1` and remove `enable-v2`; run quorate sync; remove `snapshot-count` again, and run it once more. Then run the same command again
+      Delete its keys through the v2 API, or migrate them to v3, as etcd's upgrade guide describes. The log forgets them with its next snapshot:
+      {{ 'run `quorate set snapshot-count=1 enable-v2=`, and then `quorate set snapshot-count=`' if etcd_keep | bool else
+         'in etcd_extra_config, set `snapshot-count: 1` and remove `enable-v2`; run quorate sync; remove `snapshot-count` again, and run it once more' }}.
+      Then run the same command again
     quiet: true
