@@ -95,6 +95,8 @@ def can_be_built(world: World) -> bool:
             or world.clients.startswith("patroni")
             and world.has_password
             and world.release != "packaged"  # Debian's Patroni lists the members without a login
+            or world.clients.startswith("patroni")
+            and world.beside == "learner"  # it follows the member list to the learner
             or world.clients == "api-server"
             and (world.has_password or world.release == "packaged")
         )

@@ -177,7 +177,7 @@ impl<'a> State<'a> {
         let Some(facts) = host.facts else { return Data::Unknown };
         if host.is_unread() {
             return match entry {
-                Some(entry) if entry.served && host.pod().is_some_and(|pod| !pod.is_removed) => Data::Own,
+                Some(entry) if entry.served && host.pod().is_none_or(|pod| !pod.is_removed) => Data::Own,
                 _ => Data::Removed,
             };
         }
