@@ -78,9 +78,12 @@ impl Data {
         for _ in 0..3 {
             drop(fs::remove_dir_all(member));
             [&snapshots, &log].into_iter().try_for_each(fs::create_dir_all)?;
-            // the store first, since the log has to reach it
-            let store = File::options().read(true).write(true).create_new(true).open(snapshots.join("db"))?;
-            bolt::live::copy(&File::open(self.snapshots.join("db"))?, &store)?;
+            // The store first, since the log has to reach it. A salvage from the log alone has none.
+            if self.snapshots.join("db").exists() {
+                let store =
+                    File::options().read(true).write(true).create_new(true).open(snapshots.join("db"))?;
+                bolt::live::copy(&File::open(self.snapshots.join("db"))?, &store)?;
+            }
             copy_files(&self.log, &log, "wal")?;
             copy_files(&self.snapshots, &snapshots, "snap")?;
             // a snapshot of the log that was made meanwhile is ahead of the store
