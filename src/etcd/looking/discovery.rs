@@ -459,11 +459,7 @@ impl Found {
             let member = question::Member {
                 runtime: runtime.to_owned(),
                 name: name.to_owned(),
-                // no process of a container without a volume leads to its data
-                data: self
-                    .setup
-                    .data()
-                    .or_else(|| launcher.container.as_ref().map(|_| "/proc/0/root".to_owned()))?,
+                data: self.setup.data_or_nowhere()?,
             };
             let report = self
                 .host

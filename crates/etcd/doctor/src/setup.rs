@@ -261,6 +261,12 @@ impl Setup {
         self.stored.as_ref().map(|it| it.path.clone()).or_else(|| self.path("data-dir"))
     }
 
+    /// The same for modules. A stopped container without a volume gets a path that never exists, since the host may have other
+    /// data at the one that it uses.
+    pub fn data_or_nowhere(&self) -> Option<String> {
+        self.data().or_else(|| self.launcher.container.as_ref().map(|_| "/proc/0/root".to_owned()))
+    }
+
     /// The member's name.
     pub fn name(&self) -> &str {
         self.stored.as_ref().and_then(|it| it.name.as_deref()).or(self.next("name")).unwrap_or("default")

@@ -52,8 +52,9 @@ fn is_quorates(setup: &Setup) -> bool {
 fn data_directory(setup: &Setup) -> Option<String> {
     // the host may have other data at the path that a container without a volume uses
     let find = if setup.launcher.container.is_some() { Setup::readable } else { Setup::on_host };
-    let named = setup.current("data-dir").map(|path| find(setup, path).unwrap_or_else(|| path.to_owned()));
-    named.or_else(|| setup.data()).map(|path| path.trim_end_matches('/').to_owned())
+    let as_it_is = |path: &str| setup.launcher.container.is_none().then(|| path.to_owned());
+    let named = setup.current("data-dir").and_then(|path| find(setup, path).or_else(|| as_it_is(path)));
+    named.or_else(|| setup.data_or_nowhere()).map(|path| path.trim_end_matches('/').to_owned())
 }
 
 /// A member of the cluster.

@@ -176,7 +176,8 @@ fn stopped(cluster: &Cluster, member: &Member) -> Finding {
             Look::Log,
         );
     }
-    let is_empty = setup.stored.is_none() && cluster.facts.cluster.members.is_empty();
+    let is_unread = cluster.host(member).is_some_and(|host| host.is_unread);
+    let is_empty = setup.stored.is_none() && cluster.facts.cluster.members.is_empty() && !is_unread;
     let finding = match (member.last_error(), setup.launcher.runtime) {
         (Some(error), _)
             if is_looping

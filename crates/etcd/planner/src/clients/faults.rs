@@ -451,7 +451,7 @@ mod tests {
         #[rustfmt::skip] // read in columns
         let cases: &[(Change, Severity, &str, &str)] = &[
             (|c, _| c.patronis[1].state = UnitState::Failed, Broken, "patroni is not running on r", "'systemctl start patroni' -i x"),
-            (|c, _| c.patronis[1].fatal = Some("system ID mismatch".into()), Broken, "move its directory aside", ""),
+            (|c, _| c.patronis[1].fatal = Some("system ID mismatch".into()), Broken, "Patroni on r ends with an error: system ID mismatch. Its data directory", ""),
             (|c, _| drop(keys(c).members.remove("r")), Broken, "Patroni on r does not work: it has no key", "sync --clients -i x"),
             (|c, _| keys(c).members.get_mut("p").unwrap().age = Duration::from_secs(16), Broken, "Patroni on p does not work: it does not renew", "sync --clients -i x"),
             (|c, _| { c.patronis[1].state = UnitState::Unreachable; keys(c).members.remove("r"); }, Broken, "Patroni on r has no key", ""),
