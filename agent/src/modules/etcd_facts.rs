@@ -65,8 +65,10 @@ impl Module for EtcdFacts {
             None => None,
         };
         let log = wal::end(&found.log).as_ref().map(log_end);
-        // a log in another directory counts, too
-        let blank = is_blank(found.has_log, log)
+        // a log in another directory counts, too, and so does one inside a stopped container
+        let is_inside = process.get("has_log_inside").and_then(Value::as_bool) == Some(true);
+        let blank = !is_inside
+            && is_blank(found.has_log, log)
             && directory_in_unit(ctx, unit, "wal-dir")
                 .is_none_or(|at| has_log(Path::new(&at)) == Some(false));
         let mut pids = found.holders.iter().flatten();
@@ -107,7 +109,7 @@ impl Module for EtcdFacts {
             .with("gateway", pid.zip(running).map(|(pid, settings)| gateway(pid, &settings)))
             .with("host", view(&host))
             .with("blank", blank)
-            .with("wal", found.has_log)
+            .with("wal", found.has_log.map(|found| found || is_inside))
             .with("db", exists(&data.join("member/snap/db")))
             .with("log", view(&log)))
     }

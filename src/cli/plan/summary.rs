@@ -140,7 +140,12 @@ impl Summary {
         };
         let is_due = |module: &str| changes.iter().any(|item| item.module.rsplit('.').next() == Some(module));
         let by_module = OTHER_CHANGES.iter().filter(|(module, _)| is_due(module)).map(|(_, what)| *what);
-        let on_members = plan.items.iter().filter(|(item, _)| is_member(&item.key.host));
+        let stays = |host: &String| {
+            effects.members.contains(host)
+                && effects.members_after.contains(host)
+                && !effects.replaced.contains(host)
+        };
+        let on_members = plan.items.iter().filter(|(item, _)| stays(&item.key.host));
         let calls = on_members.flat_map(|(_, calls)| calls).filter(|call| call.changes);
         let by_path = calls
             .flat_map(PlannedCall::paths)

@@ -43,7 +43,7 @@ def as_patroni(site: Site) -> str:
 def patroni_is_not_root(site: Site) -> None:
     answers = as_patroni(site)
     expect(
-        len(re.findall('"error":"[^"]*(permission denied|user name is empty)', answers)) == 2,
+        len(re.findall('"message":"[^"]*(permission denied|user name is empty)', answers)) == 2,
         f"the gateway answers: {answers}",
     )
 
