@@ -264,7 +264,7 @@ impl Setup {
     /// The same for modules. A stopped container without a volume gets a path that never exists, since the host may have other
     /// data at the one that it uses.
     pub fn data_or_nowhere(&self) -> Option<String> {
-        self.data().or_else(|| self.launcher.container.as_ref().map(|_| "/proc/0/root".to_owned()))
+        self.data().or_else(|| self.launcher.container.as_ref().map(|_| "/nonexistent/etcd".to_owned()))
     }
 
     /// The member's name.

@@ -230,7 +230,7 @@ impl State<'_> {
     }
 
     /// A unit of others can run a new member as it is, if it is set up for the same address and directory.
-    fn check_kept_unit(&self, host: &Host<'_>) -> Planned {
+    pub(super) fn check_kept_unit(&self, host: &Host<'_>) -> Planned {
         let fits =
             |next: &&NextStart| next.peer.as_ref().is_some_and(|url| same_place(url, &host.wanted.peer));
         let next = host

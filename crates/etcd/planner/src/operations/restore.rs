@@ -335,8 +335,8 @@ impl<'a> State<'a> {
     }
 
     fn add_learner_again(&mut self, host: &Host<'_>) -> Planned {
-        if host.wanted.keeps_files {
-            return Err(Reason::KeepsFiles(host.name()));
+        if host.wanted.keeps_files && host.definition() != crate::facts::Definition::Present {
+            self.check_kept_unit(host)?;
         }
         self.check_quota(host)?;
         if !matches!(host.data, Data::Missing | Data::StoreOnly | Data::Blank | Data::Own) {
