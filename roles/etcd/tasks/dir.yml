@@ -8,7 +8,7 @@
     get_attributes: false
     follow: true
   register: etcd_data_parent
-  when: etcd_seen.log | default(none) is none
+  when: etcd_seen.log | default(none) is none and etcd_seen.process.lacks_volume | default('', true) == ''
 
 - name: Create the parent of the data directory
   ansible.builtin.file:
@@ -24,7 +24,7 @@
     owner: "{{ etcd_owner }}"
     group: "{{ etcd_group }}"
     mode: "0700"
-  when: etcd_do.dir.creates
+  when: etcd_do.dir.creates and etcd_seen.process.lacks_volume | default('', true) == ''
 
 # Before a member is announced or started: it would end at once, with the reason only in its log.
 - name: Find directories above the data that are closed to etcd's user

@@ -138,7 +138,15 @@ impl Summary {
         } else {
             compacts.then_some("the history of all keys, which `quorate undo` uses")
         };
-        let is_due = |module: &str| changes.iter().any(|item| item.module.rsplit('.').next() == Some(module));
+        // whether authentication can be turned on shows only after the users exist
+        let expected = plan.with(ExpectedStatus::Unknown).filter(|item| item.module.ends_with("etcd_auth"));
+        let modules: Vec<&str> = changes
+            .iter()
+            .copied()
+            .chain(expected)
+            .filter_map(|item| item.module.rsplit('.').next())
+            .collect();
+        let is_due = |module: &str| modules.contains(&module);
         let by_module = OTHER_CHANGES.iter().filter(|(module, _)| is_due(module)).map(|(_, what)| *what);
         let stays = |host: &String| {
             effects.members.contains(host)
