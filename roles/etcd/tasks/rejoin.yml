@@ -23,6 +23,8 @@
     state: joining
     member: "{{ etcd_entry.id }}"
     cluster: "{{ etcd_known.cluster_id }}"
-  when: etcd_keeps_unit or (etcd_seen.process.compose | default('', true) != '' and etcd_seen.process.wal == '')
+  when:
+    - etcd_keeps_unit or (etcd_seen.process.compose | default('', true) != '' and etcd_seen.process.wal == '')
+    - etcd_seen.process.lacks_volume | default('', true) == ''
 
 - ansible.builtin.import_tasks: wake.yml

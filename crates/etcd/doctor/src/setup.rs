@@ -261,7 +261,7 @@ impl Setup {
         self.stored.as_ref().map(|it| it.path.clone()).or_else(|| self.path("data-dir"))
     }
 
-    /// The same for modules. A stopped container without a volume gets a path that never exists, since the host may have other
+    /// The same for modules. A stopped container without a volume gets a path that does not exist, since the host may have other
     /// data at the one that it uses.
     pub fn data_or_nowhere(&self) -> Option<String> {
         self.data().or_else(|| self.launcher.container.as_ref().map(|_| "/nonexistent/etcd".to_owned()))
