@@ -151,17 +151,13 @@ fn waits_for_restart(ctx: &Ctx, unit: &str) -> bool {
 fn program_of(settings: &StartSettings) -> Option<String> {
     let words =
         || settings.commands.iter().flat_map(|(words, _)| words).map(|word| word.trim_matches(['"', '\'']));
-    let has_name =
-        |word: &str, names: &[&str]| word.rsplit('/').next().is_some_and(|name| names.contains(&name));
     let is_program = |word: &&str| {
         ["/usr/", "/opt/", "/srv/"].iter().any(|folder| word.starts_with(folder))
             && word.ends_with("/etcd")
             && !resolve_programs(&[(*word).to_owned()]).is_empty()
     };
-    // a shell or a script may start it; after one of these, a path is that in an image
-    let mut on_host =
-        words().take_while(|word| !has_name(word, &["docker", "podman", "nerdctl", "ctr", "runc", "rkt"]));
-    on_host.find(is_program).map(str::to_owned)
+    // a shell or a script may start it; after an engine, a path is that in an image
+    words().take_while(|word| !super::etcd_trial::is_engine(word)).find(is_program).map(str::to_owned)
 }
 
 /// The real path of each program that exists and is executable.

@@ -1,5 +1,3 @@
-# Restores the snapshot into a temporary member, which listens on the loopback address. It accepts only a certificate that is made for
-# this test, whose name is that of etcd's user root. Its files are deleted afterwards.
 - name: Check that a host can run the temporary member
   ansible.builtin.assert:
     that: etcd_runner.has_host or etcd_backup_test_host not in etcd_hosts
@@ -8,6 +6,8 @@
       for example -e etcd_backup_test_host=localhost
     quiet: true
 
+# Restores the snapshot into a temporary member, which listens on the loopback address. It accepts only a certificate that is made for
+# this test, whose name is that of etcd's user root. Its files are deleted afterwards.
 - name: Restore the snapshot as a test
   vars:
     scratch: "/var/tmp/etcd-scratch-{{ etcd_cluster }}"

@@ -30,8 +30,10 @@ use std::sync::Arc;
 /// The configuration that the role writes.
 const CONFIGURATION: &str = "/etc/etcd/etcd.conf";
 
-/// Programs that run etcd with other files than those of the host.
-const ENGINES: [&str; 5] = ["docker", "podman", "nerdctl", "ctr", "rkt"];
+/// Whether a word of a command names a program that runs etcd with other files than those of the host.
+pub(crate) fn is_engine(word: &str) -> bool {
+    ["docker", "podman", "nerdctl", "ctr", "runc", "rkt"].contains(&word.rsplit('/').next().unwrap_or(word))
+}
 
 /// A program of etcd.
 #[derive(Debug, Clone)]
@@ -378,8 +380,7 @@ impl<'a> Member<'a> {
         if settings.paths().mounts.is_some() {
             return Err("its unit has a root directory of its own".to_owned());
         }
-        let is_engine = |word: &String| ENGINES.contains(&word.rsplit('/').next().unwrap_or(word));
-        if settings.commands.iter().any(|(words, _)| words.iter().any(is_engine)) {
+        if settings.commands.iter().any(|(words, _)| words.iter().any(|word| is_engine(word))) {
             return Err("its unit starts a container".to_owned());
         }
         let has_all = |running: &Running| settings.has_all(&running.launch.launched());

@@ -225,7 +225,7 @@ impl MemberClient {
     pub(crate) async fn with_token_of(&self, voter: &Self, login: &EtcdLogin) -> Option<Self> {
         let mut auth = voter.raw().auth_client();
         let issued = auth.authenticate(login.user.clone(), login.password.as_str().to_owned());
-        let issued = voter.call("Authenticate", self.deadlines.write, issued).await.ok()?;
+        let issued = voter.call("Authenticate", self.deadlines.read, issued).await.ok()?;
         let mut token: http::HeaderValue = issued.token().parse().ok()?;
         token.set_sensitive(true);
         let add_token = move |mut request: http::Request<tonic::body::Body>| {

@@ -16,9 +16,9 @@ pub(crate) enum End {
     },
     /// It is refused after so many steps.
     Refused(Finding, usize),
-    /// A step has failed on a host.
     /// A preview has no steps to offer.
     Found(Finding),
+    /// A step has failed on a host.
     Failed,
 }
 
