@@ -128,6 +128,14 @@ fn import(args: &Args, set: Option<statefulset::Named>) -> Result<(), CommandErr
     let wanted = Wanted { hosts: &hosts, earlier: &[], peer, cluster, keys: read_operator_keys(&pki) };
     let (mut site, fetched) = examine(&shape, wanted)
         .map_err(|error| CommandError::start(format!("{error}\nnothing was written")))?;
+    if !site.without_volume.is_empty() {
+        return Err(CommandError::start(format!(
+            "the data of {} is in no volume, so an inventory cannot name its place; nothing was written. Save a snapshot, give \
+             each container a volume, and restore the snapshot. That needs no inventory: quorate backup --host {}",
+            site.without_volume.join(", "),
+            args.hosts.join(",")
+        )));
+    }
     site.login.extend(shape.user.map(|user| ("ansible_user", user)));
     site.login.extend(shape.ssh_common_args.map(|options| ("ansible_ssh_common_args", options)));
     let mut written = write_keys(&pki, fetched.as_ref())?;

@@ -185,6 +185,8 @@ pub(in crate::etcd::commands) struct FoundCluster {
     pub(super) is_down: bool,
     /// Authentication is on, and nothing on the hosts logs in.
     pub(super) needs_password: bool,
+    /// The hosts whose data is only in their container, and so has no path that a lasting inventory could name.
+    pub(super) without_volume: Vec<String>,
     /// Whether another tool than Quorate set it up.
     pub(in crate::etcd::commands) adopted: bool,
     cluster: String,
@@ -248,7 +250,7 @@ impl FoundCluster {
             let numbers: Vec<u32> = member.address.split('.').filter_map(|part| part.parse().ok()).collect();
             (numbers, member.address.clone())
         });
-        let mut rows = Vec::new();
+        let (mut rows, mut without_volume) = (Vec::new(), Vec::new());
         let mut adopted = false;
         let setups: Vec<_> = members.iter().map(|it| it.seen.as_ref().ok().map(|(_, setup)| setup)).collect();
         let announce_tls = quorate_doctor::setup::announce_tls(&setups);
@@ -281,6 +283,11 @@ impl FoundCluster {
             if let Some((_, setup)) = seen {
                 adopted |= !is_quorates(setup);
                 let data = data_directory(setup);
+                let is_inside =
+                    setup.data().is_none() || data.as_ref().is_some_and(|it| it.starts_with("/proc/"));
+                if setup.launcher.container.is_some() && is_inside {
+                    without_volume.push(host.clone());
+                }
                 for (variable, flag, default, otherwise) in SETTINGS {
                     let default = if variable == "etcd_token" { cluster.as_str() } else { default };
                     let value = if variable == "etcd_data" { data.as_deref() } else { setup.current(flag) };
@@ -330,7 +337,7 @@ impl FoundCluster {
         }
         rows.sort_by_key(|row| row.seq);
         let adopted = adopted || rows.iter().any(|row| row.not_checked.is_some());
-        let mut site = FoundCluster { adopted, cluster, rows, ..FoundCluster::default() };
+        let mut site = FoundCluster { adopted, without_volume, cluster, rows, ..FoundCluster::default() };
         site.share();
         Ok(site)
     }

@@ -93,9 +93,8 @@ fn volatile_data(cluster: &Cluster, member: &Member) -> Option<Finding> {
 }
 
 fn no_volume(cluster: &Cluster, member: &Member) -> Option<Finding> {
-    let lacks = |it: &Member| it.setup.launcher.container.is_some() && it.setup.path("data-dir").is_none();
-    let kind = if cluster.members.iter().all(lacks) { Kind::Advice } else { Kind::Later };
-    let finding = lacks(member).then(|| finding(kind, Cause::NoVolume).on(member))?;
+    let lacks = member.setup.launcher.container.is_some() && member.setup.path("data-dir").is_none();
+    let finding = lacks.then(|| finding(Kind::Advice, Cause::NoVolume).on(member))?;
     Some(
         finding
             .provided("save a snapshot, give the container a volume, and restore the snapshot")
