@@ -29,8 +29,6 @@ const UNIT_SUFFIXES: [&str; 11] = [
 ];
 /// Maximum size of the header fields and of the body of a message, in bytes. Replies to these requests are far smaller.
 const MAX_LENGTH: usize = 1 << 20;
-/// The properties that all kinds of units have. Others are taken to be those of a service.
-const OF_UNITS: [&str; 5] = ["ActiveState", "SubState", "NeedDaemonReload", "FragmentPath", "DropInPaths"];
 
 const METHOD_CALL: u8 = 1;
 const METHOD_RETURN: u8 = 2;
@@ -60,9 +58,18 @@ fn request(from: impl Read, mut to: impl Write, unit: &str, names: &[&str]) -> i
         return Err(invalid_reply());
     }
     let mut lines = String::new();
-    for (name, serial) in names.iter().zip(1..) {
-        to.write_all(&request_message(unit, name, serial))?;
-        let body = read_reply(&mut from)?;
+    let mut serial = 0;
+    let mut get = |interface: &str, name: &str| {
+        serial += 1;
+        to.write_all(&request_message(unit, interface, name, serial))?;
+        read_reply(&mut from)
+    };
+    for name in names {
+        // a property belongs to services, or to all kinds of units
+        let body = match get("Service", name)? {
+            Some(body) => body,
+            None => get("Unit", name)?.ok_or_else(invalid_reply)?,
+        };
         for value in (Body { bytes: &body, at: 0 }).values().ok_or_else(invalid_reply)? {
             lines.push_str(&format!("{name}={value}\n"));
         }
@@ -70,8 +77,8 @@ fn request(from: impl Read, mut to: impl Write, unit: &str, names: &[&str]) -> i
     Ok(lines)
 }
 
-/// The body of the next reply.
-fn read_reply(from: &mut impl Read) -> io::Result<Vec<u8>> {
+/// The body of the next reply; `None` if systemd has refused the request.
+fn read_reply(from: &mut impl Read) -> io::Result<Option<Vec<u8>>> {
     // systemd sends signals about other events to each client, so the reply may not be the first message.
     for _ in 0..1000 {
         let mut head = [0; 16];
@@ -85,8 +92,8 @@ fn read_reply(from: &mut impl Read) -> io::Result<Vec<u8>> {
         let mut rest = vec![0; fields + body];
         from.read_exact(&mut rest)?;
         match head[1] {
-            METHOD_RETURN => return Ok(rest.split_off(fields)),
-            ERROR => return Err(invalid_reply()),
+            METHOD_RETURN => return Ok(Some(rest.split_off(fields))),
+            ERROR => return Ok(None),
             _ => {}
         }
     }
@@ -162,9 +169,8 @@ impl<'a> Body<'a> {
 }
 
 /// The message that calls `org.freedesktop.DBus.Properties.Get` for a unit.
-fn request_message(unit: &str, name: &str, serial: u32) -> Vec<u8> {
+fn request_message(unit: &str, interface: &str, name: &str, serial: u32) -> Vec<u8> {
     let mut body = Vec::new();
-    let interface = if OF_UNITS.contains(&name) { "Unit" } else { "Service" };
     put_string(&mut body, &format!("org.freedesktop.systemd1.{interface}"));
     align(&mut body, 4);
     put_string(&mut body, name);
@@ -244,6 +250,7 @@ mod tests {
         let signal = message(4, "failed");
         assert_eq!(state_from(&[ok, &active]).as_deref(), Some("active"));
         assert_eq!(state_from(&[ok, &signal, &signal, &active]).as_deref(), Some("active"));
+        assert_eq!(state_from(&[ok, &message(ERROR, "unknown"), &active]).as_deref(), Some("active"));
         for invalid_reply in [
             [b"REJECTED\r\n".as_slice(), &active],
             [ok, &message(ERROR, "active")],
