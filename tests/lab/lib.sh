@@ -28,6 +28,12 @@ from_conda() { # PACKAGE PREFIX: links the programs of a package of conda-forge 
   [ -d "$programs/bin" ] || micromamba create -q -y -p "$programs" -c conda-forge "$1" || return 1
   mkdir -p "$work/bin" && ln -sf "$programs/bin/$2"* "$work/bin/"
 }
+etcd_release() { # MINOR: prints a folder with the programs of its tested release
+  local archive folder
+  archive=$(echo "$("$here/tests/worlds/releases" "${target%/*}/etcd-releases")/v$1".*/etcd-*.tar.gz) && [ -e "$archive" ] || return 1
+  folder=${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$(basename "$archive" .gz)
+  [ -d "$folder" ] || { mkdir -p "$folder.$$" && tar -C "$folder.$$" -xf "$archive" && mv -T "$folder.$$" "$folder"; } && echo "$folder"/*
+}
 in_lab() { "$quorate" lab exec -n "$lab" -- "$@"; }
 on() { local host=$1; shift; "$quorate" lab ssh -n "$lab" "$host" "$@"; }
 no_change() { grep -q 'failed=0' "$1" && ! grep -E 'changed=[1-9]|failed=[1-9]|unreachable=[1-9]' "$1"; }

@@ -15,6 +15,10 @@ boot() { # boot SHAPE HOST…: the lab, and the function that sets it up
   base=$("$quorate" lab up -n "$lab" "${@/#/--host=}" 2>&1 | sed -n 's/^base image: //p') || exit 1
   "$shape" >made.out 2>&1 || { tail -n 40 made.out; echo "FAIL Kubernetes was not set up"; exit 1; }
 }
+with_todays_etcd() { # in place of Debian's, the release that this kubeadm chooses
+  local folder; folder=$(etcd_release 3.6) && programs=$cache/kubernetes-1.34-$(basename "${folder%/*}") &&
+    flock "$cache" bash "$assets/programs" "$programs" 1.34 "$folder"
+}
 
 pod_runs() { # a new pod is scheduled, and runs
   local name=new-$SECONDS

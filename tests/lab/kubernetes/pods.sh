@@ -1,5 +1,6 @@
 # shellcheck shell=bash disable=SC2154
 # `one_node` sets up a node of kubeadm with CoreDNS, and the StatefulSet shop/etcd by Helm. A script sources this after `workplace`.
+with_todays_etcd || exit 1
 export KUBECONFIG=$work/kubeconfig PATH=$work/bin:$programs/bin:$PATH XDG_STATE_HOME=$work/guide/.local/state
 k8s() { in_lab kubectl --namespace=shop "$@"; }
 ctl() { k8s exec "${at:-etcd-1}" -- etcdctl --command-timeout=5s "$@"; }
