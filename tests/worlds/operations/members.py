@@ -32,6 +32,8 @@ from .common import (
 )
 def replace(site: Site, operator: Operator) -> None:
     before = must(site.ask("member list"))
+    if not site.world.has_pods:  # a member that has just joined would count as the replacement
+        site.run(site.hosts[-1:], "touch -c -d '2 hours ago' /etc/etcd/joined")
     operator.request(f"replace {site.hosts[-1]} --discard-data")
     expect(site.ask("member list").stdout != before, "the members are the same")
 
