@@ -21,9 +21,11 @@ pub(crate) async fn status(
     parse(&metrics?, &health.unwrap_or_default(), cluster, learner)
 }
 
-/// The quota of a running member, which its status has only from 3.6 on.
+/// The quota of a running member, which its status has only from 3.6 on. This does not ask `/health`: for that, 3.4 writes
+/// a request of the v2 API to its log, which 3.6 cannot replay.
 pub async fn quota(endpoint: &Endpoint, access: &Access) -> Option<u64> {
-    status(endpoint, access, ClusterId::new(0), false).await?.db_quota
+    let metrics = peer_http::get(endpoint, access, "/metrics").await.ok()?.body;
+    parse(str::from_utf8(&metrics).ok()?, "", ClusterId::new(0), false)?.db_quota
 }
 
 fn parse(metrics: &str, health: &str, cluster: ClusterId, learner: bool) -> Option<StatusResponse> {

@@ -24,11 +24,15 @@
   check_mode: false
 
 - name: Check that the log has no v2 data
+  vars:
+    etcd_v2_said: "{{ etcd_v2.stdout_lines | last | default('') }}"
+    etcd_v2_is_in_log: "{{ 'v2store' not in etcd_v2_said }}"
   ansible.builtin.assert:
     that: etcd_v2.rc == 0
     fail_msg: >-
-      {{ inventory_hostname }}: the member has data of the v2 API, which 3.6 cannot read: {{ etcd_v2.stdout_lines | last | default('') }}. Nothing was changed.
-      Delete its keys through the v2 API, or migrate them to v3, as etcd's upgrade guide describes. The log forgets them with its next snapshot:
+      {{ inventory_hostname }}: the member has {{ 'requests' if etcd_v2_is_in_log else 'data' }} of the v2 API, which 3.6 cannot read: {{ etcd_v2_said }}. Nothing was changed.
+      {{ 'On 3.4, each call of /health has written one. If a client uses the v2 API, delete' if etcd_v2_is_in_log else 'Delete' }} its keys through
+      that API, or migrate them to v3, as etcd's upgrade guide describes. The log forgets requests with its next snapshot:
       {{ 'run `quorate set snapshot-count=1 enable-v2=`, and then `quorate set snapshot-count=`' if etcd_keep | bool else
          'in etcd_extra_config, set `snapshot-count: 1` and remove `enable-v2`; run quorate sync; remove `snapshot-count` again, and run it once more' }}.
       Then run the same command again
