@@ -81,7 +81,7 @@ def clocks_two_days_behind(site: Site) -> Undo:
     return shift_clocks(site, site.hosts, -48)
 
 
-@mistake(has_our_units, "tries=sync says=the.user.etcd.cannot.write.to./var/log/etcd.log")
+@mistake(has_our_units, "tries=sync says=/var/log/etcd.log:.permission.denied.*no.member.has.restarted")
 def log_file_of_root(site: Site) -> Undo:
     setting = "etcd_log_outputs: [/var/log/etcd.log], "
     edit_inventory(site, "vars: {", "vars: {" + setting)

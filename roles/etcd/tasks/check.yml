@@ -44,6 +44,6 @@
       ansible.builtin.assert:
         that: etcd_trial.refusal | default('') == ''
         fail_msg: >-
-          {{ inventory_hostname }}: etcd does not start with the new configuration: {{ etcd_trial.refusal | default('') }}. Nothing was changed. Correct the variable that
+          {{ inventory_hostname }}: etcd does not start with the new configuration: {{ etcd_trial.refusal | default('') | trim('.') }}. Nothing was changed. Correct the variable that
           sets this value (etcd_extra_config, or another one in roles/etcd/defaults/main.yml)
         quiet: true

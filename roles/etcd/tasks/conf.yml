@@ -52,7 +52,7 @@
   ansible.builtin.assert:
     that: etcd_trial.refusal | default('') == ''
     fail_msg: >-
-      {{ inventory_hostname }}: etcd does not start with the new configuration: {{ etcd_trial.refusal | default('') }}. /etc/etcd/etcd.conf was not changed, and no
+      {{ inventory_hostname }}: etcd does not start with the new configuration: {{ etcd_trial.refusal | default('') | trim('.') }}. /etc/etcd/etcd.conf was not changed, and no
       member has restarted. Correct the variable that sets this value (etcd_extra_config, or another one in roles/etcd/defaults/main.yml)
     quiet: true
 

@@ -86,6 +86,9 @@ def rebuild(site: Site, operator: Operator, before: Callable[[Site], object] | N
     copies = "$DATA{,/.aside/etcd}.purged-*/member/snap/db"
     holds(site, [site.client] * has_data, f"grep -las {site.recent_value(1)} {copies} | grep .")
     forget_writes(site)
+    if site.layout.data != old:
+        operator.shows("doctor --seconds 1", f"otherwise rename it to {old}.old", status=10)
+        site.run(site.hosts, f"mv {old} {old}.old")
     if site.databases:
         operator.request("etcd-verify.yml", may_be_killed=False)
 

@@ -155,7 +155,7 @@ def writes_to(site: Site, host: str, url: str) -> None:
 
 def others_wait_for_the_move(operator: Operator) -> None:
     for words in CONVERGE, "etcd-clients.yml", "etcd-sync.yml":
-        operator.refuses(words, "Nothing was changed. To (finish the move|change the URLs).*, run quorate move")
+        operator.refuses(words, "Nothing was changed", "To (finish the move|change the URLs).*, run quorate move")
 
 
 @operation(1, needs=THREE_PLAIN)
