@@ -110,7 +110,7 @@ def upgrade_images_with_old_data(site: Site, operator: Operator) -> None:
         programs.make_image(site.lab, host, newer := IMAGE.replace("first", "newer"))
     operator.request(f"{CONVERGE} -e '{{etcd_extra_config: {{enable-v2: true}}}}'")
     site.run([site.client], f"curl -sf -X PUT {site.url(site.client)}/v2/keys/old -d value=1")
-    operator.refuses(f"etcd-upgrade.yml -e etcd_version=3.6 -e etcd_image={newer}", "has data of the v2 API")
+    operator.refuses(f"etcd-upgrade.yml -e etcd_version=3.6 -e etcd_image={newer}", "has (data|requests) of the v2 API")
     operator.request(REBUILD)
     forget_writes(site)
     set_variables(site, etcd_image=newer)

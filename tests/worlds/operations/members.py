@@ -235,6 +235,9 @@ def tell_the_others(site: Site, operator: Operator) -> None:
         operator.request(f"run pgsql -f 1 -b -a 'systemctl {command}'")
     time.sleep(5)
     holds(site, site.databases, "systemctl is-active patroni && systemctl is-active vip-manager")
+    # Patroni reads its endpoints only when it starts
+    operator.shows("status", "runs with other endpoints.*\n *quorate sync --clients", status=10)
+    operator.request("sync --clients", may_be_killed=False)
 
 
 @operation(
