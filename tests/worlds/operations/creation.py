@@ -82,6 +82,8 @@ def rebuild(site: Site, operator: Operator, before: Callable[[Site], object] | N
     has_data = site.layout.data == old and site.try_on(site.client, "test -d $DATA").returncode == 0
     for _ in range(times):
         operator.request(REBUILD)
+    if "Run quorate auth" in operator.printed:
+        operator.request("auth", may_be_killed=False)
     holds(site, site.hosts, "test -d $DATA/member")
     copies = "$DATA{,/.aside/etcd}.purged-*/member/snap/db"
     holds(site, [site.client] * has_data, f"grep -las {site.recent_value(1)} {copies} | grep .")
