@@ -488,7 +488,7 @@ impl fmt::Display for Reason {
             Self::Moved(host) => format!("the member list has another address for {host} than the inventory"),
             Self::OldAddresses(moved) => format!(
                 "hosts have new addresses, but the settings or certificates of their members have the old ones: {}",
-                list(&moved.iter().map(|one| format!("{} is now {}", one.old, one.new)).collect::<Vec<_>>())
+                list(&moved.iter().map(ToString::to_string).collect::<Vec<_>>())
             ),
             Self::TooSmallToMove(host) => format!(
                 "with fewer than 3 voters, only a recovery can change the address of {host}; it loses no writes. Stop \

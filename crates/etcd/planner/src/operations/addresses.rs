@@ -22,6 +22,14 @@ pub struct NewAddress {
     pub is_stale: bool,
 }
 
+impl std::fmt::Display for NewAddress {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { host, old, new, .. } = self;
+        write!(f, "{old} is now {new}")?;
+        if host == old || host == new { Ok(()) } else { write!(f, " on {host}") }
+    }
+}
+
 /// Returns the hosts that have moved, and changes the facts to those after their files were rewritten.
 pub fn assume_new_addresses(facts: &mut Facts, inventory: &Inventory) -> Vec<NewAddress> {
     let moved = State::new(facts, inventory, &[]).new_addresses();
