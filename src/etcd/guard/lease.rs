@@ -54,10 +54,11 @@ impl Guard {
         }
     }
 
-    /// Whether this run holds the cluster's lock, and its lease is valid.
-    pub(super) async fn has_run_lock(&self, cluster: &str) -> bool {
+    /// Whether this run holds the cluster's lock, and its lease is valid. If so, it is renewed with `access` from now on.
+    pub(super) async fn keeps_run_lock(&self, cluster: &str, access: &Access) -> bool {
         let locks = self.locks.lock().await;
-        locks.get(&(cluster.to_owned(), KEY.to_owned())).is_some_and(|lock| !lock.is_lost())
+        let lock = locks.get(&(cluster.to_owned(), KEY.to_owned())).filter(|lock| !lock.is_lost());
+        lock.inspect(|lock| lock.continue_with(access)).is_some()
     }
 
     /// Acquires a lock. Returns false if this run already had it.
@@ -149,7 +150,7 @@ impl Guard {
 impl GuardRequest<'_> {
     /// Acquires the cluster's lock, unless this run already has it.
     pub(super) async fn acquire_run_lock(&mut self, guard: &Guard) -> Result<(), RefusedStep> {
-        if guard.has_run_lock(self.cluster.name()).await {
+        if guard.keeps_run_lock(self.cluster.name(), &self.reach.access).await {
             return Ok(());
         }
         let seen = self.look().await;

@@ -9,6 +9,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use crate::client::{Access, MemberClient};
@@ -36,7 +37,7 @@ pub enum LockError {
 pub struct EtcdLock {
     lease: LeaseId,
     endpoints: Vec<Endpoint>,
-    access: Access,
+    access: watch::Sender<Access>,
     validity: Arc<LeaseValidity>,
     renewal: JoinHandle<()>,
 }
@@ -102,8 +103,14 @@ impl EtcdLock {
             ttl: Duration::from_secs(u64::from(ttl)),
             renewed: Mutex::new(Some(granted)),
         });
-        let renewal = tokio::spawn(renew(endpoints.to_vec(), access.clone(), lease, Arc::clone(&validity)));
-        Ok(Self { lease, endpoints: endpoints.to_vec(), access: access.clone(), validity, renewal })
+        let (access, latest) = watch::channel(access.clone());
+        let renewal = tokio::spawn(renew(endpoints.to_vec(), latest, lease, Arc::clone(&validity)));
+        Ok(Self { lease, endpoints: endpoints.to_vec(), access, validity, renewal })
+    }
+
+    /// Later connections use these certificates and this login: its holder may have replaced the earlier ones.
+    pub fn continue_with(&self, access: &Access) {
+        self.access.send_replace(access.clone());
     }
 
     /// The lease of the lock. Other keys can be attached to it, to be deleted together with the lock.
@@ -119,7 +126,8 @@ impl EtcdLock {
     /// Releases the lock by revoking its lease.
     pub async fn release(self) -> Result<(), EtcdError> {
         self.renewal.abort();
-        let client = Box::pin(any_voter(&self.endpoints, &self.access)).await?;
+        let access = self.access.borrow().clone();
+        let client = Box::pin(any_voter(&self.endpoints, &access)).await?;
         client.lease_revoke(self.lease).await.map(drop)
     }
 }
@@ -167,7 +175,12 @@ pub async fn any_voter(endpoints: &[Endpoint], access: &Access) -> Result<Member
 }
 
 /// Renews the lease three times within its time to live, through any member that answers.
-async fn renew(endpoints: Vec<Endpoint>, access: Access, lease: LeaseId, validity: Arc<LeaseValidity>) {
+async fn renew(
+    endpoints: Vec<Endpoint>,
+    access: watch::Receiver<Access>,
+    lease: LeaseId,
+    validity: Arc<LeaseValidity>,
+) {
     let mut members = endpoints.iter().cycle();
     let mut client: Option<MemberClient> = None;
     while !validity.has_expired() {
@@ -175,6 +188,7 @@ async fn renew(endpoints: Vec<Endpoint>, access: Access, lease: LeaseId, validit
         while !validity.has_expired() {
             if client.is_none() {
                 let Some(endpoint) = members.next() else { return };
+                let access = access.borrow().clone();
                 client = MemberClient::connect(endpoint, &access).await.ok();
             }
             let sent = Instant::now();
