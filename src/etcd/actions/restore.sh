@@ -68,6 +68,8 @@ elif $run etcdctl version >/dev/null 2>&1; then tool=etcdctl
 elif [ $run != on_host ]; then say "the image $image has neither etcdutl nor etcdctl, or cannot be run"
 elif [ -n "$image" ]; then say "neither ctr nor podman nor docker has the image $image: pull it, or install etcdutl of its release"
 else say "neither etcdutl nor etcdctl is installed"; fi
+[ $tool = etcdutl ] || $run etcdctl snapshot restore --help 2>&1 | grep -q -- --data-dir ||
+  say "from 3.6 on, only etcdutl restores a snapshot, and ${image:+the image }${image:-this host} lacks it: add the one of etcd's release"
 # the tool of an older release leaves the former members in the database
 if [ $run = on_host ] && [ -n "$image" ]; then
   release=$(echo "$image" | sed -n 's/.*:v\{0,1\}\(3\.[0-9]*\.\).*/\1/p')
