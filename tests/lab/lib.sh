@@ -20,7 +20,7 @@ workplace() { # workplace NAME: a folder with the shipped playbooks, left behind
 }
 leave() {
   [ -z "${client_job-}" ] || rm -f "$work/writing"
-  [ -n "${QUORATE_LAB_KEEP:-}" ] || { "$quorate" lab down -n "$lab" >/dev/null 2>&1; rm -rf "$work"; }
+  [ -n "${QUORATE_LAB_KEEP:-}" ] || { "$quorate" lab down -n "$lab" >/dev/null 2>&1; rm -rf "$work" "$work.guide"; }
 }
 
 from_conda() { # PACKAGE PREFIX: links the programs of a package of conda-forge whose names begin so into bin/
@@ -85,6 +85,8 @@ said() {
 }
 
 no_finding() { mkdir -p outside && (cd outside && in_lab "$quorate" doctor "$@"); } # no_finding HOST: by doctor, without a project
+
+new_guide() { rm -rf "$work.guide" guide; mkdir "$work.guide" && ln -s "$work.guide" guide; } # an empty folder outside of the project
 
 # shows PAGE NUMBER [STATUS]: that command of a how-to guide prints in this folder what the page has below it
 shows() { QUORATE=$quorate QUORATE_LAB=$lab "$here/tests/lab/page.py" "$@"; }
