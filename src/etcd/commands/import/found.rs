@@ -337,7 +337,7 @@ impl FoundCluster {
         }
         rows.sort_by_key(|row| row.seq);
         let adopted = adopted || rows.iter().any(|row| row.not_checked.is_some());
-        let mut site = FoundCluster { adopted, without_volume, cluster, rows, ..FoundCluster::default() };
+        let mut site = FoundCluster { without_volume, adopted, cluster, rows, ..FoundCluster::default() };
         site.share();
         Ok(site)
     }
