@@ -54,19 +54,37 @@ pub async fn add_cuts(seen: &mut Observation, spec: &ClusterSpec, access: &Acces
     }
     let query =
         async |member: &&SeenMember| Some((member.id?, query(&spec.client_url(member)?, access).await?));
-    let mut cuts = Vec::new();
-    for (id, peers) in join_all(healthy.iter().map(query)).await.into_iter().flatten() {
-        let lost = ids.iter().filter(|other| **other != id && !peers.contains(other));
-        cuts.extend(lost.map(|other| (id.min(*other), id.max(*other))));
-    }
-    seen.cuts = distinct(cuts, access.dialers.iter().any(|dialer| dialer.has_changing_addresses()));
+    let answers: Vec<_> = join_all(healthy.iter().map(query)).await.into_iter().flatten().collect();
+    seen.cuts = cuts(&ids, &answers, access.dialers.iter().any(|dialer| dialer.has_changing_addresses()));
 }
 
-/// Each pair once. After a late failure at its former address, etcd calls a connected member inactive for good, so with
-/// `needs_both` only a pair counts that both members report.
-fn distinct(mut pairs: Vec<(MemberId, MemberId)>, needs_both: bool) -> Vec<(MemberId, MemberId)> {
-    pairs.sort_unstable();
-    pairs.chunk_by(PartialEq::eq).filter(|same| !needs_both || same.len() > 1).map(|same| same[0]).collect()
+/// The pairs without a connection, each once.
+///
+/// After a late failure at its former address, etcd calls a connected member inactive for good. And one connection
+/// carries raft in both directions, whoever has opened it. So a report that the other member contradicts counts only if
+/// nobody else reaches that member either: then its port is closed. With `needs_both`, it never counts.
+fn cuts(
+    ids: &[MemberId],
+    answers: &[(MemberId, Vec<MemberId>)],
+    needs_both: bool,
+) -> Vec<(MemberId, MemberId)> {
+    let reaches = |from: MemberId, to: MemberId| {
+        answers.iter().find(|(id, _)| *id == from).map(|(_, peers)| peers.contains(&to))
+    };
+    let reports = |one, other| {
+        let is_reached = || ids.iter().any(|third| *third != other && reaches(*third, other) == Some(true));
+        reaches(one, other) == Some(false)
+            && match reaches(other, one) {
+                Some(false) => true,
+                Some(true) => !needs_both && !is_reached(),
+                None => !needs_both,
+            }
+    };
+    let pairs = ids.iter().flat_map(|one| ids.iter().map(move |other| (*one, *other)));
+    let mut cuts: Vec<_> =
+        pairs.filter(|&(one, other)| one < other && (reports(one, other) || reports(other, one))).collect();
+    cuts.sort_unstable();
+    cuts
 }
 
 /// The members that these metrics report as connected; `None` if they lack the metric.
@@ -83,11 +101,23 @@ fn connected(metrics: &str) -> Option<Vec<MemberId>> {
 mod tests {
     use super::*;
 
+    /// The cuts among 1, 2 and 3, from the peers of each member that has answered.
+    fn found(answers: &[(u64, &[u64])], needs_both: bool) -> Vec<(MemberId, MemberId)> {
+        let ids = |ids: &[u64]| ids.iter().copied().map(MemberId::new).collect::<Vec<_>>();
+        let answers: Vec<_> = answers.iter().map(|(id, peers)| (MemberId::new(*id), ids(peers))).collect();
+        cuts(&ids(&[1, 2, 3]), &answers, needs_both)
+    }
+
     #[test]
-    fn report_of_one_pod_is_no_cut() {
-        let [one, both] = [2, 3].map(|other| (MemberId::new(1), MemberId::new(other)));
-        assert_eq!(distinct(vec![both, one, both], false), [one, both]);
-        assert_eq!(distinct(vec![both, one, both], true), [both]);
+    fn contradicted_report_counts_only_for_a_closed_port() {
+        let [first, second] = [1, 2].map(|id| (MemberId::new(id), MemberId::new(3)));
+        let after_a_move = [(1, &[2, 3][..]), (2, &[1]), (3, &[1, 2])];
+        assert_eq!(found(&after_a_move, false), []);
+        assert_eq!(found(&after_a_move[..2], false), [second], "nobody contradicts");
+        let closed_port = [(1, &[2][..]), (2, &[1]), (3, &[1, 2])];
+        assert_eq!(found(&closed_port, false), [first, second]);
+        assert_eq!(found(&closed_port, true), []);
+        assert_eq!(found(&[(1, &[2, 3]), (2, &[1]), (3, &[1])], true), [second]);
     }
 
     #[test]
