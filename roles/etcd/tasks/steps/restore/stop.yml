@@ -2,8 +2,16 @@
 
 - when: not etcd_adopted
   block:
+    # It may be older than the release that runs now, and have other names for the corruption checks.
+    - name: Get the release that starts with the restored data
+      etcd_release_facts:
+        process: "{{ etcd_process }}"
+        program: "{{ etcd_program }}"
+      register: etcd_restored_with
+
     - ansible.builtin.import_tasks: ../../conf.yml
       vars:
+        etcd_checks_release: "{{ etcd_restored_with.version | default('') }}"
         etcd_init: new
         etcd_is_purged: true     # the new data, which this file depends on, is not in place yet
     - ansible.builtin.import_tasks: ../../cert_copy.yml
