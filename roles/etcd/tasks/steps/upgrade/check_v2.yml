@@ -10,7 +10,12 @@
         in_image() { "$engine" run --rm --network=host --user=0:0 --security-opt=label=disable -v "$data:$data:ro" --entrypoint=etcdutl "$image" "$@"; }
         for tool in ${image:+in_image} "/opt/etcd/$2/bin/etcdutl" etcdutl; do
           said=$("$tool" check v2store --data-dir "$data" 2>&1) && exit
-          case $?:$said in 127:*) ;; *"unknown command"*) checked=before ;; *) printf '%s\n' "$said"; exit 1 ;; esac
+          case $?:$said in
+            127:*) ;;
+            *"unknown command"*) checked=before ;;
+            *"detected custom"*) printf '%s\n' "$said"; exit 1 ;;
+            *) printf 'etcdutl could not look for data of the v2 API, which 3.6 cannot read: %s\n' "$said" >&2; exit 127 ;;
+          esac
         done
         [ "$checked" ] || { echo "etcdutl of 3.5 is needed to look for data of the v2 API, which 3.6 cannot read. Install it, then run the same command again" >&2; exit 127; }
       - sh
