@@ -61,7 +61,7 @@ impl Guard {
         lock.inspect(|lock| lock.continue_with(access)).is_some()
     }
 
-    /// Acquires a lock. Returns false if this run already had it.
+    /// Acquires a lock. Returns false if this run already had it; it is then renewed with `access` from now on.
     pub(crate) async fn lock(
         &self,
         call: &ActionCall<'_>,
@@ -87,7 +87,10 @@ impl Guard {
         let place = (cluster.to_owned(), key.to_owned());
         let mut locks = self.locks.lock().await;
         match locks.get(&place) {
-            Some(lock) if !lock.is_lost() => return Ok(false),
+            Some(lock) if !lock.is_lost() => {
+                lock.continue_with(access);
+                return Ok(false);
+            }
             Some(_) => {
                 locks.remove(&place);
             }
