@@ -130,8 +130,9 @@ fn import(args: &Args, set: Option<statefulset::Named>) -> Result<(), CommandErr
         .map_err(|error| CommandError::start(format!("{error}\nnothing was written")))?;
     if !site.without_volume.is_empty() {
         return Err(CommandError::start(format!(
-            "the data of {} is in no volume, so an inventory cannot name its place; nothing was written. Save a snapshot, give \
-             each container a volume, and restore the snapshot. That needs no inventory: quorate backup --host {}",
+            "the data of {} is in no volume, so an inventory cannot name its place; nothing was written. If a stopped \
+             container does have one, start it. Otherwise save a snapshot, give each container a volume, and restore the snapshot. \
+             That needs no inventory: quorate backup --host {}",
             site.without_volume.join(", "),
             args.hosts.join(",")
         )));
