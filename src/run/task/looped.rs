@@ -215,7 +215,10 @@ impl TaskExecution<'_> {
             self.evaluate(|| (self.loop_over(&scope, &items), self.register_name(&scope))).await;
         let looped = match looped {
             Ok(looped) => looped,
-            Err(failure) => return self.finish_single(&scope, self.failed(&scope, failure)).await,
+            Err(failure) => {
+                let attempt = Attempt { delegate: self.delegate_label(None), ..self.failed(&scope, failure) };
+                return self.finish_single(&scope, attempt).await;
+            }
         };
         let previous_result = PreviousResult { name: register, value: Mutex::default() };
         let streams = items.len() > 1

@@ -470,11 +470,18 @@ impl TaskExecution<'_> {
             status,
             links,
             effects: Vec::new(),
-            delegate: None,
+            delegate: self.delegate_label(Some(scope)),
             ignored,
             help,
             cause,
         })
+    }
+
+    /// The delegate in the line of a failure that has no connection. It is shown as written, unless `scope` renders it.
+    fn delegate_label(&self, scope: Option<&TaskScope>) -> Option<String> {
+        let rendered = scope.and_then(|scope| self.keyword(scope, InheritedKeyword::DelegateTo).ok());
+        let name = rendered.unwrap_or_else(|| self.step.keywords.get(InheritedKeyword::DelegateTo).cloned());
+        name.map(|name| str_of(&name)).filter(|name| !name.is_empty() && name != self.host.as_ref())
     }
 
     /// Runs the module once. If the evaluation before has read other hosts' state too early, waits and begins again.
