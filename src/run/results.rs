@@ -124,8 +124,12 @@ impl Runner {
                     value.insert("failed", true);
                 }
             }
+            let has = |change| shared.settings.release.is_some_and(|release| release.has(change));
+            let skips_itself = || {
+                matches!(step.module(), "script" | "unarchive") && !done.looped && value.contains_key("msg")
+            };
             if done.status == Status::Skipped
-                && shared.settings.release.is_some_and(|release| release.has(Change::ResultKeys))
+                && (has(Change::ResultKeys) || has(Change::SkippedActions) && skips_itself())
             {
                 value.insert("failed", false);
             }

@@ -8,6 +8,7 @@ use crate::connect::{Blob, BlobSource, IN_MEMORY, OnDisk};
 use crate::os::plain_io;
 use crate::run::FailureCause;
 use crate::run::task::TaskFailure;
+use crate::settings::release::Change;
 use crate::vars::render;
 use base64::Engine as _;
 use quorate_agent::modules::assemble::{join_files, unescape};
@@ -513,6 +514,10 @@ fn set_after_header(diff: &mut Value, path: &Path) {
 }
 
 pub(super) async fn assemble(call: &ActionCall<'_>) -> ActionResult {
+    if call.check && call.run.forecast.get().is_none() && call.scope.follows(Change::SkippedActions) {
+        let why = "This action (assemble) does not support check mode.";
+        return Ok((dict! {"changed" => false, "skipped" => true, "msg" => why}, Vec::new()));
+    }
     let (Some(src), Some(_)) = (text(call, "src"), text(call, "dest")) else {
         return Err(TaskFailure::action("src and dest are required"));
     };

@@ -152,6 +152,9 @@ changes! {
     FirstFoundInFiles Some(18), None,
         "the lookup `first_found` also searches `files`",
         "it does so only in `with_first_found`";
+    SkippedActions Some(18), None,
+        "check mode skips `assemble`, and the result of a skipped `script` or `unarchive` has `failed`",
+        "`assemble` reports its change, as it always does in `quorate plan`; those results lack `failed`";
     VaultTextInYaml Some(18), Some(21),
         "`to_yaml` and `to_nice_yaml` write the plain text of a vaulted value",
         "they write its ciphertext";
