@@ -6,6 +6,7 @@
 use crate::etcd::context::cluster::{Cluster, GuardContext, inventories};
 use crate::etcd::looking::backups::Backups;
 use crate::etcd::looking::facts::Patience;
+use crate::etcd::looking::pods::MemberPod;
 use crate::etcd::looking::reach::ClusterConnections;
 use crate::etcd::looking::session::{EtcdSession, PAUSE};
 use crate::etcd::looking::{advice, inventory};
@@ -21,14 +22,18 @@ use std::time::{Duration, Instant};
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a member may take to apply a write, and to raise an alarm for it.
 const ALARM_DELAY: Duration = Duration::from_secs(1);
+/// How long Kubernetes may take to replace one pod.
+const ROLLOUT: Duration = Duration::from_mins(1);
 
 pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     if session.call.check {
         return Ok(dict! {"changed" => false, "state" => ""});
     }
-    let (began, name) = (Instant::now(), session.cluster.name().to_owned());
+    let (mut began, name) = (Instant::now(), session.cluster.name().to_owned());
+    let end_of_rollout = began + ROLLOUT * session.cluster.spec.members.len() as u32;
     // in a run that has changed nothing, the observation of the planner still counts
     let mut is_idle = !session.call.run.etcd().operations.has_changed();
+    let mut rolls = false;
     let why = loop {
         let seen =
             if std::mem::take(&mut is_idle) { session.recent_look().await } else { session.look().await };
@@ -59,6 +64,12 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
             Ok(()) => seen.members_line(Instant::now()),
             Err(error) => format!("it takes no write: {error}"),
         };
+        // a rollout may end just after the observation
+        let was_rolling = rolls;
+        rolls = Instant::now() < end_of_rollout && Box::pin(is_rolling(session)).await;
+        if rolls || was_rolling {
+            began = Instant::now();
+        }
         // a member that is down, or an alarm, does not pass by waiting
         let is_lasting = !seen.alarms.is_empty()
             || seen.voters().all(|it| it.status.is_none() || it.serves(session.cluster.policy.max_lag));
@@ -74,6 +85,15 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
         diagnose(&GuardContext::of(session.call), &session.cluster, &mut session.reach).await.unwrap_or(why);
     Err(TaskFailure::action(format!("cluster {name} is not healthy: {problems}"))
         .because(FailureCause::Refused))
+}
+
+/// Whether Kubernetes restarts the members. After a change of the replicas, it begins once the new ones have joined.
+async fn is_rolling(session: &EtcdSession<'_>) -> bool {
+    let Some(member) = session.cluster.spec.members.first() else { return false };
+    match MemberPod::of(&GuardContext::of(session.call), &member.host).await {
+        Ok(pod) => pod.set.is_rolling().await,
+        Err(_) => false,
+    }
 }
 
 /// `request: begin`: the cluster was created on purpose, so it need not be the one that it was.

@@ -36,6 +36,13 @@ pub(crate) struct Memory {
     pub(crate) stand_ins: HashMap<String, Arc<tokio::sync::Mutex<StandIn>>>,
 }
 
+fn is_rolling(set: &Json) -> bool {
+    let strategy = &set["spec"]["updateStrategy"];
+    strategy["type"] != "OnDelete"
+        && strategy["rollingUpdate"]["partition"].as_u64().unwrap_or(0) == 0
+        && set["status"]["currentRevision"] != set["status"]["updateRevision"]
+}
+
 impl Set {
     /// The context that kubectl uses with these options.
     pub async fn context(options: &KubectlOptions) -> Option<String> {
@@ -93,6 +100,12 @@ impl Set {
         let owner =
             items(&self.json["metadata"]["ownerReferences"]).iter().find(|it| it["controller"] == true)?;
         Some(one_line(&format!("{} {}", text(&owner["kind"]), text(&owner["name"]))))
+    }
+
+    /// Whether Kubernetes is replacing its pods now, after a change of their template.
+    pub async fn is_rolling(&self) -> bool {
+        let now = self.api.get(&format!("statefulsets/{}", self.name())).await;
+        now.ok().flatten().is_some_and(|set| is_rolling(&set))
     }
 
     pub(crate) fn as_pod(&self, json: Json) -> Pod {
@@ -204,5 +217,24 @@ impl Set {
         let mut before =
             before.map(|other| (other.clone(), pods.iter().find(|pod| pod.name() == other).cloned()));
         Ok(before.find(|(_, pod)| !pod.as_ref().is_some_and(Pod::is_ready)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_rollout_that_goes_on_by_itself_counts() {
+        let rolls = |strategy: Json, wanted: &str| {
+            let status = json!({"currentRevision": "old", "updateRevision": wanted});
+            is_rolling(&json!({"spec": {"updateStrategy": strategy}, "status": status}))
+        };
+        let from =
+            |partition: u64| json!({"type": "RollingUpdate", "rollingUpdate": {"partition": partition}});
+        assert!(rolls(from(0), "new"));
+        assert!(!rolls(from(0), "old"));
+        assert!(!rolls(from(2), "new"));
+        assert!(!rolls(json!({"type": "OnDelete"}), "new"));
     }
 }
