@@ -252,10 +252,11 @@ impl TaskExecution<'_> {
             let locals = looped.locals(index);
             scope.locals.update(&locals);
             let execution = TaskExecution { nth: index, earlier: &totals.results, ..*self };
-            let attempt = match stream.next().await {
+            let mut attempt = match stream.next().await {
                 Some(attempt) => attempt,
                 None => execution.item(scope.fork()).await,
             };
+            let is_last = execution.breaks_early(&scope, &locals, &mut attempt).await;
             let result = self.finish_item(&mut scope, item, &locals, attempt, &mut totals).await;
             if previous_result.name.is_some() {
                 *previous_result.value.lock().unwrap_or_else(PoisonError::into_inner) =
@@ -266,7 +267,11 @@ impl TaskExecution<'_> {
             if let Some(turn) = turns.pop_front() {
                 turn.send(()).ok();
             }
-            match self.breaks(&scope, result).await {
+            let breaks = match is_last {
+                Some(is_last) => Ok(is_last),
+                None => self.breaks(&scope, result).await,
+            };
+            match breaks {
                 Ok(false) => {}
                 Ok(true) => break,
                 Err(failure) => return self.finish_single(&scope, self.failed(&scope, failure)).await,
@@ -411,6 +416,27 @@ impl TaskExecution<'_> {
             let links = causes("", &error, span_of(first, self.step.task.span));
             loop_failure(error.to_string(), links[0].1).because(&error)
         })
+    }
+
+    /// The same since ansible-core 2.21, which decides before it reports the item, and fails that one after an error.
+    async fn breaks_early(&self, scope: &TaskScope, locals: &Dict, attempt: &mut Attempt) -> Option<bool> {
+        let conditions = &self.step.task.loop_control.break_when;
+        let first = conditions.first().filter(|_| scope.follows(Change::ResultKeys))?;
+        attempt.result.update(locals);
+        let judged = self.evaluate(|| verdict::all_true(&self.with_result(scope, attempt), conditions)).await;
+        let error = match judged {
+            Ok(is_last) => {
+                attempt.result.insert("break_when_result", is_last);
+                return Some(is_last);
+            }
+            Err(error) => error,
+        };
+        let text = format!("A 'break_when' expression failed: {error}");
+        let mut failure = loop_failure(text, span_of(first, self.step.task.span)).because(&error);
+        failure.result = std::mem::take(&mut attempt.result);
+        failure.result.insert("break_when_result", error.to_string());
+        *attempt = Attempt { delegate: attempt.delegate.take(), ..self.failed(scope, failure) };
+        Some(true)
     }
 
     /// Combines the results of all items.

@@ -58,7 +58,11 @@ impl TaskExecution<'_> {
                 (results.last().cloned().unwrap_or_default(), has_list.then(|| so_far(results)))
             }
             Progress::Ended(done) => {
-                let whole = Value::dict(registered(&done.result));
+                let mut whole = registered(&done.result);
+                if done.status == Status::Skipped {
+                    whole.insert("failed", false);
+                }
+                let whole = Value::dict(whole);
                 let last = whole.get("results").and_then(Value::as_list).and_then(<[Value]>::last);
                 match last.filter(|_| done.looped).cloned() {
                     Some(last) => {
