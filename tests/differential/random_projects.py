@@ -49,7 +49,8 @@ PLAY_SETTINGS = [
     ("tags", "skip", "ANSIBLE_SKIP_TAGS", ["a", "b"]),
 ]
 BECOME_OPTIONS = {"user": ["ann", "bob", "cy", "di"], "flags": ["-A", "-B", "-E", "-P"], "exe": ["sudo", "sudo1", "sudo2", "sudo3"]}
-SPECIFICATION = {"options": {"v": {"type": "raw"}}}
+# with all parameters of roles, since only ansible-core refuses others
+SPECIFICATION = {"options": {"v": {"type": "raw"}, "w": {"type": "raw"}}}
 # Runs its command as the same user, and tells it how it was called.
 SUDO = """#!/bin/sh
 CALLED=${0##*/}
