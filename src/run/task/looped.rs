@@ -78,8 +78,7 @@ struct Totals {
 }
 
 impl Totals {
-    /// Adds an item, and returns its whole result.
-    fn add(&mut self, attempt: Attempt, locals: &Dict) -> Dict {
+    fn add(&mut self, attempt: Attempt, locals: &Dict) {
         self.results.push(registered_item(&attempt, locals));
         self.effects.extend(attempt.effects);
         self.delegate = attempt.delegate.or(self.delegate.take());
@@ -89,7 +88,6 @@ impl Totals {
         self.has_unignored_failure |= attempt.status == Status::Failed && !attempt.ignored;
         self.has_ignored_failure |= attempt.status == Status::Failed && attempt.ignored;
         self.has_unreachable |= attempt.status == Status::Unreachable;
-        attempt.result
     }
 
     /// Whether an item only adds hosts that earlier items have added. It does not count as changed then.
@@ -256,8 +254,8 @@ impl TaskExecution<'_> {
                 Some(attempt) => attempt,
                 None => execution.item(scope.fork()).await,
             };
-            let is_last = execution.breaks_early(&scope, &locals, &mut attempt).await;
-            let result = self.finish_item(&mut scope, item, &locals, attempt, &mut totals).await;
+            let breaks = execution.breaks(&scope, &locals, &mut attempt).await;
+            self.finish_item(&mut scope, item, &locals, attempt, &mut totals).await;
             if previous_result.name.is_some() {
                 *previous_result.value.lock().unwrap_or_else(PoisonError::into_inner) =
                     totals.results.last().map(Value::untrusted);
@@ -267,10 +265,6 @@ impl TaskExecution<'_> {
             if let Some(turn) = turns.pop_front() {
                 turn.send(()).ok();
             }
-            let breaks = match is_last {
-                Some(is_last) => Ok(is_last),
-                None => self.breaks(&scope, result).await,
-            };
             match breaks {
                 Ok(false) => {}
                 Ok(true) => break,
@@ -338,7 +332,7 @@ impl TaskExecution<'_> {
         }
     }
 
-    /// Reports an item that has ended, and adds it to the totals. Returns its whole result.
+    /// Reports an item that has ended, and adds it to the totals.
     async fn finish_item(
         &self,
         scope: &mut TaskScope,
@@ -346,22 +340,26 @@ impl TaskExecution<'_> {
         locals: &Dict,
         mut attempt: Attempt,
         totals: &mut Totals,
-    ) -> Dict {
+    ) {
         attempt.result.update(locals);
         let template = self.step.task.loop_control.label.as_ref();
-        if let Some(template) = template
-            && let Err(failure) = self.evaluate(|| self.check_label(scope, &attempt, template)).await
-        {
-            attempt = self.failed(scope, failure);
-            attempt.result.update(locals);
+        let mut label = item.clone();
+        if let Some(template) = template {
+            match self.evaluate(|| self.label(scope, &attempt, template)).await {
+                Ok(rendered) => label = rendered,
+                Err(failure) => {
+                    attempt = self.failed(scope, failure);
+                    attempt.result.update(locals);
+                }
+            }
         }
         // `no_log` can depend on the item
         let no_log = self.evaluate(|| self.no_log(scope)).await;
         if no_log {
             totals.is_hidden = true;
             crate::secrets::register_hidden(item);
+            label = Value::from("(censored due to no_log)");
         }
-        let label = self.evaluate(|| label(scope, template, item, no_log)).await;
         if template.is_some() {
             attempt.result.insert("_ansible_item_label", label.clone());
         }
@@ -381,7 +379,7 @@ impl TaskExecution<'_> {
                 (expand.label, expand.locals) = (Some(label.clone()), locals.clone());
             }
         }
-        totals.add(attempt, locals)
+        totals.add(attempt, locals);
     }
 
     fn report_item(&self, scope: &TaskScope, attempt: &Attempt, label: &Str, no_log: bool) {
@@ -400,43 +398,34 @@ impl TaskExecution<'_> {
         (self.emit)(Event::Item { step: self.step.clone(), label: label.clone(), outcome });
     }
 
-    /// Whether `loop_control.break_when` ends the loop after an item with this result.
-    async fn breaks(&self, scope: &TaskScope, result: Dict) -> Result<bool, TaskFailure> {
+    /// Whether `loop_control.break_when` ends the loop after this item. An error in it fails the loop; since
+    /// ansible-core 2.21, it fails the item instead.
+    async fn breaks(
+        &self,
+        scope: &TaskScope,
+        locals: &Dict,
+        attempt: &mut Attempt,
+    ) -> Result<bool, TaskFailure> {
         let conditions = &self.step.task.loop_control.break_when;
         let Some(first) = conditions.first() else { return Ok(false) };
-        let result = Value::dict(result);
-        let are_true = || {
-            let mut here = scope.fork();
-            if let Some(name) = self.register_name(scope) {
-                here.locals.insert(name, result.clone());
-            }
-            verdict::all_true(&here, conditions)
-        };
-        self.evaluate(are_true).await.map_err(|error| {
-            let links = causes("", &error, span_of(first, self.step.task.span));
-            loop_failure(error.to_string(), links[0].1).because(&error)
-        })
-    }
-
-    /// The same since ansible-core 2.21, which decides before it reports the item, and fails that one after an error.
-    async fn breaks_early(&self, scope: &TaskScope, locals: &Dict, attempt: &mut Attempt) -> Option<bool> {
-        let conditions = &self.step.task.loop_control.break_when;
-        let first = conditions.first().filter(|_| scope.follows(Change::ResultKeys))?;
         attempt.result.update(locals);
         let judged = self.evaluate(|| verdict::all_true(&self.with_result(scope, attempt), conditions)).await;
-        let error = match judged {
-            Ok(is_last) => {
-                attempt.result.insert("break_when_result", is_last);
-                return Some(is_last);
-            }
-            Err(error) => error,
-        };
-        let text = format!("A 'break_when' expression failed: {error}");
-        let mut failure = loop_failure(text, span_of(first, self.step.task.span)).because(&error);
-        failure.result = std::mem::take(&mut attempt.result);
-        failure.result.insert("break_when_result", error.to_string());
-        *attempt = Attempt { delegate: attempt.delegate.take(), ..self.failed(scope, failure) };
-        Some(true)
+        let at = span_of(first, self.step.task.span);
+        if !scope.follows(Change::ResultKeys) {
+            return judged.map_err(|error| {
+                loop_failure(error.to_string(), causes("", &error, at)[0].1).because(&error)
+            });
+        }
+        let answer =
+            judged.as_ref().map_or_else(|error| error.to_string().into(), |is_last| Value::from(*is_last));
+        attempt.result.insert("break_when_result", answer);
+        judged.or_else(|error| {
+            let failure =
+                loop_failure(format!("A 'break_when' expression failed: {error}"), at).because(&error);
+            let failure = TaskFailure { result: std::mem::take(&mut attempt.result), ..failure };
+            *attempt = Attempt { delegate: attempt.delegate.take(), ..self.failed(scope, failure) };
+            Ok(true)
+        })
     }
 
     /// Combines the results of all items.
@@ -532,9 +521,9 @@ impl TaskExecution<'_> {
         TaskExecution { pipelined: Some(&pipelined), nth, ..*self }.item(here).await
     }
 
-    /// Checks that the label can be rendered. It may use the variable that the task registers.
-    fn check_label(&self, scope: &TaskScope, attempt: &Attempt, label: &Value) -> Result<(), TaskFailure> {
-        render::value(&self.with_result(scope, attempt), label).map(drop).map_err(|error| {
+    /// Renders `loop_control.label`. It may use the variable that the task registers.
+    fn label(&self, scope: &TaskScope, attempt: &Attempt, label: &Value) -> Result<Value, TaskFailure> {
+        render::value(&self.with_result(scope, attempt), label).map_err(|error| {
             let text = format!("Failed to template loop_control.label: {error}");
             TaskFailure::task(self.step, vec![(text, span_of(label, self.step.task.span))]).because(&error)
         })
@@ -550,14 +539,6 @@ async fn pause(seconds: Option<f64>) -> Result<(), TaskFailure> {
     })?;
     tokio::time::sleep(pause).await;
     Ok(())
-}
-
-/// The text or value that output shows for an item.
-fn label(scope: &TaskScope, template: Option<&Value>, item: &Value, no_log: bool) -> Value {
-    if no_log {
-        return Value::from("(censored due to no_log)");
-    }
-    template.and_then(|template| render::value(scope, template).ok()).unwrap_or_else(|| item.clone())
 }
 
 /// The label of an item for the output. A template for labels can read a part of a secret.
