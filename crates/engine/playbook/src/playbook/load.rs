@@ -888,7 +888,7 @@ impl Loader {
         let (params, given_vars) = (Arc::new(given.params), Arc::new(given.vars));
         let identity = {
             let key = format!(
-                "{}|{:?}|{:?}|{:?}|{from:?}|{from_task}|{}",
+                "{name}|{}|{:?}|{:?}|{:?}|{from:?}|{from_task}|{}",
                 path.display(),
                 quorate_value::to_json(&Value::Dict(params.clone())),
                 quorate_value::to_json(&Value::Dict(given_vars.clone())),

@@ -399,8 +399,8 @@ pub struct RoleUse {
     pub role: Arc<Role>,
     /// The position where it is used.
     pub span: Span,
-    /// The same for all uses of the same role with the same parameters in a play: they run once per host, unless the
-    /// role allows duplicates.
+    /// The same for all uses of a role by the same name and with the same parameters in a play: they run once per host,
+    /// unless the role allows duplicates.
     pub identity: u32,
     /// Keywords next to the role's name.
     pub keywords: Keywords,
