@@ -11,6 +11,8 @@ from dataclasses import dataclass, field
 from itertools import takewhile
 from typing import Any
 
+from release import has
+
 Entry = dict[str, Any]
 # what encloses a task, from the play to the task itself: each entry with the key that leads on
 Chain = list[tuple[Entry, str]]
@@ -92,7 +94,7 @@ class Comparison:
     """Two runs of a project, divided at the first step whose results differ."""
 
     def __init__(self, project: Entry, theirs: Outcome, ours: Outcome) -> None:
-        self.theirs, self.ours = theirs, ours
+        self.theirs, self.ours, self.options = theirs, ours, project.get(">", [])
         self.chains = list(chains(project, project["play.yml"], []))
         left, right = ([step for step in outcome.steps if step.results] for outcome in (theirs, ours))
         self.shared = [step for step, _ in takewhile(lambda pair: pair[0] == pair[1], zip(left, right, strict=False))]
@@ -123,11 +125,21 @@ class Comparison:
         endings = self.endings("end_play", "end_batch", "end_host")
         return self.differs_only_in_status(2, 0) and any(self.is_inside(step, r"rescue \w") for step in endings)
 
+    def is_unreadable_include(self, step: Step) -> bool:
+        return bool(step.failed) and any(chain[-1][0].keys() & {"include_tasks", "include_role"} for chain in self.places(step))
+
     def rescue_of_an_unreadable_include_ends(self) -> bool:
-        failed = [chain[-1][0] for step in self.shared if step.failed for chain in self.places(step)]
-        is_unreadable = any(task.keys() & {"include_tasks", "include_role"} for task in failed)
-        has_ended = any(self.is_inside(step, "rescue") for step in self.endings("end_play", "end_batch", "end_host"))
-        return is_unreadable and has_ended and self.theirs.status == 0 and bool(self.only_ours) and not self.only_theirs
+        is_rescued = any(map(self.is_unreadable_include, self.shared)) and self.theirs.status == 0
+        return is_rescued and bool(self.only_ours) and not self.only_theirs
+
+    def unreadable_include_with_a_loop(self) -> bool:
+        return any(self.is_unreadable_include(step) and self.has(step, "loop") for step in self.only_ours[:1])
+
+    def skipped_always_skips_flushes_and_ends_of_roles(self) -> bool:
+        if not has(19) or "--skip-tags=always" not in self.options:
+            return False
+        runs_again = any(" : " in step.title and step.title in (earlier.title for earlier in self.shared) for step in self.only_theirs[:1])
+        return runs_again or any(step.is_handler for step in self.only_ours[:1])
 
     def one_task_after_max_fail_percentage(self) -> bool:
         if not self.shared or self.only_ours or len(self.only_theirs) != 1:
@@ -163,6 +175,8 @@ RULES = [
     Comparison.end_forgets_a_failure,
     Comparison.end_in_a_block_of_a_rescue,
     Comparison.rescue_of_an_unreadable_include_ends,
+    Comparison.unreadable_include_with_a_loop,
+    Comparison.skipped_always_skips_flushes_and_ends_of_roles,
     Comparison.one_task_after_max_fail_percentage,
     Comparison.flush_resumes_after_a_failed_handler,
     Comparison.handler_notifies_an_earlier_one,

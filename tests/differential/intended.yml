@@ -1,4 +1,4 @@
-# For each rule of intended.py, a play on h1 and h2 that shows its difference.
+# For each rule of intended.py, a play on h1 and h2 that shows its difference. `>` has the options of its command.
 end_forgets_a_failure:
   force_handlers: true
   tasks:
@@ -12,7 +12,13 @@ rescue_of_an_unreadable_include_ends:
   serial: 1
   tasks:
     - block: [{name: i1, include_tasks: {file: missing.yml}}]
-      rescue: [{name: m2, meta: end_host}]
+      rescue: [{name: t2, debug: {}}]
+unreadable_include_with_a_loop:
+  tasks: [{name: i1, include_tasks: {file: missing.yml}, loop: [1, 2]}]
+skipped_always_skips_flushes_and_ends_of_roles:
+  ">": [--skip-tags=always]
+  handlers: [{name: ha, debug: {}}]
+  tasks: [{name: t1, debug: {}, changed_when: true, notify: ha}]
 one_task_after_max_fail_percentage:
   max_fail_percentage: 40
   tasks:
