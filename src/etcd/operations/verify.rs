@@ -6,7 +6,7 @@
 use crate::etcd::context::cluster::{Cluster, GuardContext, inventories};
 use crate::etcd::looking::backups::Backups;
 use crate::etcd::looking::facts::Patience;
-use crate::etcd::looking::pods::MemberPod;
+use crate::etcd::looking::pods::{MemberPod, are_pods};
 use crate::etcd::looking::reach::ClusterConnections;
 use crate::etcd::looking::session::{EtcdSession, PAUSE};
 use crate::etcd::looking::{advice, inventory};
@@ -66,7 +66,12 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
         };
         // a rollout may end just after the observation
         let was_rolling = rolls;
-        rolls = Instant::now() < end_of_rollout && Box::pin(is_rolling(session)).await;
+        rolls =
+            seen.alarms.is_empty() && Instant::now() < end_of_rollout && Box::pin(is_rolling(session)).await;
+        if rolls && !was_rolling {
+            let text = format!("waits until Kubernetes has restarted the pods of cluster {name}");
+            session.call.run.emit(Event::Warning(text));
+        }
         if rolls || was_rolling {
             began = Instant::now();
         }
@@ -89,8 +94,9 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
 
 /// Whether Kubernetes restarts the members. After a change of the replicas, it begins once the new ones have joined.
 async fn is_rolling(session: &EtcdSession<'_>) -> bool {
-    let Some(member) = session.cluster.spec.members.first() else { return false };
-    match MemberPod::of(&GuardContext::of(session.call), &member.host).await {
+    let (context, spec) = (GuardContext::of(session.call), &session.cluster.spec);
+    let Some(member) = spec.members.first().filter(|_| are_pods(&context, spec)) else { return false };
+    match MemberPod::of(&context, &member.host).await {
         Ok(pod) => pod.set.is_rolling().await,
         Err(_) => false,
     }
