@@ -123,7 +123,7 @@ pub(super) async fn live(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let why: Value = why.iter().map(Value::from).collect();
     Ok(dict! {
         "changed" => false, "live" => verdict == Liveness::Live, "verdict" => verdict.to_string(),
-        "wal" => wal, "why" => why,
+        "wal" => wal, "why" => why, "is_foreseen" => verdict != now,
         "has_process" => seen.unit_active == Some(true) || seen.process_holds_dir == Some(true),
         "is_between_starts" => seen.unit_active == Some(true) && seen.process_holds_dir == Some(false),
         "process" => runs_as,

@@ -45,6 +45,15 @@ def change_a_setting(site: Site, operator: Operator) -> None:
     operator.shows("status")
 
 
+@operation(0, needs=THREE)
+def plan_a_start(site: Site, operator: Operator) -> None:
+    """The plan for a stopped member has its start, and no restart after it."""
+    holds(site, site.hosts[-1:], "systemctl stop etcd")
+    operator.shows("plan sync --out ../start.json", "Start etcd", "^1 change on 1 host")
+    operator.shows("play --plan ../start.json")
+    operator.shows("status")
+
+
 @operation(1, needs=THREE)
 def plans_by_hand(site: Site, operator: Operator) -> None:
     """A person runs the script of a plan on each host. That leaves nothing to do for the playbook."""

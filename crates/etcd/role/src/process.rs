@@ -193,6 +193,13 @@ pub(crate) fn unchanged_test(vars: &Vars<'_>) -> Result<String> {
     } else {
         fingerprint(vars)?
     };
+    // a member that only the plan has started has no record, and would run with the files that it has
+    if vars.seen()?.is_foreseen {
+        let at_start = fingerprint(vars)?;
+        return Ok(format!(
+            "if [ \"$({now})\" = \"$({at_start})\" ]; then echo settled; else echo stale; fi"
+        ));
+    }
     // a process that Quorate did not start has no record: its start is compared with the files that it reads
     let unmarked = if vars.flag("etcd_foreign")? {
         let (files, started) = (read_at_start(vars)?, shell(&vars.seen()?.process.started));

@@ -11,6 +11,8 @@ use std::collections::BTreeMap;
 #[serde(default)]
 pub(crate) struct Host {
     pub(crate) verdict: Option<Liveness>,
+    /// The verdict is what earlier tasks of a plan would lead to.
+    pub(crate) is_foreseen: bool,
     /// The unit, container or pod of a member is active, or a process has its data open.
     pub(crate) has_process: bool,
     pub(crate) process: Process,
