@@ -45,11 +45,12 @@ def change_a_setting(site: Site, operator: Operator) -> None:
     operator.shows("status")
 
 
-@operation(0, needs=THREE)
+@operation(1, needs=THREE)
 def plan_a_start(site: Site, operator: Operator) -> None:
     """The plan for a stopped member has its start, and no restart after it."""
     holds(site, site.hosts[-1:], "systemctl stop etcd")
-    operator.shows("plan sync --out ../start.json", "Start etcd", "^1 change on 1 host")
+    starts = re.findall("~ etcd : (Start|Restart) etcd", operator.shows("plan sync --out ../start.json"))
+    expect(starts == ["Start"], f"the plan has {starts}")
     operator.shows("play --plan ../start.json")
     operator.shows("status")
 
