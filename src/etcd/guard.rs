@@ -297,6 +297,7 @@ impl Guard {
         }
         waits(None);
         let (verdict, seen) = decided;
+        request.continue_run_lock(self, &seen).await;
         if allowed.is_some() {
             self.allowed().remove(host);
         }

@@ -54,11 +54,10 @@ impl Guard {
         }
     }
 
-    /// Whether this run holds the cluster's lock, and its lease is valid. If so, it is renewed with `access` from now on.
-    pub(super) async fn keeps_run_lock(&self, cluster: &str, access: &Access) -> bool {
+    /// Whether this run holds the cluster's lock, and its lease is valid.
+    async fn has_run_lock(&self, cluster: &str) -> bool {
         let locks = self.locks.lock().await;
-        let lock = locks.get(&(cluster.to_owned(), KEY.to_owned())).filter(|lock| !lock.is_lost());
-        lock.inspect(|lock| lock.continue_with(access)).is_some()
+        locks.get(&(cluster.to_owned(), KEY.to_owned())).is_some_and(|lock| !lock.is_lost())
     }
 
     /// Acquires a lock. Returns false if this run already had it; it is then renewed with `access` from now on.
@@ -153,13 +152,24 @@ impl Guard {
 impl GuardRequest<'_> {
     /// Acquires the cluster's lock, unless this run already has it.
     pub(super) async fn acquire_run_lock(&mut self, guard: &Guard) -> Result<(), RefusedStep> {
-        if guard.keeps_run_lock(self.cluster.name(), &self.reach.access).await {
+        if guard.has_run_lock(self.cluster.name()).await {
             return Ok(());
         }
         let seen = self.look().await;
         let endpoints = endpoints(&self.reach.spec, &seen);
         let name = self.cluster.name().to_owned();
         guard.acquire_run_lock(self.call, &name, &self.reach.access, &endpoints, &seen).await
+    }
+
+    /// Renews the run's lock with this request's certificates from now on, since the run may have replaced the earlier
+    /// ones. Only an observation shows that members accept them: before it, those of an imported cluster are unknown.
+    pub(super) async fn continue_run_lock(&self, guard: &Guard, seen: &Observation) {
+        let locks = guard.locks.lock().await;
+        if let Some(lock) = locks.get(&(self.cluster.name().to_owned(), KEY.to_owned()))
+            && seen.commits()
+        {
+            lock.continue_with(&self.reach.access);
+        }
     }
 }
 

@@ -67,7 +67,7 @@ impl Guard {
             }
         };
         cluster_lock.state().seen = Some(seen.clone());
-        if !call.check && answer.is_ok() && !self.keeps_run_lock(cluster.name(), &reach.access).await {
+        if !call.check && answer.is_ok() {
             let endpoints = crate::etcd::looking::lock::endpoints(&reach.spec, &seen);
             self.acquire_run_lock(call, cluster.name(), &reach.access, &endpoints, &seen).await.inspect_err(
                 |_| {
