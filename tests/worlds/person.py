@@ -220,6 +220,10 @@ class Operator:
             before = witness.at_rest(self.site)
             result = self.run(command, may_be_killed)
             if result.returncode == 0:
+                # the lock of a killed run stays until its lease ends
+                is_checked = re.match("quorate (add|replace) ", command) and self.event.killed == "never"
+                if is_checked and self.site.ask("get quorate/lock").stdout:
+                    raise Ending("untrue", f"`{command}` has left its lock")
                 self.obeyed.append(command)
                 return
             printed = result.stdout + result.stderr

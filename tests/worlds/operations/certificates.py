@@ -18,7 +18,6 @@ from .common import (
     expect,
     follow_certificate,
     forget_writes,
-    has_left_no_lock,
     holds,
     is_ours,
     operation,
@@ -40,7 +39,7 @@ def new_ca(site: Site, operator: Operator) -> None:
     site.run([site.client], f"cp $TLS/ca.crt {APP}/old-ca.crt")
     follow_certificate(site)
     changes_everywhere(site, operator, "renew --ca", "cat $TLS/ca.crt")
-    has_left_no_lock(site)
+    expect(not must(site.ask("get quorate/lock")), "the run has left its lock")
     expect(
         must(site.lab.shell("find . -name ca.crt | xargs cat")).count("BEGIN") == 1,
         "the project still trusts the old CA",

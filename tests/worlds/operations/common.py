@@ -116,10 +116,6 @@ def twice(site: Site, operator: Operator, command: str) -> None:
         operator.again(command)
 
 
-def has_left_no_lock(site: Site) -> None:
-    expect(not must(site.ask("get quorate/lock")), "the run has left its lock")
-
-
 def leave(site: Site, operator: Operator, command: str) -> None:
     """Runs a command that removes the last member."""
     old, files = site.hosts[-1:], "find /etc/etcd /etc/systemd/system/etcd.service -type f 2>/dev/null || true"

@@ -15,7 +15,6 @@ from .common import (
     THREE,
     can_grow,
     expect,
-    has_left_no_lock,
     holds,
     is_ours,
     leave,
@@ -36,7 +35,6 @@ def replace(site: Site, operator: Operator) -> None:
     if not site.world.has_pods:  # a member that has just joined would count as the replacement
         site.run(site.hosts[-1:], "touch -c -d '2 hours ago' /etc/etcd/joined")
     operator.request(f"replace {site.hosts[-1]} --discard-data")
-    has_left_no_lock(site)
     expect(site.ask("member list").stdout != before, "the members are the same")
 
 
