@@ -470,7 +470,7 @@ fn explain(stderr: &str, escalation: Option<&Become>, password_sent: bool, targe
             ConnectStage::Helper,
             format!("no space left on {} for the helper", target.host),
         )
-        .help(format!("free some space on {} (the helper needs about 10 MB)", target.host));
+        .help(format!("free some space on {} (the helper needs about 12 MB)", target.host));
     }
     let failed = ConnectError::new(
         ConnectStage::Helper,
