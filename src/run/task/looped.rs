@@ -411,15 +411,14 @@ impl TaskExecution<'_> {
         attempt.result.update(locals);
         let judged = self.evaluate(|| verdict::all_true(&self.with_result(scope, attempt), conditions)).await;
         let at = span_of(first, self.step.task.span);
-        if !scope.follows(Change::ResultKeys) {
-            return judged.map_err(|error| {
-                loop_failure(error.to_string(), causes("", &error, at)[0].1).because(&error)
-            });
+        if scope.follows(Change::ResultKeys) {
+            let answer = judged.as_ref().map_or_else(|error| error.to_string().into(), |it| Value::from(*it));
+            attempt.result.insert("break_when_result", answer);
         }
-        let answer =
-            judged.as_ref().map_or_else(|error| error.to_string().into(), |is_last| Value::from(*is_last));
-        attempt.result.insert("break_when_result", answer);
         judged.or_else(|error| {
+            if !scope.meets(Change::BreakErrors, at) {
+                return Err(loop_failure(error.to_string(), causes("", &error, at)[0].1).because(&error));
+            }
             let failure =
                 loop_failure(format!("A 'break_when' expression failed: {error}"), at).because(&error);
             let failure = TaskFailure { result: std::mem::take(&mut attempt.result), ..failure };

@@ -177,8 +177,11 @@ changes! {
         "a variable that a task's conditions read can use `_task`",
         "`_task` is defined only if the task names it, too";
     ResultKeys None, Some(21),
-        "results have `changed_when_result` and `break_when_result`; an error in `break_when` fails only its item; loops and skipped tasks have `failed`; loops have no false `skipped` and no `invocation`",
+        "results have `changed_when_result` and `break_when_result`; loops and skipped tasks have `failed`; loops have no false `skipped` and no `invocation`",
         "the other way round";
+    BreakErrors None, Some(21),
+        "an error in `break_when` fails its item, and the loop keeps the results of its items",
+        "the loop fails as a whole, without these results";
     LocalCommits None, Some(22),
         "`git` without `force` fails if the branch in `version` has commits that only the host has",
         "the branch is reset, and loses these commits";
