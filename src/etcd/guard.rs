@@ -588,7 +588,7 @@ impl GuardRequest<'_> {
                 }
             }
         }
-        Box::pin(quorate_etcd::links::add_cuts(&mut seen, &self.reach.spec, &self.reach.access)).await;
+        self.reach.add_cuts(&mut seen).await;
         let mut state = self.cluster_lock.state();
         if let Some(before) = &state.seen {
             seen = seen.with_earlier_answers(before);

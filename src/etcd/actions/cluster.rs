@@ -31,6 +31,10 @@ pub(super) async fn info(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let (began, patience) =
         preview.map_or((Instant::now(), patience), |it| (it.began(), patience.min(SHORT_SETTLE)));
     while !seen.commits() && began.elapsed() < patience && !call.run.is_interrupted() {
+        // only in a real run can an earlier task have started the members that do not answer yet
+        if preview.is_some() && !session.cluster.may_be_electing(&seen) {
+            break;
+        }
         tokio::time::sleep(PAUSE).await;
         preview.inspect(|preview| preview.forget());
         seen = session.look().await;

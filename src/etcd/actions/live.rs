@@ -5,6 +5,7 @@
 //! counts as "may be running".
 
 use super::{checked, context, endpoint, pki, required, shown};
+use crate::etcd::looking::preview::Preview;
 use crate::etcd::looking::reach::identity;
 use crate::etcd::looking::routes::{HelperRoute, access};
 use crate::run::actions::{ActionCall, remote};
@@ -12,7 +13,7 @@ use crate::run::task::TaskFailure;
 use quorate_etcd::live::{Liveness, LivenessFacts};
 use quorate_etcd::observe::{ClusterSpec, SpecMember};
 use quorate_etcd::{Access, Endpoint, EtcdError, MemberClient, peer_http};
-use quorate_value::{Dict, Value, dict, str_of};
+use quorate_value::{Dict, Value, dict, str_of, to_json};
 
 pub(super) async fn live(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     checked(call)?;
@@ -44,8 +45,8 @@ pub(super) async fn live(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     };
     let through = HelperRoute::new(call.target.clone(), call.become_.cloned());
     let access = access(&context(call), &spec, identity(&pki(call)?).0, Some(through));
-    let facts = remote::module(call, "etcd_facts", facts_args, Vec::new()).await?;
-    if facts.get("failed").is_some_and(Value::is_truthy) {
+    let facts = host_facts(call, facts_args).await?;
+    if has_failed(&facts) {
         return Ok(facts);
     }
 
@@ -136,6 +137,26 @@ pub(super) async fn live(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
         // if the plan changes the verdict, an earlier task would write the files, which do not exist yet
         "files" => facts.get("files").filter(|_| verdict == now).cloned().unwrap_or(Value::Null),
     })
+}
+
+/// The result of `etcd_facts`. A preview gets an answer only once, since it changes nothing.
+async fn host_facts(call: &ActionCall<'_>, args: Dict) -> Result<Dict, TaskFailure> {
+    let context = context(call);
+    // an earlier task that is still running may be a real one
+    let is_own_turn = call.scope.view.as_ref().is_none_or(|view| view.is_own_turn());
+    let preview = Preview::of(&context).filter(|_| is_own_turn);
+    let question = format!("{:?} {}", call.become_.map(|it| &it.user), to_json(&args.clone().into()));
+    let asked = (call.delegated.unwrap_or(call.host).to_owned(), question);
+    if let Some(earlier) = preview.and_then(|it| it.facts.recall(&asked)) {
+        return Ok(earlier);
+    }
+    let facts = remote::module(call, "etcd_facts", args, Vec::new()).await?;
+    preview.filter(|_| !has_failed(&facts)).inspect(|it| it.facts.note(asked, &facts));
+    Ok(facts)
+}
+
+fn has_failed(result: &Dict) -> bool {
+    result.get("failed").is_some_and(Value::is_truthy)
 }
 
 /// Describes what runs the member: `unit etcd`, `container etcd` or `manifest /etc/…`.

@@ -238,17 +238,11 @@ async fn observe(one: &mut Watched, waits: bool) -> Observation {
     let began = Instant::now();
     loop {
         let seen = one.reach.observe().await;
-        if !waits || !may_be_electing(&one.cluster, &seen) || began.elapsed() >= facts::SHORT_SETTLE {
+        if !waits || !one.cluster.may_be_electing(&seen) || began.elapsed() >= facts::SHORT_SETTLE {
             return seen;
         }
         tokio::time::sleep(Duration::from_millis(500)).await;
     }
-}
-
-/// Whether there is no quorum although enough members are running for one: they may be electing a leader.
-fn may_be_electing(cluster: &Cluster, seen: &Observation) -> bool {
-    let running = seen.members.iter().filter(|member| member.status.is_some()).count();
-    !seen.commits() && running >= quorate_etcd::quorum(cluster.spec.members.len())
 }
 
 fn cluster_states(watched: &[Watched], answers: &HostAnswers, inventory: &str) -> Vec<ClusterStatus> {

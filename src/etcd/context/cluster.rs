@@ -133,6 +133,12 @@ impl Cluster {
         usual + 3 * self.election.saturating_sub(ELECTION)
     }
 
+    /// Whether there is no quorum although enough members are running for one: they may be electing a leader.
+    pub(crate) fn may_be_electing(&self, seen: &quorate_etcd::Observation) -> bool {
+        let running = seen.members.iter().filter(|member| member.status.is_some()).count();
+        !seen.commits() && running >= quorate_etcd::quorum(self.spec.members.len())
+    }
+
     /// The cluster's name.
     pub(crate) fn name(&self) -> &str {
         &self.spec.name

@@ -53,7 +53,7 @@ impl Guard {
             }
         }
         let (answer, seen) = loop {
-            quorate_etcd::links::add_cuts(&mut seen, &reach.spec, &reach.access).await;
+            reach.add_cuts(&mut seen).await;
             match decide(cluster, intent, &members, &claims, &seen) {
                 Err(why)
                     if began.elapsed() < patience(cluster, &why.why, &members, &seen)

@@ -216,15 +216,18 @@ async fn examine(
 ) -> Answer {
     let scope = context.scope(host);
     let question = Question { member: Some((inventory::member(&scope), depth)), ..Question::default() };
-    let text = serde_json::to_string(&question).unwrap_or_default();
-    let ask = Box::pin(async {
-        let report = report::ask(context, host, question, limit).await;
-        let report = report.map_err(|why| why.is_answer().then(|| cause(&why.to_string())))?;
-        report.member.ok_or_else(|| Some("its data cannot be read without root".to_owned()))
-    });
-    let mut facts = match Preview::of(context) {
-        Some(preview) => preview.report((host.to_owned(), text), ask).await?,
-        None => ask.await?,
+    let asked = (host.to_owned(), serde_json::to_string(&question).unwrap_or_default());
+    let reports = Preview::of(context).map(|preview| &preview.reports);
+    let mut facts = if let Some(earlier) = reports.and_then(|it| it.recall(&asked)) {
+        earlier?
+    } else {
+        let report = Box::pin(report::ask(context, host, question, limit)).await;
+        let answer =
+            report.map_err(|why| why.is_answer().then(|| cause(&why.to_string()))).and_then(|report| {
+                report.member.ok_or_else(|| Some("its data cannot be read without root".to_owned()))
+            });
+        reports.inspect(|it| it.note(asked, &answer));
+        answer?
     };
     // a copy of the roles of an earlier release cannot start a new member in a unit of others
     if scope.lookup("etcd_operator").is_some() && scope.lookup("etcd_keeps_unit").is_none() {

@@ -5,17 +5,48 @@
 use super::facts::Answer;
 use crate::etcd::context::cluster::GuardContext;
 use quorate_etcd::observe::Memory;
+use quorate_value::Dict;
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Instant;
 
-/// The reports on members with their times, by host and question.
-type Reports = HashMap<(String, String), (Answer, Instant)>;
+/// A host and a question.
+type Asked = (String, String);
+
+/// The answers of hosts, with their times.
+pub(crate) struct Answers<T>(Mutex<HashMap<Asked, (T, Instant)>>);
+
+impl<T> Default for Answers<T> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<T: Clone> Answers<T> {
+    /// The earlier answer of a host to a question.
+    pub(crate) fn recall(&self, asked: &Asked) -> Option<T> {
+        self.all()
+            .get(asked)
+            .filter(|(_, at)| at.elapsed() < Memory::VALID_FOR)
+            .map(|(answer, _)| answer.clone())
+    }
+
+    pub(crate) fn note(&self, asked: Asked, answer: &T) {
+        self.all().insert(asked, (answer.clone(), Instant::now()));
+    }
+
+    fn all(&self) -> MutexGuard<'_, HashMap<Asked, (T, Instant)>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
 
 #[derive(Default)]
 pub(crate) struct Preview {
     members: Memory,
-    reports: Mutex<Reports>,
+    /// The reports on members.
+    pub(super) reports: Answers<Answer>,
+    /// The results of `etcd_facts`.
+    pub(crate) facts: Answers<Dict>,
     began: OnceLock<Instant>,
 }
 
@@ -36,24 +67,10 @@ impl Preview {
         &self.members
     }
 
-    /// The earlier answer of a host to a question, or else the one that `ask` gets.
-    pub(super) async fn report(&self, asked: (String, String), ask: impl Future<Output = Answer>) -> Answer {
-        let earlier = self.reports().get(&asked).filter(|(_, at)| at.elapsed() < Memory::VALID_FOR).cloned();
-        if let Some((answer, _)) = earlier {
-            return answer;
-        }
-        let answer = ask.await;
-        self.reports().insert(asked, (answer.clone(), Instant::now()));
-        answer
-    }
-
     /// Members and hosts are asked again.
     pub(crate) fn forget(&self) {
         self.members.forget();
-        self.reports().clear();
-    }
-
-    fn reports(&self) -> MutexGuard<'_, Reports> {
-        self.reports.lock().unwrap_or_else(PoisonError::into_inner)
+        self.reports.all().clear();
+        self.facts.all().clear();
     }
 }

@@ -14,7 +14,8 @@ use crate::etcd::context::cluster::{Cluster, GuardContext, Pki, flag, text};
 use crate::etcd::looking::discovery::credentials::Credentials;
 use crate::vars::TaskScope;
 use quorate_etcd::endpoint::Scheme;
-use quorate_etcd::observe::{ClusterSpec, observe_with};
+use quorate_etcd::links::{self, Connections};
+use quorate_etcd::observe::{ClusterSpec, Memory, observe_with};
 use quorate_etcd::tls::ClientIdentity;
 use quorate_etcd::{Access, Endpoint, EtcdLogin, MemberCondition, Observation, SeenMember};
 use quorate_planner::Reason;
@@ -97,12 +98,18 @@ impl ClusterConnections {
     pub(crate) async fn observe_with_cuts(&mut self) -> Observation {
         Box::pin(self.use_secrets()).await;
         let (spec, access) = (self.spec.clone(), self.access.clone());
-        let (mut seen, early) =
-            tokio::join!(self.observe(), Box::pin(quorate_etcd::links::Connections::read(&spec, &access)));
+        let context = self.context.clone();
+        let early = Box::pin(Connections::read(&spec, &access, memory(context.as_ref())));
+        let (mut seen, early) = tokio::join!(self.observe(), early);
         if !early.are_complete(&seen, &self.spec) {
-            Box::pin(quorate_etcd::links::add_cuts(&mut seen, &self.spec, &self.access)).await;
+            self.add_cuts(&mut seen).await;
         }
         seen
+    }
+
+    /// Adds to an observation which of its members do not reach each other.
+    pub(crate) async fn add_cuts(&self, seen: &mut Observation) {
+        Box::pin(links::add_cuts(seen, &self.spec, &self.access, memory(self.context.as_ref()))).await;
     }
 
     /// Observes the cluster.
@@ -196,8 +203,7 @@ impl ClusterConnections {
     }
 
     async fn ask(&self, spec: &ClusterSpec, access: &Access) -> Observation {
-        let memory = self.context.as_ref().and_then(Preview::of).map(Preview::members);
-        Box::pin(observe_with(spec, access, memory)).await
+        Box::pin(observe_with(spec, access, memory(self.context.as_ref()))).await
     }
 
     /// If there is no client certificate, plain `http` is tried first.
@@ -269,6 +275,11 @@ impl ClusterConnections {
             (self.access, *seen) = (access, other);
         }
     }
+}
+
+/// In a preview, what the members have answered.
+fn memory(context: Option<&GuardContext>) -> Option<&Memory> {
+    context.and_then(Preview::of).map(Preview::members)
 }
 
 /// The login with the password in `etcd_root_password`.

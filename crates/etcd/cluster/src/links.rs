@@ -10,7 +10,7 @@ use crate::client::Access;
 use crate::endpoint::Endpoint;
 use crate::id::MemberId;
 use crate::observation::{MemberCondition, Observation, SeenMember};
-use crate::observe::ClusterSpec;
+use crate::observe::{ClusterSpec, Memory};
 use crate::peer_http;
 
 const METRIC: &str = "etcd_network_active_peers{";
@@ -19,11 +19,14 @@ const METRIC: &str = "etcd_network_active_peers{";
 pub struct Connections(Vec<(Endpoint, Vec<MemberId>)>);
 
 impl Connections {
-    /// Asks the members. That can be done beside their observation.
-    pub async fn read(spec: &ClusterSpec, access: &Access) -> Self {
+    /// Asks the members that are not in the `memory`. That can be done beside their observation.
+    pub async fn read(spec: &ClusterSpec, access: &Access, memory: Option<&Memory>) -> Self {
         let urls = spec.members.iter().map(|member| &member.client).filter(|_| spec.members.len() >= 3);
-        let answers = join_all(urls.map(async |url| Some((url.clone(), query(url, access).await?)))).await;
-        Self(answers.into_iter().flatten().collect())
+        let answer = async |url: &Endpoint| match memory.and_then(|it| it.recall_peers(url)) {
+            Some(earlier) => Some((url.clone(), earlier?)),
+            None => Some((url.clone(), query(url, access, memory).await?)),
+        };
+        Self(join_all(urls.map(answer)).await.into_iter().flatten().collect())
     }
 
     /// Whether these answers show that all healthy voters are connected.
@@ -37,14 +40,20 @@ impl Connections {
     }
 }
 
-async fn query(url: &Endpoint, access: &Access) -> Option<Vec<MemberId>> {
+/// A member that has answered is not asked again.
+async fn query(url: &Endpoint, access: &Access, memory: Option<&Memory>) -> Option<Vec<MemberId>> {
+    if let Some(earlier) = memory.and_then(|it| it.recall_peers(url)).flatten() {
+        return Some(earlier);
+    }
     let answer = peer_http::get(url, access, "/metrics");
-    let answer = tokio::time::timeout(std::time::Duration::from_millis(700), answer).await.ok()?.ok()?;
-    connected(&String::from_utf8_lossy(&answer.body))
+    let answer = tokio::time::timeout(std::time::Duration::from_millis(700), answer).await;
+    let peers = answer.ok().and_then(|answer| connected(&String::from_utf8_lossy(&answer.ok()?.body)));
+    memory.inspect(|it| it.note_peers(url, peers.clone()));
+    peers
 }
 
 /// Sets the `cuts` of an observation.
-pub async fn add_cuts(seen: &mut Observation, spec: &ClusterSpec, access: &Access) {
+pub async fn add_cuts(seen: &mut Observation, spec: &ClusterSpec, access: &Access, memory: Option<&Memory>) {
     let healthy: Vec<&SeenMember> =
         seen.voters().filter(|it| it.condition == MemberCondition::Healthy).collect();
     let ids: Vec<MemberId> = healthy.iter().filter_map(|it| it.id).collect();
@@ -52,8 +61,9 @@ pub async fn add_cuts(seen: &mut Observation, spec: &ClusterSpec, access: &Acces
     if ids.len() < 3 {
         return;
     }
-    let query =
-        async |member: &&SeenMember| Some((member.id?, query(&spec.client_url(member)?, access).await?));
+    let query = async |member: &&SeenMember| {
+        Some((member.id?, query(&spec.client_url(member)?, access, memory).await?))
+    };
     let answers: Vec<_> = join_all(healthy.iter().map(query)).await.into_iter().flatten().collect();
     seen.cuts = cuts(&ids, &answers, access.dialers.iter().any(|dialer| dialer.has_changing_addresses()));
 }

@@ -1,17 +1,24 @@
 //! What members have answered, for a caller that changes nothing, and so need not ask or wait again.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use crate::client::{Access, EtcdLogin};
 use crate::endpoint::Endpoint;
 use crate::error::EtcdError;
+use crate::id::MemberId;
 use crate::observation::EndpointProbe;
 use crate::tls::ClientIdentity;
 
 /// The answers of members, each for the credentials with which it was asked for.
 #[derive(Default)]
-pub struct Memory(Mutex<Vec<Entry>>);
+pub struct Memory {
+    probes: Mutex<Vec<Entry>>,
+    peers: Mutex<Vec<(Endpoint, Peers, Instant)>>,
+}
+
+/// The members to which one is connected; `None` if it has not answered.
+type Peers = Option<Vec<MemberId>>;
 
 struct Entry {
     endpoint: Endpoint,
@@ -27,17 +34,31 @@ impl Memory {
 
     /// All members are asked again.
     pub fn forget(&self) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        locked(&self.probes).clear();
+        locked(&self.peers).clear();
     }
 
     /// The members that have not answered are asked again.
     pub fn forget_failures(&self) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).retain(|entry| entry.probe.grpc.is_ok());
+        locked(&self.probes).retain(|entry| entry.probe.grpc.is_ok());
+    }
+
+    /// What a member has answered about its connections; `None` if it was not asked.
+    pub(crate) fn recall_peers(&self, endpoint: &Endpoint) -> Option<Peers> {
+        let all = locked(&self.peers);
+        let (_, peers, at) = all.iter().find(|(asked, ..)| asked == endpoint)?;
+        (at.elapsed() < Self::VALID_FOR).then(|| peers.clone())
+    }
+
+    pub(crate) fn note_peers(&self, endpoint: &Endpoint, peers: Peers) {
+        let mut all = locked(&self.peers);
+        all.retain(|(asked, ..)| asked != endpoint);
+        all.push((endpoint.clone(), peers, Instant::now()));
     }
 
     /// A member that was not reached is asked again from a vantage point that was not tried.
     pub(super) fn recall(&self, endpoint: &Endpoint, access: &Access) -> Option<EndpointProbe> {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = locked(&self.probes);
         let fits = |entry: &&Entry| {
             let is_unreached = matches!(entry.probe.grpc, Err(EtcdError::Unreachable { .. }));
             let has_new_way =
@@ -54,10 +75,14 @@ impl Memory {
     pub(super) fn note(&self, endpoint: Endpoint, access: &Access, probe: EndpointProbe) {
         let credentials = (access.identity.clone(), access.login.clone());
         let vantages = access.dialers.iter().map(|way| way.name().to_owned()).collect();
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = locked(&self.probes);
         all.retain(|entry| entry.at.elapsed() < Self::VALID_FOR);
         all.push(Entry { endpoint, credentials, vantages, probe, at: Instant::now() });
     }
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]
@@ -93,5 +118,15 @@ mod tests {
         );
         memory.forget();
         assert!(connects(&plain).await);
+
+        let three = ClusterSpec { members: vec![spec.members[0].clone(); 3], ..spec.clone() };
+        let asks_for_peers = async || {
+            connections.store(0, Ordering::SeqCst);
+            crate::links::Connections::read(&three, &plain, Some(&memory)).await;
+            connections.load(Ordering::SeqCst) > 0
+        };
+        assert_eq!([asks_for_peers().await, asks_for_peers().await], [true, false]);
+        memory.forget();
+        assert!(asks_for_peers().await);
     }
 }
