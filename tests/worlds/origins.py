@@ -257,7 +257,7 @@ def in_container(data: str, tls: str = "/etc/ssl/etcd", engine: str = ENGINE) ->
 IN_CONTAINERS = "none stopped lost restart defrag backup restore remove"
 OF_RKE = "take-rke-over add-to-rke replace-and-restore-in-rke new-ca-for-rke"
 OF_OUR_CONTAINERS = """converge new-ca move-data import-containers restart-containers add-without-the-image recover-without-containers
-    other-images upgrade-images-with-old-data purge-containers"""
+    other-images upgrade-images-with-old-data purge-containers change-a-setting plan-a-start"""
 
 
 def prepare_for_containers(site: Site) -> None:

@@ -7,8 +7,9 @@ from hosts import Site
 from inventory import set_variables
 from lab import wait_for
 from person import Operator
+from world import plain
 
-from .common import CONVERGE, REBUILD, THREE, changes_everywhere, expect, holds, is_ours, operation
+from .common import CONVERGE, OURS, REBUILD, THREE, changes_everywhere, expect, holds, is_ours, operation
 
 THINGS = r"""
 - hosts: etcd
@@ -45,10 +46,10 @@ def change_a_setting(site: Site, operator: Operator) -> None:
     operator.shows("status")
 
 
-@operation(1, needs=THREE)
+@operation(1, needs=plain(**OURS | {"origin": "quorate|quorate-containers"}, clients="none|writer"))
 def plan_a_start(site: Site, operator: Operator) -> None:
     """The plan for a stopped member has its start, and no restart after it."""
-    holds(site, site.hosts[-1:], "systemctl stop etcd")
+    holds(site, site.hosts[-1:], "stop")
     starts = re.findall("~ etcd : (Start|Restart) etcd", operator.shows("plan sync --out ../start.json"))
     expect(starts == ["Start"], f"the plan has {starts}")
     operator.shows("play --plan ../start.json")

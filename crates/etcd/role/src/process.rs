@@ -172,21 +172,26 @@ fn words(texts: &[String]) -> String {
 /// The command that prints a hash of what etcd reads only when it starts. It is a line of the unit, so any other text
 /// would restart all members.
 pub(crate) fn fingerprint(vars: &Vars<'_>) -> Result<String> {
+    Ok(format!("{{ {}cat {} /dev/null; }} | {HASH}", print_image(vars)?, read_at_start(vars)?))
+}
+
+/// The command that prints the image of a container which the role has created; empty for other members.
+fn print_image(vars: &Vars<'_>) -> Result<String> {
     let has_image = vars.runtime()?.is_container() && !vars.flag("etcd_foreign")?;
-    let image =
-        if has_image { format!("echo {}; ", shell(&vars.text("etcd_image")?)) } else { String::new() };
-    Ok(format!("{{ {image}cat {} /dev/null; }} | {HASH}", read_at_start(vars)?))
+    Ok(if has_image { format!("echo {}; ", shell(&vars.text("etcd_image")?)) } else { String::new() })
 }
 
 /// The command that prints `stale` if the member runs with older settings than those on its host, and `settled` if its
 /// unit needs neither a start nor a reload.
 pub(crate) fn unchanged_test(vars: &Vars<'_>) -> Result<String> {
-    let now = if vars.is_check_mode()? && vars.is_unit()? {
+    let now = if vars.is_check_mode()? && !vars.flag("etcd_foreign")? {
         // the files as they would be written, so that a plan also shows the restarts that would follow
         let file = |name| Ok(vars.text(name)?.trim_end_matches('\n').to_owned());
-        let files: Result<Vec<String>> = ["etcd_conf_text", "etcd_unit_text"].into_iter().map(file).collect();
+        let names = ["etcd_conf_text"].into_iter().chain(vars.is_unit()?.then_some("etcd_unit_text"));
+        let files: Result<Vec<String>> = names.map(file).collect();
         format!(
-            "{{ cat {} /dev/null; printf '%s\\n' {}; }} | {HASH}",
+            "{{ {}cat {} /dev/null; printf '%s\\n' {}; }} | {HASH}",
+            print_image(vars)?,
             words(&trusted_cas(vars)?),
             words(&files?)
         )

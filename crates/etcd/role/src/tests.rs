@@ -177,6 +177,17 @@ fn fingerprint_is_that_of_released_units() {
 }
 
 #[test]
+fn plan_compares_a_container_with_the_configuration_that_it_would_get() {
+    let planned = json!({
+        "ansible_check_mode": true, "etcd_runtime": "podman", "etcd_image": "etcd:3.6", "etcd_conf_text": "name: new\n",
+    });
+    let would_get = "{ echo etcd:3.6; cat /etc/etcd/ca.crt /dev/null; printf '%s\\n' 'name: new'; }";
+    has(&compute("unchanged_test", &[&planned]), would_get);
+    let started_by_the_plan = json!({"etcd_seen": {"is_foreseen": true}});
+    has(&compute("unchanged_test", &[&planned, &started_by_the_plan]), would_get);
+}
+
+#[test]
 fn only_new_clusters_get_corruption_checks() {
     let old = json!([
         "experimental-initial-corrupt-check: true",
