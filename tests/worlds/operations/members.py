@@ -87,7 +87,7 @@ def add_host_with_defaults(site: Site, operator: Operator) -> None:
         if operator.type(operator.addressed(f"add {new}")).returncode == 0:
             break
         cure = re.search("quorate (set|replace) .*", operator.printed)
-        operator.obey(cure[0] + site.login + " -e @../login.yml" * site.world.has_password if cure else "")
+        operator.obey(cure[0] + " -e @../login.yml" * site.world.has_password if cure else "")
     site.hosts.append(new)
 
 
