@@ -1,9 +1,11 @@
 """The table of operations, and what several of them need."""
 
+import os
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from functools import partial
+from pathlib import Path
 from typing import Any, TypeVar
 
 from authority import hand_over, sign_requests
@@ -152,7 +154,9 @@ def make_way(site: Site, operator: Operator) -> None:
 
 
 def newest_snapshot(site: Site) -> str:
-    files = [*site.lab.work.rglob("*Z.db"), *site.lab.work.rglob("*Z.db.gz")]
+    # unlike `rglob`, this skips a folder that vanishes, such as that of a proxy which is ending
+    everything = (Path(folder, name) for folder, _, names in os.walk(site.lab.work) for name in names)
+    files = [file for file in everything if file.name.endswith(("Z.db", "Z.db.gz"))]
     expect(files, "there is no snapshot")
     return str(max(files, key=lambda file: file.stat().st_mtime))
 
