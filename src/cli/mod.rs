@@ -126,7 +126,12 @@ pub(crate) fn parsed_read_only<A: clap::FromArgMatches>(
 /// Parses the arguments of a command. If there is nothing to run, because they are wrong or ask for help, prints the
 /// message and returns the exit status. As in Ansible, an option may be repeated, and its last value counts.
 pub(crate) fn parsed<A: clap::Parser>(name: &str, args: &[String], ansible: bool) -> Result<A, u8> {
-    let matches = parse_words(A::command().args_override_self(true), name, args, ansible)?;
+    // several `-l` add up, except under Ansible's names
+    let last_limit = |arg: clap::Arg| {
+        if ansible && arg.get_id() == "limit" { arg.action(clap::ArgAction::Set) } else { arg }
+    };
+    let command = A::command().args_override_self(true).mut_args(last_limit);
+    let matches = parse_words(command, name, args, ansible)?;
     A::from_arg_matches(&matches).map_err(|error| usage(&error, ansible))
 }
 

@@ -117,9 +117,7 @@ pub fn main(args: &[String], ansible: bool) -> u8 {
 pub(crate) fn operation(words: &[String], typed: &[String]) -> u8 {
     use std::io::IsTerminal as _;
     let run = |words: &[String]| {
-        // a repeated option is an error here: `-l` must not replace the hosts of the operation
-        let command = <PlayArgs as clap::CommandFactory>::command().name("quorate play");
-        let mut args: PlayArgs = super::parsed_with(command, words, &[])?;
+        let mut args = super::parsed::<PlayArgs>("quorate play", words, false)?;
         (args.is_operation, args.typed) = (true, Some(args.shape.without_values(typed)));
         Ok((run_args(&mut args, false, None), args))
     };
