@@ -1,5 +1,7 @@
 """Looks at a world without Quorate. A picture maps things to their states, so that two pictures show what has changed."""
 
+import re
+
 import pods
 from hosts import NEIGHBOUR, Site
 from lab import soon
@@ -82,8 +84,9 @@ def at_rest(site: Site, is_healthy: bool = False) -> Picture:
     script += r" -o ! -type d ! -name .touch ! -name '*.lock' -printf '%p\t%C@\n' || true"
     seen = picture(site, script + '; echo "its processes\t$(pidof etcd)"' * is_healthy)
     if is_healthy and site.world.clients == "none":
-        fields = site.ask("get /try -w fields").stdout.splitlines()
-        seen["the cluster", "its revision"] = "".join(line for line in fields if line.startswith('"Revision"'))
+        # A killed run leaves its lock, and a restore brings back that of the snapshot. Its expiry takes one more revision.
+        numbers = re.findall(r'(?m)^"(?:Revision|Count)" : (\d+)', site.ask("get quorate/lock -w fields").stdout)
+        seen["the cluster", "its revision"] = str(sum(map(int, numbers)))
     return seen
 
 

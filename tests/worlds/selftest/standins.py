@@ -73,6 +73,7 @@ class Hosts(Lab):
 class Cluster(Site):
     def set_up(self) -> None:
         self.now, self.unspent, self.revision = 0.0, 0.0, 0
+        self.locks = 0
         self.running, self.voters = set(self.hosts), list(self.hosts)
         self.keys: dict[str, dict[str, str]] = {host: {} for host in self.hosts}
         self.writes_each = 1  # the writer gets through at each such tick, or never
@@ -134,7 +135,7 @@ class Cluster(Site):
         if "member list" in words:
             return result(0, "".join(f"1, started, {voter}, false\n" for voter in self.voters))
         if "-w fields" in words:
-            return result(0, f'"ClusterID" : 1\n"Revision" : {self.revision}\n')
+            return result(0, f'"ClusterID" : 1\n"Revision" : {self.revision}\n"Count" : {self.locks}\n')
         return result(0, "".join(f"{key}\n{value}\n" for key, value in self.keys[host].items()))
 
     def try_writes(self) -> Result:

@@ -256,6 +256,13 @@ class Hosts(Case):
         self.ends("untrue", "its processes", HEALTHY, also("doctor", outage(0, members=1)))
         self.ends("untrue", "its revision", HEALTHY, also("status", lambda cluster: setattr(cluster, "revision", 1)))
 
+    def test_a_lock_expires_beside_a_command_that_only_shows(self):
+        def expire(cluster):
+            cluster.revision, cluster.locks = cluster.revision + cluster.locks, 0
+
+        leaves = also("backup", lambda cluster: setattr(cluster, "locks", 1))
+        self.ends("right", "", BACKUP, leaves | also("status", expire))
+
 
 class Operations(Case):
     def test_it_fails(self):
