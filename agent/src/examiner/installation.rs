@@ -316,8 +316,10 @@ fn directory(at: &Path, path: &Path) -> Option<Directory> {
         found.ok();
     }
     let text = |value: &Json| value.as_str().map(str::to_owned);
+    let real = at.canonicalize().ok().filter(|real| at == path && real != path);
     Some(Directory {
         path: path.display().to_string(),
+        real_path: real.map(|real| real.display().to_string()),
         member: end.map(|end| MemberId::new(end.member)),
         cluster: end.filter(|end| end.cluster != 0).map(|end| ClusterId::new(end.cluster)),
         index: end.map_or(0, |end| end.index),

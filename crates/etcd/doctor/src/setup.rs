@@ -261,7 +261,18 @@ impl Setup {
         self.stored.as_ref().map(|it| it.path.clone()).or_else(|| self.path("data-dir"))
     }
 
-    /// The same for modules. A stopped container without a volume gets a path that does not exist, since the host may have other
+    /// The data that its process has open, if its configuration file has been changed since, and names another directory.
+    pub fn data_before_an_edit(&self) -> Option<&str> {
+        let open = self.stored.as_ref().filter(|_| self.pid().is_some() && self.running.is_none())?;
+        let named = self.path("data-dir")?;
+        let leads_there = |it: &Directory| {
+            Path::new(&it.path) == Path::new(&named) && it.real_path.as_ref() == Some(&open.path)
+        };
+        let is_same = Path::new(&named) == Path::new(&open.path) || self.spare.iter().any(leads_there);
+        (!is_same).then_some(open.path.as_str())
+    }
+
+    /// The same as [`Self::data`], for modules. A stopped container without a volume gets a path that does not exist, since the host may have other
     /// data at the one that it uses.
     pub fn data_or_nowhere(&self) -> Option<String> {
         self.data().or_else(|| self.launcher.container.as_ref().map(|_| "/nonexistent/etcd".to_owned()))

@@ -114,6 +114,8 @@ pub struct Running {
 #[serde(default)]
 pub struct Directory {
     pub path: String,
+    /// Where a path of the host leads, if it has a symbolic link.
+    pub real_path: Option<String>,
     pub member: Option<MemberId>,
     pub cluster: Option<ClusterId>,
     /// The last entry of the log.

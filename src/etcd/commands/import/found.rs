@@ -50,6 +50,9 @@ fn is_quorates(setup: &Setup) -> bool {
 
 /// The data directory on the host, as the settings name it: the open files do not show symbolic links.
 fn data_directory(setup: &Setup) -> Option<String> {
+    if let Some(open) = setup.data_before_an_edit() {
+        return Some(open.to_owned());
+    }
     // the host may have other data at the path that a container without a volume uses
     let find = if setup.launcher.container.is_some() { Setup::readable } else { Setup::on_host };
     let as_it_is = |path: &str| setup.launcher.container.is_none().then(|| path.to_owned());
@@ -598,6 +601,22 @@ mod tests {
         ];
         assert_has(&inventory(unit(&file), "etcd-1"), &lines, &[]);
         assert_has(&check(&unit("name: [")).unwrap_err(), &["/etc/etcd/etcd.conf", "not valid YAML"], &[]);
+    }
+
+    #[test]
+    fn data_is_where_the_process_has_it_open() {
+        let imported = |found: serde_json::Value| {
+            let running =
+                json!({"pid": 7, "words": ["etcd", "--config-file=/c"], "data": {"path": "/mnt/etcd"}});
+            let launcher = json!({"runtime": "systemd", "name": "etcd", "running": running});
+            let edited = setup(launcher, Some(&OURS.replace("/data/etcd", "/new/")));
+            let directories = [serde_json::from_value(found).unwrap()];
+            inventory(Setup::members(vec![edited], &directories).remove(0), "etcd-1")
+        };
+        let copy = json!({"path": "/new", "index": 9});
+        assert_has(&imported(copy), &["etcd_data: /mnt/etcd\n"], &[]);
+        let link = json!({"path": "/new", "index": 9, "real_path": "/mnt/etcd"});
+        assert_has(&imported(link), &["etcd_data: /new\n"], &[]);
     }
 
     #[test]
