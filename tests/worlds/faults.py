@@ -13,7 +13,7 @@ from clients import certificates
 from forms import member_settings
 from hosts import APP, QUOTA, VIRTUAL_IP, Settings, Site
 from inventory import edit_inventory, line_of
-from lab import must, wait_for
+from lab import must, soon, wait_for
 from pods import KUBECTL, Pods
 from programs import install_nft
 from world import Ending, World, having, plain
@@ -795,8 +795,10 @@ def drop_for_peers(site: Site, hosts: list[str], match: str) -> None:
 
 
 @fault(2, needs=lambda world: world.has_peers, is_quiet=True, needs_measuring=True)
-def port_closed(site: Site, hosts: list[str]) -> None:
+def port_closed(site: Site, hosts: list[str]) -> Act | None:
+    """Several rules take so long to find that TCP makes long pauses."""
     drop_for_peers(site, hosts, "")
+    return Act("up to two minutes to resume", lambda: soon(site.all_write, 120)) if len(hosts) > 1 else None
 
 
 @fault(1, needs=lambda world: world.has_peers, is_quiet=True, needs_measuring=True)

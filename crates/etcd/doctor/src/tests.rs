@@ -155,6 +155,19 @@ fn expect(beginnings: &[&str], change: impl FnOnce(&mut Cluster)) {
 }
 
 #[test]
+fn members_without_a_leader_may_wait_for_their_old_connections() {
+    let advises_waiting = |is_measured: bool| {
+        let mut cluster = healthy();
+        let no_leader = Health::NotServing("no leader".to_owned());
+        cluster.facts.cluster.members.iter_mut().for_each(|it| it.health = no_leader.clone());
+        cluster.facts.cluster.ports.values_mut().for_each(|it| *it = no_leader.clone());
+        cluster.members.iter_mut().for_each(|it| it.state.peers.retain(|_| is_measured));
+        diagnose(&cluster).findings[0].condition.as_ref().unwrap().contains("up to two minutes")
+    };
+    assert_eq!([advises_waiting(true), advises_waiting(false)], [true, false]);
+}
+
+#[test]
 fn busy_machine_is_no_finding() {
     expect(&[], |_| ());
     expect(&[], |it| {

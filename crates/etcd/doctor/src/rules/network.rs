@@ -51,6 +51,12 @@ pub(super) fn findings(cluster: &Cluster, limits: &Limits) -> Vec<Finding> {
     network.into_iter().chain(cluster.members.iter().filter_map(|it| clock(cluster, it, limits))).collect()
 }
 
+/// Whether new connections between all members that run have succeeded.
+pub(super) fn all_connect(cluster: &Cluster) -> bool {
+    let peers = ways(cluster, Setup::peer, |it| &it.state.peers);
+    !peers.is_empty() && peers.iter().all(|it| !it.probe.ms.is_empty())
+}
+
 fn ways<'a>(
     cluster: &'a Cluster,
     url: fn(&Setup) -> Endpoint,

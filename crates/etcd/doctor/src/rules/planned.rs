@@ -3,7 +3,7 @@
 use quorate_planner::facts::Oddity;
 use quorate_planner::{Cure, Doubt, Due, Kind, Reason, Request};
 
-use super::{certificates, is_acute, later, membership, space};
+use super::{certificates, is_acute, later, membership, network, space};
 use crate::cause::Cause;
 use crate::cluster::{Cluster, Planned};
 use crate::treatment::{Finding, Look, Step, Treat as _, finding};
@@ -104,6 +104,15 @@ pub(super) fn as_it_is(cluster: &Cluster, known: &Planned) -> Finding {
         // no log knows more
         Reason::Doubt(_) | Reason::NotMember(_) | Reason::NoLogin if known.advice.is_none() => {
             plain.only(Step::Status)
+        }
+        // etcd keeps its connections, and TCP doubles the pause after each packet that is dropped
+        Reason::Disconnected(_) | Reason::Cut(_)
+            if known.advice.as_ref().is_none_or(|it| it.cure == Cure::Diagnose) && network::all_connect(cluster) =>
+        {
+            advised(cluster, known, plain.shown_by(["new connections between their hosts work".to_owned()])).provided(
+                "if a firewall was opened just now, wait: old connections take up to two minutes to resume. \
+                 Otherwise the log may say more",
+            )
         }
         _ => advised(cluster, known, plain),
     }
