@@ -389,7 +389,7 @@ def suits_pods(login: str) -> Callable[[World], bool]:
 
 
 IN_PODS = f"""none frozen restart defrag backup restore undo replace sync scale-up scale-down only-look leave-to-git node-lost
-    killed-by-a-probe {OF_DATA}"""
+    ask-after-the-planner killed-by-a-probe {OF_DATA}"""
 
 
 @origin(1, pods.layout(".", log="wal"), suits_pods("none|certificates"), IN_PODS)

@@ -47,6 +47,8 @@ pub(crate) struct ClusterConnections {
     pub(crate) trouble: Option<String>,
     /// Why a certificate from a host is used instead of the operator's.
     pub(crate) borrows: Option<String>,
+    /// An observation has replaced the credentials or the scheme that the inventory gives.
+    has_adapted: bool,
     fallback: Fallback,
     /// The fallback that was tried with the present members.
     tried: Option<Fallback>,
@@ -74,6 +76,7 @@ impl ClusterConnections {
             access,
             trouble: None,
             borrows: None,
+            has_adapted: false,
             fallback: Fallback::Nothing,
             tried: None,
             context: None,
@@ -84,6 +87,12 @@ impl ClusterConnections {
     /// The same connections with another fallback.
     pub(crate) fn or(self, fallback: Fallback) -> Self {
         Self { fallback, ..self }
+    }
+
+    /// Whether the new connections of another task work like these. Only then can it begin with an observation of
+    /// these, since it finds a password, another certificate or a lack of TLS only by one of its own.
+    pub(crate) fn can_share_observations(&self) -> bool {
+        !self.has_adapted && self.access.login.is_none()
     }
 
     /// From now on, only helpers that are already running are used. The host may be rebooting, and a failed start of
@@ -145,6 +154,7 @@ impl ClusterConnections {
         if self.access.identity.is_none() {
             self.access.identity =
                 member.as_ref().ok().and_then(|member| member.identities().into_iter().next());
+            self.has_adapted |= self.access.identity.is_some();
             self.trouble = None;
         }
         Some(member)
@@ -215,6 +225,7 @@ impl ClusterConnections {
             let seen = self.ask(&plain, &self.access).await;
             if seen.has_answer() {
                 self.spec = plain;
+                self.has_adapted = true;
                 self.trouble = None;
                 // the inventory has not agreed to a password without TLS
                 self.fallback = Fallback::Nothing;
@@ -273,6 +284,7 @@ impl ClusterConnections {
                 self.borrows = Some(self.trouble.take().unwrap_or_else(rejected));
             }
             (self.access, *seen) = (access, other);
+            self.has_adapted = true;
         }
     }
 }

@@ -58,14 +58,10 @@ pub(crate) struct Operations {
 }
 
 impl Operations {
-    /// Keeps an observation for later tasks that only read. A task finds other credentials only by one of its own.
+    /// Keeps an observation for later tasks that only read.
     pub(super) fn note_settled(&self, session: &EtcdSession<'_>, seen: Observation) {
         let (reach, count) = (&session.reach, seen.count_voters(session.cluster.policy.max_lag));
-        if seen.commits()
-            && count.healthy == count.voters
-            && reach.borrows.is_none()
-            && reach.access.login.is_none()
-        {
+        if seen.commits() && count.healthy == count.voters && reach.can_share_observations() {
             self.settled.lock().unwrap_or_else(PoisonError::into_inner).push((reach.spec.clone(), seen));
         }
     }
@@ -353,8 +349,7 @@ impl Progress {
                 found.map_err(|why| request::refused(&why).because(crate::run::FailureCause::Refused))?;
         }
         let operation = self.operation.get_or_insert_with(|| Operation::new(request));
-        // a step finds a password, or a certificate from a host, only by an observation of its own
-        if session.reach.borrows.is_none() && session.reach.access.login.is_none() {
+        if session.reach.can_share_observations() {
             let observations = &context.run.etcd().operations.seen;
             observations
                 .lock()

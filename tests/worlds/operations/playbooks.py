@@ -34,6 +34,18 @@ def modules(_: Site, operator: Operator) -> None:
     operator.request(f"play {Path(__file__).with_name('modules.yml')}")
 
 
+@operation(1, needs=lambda world: world.has_pods and world.has_tls and world.has_project)
+def ask_after_the_planner(site: Site, operator: Operator) -> None:
+    """The project has no keys, so a task that reuses the planner's observation would lack those from the Secrets."""
+    tasks = (
+        "etcd_plan: { request: sync }",
+        "{ etcd_info: { recent: true }, register: now }",
+        "assert: { that: now.why | length == now.members | length, fail_msg: '{{ now.why }}' }",
+    )
+    expect(not list(site.lab.project.glob("files/pki/**/*.key")), "the project has keys")
+    operator.request(playbook(site, "etcd", *tasks))
+
+
 @operation(1, needs=lambda world: is_ours(world) and world.can_lose_one)
 def restart_ad_hoc(site: Site, operator: Operator) -> None:
     for forks in " -f 1", "":
