@@ -332,6 +332,35 @@ fn faults_work_and_can_be_removed() {
 
 #[test]
 #[ignore = "boots hosts, as root: ./test --soak"]
+fn clock_of_a_busy_program_with_signals_is_restored() {
+    let lab = Guard::new("t-clock");
+    lab.up(&[("n1", "10.10.10.11")]);
+    // It reads the time without a pause and is often interrupted, and tells the time to whoever reads the pipe.
+    let program = "
+import os, signal, time
+signal.signal(signal.SIGALRM, signal.SIG_IGN)
+signal.setitimer(signal.ITIMER_REAL, 0.0005, 0.0005)
+while True:
+    for _ in range(1000): time.time()
+    if os.path.exists('/root/pipe'):
+        with open('/root/pipe', 'w') as pipe:
+            os.remove('/root/pipe')
+            print(int(time.time()), file=pipe)";
+    lab.output_of("n1", &format!("nohup python3 -c \"{program}\" >/dev/null 2>&1 </dev/null &"));
+    let days_ahead = || {
+        let time = lab.output_of("n1", "mkfifo /root/pipe && timeout 60 cat /root/pipe");
+        (time.parse::<i64>().unwrap() - now() + 43_200).div_euclid(86_400)
+    };
+    for round in 0..10 {
+        lab.0.clock("n1", 86_400_000).unwrap();
+        assert_eq!(days_ahead(), 1, "round {round}");
+        lab.0.heal(None).unwrap();
+        assert_eq!(days_ahead(), 0, "round {round}");
+    }
+}
+
+#[test]
+#[ignore = "boots hosts, as root: ./test --soak"]
 fn up_and_down_can_be_repeated_after_a_kill_at_any_moment() {
     let lab = Guard::new("t-kill");
     let arguments = ["-n", "t-kill", "up", "--host", "n1=10.10.10.11", "--host", "n2=10.10.10.12"];

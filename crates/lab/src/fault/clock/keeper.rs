@@ -2,7 +2,7 @@
 //!
 //! It freezes the host by the cgroup freezer while it rewrites the running programs. So the clock of all programs
 //! changes at the same moment, and no program is executing the code that changes. Then it follows forks and execs by
-//! ptrace, without changing anything else. On SIGTERM, it restores the original code and exits.
+//! ptrace, without changing anything else. On SIGTERM, it sets the step to zero and exits.
 #![expect(unsafe_code, reason = "ptrace and signal handlers have no safe interface")]
 
 use super::patch::{Patch, patches};
@@ -30,13 +30,13 @@ pub(crate) fn keep(args: &[OsString]) -> io::Result<()> {
     let milliseconds: i64 = milliseconds.to_str().and_then(|m| m.parse().ok()).ok_or_else(usage)?;
     fs::write(procs, std::process::id().to_string())?;
     let (_, original) = own_vdso()?;
-    let patches = patches(&original, milliseconds)?;
+    let (patches, no_step) = (patches(&original, milliseconds)?, patches(&original, 0)?);
     install_term_handler()?;
 
     let payload = Path::new(payload);
     while !STOP.load(Ordering::SeqCst) {
         if cgroup::has_processes(&payload.join("init.scope")) {
-            match rewrite_all(payload, &patches, true) {
+            match rewrite_and_trace(payload, &patches) {
                 Ok(()) => {
                     fs::write(ready, "")?;
                     follow(&patches)?;
@@ -49,11 +49,9 @@ pub(crate) fn keep(args: &[OsString]) -> io::Result<()> {
         // The host is off or reboots. The keeper waits, because a wrong hardware clock also stays wrong over a reboot.
         std::thread::sleep(Duration::from_millis(20));
     }
-    let restore: Vec<Patch> = patches
-        .iter()
-        .map(|p| Patch { at: p.at, code: original[p.at..p.at + p.code.len()].to_vec() })
-        .collect();
-    match rewrite_all(payload, &restore, false) {
+    // The original code cannot return, since a traced thread may have stopped for a signal in the middle of ours. With
+    // another step, all instructions keep their places.
+    match while_frozen(payload, || programs(payload).for_each(|(pid, start)| write(pid, start, &no_step))) {
         Err(e) if payload.exists() => Err(e),
         _ => Ok(()),
     }
@@ -70,46 +68,44 @@ fn install_term_handler() -> io::Result<()> {
     if done == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
-/// Rewrites all programs of the host at the same moment, and traces them if `trace` is true.
-fn rewrite_all(payload: &Path, patches: &[Patch], trace: bool) -> io::Result<()> {
-    for attempt in 0.. {
-        let was_frozen = cgroup::is_frozen(payload);
-        cgroup::set_frozen(payload, true).map_err(io::Error::other)?;
-        let done = rewrite_frozen(payload, patches, trace);
-        if !was_frozen {
-            cgroup::set_frozen(payload, false).map_err(io::Error::other)?;
-        }
-        if done? || !payload.exists() {
+fn while_frozen<T>(payload: &Path, work: impl FnOnce() -> T) -> io::Result<T> {
+    let was_frozen = cgroup::is_frozen(payload);
+    cgroup::set_frozen(payload, true).map_err(io::Error::other)?;
+    let result = work();
+    if !was_frozen {
+        cgroup::set_frozen(payload, false).map_err(io::Error::other)?;
+    }
+    Ok(result)
+}
+
+/// The processes of the host, each with the address of its vDSO.
+fn programs(payload: &Path) -> impl Iterator<Item = (i32, u64)> {
+    BTreeSet::from_iter(cgroup::processes(payload)).into_iter().filter_map(|pid| Some((pid, vdso_of(pid)?)))
+}
+
+/// Rewrites all programs of the host at the same moment, and traces them.
+fn rewrite_and_trace(payload: &Path, patches: &[Patch]) -> io::Result<()> {
+    for _ in 0..200 {
+        if while_frozen(payload, || rewrite_frozen(payload, patches))?? || !payload.exists() {
             return Ok(());
-        }
-        if attempt == 200 {
-            return Err(io::Error::other("a program never leaves the functions that should change"));
         }
         std::thread::sleep(Duration::from_millis(2));
     }
-    Ok(())
+    Err(io::Error::other("a program never leaves the functions that should change"))
 }
 
-/// Returns false if a thread is executing code that has to change. Then nothing was written.
-fn rewrite_frozen(payload: &Path, patches: &[Patch], trace: bool) -> io::Result<bool> {
-    let mut programs = Vec::new();
-    for pid in cgroup::processes(payload).into_iter().collect::<BTreeSet<i32>>() {
-        let Some(start) = vdso_of(pid) else { continue };
-        for thread in threads(pid) {
-            if trace {
-                seize(thread)?;
-            }
-            let inside = |p: &Patch| {
-                let code = start + p.at as u64..start + (p.at + p.code.len()) as u64;
-                instruction(pid, thread).is_some_and(|ip| code.contains(&ip))
-            };
-            if patches.iter().any(inside) {
+/// Returns false if a thread is executing code that has to change. Then nothing was written, and nothing is traced: a
+/// traced thread would stop at its next signal, and might never leave that code.
+fn rewrite_frozen(payload: &Path, patches: &[Patch]) -> io::Result<bool> {
+    for (pid, start) in programs(payload) {
+        for at in threads(pid).into_iter().filter_map(|thread| instruction(pid, thread)?.checked_sub(start)) {
+            if patches.iter().any(|p| (p.at..p.at + p.code.len()).contains(&(at as usize))) {
                 return Ok(false);
             }
         }
-        programs.push((pid, start));
     }
-    for (pid, start) in programs {
+    for (pid, start) in programs(payload) {
+        threads(pid).into_iter().try_for_each(seize)?;
         write(pid, start, patches);
     }
     Ok(true)
@@ -168,7 +164,7 @@ fn seize(thread: i32) -> io::Result<()> {
         return Ok(());
     }
     match io::Error::last_os_error() {
-        // it has ended, or it is already traced from an earlier attempt
+        // it has ended, or it is already traced as the child of a traced program
         e if matches!(e.raw_os_error(), Some(libc::ESRCH)) || traced_by_us(thread) => Ok(()),
         e => Err(e),
     }

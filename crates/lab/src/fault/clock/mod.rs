@@ -63,7 +63,7 @@ pub(crate) fn set(paths: &Paths, host: &LabHost, milliseconds: i64, helper: &[Os
 /// Restores the host's clock.
 pub(crate) fn clear(paths: &Paths, host: &LabHost) -> Result<()> {
     let cg = cgroup_of(paths, host)?;
-    // The keeper restores the original code and exits. The signal is repeated, because the keeper may miss one between
+    // The keeper sets the step to zero and exits. The signal is repeated, because the keeper may miss one between
     // two checks of its flag.
     let gone = cgroup::wait_for(Duration::from_secs(15), || {
         let keepers = cgroup::processes(&cg);
