@@ -37,7 +37,7 @@ def run(command: str, status: int | None = 0, folder: Path | None = None, in_lab
 
 def masked(line: str) -> str:
     """A line without what differs from run to run."""
-    for pattern, text in [(r"(revisions?|entry|index|term|to|until)[ =]\d+\b", r"\1 N"), (r"\b(leader|voter)\b", "member"),
+    for pattern, text in [(r"(revisions?|entry|index|term|to|until)[ =]\d+\b", r"\1 N"), (r"\b(leader|voter|follower)\b", "member"),
                           ("No route to host", "Connection timed out"), ("no route to host", "no answer within 2s"), (r"from etcd-\d", "from N"),
                           (r"\d[\d.]* [KMG]iB", "N"), (r"\d{8}T\d{6}Z|\d{4}-\d\d-\d\d[ T][\d:]+Z?|\b[0-9a-f]{12,}\b|\b[0-9a-f]{4}\b(?! ms)", "N"),
                           (r"\d[\d.]* ?(ms|s|min|B|bytes|%|files?|added|deleted)(?!\w)", "N"), (r"\d[\d.]*\d", "N"), (r"\s+", " ")]:
