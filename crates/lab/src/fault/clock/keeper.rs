@@ -49,8 +49,8 @@ pub(crate) fn keep(args: &[OsString]) -> io::Result<()> {
         // The host is off or reboots. The keeper waits, because a wrong hardware clock also stays wrong over a reboot.
         std::thread::sleep(Duration::from_millis(20));
     }
-    // The original code cannot return, since a traced thread may have stopped for a signal in the middle of ours. With
-    // another step, all instructions keep their places.
+    // The original code cannot be restored, since a traced thread may have stopped for a signal in the middle of ours.
+    // With another step, all instructions keep their places.
     match while_frozen(payload, || programs(payload).for_each(|(pid, start)| write(pid, start, &no_step))) {
         Err(e) if payload.exists() => Err(e),
         _ => Ok(()),
