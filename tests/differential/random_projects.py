@@ -157,6 +157,10 @@ class Generator:
         return {key: self.dice.choice(values) for key, values in choices.items() if self.dice.random() < 0.35}
 
     def task(self) -> Entry:
+        """No host reads what the same task sets on another one: in ansible-core, that depends on forks and timing.
+
+        Conditions read `w`, and `hostvars` is asked for `v`.
+        """
         shown = "{{ v | d('-') }} {{ w | d('-') }} {{ item | d('-') }}"
         if "register" in self.features:
             shown += " {{ r.changed | d('-') }} {{ r.failed | d('-') }} {{ r.skipped | d('-') }}"
@@ -167,15 +171,16 @@ class Generator:
         if self.wants("delegation", 0.3):
             shown += f" {{{{ hostvars.{self.dice.choice(HOSTS)}.v | d('-') }}}}"
         task: Entry = {"name": self.label("t")}
+        facts: Entry = {}
         if self.wants("failures", 0.2):
             task |= {"fail": {"msg": "no"}, "when": self.condition()}
             if self.wants("once", 0.2):
                 task["run_once"] = True
         elif self.wants("vars", 0.15):
-            task["set_fact"] = {self.dice.choice("vvw"): self.label("fact") + "{{ inventory_hostname }}"}
+            task["set_fact"] = facts = {self.dice.choice("vvw"): self.label("fact") + "{{ inventory_hostname }}"}
         elif self.wants("vars", 0.07):
             path = self.label("vars") + ".yml"
-            self.project[path] = self.variables("included")
+            self.project[path] = facts = self.variables("included")
             task["include_vars"] = "{{ playbook_dir }}/" + path
         else:
             task["debug"] = {"msg": shown}
@@ -188,13 +193,16 @@ class Generator:
         if self.wants("register", 0.4):
             task["register"] = "r"
         if has(21) and self.wants("recent", 0.3):
-            task["register"] = {"r": "_task.result", self.dice.choice("vw"): "_task.result is skipped"}
+            name = self.dice.choice("vw")
+            task["register"] = {"r": "_task.result", "w" if "hostvars" in shown else name: "_task.result is skipped"}
         if has(21) and self.wants("recent", 0.15):
             task["changed_when"] = "_task.result.msg is defined"
         if self.wants("delegation", 0.25):
             task["delegate_to"] = self.dice.choice(HOSTS)
             if self.dice.random() < 0.4:
                 task["delegate_facts"] = True
+                if "w" in facts:
+                    facts["v"] = facts.pop("w")
         if self.wants("fatal", 0.15):
             task["any_errors_fatal"] = True
         return self.keywords(task, "task")
