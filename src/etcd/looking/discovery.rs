@@ -14,7 +14,7 @@ use host::{Host, PATIENCE, Route, Routes, Unexamined};
 use quorate_agent::protocol::ContainerName;
 use quorate_doctor::setup::{Configuration, Setup, is_loopback, urls};
 use quorate_etcd::observation::ListedMember;
-use quorate_etcd::{Access, ClientIdentity, Endpoint, MemberClient};
+use quorate_etcd::{Access, ClientIdentity, Endpoint, EtcdError, MemberClient, peer_http};
 use quorate_host::Question;
 use quorate_host::installation::Runtime;
 use quorate_host::question::{self, CertificateFiles, Depth};
@@ -378,13 +378,23 @@ impl Found {
         Routes(self.routes().into()).access(self.identity.clone())
     }
 
+    /// Recent releases of etcd demand a password for the member list, but not at the peer port.
+    async fn member_list(&self) -> Result<Vec<ListedMember>, EtcdError> {
+        let access = self.access();
+        match MemberClient::connect(&self.client(), &access).await?.member_list().await {
+            Err(error) if error.denies_access() => {
+                Ok(peer_http::members(&self.peer(), &access).await?.members)
+            }
+            list => Ok(list?.members),
+        }
+    }
+
     /// Reads the member list from the member, else from its log. A list of one may be the fault itself.
     async fn find_peers(&mut self) {
-        let list = async { MemberClient::connect(&self.client(), &self.access()).await?.member_list().await };
-        self.listed = match tokio::time::timeout(LIST_TIMEOUT, list).await {
+        self.listed = match tokio::time::timeout(LIST_TIMEOUT, self.member_list()).await {
             Ok(Ok(list)) if self.setup.pid().is_some() => {
                 self.answers = true;
-                quorate_etcd::observe::placed(list.members, Some(&self.setup.peer()))
+                quorate_etcd::observe::placed(list, Some(&self.setup.peer()))
             }
             _ => {
                 let logged =
