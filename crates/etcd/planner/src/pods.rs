@@ -83,8 +83,14 @@ impl fmt::Display for PodTrouble {
                     variable if it.value.is_empty() => format!("remove --{} (or the variable {variable})", it.name),
                     variable => format!("set --{it} (or the variable {variable})"),
                 });
+                let caution = if settings.iter().any(|it| it.name == "quota-backend-bytes") {
+                    ". If a preStop hook removes members, they cannot join a full store again: also set updateStrategy \
+                     to OnDelete, and then use `quorate restart`, which avoids the hook"
+                } else {
+                    ""
+                };
                 format!(
-                    "the StatefulSet determines the settings: {} in its manifest, or in the values of its chart",
+                    "the StatefulSet determines the settings: {} in its manifest, or in the values of its chart{caution}",
                     each.collect::<Vec<_>>().join(" and ")
                 )
             }
