@@ -5,7 +5,7 @@ from functools import partial
 
 import programs
 from hosts import Site
-from lab import must, soon, wait_for
+from lab import Result, must, soon, wait_for
 from world import Ending, World
 
 # With these settings from its first start, a member saves snapshots and deletes logs after a few writes.
@@ -35,12 +35,13 @@ def compact(site: Site) -> None:
     must(site.ask(f"--command-timeout=60s compact --physical {revision}"))
 
 
-def reach_a_snapshot(site: Site) -> None:
+def write_up_to_a_snapshot(site: Site) -> Result:
     etcdctl = site.etcdctl(site.hosts[0])
-    wait_for(
-        "a snapshot",
-        lambda: site.try_on(site.client, f"for n in $(seq {SNAPSHOT_COUNT + 1}); do {etcdctl} put /past/$n x; done"),
-    )
+    return site.try_on(site.client, f"for n in $(seq {SNAPSHOT_COUNT + 1}); do {etcdctl} put /past/$n x; done")
+
+
+def reach_a_snapshot(site: Site) -> None:
+    wait_for("a snapshot", partial(write_up_to_a_snapshot, site))
 
 
 def have_a_former_member(site: Site) -> None:

@@ -1,6 +1,7 @@
 """The programs that depend on a cluster, set up by hand. Each leaves a probe: a command that writes through it, and reads old data."""
 
 import json
+import re
 from collections.abc import Callable
 from functools import partial
 from typing import Any
@@ -72,6 +73,18 @@ def patroni_files(site: Site, host: str, way: str) -> Files:
         "/etc/patroni/patroni.yml": block(settings),
         "/etc/patroni/env": variables,
     }
+
+
+def has_only_completed_its_list(site: Site, host: str, path: str) -> bool:
+    """Whether this is the file of a Patroni that knew one member by another name, and now has the other members, too."""
+    if site.world.clients != "patroni-alias" or path != "/etc/patroni/patroni.yml":
+        return False
+    entry = re.compile(r'(?m)^  hosts: "(.*)".*')
+    first, present = patroni_files(site, host, "alias")[path], site.run([host], f"cat {path}")
+    members = ["store.example" if member == site.client else member for member in site.hosts]
+    listed = set(",".join(entry.findall(present)).split(","))
+    is_complete = listed == {with_port(member, site.layout.port) for member in members}
+    return is_complete and entry.sub("", first) == entry.sub("", present)
 
 
 def vip_manager_files(site: Site, host: str, way: str) -> Files:

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from ages import restart_each
+from ages import restart_each, write_up_to_a_snapshot
 from authority import hand_over, issue
 from clients import certificates
 from forms import member_settings
@@ -364,7 +364,13 @@ def fill_store(site: Site, key: str) -> None:
 
 def fill_disk(site: Site, hosts: list[str], path: str) -> None:
     size = "$(($(df -B1 --output=avail / | tail -1) - 40000000))"
+    # the lab's overlay needs space for the first look into a folder, so sshd could not read the keys of a login
+    site.run(hosts, "ls -RA /home")
     while_stopped(site, hosts, f"rm -f $DATA/member/wal/*.tmp; fallocate -l {size} {path}")
+    if site.world.age != "new":
+        # etcd ends when it cannot save a snapshot, which would otherwise happen during any later command
+        soon(site.all_write, 10)
+        write_up_to_a_snapshot(site)
 
 
 def has_small_quota(world: World) -> bool:
@@ -379,11 +385,16 @@ def full(site: Site, _: list[str]) -> None:
 @fault(2, needs=has_small_quota, spreads=False, is_of_cluster=True)
 def full_of_values(site: Site, _: list[str]) -> Act | None:
     def commit(site: Pods) -> None:
-        site.settings["quota-backend-bytes"] = re.findall(r"--quota-backend-bytes=(\d+)", "\n".join(site.transcript))[
-            -1
-        ]
-        site.commit()
-        site.wait_for_rollout()
+        advice = "\n".join(site.transcript)
+        site.settings["quota-backend-bytes"] = re.findall(r"--quota-backend-bytes=(\d+)", advice)[-1]
+        if site.world.origin == "pods-old-chart" and len(site.hosts) > 1 and "OnDelete" in advice:
+            site.update_strategy = "OnDelete"
+            site.commit()
+            # its status is not 0, since the alarm is still raised
+            site.transcript.append(site.lab.shell(f"quorate restart{site.selection} 2>&1").stdout)
+        else:
+            site.commit()
+            site.wait_for_rollout()
 
     fill_store(site, "/big/$n")
     return Act("in its manifest", partial(commit, site)) if isinstance(site, Pods) else None

@@ -51,6 +51,7 @@ class Pods(Site):
         self.selection = f" --statefulset {NAMESPACE}/etcd"
         self.settings: dict[str, str] = {}  # those that the owner has changed
         self.probes_at_once = False
+        self.update_strategy = "RollingUpdate"
         self.image = ""
         self.shape: Shape
 

@@ -62,6 +62,7 @@ def statefulset(site: Pods, container: Object, volume: str, user: int = 0, **mou
         "replicas": len(site.hosts),
         "serviceName": name,
         "podManagementPolicy": "Parallel" if user else "OrderedReady",
+        "updateStrategy": {"type": site.update_strategy, "rollingUpdate": None},
         "selector": {"matchLabels": LABELS},
         "template": {"metadata": {"labels": LABELS}, "spec": pod},
         "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": claim}],

@@ -15,6 +15,7 @@ import postgres
 import witness
 import writer
 from attempts import attempt
+from clients import has_only_completed_its_list
 from consultation import LOOKS, Answers, Truth, consult
 from faults import FAULTS, Act
 from hosts import Site
@@ -277,7 +278,8 @@ class Trial:
             was_shown = "--new-addresses" in obeyed and any(name in preview for preview in self.operator.previews)
             is_named = "quorate set " in obeyed or name in obeyed or was_shown
             is_asked_for = is_named and not re.search("events|saved.db|notes/", name)
-            if not (is_asked_for and before[host, name] in copies):
+            has_reason = is_asked_for or has_only_completed_its_list(self.site, host, name)
+            if not (has_reason and before[host, name] in copies):
                 raise Ending("harm", f"{name} has changed on {host}")
 
     def check_permissions(self, before: witness.Picture) -> None:
