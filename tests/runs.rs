@@ -9,7 +9,7 @@ mod common;
 use case::{Case, HOSTS, perform};
 use std::path::{Path, PathBuf};
 
-/// A container engine that counts how often the two sides wait for each other, 30 ms apart.
+/// A container engine that counts how often the two sides wait for each other, 150 ms apart.
 const FAR: &str = r"#!/usr/bin/env python3
 import os, queue, subprocess, sys, threading, time
 child = subprocess.Popen(sys.argv[sys.argv.index('sh'):], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
@@ -23,7 +23,7 @@ def carry(name, source, sink):
             data = os.read(source, 65536)
             if data and name != last:
                 last, turns = name, turns + (name == 'to')
-            waiting.put((time.monotonic() + 0.03, data))
+            waiting.put((time.monotonic() + 0.15, data))
             if not data:
                 return
     threading.Thread(target=read, daemon=True).start()
