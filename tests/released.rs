@@ -159,3 +159,43 @@ fn lookups_of_released_roles_have_their_values_and_fields() {
     }
     assert!(evaluated > 200, "this test finds only {evaluated} lookups and fields");
 }
+
+#[test]
+#[ignore = "needs the history of the repository"]
+fn each_spelling_of_a_protection_protects_with_the_roles_of_each_release() {
+    let protecting = [
+        "etcd_safeguard: y",
+        "etcd_safeguard: T",
+        "etcd_safeguard: 'true '",
+        "etcd_safeguard: \"{{ 'y' }}\"",
+        "etcd_safeguard: ture",
+        "etcd_safeguard: [true]",
+        "etcd_safeguard: null",
+        "etcd_keep: y",
+        "etcd_clean: n",
+        "etcd_clean: y",
+    ];
+    let purging = ["etcd_safeguard: n", "etcd_clean: 'Yes'", "etcd_keep: 0"];
+    let mut inventory = "all:\n  vars: {ansible_connection: local, etcd_tls: y}\n  hosts:\n".to_owned();
+    for (number, line) in protecting.iter().chain(&purging).enumerate() {
+        inventory += &format!("    h{number}: {{{line}, may_clean: {}}}\n", purging.contains(line));
+    }
+    let in_role = "- assert: {that: [etcd_may_clean == may_clean, hostvars.h0.etcd_tls is true]}";
+    let own_play = "- hosts: all\n  gather_facts: false\n  tasks:\n  \
+                    - import_role: {name: etcd, tasks_from: probe}\n  - assert: {that: not etcd_tls | bool}";
+
+    for commit in RELEASES.into_iter().chain(["HEAD"]) {
+        let release = files_of(commit);
+        for (name, text) in
+            [("hosts.yml", &*inventory), ("roles/etcd/tasks/probe.yml", in_role), ("own.yml", own_play)]
+        {
+            std::fs::write(release.path().join(name), text).unwrap();
+        }
+        let mut play = Command::new(env!("CARGO_BIN_EXE_quorate"));
+        play.args(["play", "own.yml", "-i", "hosts.yml", "--no-journal", "--lenient"]);
+        let output = play.current_dir(release.path()).output().unwrap();
+
+        let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert!(output.status.success() && printed.contains("ok=2"), "release {commit}:\n{printed}");
+    }
+}

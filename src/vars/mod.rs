@@ -18,6 +18,7 @@ mod scope;
 pub(crate) mod shipped;
 mod source_plugins;
 mod sources;
+pub(crate) mod specified;
 mod stacked;
 mod store;
 mod variants;

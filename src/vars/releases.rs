@@ -134,8 +134,8 @@ impl SharedVars {
 }
 
 impl TaskScope {
-    fn is_of_quorate(&self) -> bool {
-        self.play.is_of_quorate || self.context.role.as_ref().is_some_and(|role| role.role.is_of_quorate)
+    pub(crate) fn is_of_quorate(&self) -> bool {
+        self.play.is_of_quorate || self.context.role.as_deref().is_some_and(super::shipped::is_role)
     }
 
     /// The position of the task, if there is one.

@@ -2,7 +2,7 @@
 //! and environment.
 
 use super::TaskScope;
-use super::lookups;
+use super::{lookups, specified};
 use crate::settings::Settings;
 use crate::settings::release::Change;
 use quorate_template::{
@@ -93,6 +93,17 @@ impl Surroundings for Controller<'_> {
             None => {}
         }
         var
+    }
+
+    fn converts(&self, name: &str, is_collection: bool) -> bool {
+        self.scope.is_of_quorate() && specified::converts(name, is_collection)
+    }
+
+    fn convert(&self, name: &str, value: Value) -> Result<Value> {
+        if let Some(doubt) = specified::doubt(name, &value) {
+            self.notice(Notice::Warning(doubt));
+        }
+        specified::convert(name, value)
     }
 
     fn writes_vault_text(&self) -> bool {

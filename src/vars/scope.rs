@@ -471,12 +471,13 @@ impl TaskScope {
         if !is_known || self.hides("hostvars") || self.shared.check_readable(host).is_err() {
             return None;
         }
-        match HostScope::new(&self.shared, host, self.position()).get(name) {
-            None => Some(Value::Null),
-            Some(Var::Lazy(Value::Str(text))) if !text.is_template() => Some(Value::Str(text)),
-            Some(Var::Lazy(value @ (Value::Bool(_) | Value::Int(_)))) => Some(value),
-            Some(_) => None,
-        }
+        let value = match HostScope::new(&self.shared, host, self.position()).get(name) {
+            None => return Some(Value::Null),
+            Some(Var::Lazy(Value::Str(text))) if !text.is_template() => Value::Str(text),
+            Some(Var::Lazy(value @ (Value::Bool(_) | Value::Int(_)))) => value,
+            Some(_) => return None,
+        };
+        super::specified::convert(name, value).ok()
     }
 }
 

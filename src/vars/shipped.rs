@@ -28,6 +28,12 @@ pub(crate) fn is_playbook(file: &Path) -> bool {
     playbooks().any(|name| file.ends_with(name)) && file.with_file_name("etcd-sync.yml").exists()
 }
 
+/// Whether a role is one of these, or a project's copy of one. The first release names no author, and a team may have
+/// entered its own, so the role that can purge a cluster is also known by the variable that decides about that.
+pub(crate) fn is_role(used: &crate::playbook::RoleUse) -> bool {
+    used.role.is_of_quorate || used.vars.contains_key("etcd_may_clean")
+}
+
 /// Whether this process uses the files.
 pub(crate) fn are_used() -> bool {
     FOLDER.get().is_some()

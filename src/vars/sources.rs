@@ -195,8 +195,11 @@ pub fn find_vars_file(dir: &Path, name: &str) -> Option<PathBuf> {
 /// variable should protect.
 fn check_safeguard(inventory: &Inventory, host: HostId, vars: &Dict, extra: &Dict) -> Result<(), Diag> {
     const SAFEGUARD: &str = "etcd_safeguard";
-    let misspelt =
-        |name: &&str| name.len().abs_diff(SAFEGUARD.len()) < 4 && !nearest(name, [SAFEGUARD]).is_empty();
+    let is_set = vars.contains_key(SAFEGUARD) || extra.contains_key(SAFEGUARD);
+    let misspelt = |name: &&str| match *name {
+        "safeguard" => !is_set,
+        _ => name.len().abs_diff(SAFEGUARD.len()) < 4 && !nearest(name, [SAFEGUARD]).is_empty(),
+    };
     let Some(name) = vars.keys().chain(extra.keys()).filter_map(Key::as_str).find(misspelt) else {
         return Ok(());
     };

@@ -10,16 +10,16 @@ use crate::diag::Diag;
 use crate::playbook::{Play, RoleUse};
 use crate::program::StepContext;
 use crate::run::argspec;
-use crate::vars::{PlayVars, TaskScope, render, roles_in_context};
+use crate::vars::{PlayVars, TaskScope, render, roles_in_context, specified};
 use quorate_inventory::HostId;
-use quorate_value::{Dict, FileId, Value, dict, str_of};
+use quorate_value::{Dict, Value, dict, str_of};
 use std::collections::HashSet;
 use std::path::Path;
 use std::sync::Arc;
 
 /// What the role `etcd` demands beyond the types of its specification: the variable, a pattern, and its meaning.
 const ETCD_FORMS: [(&str, &str, &str); 7] = [
-    ("etcd_seq", "^[0-9]+$", "a whole number from 0 on, without quotes"),
+    ("etcd_seq", "^[0-9]+$", "a whole number from 0 on"),
     (
         "etcd_cluster",
         "^[A-Za-z0-9][A-Za-z0-9_.-]*$",
@@ -114,20 +114,17 @@ pub(super) fn check_shipped(project: &Project, out: &mut Vec<Diag>) {
 
 /// The options of each entry point of each shipped role. A role of the project with the same name replaces it.
 fn shipped_options(project: &Path) -> Vec<(&'static str, Dict)> {
-    let of_role = |(path, shipped): &(&'static str, &str)| {
-        let role = path.strip_prefix("roles/")?.strip_suffix("/meta/argument_specs.yml")?;
-        let is_copied = project.join("roles").join(role).is_dir();
-        let text =
-            if is_copied { std::fs::read_to_string(project.join(path)).ok()? } else { (*shipped).to_owned() };
-        let specs = quorate_yaml::parse(&text, FileId::default()).ok()?.root.to_value();
-        let entries = specs.get("argument_specs")?.as_dict()?.values();
-        Some(
-            entries
-                .filter_map(|entry| Some((role, entry.get("options")?.as_dict()?.clone())))
-                .collect::<Vec<_>>(),
-        )
-    };
-    crate::vars::shipped::PROJECT.iter().filter_map(of_role).flatten().collect()
+    let mut all = Vec::new();
+    for (role, shipped) in specified::specifications() {
+        let copy = project.join("roles").join(role);
+        let text = if copy.is_dir() {
+            std::fs::read_to_string(copy.join("meta/argument_specs.yml")).unwrap_or_default()
+        } else {
+            shipped.to_owned()
+        };
+        all.extend(specified::options_in(&text).into_iter().map(|options| (role, options)));
+    }
+    all
 }
 
 fn refusal(project: &Project, host: HostId, role: &str, name: &str, why: String) -> Diag {
@@ -150,7 +147,15 @@ fn mistake(is_etcd: bool, name: &str, option: &Value, value: &Value) -> Option<S
         let is_secret = crate::secrets::may_be_named(name) || value.holds_secret();
         return Some(if is_secret { "it does not fit the specification".into() } else { errors.join("; ") });
     }
-    let (_, pattern, expected) = ETCD_FORMS.iter().find(|(known, ..)| is_etcd && *known == name)?;
-    let fits = fancy_regex::Regex::new(pattern).ok()?.is_match(&str_of(value)).ok()?;
-    (!fits || (name == "etcd_seq" && value.as_int().is_none())).then(|| format!("expected {expected}"))
+    if !is_etcd {
+        return None;
+    }
+    if let Some(doubt) = specified::doubt(name, value) {
+        return Some(doubt);
+    }
+
+    let (_, pattern, expected) = ETCD_FORMS.iter().find(|(known, ..)| *known == name)?;
+    let value = specified::convert(name, value.clone()).ok()?;
+    let fits = fancy_regex::Regex::new(pattern).ok()?.is_match(&str_of(&value)).ok()?;
+    (!fits).then(|| format!("expected {expected}"))
 }

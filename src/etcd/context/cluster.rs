@@ -278,8 +278,9 @@ pub(crate) fn pki(scope: &TaskScope) -> Pki {
 }
 
 pub(crate) fn value(scope: &TaskScope, name: &str) -> Option<Value> {
-    let raw = scope.lookup(name)?;
-    render::value(scope, &raw).ok().filter(|value| !matches!(value, Value::Null | Value::Omit))
+    crate::vars::specified::read(scope, name)
+        .ok()?
+        .filter(|value| !matches!(value, Value::Null | Value::Omit))
 }
 
 /// A variable as a string; `None` if it is a structure (a role may register a result as `etcd_unit`) or cannot be

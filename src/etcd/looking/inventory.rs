@@ -4,7 +4,7 @@
 
 use super::backups::Backups;
 use crate::etcd::context::cluster::{Cluster, GuardContext, expression, flag, text, value};
-use crate::vars::TaskScope;
+use crate::vars::{TaskScope, specified};
 use quorate_planner::{DEFAULT_QUOTA, Evidence, Inventory, Limits, Runtime, WantedHost};
 use quorate_value::{Dict, dict};
 
@@ -32,7 +32,7 @@ pub(crate) fn of(context: &GuardContext, cluster: &Cluster) -> Inventory {
             },
             learner: flag(&scope, "etcd_learner"),
             keeps_files,
-            may_purge: unless_off(&scope, "etcd_clean") && !flag(&scope, "etcd_safeguard") && !keeps_files,
+            may_purge: !is_pod && !is_protected(&scope),
             takes_packages: runtime(&scope) == Runtime::Systemd
                 && text(&scope, "etcd_source").is_none_or(|source| source == "package"),
             image: text(&scope, "etcd_image").unwrap_or_default(),
@@ -58,6 +58,16 @@ pub(crate) fn of(context: &GuardContext, cluster: &Cluster) -> Inventory {
         allow_shrink: first.is_some_and(|scope| unless_off(&scope, "etcd_allow_shrink")),
         override_guard: cluster.policy.override_quorum,
         ..Inventory::default()
+    })
+}
+
+/// Whether a variable protects the host's data, or cannot be read.
+fn is_protected(scope: &TaskScope) -> bool {
+    let protections = [("etcd_safeguard", true), ("etcd_keep", true), ("etcd_clean", false)];
+    protections.into_iter().any(|(name, protecting)| match specified::read(scope, name) {
+        Ok(Some(value)) => value.as_bool() == Some(protecting),
+        Ok(None) => false,
+        Err(_) => true,
     })
 }
 

@@ -143,6 +143,13 @@ impl VarFiles {
             }
             used.get_or_insert(file);
         }
+        // Some editors add this ending unseen, and the file may have been meant to protect a cluster.
+        for file in self.extensions.iter().map(|extension| format!("{name}{extension}.txt")) {
+            if used.is_none() && listing.contains_key(&file) {
+                let what = format!("`{file}` is skipped, since its name ends in `.txt`");
+                self.skip(&what, || Skipped::file(&directory.join(&file), &what));
+            }
+        }
         // Only a plug-in reads `NAME.sops.yml`. It is listed, so that the caller notices if none does.
         let prefix = format!("{name}.sops.");
         let for_plugin = listing.range(prefix.clone()..).take_while(|(file, _)| file.starts_with(&prefix));

@@ -456,7 +456,20 @@ impl<'a> Vm<'a> {
             Some(V::Int(number)) => self.ctx.world.read(name, &number.to_string()),
             _ => {}
         }
-        Ok(found)
+        found.map(|value| self.converted(name, value)).transpose()
+    }
+
+    /// The value of a variable with the type that the caller has declared for it, if there is one.
+    fn converted(&self, name: &str, value: V) -> Result<V> {
+        let is_collection = matches!(value, V::List(_) | V::Dict(_));
+        if value.is_undefined() || !self.ctx.world.converts(name, is_collection) {
+            return Ok(value);
+        }
+
+        Ok(match self.ctx.world.convert(name, self.finalize(&value)?)? {
+            Value::Str(text) => V::Str(text),
+            other => V::from_finished(&other),
+        })
     }
 
     /// A variable of the caller as it is defined.
@@ -476,11 +489,10 @@ impl<'a> Vm<'a> {
         key: &quorate_value::Key,
     ) -> Result<Option<V>> {
         let Some(var) = object.get(key)? else { return Ok(None) };
-        let var = match key.as_str() {
-            Some(name) => self.ctx.world.variable(name, var),
-            None => var,
-        };
-        self.bound(var, &RenderScope::Root).map(Some)
+        let Some(name) = key.as_str() else { return self.bound(var, &RenderScope::Root).map(Some) };
+
+        let value = self.bound(self.ctx.world.variable(name, var), &RenderScope::Root)?;
+        self.converted(name, value).map(Some)
     }
 
     fn rendered_variable(&self, name: &str, realm: &RenderScope) -> Result<Option<V>> {

@@ -277,6 +277,16 @@ pub trait Surroundings {
         var
     }
 
+    /// Whether the value of this variable goes through [`Self::convert`]. A collection has to be rendered whole for that.
+    fn converts(&self, _name: &str, _is_collection: bool) -> bool {
+        false
+    }
+
+    /// Converts the rendered value of a variable to the type that the caller has declared for it.
+    fn convert(&self, _name: &str, value: Value) -> Result<Value> {
+        Ok(value)
+    }
+
     /// Whether `to_yaml` writes the plain text of a vaulted value by default. Called only for such values.
     fn writes_vault_text(&self) -> bool {
         false

@@ -4,7 +4,7 @@
 
 use crate::etcd::context::cluster::{GuardContext, flag};
 use crate::etcd::looking::inventory;
-use crate::vars::{TaskScope, render};
+use crate::vars::{TaskScope, specified};
 use quorate_etcd::SpecMember;
 use quorate_store::encryption;
 use quorate_store::retention::Retention;
@@ -17,9 +17,8 @@ const TIMEOUT: usize = 7200;
 
 /// A variable, unless it is unset or empty.
 fn setting(scope: &TaskScope, name: &str) -> Result<Option<Value>, String> {
-    let Some(raw) = scope.lookup(name) else { return Ok(None) };
-    let value = render::value(scope, &raw).map_err(|error| format!("{name}: {error}"))?;
-    Ok(Some(value).filter(|value| !matches!(value, Value::Null | Value::Omit) && value.as_str() != Some("")))
+    let value = specified::read(scope, name).map_err(|error| format!("{name}: {error}"))?;
+    Ok(value.filter(|value| !matches!(value, Value::Null | Value::Omit) && value.as_str() != Some("")))
 }
 
 pub(super) fn text(scope: &TaskScope, name: &str) -> Result<Option<String>, String> {
