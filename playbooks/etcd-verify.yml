@@ -13,14 +13,4 @@
   tasks:
     - ansible.builtin.import_role:
         name: etcd
-        tasks_from: verify
-
-    - name: Check that the clients work
-      etcd_client_plan:
-        request: verify
-        applied: "{{ etcd_verify_applied | default(false) }}"
-        timeout: "{{ etcd_client_timeout | default(60) }}"
-        required: "{{ etcd_client_ready | default(true) }}"
-      vars:
-        quorate_summary: true
-      when: etcd_verified is not skipped
+        tasks_from: verify_all

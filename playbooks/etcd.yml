@@ -53,4 +53,21 @@
         tasks_from: pgsql
 
 - ansible.builtin.import_playbook: etcd-verify.yml
+  vars:
+    etcd_verify_by_hand: true
   tags: etcd_launch
+
+# If members are removed for good, the others and their clients have to work.
+- name: etcd-verify the remaining members
+  hosts: etcd
+  gather_facts: false
+  become: true
+  tags: [never, etcd_clean, etcd_purge]
+  vars:
+    etcd_verify_by_hand: true
+    etcd_verify_purged: "{{ etcd_here }}"
+  tasks:
+    - ansible.builtin.import_role:
+        name: etcd
+        tasks_from: verify_all
+      when: etcd_removing and 'etcd_launch' not in ansible_run_tags and etcd_rest != [] and etcd_known.quorum | default(false)

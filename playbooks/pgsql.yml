@@ -1,10 +1,10 @@
 #!/usr/bin/env -S quorate play
 #
 #   ./pgsql.yml                      set up PostgreSQL with Patroni, and its virtual IP; needs an etcd cluster (etcd.yml)
-#   ./pgsql.yml -t pg_conf           only write Patroni's configuration
+#   ./pgsql.yml -t pg_conf           write Patroni's configuration, and restart the Patronis whose members of etcd have changed
 #   ./pgsql.yml -t pg_vip_config     only write vip-manager's configuration
 #
-# The running programs use other members of etcd only after a restart: etcd-clients.yml does both, without a restart of PostgreSQL.
+# Patroni reads the members of etcd only when it starts. PostgreSQL keeps running meanwhile, and keeps its primary.
 ---
 - name: pgsql
   hosts: pgsql
@@ -19,4 +19,4 @@
     - ansible.builtin.import_role:
         name: patroni
         tasks_from: follow
-      tags: pg_launch
+      tags: [pg_launch, pg_config, pg_conf]

@@ -2,6 +2,8 @@
 - name: Check that the cluster takes writes, and that its voters are healthy
   etcd_plan:
     request: verify
+    by_hand: "{{ etcd_verify_by_hand | default(omit) }}"
+    purged: "{{ etcd_verify_purged | default(omit) }}"
   register: etcd_verified
   when: inventory_hostname == etcd_hosts | intersect(ansible_play_hosts) | min
 

@@ -195,6 +195,7 @@ pub static SPECS: &[Spec] = &[
         Param::list("hosts", ParamType::Str).doc("Hosts of the operation. For `verify` and `ready`: more hosts with Patroni, besides the groups `pgsql` and `etcd_clients`."),
         Param::str("release").doc("For `upgrade`: the new release of etcd."),
         Param::bool("applied").default_bool(false).doc("For `verify`: whether to also fail unless authentication is as the inventory has it, and to report what else differs from the inventory."),
+        Param::bool("by_hand").default_bool(false).doc("For `verify`: whether to name the commands that give the clients the present members."),
         Param::str("leaf").doc("For `secrets`: check only the key with this path below `pki_dir`, without its suffix."),
         Param::list("found", ParamType::Str).doc("For `stale`: the endpoints in the files of a host, each as `FILE|LINE|HOST:PORT`."),
         Param::list("seen", ParamType::Dict).doc("For `stale`: results of `etcd_info`."),
@@ -232,6 +233,8 @@ pub static SPECS: &[Spec] = &[
     ]),
     module("etcd_plan", "Plan an operation on an etcd cluster, and return its next step").params(cluster![
         Param::str("request").choices(&["add", "replace", "remove", "restart", "sync", "recover", "restore", "upgrade", "migrate", "move", "certificates", "defrag", "configure", "set", "ports", "begin", "verify"]).doc("The operation. The module collects the facts itself, and returns `step`, the file in `roles/etcd/tasks/steps` that this host has to include, and `continues`, whether to call it again afterwards. All hosts of `on` must run the task. `verify` fails unless the cluster takes a write and its voters are healthy. `begin` records that the cluster was created anew on purpose. One host runs `defrag` and `configure`, which return the `turns` in which the members of `on` are defragmented or restart with new settings, `set`, which returns the edits and the order of the hosts, and `ports`, which tries the ports between the hosts of a new cluster. Without `request`, the module returns the differences between the cluster and the inventory, by the facts in `hosts`."),
+        Param::bool("by_hand").default_bool(false).doc("For `verify`: whether to name the steps with etcdctl that are still to come."),
+        Param::list("purged", ParamType::Str).doc("For `verify`: hosts whose members were just purged, and need not be healthy."),
         Param::bool("discard_data").default_bool(false).doc("For `replace`: also replace members whose data is intact."),
         Param::str("since").doc("For `restart`: leave out members that have started since this time, in seconds since 1970."),
         Param::str("confirm").doc("For `recover`, `restore` and `set`: the name of the cluster. Without it, the steps are only shown."),

@@ -38,6 +38,9 @@ use quorate_value::{Value, str_of};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+/// The command that makes the running Patronis and vip-managers of `pgsql.yml` use the present members.
+pub(crate) const REFRESH: &str = "./pgsql.yml -t pg_conf,pg_vip_config,pg_vip_launch";
+
 /// The hosts of a group.
 pub(crate) fn group(context: &GuardContext, name: &str) -> Vec<String> {
     let inventory = context.run.shared.inventory();

@@ -3,8 +3,9 @@
 //! It is right if it takes a write and all its voters are healthy. Otherwise the task fails with the planner's findings,
 //! and with the command that leads on. The hosts are asked only then.
 
-use crate::etcd::context::cluster::{Cluster, GuardContext, inventories};
+use crate::etcd::context::cluster::{Cluster, GuardContext, flag, inventories};
 use crate::etcd::looking::backups::Backups;
+use crate::etcd::looking::clients::{REFRESH, postgres_hosts};
 use crate::etcd::looking::facts::Patience;
 use crate::etcd::looking::pods::{MemberPod, are_pods};
 use crate::etcd::looking::reach::ClusterConnections;
@@ -13,7 +14,7 @@ use crate::etcd::looking::{advice, inventory};
 use crate::report::Event;
 use crate::run::FailureCause;
 use crate::run::task::TaskFailure;
-use quorate_etcd::{EtcdError, Observation};
+use quorate_etcd::{EtcdError, MemberRole, Observation};
 use quorate_planner::DEFAULT_QUOTA;
 use quorate_value::{Dict, dict};
 use std::time::{Duration, Instant};
@@ -34,11 +35,15 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
     // in a run that has changed nothing, the observation of the planner still counts
     let mut is_idle = !session.call.run.etcd().operations.has_changed();
     let mut rolls = false;
+    let purged = session.args.strings("purged");
     let why = loop {
         let seen =
             if std::mem::take(&mut is_idle) { session.recent_look().await } else { session.look().await };
         let count = seen.count_voters(session.cluster.policy.max_lag);
-        let is_whole = count.healthy == count.voters || session.cluster.policy.allow_degraded;
+        let is_whole = session.cluster.policy.allow_degraded
+            || seen
+                .voters()
+                .all(|voter| voter.serves(session.cluster.policy.max_lag) || purged.contains(&voter.label()));
         let written = write(session, &seen).await;
         let seen = if is_beyond_quota(session, &seen) {
             tokio::time::sleep(ALARM_DELAY).await;
@@ -53,10 +58,15 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
                 } else {
                     format!("{} more may fail", count.spare())
                 };
-                let state = format!(
+                let mut state = format!(
                     "cluster {name} takes writes: {} of {} voters healthy, {spare}",
                     count.healthy, count.voters
                 );
+                if session.args.bool("by_hand") {
+                    state.extend(
+                        steps_to_come(session, &seen, &purged).iter().map(|step| format!("\nnext: {step}")),
+                    );
+                }
                 Box::pin(compare_with_earlier(session, &seen)).await;
                 session.call.run.etcd().operations.note_settled(session, seen);
                 return Ok(dict! {"changed" => false, "state" => state});
@@ -90,6 +100,29 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
         diagnose(&GuardContext::of(session.call), &session.cluster, &mut session.reach).await.unwrap_or(why);
     Err(TaskFailure::action(format!("cluster {name} is not healthy: {problems}"))
         .because(FailureCause::Refused))
+}
+
+/// What is left of the procedures that add or remove a member with etcdctl.
+fn steps_to_come(session: &EtcdSession<'_>, seen: &Observation, purged: &[String]) -> Vec<String> {
+    let context = GuardContext::of(session.call);
+    let mut steps = Vec::new();
+    for member in &seen.members {
+        let (Some(host), Some(id)) = (&member.host, member.id) else { continue };
+        if purged.contains(host) {
+            steps.push(format!("{host} is still in the member list. Remove it: etcdctl member remove {id}"));
+        } else if member.role == MemberRole::Learner && !flag(&context.scope(host), "etcd_learner") {
+            steps.push(format!("{host} has no vote yet. Promote it: etcdctl member promote {id}"));
+            steps.push("refresh the members and etcdctl: ./etcd.yml -t etcd_conf,etcd_env".to_owned());
+            if !postgres_hosts(&context, session.cluster.name()).is_empty() {
+                steps.push(format!("refresh Patroni and vip-manager: {REFRESH}"));
+            }
+        }
+    }
+
+    if !purged.is_empty() {
+        steps.push(format!("delete {} from the inventory", purged.join(", ")));
+    }
+    steps
 }
 
 /// Whether Kubernetes restarts the members. After a change of the replicas, it begins once the new ones have joined.

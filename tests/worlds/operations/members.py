@@ -225,19 +225,13 @@ def tell_the_others(site: Site, operator: Operator) -> None:
     if not site.databases:
         return
     for tag, file in ("pg_conf", site.patroni_file), ("pg_vip_config", "/etc/default/vip-manager.yml"):
-        expect(
-            len(re.findall("changed=1 .*failed=0", operator.shows(f"pgsql.yml -t {tag}"))) == 2,
-            "not one file has changed on each host",
-        )
+        operator.request(f"pgsql.yml -t {tag}", may_be_killed=False)
         endpoints = re.findall(r"([\d.]+):2379", site.run(site.databases, f"cat {file}"))
         expect(endpoints == 2 * site.hosts, f"{file} names {endpoints}")
     for command in "reload patroni", "restart vip-manager":
         operator.request(f"run pgsql -f 1 -b -a 'systemctl {command}'")
     time.sleep(5)
     holds(site, site.databases, "systemctl is-active patroni && systemctl is-active vip-manager")
-    # Patroni reads its endpoints only when it starts
-    operator.shows("status", "runs with other endpoints.*\n *quorate sync --clients", status=10)
-    operator.request("sync --clients", may_be_killed=False)
 
 
 @operation(
@@ -253,6 +247,7 @@ def add_by_hand(site: Site, operator: Operator) -> None:
         lambda: site.ask(f"member add etcd-{30 + len(site.added)} --learner --peer-urls={site.peer_url(new)}"),
     )
     operator.request(f"{CONVERGE} -l {new}")
+    expect("etcdctl member promote" in operator.printed, "the promotion is not named")
     wait_for("the promotion", lambda: site.ask(f"member promote {site.member_id(new)}"))
     site.hosts.append(new)
     tell_the_others(site, operator)

@@ -2,18 +2,20 @@
 //!
 //! A key alone proves nothing, since it stays until its lease expires. So each Patroni has to be seen to renew it.
 
-use super::{Inspected, inspect, script, wanted};
+use super::{Inspected, REFRESH, inspect, script, wanted};
 use crate::etcd::context::cluster::GuardContext;
 use crate::etcd::looking::advice;
 use crate::etcd::looking::session::{EtcdSession, PAUSE};
 use crate::run::FailureCause;
 use crate::run::task::TaskFailure;
+use quorate_etcd::Observation;
+use quorate_planner::clients::endpoints::pair;
 use quorate_planner::clients::kubernetes::ApiState;
 use quorate_planner::clients::progress::{Progress, Verdict};
 use quorate_planner::clients::{
     Api, Clients, ClusterKeys, Fault, Patroni, Severity, WantedClients, faults, operations,
 };
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 
 /// Returns the lines for the summary, or fails with what is wrong and the next command.
@@ -56,6 +58,9 @@ pub(super) async fn verify(
         report.extend(
             clients.clusters().iter().filter(|_| found.is_empty()).filter_map(|it| state(&clients, it)),
         );
+        if session.args.bool("by_hand") {
+            report.extend(refresh_to_come(&clients, &session.recent_look().await));
+        }
     }
     let mut tolerated = if session.args.bool("required") { Vec::new() } else { std::mem::take(&mut found) };
     if session.args.bool("applied") && !session.call.check {
@@ -170,6 +175,30 @@ fn not_seen_renewing(clients: &Clients, progress: &mut HashMap<(String, String),
         }
     }
     silent
+}
+
+/// A line about the clients of `pgsql.yml` that run with other endpoints than those of the voters.
+fn refresh_to_come(clients: &Clients, seen: &Observation) -> Option<String> {
+    let voters: BTreeSet<String> =
+        seen.voters().flat_map(|voter| &voter.client_urls).map(|url| pair(url)).collect();
+    let differs =
+        |endpoints: &[String]| endpoints.iter().map(|url| pair(url)).collect::<BTreeSet<_>>() != voters;
+    let is_behind = |patroni: &&Patroni| {
+        let vip_is_behind = patroni.vip.as_ref().is_some_and(|vip| vip.managed && differs(&vip.endpoints));
+        patroni.managed
+            && patroni.runs()
+            && (!patroni.knows_config || differs(&patroni.endpoints) || vip_is_behind)
+    };
+
+    let hosts: Vec<&str> =
+        clients.patronis.iter().filter(is_behind).map(|patroni| patroni.host.as_str()).collect();
+    if hosts.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "next: the clients on {} have an earlier list of members. Refresh them: {REFRESH}",
+        hosts.join(", ")
+    ))
 }
 
 /// A line about the API servers that are ready.
