@@ -190,6 +190,9 @@ impl Runner {
             };
             own.insert(name.clone(), merged);
         }
+        if !per_host {
+            self.recap.artifacts = own.clone();
+        }
         self.recap.custom.insert(key, own);
     }
 

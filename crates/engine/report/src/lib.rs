@@ -178,6 +178,8 @@ pub struct Recap {
     pub hosts: IndexMap<Arc<str>, Counts>,
     /// Data from `set_stats`: under `_run` for the whole run, otherwise by host.
     pub custom: Dict,
+    /// The data of the whole run with its secrets. It is the input of the next job of AWX, and is never printed.
+    pub artifacts: Dict,
 }
 
 /// An event of a run.

@@ -3,7 +3,8 @@
 //! In: the events of a run, and the reader that prints them. Out: its output, with each event as JSON before its lines.
 //! ansible-runner reads standard output, takes the JSON out of it, and stores the event with these lines.
 //!
-//! **Invariant:** secrets are masked before the JSON is encoded, since no later masking would find them.
+//! **Invariant:** secrets are masked before the JSON is encoded, since no later masking would find them. The data of
+//! `set_stats` is the exception: the next job gets it as variables, and would use the mask as a password.
 
 use super::{Counts, Event, EventSink, Recap, ReportedResult, Status, display};
 use crate::program::{Step, StepId};
@@ -242,7 +243,11 @@ impl RunnerEvents {
         if self.options.omits_data || (self.options.only_failures_have_data && name != "runner_on_failed") {
             data = Dict::new();
         }
-        event.insert("event_data", without_secrets(&Value::dict(data)));
+        let mask = |(key, value): (&quorate_value::Key, &Value)| match key.as_str() {
+            Some("artifact_data") => (key.clone(), value.clone()),
+            _ => (key.clone(), without_secrets(value)),
+        };
+        event.insert("event_data", data.iter().map(mask).collect::<Dict>());
         mark(with(event, self.options.job.clone()));
     }
 }
@@ -318,7 +323,7 @@ fn statistics(recap: &Recap) -> Dict {
         "changed" => by_host(|n| n.changed), "dark" => by_host(|n| n.unreachable), "failures" => by_host(|n| n.failed),
         "ignored" => by_host(|n| n.ignored), "ok" => by_host(|n| n.ok), "processed" => by_host(|_| 1),
         "rescued" => by_host(|n| n.rescued), "skipped" => by_host(|n| n.skipped),
-        "artifact_data" => recap.custom.get("_run").cloned().unwrap_or_else(|| Value::dict(Dict::new())),
+        "artifact_data" => recap.artifacts.clone(),
     }
 }
 
