@@ -60,6 +60,7 @@ impl Supervisor for Etcd {
         call: &'a ActionCall<'a>,
     ) -> BoxFuture<'a, Result<Option<Box<dyn Permit>>, TaskFailure>> {
         Box::pin(async move {
+            super::looking::clients::secrets::check_new_key(call)?;
             let permit = self.guard.check_step(call).await.map_err(|refusal| {
                 if let Some(journal) = call.run.journal.get() {
                     journal.refused(&refusal.text);

@@ -47,8 +47,7 @@ pub(super) fn run(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller) -> 
         "lines" => lines(call),
         "inventory_hostnames" => inventory_hostnames(scope, call),
         "password" => each(call, |term| {
-            let base = &scope.shared.options.playbook_dir;
-            super::password::lookup(call, term, base, |path| read(scope, path))
+            super::password::lookup(call, term, scope, |path| read(scope, path))
                 .inspect(|_| super::keep_out_of_git(scope))
         }),
         "ini" => ini::ini(scope, call),
@@ -57,7 +56,7 @@ pub(super) fn run(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller) -> 
         "url" => url::url(scope, call, caller),
         "filetree" | "community.general.filetree" => filetree::filetree(scope, call),
         "quorate.etcd" => role::compute(scope, call, caller),
-        "quorate.etcd_setup" => etcd::setup(call),
+        "quorate.etcd_setup" => etcd::setup(scope, call),
         "quorate.etcd_arrival" => etcd::arrival(call),
         "quorate.etcd_departure" => etcd::departure(call),
         "quorate.etcd_recovery" => etcd::recovery(call),

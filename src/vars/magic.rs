@@ -23,6 +23,7 @@ pub const GUARD_VARIABLES: &[&str] = &[
     "etcd_container",
     "etcd_data",
     "etcd_election_timeout",
+    "etcd_host_count",
     "etcd_manifest",
     "etcd_operator",
     "etcd_peer_address",

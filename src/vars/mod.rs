@@ -3,6 +3,7 @@
 pub(crate) mod bridge;
 mod facts;
 mod installed;
+pub(crate) mod job;
 mod levels;
 mod lookups;
 mod magic;

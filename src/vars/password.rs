@@ -30,7 +30,7 @@ struct PasswordOptions {
 pub(super) fn lookup(
     call: &LookupCall,
     term: &str,
-    base: &Path,
+    scope: &super::TaskScope,
     read: impl Fn(&Path) -> Result<Str>,
 ) -> Result<Value> {
     let options = options_of(call, term)?;
@@ -40,7 +40,10 @@ pub(super) fn lookup(
             &StoredPassword { password: generate(&options)?, salt: None, ident: None },
         );
     }
-    let path = base.join(&options.path);
+    let path = scope.shared.options.playbook_dir.join(&options.path);
+    if scope.is_of_quorate() {
+        super::job::check_new_secret(&path).map_err(Error::runtime)?;
+    }
     let salted = |stored: StoredPassword| -> Result<StoredPassword> {
         let Some(kind) = options.encrypt.as_deref() else { return Ok(stored) };
         let bcrypt = matches!(kind, "bcrypt" | "blowfish");

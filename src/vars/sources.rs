@@ -46,6 +46,15 @@ impl SharedVars {
                 self.check_vars_files(play, &vars.dir)?;
             }
             self.check_hosts(&inventory, &hosts)?;
+
+            let first = hosts.first().map(|host| inventory.host_name(*host).clone());
+            drop(inventory);
+            if let Some(host) = first
+                && (vars.is_of_quorate
+                    || super::roles_of(play).iter().any(|role| super::shipped::is_role(role)))
+            {
+                super::job::unpack_keys(&TaskScope::new(self, &vars, &host, None))?;
+            }
         }
         Ok(())
     }

@@ -9,6 +9,7 @@
 #   etcd_address   address at which clients and other members connect. Default: ansible_host, or else the host's name
 #   etcd_peer_address   address at which other members connect, if they have a network of their own. Default: etcd_address
 #   etcd_peer_tls  whether the members of an imported cluster use TLS with each other. Default: etcd_tls
+#   etcd_host_count   number of all hosts of the cluster; a job of AWX needs it to create, restore or recover one
 #   etcd_zone      location of the host (a site, a rack): etcd-check.yml reports which of them must not fail. Default: none
 
 # ── The member ──────────────────────────────────────────────────────────────────────────────────────────────

@@ -13,6 +13,9 @@ argument_specs:
         type: int
         required: true
         description: Number of the host, unique in its cluster. Its member is named `<cluster>-<seq>`.
+      etcd_host_count:
+        type: int
+        description: Number of all hosts of the cluster. A job of AWX creates, restores or recovers a cluster only if its inventory has so many.
       etcd_zone:
         type: str
         description: Location of the host, such as a site or a rack. etcd-check.yml reports which of them must not fail.

@@ -35,3 +35,9 @@
       {{ pg_auth_on.msg if pg_auth_on.was_enabled is not defined else
          'etcd_auth is true, but etcd cluster ' ~ pg_etcd_cluster ~ ' does not authenticate its clients yet. Nothing was changed. Run quorate auth first' }}
     quiet: true
+
+- name: Check that a job of ansible-runner can keep new passwords
+  etcd_client_plan:
+    request: secrets
+  run_once: true
+  when: lookup('ansible.builtin.env', 'AWX_ISOLATED_DATA_DIR') != ''

@@ -54,6 +54,8 @@ pub(super) async fn snapshot(call: &ActionCall<'_>) -> Result<Dict, TaskFailure>
     if std::path::absolute(folder).ok() != std::path::absolute(&backups.folder).ok() {
         (backups.folder, backups.keys) = (folder.to_owned(), Vec::new());
     }
+    let rescue =
+        backups.lasting_location().map_err(|why| TaskFailure::action(why).because(FailureCause::Refused))?;
     // the snapshots of operations may precede the cure
     let is_backup = args.has("keep");
     if is_backup && args.nonempty("host").is_none() {
@@ -131,6 +133,15 @@ pub(super) async fn snapshot(call: &ActionCall<'_>) -> Result<Dict, TaskFailure>
             break facts;
         }
     };
+    if let Some(location) = rescue {
+        let allows_plain = flag(call.scope, "etcd_backup_copy_plain");
+        tokio::task::block_in_place(|| copies::copy_one(&path, &backups.owner, &location, allows_plain))
+            .map_err(|error| {
+                TaskFailure::action(format!(
+                    "the snapshot is deleted with this job, and cannot be copied to {location}: {error}"
+                ))
+            })?;
+    }
     warnings(&before, &facts, &format).for_each(warn);
     let mut expired =
         retention.map(|it| expired(call, &backups.catalogue(Some(&seen)), it)).unwrap_or_default();

@@ -16,7 +16,7 @@ use super::inventory::unless_off;
 use crate::etcd::context::cluster::{Cluster, GuardContext, flag, text, value};
 use crate::etcd::looking::lock;
 use crate::etcd::looking::reach::ClusterConnections;
-use crate::vars::TaskScope;
+use crate::vars::{TaskScope, job};
 use futures::future::join_all;
 use identity::Record;
 use quorate_agent::protocol::{hash_of, hex};
@@ -89,6 +89,22 @@ pub(crate) fn report_on_found(timers: &[HostTimer], all: &Catalogue) -> Option<R
 }
 
 impl Backups {
+    /// Where a new snapshot has to be copied at once; `None` if its folder outlives the run.
+    pub(crate) fn lasting_location(&self) -> Result<Option<Arc<Location>>, String> {
+        if !job::is_transient(&self.folder) {
+            return Ok(None);
+        }
+
+        let place = text(&self.scope(), "etcd_backup_copy").unwrap_or_default();
+        let is_remote = place.contains(':');
+        match &self.second {
+            Some(second) if is_remote || !job::is_transient(Path::new(&place)) => Ok(Some(second.clone())),
+            _ => Err("this job would save a snapshot in a folder that is deleted when it ends. Set etcd_backup_copy to a \
+                      second location, or etcd_backup_dir to a folder that outlives the job"
+                .to_owned()),
+        }
+    }
+
     pub(crate) fn of(context: &GuardContext, cluster: &Cluster) -> Self {
         let scope = context.scope(cluster.spec.members.first().map_or("localhost", |it| &it.host));
         let project = project(&scope);

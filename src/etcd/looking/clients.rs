@@ -14,7 +14,7 @@ mod plan;
 mod reboot;
 mod review;
 pub(crate) mod script;
-mod secrets;
+pub(crate) mod secrets;
 mod verify;
 
 pub(crate) use plan::plan;

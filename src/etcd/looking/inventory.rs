@@ -4,7 +4,7 @@
 
 use super::backups::Backups;
 use crate::etcd::context::cluster::{Cluster, GuardContext, expression, flag, text, value};
-use crate::vars::{TaskScope, specified};
+use crate::vars::{TaskScope, job, specified};
 use quorate_planner::{DEFAULT_QUOTA, Evidence, Inventory, Limits, Runtime, WantedHost};
 use quorate_value::{Dict, dict};
 
@@ -54,7 +54,13 @@ pub(crate) fn of(context: &GuardContext, cluster: &Cluster) -> Inventory {
         may_rename: first.as_ref().is_some_and(|scope| flag(scope, "etcd_sync_rename")),
         confirms_removals: first.as_ref().and_then(|scope| text(scope, "etcd_sync_destroy")).as_deref()
             == Some("0"),
-        evidence: Evidence { skipped: skipped(context), ..Evidence::default() },
+        evidence: Evidence {
+            skipped: skipped(context),
+            may_lack_hosts: first.as_ref().is_some_and(job::may_lack_hosts),
+            keeps_absent_members: first.as_ref().is_some_and(job::has_generated_inventory)
+                && !context.run.shared.extra.contains_key("etcd_sync_destroy"),
+            ..Evidence::default()
+        },
         allow_shrink: first.is_some_and(|scope| unless_off(&scope, "etcd_allow_shrink")),
         override_guard: cluster.policy.override_quorum,
         ..Inventory::default()

@@ -24,6 +24,12 @@ pub(super) async fn urls(session: &EtcdSession<'_>) -> Result<Dict, TaskFailure>
 
 /// `request: certificates`. Before a CA is given up, a user at a terminal has to confirm that.
 pub(super) async fn certificates(session: &EtcdSession<'_>) -> Result<Dict, TaskFailure> {
+    // The next job would give the hosts their former certificates again.
+    if !flag(session.call.scope, "etcd_keep") {
+        crate::vars::job::check_lasting(&session.cluster.pki.ca, "renew certificates")
+            .map_err(|why| TaskFailure::action(why).because(FailureCause::Refused))?;
+    }
+
     let (stages, call, name) = (
         decide(session, CertificateInput::decide, CertificateRefusal::cure).await?,
         session.call,

@@ -5,12 +5,15 @@
 //! roles use the last three.
 
 use super::failed;
+use crate::vars::{TaskScope, job, specified};
+use quorate_planner::Doubt;
 use quorate_planner::released::{ArrivalInput, DepartureInput, RecoveryInput};
-use quorate_planner::setup::{SetupInput, SetupRefusal};
+use quorate_planner::setup::{Purpose, SetupInput, SetupRefusal};
 use quorate_template::{LookupCall, Result};
-use quorate_value::{Value, dict, from_json_str, to_json};
+use quorate_value::{Value, dict, from_json_str, str_of, to_json};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use std::path::Path;
 
 /// Converts the first term to the input of a decision.
 fn input<T: DeserializeOwned>(call: &LookupCall) -> Result<T> {
@@ -25,7 +28,7 @@ fn output(call: &LookupCall, decision: &impl Serialize) -> Result<Vec<Value>> {
 }
 
 /// Decides what `etcd.yml` does with the member on a host, or why it refuses.
-pub(super) fn setup(call: &LookupCall) -> Result<Vec<Value>> {
+pub(super) fn setup(scope: &TaskScope, call: &LookupCall) -> Result<Vec<Value>> {
     let input: SetupInput = input(call)?;
     let setup = input.decide();
     let text = |refusal: &SetupRefusal| {
@@ -37,15 +40,37 @@ pub(super) fn setup(call: &LookupCall) -> Result<Vec<Value>> {
             serde_json::json!({"text": text(refusal), "cause": refusal.cause(&input), "reason": refusal}),
         )
     };
+    let of_job = check_job(scope, &input, setup.founds || setup.purge).err();
+    let refusal = setup.refusal.as_ref().map(text).or_else(|| of_job.clone());
+    let start_refusal = setup.start_refusal.as_ref().map(text).or(of_job);
+
     Ok(vec![Value::from(dict! {
         "purge" => setup.purge, "has_data" => setup.has_data, "joins" => setup.joins, "founds" => setup.founds,
         "is_new_cluster" => setup.is_new_cluster,
         "has_served" => setup.has_served, "last_copies" => setup.last_copies,
-        "asks_neighbours" => setup.asks_neighbours, "refusal" => setup.refusal.as_ref().map(text).unwrap_or_default(),
-        "start_refusal" => setup.start_refusal.as_ref().map(text).unwrap_or_default(),
+        "asks_neighbours" => setup.asks_neighbours, "refusal" => refusal.unwrap_or_default(),
+        "start_refusal" => start_refusal.unwrap_or_default(),
         "refusals" => setup.refusal.iter().chain(&setup.start_refusal).map(typed).collect::<Value>(),
         "configuration_refusal" => setup.configuration_refusal.map(|it| it.to_string()).unwrap_or_default(),
     })])
+}
+
+/// Checks that a job creates no cluster from a slice of its inventory, and no CA whose key it cannot keep.
+fn check_job(scope: &TaskScope, input: &SetupInput, creates: bool) -> std::result::Result<(), String> {
+    if !creates || input.existing || input.purpose != Purpose::Build {
+        return Ok(());
+    }
+    if job::may_lack_hosts(scope) {
+        return Err(Doubt::MayLackHosts.to_string());
+    }
+
+    let read = |name| specified::read(scope, name).ok().flatten().filter(Value::is_truthy);
+    match (read("etcd_tls"), read("pki_dir"), read("pki_ca_file")) {
+        (Some(_), Some(folder), None) if !Path::new(&str_of(&folder)).join("ca.crt").exists() => {
+            job::check_new_secret(&Path::new(&str_of(&folder)).join("ca.key"))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Decides whether a host can become a member of a running cluster, or replace one.

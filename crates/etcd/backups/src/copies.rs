@@ -15,6 +15,9 @@ use std::path::Path;
 /// Operations save snapshots that only the next backup copies, so the copies may be this far behind.
 const BEHIND: SignedDuration = SignedDuration::from_hours(26);
 
+const NOT_ENCRYPTED: &str = "it is not encrypted, and earlier ones are. Add --passphrase-file FILE, or set \
+    etcd_backup_passphrase in the inventory. To copy plain snapshots from now on: -e etcd_backup_copy_plain=true";
+
 /// Which snapshots the second location gets.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Policy {
@@ -54,6 +57,31 @@ pub fn sync(from: &Path, owner: &Owner, to: &Location, policy: Policy, check: bo
     synced
 }
 
+/// Copies a snapshot with its facts and its archives of keys, whatever the retention is, and deletes nothing.
+pub fn copy_one(snapshot: &Path, owner: &Owner, to: &Location, allows_plain: bool) -> io::Result<()> {
+    let from = file::folder_of(snapshot);
+    let name = snapshot.file_name().unwrap_or_default().to_string_lossy();
+    let there = to.read(&owner.name)?;
+
+    if there.files.contains_key(&*name) {
+        return Err(io::Error::other(format!("another snapshot there has the name {name}")));
+    }
+    let has_encrypted = Catalogue::read(from, owner.clone(), &there).is_encrypted();
+    if has_encrypted && !allows_plain && !file::is_encrypted(snapshot)? {
+        return Err(io::Error::other(NOT_ENCRYPTED));
+    }
+
+    // The snapshot comes last, so that it is never there without the rest.
+    let facts = file::facts(snapshot).unwrap_or_default();
+    let archives = facts.source.archives().map(ToString::to_string);
+    for part in archives.chain([format!("{name}.json")]) {
+        if !there.files.contains_key(&part) && from.join(&part).exists() {
+            to.put(&from.join(&part), &part)?;
+        }
+    }
+    to.put(snapshot, &name)
+}
+
 fn is_due(entry: &Entry) -> bool {
     entry.is_usable() && !entry.is_purged
 }
@@ -69,10 +97,7 @@ fn copy(from: &Path, owner: &Owner, to: &Location, policy: Policy, check: bool) 
         all.originals().filter(|it| is_due(it)).filter(lacks).partition(|it| takes_plain || it.is_encrypted);
     let newest = all.originals().find(|it| is_due(it)).map(|it| &it.name);
     if policy.plain.is_none() && withheld.iter().any(|it| Some(&it.name) == newest) {
-        return Err(io::Error::other(
-            "it is not encrypted, and earlier ones are. Add --passphrase-file FILE, or set etcd_backup_passphrase in the \
-             inventory. To copy plain snapshots from now on: -e etcd_backup_copy_plain=true",
-        ));
+        return Err(io::Error::other(NOT_ENCRYPTED));
     }
     due.retain(|it| all.copy_of(it).is_none() || has_its_hash(from, it));
     let staying = all

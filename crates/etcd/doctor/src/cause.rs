@@ -403,7 +403,9 @@ impl Cause {
 
 fn code_of(reason: &Reason) -> &'static str {
     match reason {
-        Reason::Doubt(Doubt::ReadInPart(_) | Doubt::OtherName { .. }) => "inventory",
+        Reason::Doubt(
+            Doubt::ReadInPart(_) | Doubt::MayLackHosts | Doubt::MayBeDisabled(_) | Doubt::OtherName { .. },
+        ) => "inventory",
         Reason::Doubt(Doubt::OtherHosts { .. }) => "other-hosts",
         Reason::Doubt(Doubt::OtherData(_)) => "other-data",
         Reason::Doubt(Doubt::RestoreCutOff { .. }) => "restore-cut-off",

@@ -27,6 +27,10 @@ pub struct Evidence {
     pub restoring: Option<String>,
     /// The run of another user that holds the cluster's lock.
     pub other_run: Option<String>,
+    /// AWX has generated the inventory, and `etcd_host_count` does not confirm that it has all hosts of the cluster.
+    pub may_lack_hosts: bool,
+    /// AWX has generated the inventory, and the job has not confirmed that members which it lacks are to be removed.
+    pub keeps_absent_members: bool,
 }
 
 /// The ID and the revision of a cluster, before and now.
@@ -47,6 +51,8 @@ pub struct OtherData {
 #[expect(missing_docs, reason = "the sentence of each variant explains it and its fields")]
 pub enum Doubt {
     ReadInPart(String),
+    MayLackHosts,
+    MayBeDisabled(Vec<String>),
     OtherName { host: String, name: String, wanted: String },
     OtherHosts { former: Vec<String>, new: String, name: Option<String> },
     OtherData(Box<OtherData>),
@@ -82,7 +88,11 @@ impl Doubt {
                 Some(snapshot) => ("to finish it", Some(snapshot.clone())),
                 None => ("to finish it, with its snapshot, which the project that began it has", None),
             },
-            Self::ReadInPart(_) | Self::OtherName { .. } | Self::OtherRun(_) => return None,
+            Self::ReadInPart(_)
+            | Self::MayLackHosts
+            | Self::MayBeDisabled(_)
+            | Self::OtherName { .. }
+            | Self::OtherRun(_) => return None,
         };
         Some(state.advice(Some(condition), Cure::Restore(snapshot)))
     }
@@ -95,6 +105,19 @@ impl fmt::Display for Doubt {
                 f,
                 "the inventory was read only in part, so it may lack members or settings: {part}. Correct that; \
                  `quorate check` shows all such places"
+            ),
+            Self::MayLackHosts => f.write_str(
+                "AWX leaves hosts out of the inventory if they are disabled or in another slice, so this job might create a \
+                 cluster from only some of its hosts. Set etcd_host_count to the number of all hosts of the cluster, and run \
+                 the job with all of them, in one slice",
+            ),
+            Self::MayBeDisabled(members) => write!(
+                f,
+                "the inventory lacks the hosts of {}, but AWX also leaves hosts out if they are disabled or in another slice. \
+                 Run the job with all hosts, in one slice. To remove these members, give the job the extra variable \
+                 etcd_sync_destroy: {}",
+                members.join(", "),
+                members.len()
             ),
             Self::OtherName { host, name, wanted } => write!(
                 f,
@@ -211,6 +234,11 @@ impl State<'_> {
     pub(crate) fn check_doubts(&self, request: &Request, steps: &[Step]) -> Result<(), Reason> {
         if steps.iter().any(Step::destroys) {
             self.check_whole_inventory()?;
+        }
+        let founds =
+            |step: &Step| matches!(step, Step::Create(_) | Step::PutInPlace(_) | Step::ForceNew { .. });
+        if self.inventory.evidence.may_lack_hosts && steps.iter().any(founds) {
+            return Err(Doubt::MayLackHosts.into());
         }
         match request {
             Request::Add { .. }

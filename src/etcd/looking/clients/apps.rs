@@ -203,6 +203,10 @@ pub(super) async fn plan(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFail
         let read = |(name, fields): &(String, Dict)| Application::new(scope, &session.cluster, name, fields);
         recorded(scope)?.iter().map(read).collect::<Result<_, _>>()?
     };
+    for app in apps.iter().filter(|app| app.entry.state != State::Absent && !app.folder.exists()) {
+        let change = format!("create the keys of the application {}", app.name);
+        crate::vars::job::check_lasting(&app.folder, &change).map_err(super::plan::refused)?;
+    }
     let (client, seen) = if required && !session.call.check {
         Some(session.any_voter().await?).unzip()
     } else {

@@ -3,14 +3,18 @@
 //! Only hosts for which a file is missing are asked. A password that the inventory sets needs no file.
 
 use super::certificates::{self, Holder, InUse, folder, project};
+use super::plan::refused;
 use super::script;
 use super::{auth_state, group, voter};
+use crate::connect::ConnectionKind;
 use crate::etcd::context::cluster::{Cluster, GuardContext, flag, text};
 use crate::etcd::looking::reach::ClusterConnections;
+use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
-use crate::vars::TaskScope;
+use crate::vars::{Level, TaskScope, job};
 use futures::future::join_all;
 use quorate_planner::clients::secrets::{self, Content, Lacking, Means};
+use quorate_value::Value;
 use std::path::{Path, PathBuf};
 
 /// A file on the controller, and the names that `certificates.sh` prints if it is in use.
@@ -53,12 +57,41 @@ pub(super) async fn check(
         }
     }
     let lacking = join_all(missing.iter().map(|(host, files)| in_use(context, host, files))).await.concat();
+    let pki = folder(scope, "pki_dir", "files/pki");
+    let signs = pki.join("ca.key").is_file();
     let means = Means {
-        signs: folder(scope, "pki_dir", "files/pki").join("ca.key").is_file(),
-        new_keys: flag(scope, "pki_new_keys"),
+        signs,
+        // An earlier job has left the key of a host only on that host.
+        new_keys: flag(scope, "pki_new_keys") || (signs && job::is_transient(&pki)),
         vault: project(scope).join(secrets::VAULT).is_file(),
     };
-    secrets::check(&lacking, means).map_err(TaskFailure::action)
+    secrets::check(&lacking, means).map_err(TaskFailure::action)?;
+
+    // The passwords that this run will generate. Those of PostgreSQL are generated only by the role `patroni`.
+    let is_due = |file: &&File| match file.proof {
+        [Proof::Patroni] => scope.lookup("pg_speaker").is_some(),
+        [Proof::Login] => members.iter().any(|host| flag(&context.scope(host), "etcd_auth")),
+        _ => true,
+    };
+    let passwords =
+        missing.iter().flat_map(|(_, files)| files).filter(|file| file.content == Content::Password);
+    passwords.filter(is_due).try_for_each(|file| job::check_new_secret(&file.path)).map_err(refused)
+}
+
+/// Fails if a task of the roles would create a key that is deleted with the job, and that no later job could replace.
+pub(crate) fn check_new_key(call: &ActionCall<'_>) -> Result<(), TaskFailure> {
+    let is_local = call.target.kind == ConnectionKind::Local;
+    if !call.module.ends_with("openssl_privatekey") || !is_local || !call.scope.is_of_quorate() {
+        return Ok(());
+    }
+    let Some(key) = call.args.get("path").and_then(Value::as_str).map(Path::new) else { return Ok(()) };
+
+    let pki = folder(call.scope, "pki_dir", "files/pki");
+    let is_of_host = key.starts_with(pki.join("etcd")) || key.starts_with(pki.join("patroni"));
+    if !key.starts_with(&pki) || (is_of_host && pki.join("ca.key").is_file()) {
+        return Ok(());
+    }
+    job::check_new_secret(key).map_err(refused)
 }
 
 /// The files that the roles keep on the controller for a host in a group.
@@ -73,11 +106,11 @@ fn files(context: &GuardContext, group: &str, host: &str, is_member: bool) -> Ve
         key.into_iter().chain([file("crt", Content::HostCertificate)]).collect::<Vec<File>>()
     };
     let password = |variable: &str, folder: &Path, name: String, proof: &'static [Proof]| {
-        scope.lookup(variable).is_none().then(|| File {
-            path: folder.join(name),
-            content: Content::Password,
-            proof,
-        })
+        let mut is_given = false;
+        scope.for_each_level(|level, _, vars| {
+            is_given |= level != Level::RoleDefaults && vars.contains_key(variable)
+        });
+        (!is_given).then(|| File { path: folder.join(name), content: Content::Password, proof })
     };
     let shared = |name: &str, content| File { path: pki.join(name), content, proof: &[Proof::Member] };
     let mut files = Vec::new();

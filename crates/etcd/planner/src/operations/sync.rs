@@ -7,7 +7,7 @@ use super::Planned;
 use super::join::Replaces;
 use crate::facts::{Health, Member, MemberReport};
 use crate::state::{Data, Host, State};
-use crate::{Reason, Removal, Step};
+use crate::{Doubt, Reason, Removal, Step};
 
 impl State<'_> {
     /// Returns why only the repairs are planned, if the rest is refused.
@@ -104,6 +104,12 @@ impl State<'_> {
     }
 
     fn change_members(&mut self, destroy: usize) -> Planned {
+        let absent: Vec<String> =
+            self.members.iter().filter(|member| member.host.is_none()).map(Member::label).collect();
+        if self.inventory.evidence.keeps_absent_members && !absent.is_empty() {
+            return Err(Doubt::MayBeDisabled(absent).into());
+        }
+
         for host in self.hosts.clone() {
             if host.wanted.learner && self.entry(&host.wanted.name).is_some_and(|it| !it.learner) {
                 self.notes.push(format!(

@@ -31,6 +31,10 @@ impl World {
             }
             ("lose-keys", []) => self.circumstances.keys = ProjectKeys::NewCa,
             ("skip-line", []) => self.evidence.skipped = Some("inventory.yml:5:3: `h2` is skipped".into()),
+            ("generate-inventory", []) => {
+                self.evidence.may_lack_hosts = true;
+                self.evidence.keeps_absent_members = true;
+            }
             ("misspell-cluster", []) => self.is_misnamed = true,
             ("confirm-removals", []) => self.confirms_removals = true,
             ("lock", []) => self.evidence.other_run = Some("ann on desk, process 7".into()),
