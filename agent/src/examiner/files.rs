@@ -162,7 +162,8 @@ pub(super) fn try_program(ctx: &Ctx, program: &str) -> Option<Executable> {
     // root must not run what another user can replace
     let is_roots =
         |path: &Path| std::fs::metadata(path).is_ok_and(|it| it.uid() == 0 && it.mode() & 0o022 == 0);
-    if !real.ancestors().all(is_roots) {
+    // and a script may stop the running member before it reads its arguments
+    if !real.ancestors().all(is_roots) || crate::system::process::is_script(&real) {
         return None;
     }
     let printed = output(ctx, &[&real.to_string_lossy(), "--version"]);

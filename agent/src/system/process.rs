@@ -38,6 +38,13 @@ pub fn start(command: &mut std::process::Command) -> io::Result<std::process::Ch
     command.spawn()
 }
 
+/// Whether a file exists, and is no compiled program. A shell would run it, even without a first line `#!`.
+pub fn is_script(path: &Path) -> bool {
+    let mut head = [0; 4];
+    let read = |head| io::Read::read_exact(&mut std::fs::File::open(path)?, head);
+    path.is_file() && read(&mut head).is_ok() && head != *b"\x7fELF"
+}
+
 /// Writes a new file that can be executed as soon as this returns, even if other threads start programs meanwhile.
 pub fn write_program(path: &Path, from: &mut dyn io::Read) -> io::Result<()> {
     let _written = PROGRAMS.write().unwrap_or_else(PoisonError::into_inner);

@@ -1,18 +1,20 @@
 //! A place in which a program has the files of its host, but can change none of them, and reaches no other program.
 //!
-//! In: work for a thread that has a network and mounts of its own. Out: its result. Both end with that thread and the
+//! In: work for a thread that has a network, processes and mounts of its own. Out: its result. Both end with that thread and the
 //! programs that it has started.
 //!
-//! **Invariant:** all files of the host are read-only there. What a program has to write gets a stand-in in memory.
+//! **Invariant:** all files of the host are read-only there. What a program has to write gets a stand-in in memory. It sees
+//! no process or device of the host, and opens only sockets of its own network. If any of this cannot be arranged, no
+//! program starts.
 #![expect(unsafe_code, reason = "`unshare`, and the system calls between `fork` and `exec`")]
+
+mod confinement;
 
 use super::netlink;
 use rustix::fs::{Mode, OFlags};
 use rustix::mount::{
     MountFlags, MountPropagationFlags as Propagation, mount, mount_bind, mount_bind_recursive, mount_change,
-    mount_remount,
 };
-use rustix::process::{Gid, Signal, Uid};
 use rustix::thread::UnshareFlags;
 use std::cell::Cell;
 use std::fs::{self, File};
@@ -28,9 +30,9 @@ pub const OWN: &str = "/.quorate-trial";
 /// Where the sandbox has [`Layout::writable`].
 pub const WRITABLE: &str = "/.quorate-trial/writable";
 /// What a program of a container may need of the host.
-const SYSTEM: [&str; 6] = ["/proc", "/dev", "/lib", "/lib64", "/usr/lib", "/usr/lib64"];
-/// File systems whose server may hang.
-const REMOTE: [&str; 6] = ["nfs", "cifs", "smb", "ceph", "fuse.", "autofs"];
+const SYSTEM: [&str; 5] = ["/proc", "/lib", "/lib64", "/usr/lib", "/usr/lib64"];
+/// The devices that have no effect on the host.
+const DEVICES: [&str; 4] = ["/dev/null", "/dev/zero", "/dev/random", "/dev/urandom"];
 /// The most entries of a directory that gets a stand-in.
 const MAX_ENTRIES: usize = 5000;
 
@@ -71,11 +73,15 @@ pub fn within<T: Send>(
 ) -> io::Result<T> {
     let processes = File::open("/proc")?;
     let in_thread = || {
+        let own = UnshareFlags::FS
+            | UnshareFlags::NEWNS
+            | UnshareFlags::NEWNET
+            | UnshareFlags::NEWPID
+            | UnshareFlags::NEWIPC;
         // SAFETY: the table of file descriptors stays shared, which is the only danger of this call.
-        unsafe {
-            rustix::thread::unshare_unsafe(UnshareFlags::FS | UnshareFlags::NEWNS | UnshareFlags::NEWNET)
-        }
-        .map_err(|error| io::Error::other(format!("the host gives it no network of its own: {error}")))?;
+        unsafe { rustix::thread::unshare_unsafe(own) }.map_err(|error| {
+            io::Error::other(format!("the host gives it no namespaces of its own: {error}"))
+        })?;
         netlink::open_loopback(layout.addresses)?;
         enter(layout)?;
         work(&Sandbox { stand_ins: Cell::new(0), processes })
@@ -89,13 +95,16 @@ fn enter(layout: &Layout<'_>) -> io::Result<()> {
     let root = &layout.mount_point.canonicalize()?;
     let inside = |path: &str| root.join(path.trim_start_matches('/'));
     mount_change("/", Propagation::PRIVATE | Propagation::REC)?;
+    confinement::close_mounts()?;
+
     mount("trial", root, "tmpfs", MountFlags::empty(), c"mode=0755,size=512m")?;
     rustix::process::umask(Mode::from_raw_mode(0o022));
     fs::create_dir_all(inside(WRITABLE))?;
     if let Some(directory) = layout.writable {
         mount_bind(directory, inside(WRITABLE))?;
+        confinement::remount(&inside(WRITABLE), MountFlags::NODEV)?;
     }
-    make_read_only(root)?;
+
     // otherwise it would contain itself
     mount_change(root, Propagation::UNBINDABLE | Propagation::REC)?;
     match layout.mounts {
@@ -112,32 +121,19 @@ fn enter(layout: &Layout<'_>) -> io::Result<()> {
             }
         }
     }
+    for device in DEVICES {
+        bind(Path::new(device), &inside(device))?;
+        confinement::remount(&inside(device), MountFlags::RDONLY)?;
+    }
+    if layout.mounts.is_some() {
+        for (name, number) in [("/dev/stdout", 1), ("/dev/stderr", 2)] {
+            symlink(format!("/proc/self/fd/{number}"), inside(name)).ok();
+        }
+    }
+
     mount_change(root, Propagation::PRIVATE | Propagation::REC)?;
     rustix::process::chroot(root)?;
     std::env::set_current_dir("/")
-}
-
-/// Makes all mounts read-only but those below a path. Their later binds are so, too.
-fn make_read_only(except: &Path) -> io::Result<()> {
-    for line in fs::read_to_string("/proc/thread-self/mountinfo")?.lines() {
-        let fields: Vec<&str> = line.split(' ').collect();
-        let kind = line.split_once(" - ").map_or("", |(_, rest)| rest);
-        let [_, _, _, _, point, options, ..] = fields[..] else { continue };
-        let point = PathBuf::from(point.replace("\\040", " ").replace("\\011", "\t").replace("\\134", "\\"));
-        if point.starts_with(except) || REMOTE.iter().any(|remote| kind.starts_with(remote)) {
-            continue;
-        }
-        let kept =
-            [("nosuid", MountFlags::NOSUID), ("nodev", MountFlags::NODEV), ("noexec", MountFlags::NOEXEC)];
-        let kept = kept.into_iter().filter(|(name, _)| options.split(',').any(|option| option == *name));
-        let flags = kept.fold(MountFlags::BIND | MountFlags::RDONLY, |all, (_, flag)| all | flag);
-        // no path leads to a mount that another one hides
-        match mount_remount(&point, flags, "") {
-            Err(error) if point == Path::new("/") => return Err(error.into()),
-            _ => {}
-        }
-    }
-    Ok(())
 }
 
 fn bind(from: &Path, to: &Path) -> io::Result<()> {
@@ -205,18 +201,11 @@ impl Sandbox {
         bind(directory, at)
     }
 
-    /// Starts a program as a user. It ends with this thread, and is the first to go if the host lacks memory.
+    /// Starts the only program of the sandbox as a user. It ends with this thread, and so do its children. It is the first
+    /// to go if the host lacks memory. The error is `Unsupported` if the program cannot be confined.
     pub fn start(&self, command: &mut Command, identity: &Identity) -> io::Result<Child> {
-        let (uid, gid) = (Uid::from_raw(identity.uid), Gid::from_raw(identity.gid));
-        let groups: Vec<Gid> = identity.groups.iter().copied().map(Gid::from_raw).collect();
-        let become_user = move || {
-            rustix::thread::set_thread_groups(&groups)?;
-            rustix::thread::set_thread_gid(gid)?;
-            rustix::thread::set_thread_uid(uid)?;
-            Ok(rustix::process::set_parent_process_death_signal(Some(Signal::KILL))?)
-        };
         // SAFETY: the closure makes only system calls, and allocates nothing.
-        unsafe { command.pre_exec(become_user) };
+        unsafe { command.pre_exec(confinement::of_process(identity)?) };
         let child = super::process::start(command)?;
         let score = format!("{}/oom_score_adj", child.id());
         if let Ok(file) =
@@ -225,5 +214,47 @@ impl Sandbox {
             rustix::io::write(file, b"1000").ok();
         }
         Ok(child)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs root"]
+    fn program_of_root_reaches_no_process_socket_file_or_device() {
+        let folder = tempfile::tempdir().unwrap();
+        let [mount_point, socket, file, device] =
+            ["root", "socket", "file", "device"].map(|name| folder.path().join(name));
+        fs::create_dir(&mount_point).unwrap();
+        let _listener = std::os::unix::net::UnixListener::bind(&socket).unwrap();
+        assert!(Command::new("mknod").arg(&device).args(["c", "1", "3"]).status().unwrap().success());
+
+        let shell = |script: &str| {
+            let mut command = Command::new("/bin/sh");
+            command.args(["-c", script]).env("PID", std::process::id().to_string());
+            command.envs([("SOCKET", &socket), ("FILE", &file), ("DEVICE", &device)]);
+            command
+        };
+        let works_inside = |script: &str| {
+            let layout = Layout { mount_point: &mount_point, mounts: None, writable: None, addresses: &[] };
+            within(&layout, |sandbox| sandbox.start(&mut shell(script), &Identity::default())?.wait())
+                .unwrap()
+                .success()
+        };
+
+        assert!(works_inside("perl -MIO::Socket::UNIX -e 1 >/dev/null"));
+        for script in [
+            "kill -0 $PID",
+            "echo >$FILE",
+            "echo >/proc/$PID/root$FILE",
+            "echo >$DEVICE",
+            "unshare --mount true",
+            "perl -MIO::Socket::UNIX -e 'IO::Socket::UNIX->new($ENV{SOCKET}) or exit 1'",
+        ] {
+            assert!(shell(script).status().unwrap().success(), "it fails outside, too: {script}");
+            assert!(!works_inside(script), "{script}");
+        }
     }
 }

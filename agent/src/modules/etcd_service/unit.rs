@@ -51,6 +51,12 @@ impl Runtime for Unit<'_> {
     }
 
     fn run_once(&self, program: &str, arguments: &[&str]) -> Option<Output> {
+        // A script around the server may stop the running member before it reads its arguments.
+        let is_script =
+            self.ctx.which(program).is_some_and(|path| crate::system::process::is_script(path.as_ref()));
+        if is_script && quorate_settings::is_server(program) {
+            return None;
+        }
         self.ctx.run(&self.ctx.command([program]).args(arguments.iter().copied())).ok()
     }
 

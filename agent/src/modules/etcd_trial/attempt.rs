@@ -8,6 +8,7 @@
 use super::launch::{Launch, Program};
 use crate::examiner::log::last_words;
 use crate::module::Ctx;
+use crate::system::process::is_script;
 use crate::system::sandbox::{self, Layout, OWN, Sandbox, WRITABLE};
 use crate::system::{netlink, wal};
 use quorate_settings::{Settings, URLS};
@@ -29,7 +30,8 @@ const PATIENCE: Duration = Duration::from_mins(10);
 const IDLE: Duration = Duration::from_secs(20);
 const PAUSE: Duration = Duration::from_millis(10);
 /// Parts of errors that the sandbox may be the cause of.
-const OF_SANDBOX: [&str; 6] = [
+const OF_SANDBOX: [&str; 7] = [
+    "address family not supported",
     "read-only file system",
     "network is unreachable",
     "no space left",
@@ -57,7 +59,7 @@ impl Attempt<'_> {
         let launch =
             Launch { arguments: vec!["--version".to_owned()], ..self.launch.clone().without_settings() };
         let printed = self.in_sandbox(None, |sandbox| {
-            spawn(sandbox, &launch)?.0.wait()?;
+            self.watch(&mut spawn(sandbox, &launch)?.0, &[], String::new)?;
             fs::read_to_string(output())
         })?;
         let release = printed.lines().find_map(|line| line.strip_prefix("etcd Version:"));
@@ -79,21 +81,19 @@ impl Attempt<'_> {
         };
         let logs: Vec<PathBuf> =
             outputs.filter(is_file).map(|name| launch.inside(name.trim_start_matches("file://"))).collect();
-        let sockets = urls(&settings, &URLS)
-            .filter(|(scheme, _)| scheme.starts_with("unix"))
-            .map(|(_, path)| launch.inside(path));
-        let mut written: Vec<PathBuf> = logs.iter().cloned().chain(sockets).collect();
-        written.extend(
-            Some(PathBuf::from("/run/systemd/journal"))
-                .filter(|path| launch.paths.mounts.is_none() && path.exists()),
-        );
+        if urls(&settings, &URLS).any(|(scheme, _)| scheme.starts_with("unix")) {
+            return Err(
+                "it listens at a Unix socket, and so cannot be kept from those of the host".to_owned()
+            );
+        }
         let ending = self.in_sandbox(copy, |sandbox| {
-            written.iter().try_for_each(|path| sandbox.vacate(path))?;
+            logs.iter().try_for_each(|path| sandbox.vacate(path))?;
             launch.files.iter().try_for_each(|(path, content)| sandbox.replace(path, content))?;
             give_data(sandbox, &launch, copy.is_some(), &data, &log)?;
             let mut etcd = match spawn(sandbox, &launch) {
                 Err(error)
-                    if matches!(launch.program, Program::At(_)) && error.kind() != ErrorKind::OutOfMemory =>
+                    if matches!(launch.program, Program::At(_))
+                        && !matches!(error.kind(), ErrorKind::OutOfMemory | ErrorKind::Unsupported) =>
                 {
                     return Ok(Ending::Ends(format!("its program cannot be started: {error}")));
                 }
@@ -118,6 +118,12 @@ impl Attempt<'_> {
         writable: Option<&Path>,
         work: impl FnOnce(&Sandbox) -> io::Result<T> + Send,
     ) -> Result<T, String> {
+        if let Program::At(path) = &self.launch.program
+            && is_script(Path::new(path))
+        {
+            return Err(format!("{path} is a script, and only etcd itself is tried"));
+        }
+
         let mut addresses: Vec<IpAddr> =
             netlink::addresses().unwrap_or_default().iter().map(|it| it.local).collect();
         if self.launch.has_own_network {
@@ -137,7 +143,10 @@ impl Attempt<'_> {
             writable,
             addresses: &addresses,
         };
-        sandbox::within(&layout, work).map_err(|error| format!("it could not be carried out: {error}"))
+        sandbox::within(&layout, work).map_err(|error| match error.kind() {
+            ErrorKind::Unsupported => "the host cannot confine it, so it was not started".to_owned(),
+            _ => format!("it could not be carried out: {error}"),
+        })
     }
 
     /// Waits until etcd answers at all its ports for clients, or has ended.

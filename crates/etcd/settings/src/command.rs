@@ -28,7 +28,10 @@ pub fn server_command(words: &[String]) -> Option<Vec<String>> {
             && words[at - 1].starts_with("--")
             && !words[at - 1].contains('=')
             && words[at - 1] != "--";
-        let has_flags = words.get(at + 1).is_none_or(|next| next.starts_with(['-', '$']));
+        let is_executed = *at > 0 && words[at - 1] == "exec";
+        let has_flags = words
+            .get(at + 1)
+            .is_none_or(|next| next.starts_with(['-', '$']) || (is_executed && is_redirection(next)));
         is_server(words[*at]) && has_flags && !is_value
     };
     let start = (0..words.len()).find(is_program)?;
@@ -37,6 +40,10 @@ pub fn server_command(words: &[String]) -> Option<Vec<String>> {
     };
     let flags = (start + 1..words.len()).take_while(is_part);
     Some([start].into_iter().chain(flags).map(|at| words[at].to_owned()).collect())
+}
+
+fn is_redirection(word: &str) -> bool {
+    word.trim_start_matches(['1', '2', '&']).starts_with(['>', '<'])
 }
 
 /// The settings of a program with these flags and this environment.
