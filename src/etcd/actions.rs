@@ -19,7 +19,7 @@ pub(crate) mod patroni;
 mod pod;
 mod rbac;
 pub(crate) mod release;
-mod settings;
+pub(crate) mod settings;
 pub(crate) mod snapshot;
 
 use crate::etcd::context::arguments::{checked, endpoint, required};

@@ -1,5 +1,5 @@
 # etcd ignores unknown settings, and exits if a value is invalid. Both are found here, before the file is written.
-- when: etcd_extra_config | length > 0
+- when: etcd_extra_config | length > 0 and not etcd_keeps_unit
   block:
     - name: Check that Quorate writes the member's configuration
       ansible.builtin.assert:

@@ -44,7 +44,8 @@ fn minor(version: &str) -> Option<u32> {
     version.split_whitespace().find_map(quorate_planner::Release::parse).map(|release| release.minor)
 }
 
-fn mistakes(settings: &Dict, minor: Option<u32>) -> Vec<String> {
+/// Why these settings cannot be in `etcd_extra_config`, for a minor release or for any.
+pub(crate) fn mistakes(settings: &Dict, minor: Option<u32>) -> Vec<String> {
     let mut wrong = Vec::new();
     for (key, value) in settings {
         let name = key.json_text().into_owned();

@@ -10,6 +10,7 @@
 
 mod found;
 mod patroni;
+mod settings;
 pub(super) mod statefulset;
 
 use super::clusters;

@@ -233,6 +233,11 @@ impl Setup {
         }
     }
 
+    /// All settings that [`Self::current`] knows.
+    pub fn all_current(&self) -> &Settings {
+        self.running.as_ref().unwrap_or(self.next.settings())
+    }
+
     /// The heartbeat interval and the election timeout in milliseconds, from one of the two functions above.
     pub fn timing<'a>(&'a self, get: fn(&'a Self, &str) -> Option<&'a str>) -> (u64, u64) {
         let number =

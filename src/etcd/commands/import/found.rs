@@ -1,5 +1,6 @@
 //! Converts the members that were found on hosts to the text of an inventory.
 
+use super::settings::{self, COLLECTIONS};
 use crate::etcd::context::cluster::SELECTED_BY;
 pub(super) use crate::etcd::looking::discovery::is_host_name as is_address;
 use crate::etcd::looking::discovery::{Found, Group};
@@ -196,10 +197,12 @@ pub(in crate::etcd::commands) struct FoundCluster {
     rows: Vec<Row>,
     /// Variables that all hosts share.
     shared: Vec<(&'static str, String)>,
+    /// Settings of the members that no variable can express.
+    left_out: BTreeSet<String>,
 }
 
 /// Settings: the variable, etcd's flag, the default of the variable, and the default of etcd.
-const SETTINGS: [(&str, &str, &str, &str); 9] = [
+pub(super) const SETTINGS: [(&str, &str, &str, &str); 9] = [
     ("etcd_data", "data-dir", "/data/etcd", ""),
     ("etcd_metrics", "listen-metrics-urls", "http://127.0.0.1:2381", ""),
     ("etcd_heartbeat_interval", "heartbeat-interval", "100", "100"),
@@ -255,6 +258,7 @@ impl FoundCluster {
         });
         let (mut rows, mut without_volume) = (Vec::new(), Vec::new());
         let mut adopted = false;
+        let mut left_out = BTreeSet::new();
         let setups: Vec<_> = members.iter().map(|it| it.seen.as_ref().ok().map(|(_, setup)| setup)).collect();
         let announce_tls = quorate_doctor::setup::announce_tls(&setups);
         for (at, member) in order.iter().enumerate() {
@@ -300,6 +304,13 @@ impl FoundCluster {
                         vars.push((variable, value.to_owned()));
                     }
                 }
+                // A container or a pod of others is copied with all its settings.
+                if is_quorates(setup) || matches!(setup.launcher.runtime, Runtime::Systemd | Runtime::Process)
+                {
+                    let imported = settings::of(setup, [&member.address, &member.peer_address]);
+                    vars.extend(imported.vars);
+                    left_out.extend(imported.left_out);
+                }
                 let (client, peer) = (client_url(setup).scheme(), setup.peer().scheme());
                 let peer = if announce_tls { Scheme::Https } else { peer };
                 if client == Scheme::Http {
@@ -340,7 +351,8 @@ impl FoundCluster {
         }
         rows.sort_by_key(|row| row.seq);
         let adopted = adopted || rows.iter().any(|row| row.not_checked.is_some());
-        let mut site = FoundCluster { without_volume, adopted, cluster, rows, ..FoundCluster::default() };
+        let mut site =
+            FoundCluster { without_volume, adopted, cluster, rows, left_out, ..FoundCluster::default() };
         site.share();
         Ok(site)
     }
@@ -360,6 +372,40 @@ impl FoundCluster {
             row.vars.retain(|pair| !common.contains(pair));
         }
         self.shared = common;
+
+        for (name, empty) in COLLECTIONS {
+            self.share_most_common(name, empty);
+        }
+    }
+
+    /// If the members differ in a variable, a new one gets what most of them have. Each keeps its own value.
+    fn share_most_common(&mut self, name: &'static str, empty: &str) {
+        let value_of = |row: &Row| {
+            row.vars.iter().find(|(other, _)| *other == name).map_or(empty, |(_, value)| value).to_owned()
+        };
+        let values: Vec<String> =
+            self.rows.iter().filter(|row| row.not_checked.is_none()).map(value_of).collect();
+        let count = |value: &&String| values.iter().filter(|other| other == value).count();
+        let Some(usual) = values.iter().max_by_key(count).filter(|value| *value != empty) else { return };
+
+        for (row, own) in self.rows.iter_mut().filter(|row| row.not_checked.is_none()).zip(&values) {
+            row.vars.retain(|(other, _)| *other != name);
+            if own != usual {
+                row.vars.push((name, own.clone()));
+            }
+        }
+        self.shared.push((name, usual.clone()));
+    }
+
+    /// A sentence about the settings that the inventory lacks, if there are any.
+    fn about_left_out(&self) -> Option<String> {
+        if self.left_out.is_empty() {
+            return None;
+        }
+        let names = self.left_out.iter().cloned().collect::<Vec<_>>().join(", ");
+        Some(comment_text(&format!(
+            "members that are added or taken over do not get these settings: {names}"
+        )))
     }
 
     /// Keeps the ports of hosts that were typed as `db1:2222`.
@@ -404,14 +450,14 @@ impl FoundCluster {
         let mut out = format!(
             "# Cluster {}, imported from its running members. `quorate plan sync` shows where the \
              hosts differ from this file.\n# Variables that are not set here have defaults: \
-             roles/etcd/defaults/main.yml lists all of them.\nall:\n  children:\n    etcd:\n      hosts:\n",
+             `quorate doc -t role etcd` lists all of them.\nall:\n  children:\n    etcd:\n      hosts:\n",
             self.cluster
         );
         let width = self.rows.iter().map(|row| scalar(&row.host).len()).max().unwrap_or(0) + 1;
         for row in &self.rows {
             let mut vars = format!("etcd_seq: {}", row.seq);
             for (name, value) in &row.vars {
-                vars.push_str(&format!(", {name}: {}", scalar(value)));
+                vars.push_str(&format!(", {name}: {}", written(name, value)));
             }
             let mut notes = Vec::new();
             if row.name != format!("{}-{}", self.cluster, row.seq) {
@@ -449,8 +495,9 @@ impl FoundCluster {
             out.push('\n');
         }
         for (name, value) in self.shared.iter().chain(&self.login) {
-            out.push_str(&format!("        {name}: {}\n", scalar(value)));
+            out.push_str(&format!("        {name}: {}\n", written(name, value)));
         }
+        out.extend(self.about_left_out().map(|note| format!("        # {note}\n")));
         if self.needs_password {
             out.push_str(
                 "        # etcd_root_password:    # needed; `quorate vault encrypt_string` encrypts it\n",
@@ -499,6 +546,7 @@ impl FoundCluster {
                 "\netcd demands a login: set root's password as etcd_root_password in the inventory",
             );
         }
+        text.extend(self.about_left_out().map(|note| format!("\nWARNING: {note}")));
         if !not_checked.is_empty() {
             text.push_str(&format!("\nnot checked: {}", not_checked.join(", ")));
         }
@@ -530,9 +578,18 @@ pub(super) fn scalar(text: &str) -> String {
     if plain && (number_like || !word || matches!(text, "true" | "false")) {
         text.to_owned()
     } else {
-        let quoted = quorate_value::JsonStyle::default().write(&Value::from(text));
-        if text.contains('{') { format!("!unsafe {quoted}") } else { quoted }
+        quoted(text)
     }
+}
+
+/// The same for a value that has to stay a string.
+pub(super) fn quoted(text: &str) -> String {
+    let quoted = quorate_value::JsonStyle::default().write(&Value::from(text));
+    if text.contains('{') { format!("!unsafe {quoted}") } else { quoted }
+}
+
+fn written(variable: &str, value: &str) -> String {
+    if COLLECTIONS.iter().any(|(name, _)| *name == variable) { value.to_owned() } else { scalar(value) }
 }
 
 #[cfg(test)]
@@ -581,6 +638,38 @@ mod tests {
         assert!(
             present.iter().all(|it| text.contains(it)) && !absent.iter().any(|it| text.contains(it)),
             "{text}"
+        );
+    }
+
+    fn with_flags(flags: &str) -> Setup {
+        let command: Vec<&str> = ["etcd"].into_iter().chain(flags.split(' ')).collect();
+        setup(json!({"runtime": "systemd", "name": "etcd", "commands": [command]}), None)
+    }
+
+    #[test]
+    fn each_setting_gets_a_variable_or_is_named() {
+        let flags = "--max-request-bytes=10485760 --grpc-keepalive-timeout=5s --enable-v2 --cors={{x}} --cipher-suites=A,B \
+                     --listen-client-urls=https://0.0.0.0:2379 --wal-dir=/wal --peer-cert-allowed-cn=secret";
+        let present = [
+            r#"{ cors: !unsafe "{{x}}", enable-v2: true, grpc-keepalive-timeout: 5000000000, max-request-bytes: 10485760 }"#,
+            r#"etcd_cipher_suites: ["A", "B"]"#,
+            r#"etcd_listen: ["0.0.0.0"]"#,
+            "do not get these settings: peer-cert-allowed-cn, wal-dir\n",
+        ];
+        assert_has(&inventory(with_flags(flags), "a"), &present, &["secret"]);
+    }
+
+    #[test]
+    fn new_member_gets_the_settings_of_most_members() {
+        let members = [(1, "--max-wals=9"), (2, "--name=b"), (3, "--max-wals=9")].map(|(number, flags)| {
+            let peer = format!("https://10.0.0.{number}:2380").parse().unwrap();
+            FoundMember::new("a", &peer, Ok((format!("10.0.0.{number}"), with_flags(flags))))
+        });
+        let text = FoundCluster::new(None, &members).unwrap().inventory(None);
+        assert_has(
+            &text,
+            &["{ etcd_seq: 2, etcd_extra_config: {} }", "\n        etcd_extra_config: { max-wals: 9 }\n"],
+            &[],
         );
     }
 

@@ -15,6 +15,7 @@
   etcd_settings:
     settings: "{{ etcd_extra_config }}"
     version: "{{ etcd_version }}"
+  when: not etcd_keep | bool    # such a member does not get them; the planner checks its own settings
 
 # So that a release that does not exist, or not for this CPU architecture, is found before anything is changed.
 - ansible.builtin.include_tasks: ../../fetch.yml
