@@ -7,7 +7,8 @@
     machine: "{{ etcd_machine }}"
     cache: "{{ etcd_release_cache }}"
   register: etcd_tried
-  failed_when: false
+  failed_when: etcd_tried.is_damaged | default(false)    # a wrong checksum may be a sign of tampering
+  any_errors_fatal: true
   when: inventory_hostname == etcd_speaker
 
 - vars:

@@ -31,6 +31,9 @@ const SUMS: &str = "SHA256SUMS";
 /// the newest one, so `3.6` means this one there.
 pub(crate) const TESTED: &[&str] = &["3.5.33", "3.6.14", "3.7.1"];
 
+/// The time before the second attempt of a download. The third one follows after twice as long.
+const RETRY_PAUSE: Duration = Duration::from_secs(2);
+
 pub(super) async fn release(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let args = checked(call)?;
     let find = |name: &str| {
@@ -55,7 +58,7 @@ pub(super) async fn release(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> 
     };
     let mut environment: HashMap<String, String> = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
-        .filter(|(name, _)| name.to_lowercase().ends_with("_proxy"))
+        .filter(|(name, _)| name.to_lowercase().ends_with("_proxy") || name.starts_with("SSL_CERT_"))
         .collect();
     environment.extend(call.environment.iter().cloned());
     let wanted = ReleaseRequest {
@@ -69,10 +72,12 @@ pub(super) async fn release(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> 
         check: call.check,
         environment,
     };
-    let found = tokio::task::spawn_blocking(move || wanted.get()).await;
-    found
-        .map_err(|error| TaskFailure::action(error.to_string()))?
-        .map_err(|error| TaskFailure::action(error.to_string()))
+    let found = tokio::task::spawn_blocking(move || wanted.get_patiently(RETRY_PAUSE)).await;
+    found.map_err(|error| TaskFailure::action(error.to_string()))?.map_err(|error| {
+        let mut failure = TaskFailure::action(error.to_string());
+        failure.result.insert("is_damaged", matches!(error, ReleaseError::Damaged { .. }));
+        failure
+    })
 }
 
 /// The name of an architecture on etcd's release page.
@@ -103,6 +108,16 @@ struct ReleaseRequest {
 }
 
 impl ReleaseRequest {
+    fn get_patiently(&self, pause: Duration) -> Result<Dict, ReleaseError> {
+        for pause in [pause, 2 * pause] {
+            match self.get() {
+                Err(error) if error.may_pass() => std::thread::sleep(pause),
+                outcome => return outcome,
+            }
+        }
+        self.get()
+    }
+
     fn get(&self) -> Result<Dict, ReleaseError> {
         match &self.source {
             Source::Files(files) => self.read_file(files),
@@ -292,7 +307,7 @@ impl ReleaseRequest {
         };
         let response = http::fetch(&request)?;
         if !response.is_good() {
-            return Err(ReadError::Status(response.message()));
+            return Err(ReadError::Status { code: response.status, message: response.message() });
         }
         Ok(Box::new(response.body))
     }
@@ -433,6 +448,28 @@ mod tests {
                 && other.ends_with("lists Linux tarballs only for arm64"),
             "{other}"
         );
+    }
+
+    #[test]
+    fn download_is_tried_again_while_the_server_is_unavailable() {
+        let dir = tempfile::tempdir().unwrap();
+        page(dir.path(), "3.6.1", "amd64");
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let root = dir.path().to_owned();
+        std::thread::spawn(move || {
+            for (status, stream) in [503, 200, 502, 200, 200].into_iter().zip(listener.incoming()) {
+                let mut stream = stream.unwrap();
+                let lines = io::BufRead::lines(io::BufReader::new(&stream)).map(Result::unwrap);
+                let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
+                let body = std::fs::read(root.join(&head[0].split(' ').nth(1).unwrap()[1..])).unwrap();
+                let head = format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n", body.len());
+                stream.write_all(&[head.as_bytes(), &body].concat()).unwrap();
+            }
+        });
+
+        let found = wanted("3.6.1", "x86_64", Source::Web(url), dir.path()).get_patiently(Duration::ZERO);
+        assert_eq!(text(&found.unwrap(), "version"), "3.6.1");
     }
 
     #[test]

@@ -71,12 +71,25 @@ pub(super) enum ReadError {
     File(#[from] io::Error),
     #[error(transparent)]
     Web(#[from] HttpError),
-    /// The message of the server's error status.
-    #[error("{0}")]
-    Status(String),
+    /// The server's error status.
+    #[error("{message}")]
+    Status { code: u16, message: String },
 }
 
 impl ReleaseError {
+    /// Whether another attempt may succeed. A controller that has no connection at all is not kept waiting.
+    pub(super) fn may_pass(&self) -> bool {
+        match self {
+            Self::Interrupted { .. } => true,
+            Self::NoChecksums { why, .. } | Self::Read { why, .. } => matches!(
+                why,
+                ReadError::Status { code: 408 | 429 | 500.., .. }
+                    | ReadError::Web(HttpError::Broken(_) | HttpError::Nonsense(_))
+            ),
+            _ => false,
+        }
+    }
+
     /// For `map_err`: adds the path that cannot be read.
     pub(super) fn at<E: Into<ReadError>>(path: impl std::fmt::Display) -> impl FnOnce(E) -> Self {
         let path = path.to_string();
