@@ -13,6 +13,7 @@ pub(crate) mod installation;
 mod load;
 pub(crate) mod log;
 pub(crate) mod member;
+mod needrestart;
 pub(crate) mod network;
 mod oddities;
 mod process;

@@ -54,7 +54,11 @@ pub(super) fn find(ctx: &Ctx) -> Installation {
     }
     for name in unit_names(in_units) {
         if let Some(unit) = unit(ctx, &name) {
-            launchers.push(Launcher { running: take(&|it| it.unit().as_ref() == Some(&name)), ..unit });
+            launchers.push(Launcher {
+                running: take(&|it| it.unit().as_ref() == Some(&name)),
+                is_restarted_by_apt: super::needrestart::restarts(&name),
+                ..unit
+            });
         }
     }
     let loose = processes.into_iter().filter_map(|process| running(ctx, process));

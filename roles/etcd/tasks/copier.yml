@@ -10,6 +10,8 @@
       check_mode: false
 
     - name: Install the program that copies backups
+      environment:
+        NEEDRESTART_SUSPEND: "1"    # it would restart an imported member whose libraries were replaced earlier
       ansible.builtin.package:
         name: "{{ etcd_copier }}"
         update_cache: true

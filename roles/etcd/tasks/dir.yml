@@ -48,3 +48,5 @@
     group: "{{ etcd_group }}"
     mode: "0755"
   when: not etcd_keep | bool
+
+- ansible.builtin.import_tasks: access.yml

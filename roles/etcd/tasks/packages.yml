@@ -33,4 +33,6 @@
     name: "{{ etcd_packages }}"
     state: latest
     update_cache: true
+  environment:
+    NEEDRESTART_SUSPEND: "1"    # it ignores policy-rc.d
   when: etcd_debs | length == 0

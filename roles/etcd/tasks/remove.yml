@@ -14,7 +14,7 @@
   ansible.builtin.file:
     path: "{{ item }}"
     state: absent
-  loop: [/etc/etcd, /etc/profile.d/etcdctl.sh, /run/etcd]
+  loop: [/etc/etcd, /etc/profile.d/etcdctl.sh, /run/etcd, /etc/needrestart/conf.d/quorate-etcd.conf]
   when: not etcd_leaves_files | default(false)
 
 - name: Remove the backup timer, and keep its snapshots

@@ -21,3 +21,21 @@
   ansible.builtin.systemd_service:
     daemon_reload: true
   when: etcd_unit_file is changed or etcd_unit_addition is changed
+
+# From Ubuntu 24.04 on, apt lets needrestart restart each service whose libraries it has replaced, on all hosts at once.
+- name: Look for needrestart
+  ansible.builtin.stat:
+    path: /etc/needrestart/conf.d
+    get_checksum: false
+    get_mime: false
+    get_attributes: false
+  register: etcd_needrestart
+
+- name: Keep needrestart from restarting etcd
+  ansible.builtin.copy:
+    content: |
+      # Written by etcd.yml.
+      $nrconf{override_rc}{qr(^etcd\.service$)} = 0;
+    dest: /etc/needrestart/conf.d/quorate-etcd.conf
+    mode: "0644"
+  when: etcd_needrestart.stat.exists

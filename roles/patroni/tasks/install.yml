@@ -43,6 +43,24 @@
     daemon_reload: true
   when: pg_unit is changed
 
+# From Ubuntu 24.04 on, apt lets needrestart restart each service whose libraries it has replaced, on all hosts at once.
+- name: Look for needrestart
+  ansible.builtin.stat:
+    path: /etc/needrestart/conf.d
+    get_checksum: false
+    get_mime: false
+    get_attributes: false
+  register: pg_needrestart
+
+- name: Keep needrestart from restarting Patroni and vip-manager
+  ansible.builtin.copy:
+    content: |
+      # Written by pgsql.yml.
+      $nrconf{override_rc}{qr(^(patroni|vip-manager)\.service$)} = 0;
+    dest: /etc/needrestart/conf.d/quorate-patroni.conf
+    mode: "0644"
+  when: pg_needrestart.stat.exists
+
 - name: Check whether PostgreSQL and Patroni are installed
   ansible.builtin.stat:
     path: "{{ item }}"
@@ -58,10 +76,11 @@
     cache_valid_time: "{{ omit if pg_by_dnf else 3600 }}"
   when: not pg_programs.results | map(attribute='stat.exists') is all
 
+# A parent that exists keeps its mode. A new one is open to the user postgres, whatever the umask is.
 - name: Create the parent of the data directory
-  ansible.builtin.file:
-    path: "{{ pg_data | dirname }}"
-    state: directory
+  ansible.builtin.command:
+    argv: [install, -d, -m, "0755", "{{ pg_data | dirname }}"]
+    creates: "{{ pg_data | dirname }}"
 
 - name: Create the data directory
   ansible.builtin.file:

@@ -186,6 +186,7 @@ pub(crate) enum Cause {
     },
     VolatileData,
     NoVolume,
+    RestartedByApt,
     SmallQuota {
         own: u64,
         usual: u64,
@@ -392,6 +393,7 @@ impl Cause {
             Self::Disabled => "disabled",
             Self::SecondManifest { .. } => "second-manifest",
             Self::VolatileData | Self::NoVolume => "volatile-data",
+            Self::RestartedByApt => "needrestart",
             Self::AdvertisesItself(_) => "advertised-url",
             Self::NoCompaction => "no-compaction",
             Self::NoLogin => "no-login",

@@ -29,6 +29,7 @@ pub(crate) enum Repair {
         finds_data: bool,
     },
     Enable,
+    ExemptFromNeedrestart,
     Unmask,
     /// Give a name its address in `/etc/hosts`.
     Resolve(String, IpAddr),

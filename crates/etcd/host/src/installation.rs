@@ -31,6 +31,8 @@ pub struct Launcher {
     /// The name of the unit or container, or the path of the manifest.
     pub name: String,
     pub running: Option<Running>,
+    /// needrestart restarts the unit without asking.
+    pub is_restarted_by_apt: bool,
     /// The command lines of the next start, also those in scripts.
     pub commands: Vec<Vec<String>>,
     pub variables: Vec<(String, String)>,

@@ -245,6 +245,9 @@ impl fmt::Display for Cause {
                 say!("the kubelet reads {copy} as well as {own}, and may run either")
             }
             Self::VolatileData => say!("a reboot will lose its data, which is only in memory"),
+            Self::RestartedByApt => say!(
+                "needrestart restarts etcd when apt updates a library, even if the cluster then loses its quorum"
+            ),
             Self::NoVolume => {
                 say!("its data is in no volume, and is lost when its container is created again")
             }

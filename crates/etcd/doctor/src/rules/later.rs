@@ -19,7 +19,7 @@ pub(super) fn findings(cluster: &Cluster) -> Vec<Finding> {
         cluster.members.iter().filter(|it| cluster.is_healthy(it) && cluster.entry(&it.label).is_some())
     {
         all.extend(
-            [all_disabled, volatile_data, no_volume, small_quota]
+            [all_disabled, volatile_data, no_volume, small_quota, restarted_by_apt]
                 .iter()
                 .filter_map(|rule| rule(cluster, member)),
         );
@@ -70,6 +70,17 @@ pub(super) fn disabled(cluster: &Cluster, member: &Member, kind: Kind) -> Findin
 fn all_disabled(cluster: &Cluster, member: &Member) -> Option<Finding> {
     let is_disabled = |it: &Member| it.setup.property("UnitFileState") == "disabled";
     cluster.members.iter().all(is_disabled).then(|| disabled(cluster, member, Kind::Advice))
+}
+
+fn restarted_by_apt(cluster: &Cluster, member: &Member) -> Option<Finding> {
+    if !member.setup.launcher.is_restarted_by_apt {
+        return None;
+    }
+    Some(finding(Kind::Later, Cause::RestartedByApt).on(member).repair(
+        cluster,
+        member,
+        &[Repair::ExemptFromNeedrestart],
+    ))
 }
 
 /// Of several manifests for one pod, the kubelet runs any.

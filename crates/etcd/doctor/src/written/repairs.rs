@@ -44,6 +44,14 @@ fn on_host(cluster: &Cluster, member: &Member, repair: &Repair) -> Vec<String> {
     vec![match repair {
         Repair::Start { .. } => return start(setup),
         Repair::Enable => format!("systemctl enable {name}"),
+        Repair::ExemptFromNeedrestart => {
+            // In Perl's pattern, a dot stands for any character that could mean something else there.
+            let unit =
+                setup.launcher.name.replace(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c), ".");
+            format!(
+                "echo '$nrconf{{override_rc}}{{qr(^{unit}[.]service)}} = 0;' | tee -a /etc/needrestart/conf.d/etcd.conf"
+            )
+        }
         Repair::Unmask => format!("systemctl unmask {name}"),
         Repair::Resolve(name, address) => {
             let line = format!("(echo; echo {address} {}) >>/etc/hosts", word(name));
