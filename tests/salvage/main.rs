@@ -1,11 +1,14 @@
 //! Seeded damage of data directories that a real etcd has written under a recording client.
 //!
 //! The modules that `quorate recover` runs judge and salvage each one. A real etcd must then start on it and take a
-//! write, also if no damage was reported, and its keys must be the client's at its revision.
+//! write, also if no damage was reported, and its keys must be the client's at its revision, except for those that
+//! the salvage has named. Each key's lease must exist.
 //!
 //! `QUORATE_ETCD` is a folder with another `etcd` and `etcdctl`, `QUORATE_SEED` the first seed of the long test.
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic, as tests do")]
 
+mod client;
+mod pages;
 mod trial;
 
 use quorate_agent::module::{NoContent, run_local};
@@ -14,6 +17,7 @@ use quorate_agent::system::process::Cancel;
 use quorate_etcd::kv::ReadConsistency::Linearizable;
 use quorate_etcd::kv::{Compare, CompareOp, Txn, TxnOp};
 use quorate_etcd::{Access, MemberClient};
+use quorate_host::member::{KEYS_IN_DOUBT, Salvage, SalvageDoubts, SalvageSource};
 use quorate_value::{Dict, Value, dict, str_of};
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -93,13 +97,13 @@ async fn start(data: &Path, entries_per_snapshot: usize) -> Result<(Etcd, Member
 /// The data of a killed member in `new`, an earlier copy in `old`, and the change at each revision.
 struct Original {
     folder: tempfile::TempDir,
-    history: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+    client: client::Recorder,
 }
 
 impl Original {
     /// After a restore, the log lacks the first writes, as that of any member does after some time.
     async fn write(is_restored: bool) -> Self {
-        let mut original = Self { folder: tempfile::tempdir().unwrap(), history: Vec::new() };
+        let mut original = Self { folder: tempfile::tempdir().unwrap(), client: client::Recorder::default() };
         let [new, old, saved] = ["new", "old", "saved"].map(|name| original.folder.path().join(name));
         original.add(&new, 500).await;
         if is_restored {
@@ -128,19 +132,8 @@ impl Original {
 
     async fn add(&mut self, data: &Path, count: usize) {
         let (etcd, client) = start(data, 120).await.unwrap();
-        for nth in self.history.len()..self.history.len() + count {
-            let key = format!("/app/{}", random(nth, 2000)).into_bytes();
-            let exists = self.history.iter().rfind(|it| it.0 == key).is_some_and(|it| it.1.is_some());
-            let value =
-                (!exists || nth % 2 == 0).then(|| format!("{nth} ").repeat(1 + random(nth, 50)).into_bytes());
-            match &value {
-                Some(value) => assert_eq!(client.put(&key, value, None).await.unwrap(), nth as i64 + 2),
-                None => drop(client.delete(&key).await.unwrap()),
-            }
-            self.history.push((key, value));
-            if nth == 800 {
-                client.compact(700).await.unwrap();
-            }
+        for _ in 0..count {
+            self.client.write(&client).await;
         }
         drop(etcd);
         // most of a log is allocated in advance
@@ -149,9 +142,31 @@ impl Original {
             ["0.tmp", "1.tmp"].map(|name| std::fs::remove_file(data.join("member/wal").join(name)));
     }
 
-    fn keys_at(&self, revision: i64) -> Keys {
-        let last: BTreeMap<_, _> = self.history.iter().take(revision as usize - 1).cloned().collect();
-        last.into_iter().filter_map(|(key, value)| Some((key, value?))).collect()
+    /// The keys that differ from the client's, and that a salvage has not named, by themselves or by a revision.
+    fn unnamed_differences(
+        &self,
+        keys: &Keys,
+        expected: &Keys,
+        doubts: &SalvageDoubts,
+        data: &Path,
+    ) -> Vec<String> {
+        let named = std::fs::read_to_string(data.join("member").join(KEYS_IN_DOUBT)).unwrap_or_default();
+        let is_lost = |revision: i64| {
+            doubts
+                .revisions
+                .iter()
+                .any(|(first, last)| (*first..=last.unwrap_or(u64::MAX)).contains(&(revision as u64)))
+        };
+        let is_named = |key: &Vec<u8>| {
+            let mut changes = self.client.history.iter().rev().filter(|change| change.1 == *key);
+            let last = changes.clone().next();
+            let returned = changes.find(|change| change.2.is_some() && change.2.as_ref() == keys.get(key));
+            named.lines().any(|line| line.as_bytes() == key)
+                || last.into_iter().chain(returned).any(|change| is_lost(change.0))
+        };
+
+        let differing = keys.keys().chain(expected.keys()).filter(|key| keys.get(*key) != expected.get(*key));
+        differing.filter(|key| !is_named(key)).map(|key| key.escape_ascii().to_string()).collect()
     }
 
     fn damage(&self, data: &Path, file: &str, kind: &str, seed: usize) {
@@ -174,7 +189,7 @@ impl Original {
     }
 
     /// Returns the share of the last keys that are there with their last values; `None` if there is no salvage.
-    async fn check(&self, data: &Path, may_scan: bool) -> Result<Option<f64>, String> {
+    async fn check(&self, data: &Path) -> Result<Option<f64>, String> {
         let args = |name: &str, value: &str| dict! {"data" => data.display().to_string(), "unit" => "none", name => value};
         let host = module("etcd_facts", args("inspect", "data"))?.get("host").cloned().unwrap();
         let salvage = host.get("salvage").filter(|it| !it.is_null());
@@ -192,14 +207,30 @@ impl Original {
         let (_etcd, client) = start(data, 100_000).await.map_err(|why| failed(&why))?;
         let revision = client.put(b"/try", b"", None).await.map_err(|why| failed(&why))? - 1;
         let keys = client.get_prefix(b"/app/", Linearizable).await.map_err(|why| failed(&why))?;
-        let keys: Keys = keys.into_iter().map(|it| (it.key, it.value)).collect();
-        let number = |name| salvage.and_then(|it| it.get(name)?.as_int());
-        let is_as_shown = salvage.is_none() || [number("lowest"), number("highest")] == [Some(revision); 2];
-        let is_exact = !may_scan || salvage.is_none_or(|it| it.get("source") != Some(&Value::from("pages")));
-        if is_exact && (keys != self.keys_at(revision) || !is_as_shown) {
-            return Err(failed(&format!("wrong keys at revision {revision}")));
+        for lease in keys.iter().filter_map(|key| key.lease) {
+            client.lease_keep_alive(lease).await.map_err(|why| failed(&why))?;
         }
-        let last = self.keys_at(i64::MAX);
+        let keys: Keys = keys.into_iter().map(|it| (it.key, it.value)).collect();
+
+        let salvage: Option<Salvage> =
+            salvage.map(|it| serde_json::from_str(&quorate_value::to_json(it)).unwrap());
+        let is_as_shown = salvage.as_ref().is_none_or(|it| {
+            (it.lowest..=it.highest).contains(&(revision as u64))
+                && (it.lowest == it.highest || it.source == SalvageSource::Pages)
+        });
+        // the log is sound if pages are read, so the result is measured against the last write
+        let last = self.client.keys_at(i64::MAX);
+        let is_of_pages = salvage.as_ref().is_some_and(|it| it.source == SalvageSource::Pages);
+        let expected = if is_of_pages { last.clone() } else { self.client.keys_at(revision) };
+        let wrong = self.unnamed_differences(
+            &keys,
+            &expected,
+            &salvage.map(|it| it.doubts).unwrap_or_default(),
+            data,
+        );
+        if !wrong.is_empty() || !is_as_shown {
+            return Err(failed(&format!("wrong keys at revision {revision}: {wrong:?}")));
+        }
         Ok(Some(
             last.iter().filter(|(key, value)| keys.get(*key) == Some(value)).count() as f64
                 / last.len() as f64,
@@ -243,7 +274,7 @@ async fn run(seeds: impl Iterator<Item = usize>) {
         // only one file is damaged, and the other one has all but the last moments
         let may_scan = lacks_store && !has_backup;
         let least = if may_scan { 0.0 } else { 0.95 };
-        match original.check(&data, may_scan).await.map(Option::unwrap_or_default) {
+        match original.check(&data).await.map(Option::unwrap_or_default) {
             Ok(share) if share >= least => {
                 shares.entry((file, kind, is_restored, has_backup)).or_default().push(share * 100.0);
             }

@@ -103,7 +103,10 @@ impl Module for EtcdLog {
         if args.text("state") == "alone" && !salvage::is_sound(&member, &log_dir) {
             let settings = StartSettings::of(ctx, &process, args.text("unit"));
             let salvaged = with_salvage(&settings, &member, |left| {
-                let outcome = Outcome::changed().with("salvage", view(&left.describe()));
+                let salvage = left.describe();
+                let warnings = salvage.doubts.warnings(&data.to_string_lossy()).into_iter();
+                let outcome =
+                    warnings.fold(Outcome::changed().with("salvage", view(&salvage)), Outcome::warn);
                 if ctx.check {
                     return Ok(outcome);
                 }

@@ -1,12 +1,14 @@
 //! Whether log, `.snap` files and store of a member fit together, and new data from what is left if they do not.
 //!
 //! The rule: take the newest store that is whole, or an empty one, and the later entries of the log up to its first gap.
-//! etcd replays them at its next start. As the last resort, take the pages of the store that can be read.
+//! etcd replays them at its next start. As the last resort, take the pages of the store that can be read, and fill their
+//! holes from the log.
 //!
 //! **Invariant:** the damaged files are only read, and stay on the disk. The new ones take their place in one step. A log in
 //! another directory follows in a second one, and the data counts as damaged until then.
 
 use super::bolt::remains::{self, Remains, Source, big_endian};
+use super::wal::audit::Audit;
 use super::wal::history::{History, LoggedMember};
 use super::wal::rewrite::Entries;
 use super::{bolt, wal};
@@ -22,6 +24,9 @@ use std::path::{Path, PathBuf};
 pub const BASE: &str = "base.db";
 /// There, too: the new log, until it is in its separate directory.
 pub(crate) const PENDING: &str = "wal.pending";
+
+/// A report names so many of the keys that are in doubt.
+const NAMED_KEYS: usize = 20;
 
 /// The index of the last entry of the log that a store has.
 pub fn applied(store: &Path) -> Option<u64> {
@@ -77,6 +82,8 @@ pub struct Salvage<'a> {
     /// Whether that is [`BASE`].
     is_base: bool,
     entries: Entries,
+    /// What the comparison of that store with the log has left open.
+    audit: Audit,
 }
 
 impl Salvage<'_> {
@@ -104,8 +111,18 @@ impl Salvage<'_> {
         let keeps = |store: &Remains<'_>| (entries.reach(store.applied()), store.source != Source::Pages);
         let kept = store.as_ref().map_or((from_start, true), keeps);
         let base = base.filter(|base| base.source != Source::Pages && keeps(base) > kept);
-        let (is_base, store) = (base.is_some(), base.or(store));
-        (store.is_some() || from_start > 0).then(|| work(&Salvage { member, log, store, is_base, entries }))
+        let is_base = base.is_some();
+        let mut store = base.or(store);
+        if store.is_none() && from_start == 0 {
+            return None;
+        }
+
+        let mut audit = Audit::default();
+        if let Some(store) = &mut store {
+            audit = Audit::of(&entries, store);
+            audit.amend(store);
+        }
+        Some(work(&Salvage { member, log, store, is_base, entries, audit }))
     }
 
     /// The fields of `quorate_planner::facts::Salvage`.
@@ -124,7 +141,36 @@ impl Salvage<'_> {
         let size = std::fs::metadata(self.member.join(if self.is_base { BASE } else { "snap/db" }))
             .map_or(0, |it| it.len());
         let lost = self.entries.seen.index.max(stored).saturating_sub(index);
-        member::Salvage { source, revision, replayed: index - applied, lowest, highest, index, lost, size }
+        member::Salvage {
+            source,
+            revision,
+            replayed: index - applied,
+            lowest,
+            highest,
+            index,
+            lost,
+            size,
+            doubts: self.doubts(),
+        }
+    }
+
+    fn doubts(&self) -> member::SalvageDoubts {
+        member::SalvageDoubts {
+            revisions: self
+                .audit
+                .lost
+                .iter()
+                .map(|&(first, last)| (first, (last != u64::MAX).then_some(last)))
+                .collect(),
+            first_keys: self.keys_in_doubt().take(NAMED_KEYS).collect(),
+            keys: self.audit.in_doubt.len(),
+            short_leases: self.audit.short_leases,
+            is_end_unchecked: self.store.is_some() && !self.is_base && !self.audit.has_checked_end,
+        }
+    }
+
+    fn keys_in_doubt(&self) -> impl Iterator<Item = String> {
+        self.audit.in_doubt.iter().map(|name| name.escape_ascii().to_string())
     }
 
     fn named(&self, what: &str) -> PathBuf {
@@ -198,6 +244,10 @@ impl Salvage<'_> {
 
     fn write(&self, new: &Path) -> io::Result<()> {
         fill(new, self.member, || {
+            if !self.audit.in_doubt.is_empty() {
+                let lines: String = self.keys_in_doubt().map(|name| name + "\n").collect();
+                std::fs::write(new.join(member::KEYS_IN_DOUBT), lines)?;
+            }
             if let Some(store) = &self.store {
                 store.copy(&File::create_new(new.join("snap/db"))?)?;
             }

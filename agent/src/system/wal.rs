@@ -7,7 +7,10 @@
 //! **Invariant:** existing entries of a log are never changed. New ones are appended in the form in which etcd writes
 //! them.
 
+pub(crate) mod audit;
 pub mod history;
+mod model;
+mod permission;
 mod replay;
 pub mod rewrite;
 

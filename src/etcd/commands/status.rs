@@ -208,7 +208,7 @@ async fn examine(one: &mut Watched, guard: &GuardContext, settle: Duration) -> O
             .hosts
             .get(name)
             .filter(|before| before.data == host.data && before.log_runs == host.log_runs);
-        host.salvage = host.salvage.or(before.and_then(|before| before.salvage));
+        host.salvage = host.salvage.take().or_else(|| before?.salvage.clone());
     }
     looking::salvage::consider(guard, &one.cluster, &mut facts).await;
     if one.seen.is_none() {

@@ -13,7 +13,7 @@ use crate::etcd::looking::session::EtcdSession;
 use crate::run::task::TaskFailure;
 use quorate_agent::system::{bolt::remains, salvage::BASE};
 use quorate_host::question::Depth;
-use quorate_planner::facts::{LogEnd, MemberReport, Salvage, SalvageSource};
+use quorate_planner::facts::{LogEnd, MemberReport, Salvage, SalvageDoubts, SalvageSource};
 use quorate_planner::{Facts, Plan, Step};
 use quorate_store::database::Database;
 use quorate_store::file;
@@ -43,7 +43,7 @@ fn log(host: &MemberReport) -> Option<LogEnd> {
 
 /// The last entry of a state that a host can reach by itself.
 fn kept(host: &MemberReport) -> Option<u64> {
-    match host.salvage {
+    match &host.salvage {
         Some(salvage) => (salvage.source != SalvageSource::Pages).then_some(salvage.index),
         None => Some(host.data.as_ref().filter(|data| data.damage.is_none())?.log?.index),
     }
@@ -114,8 +114,8 @@ impl Base {
         };
         let salvage = tokio::task::block_in_place(|| continued(&file, &facts.log_runs));
         let Some(salvage) = salvage.filter(|salvage| salvage.index > best) else { return false };
-        facts.salvage = Some(salvage);
         self.found = Some(Found { host: host.to_owned(), origin, file, index: salvage.index });
+        facts.salvage = Some(salvage);
         true
     }
 
@@ -170,6 +170,7 @@ fn continued(file: &File, runs: &[(u64, u64)]) -> Option<Salvage> {
         lowest: revision,
         highest: revision.saturating_add(replayed),
         lost: runs.last()?.1.saturating_sub(index),
+        doubts: SalvageDoubts::default(),
         // the copy, and the new store
         size: 2 * file.metadata().ok()?.len(),
     })

@@ -54,9 +54,17 @@ pub struct Remains<'a> {
     keys: Vec<u8>,
     /// Its parts that cannot be read, in order.
     gaps: Vec<Range>,
-    /// Revisions of the gaps on other pages, with the offsets and lengths of their values.
-    found: BTreeMap<Vec<u8>, (u64, usize)>,
+    /// Revisions of the gaps on other pages, or from the log.
+    found: BTreeMap<Vec<u8>, Found>,
 }
+
+enum Found {
+    InFile { offset: u64, length: usize },
+    Rebuilt(Vec<u8>),
+}
+
+/// Gets the key and the value of an entry.
+type VisitRecord<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<()>;
 
 /// Reads all pages and records of the state with which etcd would start, in a store or a snapshot.
 pub fn verify(file: &File) -> Result<Remains<'_>> {
@@ -75,7 +83,10 @@ impl<'a> Remains<'a> {
             match Tree::at(file, meta.clone()).and_then(|tree| Self::open(tree, source)?.checked()) {
                 Ok(whole) if whole.source == source && fits(&whole) => return Some(whole),
                 Ok(mixed) if mixed.source == source => {
-                    best = best.or(Some(Self { source: Source::Pages, gaps: vec![everything()], ..mixed }));
+                    // Free pages also have compacted revisions, among them keys that were deleted.
+                    let history =
+                        (mixed.compacted().saturating_add(1).to_be_bytes().to_vec(), everything().1);
+                    best = best.or(Some(Self { source: Source::Pages, gaps: vec![history], ..mixed }));
                 }
                 partial => best = best.or(partial.ok()),
             }
@@ -83,10 +94,75 @@ impl<'a> Remains<'a> {
         let mut sizes = page_sizes().filter(|size| metas.first().is_none_or(|meta| meta.page_size == *size));
         let mut remains = best.or_else(|| sizes.find_map(|size| Self::without_meta(file, size)))?;
         remains.fill_gaps();
-        // its history has holes, so clients must not watch or read it
-        let newest = [&remains.revision.to_be_bytes()[..], b"_", &[0; 8]].concat();
-        remains.buckets.get_mut(&b"meta"[..])?.extend(COMPACTIONS.map(|name| (name.into(), newest.clone())));
         Some(remains)
+    }
+
+    /// Adds the revisions that were rebuilt for a state that is not whole. Its history may still have holes, so it is
+    /// marked as compacted: clients must not watch or read it.
+    pub(crate) fn complete(&mut self, rebuilt: Bucket) {
+        if self.source != Source::Pages {
+            return;
+        }
+        for (key, value) in rebuilt {
+            self.revision = big_endian(&key).max(self.revision);
+            self.found.insert(key, Found::Rebuilt(value));
+        }
+
+        let newest = [&self.revision.to_be_bytes()[..], b"_", &[0; 8]].concat();
+        self.buckets
+            .entry(b"meta".to_vec())
+            .or_default()
+            .extend(COMPACTIONS.map(|name| (name.into(), newest.clone())));
+    }
+
+    pub(crate) fn add_lease(&mut self, id: u64, record: Vec<u8>) {
+        self.buckets.entry(LEASES.to_vec()).or_default().insert(id.to_be_bytes().to_vec(), record);
+    }
+
+    /// The first and the last revision of each range in which records may be missing, in order. `u64::MAX` is an open end.
+    pub(crate) fn holes(&self) -> Vec<(u64, u64)> {
+        if self.source != Source::Pages {
+            return Vec::new();
+        }
+        let compacted = self.compacted();
+        let mut holes = Vec::new();
+        for (start, end) in &self.gaps {
+            let is_open = !is_revision(end);
+            let first = big_endian(start).max(2);
+            if first <= compacted {
+                holes.push((first, if is_open { compacted } else { big_endian(end).min(compacted) }));
+            }
+            if is_open {
+                holes.push((self.revision, u64::MAX));
+            }
+        }
+
+        // Since the compaction, each revision has records, numbered from 0. The one before a hole may have lost its last ones.
+        let mut last = (compacted.max(1), 0u64);
+        let _read = self.records(&mut |key, _| {
+            let place = (big_endian(key), big_endian(&key[9..]));
+            if place.0 > compacted {
+                if place != (last.0.saturating_add(1), 0) && place != (last.0, last.1.saturating_add(1)) {
+                    holes.push((last.0, if place.1 == 0 { place.0 - 1 } else { place.0 }));
+                }
+                last = place;
+            }
+            Ok(())
+        });
+        // So may one that continues on a damaged page.
+        let continued =
+            self.gaps.iter().filter(|(start, _)| is_revision(start) && big_endian(&start[9..]) > 0);
+        holes.extend(continued.map(|(start, _)| (big_endian(start), big_endian(start))));
+
+        holes.sort_unstable();
+        holes.dedup_by(|next, joined| {
+            let touches = next.0 <= joined.1.saturating_add(1);
+            if touches {
+                joined.1 = joined.1.max(next.1);
+            }
+            touches
+        });
+        holes
     }
 
     /// The newest state whose root is left on any page.
@@ -125,6 +201,7 @@ impl<'a> Remains<'a> {
                 keys = bucket.value.to_vec();
             } else if let Err(error) = tree.entries(bucket.value, bucket.offset, &mut add) {
                 source = (bucket.key == LEASES).then_some(Source::Pages).ok_or(error)?;
+                entries.extend(leases_on_sound_pages(&tree, u64_at(bucket.value, 0)?));
             }
             buckets.insert(bucket.key.to_vec(), entries);
             Ok(())
@@ -170,7 +247,10 @@ impl<'a> Remains<'a> {
             let _read = tree.elements(&page, id * tree.meta.page_size, 0, &mut |entry| {
                 let gap = gaps.get(gaps.partition_point(|(_, end)| end.as_slice() <= entry.key));
                 if gap.is_some_and(|(start, _)| start.as_slice() <= entry.key) && is_record(KEYS, entry) {
-                    found.insert(entry.key.to_vec(), (entry.offset, entry.value.len()));
+                    found.insert(
+                        entry.key.to_vec(),
+                        Found::InFile { offset: entry.offset, length: entry.value.len() },
+                    );
                     *revision = big_endian(entry.key).max(*revision);
                 }
                 Ok(())
@@ -233,9 +313,14 @@ impl<'a> Remains<'a> {
         self.buckets.get(name.as_bytes()).into_iter().flatten()
     }
 
+    /// One of these entries.
+    pub(crate) fn get(&self, bucket: &str, key: &[u8]) -> Option<&[u8]> {
+        self.buckets.get(bucket.as_bytes())?.get(key).map(Vec::as_slice)
+    }
+
     /// A number in the bucket `meta`; 0 if it is not there.
     pub fn number(&self, name: &str) -> u64 {
-        self.bucket("meta").find(|(key, _)| *key == name.as_bytes()).map_or(0, |(_, value)| big_endian(value))
+        self.get("meta", name.as_bytes()).map_or(0, big_endian)
     }
 
     /// The revision with which its history begins.
@@ -260,29 +345,62 @@ impl<'a> Remains<'a> {
         for (name, entries) in &self.buckets {
             entries.iter().try_for_each(|(key, value)| builder.add(key, value))?;
             if name == KEYS {
-                self.copy_revisions(&mut builder)?;
+                self.records(&mut |key, value| builder.add(key, value))?;
             }
             builder.end_bucket(name)?;
         }
         builder.finish()
     }
 
-    fn copy_revisions(&self, builder: &mut Builder<'_>) -> Result<()> {
+    /// Visits all revisions in their order: those on sound pages, and those that were found elsewhere.
+    pub(crate) fn records(&self, visit: VisitRecord<'_>) -> Result<()> {
         let mut found = self.found.iter().peekable();
-        let mut add_found = |builder: &mut Builder<'_>, before: &[u8]| -> Result<()> {
-            while let Some((key, (offset, length))) = found.next_if(|(key, _)| key.as_slice() < before) {
-                let mut value = vec![0; *length];
-                self.tree.file.read_exact_at(&mut value, *offset)?;
-                builder.add(key, &value)?;
+        let mut visit_found = |visit: VisitRecord<'_>, before: &[u8]| -> Result<()> {
+            while let Some((key, place)) = found.next_if(|(key, _)| key.as_slice() < before) {
+                match place {
+                    Found::Rebuilt(value) => visit(key, value)?,
+                    Found::InFile { offset, length } => {
+                        let mut value = vec![0; *length];
+                        self.tree.file.read_exact_at(&mut value, *offset)?;
+                        visit(key, &value)?;
+                    }
+                }
             }
             found.next_if(|(key, _)| *key == before);
             Ok(())
         };
+
         self.revisions(0, &mut |entry| {
-            add_found(builder, entry.key).and_then(|()| builder.add(entry.key, entry.value))
+            visit_found(visit, entry.key).and_then(|()| visit(entry.key, entry.value))
         })?;
-        add_found(builder, &everything().1)
+        visit_found(visit, &everything().1)
     }
+}
+
+fn leases_on_sound_pages(tree: &Tree<'_>, root: u64) -> Bucket {
+    let mut leases = Bucket::new();
+    let mut left = vec![root];
+    let mut seen = std::collections::HashSet::from([root]);
+    while let Some(id) = left.pop() {
+        let page = tree.read(id).unwrap_or_default();
+        match (u16_at(&page, 8), u16_at(&page, 10)) {
+            (Ok(BRANCH), Ok(count)) => {
+                let children = (0..usize::from(count))
+                    .filter_map(|nth| u64_at(&page, PAGE_HEADER + nth * ELEMENT + 8).ok());
+                left.extend(children.filter(|child| seen.insert(*child)));
+            }
+            (Ok(LEAF), _) => {
+                let _read = tree.elements(&page, 0, 0, &mut |entry| {
+                    if is_record(LEASES, entry) {
+                        leases.insert(entry.key.to_vec(), entry.value.to_vec());
+                    }
+                    Ok(())
+                });
+            }
+            _ => {}
+        }
+    }
+    leases
 }
 
 /// The children of a branch, each with its part of the range; `None` if the branch is damaged.

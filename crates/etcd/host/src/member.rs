@@ -113,7 +113,7 @@ pub struct Room {
 }
 
 /// What can be rebuilt of damaged data.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Salvage {
     /// What it begins with.
     pub source: SalvageSource,
@@ -131,6 +131,62 @@ pub struct Salvage {
     pub lost: u64,
     /// Bytes of the store.
     pub size: u64,
+    /// What neither the store nor the log determines.
+    #[serde(default)]
+    pub doubts: SalvageDoubts,
+}
+
+/// The file in the directory `member` of salvaged data that lists the keys which are in doubt.
+pub const KEYS_IN_DOUBT: &str = "keys-in-doubt.txt";
+
+/// How salvaged data may differ from what etcd had.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SalvageDoubts {
+    /// The first revision of each range that may lack writes, and the last one if it is known.
+    pub revisions: Vec<(u64, Option<u64>)>,
+    /// How many keys may be missing, have another value, or be back after their deletion.
+    pub keys: usize,
+    /// The first of them, in printable ASCII.
+    pub first_keys: Vec<String>,
+    /// How many leases were lost, and get a minute.
+    pub short_leases: u64,
+    /// The log does not show whether the store has its last writes.
+    pub is_end_unchecked: bool,
+}
+
+impl SalvageDoubts {
+    /// The warnings for a member with this data directory.
+    pub fn warnings(&self, data: &str) -> Vec<String> {
+        let mut lines = Vec::new();
+        if !self.revisions.is_empty() {
+            let range = |(first, last): &(u64, Option<u64>)| match last {
+                Some(last) if last == first => first.to_string(),
+                Some(last) => format!("{first} to {last}"),
+                None => format!("{first} and later"),
+            };
+            lines.push(format!(
+                "keys may be missing, have older values, or be back after their deletion, if they were written in these revisions: {}",
+                self.revisions.iter().map(range).collect::<Vec<_>>().join(", ")
+            ));
+        }
+
+        let named = self.first_keys.join(", ");
+        match self.keys.saturating_sub(self.first_keys.len()) {
+            _ if self.keys == 0 => {}
+            0 => lines.push(format!("these keys are in doubt: {named}")),
+            more => lines.push(format!(
+                "these keys are in doubt: {named}, and {more} more. The salvage lists all in {data}/member/{KEYS_IN_DOUBT}"
+            )),
+        }
+
+        if self.short_leases > 0 {
+            lines.push(format!(
+                "{} of the leases cannot be read. Their keys expire after a minute, unless their clients renew them",
+                self.short_leases
+            ));
+        }
+        lines
+    }
 }
 
 /// What a salvage begins with.

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use quorate_host::member::{
     CONFIGURATION, DataFacts, Definition, Denied, LogEnd, LoggedMember, Mark, MemberReport, NextStart,
-    Oddity, OtherDirectory, PodReport, Process, Room, Salvage, SalvageSource, StoredAlarms,
+    Oddity, OtherDirectory, PodReport, Process, Room, Salvage, SalvageDoubts, SalvageSource, StoredAlarms,
 };
 use serde::{Deserialize, Serialize};
 

@@ -57,8 +57,8 @@ impl Host<'_> {
     }
 
     /// What can be rebuilt of the data of its member, if that cannot start.
-    pub(crate) fn salvage(&self) -> Option<Salvage> {
-        self.facts?.salvage.filter(|_| matches!(self.data, Data::Damaged(_) | Data::StoreOnly))
+    pub(crate) fn salvage(&self) -> Option<&Salvage> {
+        self.facts?.salvage.as_ref().filter(|_| matches!(self.data, Data::Damaged(_) | Data::StoreOnly))
     }
 
     pub(crate) fn has_process(&self) -> bool {

@@ -229,7 +229,7 @@ fn way_back(host: &Host<'_>) -> Option<String> {
 }
 
 /// The revision after the replay of the log.
-pub(super) fn end(Salvage { lowest, highest, .. }: Salvage) -> String {
+pub(super) fn end(Salvage { lowest, highest, .. }: &Salvage) -> String {
     if lowest == highest {
         format!("revision {lowest}")
     } else {
@@ -238,8 +238,8 @@ pub(super) fn end(Salvage { lowest, highest, .. }: Salvage) -> String {
 }
 
 /// From what a salvage rebuilds the data, and what it loses.
-fn salvage_lines(state: &State<'_>, host: &Host<'_>, salvage: Salvage) -> Vec<String> {
-    let Salvage { source, revision, replayed, lost, .. } = salvage;
+fn salvage_lines(state: &State<'_>, host: &Host<'_>, salvage: &Salvage) -> Vec<String> {
+    let Salvage { source, revision, replayed, lost, .. } = *salvage;
     let with_log =
         |store: &str| format!("{store} at revision {revision}, and {replayed} later entries of its log");
     let from = match source {
@@ -259,13 +259,13 @@ fn salvage_lines(state: &State<'_>, host: &Host<'_>, salvage: Salvage) -> Vec<St
         format!("the salvaged data ends at {}", end(salvage)),
         loss,
     ];
-    if source == SalvageSource::Pages {
-        lines.push(
-            "WARNING: keys may be missing, have older or damaged values, or be back after their deletion"
-                .to_owned(),
-        );
+    if salvage.doubts.is_end_unchecked {
+        lines.push("the log does not show whether the store has all of its last writes".to_owned());
     }
-    let snapshot = state.inventory.snapshot.as_ref().filter(|_| lost > 0 || source == SalvageSource::Pages);
+    let warnings = salvage.doubts.warnings(data);
+    lines.extend(warnings.iter().map(|warning| format!("WARNING: {warning}")));
+
+    let snapshot = state.inventory.snapshot.as_ref().filter(|_| lost > 0 || !warnings.is_empty());
     lines.extend(snapshot.map(|file| format!("a restore of the snapshot {file} may be better")));
     lines
 }
