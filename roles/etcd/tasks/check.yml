@@ -38,6 +38,7 @@
         program: "{{ etcd_program }}"
         user: "{{ etcd_owner }}"
       register: etcd_trial
+      timeout: 1800    # a file system may hang
       when: etcd_do.check.tests
 
     - name: Check that etcd starts with the new configuration

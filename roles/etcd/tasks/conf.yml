@@ -46,6 +46,7 @@
     program: "{{ etcd_program }}"
     user: "{{ etcd_owner }}"
   register: etcd_trial
+  timeout: 1800    # a file system may hang
   when: etcd_runner.is_unit and not etcd_adopted
 
 - name: Check that etcd starts with this configuration

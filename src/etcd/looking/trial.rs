@@ -19,6 +19,9 @@ use quorate_planner::setting::Setting;
 use quorate_settings::trial::Trial;
 use quorate_value::{Dict, dict, to_json};
 
+/// The helper limits each start, but cannot leave a file system that hangs.
+const LONGEST: std::time::Duration = std::time::Duration::from_mins(30);
+
 /// The arguments by which `etcd_trial` and `etcd_setting` find the member of a host.
 pub(crate) fn arguments(context: &GuardContext, host: &str) -> Dict {
     let all = inventory::process_arguments(&context.scope(host));
@@ -51,7 +54,10 @@ pub(crate) async fn refusal(context: &GuardContext, host: &str, mut args: Dict) 
     }
     args.insert("if_running", true);
     let job = Job { module: "etcd_trial".to_owned(), args, ..Job::default() };
-    match of_result(Box::pin(hosts::run(context, host, job, Vec::new())).await) {
+    let answer = tokio::time::timeout(LONGEST, Box::pin(hosts::run(context, host, job, Vec::new()))).await;
+    match of_result(
+        answer.unwrap_or_else(|_| Err("its host has not answered within half an hour".to_owned())),
+    ) {
         Trial::Refused(refusal) => Some(RefusedStep::of(
             "G0123",
             format!("if etcd on {host} started again, {}", refusal.consequence()),
