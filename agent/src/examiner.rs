@@ -4,6 +4,7 @@
 //!
 //! Not here: any judgement. The modules `etcd_facts`, `etcd_survey` and `etcd_host_facts` show parts of a report.
 
+mod activity;
 pub(crate) mod certificates;
 mod clients;
 pub(crate) mod containers;
@@ -64,6 +65,7 @@ pub(crate) fn examine(ctx: &Ctx, question: &Question) -> Result<HostReport, Fail
     Ok(HostReport {
         installation: question.installation.then(|| installation::find(ctx)),
         member: member.transpose()?.flatten(),
+        activity: question.activity.as_ref().map(|data| activity::measure(Path::new(data))),
         replays_v2: replays.transpose()?,
         surroundings: question.surroundings.as_ref().map(|wanted| surroundings(ctx, wanted)),
         client_files: certificates::client(&question.client_files),

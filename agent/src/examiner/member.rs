@@ -105,7 +105,8 @@ impl Presence {
         let on_volume = self.process.get("beside").map(str_of);
         let joined = on_volume.as_ref().map_or(JOINED.to_owned(), |beside| format!("{beside}.joined"));
         let is_recent = age(Path::new(&joined)).is_some_and(|age| age < Duration::from_hours(1));
-        let (end, store_ahead) = ends(self, !statuses.is_empty() || on_volume.is_some());
+        let may_run = !statuses.is_empty() || on_volume.is_some();
+        let (end, store_ahead) = ends(self, may_run);
         // a start that has failed for lack of data leaves a store without any
         let store = member.join("snap/db");
         let store = store.exists() && (has_log || on_volume.is_none() || salvage::applied(&store) != Some(0));
@@ -142,6 +143,7 @@ impl Presence {
             running_quota: running.and_then(|pid| running_quota(pid, &settings)),
             data,
             store_ahead,
+            received: if may_run { super::activity::received(&member) } else { None },
             salvage: salvage.flatten(),
             log_runs: if takes_base { wal::rewrite::Entries::read(&self.log).runs() } else { Vec::new() },
             lacks_unit,
@@ -301,7 +303,7 @@ fn data(
     };
     let (mut damage, mut members) = (None, Vec::new());
     if verifies {
-        match history::read(&found.log, &snapshots) {
+        match history::read_beside_writer(&found.log, &snapshots) {
             Ok(history) => {
                 end = Some(history.end).filter(|end| end.member != 0);
                 damage = salvage::damage(&history, &found.log, &snapshots);

@@ -270,6 +270,11 @@ impl<'a> Tree<'a> {
     }
 }
 
+/// The number of the last transaction in a store.
+pub(crate) fn transaction(store: &std::path::Path) -> Option<u64> {
+    metas(&File::open(store).ok()?).first().map(|meta| meta.transaction)
+}
+
 fn damaged(why: &str) -> Error {
     Error::new(ErrorKind::InvalidData, format!("the database is damaged: {why}"))
 }

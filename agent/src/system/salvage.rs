@@ -25,6 +25,8 @@ pub const BASE: &str = "base.db";
 /// There, too: the new log, until it is in its separate directory.
 pub(crate) const PENDING: &str = "wal.pending";
 
+/// A busy member commits to its store more often than this.
+const BETWEEN_COMMITS: std::time::Duration = std::time::Duration::from_millis(120);
 /// A report names so many of the keys that are in doubt.
 const NAMED_KEYS: usize = 20;
 
@@ -43,26 +45,49 @@ pub fn damage(history: &History, log: &Path, snapshots: &Path) -> Option<String>
     if snapshots.with_file_name(PENDING).exists() {
         return Some("its salvage was interrupted".into());
     }
-    let (store, start) = (snapshots.join("db"), history.start);
+    if history.damage.is_some() {
+        return history.damage.clone();
+    }
+
+    let store = snapshots.join("db");
+    let why = unless_changing(|| bolt::transaction(&store), || damage_of_store(history.start, log, &store))?;
+    Some(format!("{}: {why}", store.display()))
+}
+
+/// What a `check` finds while the `state` of a store stays the same. A running member reuses the pages of a store, so one
+/// that changes looks damaged, and is not even read. A member that crashes again and again changes it only at each start.
+fn unless_changing<State: PartialEq>(
+    state: impl Fn() -> State,
+    check: impl Fn() -> Option<String>,
+) -> Option<String> {
+    for _ in 0..3 {
+        let before = state();
+        std::thread::sleep(BETWEEN_COMMITS);
+        if state() == before {
+            let why = check()?;
+            if state() == before {
+                return Some(why);
+            }
+        }
+    }
+    None
+}
+
+/// `start` is the index of the snapshot from which etcd would start.
+fn damage_of_store(start: u64, log: &Path, store: &Path) -> Option<String> {
     // etcd puts the store that the leader has sent in place when it starts
-    let has_received = snapshots.join(format!("{start:016x}.snap.db")).exists();
-    // first, so that a store which moves on meanwhile is beyond these entries, and is not compared with them
-    let entries = Entries::read(log);
-    let fits = |file: File| remains::verify(&file).map(|store| entries.fit(&store));
-    let of_store = || match File::open(&store).and_then(fits) {
+    let has_received = store.with_file_name(format!("{start:016x}.snap.db")).exists();
+    let fits = |file: File| remains::verify(&file).map(|store| Entries::read(log).fit(&store));
+
+    match File::open(store).and_then(fits) {
         // etcd rebuilds it from a log that has all entries
         Err(error) if error.kind() == io::ErrorKind::NotFound && start == 0 => None,
         Err(error) => Some(error.to_string()),
         Ok(false) => Some("it lacks writes, as if some of its blocks were older than the others".into()),
-        Ok(true) => applied(&store).filter(|applied| *applied < start && !has_received).map(|applied| {
+        Ok(true) => applied(store).filter(|applied| *applied < start && !has_received).map(|applied| {
             format!("it ends at entry {applied}, before the newest .snap file at entry {start}")
         }),
-    };
-    // a running member writes to its store meanwhile, so a page may seem damaged once
-    history
-        .damage
-        .clone()
-        .or_else(|| of_store().and_then(|_| of_store()).map(|why| format!("{}: {why}", store.display())))
+    }
 }
 
 /// Whether a stopped member could start alone, and would apply its next write.
@@ -276,4 +301,23 @@ pub(crate) fn fill(new: &Path, like: &Path, write: impl FnOnce() -> io::Result<(
         File::open(directory)?.sync_all()?;
     }
     give(new)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::cell::Cell;
+
+    #[test]
+    fn damage_counts_only_if_the_store_has_not_changed_during_the_reading() {
+        let found_with = |commits: u32| {
+            let transaction = Cell::new(0);
+            let check = || {
+                transaction.set(commits.min(transaction.get() + 1));
+                Some("overwritten".to_owned())
+            };
+            unless_changing(|| transaction.get(), check).is_some()
+        };
+        assert_eq!([0, 1, u32::MAX].map(found_with), [true, true, false]);
+    }
 }

@@ -7,7 +7,10 @@ use crate::etcd::context::cluster::GuardContext;
 use quorate_agent::protocol::Job;
 use quorate_host::{EXAMINER, HostReport, Question};
 use quorate_value::{Value, dict, str_of};
-use std::time::Duration;
+use std::time::{Duration, Instant};
+
+/// The time for the answer to an empty question.
+const SIGN_OF_LIFE: Duration = Duration::from_secs(5);
 
 /// Why there is no report.
 #[derive(Debug, thiserror::Error)]
@@ -16,6 +19,8 @@ pub(crate) enum NoReport {
     NoLogin(ConnectError),
     #[error("no answer within {} s", .0.as_secs())]
     Late(Duration),
+    #[error("the host answers, but has not finished the examination within {} s", .0.as_secs())]
+    Slow(Duration),
     #[error("the host does not answer")]
     Lost,
     #[error("{0}")]
@@ -28,7 +33,7 @@ impl NoReport {
         match self {
             Self::NoLogin(error) => error.is_answer(),
             Self::Late(_) | Self::Lost => false,
-            Self::Failed(_) => true,
+            Self::Slow(_) | Self::Failed(_) => true,
         }
     }
 }
@@ -43,20 +48,34 @@ pub(crate) async fn ask(
     if super::pods::is_pod(context, host) {
         // a pod has no clients and no files of Quorate, and only an operation reads its volume
         let Some(link) = super::pods::stand_in(context, host).await else { return Ok(Box::default()) };
-        return over(&link, Question { member: question.member, ..Question::default() }, limit).await;
+        return over(
+            &link,
+            Question { member: question.member, activity: question.activity, ..Question::default() },
+            limit,
+        )
+        .await;
     }
     let (target, become_) = context.as_root(host).map_err(NoReport::Failed)?;
-    let asked = async {
+    let login = async {
         let login = context.run.pool.link(&target, become_.as_ref());
-        let link = match Preview::of(context) {
+        match Preview::of(context) {
             // as long as `status` waits, and only once: a connection that is open notices a dead host after a minute
             Some(_) => context.run.pool.give_up_after(Patience::REPORT.host, &target, login).await,
             None => login.await,
-        };
-        let link = link.map_err(NoReport::NoLogin)?;
-        over(&link, question, limit).await
+        }
     };
-    tokio::time::timeout(limit, Box::pin(asked)).await.map_err(|_| NoReport::Late(limit))?
+    let began = Instant::now();
+    let link = tokio::time::timeout(limit, Box::pin(login)).await.map_err(|_| NoReport::Late(limit))?;
+    let link = link.map_err(NoReport::NoLogin)?;
+
+    // A host that is only slow must not be taken for one that is off.
+    match over(&link, question, limit.saturating_sub(began.elapsed())).await {
+        Err(NoReport::Late(_)) if over(&link, Question::default(), SIGN_OF_LIFE).await.is_ok() => {
+            Err(NoReport::Slow(limit))
+        }
+        Err(NoReport::Late(_)) => Err(NoReport::Late(limit)),
+        answer => answer,
+    }
 }
 
 /// The same from a helper that runs already.

@@ -125,6 +125,21 @@ pub fn read(log: &Path, snapshots: &Path) -> io::Result<History> {
     Ok(history)
 }
 
+/// The same for a member that may be running. The end of a file that grows looks damaged, but never twice at the same place.
+pub fn read_beside_writer(log: &Path, snapshots: &Path) -> io::Result<History> {
+    let first = match read(log, snapshots) {
+        Ok(history) if history.damage.is_none() => return Ok(history),
+        Ok(history) => history.damage,
+        Err(_) => return read(log, snapshots),
+    };
+
+    let mut second = read(log, snapshots)?;
+    if second.damage != first {
+        second.damage = None;
+    }
+    Ok(second)
+}
+
 /// Reads one file of the log into `history` and `changes`. Returns where it is damaged.
 fn read_segment(
     file: &Path,

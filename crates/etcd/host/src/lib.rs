@@ -37,6 +37,8 @@ pub const VOLUMES: &str = "QUORATE_VOLUMES";
 pub struct HostReport {
     /// All that runs etcd there, or would.
     pub installation: Option<installation::Installation>,
+    /// How far a member has got.
+    pub activity: Option<member::Activity>,
     /// One member; `None` also if its data cannot be read.
     pub member: Option<member::MemberReport>,
     /// Whether a start of that member would replay a request of the v2 API.

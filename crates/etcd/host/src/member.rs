@@ -36,6 +36,9 @@ pub struct MemberReport {
     pub store: bool,
     /// The index of the store, if the log ends before it. etcd skips all entries up to that index.
     pub store_ahead: Option<u64>,
+    /// The bytes so far, while its process receives the store from the leader.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub received: Option<u64>,
     /// What can be rebuilt of data that is damaged.
     pub salvage: Option<Salvage>,
     /// Of damaged data that has no [`SalvageSource::Base`] yet: the first and last index of each part of its log.
@@ -97,10 +100,28 @@ pub struct PodReport {
     pub is_removed: bool,
     /// Its data would be deleted with it.
     pub loses_data: bool,
+    /// Its start script replaces its data by a snapshot of its own if it finds no majority.
+    #[serde(default)]
+    pub restores_itself: bool,
     /// The end of the log of a container that runs, and does not answer.
     pub last_line: Option<String>,
     /// Why Kubernetes does not start it, or ends it again.
     pub waits: Option<String>,
+}
+
+/// Numbers that grow while a member works and does not answer.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Activity {
+    /// The bytes of a store that the leader is sending.
+    pub received: Option<u64>,
+    /// The bytes of the new store that a defragmentation is writing.
+    pub rewritten: Option<u64>,
+    /// The last entry of the log that its store has.
+    pub applied: Option<u64>,
+    /// The last entry in its log.
+    pub logged: Option<u64>,
+    /// The bytes of memory of its process, which grow while it reads its store at a start.
+    pub memory: Option<u64>,
 }
 
 /// The bytes of a disk.

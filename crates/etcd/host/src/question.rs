@@ -9,6 +9,8 @@ pub struct Question {
     pub installation: bool,
     /// Examine this member.
     pub member: Option<(Member, Depth)>,
+    /// Measure the work on this data directory.
+    pub activity: Option<String>,
     /// Read the log of this member for requests of the v2 API.
     pub replays_v2: Option<Member>,
     /// Measure what a member depends on.

@@ -158,6 +158,16 @@ impl State<'_> {
             Health::Unreachable => not_serving("the controller cannot connect to it"),
         };
         let Some(host) = self.host_of(member) else { return by_its_answer() };
+        if let Some(bytes) = host.facts.and_then(|facts| facts.received)
+            && host.process == Process::Running
+            && host.data == Data::Own
+            && !member.is_healthy()
+        {
+            return not_serving(&format!(
+                "it is receiving the store from the leader, {} MiB so far. Wait",
+                bytes >> 20
+            ));
+        }
         let is_joining = member.learner && (!member.served || member.is_healthy() && !host.wanted.learner);
         match (&host.data, &member.health) {
             _ if self.has_old_address(host) => None,

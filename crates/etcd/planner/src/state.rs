@@ -206,9 +206,11 @@ impl<'a> State<'a> {
             return Data::Damaged(damaged.unwrap_or(Damage::Files("its log cannot be read".to_owned())));
         };
         if log.is_blank() {
-            // it has just joined, and the leader has not sent it anything yet
-            let joins =
-                host.process == Process::Running && entry.is_some_and(|it| !it.served && it.id == log.member);
+            // It has just joined, and the leader has not sent it anything yet.
+            // A learner publishes its URLs before it has the store, so it seems to have served.
+            let awaits_data = |entry: &Member| !entry.served || entry.learner || facts.received.is_some();
+            let joins = host.process == Process::Running
+                && entry.is_some_and(|entry| awaits_data(entry) && entry.id == log.member);
             return if joins { Data::Own } else { Data::Blank };
         }
         let serves = self.facts.cluster.ports.get(&host.wanted.name) == Some(&Health::Healthy);
@@ -481,7 +483,8 @@ fn list_without_quorum(facts: &Facts, hosts: &[Host<'_>], cluster: Option<Cluste
         };
         // the store may lag behind the log, so a voter counts as one that has voted
         let served = member.served || !member.learner || known.is_some_and(|it| it.served);
-        Member { served, host, health, ..member.clone() }
+        let name = known.map(|it| &it.name).filter(|name| !name.is_empty()).unwrap_or(&member.name).clone();
+        Member { name, served, host, health, ..member.clone() }
     };
     newest.members.iter().map(complete).collect()
 }

@@ -124,6 +124,7 @@ async fn of_volume(
         data: read.data,
         store: read.store,
         store_ahead: read.store_ahead,
+        received: read.received,
         salvage: read.salvage,
         log_runs: read.log_runs,
         free: read.free,
