@@ -19,3 +19,4 @@ pub(crate) mod salvage;
 pub(crate) mod senders;
 pub(crate) mod session;
 pub(crate) mod trial;
+pub(crate) mod wait;

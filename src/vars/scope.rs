@@ -433,6 +433,15 @@ impl TaskScope {
         self.with_layers(|layers| layers.for_each(&mut visit));
     }
 
+    /// Whether a variable is set by more than the defaults of a role.
+    pub(crate) fn is_given(&self, name: &str) -> bool {
+        let mut is_given = false;
+        self.for_each_level(|level, _, vars| {
+            is_given |= level != Level::RoleDefaults && vars.contains_key(name)
+        });
+        is_given
+    }
+
     /// The names of all variables.
     pub fn all_names(&self) -> Vec<Arc<str>> {
         if let Some(view) = &self.view {

@@ -75,7 +75,7 @@ etcd_log_level: info            # debug, info, warn, error, panic or fatal
 etcd_log_outputs: []            # such as [stderr]; empty: the journal
 etcd_cipher_suites: []          # for TLS 1.2, such as [TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256]; empty: Go's defaults
 etcd_extra_config: {}           # other settings of etcd's configuration file, such as {snapshot-count: 50000}; checked against the member's release
-etcd_launch_timeout: 120        # s to wait until all members answer
+etcd_launch_timeout: 120        # s to wait for a member that makes no progress. If you set it, it limits the whole wait
 
 # ── Limits of the systemd unit (see systemd.exec and systemd.resource-control) ──────────────────────────────
 etcd_limit_nofile: 65536        # open files; each client connection needs one

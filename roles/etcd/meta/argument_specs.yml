@@ -260,7 +260,7 @@ argument_specs:
       etcd_launch_timeout:
         type: int
         default: 120
-        description: Seconds to wait until all members answer.
+        description: Seconds to wait for a member that makes no progress. If you set it, it limits the whole wait.
       pki_dir:
         type: path
         default: "{{ inventory_dir }}/files/pki"

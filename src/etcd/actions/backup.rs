@@ -233,11 +233,8 @@ async fn save(
     let progress = |bytes: u64| {
         let turn = began.elapsed().as_secs() / REPORT_EVERY;
         if reported.swap(turn, Ordering::Relaxed) < turn {
-            let all = size >> 20;
-            call.run.emit(Event::Verbose(
-                0,
-                format!("saving a snapshot of {name}: {} of {all} MiB", bytes >> 20),
-            ));
+            let state = crate::etcd::looking::wait::transfer(bytes, Some(size), bytes, began.elapsed());
+            call.run.emit(Event::Progress(format!("saving a snapshot of {name}: {state}")));
         }
     };
     let mut writer = Writer::create(path, format, size).map_err(|error| local(&error))?;

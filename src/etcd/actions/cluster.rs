@@ -8,6 +8,7 @@ use crate::etcd::looking::preview::Preview;
 use crate::etcd::looking::reach::ClusterConnections;
 use crate::etcd::looking::senders::differing_voters;
 use crate::etcd::looking::session::EtcdSession;
+use crate::etcd::looking::wait::Wait;
 use crate::report::Event;
 use crate::run::FailureCause;
 use crate::run::actions::ActionCall;
@@ -151,6 +152,7 @@ pub(super) async fn health(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let stays_learner = |host: &str| context.has_host(host) && flag(&context.scope(host), "etcd_learner");
     let expect_of = |host: &str| if stays_learner(host) { Expect::Learner } else { expect };
     let began = Instant::now();
+    let mut wait = Wait::of(call, timeout);
     let (mut next, mut next_look) = (Duration::from_secs(5), DEAD_AFTER);
     loop {
         let seen = reach.observe().await;
@@ -165,7 +167,7 @@ pub(super) async fn health(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
             next_look = elapsed + Duration::from_secs(5);
             is_in_vain = Box::pin(majority_is_stopped(call)).await;
         }
-        if elapsed >= timeout || is_in_vain || call.run.is_interrupted() {
+        if is_in_vain || call.run.is_interrupted() || wait.is_over().await {
             let trouble = reach.trouble.as_ref().map(|trouble| format!(" ({trouble})")).unwrap_or_default();
             let message = format!(
                 "the cluster is not healthy after {} s: {}{trouble}",

@@ -1,13 +1,19 @@
 //! `etcd_defrag`, `etcd_compact` and `etcd_alarm`: free disk space, and disarm alarms.
 
 use crate::etcd::looking::session::{EtcdSession, to_failure};
+use crate::etcd::looking::wait::{Measure, Wait};
+use crate::report::Event;
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
 use quorate_etcd::observation::Alarm;
 use quorate_etcd::ops::OperationResult;
 use quorate_etcd::settle::ExpectedState;
-use quorate_etcd::{ClusterChange, MemberRole, Observation, SeenMember, SettleTiming, wait_settled};
+use quorate_etcd::{ClusterChange, MemberRole, Observation, SeenMember, SettleTiming, metrics};
 use quorate_value::{Dict, Value, dict};
+use std::time::Duration;
+
+/// How long a defragmentation, or a snapshot that it waits for, may make no progress.
+const PATIENCE: Duration = Duration::from_mins(10);
 
 pub(super) async fn defrag(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     let mut session = EtcdSession::open(call).await?;
@@ -70,18 +76,61 @@ pub(super) async fn defrag(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {
     }
     let member = named.find(&change.seen).cloned();
     let member = member.ok_or_else(|| TaskFailure::action(format!("{named} is not in the member list")))?;
-    let done = session.client(&member).await?.defragment().await;
+    let client = session.client(&member).await?;
+    wait_for_snapshots(&session, client.endpoint(), &label).await?;
+    let done = Wait::of(call, PATIENCE).during(client.defragment()).await;
+
     let expected = ExpectedState::voter(target, id);
     let timing = SettleTiming::for_database(before);
-    let back = wait_settled(&session.reach.spec, &session.reach.access, &expected, timing, |_, _| {}).await;
+    let back = Wait::of(call, timing.deadline)
+        .until_settled(None, &session.reach, &expected, timing.poll, |_, _| {})
+        .await;
     if let Err(missing) = back {
         let what = format!("{named} is not healthy after its defragmentation: {missing}");
         change.poison(what.clone());
         return Err(TaskFailure::action(what));
     }
-    done.map_err(to_failure)?;
+    let stalled = || {
+        TaskFailure::action(format!(
+            "{named} is healthy, but has not confirmed its defragmentation. Run the same command again"
+        ))
+    };
+    done.ok_or_else(stalled)?.map_err(to_failure)?;
     let seen = session.look().await;
     Ok(sizes_result(true, sizes(&seen).0))
+}
+
+/// A defragmentation cannot end while the member sends a snapshot, and the member would answer nothing until then.
+async fn wait_for_snapshots(
+    session: &EtcdSession<'_>,
+    member: &quorate_etcd::Endpoint,
+    label: &str,
+) -> Result<(), TaskFailure> {
+    let run = session.call.run;
+    let mut wait = Wait::of(session.call, PATIENCE);
+    let mut is_sending = false;
+    loop {
+        match metrics::snapshots(member, &session.reach.access).await {
+            Some(snapshots) if snapshots.open == 0 => return Ok(()),
+            Some(snapshots) => wait.note(label, Measure::Sent, snapshots.pieces),
+            // The snapshot may fill the link.
+            None if is_sending => {}
+            None => {
+                run.emit(Event::Warning(format!("cannot read the metrics of {label}. If it is sending a snapshot, it answers no client until that ends")));
+                return Ok(());
+            }
+        }
+
+        if !std::mem::replace(&mut is_sending, true) {
+            run.emit(Event::Progress(format!("{label} is sending a snapshot, so its defragmentation waits")));
+        }
+        if run.is_interrupted() || wait.is_over().await {
+            return Err(TaskFailure::action(format!(
+                "{label} was not defragmented, since it is still sending a snapshot. Stop the program that saves it, or run the same command later"
+            )));
+        }
+        tokio::time::sleep(Duration::from_secs(2)).await;
+    }
 }
 
 pub(super) async fn compact(call: &ActionCall<'_>) -> Result<Dict, TaskFailure> {

@@ -6,6 +6,7 @@
 //! and shows whether the change was made.
 
 use crate::etcd::looking::session::{EtcdSession, MemberRef, id_text, list, message, to_failure};
+use crate::etcd::looking::wait::Wait;
 use crate::forecast::MemberChange;
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
@@ -17,7 +18,6 @@ use quorate_etcd::ops::JoinAs;
 use quorate_etcd::settle::ExpectedState;
 use quorate_etcd::{
     ClusterChange, Endpoint, EtcdError, MemberCondition, MemberId, MemberRole, Observation, SeenMember,
-    SettleTiming, wait_settled_after,
 };
 use quorate_value::{Dict, dict};
 use std::time::Duration;
@@ -211,9 +211,8 @@ async fn wait_for_member(
     session: &EtcdSession<'_>,
     earlier: Option<Observation>,
     expected: &ExpectedState,
-    deadline: Duration,
+    patience: Duration,
 ) -> Result<Observation, NotReady> {
-    let timing = SettleTiming { poll: Duration::from_millis(300), deadline };
     let mut last = 0;
     let began = std::time::Instant::now();
     let progress = |seen: &Observation, missing: Option<&quorate_etcd::settle::UnmetCondition>| {
@@ -224,7 +223,8 @@ async fn wait_for_member(
             session.emit(format!("{}: waiting for etcd, {elapsed} s: {missing}", session.call.host));
         }
     };
-    wait_settled_after(earlier, &session.reach.spec, &session.reach.access, expected, timing, progress)
+    Wait::of(session.call, patience)
+        .until_settled(earlier, &session.reach, expected, Duration::from_millis(300), progress)
         .await
         .map_err(|missing| NotReady { missing, waited: began.elapsed() })
 }

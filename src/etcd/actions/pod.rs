@@ -7,6 +7,7 @@ use crate::etcd::context::cluster::GuardContext;
 use crate::etcd::looking::backups::hosts;
 use crate::etcd::looking::pods::{self, MemberPod};
 use crate::etcd::looking::session::EtcdSession;
+use crate::etcd::looking::wait::Wait;
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
 use quorate_agent::protocol::Job;
@@ -106,12 +107,23 @@ impl Work<'_> {
                 seen.find(&TargetMember::host(host.to_string())).map(|member| member.condition.to_string());
             (!is_serving(seen, host)).then(|| condition.unwrap_or_default())
         };
-        let Err(condition) = self.session.wait_until(self.limit, missing).await else { return Ok(changed) };
+        let began = std::time::Instant::now();
+        let mut wait = Wait::of(self.session.call, self.limit);
+        let condition = loop {
+            match self.session.wait_until(Duration::from_secs(6), missing).await {
+                Ok(_) => return Ok(changed),
+                Err(condition) if self.context.run.is_interrupted() || wait.is_over().await => {
+                    break condition;
+                }
+                Err(_) => {}
+            }
+        };
+
         let report = set.report(name, false).await.ok().unwrap_or_default();
         let why = report.pod.and_then(|pod| pod.waits).or(report.last_error).unwrap_or(condition);
         Err(failure(format!(
             "the member of {host} does not serve after {} s: {why}. Its log: kubectl -n {} logs {name}",
-            self.limit.as_secs(),
+            began.elapsed().as_secs(),
             set.namespace()
         )))
     }

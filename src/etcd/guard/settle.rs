@@ -10,13 +10,12 @@ use super::recognise::DetectedEffect;
 use super::shell::DetectedAction;
 use super::{ClusterLock, GuardState, POLL_INTERVAL, record};
 use crate::etcd::looking::reach::ClusterConnections;
+use crate::etcd::looking::wait::Wait;
 use crate::report::Event;
 use crate::run::actions::ActionCall;
 use crate::run::task::{PlayEffect, TaskFailure};
 use quorate_etcd::settle::{ExpectedState, UnmetCondition};
-use quorate_etcd::{
-    Claim, IdleConnection, MemberId, MemberRole, Observation, SettleTiming, TargetMember, wait_settled,
-};
+use quorate_etcd::{Claim, IdleConnection, MemberId, MemberRole, Observation, SettleTiming, TargetMember};
 use quorate_planner::Runtime;
 use quorate_value::{Dict, Value};
 use std::sync::{Arc, PoisonError};
@@ -169,6 +168,7 @@ impl StoppedMember {
     /// Waits until the member has caught up, and is healthy with the expected role in several observations in a row.
     async fn wait_until_healthy(
         &mut self,
+        call: &ActionCall<'_>,
         limit: Option<Duration>,
         emit: impl Fn(String),
     ) -> Result<(), NotHealthy> {
@@ -182,7 +182,11 @@ impl StoppedMember {
         if self.runtime == Runtime::StaticPod {
             timing.deadline += KUBELET_TIME;
         }
-        timing.deadline = limit.unwrap_or(timing.deadline);
+        let wait = match limit {
+            Some(limit) => Wait::fixed(call, limit),
+            None => Wait::for_host(call, &self.host, timing.deadline),
+        };
+
         let began = Instant::now();
         let mut next = Duration::from_secs(5);
         let mut healthy_since = None;
@@ -195,7 +199,7 @@ impl StoppedMember {
                 emit(format!("{}: waiting for etcd, {} s: {missing}", self.host, began.elapsed().as_secs()));
             }
         };
-        match wait_settled(&self.reach.spec, &self.reach.access, &expected, timing, progress).await {
+        match wait.until_settled(None, &self.reach, &expected, timing.poll, progress).await {
             Ok(seen) => {
                 self.cluster_lock.state().seen = Some(seen);
                 self.healthy_since = healthy_since;
@@ -280,7 +284,7 @@ impl StoppedMember {
             }
             DetectedEffect::Kill => {
                 self.wait_for_old_process().await;
-                if let Err(why) = self.wait_until_healthy(Some(UNPROMISED_RETURN_TIMEOUT), emit).await {
+                if let Err(why) = self.wait_until_healthy(call, Some(UNPROMISED_RETURN_TIMEOUT), emit).await {
                     emit(format!("{}: {why}", self.step));
                 }
                 None
@@ -293,7 +297,7 @@ impl StoppedMember {
                     running.waits(call.step.id, call.host, Some("health"));
                 }
                 let limit = (failed || may_not_return).then_some(UNPROMISED_RETURN_TIMEOUT);
-                match self.wait_until_healthy(limit, emit).await {
+                match self.wait_until_healthy(call, limit, emit).await {
                     Ok(()) => None,
                     Err(why) if may_not_return => {
                         call.run.emit(Event::Warning(format!("{}: {why}", self.step)));

@@ -732,6 +732,7 @@ impl EventSink for DefaultCallback {
                     );
                 }
             }
+            Event::Progress(text) => display::event_out(text),
             Event::Verbose(level, text) => {
                 if text.strip_prefix("META: ").is_some_and(|text| text.starts_with(super::FLUSHES)) {
                     self.print_notified();

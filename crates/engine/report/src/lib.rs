@@ -272,6 +272,8 @@ pub enum Event {
     Deprecation(String),
     /// A message that is shown from this verbosity (the number of `-v`).
     Verbose(u8, String),
+    /// How far some long work has got.
+    Progress(String),
     /// A task pauses the run for some time, or until the user answers.
     Paused {
         /// The text for the user.
@@ -337,7 +339,10 @@ impl Event {
             | Event::Asked(text)
             | Event::Refused { text }
             | Event::Paused { text, .. } => plain(text),
-            Event::Warning(text) | Event::Deprecation(text) | Event::Verbose(_, text) => {
+            Event::Warning(text)
+            | Event::Deprecation(text)
+            | Event::Verbose(_, text)
+            | Event::Progress(text) => {
                 plain(text);
                 mask(text);
             }

@@ -252,7 +252,9 @@ impl View {
                     self.open = Some(OpenTask::new(step, title, now));
                 }
             }
-            Event::Paused { text, .. } => out.extend(text.lines().map(|line| line.trim_end().to_owned())),
+            Event::Paused { text, .. } | Event::Progress(text) => {
+                out.extend(text.lines().map(|line| line.trim_end().to_owned()))
+            }
             Event::HostStarted { .. } | Event::Notified { .. } | Event::Verbose(..) => {}
             Event::Item { step, label, outcome } => {
                 self.add_messages(Some(label.as_str()), outcome);

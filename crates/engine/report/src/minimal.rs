@@ -205,6 +205,7 @@ impl EventSink for MinimalCallback {
             Event::Warning(text) => display::warning(text),
             Event::Deprecation(text) => display::event_err(&format!("[DEPRECATION WARNING]: {text}")),
             Event::Refused { text } => display::event_err(&self.look.paint(Tone::Error, text)),
+            Event::Progress(text) => display::event_out(text),
             Event::Verbose(level, text) => {
                 if self.options.verbosity >= *level {
                     display::event_out(text);

@@ -28,6 +28,39 @@ pub async fn quota(endpoint: &Endpoint, access: &Access) -> Option<u64> {
     parse(str::from_utf8(&metrics).ok()?, "", ClusterId::new(0), false)?.db_quota
 }
 
+/// The snapshots that a member sends to clients and to other members.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Snapshots {
+    /// How many it is sending now.
+    pub open: u64,
+    /// How many pieces it has ever sent to clients.
+    pub pieces: u64,
+}
+
+/// `None` if the member serves no metrics. They get more time than usual, since a snapshot may fill the link.
+pub async fn snapshots(endpoint: &Endpoint, access: &Access) -> Option<Snapshots> {
+    let mut access = access.clone();
+    access.deadlines.connect *= 10;
+    access.deadlines.call *= 10;
+    let metrics = peer_http::get(endpoint, &access, "/metrics").await.ok()?.body;
+    snapshots_in(str::from_utf8(&metrics).ok()?)
+}
+
+fn snapshots_in(metrics: &str) -> Option<Snapshots> {
+    let sum = |name: &str, label: &str| -> u64 {
+        let lines = metrics.lines().filter(|line| line.starts_with(name) && line.contains(label));
+        lines.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum::<f64>() as u64
+    };
+    let of_calls = |name| sum(name, r#"grpc_method="Snapshot""#);
+
+    let to_clients =
+        of_calls("grpc_server_started_total").saturating_sub(of_calls("grpc_server_handled_total"));
+    let open = to_clients + sum("etcd_network_snapshot_send_inflights_total", "");
+    metrics
+        .contains("grpc_server_started_total")
+        .then(|| Snapshots { open, pieces: of_calls("grpc_server_msg_sent_total") })
+}
+
 fn parse(metrics: &str, health: &str, cluster: ClusterId, learner: bool) -> Option<StatusResponse> {
     let after =
         |name: &str, next: char| metrics.lines().find_map(|it| it.strip_prefix(name)?.strip_prefix(next));
@@ -71,6 +104,18 @@ etcd_server_proposals_applied_total 7
 etcd_server_proposals_committed_total 9
 etcd_server_version{server_version="3.5.33"} 1
 "#;
+
+    #[test]
+    fn snapshot_is_open_until_its_call_has_ended_in_any_way() {
+        let metrics = r#"grpc_server_started_total{grpc_method="Snapshot"} 3
+grpc_server_started_total{grpc_method="Watch"} 50
+grpc_server_handled_total{grpc_code="OK",grpc_method="Snapshot"} 1
+grpc_server_handled_total{grpc_code="Canceled",grpc_method="Snapshot"} 1
+grpc_server_msg_sent_total{grpc_method="Snapshot"} 1.2e+06
+etcd_network_snapshot_send_inflights_total{To="a"} 1"#;
+        assert_eq!(snapshots_in(metrics), Some(Snapshots { open: 2, pieces: 1_200_000 }));
+        assert_eq!(snapshots_in("404 page not found"), None);
+    }
 
     #[test]
     fn status_is_read_from_the_metrics() {

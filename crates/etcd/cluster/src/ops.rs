@@ -13,8 +13,8 @@ use crate::error::{Answer, EtcdError};
 use crate::id::{ClusterId, MemberId};
 use crate::observation::{Alarm, ListedMember, StatusResponse, one_line};
 
-/// Timeout of a defragmentation. It blocks its member for minutes, and does not stop if the client gives up.
-const DEFRAGMENT: Duration = Duration::from_mins(10);
+/// The time for a compaction.
+const COMPACTION: Duration = Duration::from_mins(10);
 
 /// A member list, and the member that returned it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -235,9 +235,10 @@ impl MemberClient {
     }
 
     /// Returns the database's free pages to the file system. Blocks all reads and writes of this member meanwhile.
+    /// It has no time limit: the caller can see on the host whether it makes progress.
     pub async fn defragment(&self) -> Result<(), EtcdError> {
         let mut client = self.raw();
-        self.call("Defragment", DEFRAGMENT, client.defragment()).await.map(drop)
+        self.call("Defragment", Duration::MAX, client.defragment()).await.map(drop)
     }
 
     /// Queries the raised alarms, which writes an entry to the raft log. An [`Observation`](crate::Observation) has the
@@ -313,7 +314,7 @@ impl MemberClient {
         let options = etcd_client::CompactionOptions::new().with_physical();
         let compact = client.compact(revision, Some(options));
         // compacting a large database takes as long as defragmenting it
-        done_if(self.call("Compact", DEFRAGMENT, compact).await, &Answer::Compacted)
+        done_if(self.call("Compact", COMPACTION, compact).await, &Answer::Compacted)
     }
 
     /// Returns the hash of this member's data up to `revision`; 0 means the current one.

@@ -11,7 +11,7 @@ use crate::etcd::context::cluster::{Cluster, GuardContext, flag, text};
 use crate::etcd::looking::reach::ClusterConnections;
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
-use crate::vars::{Level, TaskScope, job};
+use crate::vars::{TaskScope, job};
 use futures::future::join_all;
 use quorate_planner::clients::secrets::{self, Content, Lacking, Means};
 use quorate_value::Value;
@@ -106,11 +106,11 @@ fn files(context: &GuardContext, group: &str, host: &str, is_member: bool) -> Ve
         key.into_iter().chain([file("crt", Content::HostCertificate)]).collect::<Vec<File>>()
     };
     let password = |variable: &str, folder: &Path, name: String, proof: &'static [Proof]| {
-        let mut is_given = false;
-        scope.for_each_level(|level, _, vars| {
-            is_given |= level != Level::RoleDefaults && vars.contains_key(variable)
-        });
-        (!is_given).then(|| File { path: folder.join(name), content: Content::Password, proof })
+        (!scope.is_given(variable)).then(|| File {
+            path: folder.join(name),
+            content: Content::Password,
+            proof,
+        })
     };
     let shared = |name: &str, content| File { path: pki.join(name), content, proof: &[Proof::Member] };
     let mut files = Vec::new();
