@@ -57,7 +57,7 @@ impl Work<'_> {
         let held = match state.as_str() {
             "staged" => return Box::pin(self.stage()).await.map(|()| true),
             "started" => return Box::pin(self.start(FOR_EARLIER_PODS)).await,
-            "restarted" => Box::pin(self.hold(Intent::Restart)).await?,
+            "restarted" => return Box::pin(self.restart()).await,
             _ => Box::pin(self.hold(Intent::Stop)).await?,
         };
         match state.as_str() {
@@ -79,6 +79,51 @@ impl Work<'_> {
             }
             _ => Box::pin(self.start(FOR_EARLIER_PODS)).await,
         }
+    }
+
+    /// Clients use a Service, which has only the pods that are ready.
+    async fn restart(&mut self) -> Result<bool, TaskFailure> {
+        let call = self.session.call;
+
+        // An interrupted run may have just restarted another one.
+        if self.pod.set.readiness(&self.pod.name).await.map_err(failure)?.is_none() {
+            let seen = self.session.look().await;
+            for voter in seen
+                .voters()
+                .filter(|voter| voter.condition == MemberCondition::Healthy && seen.alarms.is_empty())
+            {
+                if let Some(host) = &voter.host {
+                    self.wait_until_ready(host).await?;
+                }
+            }
+        }
+
+        Box::pin(self.hold(Intent::Restart)).await?;
+        let changed = Box::pin(self.start(FOR_EARLIER_PODS)).await?;
+
+        // The usual probes fail for a learner, and during an alarm, which a restart with a higher quota is to end.
+        let seen = self.session.look().await;
+        if seen.voters().any(|voter| voter.host.as_deref() == Some(call.host)) && seen.alarms.is_empty() {
+            self.wait_until_ready(call.host).await?;
+        }
+        Ok(changed)
+    }
+
+    async fn wait_until_ready(&self, host: &str) -> Result<(), TaskFailure> {
+        let MemberPod { set, name } = MemberPod::of(&self.context, host).await.map_err(failure)?;
+        let began = std::time::Instant::now();
+        while let Some(unready) = set.readiness(&name).await.map_err(failure)? {
+            if began.elapsed() > self.limit + unready.delay || self.context.run.is_interrupted() {
+                return Err(failure(format!(
+                    "the member of {host} serves, but its pod is not ready, so no other pod is restarted: {}. To see its \
+                     probes: kubectl -n {} describe pod {name}",
+                    unready.why,
+                    set.namespace()
+                )));
+            }
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+        Ok(())
     }
 
     async fn hold(&mut self, intent: Intent) -> Result<bool, TaskFailure> {

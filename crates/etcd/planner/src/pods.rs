@@ -37,6 +37,7 @@ pub enum PodTrouble {
     Damaged(Vec<(String, String)>),
     NoSalvage,
     LosesData(String),
+    RestoresItself,
     OtherReplicas(Box<SetFacts>),
     Owned(String),
     SettingsInManifest(Vec<Setting>),
@@ -69,6 +70,12 @@ impl fmt::Display for PodTrouble {
                 "a new pod of {host} would have no data, since that is in no PersistentVolumeClaim: give the StatefulSet a \
                  volumeClaimTemplate"
             ),
+            Self::RestoresItself => {
+                "the pods have ETCD_DISASTER_RECOVERY, so their start script would replace the data by the chart's own snapshot \
+                 while there is no quorum. Turn it off (disasterRecovery.enabled in the values of the chart), let Kubernetes \
+                 create the pods again, and repeat this command"
+                    .to_owned()
+            }
             Self::OtherReplicas(set) => format!(
                 "the StatefulSet {0} and the inventory differ in {1}: correct the inventory, or write it again with \
                  quorate import --statefulset {0}",
@@ -246,6 +253,14 @@ impl State<'_> {
             .map_or(Ok(()), |host| Err(PodTrouble::LosesData(host.clone()).into()))
     }
 
+    /// Whether pods may start while the others have no quorum.
+    fn check_start_script(&self) -> Result<(), Reason> {
+        if self.hosts.iter().filter_map(Host::pod).any(|pod| pod.restores_itself) {
+            return Err(PodTrouble::RestoresItself.into());
+        }
+        Ok(())
+    }
+
     fn check_deletion_of_all(&self) -> Result<(), Reason> {
         self.check_deletion(self.hosts.iter().map(|host| &host.wanted.name))
     }
@@ -288,7 +303,9 @@ impl State<'_> {
             _ if !self.has_pods() => Ok(true),
             Cure::Set(settings) => Err(PodTrouble::SettingsInManifest(settings.clone()).into()),
             Cure::Renew | Cure::RenewCa | Cure::RenewExpiring => Err(PodTrouble::CertificatesInSecret.into()),
-            Cure::Restore(_) => self.check_deletion_of_all().map(|()| true),
+            Cure::Restore(_) => {
+                self.check_deletion_of_all().and_then(|()| self.check_start_script()).map(|()| true)
+            }
             // no member can join a full store, and no store is defragmented while a member is missing
             Cure::Request(Remove { .. }) => Ok(self.facts.cluster.no_space),
             Cure::Request(Add { .. } | Upgrade { .. } | Migrate { .. }) | Cure::NewAddresses => Ok(false),
@@ -330,6 +347,17 @@ impl State<'_> {
             return if matches!(request, Request::Sync { .. }) { self.check_replicas() } else { Ok(()) };
         }
         self.check_deletion(self.steps.iter().flat_map(Step::hosts))?;
+
+        let starts_without_quorum = |step: &Step| match step {
+            Step::ForceNew { .. } | Step::StartRestored(_) => true,
+            Step::Start(_) => !self.facts.has_quorum(),
+            Step::Restart(_) => self.voters().count() <= 2,
+            _ => false,
+        };
+        if self.steps.iter().any(starts_without_quorum) {
+            self.check_start_script()?;
+        }
+
         match request {
             Request::Restart { .. } | Request::Replace { .. } | Request::Remove { .. } => Ok(()),
             _ => self.check_replicas(),

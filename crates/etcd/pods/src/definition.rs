@@ -165,7 +165,7 @@ impl Definition {
         })
     }
 
-    fn variable(&self, name: &str) -> Option<&str> {
+    pub(crate) fn variable(&self, name: &str) -> Option<&str> {
         self.variables
             .iter()
             .rfind(|it| it.0 == name)

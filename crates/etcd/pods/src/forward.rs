@@ -19,6 +19,8 @@ use crate::{Error, Result, Set, one_line};
 const FOR_REFUSAL: Duration = Duration::from_millis(250);
 /// The time for its answer.
 const FOR_NODE: Duration = Duration::from_secs(6);
+/// The same if the pod is ready, so that the way to it is only slow.
+const FOR_LIVE_NODE: Duration = Duration::from_secs(11);
 const PIECE: usize = 64 << 10;
 /// The first byte of each message names its stream.
 const DATA: u8 = 0;
@@ -38,23 +40,26 @@ impl Set {
             request.with_sub_protocol("v4.channel.k8s.io"),
             self.api.connect().await?,
         );
-        let if_lost = self.definition(name).await?.if_node_is_lost();
-        let opened = tokio::time::timeout(FOR_NODE, opened).await;
         let opened =
-            opened.map_err(|_| Error::Failed(format!("its node {} does not answer{if_lost}", pod.node())))?;
-        let (mut socket, _) = opened.map_err(|error| match error {
-            tungstenite::Error::Http(answer) => {
-                let body = answer.body().as_deref().unwrap_or_default();
-                match self.api.refusal("GET", &resource, answer.status().as_u16(), body) {
-                    forbidden @ Error::Forbidden { .. } => forbidden,
-                    other => Error::Failed(format!(
-                        "its node {} forwards no connection ({other}){if_lost}",
-                        pod.node()
-                    )),
+            match tokio::time::timeout(if pod.is_ready() { FOR_LIVE_NODE } else { FOR_NODE }, opened).await {
+                Ok(Ok((socket, _))) => Ok(socket),
+                Ok(Err(tungstenite::Error::Http(answer))) => {
+                    let body = answer.body().as_deref().unwrap_or_default();
+                    match self.api.refusal("GET", &resource, answer.status().as_u16(), body) {
+                        forbidden @ Error::Forbidden { .. } => return Err(forbidden),
+                        other => Err(format!("its node {} forwards no connection ({other})", pod.node())),
+                    }
                 }
+                Ok(Err(other)) => return Err(Error::NoServer(other.to_string())),
+                Err(_) => Err(format!("its node {} does not answer", pod.node())),
+            };
+        let mut socket = match opened {
+            Ok(socket) => socket,
+            Err(why) => {
+                return Err(Error::Failed(why + &self.if_node_is_lost(&*self.definition(name).await?).await));
             }
-            other => Error::NoServer(other.to_string()),
-        })?;
+        };
+
         // each of the two streams begins with the number of the port
         for _ in 0..2 {
             socket.next().await;

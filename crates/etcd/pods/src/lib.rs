@@ -13,6 +13,7 @@ mod definition;
 mod forward;
 mod hold;
 mod pod;
+mod readiness;
 mod report;
 mod set;
 mod stand_in;
@@ -21,6 +22,7 @@ mod tests;
 
 pub use definition::Definition;
 pub use pod::Pod;
+pub use readiness::Unready;
 pub use set::Set;
 pub use stand_in::SCRATCH;
 

@@ -42,9 +42,8 @@ impl Set {
             Some(pod) if answers || pod.is_deleted() || started.is_some_and(|at| now - at > YOUNG) => {}
             Some(pod) if pod.container_id().is_empty() => {
                 waits = Some(match pod.obstacle() {
-                    Some(why) => {
-                        why + &lost_node(&member).filter(|_| pod.node().is_empty()).unwrap_or_default()
-                    }
+                    Some(why) if pod.node().is_empty() => why + &self.if_node_is_lost(&member).await,
+                    Some(why) => why,
                     None => {
                         self.warnings(pod).await.pop().unwrap_or_else(|| "it is being created".to_owned())
                     }
@@ -92,6 +91,7 @@ impl Set {
             is_unread: !is_empty && damage.is_none(),
             loses_data: member.data().is_some()
                 && member.mounts().is_none_or(|all| all.into_iter().any(lives_in_pod)),
+            restores_itself: self.restores_itself(&member),
             waits,
         };
         Ok(MemberReport {
@@ -111,6 +111,21 @@ impl Set {
         })
     }
 
+    /// Bitnami's `disasterRecovery.enabled`. A pod that is being deleted comes back as the StatefulSet now describes it.
+    fn restores_itself(&self, member: &Definition) -> bool {
+        const SWITCH: &str = "ETCD_DISASTER_RECOVERY";
+        let containers = crate::items(&self.json["spec"]["template"]["spec"]["containers"]);
+        let mut variables = containers.iter().flat_map(|container| crate::items(&container["env"]));
+        let of_next = variables
+            .rfind(|variable| variable["name"] == SWITCH)
+            .and_then(|variable| variable["value"].as_str());
+        let of_present =
+            if member.pod.is_deleted() && of_next.is_some() { None } else { member.variable(SWITCH) };
+
+        let is_on = |value: &str| ["yes", "true", "1"].contains(&value.to_lowercase().as_str());
+        self.replicas().len() > 1 && of_next.into_iter().chain(of_present).any(is_on)
+    }
+
     /// The end of the log of the last container of a pod that has ended.
     async fn last_log(&self, pod: &Pod) -> Result<String> {
         let runs = pod.started().is_some();
@@ -125,13 +140,6 @@ impl Set {
     }
 }
 
-impl Definition {
-    /// What to do if its node is lost, after a full stop.
-    pub(crate) fn if_node_is_lost(&self) -> String {
-        lost_node(self).unwrap_or_default()
-    }
-}
-
 /// The cause and the cure, if this warning is about a probe on which the kubelet ends the container.
 fn failed_probe(warning: &str) -> Option<String> {
     let kind = ["Liveness", "Startup"]
@@ -141,16 +149,6 @@ fn failed_probe(warning: &str) -> Option<String> {
         "its {} probe ends etcd before that serves. A large store needs more time: give the container a startupProbe with a \
          larger failureThreshold in the manifest",
         kind.to_lowercase()
-    ))
-}
-
-fn lost_node(member: &Definition) -> Option<String> {
-    let namespace = crate::text(&member.pod.json["metadata"]["namespace"]);
-    Some(format!(
-        ". If its node is lost for good, and the volume with it, let Kubernetes create both anew: kubectl -n {namespace} \
-         delete --force --wait=false pvc/{} pod/{}",
-        member.claims()?.join(" pvc/"),
-        member.pod.name()
     ))
 }
 

@@ -101,7 +101,7 @@ impl Set {
     async fn create_stand_in(&self, name: &str, is_own: &mut bool) -> Result<()> {
         let member = self.definition(name).await?;
         if let Some(why) = member.pod.obstacle().filter(|_| member.pod.node().is_empty()) {
-            return Err(Error::Failed(why + &member.if_node_is_lost()));
+            return Err(Error::Failed(why + &self.if_node_is_lost(&member).await));
         }
         let mut wanted = manifest(&member, &self.loader_name())?;
         let (own, made_for) = (name_for(name), wanted["spec"].to_string());
@@ -133,7 +133,11 @@ impl Set {
                     None if pod.has_ended() => {
                         "its node has another architecture than this machine".to_owned()
                     }
-                    None => format!("its node {} does not start it{}", pod.node(), member.if_node_is_lost()),
+                    None => format!(
+                        "its node {} does not start it{}",
+                        pod.node(),
+                        self.if_node_is_lost(&member).await
+                    ),
                 };
                 return Err(Error::Failed(format!(
                     "the pod {own}, which would read its volume, does not run: {why}"

@@ -33,6 +33,7 @@ pub enum RestoreRefusal {
     KeysInVault,
     KeysUnreadable(String),
     NotWhole(Vec<String>),
+    Gone(Vec<String>),
     RestoredBefore { changed: Vec<String>, token: String },
     OlderRelease { saved_by: Release, wanted: Release },
     MixedSources { official: Vec<String>, others: Vec<String>, saved_by: Option<Release> },
@@ -44,6 +45,11 @@ impl fmt::Display for RestoreRefusal {
             Self::NoAnswerFrom(host) => format!(
                 "{host} does not answer, and all members are restored together: start the host, or repair ssh to it. \
                  If it is off and stays off, delete it from the inventory"
+            ),
+            Self::Gone(hosts) => format!(
+                "the data that this run has restored is gone from {}, so no member is stopped for it. If a start script has \
+                 replaced it, turn that off. Then run the same command again",
+                hosts.join(", ")
             ),
             Self::KeysInVault => {
                 format!("the cluster's CA is still in {VAULT}. Unpack it first: {UNPACK}. {NEW_CA}")
@@ -122,6 +128,7 @@ impl<'a> State<'a> {
             _ => {}
         }
         let progress = self.restore_progress(request)?;
+        self.check_staged_data(&progress)?;
         if !progress.due.is_empty() {
             self.check_restore(request, &progress)?;
         }
@@ -194,6 +201,23 @@ impl<'a> State<'a> {
 
     /// The token with which most hosts have data of this snapshot: what one host has must not cost the cluster its writes.
     /// Of two that are equally common, the one whose data is not in place yet is the later one.
+    /// Checks that the data which this run has prepared still exists, beside the old data or in its place.
+    fn check_staged_data(&self, progress: &Progress<'_>) -> Planned {
+        let was_staged = |host: &Host<'_>| {
+            self.done
+                .iter()
+                .any(|step| matches!(step, Step::Stage { hosts, .. } if hosts.contains(&host.wanted.name)))
+        };
+        let has_mark = |host: &Host<'_>| {
+            let marks = host.facts.into_iter().flat_map(|facts| facts.staged.iter().chain(&facts.restored));
+            marks.into_iter().any(|mark| mark.token == progress.token)
+        };
+
+        let gone: Vec<String> =
+            progress.due.iter().filter(|host| was_staged(host) && !has_mark(host)).map(Host::name).collect();
+        if gone.is_empty() { Ok(()) } else { Err(RestoreRefusal::Gone(gone).into()) }
+    }
+
     fn earlier_token(&self, request: &Restore) -> Option<String> {
         let mut counts: BTreeMap<&String, (usize, bool)> = BTreeMap::new();
         for facts in self.hosts.iter().filter_map(|host| host.facts) {

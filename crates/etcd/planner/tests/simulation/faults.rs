@@ -250,6 +250,7 @@ impl World {
             "container" => host.runtime = Runtime::Podman,
             "other-node" => (host.off, host.gone, host.disk) = (false, false, None),
             "hold" => host.in_set.is_held = true,
+            "self-restoring" => host.in_set.restores_itself = true,
             "empty-dir" => host.in_set.loses_data = true,
             "unschedulable" => host.in_set.waits = true,
             "image" => host.image = true,

@@ -10,6 +10,7 @@ pub(crate) struct Pod {
     pub(crate) is_held: bool,
     /// Its data is in an `emptyDir`.
     pub(crate) loses_data: bool,
+    pub(crate) restores_itself: bool,
     /// No node takes it.
     pub(crate) waits: bool,
 }
@@ -77,7 +78,8 @@ impl World {
 
     /// What is known about a pod, of all that its volume has.
     pub(crate) fn as_pod(&self, at: usize, whole: MemberReport) -> MemberReport {
-        let (host, Pod { is_held, loses_data, waits }) = (&self.hosts[at], self.hosts[at].in_set.clone());
+        let (host, Pod { is_held, loses_data, restores_itself, waits }) =
+            (&self.hosts[at], self.hosts[at].in_set.clone());
         let process = match host {
             _ if is_held => Process::Stopped,
             Host { runs: true, loops: false, .. } => Process::Running,
@@ -90,6 +92,7 @@ impl World {
         let pod = Some(PodReport {
             is_held,
             loses_data,
+            restores_itself,
             waits,
             is_unread: !is_read && !has_said,
             ..PodReport::default()
