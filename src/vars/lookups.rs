@@ -47,7 +47,8 @@ pub(super) fn run(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller) -> 
         "lines" => lines(call),
         "inventory_hostnames" => inventory_hostnames(scope, call),
         "password" => each(call, |term| {
-            super::password::lookup(call, term, scope, |path| read(scope, path))
+            let base = &scope.shared.options.playbook_dir;
+            super::password::lookup(call, term, base, scope.is_of_quorate(), |path| read(scope, path))
                 .inspect(|_| super::keep_out_of_git(scope))
         }),
         "ini" => ini::ini(scope, call),

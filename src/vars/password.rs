@@ -30,7 +30,8 @@ struct PasswordOptions {
 pub(super) fn lookup(
     call: &LookupCall,
     term: &str,
-    scope: &super::TaskScope,
+    base: &Path,
+    must_outlive_job: bool,
     read: impl Fn(&Path) -> Result<Str>,
 ) -> Result<Value> {
     let options = options_of(call, term)?;
@@ -40,8 +41,8 @@ pub(super) fn lookup(
             &StoredPassword { password: generate(&options)?, salt: None, ident: None },
         );
     }
-    let path = scope.shared.options.playbook_dir.join(&options.path);
-    if scope.is_of_quorate() {
+    let path = base.join(&options.path);
+    if must_outlive_job {
         super::job::check_new_secret(&path).map_err(Error::runtime)?;
     }
     let salted = |stored: StoredPassword| -> Result<StoredPassword> {
@@ -254,7 +255,7 @@ mod tests {
 
     fn looked_up(term: &str, options: &[(&str, Value)], base: &Path) -> String {
         let read = |path: &Path| Ok(Str::from(std::fs::read_to_string(path).expect("it is there")));
-        str_of(&lookup(&call(options), term, base, read).expect("a password"))
+        str_of(&lookup(&call(options), term, base, false, read).expect("a password"))
     }
 
     /// The expected values are those of ansible-core 2.19.14.

@@ -437,7 +437,7 @@ impl TaskScope {
     pub(crate) fn is_given(&self, name: &str) -> bool {
         let mut is_given = false;
         self.for_each_level(|level, _, vars| {
-            is_given |= level != Level::RoleDefaults && vars.contains_key(name)
+            is_given |= level != Level::RoleDefaults && vars.contains_key(name);
         });
         is_given
     }

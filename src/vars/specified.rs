@@ -38,7 +38,7 @@ pub(crate) fn options_in(specification: &str) -> Vec<Dict> {
 fn declared_types() -> Vec<(String, ParamType)> {
     let mut types = Vec::new();
     for options in specifications().flat_map(|(_, text)| options_in(text)) {
-        for (name, option) in options.iter() {
+        for (name, option) in &options {
             // A path is expanded by the module that uses it, since it may be one of a host.
             let kind = match option.get("type").and_then(Value::as_str) {
                 Some("bool") => ParamType::Bool,

@@ -253,7 +253,7 @@ impl View {
                 }
             }
             Event::Paused { text, .. } | Event::Progress(text) => {
-                out.extend(text.lines().map(|line| line.trim_end().to_owned()))
+                out.extend(text.lines().map(|line| line.trim_end().to_owned()));
             }
             Event::HostStarted { .. } | Event::Notified { .. } | Event::Verbose(..) => {}
             Event::Item { step, label, outcome } => {

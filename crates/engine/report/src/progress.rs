@@ -92,7 +92,7 @@ impl Progress {
                 self.failures.printed.push(text.clone());
                 out.push(error_line(text));
             }
-            Event::Progress(text) => out.push(text.clone()),
+            Event::Progress(text) => out.push(Line::Message(text.clone())),
             Event::Finished(_) => self.close_task(&mut out),
             _ => {}
         }

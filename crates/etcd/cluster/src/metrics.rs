@@ -41,7 +41,7 @@ pub struct Snapshots {
 pub async fn snapshots(endpoint: &Endpoint, access: &Access) -> Option<Snapshots> {
     let mut access = access.clone();
     access.deadlines.connect *= 10;
-    access.deadlines.call *= 10;
+    access.deadlines.status *= 10;
     let metrics = peer_http::get(endpoint, &access, "/metrics").await.ok()?.body;
     snapshots_in(str::from_utf8(&metrics).ok()?)
 }

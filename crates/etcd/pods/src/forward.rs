@@ -56,7 +56,7 @@ impl Set {
         let mut socket = match opened {
             Ok(socket) => socket,
             Err(why) => {
-                return Err(Error::Failed(why + &self.if_node_is_lost(&*self.definition(name).await?).await));
+                return Err(Error::Failed(why + &self.if_node_is_lost(&self.definition(name).await?).await));
             }
         };
 

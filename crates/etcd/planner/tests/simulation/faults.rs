@@ -35,6 +35,7 @@ impl World {
                 self.evidence.may_lack_hosts = true;
                 self.evidence.keeps_absent_members = true;
             }
+            ("lose-staged", []) => self.loses_staged = true,
             ("misspell-cluster", []) => self.is_misnamed = true,
             ("confirm-removals", []) => self.confirms_removals = true,
             ("lock", []) => self.evidence.other_run = Some("ann on desk, process 7".into()),

@@ -205,7 +205,11 @@ impl Operator {
                     let is_release =
                         matches!(operation.done().last(), Some(Step::Install { .. } | Step::Upgrade(_)))
                             && matches!(*problem.reason, Reason::Upgrade(_));
-                    let is_news = is_release || is_full || is_cut || self.world.corrupt && !had_hashes;
+                    let is_news = self.world.loses_staged
+                        || is_release
+                        || is_full
+                        || is_cut
+                        || self.world.corrupt && !had_hashes;
                     if !is_news
                         && first.is_some_and(|first| first.steps.len() > count && !repairs(&first.steps[0]))
                     {
@@ -277,6 +281,9 @@ impl Operator {
     }
 
     fn plan(&mut self, operation: &mut Operation, run: &[String], command: &str) -> Result<Plan, Finding> {
+        if self.world.loses_staged {
+            self.world.hosts[0].staged = None;
+        }
         let (mut facts, mut inventory) = (self.world.facts(), self.world.inventory(run));
         inventory.rewrites_addresses = command.contains("--new-addresses");
         let moved = inventory

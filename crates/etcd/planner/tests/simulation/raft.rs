@@ -247,6 +247,8 @@ pub(crate) struct World {
     pub(crate) is_misnamed: bool,
     /// `etcd_sync_destroy: 0`.
     pub(crate) confirms_removals: bool,
+    /// Something deletes the data that a restore has prepared.
+    pub(crate) loses_staged: bool,
     /// The tokens of all restores.
     pub(crate) tokens: Vec<String>,
     pub(crate) seconds: i64,
@@ -300,6 +302,7 @@ impl World {
             evidence: quorate_planner::Evidence::default(),
             is_misnamed: false,
             confirms_removals: false,
+            loses_staged: false,
             tokens: Vec::new(),
             seconds: 0,
             archive: None,
