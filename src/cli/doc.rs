@@ -53,6 +53,9 @@ struct Args {
     /// Type of plug-in
     #[arg(short = 't', long = "type", value_name = "TYPE", default_value = "module", value_parser = clap::builder::PossibleValuesParser::new(KINDS))]
     kind: String,
+    /// Print the original of a template of Quorate's roles, such as etcd.conf.j2
+    #[arg(long, value_name = "NAME", exclusive = true)]
+    template: Option<String>,
     /// List the names, with a summary of each
     #[arg(short, long)]
     list: bool,
@@ -117,6 +120,9 @@ fn doc(args: &Args, ansible: bool) -> Result<u8, CommandError> {
             of_kind.map(|(_, name, text)| Page::Plugin(name, text)).collect()
         }
     };
+    if let Some(name) = &args.template {
+        return roles::template(name);
+    }
     if args.kind == "role" {
         return roles::doc(args);
     }

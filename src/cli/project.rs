@@ -5,11 +5,14 @@
 //! Not here: the files in the program (`vars::shipped`).
 
 use super::error::CommandError;
+use crate::diag::Diag;
 use crate::etcd::commands::operations::find_playbook;
 use crate::vars::shipped;
 use quorate_agent::system::shlex::quote;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+
+const COLLECTION: &str = "quorate.etcd.";
 
 /// The top folder of a project has one of these.
 const LANDMARKS: [&str; 5] = ["ansible.cfg", ".git", "inventories", "playbooks", "templates"];
@@ -52,16 +55,50 @@ pub(crate) fn warn_of_half_an_environment(inventories: &[impl AsRef<Path>]) {
 
 /// Whether a folder has a copy of the playbooks.
 pub(crate) fn has_copy(folder: &Path) -> bool {
-    find_playbook(folder, "etcd-sync.yml").is_some()
+    const SYNC: &str = "etcd-sync.yml";
+    find_playbook(folder, SYNC).is_some_and(|path| !imports_namesake(&path))
+}
+
+/// Whether a playbook of the project imports the program's one of the same name, as those of `quorate init` do.
+fn imports_namesake(playbook: &Path) -> bool {
+    let name = full_name(&playbook.file_name().unwrap_or_default().to_string_lossy());
+    let is_import = |line: &str| line.contains("import_playbook") && line.contains(&name);
+    std::fs::read_to_string(playbook).is_ok_and(|text| text.lines().any(is_import))
+}
+
+/// The name by which `import_playbook` finds one of the program's playbooks, in the form that collections have.
+pub(crate) fn full_name(file: &str) -> String {
+    format!("{COLLECTION}{}", file.trim_end_matches(".yml").replace('-', "_"))
+}
+
+/// The playbook that a playbook in `dir` imports by such a name: that of the project's copy, or else the program's.
+pub(super) fn imported_playbook(name: &str, dir: &Path) -> Result<Option<PathBuf>, Diag> {
+    if !name.starts_with(COLLECTION) || dir.join(name).exists() {
+        return Ok(None);
+    }
+    let Some(file) = shipped::playbooks().find(|file| full_name(file) == name) else {
+        let unknown = Diag::error("E0101", format!("Quorate has no playbook `{name}`"));
+        return Err(unknown.did_you_mean(name, shipped::playbooks().map(full_name)));
+    };
+
+    let project = folder(&[crate::whole_folder(dir).display().to_string()]);
+    if has_copy(&project) {
+        return Ok(Some(project.join("playbooks").join(file)));
+    }
+    shipped::folder()
+        .map(|folder| Some(folder.join(file)))
+        .map_err(|error| Diag::error("E0101", cannot_unpack(&error)))
 }
 
 /// The unpacked playbooks of the program.
 pub(super) fn shipped_folder() -> Result<&'static Path, CommandError> {
-    shipped::folder().map_err(|error| {
-        CommandError::start(format!(
-            "cannot unpack Quorate's playbooks in {error}. Set XDG_CACHE_HOME to a folder that you can write to"
-        ))
-    })
+    shipped::folder().map_err(|error| CommandError::start(cannot_unpack(&error)))
+}
+
+fn cannot_unpack(error: &std::io::Error) -> String {
+    format!(
+        "cannot unpack Quorate's playbooks in {error}. Set XDG_CACHE_HOME to a folder that you can write to"
+    )
 }
 
 /// The playbook of the program that a path means which does not exist: `NAME` or `playbooks/NAME`. Timers name the
@@ -72,7 +109,12 @@ pub(super) fn shipped_playbook(path: &Path) -> Result<Option<PathBuf>, CommandEr
     let is_in_project = parent.as_os_str().is_empty()
         || parent == Path::new("playbooks")
         || (parent.is_absolute() && name.starts_with("etcd-"));
-    let is_mistyped = path.is_relative() && find_playbook(Path::new("."), name).is_some();
+    if parent.as_os_str().is_empty() && has_copy(Path::new(".")) && !path.with_extension("yaml").exists() {
+        return Ok(find_playbook(Path::new("."), name));
+    }
+
+    let is_mistyped =
+        path.is_relative() && find_playbook(Path::new("."), name).is_some_and(|own| !imports_namesake(&own));
     if !is_in_project || is_mistyped || path.with_extension("yaml").exists() || has_copy(parent) {
         return Ok(None);
     }
@@ -115,7 +157,7 @@ pub(super) fn allow_shipped(project: &Path, playbook: &Path) -> Result<(), Comma
     }
     let mut timed =
         ["etcd-backup.yml", "etcd-defrag.yml", "etcd-cert.yml"].iter().map(|name| project.join(name));
-    match timed.find(|own| playbook.ends_with("etcd-timer.yml") && own.exists()) {
+    match timed.find(|own| playbook.ends_with("etcd-timer.yml") && own.exists() && !imports_namesake(own)) {
         Some(own) => Err(CommandError::start(format!(
             "the timer would run your {} in place of Quorate's playbook of that name; nothing was run. Rename the file",
             own.display()

@@ -624,7 +624,7 @@ fn search_file(
         return if name.exists() { Ok(name) } else { Err(vec![name]) };
     }
     if kind == "templates"
-        && scope.context.role.as_ref().is_some_and(|role| super::shipped::contains(&role.role.path))
+        && scope.context.role.as_deref().is_some_and(super::shipped::is_role)
         && let Some(project) = &scope.shared.options.project
         && let own = project.join(kind).join(&name)
         && own.is_file()

@@ -60,6 +60,10 @@ fn rejected(settings: &Settings) -> Result<Vec<String>, CommandError> {
 }
 
 impl LoaderEnv for ProjectEnv {
+    fn built_in_playbook(&self, name: &str, dir: &Path) -> Result<Option<PathBuf>, Diag> {
+        crate::cli::project::imported_playbook(name, dir)
+    }
+
     fn hash_behaviour(&self) -> quorate_inventory::HashBehaviour {
         self.shared.upgrade().map(|shared| shared.settings.hash_behaviour()).unwrap_or_default()
     }

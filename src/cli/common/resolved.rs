@@ -59,7 +59,10 @@ impl Resolved {
         let playbook_dir =
             folder.filter(|dir| !dir.as_os_str().is_empty()).map_or_else(|| cwd.clone(), |dir| cwd.join(dir));
         let (sources, sources_set_in) = sources(flags, &settings, &playbook_dir, &cwd);
-        let project = shipped::are_used().then(|| project::folder(&sources));
+        let project = match playbook {
+            Some(own) if !shipped::contains(own) => Some(project::folder(&[own.display().to_string()])),
+            _ => shipped::are_used().then(|| project::folder(&sources)),
+        };
         let mut own_roles = roles_of_copy(&playbook_dir).filter(|_| !project::has_copy(&cwd));
         let playbook_dir = match (&project, playbook) {
             (Some(project), Some(playbook)) if shipped::contains(playbook) => {
@@ -158,8 +161,8 @@ fn default_inventory(playbook_dir: &Path, cwd: &Path) -> Option<String> {
 
 /// The roles of a project's copy of the playbooks, for commands that run in another folder, without its `ansible.cfg`.
 fn roles_of_copy(playbook_dir: &Path) -> Option<PathBuf> {
-    let roles = playbook_dir.with_file_name("roles");
-    (playbook_dir.ends_with("playbooks") && roles.join("etcd_sync").is_dir()).then_some(roles)
+    let top = if playbook_dir.ends_with("playbooks") { playbook_dir.parent()? } else { playbook_dir };
+    Some(top.join("roles")).filter(|roles| roles.join("etcd_sync").is_dir())
 }
 
 /// An inspection also finds the roles of a project that has to be installed before it runs.

@@ -18,6 +18,23 @@ struct Role {
     specs: Dict,
 }
 
+/// Prints a template of the shipped roles.
+pub(super) fn template(name: &str) -> Result<u8, CommandError> {
+    let files = crate::vars::shipped::PROJECT.iter();
+    let templates: Vec<_> =
+        files.filter_map(|(path, text)| Some((path.split_once("/templates/")?.1, *text))).collect();
+    let Some((_, text)) = templates.iter().find(|(file, _)| *file == name) else {
+        let names: Vec<&str> = templates.iter().map(|(file, _)| *file).collect();
+        return Err(CommandError::start(format!(
+            "there is no template `{name}`. The roles have: {}",
+            names.join(", ")
+        )));
+    };
+
+    display::out(text.strip_suffix('\n').unwrap_or(text));
+    Ok(status::DONE)
+}
+
 /// Lists all roles, or shows those that the command line names.
 pub(super) fn doc(args: &Args) -> Result<u8, CommandError> {
     let roles = find_roles(args)?;

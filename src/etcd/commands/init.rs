@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 #[command(
     name = "quorate init",
     disable_version_flag = true,
-    after_help = "In a project without a copy, templates/NAME replaces the shipped template of that name, such as etcd.conf.j2. `quorate init FOLDER --host HOST` writes the originals to FOLDER/roles/*/templates.\n\nExamples:\n  quorate init\n  quorate init --bare\n  quorate init --bare inventories/prod --host db1,db2,db3\n  quorate init site --host 10.10.10.10,10.10.10.11,10.10.10.12\n  quorate init site --cluster etcd-prod --host db1.example.com --user admin\n  quorate init --update"
+    after_help = "templates/NAME in the project replaces the shipped template of that name. `quorate doc --template etcd.conf.j2` prints an original.\n\nExamples:\n  quorate init\n  quorate init --bare\n  quorate init --bare inventories/prod --host db1,db2,db3\n  quorate init site --host 10.10.10.10,10.10.10.11,10.10.10.12\n  quorate init site --cluster etcd-prod --host db1.example.com --user admin\n  quorate init --update"
 )]
 struct Args {
     /// Folder of the project; created if it does not exist. Without --host, an existing inventory.yml is kept
@@ -136,6 +136,10 @@ fn init(args: Args) -> Result<(), CommandError> {
     for (path, text) in &files {
         write(&args.folder.join(path), text)?;
     }
+    // Ansible would run an executable file in the folder of an environment as an inventory script.
+    if is_new || !args.bare || (has_inventory && !is_environment) {
+        write_entry_points(&args.folder)?;
+    }
     let readme = args.folder.join(README);
     if (is_new || !args.bare) && readme.symlink_metadata().is_err() {
         write(&readme, &shipped()[README])?;
@@ -180,6 +184,22 @@ fn init(args: Args) -> Result<(), CommandError> {
         if site.hosts.len() == 1 { "" } else { "s" },
         if args.bare { "" } else { ", playbooks and roles" },
     ));
+    Ok(())
+}
+
+/// Writes `etcd.yml` and `pgsql.yml`, each with the usage of the playbook that it imports, unless the folder has its own.
+fn write_entry_points(folder: &Path) -> Result<(), CommandError> {
+    for name in ["etcd.yml", "pgsql.yml"] {
+        let path = folder.join(name);
+        let original = crate::vars::shipped::PROJECT
+            .iter()
+            .find(|(path, _)| path.strip_prefix("playbooks/") == Some(name));
+        let usage = original.and_then(|(_, text)| text.split_once("---\n")).unwrap_or_default().0;
+        if path.symlink_metadata().is_err() {
+            let import = crate::cli::project::full_name(name);
+            write(&path, &format!("{usage}---\n- ansible.builtin.import_playbook: {import}\n"))?;
+        }
+    }
     Ok(())
 }
 

@@ -44,6 +44,10 @@ pub trait LoaderEnv: Send + Sync {
     fn unknown_loops_fail(&self) -> bool;
     /// Whether deprecated modules get a warning (`DEPRECATION_WARNINGS`).
     fn warns_of_deprecations(&self) -> bool;
+    /// The playbook of the program that a playbook in this folder means by a name such as `quorate.etcd.pgsql`.
+    fn built_in_playbook(&self, _name: &str, _dir: &Path) -> Result<Option<PathBuf>, Diag> {
+        Ok(None)
+    }
     /// The known names of lookups, for suggestions.
     fn lookup_names(&self) -> Vec<&'static str>;
     /// Registers a folder of modules or plug-ins. Called for each such folder of a role or playbook.
@@ -529,11 +533,14 @@ impl Loader {
         let Some(text) = name_value.as_str() else {
             return Err(Diag::error("E0105", "playbook import parameter must be a string").at(name.span));
         };
-        let path = if text.matches('.').count() >= 2 && !text.contains('/') {
-            self.paths.collections.file(text, "playbooks").unwrap_or_else(|| dir.join(text))
-        } else {
-            dir.join(text)
-        };
+        let path =
+            if let Some(path) = self.env.built_in_playbook(text, dir).map_err(|diag| diag.at(name.span))? {
+                path
+            } else if text.matches('.').count() >= 2 && !text.contains('/') {
+                self.paths.collections.file(text, "playbooks").unwrap_or_else(|| dir.join(text))
+            } else {
+                dir.join(text)
+            };
         if !path.exists() {
             return Err(missing_file(&path, name.span, "playbook"));
         }
