@@ -19,4 +19,4 @@
     - ansible.builtin.import_role:
         name: patroni
         tasks_from: follow
-      tags: [pg_launch, pg_config, pg_conf]
+      tags: [pg_config, pg_conf, pg_launch]

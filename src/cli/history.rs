@@ -420,6 +420,10 @@ pub(super) fn compare_with_previous(
 ) -> Option<crate::report::record::EarlierRun> {
     let then = journal::last_of(playbook, Some(run))?;
     let now = journal::so_far(run)?;
+    // With other tags or hosts, it has done other work.
+    if command_line(&then) != command_line(&now) {
+        return None;
+    }
     let lines = differences(&then, &now, ("only in the earlier run", "only in this run"));
     Some(crate::report::record::EarlierRun {
         lines,

@@ -271,7 +271,8 @@ fn play(
     let runtime = common::runtime()?;
     let code = runtime.block_on(async {
         let started =
-            start(args, &project, (resumed.as_ref(), saved_plan.as_ref()), fleet.as_ref(), ansible).await?;
+            start(args, &project, &books, (resumed.as_ref(), saved_plan.as_ref()), fleet.as_ref(), ansible)
+                .await?;
         run_to_end(args, &project, (&books, &first), filter, started, ansible).await
     });
     runtime.shutdown_timeout(std::time::Duration::from_millis(200));
@@ -329,11 +330,18 @@ fn load_books(args: &PlayArgs, project: &Project, ansible: bool) -> Result<Vec<P
 async fn start(
     args: &PlayArgs,
     project: &Project,
+    books: &[Playbook],
     (resumed, saved_plan): (Option<&crate::journal::RecordedRun>, Option<&crate::forecast::Plan>),
     fleet: Option<&super::fleet::LeadOptions>,
     ansible: bool,
 ) -> Result<(Arc<Run>, Option<ShortView>), CommandError> {
-    let short = (args.is_operation && !args.step).then(|| closing::start(project, &args.shape)).flatten();
+    let shows_tags = !args.is_operation && !ansible && closing::shows_tags(project, books);
+    let is_short = (args.is_operation || shows_tags) && !args.step;
+    let short = if is_short { closing::start(project, &args.shape) } else { None };
+    if shows_tags && let Some((_, view)) = &short {
+        view.group_by_tags();
+    }
+
     let (run, view) = short.map_or_else(|| (common::start(project), None), |(run, view)| (run, Some(view)));
     if args.is_operation && !args.shape.check {
         run.summary.end_with_command();
@@ -395,6 +403,9 @@ async fn run_to_end(
     }
     let summary = run.summary.take();
     let progress = view.map(|view| view.end(&summary.lines, &runner.recap));
+    if progress.is_some() && !args.is_operation {
+        closing::print_recap(project, &runner.recap);
+    }
     for line in probed.iter().flat_map(crate::report::probed::ProbeResults::lines) {
         display::out(&line);
     }
@@ -425,7 +436,7 @@ async fn run_to_end(
     if let Some(line) = &closing {
         display::out(line);
     }
-    resume::end_journal(&run, code, &runner.recap, ansible || progress.is_some());
+    resume::end_journal(&run, code, &runner.recap, ansible || (progress.is_some() && args.is_operation));
     Ok((code, summary.confirm))
 }
 

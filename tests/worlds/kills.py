@@ -17,4 +17,5 @@ def killing(command: str, moment: str) -> str:
     task, _, delay = moment.partition("+")
     pattern = shlex.quote(f"^step {moment}:" if moment.isdigit() else f"^TASK .*{task}")
     kill = f"{{ sleep {delay}; kill -9 $$; pattern=^never; }}" if delay else "kill -9 $$"
-    return f"""pattern={pattern}; exec {command} > >(while read -r line; do echo "$line"; [[ ! $line =~ $pattern ]] || {kill}; done)"""
+    # a playbook names its tasks only with this callback
+    return f"""export ANSIBLE_STDOUT_CALLBACK=default; pattern={pattern}; exec {command} > >(while read -r line; do echo "$line"; [[ ! $line =~ $pattern ]] || {kill}; done)"""

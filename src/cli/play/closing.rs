@@ -28,6 +28,20 @@ pub(super) fn start(project: &Project, shape: &CommonArgs) -> Option<(Arc<Run>, 
     Some((run, view))
 }
 
+/// Whether `quorate play` shows a line for each tag: all plays are Quorate's own, and no other output is set.
+pub(super) fn shows_tags(project: &Project, books: &[crate::run::Playbook]) -> bool {
+    let is_default =
+        project.shared.settings.source("DEFAULT_STDOUT_CALLBACK") == &crate::settings::SettingSource::Default;
+    let mut plays = books.iter().flat_map(|book| &book.plays).peekable();
+    is_default && plays.peek().is_some() && plays.all(|play| crate::vars::shipped::is_playbook(&play.file))
+}
+
+/// Prints the counts of each host, which scripts look for.
+pub(super) fn print_recap(project: &Project, recap: &crate::report::Recap) {
+    use crate::report::{Event, EventSink as _, ansible::DefaultCallback};
+    DefaultCallback::new(project.look, project.output).event(&Event::Finished(recap.clone()).sanitize());
+}
+
 /// The present state of the clusters that a run has worked on.
 pub(in crate::cli) async fn observe(project: &Project, run: &Arc<Run>) -> Vec<(Cluster, Observation)> {
     let names = run.running.get().map(|running| running.cluster_names()).unwrap_or_default();

@@ -2,13 +2,14 @@
 //!
 //! In: events. Out: [`Line`]s: each step of the planner as it begins, each task that has changed something outside of
 //! such a step, and each message and warning once. Passed checks and skipped tasks get no line. Failures are kept until
-//! the end, since a `rescue` may handle them.
+//! the end, since a `rescue` may handle them. For a playbook such as `etcd.yml`, the tasks of a tag share one line.
 //!
 //! **Invariant:** no rule depends on the name of a task or a role, so changed and older roles get the same treatment.
 //!
 //! Not here: printing, and waits (`live/short.rs`).
 
 mod failures;
+mod tags;
 
 use super::{Event, Recap, ReportedResult, Status, diff};
 use crate::program::{Step, StepId};
@@ -27,6 +28,15 @@ pub enum Line {
     Step(usize, String),
     /// A task that has changed something, with its hosts.
     Change(String),
+    /// The tasks of a tag.
+    Tag {
+        /// The tag.
+        name: String,
+        /// The hosts that they have changed, and how.
+        changes: Option<String>,
+        /// One of them has failed.
+        has_failed: bool,
+    },
     /// A difference of `--diff`.
     Diff(String),
     /// A message of a role.
@@ -65,20 +75,32 @@ pub struct Progress {
     states: IndexSet<String>,
     has_changed: bool,
     failures: Failures,
+    /// `None` if tags get no lines.
+    tags: Option<tags::Tags>,
 }
 
 impl Progress {
+    /// With a line for each tag, in place of one for each task.
+    pub fn by_tags() -> Self {
+        Self { tags: Some(tags::Tags::default()), failures: Failures::with_one_refusal(), ..Self::default() }
+    }
+
     /// Returns the lines for an event that is sanitized.
     pub fn event(&mut self, event: &Event) -> Vec<Line> {
         let mut out = Vec::new();
         match event {
             Event::PlayStarted { .. } => {
-                self.close_task(&mut out);
+                self.close_tag(&mut out);
                 self.in_step = false;
             }
             Event::TaskStarted { step, title, .. } if self.title(step.id).is_none() => {
                 self.close_task(&mut out);
                 self.open = Some(OpenTask::new(step, title));
+                if let Some(tags) = &mut self.tags
+                    && !self.in_step
+                {
+                    tags.begin_task(step.closest_tag(), &mut out);
+                }
             }
             Event::Item { step, outcome, .. } | Event::Result { step, outcome, looped: false } => {
                 self.result(step, outcome, &mut out);
@@ -93,7 +115,7 @@ impl Progress {
                 out.push(error_line(text));
             }
             Event::Progress(text) => out.push(Line::Message(text.clone())),
-            Event::Finished(_) => self.close_task(&mut out),
+            Event::Finished(_) => self.close_tag(&mut out),
             _ => {}
         }
         out
@@ -102,7 +124,7 @@ impl Progress {
     /// The last lines of a run: those of `messages` that have not been printed, and the failures that have lasted.
     pub fn end(&mut self, messages: &[String], recap: &Recap) -> Vec<Line> {
         let mut out = Vec::new();
-        self.close_task(&mut out);
+        self.close_tag(&mut out);
         out.extend(messages.iter().filter_map(|text| self.message(&super::display::escape_controls(text))));
         out.extend(self.failures.take(recap).iter().map(|text| error_line(text)));
         out
@@ -127,6 +149,12 @@ impl Progress {
         for warning in outcome.result.get("warnings").and_then(Value::as_list).unwrap_or_default() {
             out.extend(self.warning(&str_of(warning)));
         }
+        if let Some(tag) = self.open_tag() {
+            tag.has_run |= outcome.status != Status::Skipped && module(step) != "set_fact";
+            tag.has_failed |=
+                matches!(outcome.status, Status::Failed | Status::Unreachable) && !outcome.ignored;
+        }
+
         match (outcome.status, module(step)) {
             (Status::Failed | Status::Unreachable, _) => self.failure(step, outcome, out),
             (Status::Skipped, _) | (_, "add_host" | "group_by") => {}
@@ -204,9 +232,29 @@ impl Progress {
         self.message(&format!("WARNING: {text}"))
     }
 
+    fn open_tag(&mut self) -> Option<&mut tags::OpenTag> {
+        self.tags.as_mut()?.open.as_mut()
+    }
+
+    fn close_tag(&mut self, out: &mut Vec<Line>) {
+        self.close_task(out);
+        if let Some(tags) = &mut self.tags {
+            tags.close(out);
+        }
+    }
+
     fn close_task(&mut self, out: &mut Vec<Line>) {
         let Some(open) = self.open.take() else { return };
-        if !open.changed.is_empty() {
+        let mut diffs: Vec<Line> =
+            open.diffs.iter().map(|text| Line::Diff(text.trim_end().to_owned())).collect();
+
+        if let Some(tag) = self.open_tag()
+            && !open.changed.is_empty()
+        {
+            tag.tasks.insert(open.title);
+            tag.hosts.extend(open.changed);
+            tag.diffs.append(&mut diffs);
+        } else if !open.changed.is_empty() {
             if open.is_service {
                 self.changes.clear();
             }
@@ -223,7 +271,7 @@ impl Progress {
                 format!("{text} (the same for {others})")
             }));
         }
-        out.extend(open.diffs.iter().map(|text| Line::Diff(text.trim_end().to_owned())));
+        out.extend(diffs);
     }
 }
 

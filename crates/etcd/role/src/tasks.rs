@@ -238,6 +238,9 @@ pub(crate) fn saved(vars: &Vars<'_>) -> Result<Saved> {
     let encrypted = if vars.text("etcd_backup_passphrase")?.is_empty() { age } else { ".vault" };
     let (result, cluster) = (vars.value("etcd_saved")?, vars.text("etcd_cluster")?);
     let note = match result.get("dest") {
+        Some(file) if vars.is_check_mode()? => {
+            format!("the data of cluster {cluster} would be saved in {} before the purge", text(file))
+        }
         Some(file) => format!(
             "the data of purged cluster {cluster} is saved in {}; quorate restore can restore it",
             text(file)

@@ -116,6 +116,11 @@ impl Step {
         Arc::new(Step { id: StepId(next_id()), ..self.clone() })
     }
 
+    /// The tag that was written closest to the task, and so describes it best.
+    pub fn closest_tag(&self) -> Option<&str> {
+        self.tags.iter().map(String::as_str).rfind(|tag| !matches!(*tag, "always" | "never"))
+    }
+
     /// The module, without `ansible.builtin.`.
     pub fn module(&self) -> &str {
         short_name(&self.task.action.name)

@@ -51,6 +51,11 @@ impl ShortView {
         view
     }
 
+    /// Gives each tag a line. Call it before the first event.
+    pub fn group_by_tags(&self) {
+        *self.progress() = Progress::by_tags();
+    }
+
     /// Removes the region, and prints the failures and those `messages` that are still missing. Returns what the run has
     /// reported.
     pub fn end(&self, messages: &[String], recap: &Recap) -> Progress {
@@ -73,6 +78,18 @@ impl ShortView {
                 display::event_out(&format!("{} {title}", paint(Tone::Changed, &format!("step {number}:"))));
             }
             Line::Change(text) => display::event_out(&format!("{} {text}", paint(Tone::Changed, changed))),
+            Line::Tag { name, changes, has_failed } => {
+                let changes = changes
+                    .as_ref()
+                    .map(|text| format!("{} {text}", paint(Tone::Changed, changed.trim_end_matches(':'))));
+                let result = match (changes, has_failed) {
+                    (None, false) => paint(Tone::Ok, "ok"),
+                    (None, true) => paint(Tone::Error, "failed"),
+                    (Some(changes), false) => changes,
+                    (Some(changes), true) => format!("{}; {changes}", paint(Tone::Error, "failed")),
+                };
+                display::event_out(&format!("{name:<16} {result}"));
+            }
             Line::Diff(text) => display::event_out(text),
             Line::Message(text) => display::event_out(&fitted_event(text)),
             Line::Warning(text) => display::event_err(&paint(Tone::Warning, &fitted_event(text))),

@@ -24,6 +24,8 @@ pub(super) struct Failures {
     tasks: HashSet<(StepId, Arc<str>)>,
     /// Refusals of the guard that were printed when they happened.
     pub(super) printed: Vec<String>,
+    /// If hosts fail a check with texts that differ only in their names, the first text stands for all.
+    has_one_refusal: bool,
 }
 
 struct Group {
@@ -35,6 +37,10 @@ struct Group {
 }
 
 impl Failures {
+    pub(super) fn with_one_refusal() -> Self {
+        Self { has_one_refusal: true, ..Self::default() }
+    }
+
     /// Whether this task has a failure on this host already.
     pub(super) fn has(&self, step: StepId, host: &Arc<str>) -> bool {
         self.tasks.contains(&(step, host.clone()))
@@ -67,7 +73,13 @@ impl Failures {
             }
         };
         let of_cluster = module(step) == "etcd_plan";
-        let group = self.groups.entry(key.unwrap_or_else(|| text.clone()));
+        let general = without_host(&text, &outcome.host);
+        let is_alike =
+            |group: &&Group| self.has_one_refusal && without_host(&group.text, &group.hosts[0]) == general;
+        let key = key.unwrap_or_else(|| {
+            self.groups.values().find(is_alike).map_or(&text, |first| &first.text).clone()
+        });
+        let group = self.groups.entry(key);
         group
             .or_insert(Group { text, hosts: IndexSet::new(), of_cluster })
             .hosts
