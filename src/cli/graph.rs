@@ -1,4 +1,8 @@
-//! `quorate graph`: shows the steps of a playbook as a DAG, with the reason on each edge. It only reads files.
+//! `quorate graph`: shows what the tags and roles of a playbook do, or its steps as a DAG with the reason on each edge. It
+//! only reads files.
+
+mod outline;
+mod picture;
 
 use super::common::{self, CommonArgs};
 use super::error::CommandError;
@@ -20,20 +24,20 @@ use std::sync::Arc;
 enum Format {
     /// A list for the terminal
     Text,
-    /// Graphviz
+    /// Graphviz, with each step
     Dot,
-    /// Mermaid
+    /// Mermaid, with each step
     Mermaid,
     /// An SVG image
     Svg,
 }
 
-/// Show the order of tasks, and why hosts wait.
+/// Show what each tag and role may change, and where hosts wait.
 #[derive(Debug, Parser)]
 #[command(
     name = "quorate graph",
     disable_version_flag = true,
-    after_help = "Examples:\n  quorate graph playbooks/etcd.yml\n  quorate graph playbooks/etcd.yml -t etcd_config --format mermaid\n  quorate graph playbooks/etcd.yml --format svg -o etcd.svg"
+    after_help = "Examples:\n  quorate graph etcd.yml\n  quorate graph etcd.yml -t etcd_config -l 10.10.10.10\n  quorate graph etcd.yml --format svg -o etcd.svg"
 )]
 struct Args {
     /// Playbook to show
@@ -42,6 +46,9 @@ struct Args {
     /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: Format,
+    /// Show each task, with the reasons for their order and the critical path of the last run
+    #[arg(long)]
+    steps: bool,
     /// File to write to (default: standard output)
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
@@ -76,8 +83,11 @@ fn graph(args: &Args) -> Result<(), CommandError> {
     let [Playbook { plays, .. }] = books;
     let filter = TagFilter::new(&args.tags, &args.skip_tags);
     let compiler = PlayCompiler::printing(&project.shared, filter, project.limit.clone());
-    let recorded = crate::journal::last_of(&path, None);
+    let shows_outline = args.format == Format::Svg || (args.format == Format::Text && !args.steps);
+    let recorded = if shows_outline { None } else { crate::journal::last_of(&path, None) };
+
     let mut pictures = Vec::new();
+    let mut outlines = Vec::new();
     for play in &plays {
         let vars = Arc::new(PlayVars::new(play));
         let scope = TaskScope::new(&project.shared, &vars, &Arc::from("localhost"), None);
@@ -88,13 +98,27 @@ fn graph(args: &Args) -> Result<(), CommandError> {
             play.name.as_ref().map_or_else(|| quorate_value::str_of(&play.hosts), |n| n.as_str().to_owned());
         let hosts: Vec<String> = hosts.iter().map(ToString::to_string).collect();
         let critical = recorded.as_ref().and_then(|recorded| critical(recorded, &graph, &hosts));
-        pictures.push(Drawing { title, hosts, graph, critical });
+        let has_tasks =
+            graph.points().any(|(_, point)| matches!(point, GraphNode::Step(step) if !step.implicit));
+        let drawing = Drawing { title, hosts, graph, critical };
+        if shows_outline && has_tasks {
+            let outliner = outline::Outliner {
+                compiler: &compiler,
+                shared: &project.shared,
+                vars: &vars,
+                by_steps: args.steps,
+            };
+            outlines.push(outliner.outline(&drawing));
+        }
+        pictures.push(drawing);
     }
+
     let output = match args.format {
+        Format::Text if shows_outline => picture::text(&outlines),
         Format::Text => draw::text(&pictures),
         Format::Dot => draw::dot(&pictures),
         Format::Mermaid => draw::mermaid(&pictures),
-        Format::Svg => svg(&draw::dot(&pictures))?,
+        Format::Svg => picture::svg(&outlines),
     };
     match &args.output {
         None => display::out(output.trim_end()),
@@ -151,27 +175,4 @@ fn critical(recorded: &RecordedRun, graph: &PlayGraph, hosts: &[String]) -> Opti
         })
     });
     Some((recorded.id.clone(), expected))
-}
-
-/// Converts a Graphviz graph to an SVG image.
-fn svg(dot: &str) -> Result<String, CommandError> {
-    // the `layout` crate does not support clusters; plays are below each other without them, too
-    let flat: String = dot
-        .lines()
-        .filter(|line| {
-            let line = line.trim();
-            !(line.starts_with("subgraph")
-                || line.starts_with("label=")
-                || line == "}"
-                || line.starts_with("rankdir"))
-        })
-        .fold(String::new(), |all, line| all + line + "\n");
-    let mut parser = layout::gv::DotParser::new(&format!("{flat}}}\n"));
-    let tree = parser.process().map_err(|e| CommandError::start(format!("cannot draw the graph: {e}")))?;
-    let mut builder = layout::gv::GraphBuilder::new();
-    builder.visit_graph(&tree);
-    let mut visual = builder.get();
-    let mut writer = layout::backends::svg::SVGWriter::new();
-    visual.do_it(false, false, false, &mut writer);
-    Ok(writer.finalize())
 }

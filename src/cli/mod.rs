@@ -6,6 +6,7 @@ pub mod common;
 mod completions;
 mod config;
 mod doc;
+mod effects;
 pub(crate) mod error;
 mod explain;
 mod fleet;

@@ -4,12 +4,13 @@ pub(super) mod closing;
 pub(super) mod resume;
 
 use super::common::{self, CommonArgs, Project};
+use super::effects::{TagEffects, steps_of};
 use super::error::CommandError;
 use super::status;
 use crate::compile::PlayCompiler;
 use crate::diag::Diag;
 use crate::playbook::Play;
-use crate::program::{SlotContent, TagFilter};
+use crate::program::TagFilter;
 use crate::report::{Event, ShortView, display};
 use crate::run::{Playbook, Run, Runner};
 use crate::vars::{PlayVars, TaskScope, render};
@@ -729,170 +730,6 @@ fn ask_vars(play: &Play, project: &Project) -> Result<Dict, CommandError> {
         answers.insert(name, Value::Str(if prompt.unsafe_text { text } else { text.trusted() }));
     }
     Ok(answers)
-}
-
-/// The maximum depth of nested includes that `--list-tags` reads.
-const MAX_INCLUDE_DEPTH: usize = 8;
-
-/// What the tasks with a tag change, for `--list-tags`.
-#[derive(Default)]
-struct Effects {
-    files: std::collections::BTreeSet<String>,
-    units: std::collections::BTreeSet<String>,
-    stops_member: bool,
-    tasks: usize,
-    /// Whether there are files whose paths depend on a loop or a result.
-    set_by_loop: bool,
-    /// Includes whose files are only known during the run, as they are written in the playbook.
-    unknown_includes: std::collections::BTreeSet<String>,
-    /// Includes with this tag that contain no task with it, so that none of their tasks runs.
-    untagged_includes: std::collections::BTreeSet<String>,
-}
-
-impl Effects {
-    fn add(&mut self, step: &crate::program::Step, scope: &TaskScope) {
-        self.tasks += 1;
-        let Value::Dict(written) = &step.task.action.args else { return };
-        // arguments that depend on a loop or a result stay as they are written
-        let args: Dict = written
-            .iter()
-            .map(|(key, value)| (key.clone(), render::value(scope, value).unwrap_or_else(|_| value.clone())))
-            .collect();
-        let text = |names: &[&str]| names.iter().find_map(|name| args.get(name)).map(str_of);
-        match step.module() {
-            "copy" | "template" | "file" | "lineinfile" | "blockinfile" | "ini_file" | "get_url"
-            | "assemble" | "unarchive" | "replace" | "openssl_privatekey" | "x509_certificate"
-            | "openssl_csr" => {
-                // a path such as `{{ item }}` says nothing without its loop
-                match text(&["dest", "path"]) {
-                    Some(path) if path.starts_with("{{") => self.set_by_loop = true,
-                    path => self.files.extend(path),
-                }
-            }
-            "service" | "systemd" | "systemd_service" => {
-                self.units.extend(text(&["name", "service", "unit"]));
-            }
-            "etcd_service" => {
-                self.units.insert("etcd".into());
-            }
-            _ => {}
-        }
-        self.stops_member |= crate::etcd::guard::takes_away(step.module(), &args);
-    }
-
-    fn shown(&self) -> String {
-        let some = |what: &str, names: &std::collections::BTreeSet<String>| match names.len() {
-            0 => None,
-            n @ 1..=4 => Some(format!(
-                "{what}{} {}",
-                if n == 1 { "" } else { "s" },
-                names.iter().cloned().collect::<Vec<_>>().join(" ")
-            )),
-            n => Some(format!("{n} {what}s")),
-        };
-        let mut parts = vec![format!("{} task{}", self.tasks, if self.tasks == 1 { "" } else { "s" })];
-        parts.extend(some("file", &self.files));
-        if self.set_by_loop {
-            parts.push(
-                if self.files.is_empty() { "files" } else { "more files" }.to_owned() + " set by a loop",
-            );
-        }
-        parts.extend(some("unit", &self.units));
-        if self.stops_member {
-            parts.push("STOPS A MEMBER".into());
-        }
-        if !self.unknown_includes.is_empty() {
-            let names: Vec<&str> = self.unknown_includes.iter().map(String::as_str).collect();
-            parts.push(format!("plus the tasks of {}, which are known only during the run", names.join(" ")));
-        }
-        if !self.untagged_includes.is_empty() {
-            let names: Vec<&str> = self.untagged_includes.iter().map(String::as_str).collect();
-            parts.push(format!("but no task in {} has this tag, so none of them runs", names.join(" ")));
-        }
-        parts.join(" · ")
-    }
-}
-
-/// What the tasks with each tag of a play change.
-struct TagEffects<'a> {
-    compiler: &'a PlayCompiler,
-    shared: &'a Arc<crate::vars::SharedVars>,
-    vars: &'a Arc<PlayVars>,
-    host: Arc<str>,
-    by_tag: std::collections::BTreeMap<String, Effects>,
-}
-
-impl TagEffects<'_> {
-    /// Adds a step. `through` has the tags that select the include from which the step comes, if any, and `depth` is
-    /// the number of these nested includes.
-    fn add(&mut self, step: &Arc<crate::program::Step>, through: Option<&[String]>, depth: usize) {
-        let all = |tags: &[String]| tags.iter().any(|tag| tag == "always");
-        // a tag selects a task in an include only if both the include and the task have the tag
-        let tags: Vec<String> = match through {
-            None => step.tags.clone(),
-            Some(through) if all(&step.tags) => through.to_vec(),
-            Some(through) if all(through) => step.tags.clone(),
-            Some(through) => step.tags.iter().filter(|tag| through.contains(tag)).cloned().collect(),
-        };
-        let scope = TaskScope::new(self.shared, self.vars, &self.host, Some(step));
-        for tag in &tags {
-            self.by_tag.entry(tag.clone()).or_default().add(step, &scope);
-        }
-        if !matches!(step.module(), "include_tasks" | "include_role") || tags.is_empty() {
-            return;
-        }
-        let args = step.task.action.args.as_dict();
-        let written = ["_raw_params", "file", "name", "role"]
-            .iter()
-            .find_map(|key| args.and_then(|args| args.get(key)))
-            .map(str_of)
-            .unwrap_or_default();
-        let program = (depth < MAX_INCLUDE_DEPTH)
-            .then(|| self.compiler.included(self.vars, &self.host, step))
-            .flatten();
-        let Some(program) = program else {
-            for tag in tags {
-                self.by_tag.entry(tag).or_default().unknown_includes.insert(written.clone());
-            }
-            return;
-        };
-        let before: Vec<usize> = tags.iter().map(|tag| self.by_tag[tag].tasks).collect();
-        for inner in steps_of(&program) {
-            self.add(inner, Some(&tags), depth + 1);
-        }
-        for (tag, before) in tags.iter().zip(before) {
-            if let Some(effects) = self.by_tag.get_mut(tag)
-                && effects.tasks == before
-                && tag != "always"
-            {
-                effects.untagged_includes.insert(written.clone());
-            }
-        }
-        std::mem::forget(program);
-    }
-}
-
-/// The steps of a program that ansible-core lists: not those of `rescue` and `always`, and no implicit ones, except the
-/// validation of a role's arguments.
-fn steps_of(program: &crate::program::Program) -> Vec<&Arc<crate::program::Step>> {
-    // the number of open blocks since the `rescue` of a block began; 0 outside of `rescue` and `always`
-    let mut skipped_blocks = 0;
-    let mut steps = Vec::new();
-    for slot in program {
-        match &slot.node {
-            SlotContent::Open(_) if skipped_blocks > 0 => skipped_blocks += 1,
-            SlotContent::Rescue(_) if skipped_blocks == 0 => skipped_blocks = 1,
-            SlotContent::Close(_) => skipped_blocks -= 1,
-            _ => {}
-        }
-        if let SlotContent::Step(step) = &slot.node
-            && (!step.implicit || step.module() == "validate_argument_spec")
-            && skipped_blocks == 0
-        {
-            steps.push(step);
-        }
-    }
-    steps
 }
 
 /// `--list-hosts`, `--list-tasks`, `--list-tags`, as Ansible prints them.

@@ -62,7 +62,7 @@ impl Surroundings for Controller<'_> {
                 "file" | "fileglob" | "first_found" | "template"
             ) && self.scope.shared.plugins.own.file("lookup", &call.name).is_none()
         };
-        if self.is_trial && !only_reads() {
+        if self.is_trial && !only_reads() && !self.is_computation(&call.name) {
             return None;
         }
         lookups::run(self.scope, call, caller)
@@ -371,6 +371,12 @@ pub fn value(scope: &TaskScope, value: &Value) -> Result<Value> {
         }
         _ => with_context(scope, |engine, context| engine.render_value(value, context)),
     }
+}
+
+/// The same for a description of a task that does not run. Lookups that run programs or write files fail.
+pub(crate) fn without_effects(scope: &TaskScope, value: &Value) -> Result<Value> {
+    Controller::trial(scope, None)
+        .render(scope.dialect(), |engine, context| engine.render_value(value, context))
 }
 
 /// Whether a condition is true.

@@ -7,7 +7,7 @@ use super::record::{HostResult, RunRecord, TaskRecord};
 use std::fmt::Write as _;
 
 /// Escapes text for XML 1.0. Control characters, U+FFFE and U+FFFF are removed, since XML does not allow them.
-pub(super) fn escape(text: &str) -> String {
+pub fn escape(text: &str) -> String {
     super::escape_markup(text, |c| (c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}')).then_some(""))
 }
 

@@ -25,6 +25,7 @@ pub mod wrap;
 use quorate_playbook::{environment, home, playbook, program, secrets};
 
 pub use ansible::{DefaultCallback, OutputOptions, origin, origin_below};
+pub use junit::escape as escape_xml;
 pub use live::{LiveView, RunningSteps, ShortView};
 pub use minimal::{ADHOC, MinimalCallback};
 

@@ -1,0 +1,166 @@
+//! A play as a few nodes: each has the neighbouring tasks of one tag or role, with what they may change.
+//!
+//! Conditions are not evaluated, since most depend on the hosts. Names are those of the play's first host.
+
+use crate::cli::effects::{Effects, MAX_INCLUDE_DEPTH, included_by, steps_of};
+use crate::compile::PlayCompiler;
+use crate::program::draw::Drawing;
+use crate::program::{Barrier, EdgeReason, GraphNode, Step};
+use crate::vars::{PlayVars, SharedVars, TaskScope};
+use indexmap::IndexSet;
+use quorate_value::str_of;
+use std::sync::Arc;
+
+/// A title names so many hosts.
+const MAX_HOSTS: usize = 5;
+
+pub(super) struct Outline {
+    pub(super) title: String,
+    pub(super) nodes: Vec<Node>,
+}
+
+#[derive(Default)]
+pub(super) struct Node {
+    pub(super) label: String,
+    pub(super) effects: Effects,
+    /// The first of its tasks, for a node of which nothing else can be said.
+    first_task: String,
+    notifies: IndexSet<String>,
+    /// The tasks before which all hosts wait for each other.
+    waits: IndexSet<String>,
+}
+
+pub(super) struct Outliner<'a> {
+    pub(super) compiler: &'a PlayCompiler,
+    pub(super) shared: &'a Arc<SharedVars>,
+    pub(super) vars: &'a Arc<PlayVars>,
+    /// Each task gets a node of its own.
+    pub(super) by_steps: bool,
+}
+
+impl Outliner<'_> {
+    pub(super) fn outline(&self, play: &Drawing) -> Outline {
+        let Some(host) = play.hosts.first().map(|host| Arc::from(host.as_str())) else {
+            return Outline {
+                title: format!("{}: no hosts, unless the run adds some", play.title),
+                nodes: Vec::new(),
+            };
+        };
+
+        let mut nodes: Vec<Node> = Vec::new();
+        let mut is_in_step = false;
+        for (id, point) in play.graph.points() {
+            let GraphNode::Step(step) = point else { continue };
+            if step.implicit {
+                continue;
+            }
+            let label = self.label(step);
+            let mut node = nodes.pop_if(|last| last.label == label).unwrap_or_else(|| Node {
+                label,
+                first_task: name(step),
+                ..Node::default()
+            });
+            self.add(&mut node, step, &host, 0);
+            for (_, reason) in play.graph.before(id) {
+                match reason {
+                    EdgeReason::Barrier(Barrier::ErrorsFatal) => is_in_step = true,
+                    EdgeReason::Barrier(_) => node.waits.extend([name(step)]),
+                    _ => {}
+                }
+            }
+            nodes.push(node);
+        }
+
+        let hosts = if play.hosts.len() > MAX_HOSTS {
+            format!("{} hosts", play.hosts.len())
+        } else {
+            play.hosts.join(", ")
+        };
+        let mut title = format!("{}: {hosts}", play.title);
+        // Then no single wait is worth naming.
+        if is_in_step || play.hosts.len() == 1 {
+            for node in &mut nodes {
+                node.waits.clear();
+            }
+        }
+        if is_in_step && play.hosts.len() > 1 {
+            title.push_str(" (they wait for each other at each task; one failure stops all)");
+        }
+        Outline { title, nodes }
+    }
+
+    fn label(&self, step: &Step) -> String {
+        match (step.closest_tag(), &step.context.role) {
+            _ if self.by_steps => name(step),
+            (Some(tag), _) => tag.to_owned(),
+            _ if step.tags.iter().any(|tag| tag == "always") => "always".to_owned(),
+            (None, Some(used)) => format!("role {}", used.role.name),
+            (None, None) => name(step),
+        }
+    }
+
+    fn add(&self, node: &mut Node, step: &Arc<Step>, host: &Arc<str>, depth: usize) {
+        node.effects.add(step, &TaskScope::new(self.shared, self.vars, host, Some(step)));
+        node.notifies.extend(step.keywords.notify.iter().map(str_of));
+
+        let Some(written) = included_by(step) else { return };
+        let included =
+            if depth < MAX_INCLUDE_DEPTH { self.compiler.included(self.vars, host, step) } else { None };
+        match included {
+            Some(program) => {
+                steps_of(&program).into_iter().for_each(|inner| self.add(node, inner, host, depth + 1))
+            }
+            None => node.effects.unknown_includes.extend([written]),
+        }
+    }
+}
+
+fn name(step: &Step) -> String {
+    step.task.name.as_ref().map_or_else(|| step.module().to_owned(), |name| name.as_str().to_owned())
+}
+
+impl Node {
+    /// What its tasks may do, in lines of about this many characters.
+    pub(super) fn lines(&self, width: usize) -> Vec<String> {
+        let effects = &self.effects;
+        let here = format!("{}/", crate::whole_folder(std::path::Path::new("")).display());
+        let mut files: Vec<&str> =
+            effects.files.iter().map(|path| path.strip_prefix(&here).unwrap_or(path)).collect();
+        files.sort_unstable();
+        files.extend(effects.set_by_loop.then_some("…"));
+        let mut services: Vec<&str> = effects.units.iter().map(String::as_str).collect();
+        services.extend(effects.stops_member.then_some("MAY STOP A MEMBER"));
+
+        let mut lines = listed("files:", files, width);
+        lines.extend(listed("services:", services, width));
+        lines.extend(listed("notifies:", self.notifies.iter().map(String::as_str), width));
+        if lines.is_empty() && self.first_task != self.label {
+            lines.push(if effects.tasks > 1 {
+                format!("{}, …", self.first_task)
+            } else {
+                self.first_task.clone()
+            });
+        }
+        if !effects.unknown_includes.is_empty() {
+            lines.push("includes tasks that are chosen during the run".to_owned());
+        }
+        lines.extend(listed("hosts wait before:", self.waits.iter().map(String::as_str), width));
+        lines
+    }
+}
+
+/// A heading and its items, broken into lines between items. Without items there is no line.
+fn listed<'a>(heading: &str, items: impl IntoIterator<Item = &'a str>, width: usize) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for item in items {
+        match lines.last_mut() {
+            None => lines.push(format!("{heading} {item}")),
+            Some(line) if line.len() + item.len() + 2 <= width => line.push_str(&format!(", {item}")),
+            Some(line) => {
+                line.push(',');
+                lines.push(format!("{:1$} {item}", "", heading.len()));
+            }
+        }
+    }
+    lines
+}
