@@ -8,42 +8,58 @@ use crate::report::display;
 pub(super) const HELP: &str =
     "quorate: Ansible-style playbooks for the lifecycle of etcd clusters and their clients
 
-  quorate play PLAYBOOK…        run playbooks                        ansible-playbook
-  quorate run PATTERN -a ARGS   run one module on many hosts         ansible
-  quorate inventory             show the inventory                   ansible-inventory
-  quorate vault                 encrypt and decrypt files, strings   ansible-vault
-  quorate doc [NAME]            describe modules, filters, lookups   ansible-doc
-  quorate config                show settings and their sources      ansible-config
-  quorate galaxy                install and build roles, collections ansible-galaxy
-  quorate plan PLAYBOOK…        show what `play` would change, without changing anything
+Begin:
+  quorate init --bare [FOLDER]  create a project: inventory.yml, ./etcd.yml and ./pgsql.yml
+  quorate import HOST           write the inventory of a running cluster
+  quorate play PLAYBOOK…        run playbooks; ./etcd.yml -t TAG -l HOST does that, too
+  quorate sync                  make the cluster and its clients match the inventory
+
+Look, without changing anything:
   quorate status [CLUSTER…]     show the state of each cluster, and what to do next
   quorate doctor [HOST…]        find out why a cluster is slow, full or down; needs only ssh
-  quorate backups [CLUSTER…]    list the snapshots on this controller and in the second location
-  quorate du [PREFIX]           show what fills the store: current values, history and free pages
-  quorate undo PREFIX           bring back deleted or changed keys, and keep all other writes
-  quorate etcdctl WORDS…        run etcdctl on a member's host, with its certificates
-  quorate history               list, show and compare recorded runs; `play --resume RUN` resumes one
-  quorate graph PLAYBOOK        show the order of tasks, and why hosts wait
-  quorate explain VAR|HOST|TASK show where a value comes from, or why a task waits
+  quorate plan PLAYBOOK…        show what a playbook or a command would change
+  quorate graph PLAYBOOK        show what each tag may change, and where hosts wait
   quorate check [PATH…]         find errors in playbooks, roles and inventories
-  quorate init [FOLDER]         create a project: inventory, playbooks and roles for a cluster
-  quorate init --bare [FOLDER]  the same without a copy of the playbooks and roles: the program has them
-  quorate init --update         give a project the playbooks and roles of this release
-  quorate import HOST           write the inventory of a running cluster
-  quorate lsp                   run the language server for editors: diagnostics, definitions, hover, rename, completion
-  quorate schema WHAT           print the JSON Schema of playbooks or inventories, for editors
-  quorate completions SHELL     print completions for bash, zsh or fish
-  quorate man FOLDER            write manual pages
-  quorate fleet play|join|…     share one run among several controllers through etcd
+
+Change a cluster (that of inventory.yml, of -i INVENTORY, or for most commands of --host HOST):
+  quorate add HOST              add a member
+  quorate remove HOST           remove a member
+  quorate replace HOST          replace a member whose data is lost
+  quorate move [OLD NEW]        move a member to another host, or all to other URLs
+  quorate restart [HOST]        restart the members, one at a time
+  quorate reboot [HOST]         reboot their hosts, one at a time
+  quorate set NAME=VALUE        change a setting of imported members
+  quorate upgrade RELEASE       upgrade etcd
+  quorate renew                 renew certificates
+  quorate auth                  turn authentication on or off, as the inventory has it
+  quorate client NAME           give an application its certificate and login
+  quorate monitor               set up Prometheus, with alerts
+  quorate destroy               remove the whole cluster, after a last snapshot
+
+Keep the data:
+  quorate backup                save a snapshot, now or regularly
+  quorate backups [CLUSTER…]    list the snapshots on this controller and in the second location
+  quorate undo PREFIX           bring back deleted or changed keys, and keep all other writes
+  quorate restore FILE          replace all data by a snapshot
+  quorate recover               rebuild a cluster that has lost its majority
+  quorate du [PREFIX]           show what fills the store: current values, history and free pages
+  quorate defrag                give the free pages back
+  quorate etcdctl WORDS…        run etcdctl on a member's host, with its certificates
+
+Work with playbooks:
+  quorate run PATTERN -a ARGS   run one module on many hosts
+  quorate inventory             show the inventory
+  quorate vault                 encrypt and decrypt files and strings
+  quorate doc [NAME]            describe modules, filters, lookups and variables
+  quorate config                show settings and their sources
+  quorate galaxy                install and build roles and collections
+  quorate explain VAR|HOST|TASK show where a value comes from, or why a task waits
+  quorate history               list, show and compare recorded runs; `play --resume RUN` resumes one
   quorate lab up|ssh|down|…     boot the hosts of an inventory as systemd containers on this computer
-  quorate help COMMAND|CODE     explain a command or a message code
 
-Cluster operations, for inventory.yml, with -i INVENTORY, or most with --host HOST alone (`quorate help replace` explains one,
-`quorate plan replace HOST` shows what it would change):
-  quorate sync | restart [HOST] | add HOST | remove HOST | replace HOST | move [OLD NEW] | set NAME=VALUE
-          upgrade RELEASE | backup | restore FILE | recover | renew | auth | client NAME | defrag | reboot [HOST] | monitor | destroy
+More: completions, fleet, lsp, man, schema. `quorate help COMMAND|CODE` explains a command or a message code.
 
-Called through a symlink with a name from the right column, Quorate behaves like that Ansible command: same flags, output and
+Called through a symlink with the name of one of Ansible's commands, such as ansible-playbook, Quorate has its flags, output and
 exit codes.";
 
 /// Names of all commands, for `did you mean`.

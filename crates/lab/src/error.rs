@@ -10,6 +10,10 @@ pub enum LabError {
     NotLinux { os: &'static str },
     #[error("the lab needs root to make network namespaces and mounts")]
     NotRoot,
+    #[error(
+        "root lacks the capabilities CAP_SYS_ADMIN and CAP_NET_ADMIN here, which the lab needs for its namespaces and mounts"
+    )]
+    NoCapabilities,
     #[error("this machine lacks {}", missing.join(", "))]
     MissingTools { missing: Vec<String> },
     #[error("this kernel lacks {what}")]
@@ -76,6 +80,7 @@ impl LabError {
         match self {
             Self::NotLinux { .. } => "Run it on a Linux machine or in a Linux virtual machine.".into(),
             Self::NotRoot => "Run the same command with sudo.".into(),
+            Self::NoCapabilities => "Run it in a virtual machine, or in a privileged container.".into(),
             Self::MissingTools { .. } => {
                 format!("Install them: apt-get install {}", crate::preflight::HOST_PACKAGES.join(" "))
             }

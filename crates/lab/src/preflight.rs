@@ -32,6 +32,10 @@ pub fn check() -> Result<()> {
     if !rustix::process::geteuid().is_root() {
         return Err(LabError::NotRoot);
     }
+    let needed = rustix::thread::CapabilitySet::SYS_ADMIN | rustix::thread::CapabilitySet::NET_ADMIN;
+    if rustix::thread::capabilities(None).is_ok_and(|own| !own.effective.contains(needed)) {
+        return Err(LabError::NoCapabilities);
+    }
     let missing = missing_tools(TOOLS, &search_path());
     if !missing.is_empty() {
         return Err(LabError::MissingTools { missing });
