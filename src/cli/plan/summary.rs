@@ -93,7 +93,7 @@ impl Summary {
                 Line::Step(_, title) => self.steps.push(title),
                 Line::Message(text) | Line::Warning(text) => self.notes.push(text),
                 Line::Error(text) => self.failures.push(text),
-                Line::Change(_) | Line::Diff(_) => {}
+                Line::Change(_) | Line::Diff(_) | Line::Tag { .. } => {}
             }
         }
     }

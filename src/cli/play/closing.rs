@@ -6,7 +6,7 @@ use crate::etcd::commands::clusters;
 use crate::etcd::context::cluster::Cluster;
 use crate::etcd::looking::reach::ClusterConnections;
 use crate::report::progress::Progress;
-use crate::report::{RunningSteps, ShortView};
+use crate::report::{DefaultCallback, Event, EventSink as _, Recap, RunningSteps, ShortView};
 use crate::run::Run;
 use quorate_etcd::Observation;
 use std::io::IsTerminal as _;
@@ -37,8 +37,7 @@ pub(super) fn shows_tags(project: &Project, books: &[crate::run::Playbook]) -> b
 }
 
 /// Prints the counts of each host, which scripts look for.
-pub(super) fn print_recap(project: &Project, recap: &crate::report::Recap) {
-    use crate::report::{Event, EventSink as _, ansible::DefaultCallback};
+pub(super) fn print_recap(project: &Project, recap: &Recap) {
     DefaultCallback::new(project.look, project.output).event(&Event::Finished(recap.clone()).sanitize());
 }
 

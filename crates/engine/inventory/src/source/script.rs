@@ -4,6 +4,7 @@ use crate::error::{InventoryError, InventoryWarning};
 use crate::model::{GroupId, HostId, Inventory};
 use indexmap::IndexSet;
 use quorate_value::{Dict, FileId, Span, Value, from_json_str};
+use std::io::Read as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -55,6 +56,15 @@ struct WrongType {
 /// Whether the file can be executed.
 pub(super) fn is_script(path: &Path) -> bool {
     path.metadata().is_ok_and(|data| data.is_file() && data.permissions().mode() & 0o111 != 0)
+}
+
+/// Whether the file is an executable playbook, such as `etcd.yml` beside the inventory of a project.
+pub(super) fn is_playbook(path: &Path) -> bool {
+    const FIRST_LINE: &[u8] = b"#!/usr/bin/env -S quorate play";
+    let mut start = [0; FIRST_LINE.len()];
+    path.is_file()
+        && std::fs::File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok()
+        && start == FIRST_LINE
 }
 
 /// Runs the script, and adds the hosts and groups of its output.

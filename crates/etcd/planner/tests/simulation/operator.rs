@@ -205,11 +205,8 @@ impl Operator {
                     let is_release =
                         matches!(operation.done().last(), Some(Step::Install { .. } | Step::Upgrade(_)))
                             && matches!(*problem.reason, Reason::Upgrade(_));
-                    let is_news = self.world.loses_staged
-                        || is_release
-                        || is_full
-                        || is_cut
-                        || self.world.corrupt && !had_hashes;
+                    let is_damage = self.world.loses_staged || self.world.corrupt && !had_hashes;
+                    let is_news = is_damage || is_release || is_full || is_cut;
                     if !is_news
                         && first.is_some_and(|first| first.steps.len() > count && !repairs(&first.steps[0]))
                     {
