@@ -9,4 +9,3 @@ etcd:
     etcd_safeguard: true
     etcd_source: release
     etcd_version: "3.7"
-    etcd_source_fallback: package   # if the release could not be downloaded

@@ -20,6 +20,7 @@
         tasks_from: assert
       vars:
         etcd_pods: true
+        etcd_processes: true
 
     - when: inventory_hostname == etcd_speaker
       block:

@@ -13,3 +13,4 @@
     - ansible.builtin.import_role:
         name: etcd_backup
         tasks_from: members
+      when: etcd_runtime | default('') != 'process'

@@ -17,7 +17,7 @@ pub(crate) mod member;
 mod needrestart;
 pub(crate) mod network;
 mod oddities;
-mod process;
+pub(crate) mod process;
 pub(crate) mod settings;
 pub(crate) mod shared;
 pub(crate) mod site;

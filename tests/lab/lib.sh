@@ -36,6 +36,7 @@ etcd_release() { # MINOR: prints a folder with the programs of its tested releas
 }
 in_lab() { "$quorate" lab exec -n "$lab" -- "$@"; }
 on() { local host=$1; shift; "$quorate" lab ssh -n "$lab" "$host" "$@"; }
+soon() { for _ in $(seq 60); do "$@" && return; sleep 1; done; return 1; } # soon COMMAND…: repeats it until it succeeds
 no_change() { grep -q 'failed=0' "$1" && ! grep -E 'changed=[1-9]|failed=[1-9]|unreachable=[1-9]' "$1"; }
 again() { # again PLAYBOOK…: it ends well and changes nothing (`play` is the test's)
   play "$@" >again.out 2>&1; local rc=$?

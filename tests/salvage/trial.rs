@@ -32,7 +32,7 @@ fn files(directory: &Path) -> Vec<(String, Vec<u8>)> {
 
 #[test]
 #[ignore = "needs etcd and root"]
-fn etcd_judges_a_configuration_and_changes_no_file() {
+fn etcd_judges_a_configuration_and_changes_no_file_as_root() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::set_permissions(&folder, std::fs::Permissions::from_mode(0o777)).unwrap();
     std::fs::write(folder.path().join("kept.log"), "earlier lines").unwrap();

@@ -41,6 +41,8 @@ const SCRIPTS: &[(&str, &[&str])] = &[
             "origin=quorate login=certificates project=file clients=pgsql event=create-on-another-host",
         ],
     ),
+    ("gate::main_job_without_privileges", &["lab/loopback"]),
+    ("gate::hosts::clients_survive_a_move_by_tags", &["lab/procedures"]),
     ("gate::hosts::hostile_host_changes_no_connection_file_or_command", &["lab/hostile"]),
     (
         "gate::hosts::imported_member_is_salvaged_over_ssh",

@@ -89,7 +89,7 @@ pub(super) fn machine() -> String {
     }
 }
 
-pub(super) fn is_member(process: Process) -> bool {
+pub(crate) fn is_member(process: Process) -> bool {
     is_server(process.link("exe").trim_end_matches(" (deleted)"))
         && process.words("cmdline").get(1).is_none_or(|word| word.starts_with('-') && word != "--version")
         && process.words("cmdline").first().is_none_or(|name| name != crate::modules::etcd_trial::NAME)

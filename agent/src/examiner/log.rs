@@ -73,6 +73,7 @@ fn lines(ctx: &Ctx, runtime: &str, name: &str, files: &[String]) -> Vec<Line> {
         tool @ ("docker" | "podman") => {
             output(ctx, &[tool, "logs", "--timestamps", "--tail", LINES, "--", name])
         }
+        "process" => tail(Path::new(&format!("{name}{}", quorate_host::member::PROCESS_LOG))),
         "staticpod" => pod_logs().iter().map(|path| tail(path)).collect(),
         _ => String::new(),
     };

@@ -11,6 +11,7 @@ use super::settings::StartSettings;
 use super::shared::{self, unit_properties};
 use crate::module::Ctx;
 use crate::modules::etcd_certificate;
+use crate::modules::etcd_service::plain;
 use crate::system::pki::cert::Certificate;
 use crate::system::pki::times::now;
 use crate::system::salvage::{self, Salvage};
@@ -18,8 +19,8 @@ use crate::system::wal::{self, history};
 use crate::system::{alarms, bolt, revision, users};
 use quorate_host::id::MemberId;
 use quorate_host::member::{
-    CONFIGURATION, DataFacts, Definition, Denied, LoggedMember, Mark, MemberReport, NextStart, Oddity,
-    OtherDirectory, Process, Room,
+    CONFIGURATION, DataFacts, Definition, Denied, LoggedMember, Mark, MemberReport, NextStart,
+    OFFICIAL_RELEASE, Oddity, OtherDirectory, Process, Room,
 };
 use quorate_host::question::Depth;
 use quorate_host::surroundings::{Hindrance, Refusal};
@@ -34,8 +35,6 @@ use std::time::{Duration, Instant, SystemTime};
 
 /// Written when a member joins; it has the member's ID.
 const JOINED: &str = "/etc/etcd/joined";
-/// Where the role installs an official release.
-const OFFICIAL_RELEASE: &str = "/opt/etcd/current/bin/etcd";
 
 /// What is there of a member at first sight.
 pub(crate) struct Presence {
@@ -58,6 +57,11 @@ impl Presence {
     pub(crate) fn of(ctx: &Ctx, unit: &str, (state, process): (Value, Dict), data: &Path) -> Self {
         let member = std::fs::canonicalize(data).unwrap_or_else(|_| data.to_path_buf()).join("member");
         let log = log_directory(ctx, &member, &process, unit);
+        let mut holders = find_holders(&member, Path::new("/proc"));
+        if !plain::prefix(&process).is_empty() {
+            // an etcd of another user, whose files cannot be seen, is not this member
+            holders.get_or_insert_default();
+        }
         Self {
             unit: unit.to_owned(),
             is_active: state.as_str().is_some_and(|state| !matches!(state, "inactive" | "failed")),
@@ -65,8 +69,13 @@ impl Presence {
             data: data.to_owned(),
             has_log: has_log(&log),
             log,
-            holders: find_holders(&member, Path::new("/proc")),
+            holders,
         }
+    }
+
+    /// Where a path of the role is for this member.
+    fn path(&self, of_role: &str) -> String {
+        format!("{}{of_role}", plain::prefix(&self.process))
     }
 
     /// Whether a start would replay a request of the v2 API.
@@ -77,7 +86,7 @@ impl Presence {
     /// `open` is the end of the log that its process has open.
     fn oddities(&self, settings: &StartSettings, open: Option<wal::WalEnd>, has_unit: bool) -> Vec<Oddity> {
         // `renew` includes the clients of Quorate's members and of kubeadm's
-        let is_by_hand = settings.config_file() != Some(CONFIGURATION)
+        let is_by_hand = settings.config_file() != Some(&self.path(CONFIGURATION))
             && self.process.get("runtime").and_then(Value::as_str) != Some("staticpod");
         let mut all = if is_by_hand { oddities::of_clients(settings) } else { Vec::new() };
         if let Some(end) = open {
@@ -103,7 +112,7 @@ impl Presence {
         let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
         // the stand-in of a pod has only the volume, and does not see the member's process
         let on_volume = self.process.get("beside").map(str_of);
-        let joined = on_volume.as_ref().map_or(JOINED.to_owned(), |beside| format!("{beside}.joined"));
+        let joined = on_volume.as_ref().map_or(self.path(JOINED), |beside| format!("{beside}.joined"));
         let is_recent = age(Path::new(&joined)).is_some_and(|age| age < Duration::from_hours(1));
         let may_run = !statuses.is_empty() || on_volume.is_some();
         let (end, store_ahead) = ends(self, may_run);
@@ -128,7 +137,8 @@ impl Presence {
                 || !self.is_active && running.is_some_and(|pid| shared::is_detached(ctx, pid)));
         Some(MemberReport {
             oddities: self.oddities(&settings, end.filter(|_| running.is_some()), is_unit && !lacks_unit),
-            machine: machine(),
+            // plain processes may share a machine
+            machine: machine() + plain::prefix(&self.process),
             is_unread: self.process.get("has_log_inside").and_then(Value::as_bool) == Some(true),
             process: match &self.holders {
                 None => Process::Running,
@@ -155,19 +165,19 @@ impl Presence {
             free: free_bytes(&self.data).map(i64::unsigned_abs),
             disk: room(&self.data).map(|room| room.size),
             log_room: settings.path("wal-dir").and_then(|log| room(Path::new(&log))),
-            configured: Path::new("/etc/etcd").exists() || self.process.contains_key("started"),
+            configured: Path::new(&self.path("/etc/etcd")).exists() || self.process.contains_key("started"),
             definition: match self.process.get("definition").and_then(Value::as_str) {
                 Some("present") => Definition::Present,
                 Some("no_kubelet") => Definition::NoKubelet,
                 _ => Definition::Missing,
             },
             settings: settings.describe(),
-            next_start: next_start(&settings, &self.data),
+            next_start: next_start(&settings, &self.data, plain::prefix(&self.process)),
             joined: read(&joined).parse().ok().filter(|_| is_recent),
             restored: restore_mark(&self.data),
             staged: restore_mark(Path::new(&format!("{beside}.restored"))),
             is_unpacked: self.data.join(".moving/member/wal").is_dir(),
-            has_official_release: Path::new(OFFICIAL_RELEASE).exists(),
+            has_official_release: Path::new(&self.path(OFFICIAL_RELEASE)).exists(),
             pod: None,
             trusts: settings
                 .path("trusted-ca-file")
@@ -392,7 +402,7 @@ fn denied(settings: &StartSettings, data: &Path) -> Option<Denied> {
     Some(Denied { path: at, rights, user: user.clone(), data: data.to_str()?.to_owned() })
 }
 
-fn next_start(settings: &StartSettings, data: &Path) -> NextStart {
+fn next_start(settings: &StartSettings, data: &Path, prefix: &str) -> NextStart {
     let value = |name: &str| settings.get(name).map(|it| it.value).unwrap_or_default();
     let load = |path: String| Some((Certificate::load(&std::fs::read(&path).ok()?).ok()?, path));
     let certificates: Vec<_> = settings.certificates().into_iter().filter_map(load).collect();
@@ -419,7 +429,7 @@ fn next_start(settings: &StartSettings, data: &Path) -> NextStart {
         peer: (is_here && has_files).then(|| value("initial-advertise-peer-urls")),
         urls: urls.split(',').filter(|url| !url.is_empty()).map(str::to_owned).collect(),
         certified: certified.collect(),
-        config_file: settings.config_file().map(str::to_owned),
+        config_file: settings.config_file().map(|path| path.strip_prefix(prefix).unwrap_or(path).to_owned()),
         certificate_ends: first.as_ref().map(|(end, _)| *end),
         ca_ends: cas.filter_map(|path| last_end(Path::new(&path))).min(),
         is_disabled: settings.is_disabled,

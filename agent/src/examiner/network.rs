@@ -75,8 +75,10 @@ fn socket_tables() -> String {
 }
 
 /// The TCP ports at which a program listens.
-pub(crate) fn listening_ports() -> BTreeSet<u16> {
-    socket_tables().lines().filter_map(listener).map(|address| address.port()).collect()
+pub(crate) fn listening_ports(only_at: Option<IpAddr>) -> BTreeSet<u16> {
+    let counts =
+        |it: &SocketAddr| it.ip().is_unspecified() || only_at.is_none_or(|address| address == it.ip());
+    socket_tables().lines().filter_map(listener).filter(counts).map(|address| address.port()).collect()
 }
 
 /// The listening TCP sockets in the network of this thread.

@@ -43,10 +43,10 @@ pub(super) fn file_name(path: &Path) -> String {
 
 /// A process, as `/proc` shows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Process(pub(super) i64);
+pub(crate) struct Process(pub(crate) i64);
 
 impl Process {
-    pub(super) fn all() -> Vec<Self> {
+    pub(crate) fn all() -> Vec<Self> {
         entries("/proc").iter().filter_map(|path| file_name(path).parse().ok()).map(Self).collect()
     }
 
@@ -63,7 +63,7 @@ impl Process {
     }
 
     /// The fields of `stat` from the state on.
-    pub(super) fn stat(self) -> Vec<String> {
+    pub(crate) fn stat(self) -> Vec<String> {
         let stat = self.read("stat");
         stat.rsplit_once(')').map_or("", |(_, rest)| rest).split_whitespace().map(str::to_owned).collect()
     }
@@ -98,7 +98,7 @@ impl Process {
     }
 
     /// The words of `cmdline` or `environ`.
-    pub(super) fn words(self, file: &str) -> Vec<String> {
+    pub(crate) fn words(self, file: &str) -> Vec<String> {
         self.read(file).split_terminator('\0').map(str::to_owned).collect()
     }
 

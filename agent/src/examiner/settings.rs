@@ -10,6 +10,7 @@ use super::shared::unit_properties;
 use crate::module::Ctx;
 use crate::modules::etcd_service::container::ContainerSpec;
 use crate::modules::etcd_service::manifest::Manifest;
+use crate::modules::etcd_service::plain;
 use quorate_settings::{Paths, Settings, Start, flags, is_server, readable_part, variable};
 use quorate_value::{Dict, Value, str_of};
 use std::collections::BTreeMap;
@@ -116,6 +117,8 @@ impl StartSettings {
             settings.add_variables(spec.env.iter().map(String::as_str), &source);
             settings.commands.push((spec.argv.clone(), source));
             settings.start.paths = spec.paths();
+        } else if !plain::prefix(process).is_empty() {
+            settings.commands.push((plain::command_line(&name).to_vec(), "its command line".to_owned()));
         } else if process.get("runtime").is_some_and(|runtime| str_of(runtime) == "systemd") {
             let mut properties = unit_properties(ctx, unit, &UNIT_PROPERTIES).unwrap_or_default();
             if version == Some(UnitVersion::Written) {

@@ -22,6 +22,8 @@ pub(crate) struct Wanted<'a> {
     pub(crate) configuration: Option<&'a str>,
     pub(crate) user: Option<&'a str>,
     pub(crate) ports: Option<Vec<String>>,
+    /// The address of a plain process.
+    pub(crate) shared_at: Option<&'a str>,
     pub(crate) ca: Option<&'a str>,
     pub(crate) peers: Option<Vec<String>>,
 }
@@ -32,13 +34,14 @@ pub(crate) fn examine(wanted: &Wanted<'_>) -> Site {
         site.free = free_bytes(data);
         site.strangers = strangers(data).into_iter().take(3).collect();
         site.is_for_etcd = is_for_etcd(data, wanted.user);
-        site.read_only.extend(read_only(data));
+        site.read_only
+            .extend(read_only(data, if wanted.shared_at.is_some() { &[] } else { &["/etc", "/var/lib"] }));
         site.closed = wanted.user.and_then(|user| closed(user, data)).unwrap_or_default();
         site.elsewhere = wanted.configuration.and_then(|file| elsewhere(file, data));
     }
     if let Some(ports) = &wanted.ports {
-        site.taken
-            .extend(network::listening_ports().iter().map(u16::to_string).filter(|it| ports.contains(it)));
+        let used = network::listening_ports(wanted.shared_at.and_then(|address| address.parse().ok()));
+        site.taken.extend(used.iter().map(u16::to_string).filter(|it| ports.contains(it)));
     }
     if let Some(ca) = wanted.ca {
         site.trusts = certificates::in_file(ca);
@@ -65,9 +68,9 @@ fn is_for_etcd(data: &Path, user: Option<&str>) -> bool {
         || user.and_then(users::by_name).is_some_and(|user| Some(user.uid) == owner)
 }
 
-fn read_only(data: &Path) -> BTreeSet<String> {
+fn read_only(data: &Path, others: &[&str]) -> BTreeSet<String> {
     let existing = data.ancestors().find(|path| path.exists()).unwrap_or(data);
-    let needed = [Path::new("/etc"), Path::new("/var/lib"), existing].into_iter();
+    let needed = others.iter().map(Path::new).chain([existing]);
     needed
         .filter(|it| rustix::fs::access(*it, Access::WRITE_OK).is_err())
         .map(|it| it.display().to_string())

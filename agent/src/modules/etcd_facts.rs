@@ -37,7 +37,7 @@ static SPEC: Spec =
             Param::list("programs", ParamType::Path).doc(
                 "Paths of programs to check. `programs` in the result has those that exist, each with the path to which it resolves, and as `unit` another one that the unit starts.",
             ),
-            Param::list("files", ParamType::Path).doc("Text files to read. `files` in the result has those that exist."),
+            Param::list("files", ParamType::Path).doc("Text files to read; for a plain process, below its prefix. `files` in the result has those that exist."),
             Param::str("inspect").choices(&["settings", "data", "replay"]).doc(
                 "Also return `host`, with the facts on which operations are planned: the machine, the process, and the settings of the next start. `data` reads the whole log and the whole store, too, to find damage and the member list. `replay` returns `replays_v2` instead: whether a start would replay a request of the v2 API.",
             ),
@@ -93,6 +93,7 @@ impl Module for EtcdFacts {
         {
             state = Value::from("failed");
         }
+        let files = read_files(etcd_service::plain::prefix(&process), &args.strings("files"));
         Ok(Outcome::ok()
             .with("unit_state", state)
             .with("process", process)
@@ -104,7 +105,7 @@ impl Module for EtcdFacts {
             .with("machine", std::env::consts::ARCH)
             .with("pkg_mgr", super::package::find(ctx))
             .with("programs", programs)
-            .with("files", read_files(&args.strings("files")))
+            .with("files", files)
             .with("holders", view(&found.holders))
             .with("gateway", pid.zip(running).map(|(pid, settings)| gateway(pid, &settings)))
             .with("host", view(&host))
@@ -178,10 +179,10 @@ fn resolve_programs(paths: &[String]) -> Dict {
 }
 
 /// The content of each file that exists.
-fn read_files(paths: &[String]) -> Dict {
+fn read_files(prefix: &str, paths: &[String]) -> Dict {
     let mut found = Dict::new();
     for path in paths {
-        if let Ok(bytes) = std::fs::read(path) {
+        if let Ok(bytes) = std::fs::read(format!("{prefix}{path}")) {
             found.insert(path.as_str(), String::from_utf8_lossy(&bytes).as_ref());
         }
     }

@@ -23,6 +23,7 @@ static SPEC: Spec = Spec::new(
         .doc("A configuration file of etcd. Returns its data directory as `elsewhere`, if that has data and is not `data`."),
     Param::str("user").doc("Returns the directory above `data` that this user cannot enter as `closed`, and whether `data` has a member or belongs to this user as `is_for_etcd`."),
     Param::list("ports", ParamType::Int).doc("Returns those at which a program listens as `taken`."),
+    Param::str("shared_at").doc("The address of a plain process. Ports of other addresses, and directories of the system, do not concern it."),
     Param::path("ca").doc("A file with CAs. Returns its text as `trusts`, and the programs of Kubernetes that use it as `ca_users`."),
     Param::list("peers", ParamType::Str)
         .doc("Addresses of other hosts. Returns the `addresses` of this host, and the `sources` of its connections to them."),
@@ -48,6 +49,7 @@ impl Module for EtcdHostFacts {
             configuration: args.nonempty("configuration"),
             user: args.nonempty("user"),
             ports: list("ports"),
+            shared_at: args.nonempty("shared_at"),
             ca: args.nonempty("ca"),
             peers: list("peers"),
         }));

@@ -10,6 +10,7 @@ mod like;
 pub mod manifest;
 pub mod network;
 mod owner;
+pub(crate) mod plain;
 pub(crate) mod pod;
 mod runtime;
 mod stand_in;
@@ -30,9 +31,9 @@ pub struct EtcdService;
 pub const PROCESS: &[Param] = &[
     Param::str("runtime")
         .default_str("systemd")
-        .choices(&["systemd", "podman", "docker", "staticpod", "statefulset"])
+        .choices(&["systemd", "podman", "docker", "staticpod", "statefulset", "process"])
         .doc("What runs etcd. `statefulset` is only for the module `etcd_pod`."),
-    Param::str("name").default_str("etcd").doc("Name of the unit or container, or path of the static pod's manifest."),
+    Param::str("name").default_str("etcd").doc("Name of the unit or container, path of the static pod's manifest, or prefix of a plain process."),
     Param::str("image").doc("Image of the container."),
     Param::list("argv", ParamType::Str).doc("Program and arguments for a new container."),
     Param::list("mounts", ParamType::Str).doc("Mounts of the container, in the format of `--volume`."),

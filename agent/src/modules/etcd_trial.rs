@@ -80,6 +80,10 @@ fn of_configuration(args: &Args, ctx: &Ctx) -> Trial {
 
 fn of_member(args: &Args, ctx: &Ctx) -> Result<Trial, Failure> {
     let process = etcd_service::process(args);
+    if process.text("runtime") == "process" {
+        // it is there for users who lack the privileges that confine a trial
+        return Ok(Trial::NotNeeded);
+    }
     let member = Member::find(ctx, &process, args.nonempty("data"))?;
     let copy_of = args.nonempty("copy_of").map(|data| Path::new(data).join("member"));
     let wishes = Wishes {

@@ -223,7 +223,7 @@ mod tests {
 
     #[test]
     #[ignore = "needs root"]
-    fn program_of_root_reaches_no_process_socket_file_or_device() {
+    fn program_of_root_reaches_no_process_socket_file_or_device_as_root() {
         let folder = tempfile::tempdir().unwrap();
         let [mount_point, socket, file, device] =
             ["root", "socket", "file", "device"].map(|name| folder.path().join(name));

@@ -59,6 +59,7 @@ pki_dir: "{{ inventory_dir }}/files/pki"    # folder on the controller for the C
 etcd_runtime: systemd       # systemd: a unit. podman, docker: a container. staticpod: a static pod of kubelet
                             # statefulset: pods of a StatefulSet, which are hosts with ansible_connection: kubectl
 etcd_unit: etcd             # name of the unit, for members that Quorate did not set up (etcd_keep)
+etcd_prefix: ""             # for etcd_runtime process: the folder with all files of the member
 etcd_image: ""              # image of the container; a container with a different image is recreated
 etcd_container: etcd        # name of the container
 etcd_published: true        # false: the member's ports exist only in the network of its container

@@ -127,9 +127,13 @@ argument_specs:
         description: Number of purged data directories to keep on a host. The last copy of the data is always kept.
       etcd_runtime:
         type: str
-        choices: [systemd, podman, docker, staticpod, statefulset]
+        choices: [systemd, podman, docker, staticpod, statefulset, process]
         default: systemd
-        description: Process manager of the member. Pods of a StatefulSet are hosts with `ansible_connection` kubectl.
+        description: Process manager of the member. Pods of a StatefulSet are hosts with `ansible_connection` kubectl. `process` needs no privileges, and is for trying Quorate out.
+      etcd_prefix:
+        type: str
+        default: ""
+        description: For the runtime `process`, the folder with all files of the member. They belong to the user who runs the tasks.
       etcd_image:
         type: str
         default: ""

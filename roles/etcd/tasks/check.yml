@@ -7,9 +7,11 @@
       - sh
       - -c
       - |
-        [ ! -r /etc/profile.d/etcdctl.sh ] || . /etc/profile.d/etcdctl.sh 2>/dev/null
+        [ ! -r "$1" ] || . "$1" 2>/dev/null
         list=$(timeout 10 etcdctl --command-timeout=5s member list 2>/dev/null </dev/null | awk -F', ' '{ print $4 }' | tr , '\n')
         if [ -n "$list" ]; then echo listed; echo "$list"; else echo noted; fi
+      - sh
+      - "{{ etcd_top }}/etc/profile.d/etcdctl.sh"
   register: etcd_kin
   changed_when: false
   check_mode: false

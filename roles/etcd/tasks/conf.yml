@@ -33,9 +33,9 @@
 - name: Allow the member to start without data once
   ansible.builtin.copy:
     content: "new\n"
-    dest: /etc/etcd/joining
-    owner: root
-    group: "{{ etcd_owner }}"
+    dest: "{{ etcd_top }}/etc/etcd/joining"
+    owner: "{{ etcd_admin.owner }}"
+    group: "{{ etcd_group }}"
     mode: "0644"
   when: etcd_do.conf.founds_unit
 
@@ -60,9 +60,9 @@
 - name: Write etcd.conf
   ansible.builtin.template:
     src: etcd.conf.j2
-    dest: /etc/etcd/etcd.conf
-    owner: root
-    group: "{{ etcd_owner }}"
+    dest: "{{ etcd_top }}/etc/etcd/etcd.conf"
+    owner: "{{ etcd_admin.owner }}"
+    group: "{{ etcd_group }}"
     mode: "0640"
   register: etcd_conf_file
   when: not etcd_adopted

@@ -42,9 +42,9 @@
 
 - name: Create the configuration directory
   ansible.builtin.file:
-    path: /etc/etcd
+    path: "{{ etcd_top }}/etc/etcd"
     state: directory
-    owner: root
+    owner: "{{ etcd_admin.owner }}"
     group: "{{ etcd_group }}"
     mode: "0755"
   when: not etcd_keep | bool

@@ -1,9 +1,9 @@
 - name: Write etcdctl's environment
   ansible.builtin.template:
     src: etcdctl.sh.j2
-    dest: /etc/profile.d/etcdctl.sh
-    owner: root
-    group: root
+    dest: "{{ etcd_top }}/etc/profile.d/etcdctl.sh"
+    owner: "{{ etcd_admin.owner }}"
+    group: "{{ etcd_admin.group }}"
     mode: "0644"
 
 - name: Write etcdctl's environment on admin hosts

@@ -1,13 +1,21 @@
 # The unit is written before the package is installed: Debian's package starts a one-member cluster immediately, while this unit
 # does not start without a configuration. So no unit has to be masked, and a package upgrade does not replace this one.
-- when: etcd_runner.is_unit
+- when: etcd_runner.has_programs
   block:
     - ansible.builtin.import_tasks: download.yml
     - ansible.builtin.import_tasks: unit.yml
+      when: etcd_runner.is_unit
+
+    - name: Create the folders below the prefix
+      ansible.builtin.file:
+        path: "{{ etcd_top }}{{ item }}"
+        state: directory
+        mode: "0755"
+      loop: "{{ ['/etc/profile.d', '/usr/bin', '/usr/local/bin'] if etcd_runner.is_process else [] }}"
 
     - name: Check whether etcd and etcdctl are installed
       ansible.builtin.stat:
-        path: "/usr/bin/{{ item }}"
+        path: "{{ etcd_top }}/usr/bin/{{ item }}"
         get_checksum: false
         get_mime: false
         get_attributes: false

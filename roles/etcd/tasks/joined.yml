@@ -2,8 +2,8 @@
 - name: Record the ID of the member on this host
   ansible.builtin.copy:
     content: "{{ etcd_entry.id }}\n"
-    dest: "/etc/etcd/{{ item }}"
-    owner: root
+    dest: "{{ etcd_top }}/etc/etcd/{{ item }}"
+    owner: "{{ etcd_admin.owner }}"
     group: "{{ etcd_group }}"
     mode: "0644"
   loop: "{{ etcd_do.conf.id_files }}"

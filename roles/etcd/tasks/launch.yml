@@ -38,7 +38,7 @@
 # From now on, the data belongs to a cluster: if it is ever lost, the member must not bootstrap another one.
 - name: Set initial-cluster-state to existing
   ansible.builtin.lineinfile:
-    path: /etc/etcd/etcd.conf
+    path: "{{ etcd_top }}/etc/etcd/etcd.conf"
     regexp: '^initial-cluster-state:'
     line: 'initial-cluster-state: existing'
   when:

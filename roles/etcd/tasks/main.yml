@@ -1,5 +1,7 @@
 # The order matters: all checks run before the first task that changes anything.
 - ansible.builtin.import_tasks: assert.yml
+  vars:
+    etcd_processes: true
   tags: etcd_assert
 
 - ansible.builtin.import_tasks: observe.yml

@@ -19,7 +19,7 @@
 - name: Copy the key and the certificate of the client port
   ansible.builtin.copy:
     content: "{{ query('ansible.builtin.file', *item.parts) | join('\n') }}\n"
-    dest: "/etc/etcd/client-port.{{ item.suffix }}"
+    dest: "{{ etcd_top }}/etc/etcd/client-port.{{ item.suffix }}"
     owner: "{{ etcd_owner }}"
     group: "{{ etcd_group }}"
     mode: "{{ item.mode }}"

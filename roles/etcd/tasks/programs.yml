@@ -5,18 +5,18 @@
 #   etcd_release   the release that fetch.yml has downloaded to the controller
 - name: Create the directory of the release
   ansible.builtin.file:
-    path: "/opt/etcd/{{ etcd_release.version }}/bin"
+    path: "{{ etcd_top }}/opt/etcd/{{ etcd_release.version }}/bin"
     state: directory
-    owner: root
-    group: root
+    owner: "{{ etcd_admin.owner }}"
+    group: "{{ etcd_admin.group }}"
     mode: "0755"
 
 - name: Copy the programs of the release
   ansible.builtin.copy:
     src: "{{ item }}"
-    dest: "/opt/etcd/{{ etcd_release.version }}/bin/{{ item | basename }}"
-    owner: root
-    group: root
+    dest: "{{ etcd_top }}/opt/etcd/{{ etcd_release.version }}/bin/{{ item | basename }}"
+    owner: "{{ etcd_admin.owner }}"
+    group: "{{ etcd_admin.group }}"
     mode: "0755"
   loop: "{{ etcd_release.programs }}"
   loop_control:
@@ -24,6 +24,7 @@
   when: not (ansible_check_mode and etcd_release is changed)    # a release that is not downloaded yet cannot be compared
 
 - ansible.builtin.import_tasks: user.yml
+  when: etcd_runner.is_unit
 
 # without the right SELinux label, systemd does not start a program
 - name: Set the SELinux labels of the programs
@@ -31,7 +32,7 @@
     argv: [sh, -c, 'case $(getenforce 2>/dev/null) in Enforcing|Permissive) restorecon -R -v /opt/etcd ;; esac']
   register: etcd_labels
   changed_when: etcd_labels.stdout | default('') != ''
-  when: etcd_by_dnf
+  when: etcd_by_dnf and etcd_runner.is_unit
 
 # Once the release is selected, a host that boots starts it.
 - when: etcd_tries_release | default(false) and not ansible_check_mode
@@ -55,15 +56,15 @@
 - name: Select the release
   ansible.builtin.file:
     src: "{{ etcd_release.version }}"
-    dest: /opt/etcd/current
+    dest: "{{ etcd_top }}/opt/etcd/current"
     state: link
     force: true     # in check mode there is no such directory yet
 
 # before those of the package, which may be installed, too
 - name: Add the programs of the release to the path
   ansible.builtin.file:
-    src: "/opt/etcd/current/bin/{{ item | basename }}"
-    dest: "/usr/local/bin/{{ item | basename }}"
+    src: "{{ etcd_top }}/opt/etcd/current/bin/{{ item | basename }}"
+    dest: "{{ etcd_top }}/usr/local/bin/{{ item | basename }}"
     state: link
     force: true
   loop: "{{ etcd_release.programs }}"

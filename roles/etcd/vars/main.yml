@@ -12,7 +12,7 @@ etcd_me: "{{ etcd_members[inventory_hostname] }}"
 # URLs that the member publishes to clients and to other members. They differ from the above during a move (roles/etcd_move).
 etcd_advertised: "{{ etcd_me.endpoint }}"
 etcd_announced: "{{ etcd_me.peer }}"
-etcd_client_ca: /etc/etcd/ca.crt
+etcd_client_ca: "{{ etcd_top }}/etc/etcd/ca.crt"
 etcd_listen_urls: "{{ lookup('quorate.etcd', 'listen_urls') }}"    # {client, peer}
 etcd_endpoints: "{{ lookup('quorate.etcd', 'endpoints') }}"
 etcd_learners: "{{ lookup('quorate.etcd', 'learners') }}"
@@ -149,6 +149,11 @@ etcd_lacks_client_ca: "{{ lookup('quorate.etcd', 'lacks_client_ca') }}"
 etcd_ids: "{{ lookup('quorate.etcd', 'ids') }}"
 etcd_owner: "{{ etcd_ids[0] }}"
 etcd_group: "{{ etcd_ids[1] }}"
+# What comes before each path of the role, and who owns the files that etcd only reads.
+etcd_top: "{{ etcd_prefix if etcd_runtime == 'process' else '' }}"
+etcd_admin:
+  owner: "{{ etcd_owner if etcd_top else 'root' }}"
+  group: "{{ etcd_group if etcd_top else 'root' }}"
 etcd_paths: "{{ lookup('quorate.etcd', 'paths') }}"    # {ca, cert, key}, each a list of files
 etcd_models: "{{ lookup('quorate.etcd', 'models') }}"    # hosts that show how a new container or pod should look
 
@@ -182,8 +187,8 @@ etcd_distrusts: "{{ lookup('quorate.etcd', 'distrusts') }}"    # the member trus
 etcd_ca_here: "{{ etcd_saved_ca | default('') or lookup('ansible.builtin.file', pki_dir ~ '/ca.crt', errors='ignore') | default('', true) }}"
 
 # ── Its programs ────────────────────────────────────────────────────────────────────────────────────────────
-etcd_released_program: /opt/etcd/current/bin/etcd
-etcd_program_paths: ["{{ etcd_released_program }}", /usr/bin/etcd]
+etcd_released_program: "{{ etcd_top }}/opt/etcd/current/bin/etcd"
+etcd_program_paths: ["{{ etcd_released_program }}", "{{ etcd_top }}/usr/bin/etcd"]
 etcd_program_there: "{{ lookup('quorate.etcd', 'program_there') }}"
 etcd_program: "{{ lookup('quorate.etcd', 'program') }}"
 

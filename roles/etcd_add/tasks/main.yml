@@ -5,6 +5,8 @@
 - ansible.builtin.import_role:
     name: etcd
     tasks_from: assert
+  vars:
+    etcd_processes: true
 
 - ansible.builtin.import_role:
     name: etcd

@@ -3,6 +3,7 @@
     tasks_from: assert
   vars:
     etcd_pods: true
+    etcd_processes: true
 
 - name: Get the alarms
   etcd_info:

@@ -4,6 +4,7 @@
     tasks_from: assert
   vars:
     etcd_pods: true
+    etcd_processes: true
 
 - name: Get the state of the cluster
   etcd_info:

@@ -3,6 +3,7 @@
   etcd_host_facts:
     data: "{{ etcd_data }}"
     ports: ["{{ etcd_port }}", "{{ etcd_peer_port }}"]
+    shared_at: "{{ etcd_me.address if etcd_runner.is_process else omit }}"
     user: etcd
     ca: "{{ etcd_paths.ca | first | default('/etc/etcd/ca.crt') }}"
   register: etcd_host

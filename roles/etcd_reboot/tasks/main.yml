@@ -1,3 +1,9 @@
+- name: Check that a service manager runs the member
+  ansible.builtin.assert:
+    that: etcd_runtime | default('') != 'process'
+    fail_msg: "this playbook does not support etcd_runtime process: it needs a service manager. Use hosts with systemd. Nothing was changed"
+    quiet: true
+
 - name: Check that the clusters survive the reboots, and plan their order
   etcd_client_plan:
     request: reboot

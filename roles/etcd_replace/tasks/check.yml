@@ -4,6 +4,7 @@
     tasks_from: assert
   vars:
     etcd_pods: true
+    etcd_processes: true
 
 - name: Check that -l names the member
   ansible.builtin.assert:

@@ -3,6 +3,7 @@
     tasks_from: assert
   vars:
     etcd_pods: true
+    etcd_processes: true
 
 - ansible.builtin.include_role:
     name: etcd_bound

@@ -3,6 +3,7 @@
     tasks_from: assert
   vars:
     etcd_pods: true
+    etcd_processes: true
 
 - name: Check the address of the only node of kubeadm
   ansible.builtin.include_role:

@@ -108,7 +108,9 @@ impl Outliner<'_> {
             if depth < MAX_INCLUDE_DEPTH { self.compiler.included(self.vars, host, step) } else { None };
         match included {
             Some(program) => {
-                steps_of(&program).into_iter().for_each(|inner| self.add(node, inner, host, depth + 1))
+                for inner in steps_of(&program) {
+                    self.add(node, inner, host, depth + 1);
+                }
             }
             None => node.effects.unknown_includes.extend([written]),
         }

@@ -167,6 +167,7 @@ fn runner(process: Option<&Value>, unit: &str) -> String {
     let what = match text("runtime").as_deref() {
         Some("podman" | "docker") => "container",
         Some("staticpod") => "manifest",
+        Some("process") => "the process below",
         _ => return format!("unit {unit}"),
     };
     format!("{what} {}", text("name").unwrap_or_else(|| "etcd".into()))

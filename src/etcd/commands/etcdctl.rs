@@ -157,7 +157,9 @@ async fn start(project: &Project, context: &GuardContext, call: &Call) -> Result
         let (target, escalation) =
             crate::run::target::resolve(&context.run, &scope, &scope, &context.step, None)
                 .map_err(|error| CommandError::start(format!("{host}: {}", error.text)))?;
-        let script = call.script(&Box::pin(found_settings(context, host)).await.unwrap_or_default());
+        let profile = crate::etcd::looking::inventory::path(&scope, "/etc/profile.d/etcdctl.sh");
+        let script =
+            call.script(&profile, &Box::pin(found_settings(context, host)).await.unwrap_or_default());
         let error = match context.run.pool.pipe(&target, escalation.as_ref(), &script).await {
             Ok(channel) => return Ok(channel),
             Err(error) => error,

@@ -63,6 +63,7 @@ pub(crate) fn log_command(context: &GuardContext, host: &str) -> String {
     let name = match runtime {
         Runtime::Systemd => text(&scope, "etcd_unit"),
         Runtime::Podman | Runtime::Docker | Runtime::StaticPod => text(&scope, "etcd_container"),
+        Runtime::Process => text(&scope, "etcd_prefix"),
         Runtime::StatefulSet => {
             let namespace = text(&scope, "ansible_kubectl_namespace").map(|it| format!(" -n {it}"));
             Some(

@@ -158,7 +158,7 @@ fn member_process(args: &Dict) -> Vec<DetectedAction> {
     let name = Some(text("name")).filter(|name| !name.is_empty()).unwrap_or_else(|| "etcd".into());
     let subject = match text("runtime").as_str() {
         "podman" | "docker" => Subject::Container(name),
-        "staticpod" => Subject::Unit("etcd".into()),
+        "staticpod" | "process" => Subject::Unit("etcd".into()),
         _ => Subject::Unit(name),
     };
     vec![DetectedAction { subject, returns_early, ..DetectedAction::unit(kind, "etcd") }]

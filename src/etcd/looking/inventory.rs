@@ -112,6 +112,12 @@ pub(crate) fn runtime(scope: &TaskScope) -> Runtime {
     text(scope, "etcd_runtime").and_then(|name| Runtime::named(&name)).unwrap_or_default()
 }
 
+/// Where a path of the role is on this host.
+pub(crate) fn path(scope: &TaskScope, of_role: &str) -> String {
+    let prefix = (runtime(scope) == Runtime::Process).then(|| text(scope, "etcd_prefix")).flatten();
+    prefix.unwrap_or_default() + of_role
+}
+
 /// The arguments by which modules find the member of a host.
 pub(crate) fn process_arguments(scope: &TaskScope) -> Dict {
     let quorate_host::question::Member { runtime, name, data } = member(scope);
@@ -125,6 +131,7 @@ pub(crate) fn member(scope: &TaskScope) -> quorate_host::question::Member {
         Runtime::Systemd if flag(scope, "etcd_keep") => text(scope, "etcd_unit"),
         Runtime::Systemd | Runtime::StatefulSet => None,
         Runtime::Podman | Runtime::Docker => text(scope, "etcd_container"),
+        Runtime::Process => text(scope, "etcd_prefix"),
         Runtime::StaticPod => Some(text(scope, "etcd_manifest").unwrap_or_else(|| MANIFEST.to_owned())),
     };
     let name = name.unwrap_or_else(|| "etcd".to_owned());

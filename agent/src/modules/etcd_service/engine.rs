@@ -485,7 +485,7 @@ impl Runtime for Engine<'_> {
         let same = found
             .as_ref()
             .is_some_and(|(name, found)| *name == self.name && found.spec.is_equivalent(&wanted));
-        write_started_settings(self.ctx, self.process)?;
+        write_started_settings(self.ctx, self.process, "")?;
         if let Some((_, found)) = found.as_ref().filter(|(name, _)| *name == self.name)
             && let Some(service) = Service::of(&found.spec)
             && let Some(is_new) = self.start_service(&service, found)?

@@ -232,7 +232,7 @@ impl Runtime for Pod<'_> {
         })?;
         if !self.ctx.check {
             self.stop(change, false)?;
-            write_started_settings(self.ctx, self.process)?;
+            write_started_settings(self.ctx, self.process, "")?;
             self.file.write_parked(&text)?;
             self.file.unpark()?;
             if let Some(data) = data.filter(|_| has_kubelet()) {

@@ -1,4 +1,4 @@
-//! What runs a member's process: one interface for units, containers and static pods.
+//! What runs a member's process: one interface for units, containers, pods and plain processes.
 //!
 //! In: the parameter `process` of a module. Out: its [`Runtime`].
 //!
@@ -56,6 +56,7 @@ pub(crate) fn runtime<'a>(ctx: &'a Ctx, process: &'a Args, unit: &'a str) -> Box
     match process.text("runtime") {
         program @ ("podman" | "docker") => Box::new(Engine::new(ctx, process, program)),
         "staticpod" => Box::new(Pod::of(ctx, process)),
+        "process" => Box::new(super::plain::Plain { ctx, process }),
         "statefulset" => Box::new(super::stand_in::StandIn(ctx)),
         _ => Box::new(Unit { ctx, name: unit }),
     }
@@ -85,11 +86,11 @@ pub(super) fn add_settings(details: &mut Dict, spec: &ContainerSpec) {
 }
 
 /// Writes the settings with which the process starts to `/run/etcd/started`, if the task has a command for it.
-pub(super) fn write_started_settings(ctx: &Ctx, process: &Args) -> Result<(), Failure> {
+pub(super) fn write_started_settings(ctx: &Ctx, process: &Args, prefix: &str) -> Result<(), Failure> {
     let Some(command) = process.nonempty("mark") else { return Ok(()) };
-    let text = format!("mkdir -p /run/etcd && {{ {command}; }} >/run/etcd/started");
+    let text = format!(r#"mkdir -p "$1/run/etcd" && {{ {command}; }} >"$1/run/etcd/started""#);
     ctx.run_ok(
-        &ctx.command(["sh", "-c", text.as_str()]),
+        &ctx.command(["sh", "-c", text.as_str(), "sh", prefix]),
         "cannot write the settings of etcd to /run/etcd/started",
     )
     .map(drop)

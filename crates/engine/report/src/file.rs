@@ -161,7 +161,7 @@ mod tests {
 
     #[test]
     #[ignore = "needs root, to give files to another user"]
-    fn nothing_is_written_where_another_user_decides() {
+    fn nothing_is_written_where_another_user_decides_as_root() {
         let home = tempfile::tempdir_in("/dev/shm").unwrap();
         let at = |name: &str| home.path().join(name);
         let give = |name: &str| std::os::unix::fs::lchown(at(name), Some(54321), None).unwrap();

@@ -9,6 +9,12 @@ use crate::surroundings::Certificate;
 
 /// Main configuration file of the members that Quorate sets up.
 pub const CONFIGURATION: &str = "/etc/etcd/etcd.conf";
+/// Where the role installs an official release.
+pub const OFFICIAL_RELEASE: &str = "/opt/etcd/current/bin/etcd";
+/// The program of a package.
+pub const PACKAGED_PROGRAM: &str = "/usr/bin/etcd";
+/// The output of a plain process, below its prefix.
+pub const PROCESS_LOG: &str = "/etcd.log";
 
 /// A member as its host sees it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

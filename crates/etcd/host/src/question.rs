@@ -42,9 +42,9 @@ pub struct Question {
 /// How to find a member on its host.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Member {
-    /// `systemd`, `podman`, `docker` or `staticpod`.
+    /// `systemd`, `podman`, `docker`, `staticpod` or `process`.
     pub runtime: String,
-    /// The name of its unit or container, or the path of its manifest.
+    /// The name of its unit or container, the path of its manifest, or its prefix.
     pub name: String,
     /// Its data directory.
     pub data: String,

@@ -87,10 +87,13 @@ pub enum Runtime {
     StaticPod,
     /// A pod of a `StatefulSet`.
     StatefulSet,
+    /// A plain process of the user, with its files below `etcd_prefix`.
+    Process,
 }
 
 impl Runtime {
-    const ALL: [Self; 5] = [Self::Systemd, Self::Podman, Self::Docker, Self::StaticPod, Self::StatefulSet];
+    const ALL: [Self; 6] =
+        [Self::Systemd, Self::Podman, Self::Docker, Self::StaticPod, Self::StatefulSet, Self::Process];
 
     /// Its name in `etcd_runtime`.
     pub fn name(self) -> &'static str {
@@ -100,6 +103,7 @@ impl Runtime {
             Self::Docker => "docker",
             Self::StaticPod => "staticpod",
             Self::StatefulSet => "statefulset",
+            Self::Process => "process",
         }
     }
 

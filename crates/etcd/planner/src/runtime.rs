@@ -2,6 +2,7 @@
 //!
 //! Not here: what happens on a host (`agent/src/modules/etcd_service`).
 
+use quorate_host::member::PROCESS_LOG;
 use quorate_value::quote::shell;
 
 use crate::Runtime;
@@ -18,6 +19,11 @@ impl Runtime {
         matches!(self, Self::Podman | Self::Docker)
     }
 
+    /// Whether etcd's programs are files of the host, and not of an image.
+    pub fn has_programs(self) -> bool {
+        matches!(self, Self::Systemd | Self::Process)
+    }
+
     /// Whether the member's host can report on its process and its data, also while it is stopped.
     pub fn has_host(self) -> bool {
         self != Self::StatefulSet
@@ -27,16 +33,18 @@ impl Runtime {
     pub fn noun(self) -> &'static str {
         match self {
             Self::Systemd => "unit",
+            Self::Process => "process",
             Self::Podman | Self::Docker => "container",
             Self::StaticPod | Self::StatefulSet => "pod",
         }
     }
 
-    /// The command that prints the end of a member's log. `name` is that of its unit, its container, or its host's pod.
+    /// The command that prints the end of a member's log. `name` is that of its unit, its container, or its host's pod; or its prefix.
     pub fn log_command(self, host: &str, name: &str) -> String {
         match self {
             Self::Systemd => run_on(host, &["journalctl", "-u", name, "-n", "20", "--no-pager"]),
             Self::Podman | Self::Docker => run_on(host, &[self.name(), "logs", "--tail", "20", name]),
+            Self::Process => run_on(host, &["tail", "-n", "20", &format!("{name}{PROCESS_LOG}")]),
             Self::StaticPod => {
                 format!(
                     "quorate run {} -b -m shell -a 'tail -n 20 /var/log/pods/*_etcd-*/*/*.log'",
@@ -53,7 +61,7 @@ impl Runtime {
             Self::StaticPod => &["crictl", "ctr", "nerdctl", "docker", "runc", "crun"],
             Self::Docker => &["docker", "docker-compose", "ctr", "runc"],
             Self::Podman => &["podman", "podman-compose", "runc", "crun"],
-            Self::Systemd | Self::StatefulSet => &[],
+            Self::Systemd | Self::StatefulSet | Self::Process => &[],
         }
     }
 }

@@ -101,9 +101,10 @@ pub(crate) fn certificate_files(vars: &Vars<'_>) -> Result<Vec<Copy>> {
     let replaces = theirs.is_empty() || vars.flag("etcd_cert_replaces")? || distrusts(vars)?;
     let works =
         paths.key.iter().all(|key| theirs.contains(key)) && valid_certificates(vars)? == paths.cert.len();
-    let (member, root) =
-        ([vars.text("etcd_owner")?, vars.text("etcd_group")?], ["root".to_owned(), "root".to_owned()]);
-    let own = |name: &str| vec![format!("/etc/etcd/{name}")];
+    let member = [vars.text("etcd_owner")?, vars.text("etcd_group")?];
+    let root = if vars.is_process()? { member.clone() } else { ["root".to_owned(), "root".to_owned()] };
+    let folder = vars.path("/etc/etcd")?;
+    let own = |name: &str| vec![format!("{folder}/{name}")];
     let table = [
         (format!("etcd/{host}.key"), paths.key.clone(), &member, "0600"),
         (format!("etcd/{host}.crt"), paths.cert.clone(), &member, "0644"),

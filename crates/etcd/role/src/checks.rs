@@ -24,8 +24,20 @@ pub(crate) fn inventory_refusal(vars: &Vars<'_>) -> Result<String> {
             lost.join(", ")
         ));
     }
-    let checks: [Check; 11] =
-        [numbers, init, runtime, names, ports, peer_tls, listen, source, timeouts, limits, cipher_suites];
+    let checks: [Check; 12] = [
+        numbers,
+        init,
+        runtime,
+        prefix,
+        names,
+        ports,
+        peer_tls,
+        listen,
+        source,
+        timeouts,
+        limits,
+        cipher_suites,
+    ];
     for check in checks {
         if let Some(mistake) = check(vars)? {
             return Ok(format!("{mistake}. Nothing was changed"));
@@ -73,7 +85,8 @@ fn runtime(vars: &Vars<'_>) -> Result<Option<String>> {
     let name = vars.text("etcd_runtime")?;
     let asked = |name: &str| vars.text(name).ok().filter(|value| !value.is_empty());
     let why = match Runtime::named(&name) {
-        None => "expected systemd, podman, docker, staticpod or statefulset".to_owned(),
+        None => "expected systemd, podman, docker, staticpod, statefulset or process".to_owned(),
+        Some(Runtime::Process) if !vars.flag("etcd_processes")? => "it needs a service manager. Use hosts with systemd".to_owned(),
         Some(runtime) if runtime.has_host() || vars.flag("etcd_pods")? => return Ok(None),
         Some(_) => match asked("etcd_settings").and_then(|all| Setting::parse_all(&all).ok()) {
             Some(settings) => return Ok(Some(PodTrouble::SettingsInManifest(settings).to_string())),
@@ -89,6 +102,32 @@ fn runtime(vars: &Vars<'_>) -> Result<Option<String>> {
         },
     };
     Ok(Some(format!("this playbook does not support etcd_runtime {name}: {why}")))
+}
+
+/// A plain process must touch nothing outside of its prefix.
+fn prefix(vars: &Vars<'_>) -> Result<Option<String>> {
+    let prefix = vars.text("etcd_prefix")?;
+    if !vars.is_process()? {
+        return Ok(None);
+    }
+    if !prefix.starts_with('/') || prefix.ends_with('/') || prefix.contains(['\n', ':', '#']) {
+        return Ok(Some(format!(
+            "invalid etcd_prefix `{prefix}`: a plain process needs an absolute path without `:` and `#`, and without `/` at its end"
+        )));
+    }
+    if !vars.text("etcd_data")?.starts_with(&format!("{prefix}/")) {
+        return Ok(Some(format!(
+            "a plain process keeps its data below etcd_prefix: set etcd_data to {prefix}/data"
+        )));
+    }
+    for name in ["etcd_keep", "etcd_auth", "etcd_backup_on_members", "etcd_textfile_dir"] {
+        if vars.value(name)?.is_truthy() {
+            return Ok(Some(format!(
+                "{name} does not work with etcd_runtime process: remove it from the inventory"
+            )));
+        }
+    }
+    Ok(None)
 }
 
 fn names(vars: &Vars<'_>) -> Result<Option<String>> {

@@ -145,8 +145,10 @@ pub(crate) fn listen_urls(vars: &Vars<'_>) -> Result<Listen> {
         addresses.extend(local.filter(|_| !is_open && !is_any(&addresses[0])).map(str::to_owned));
         Ok(addresses.iter().map(|it| url(has_tls, it, &port)).collect())
     };
+    // plain processes may share a machine
+    let local = (!vars.is_process()?).then_some("127.0.0.1");
     Ok(Listen {
-        client: urls(&me.address, "etcd_listen", "etcd_port", Some("127.0.0.1"))?,
+        client: urls(&me.address, "etcd_listen", "etcd_port", local)?,
         peer: urls(&me.peer_address(), "etcd_peer_listen", "etcd_peer_port", None)?,
     })
 }
@@ -192,6 +194,9 @@ pub(crate) fn default_cluster(vars: &Vars<'_>) -> Result<String> {
 
 /// The hosts that get etcdctl's environment for this cluster, besides its members.
 pub(crate) fn admins(vars: &Vars<'_>) -> Result<Vec<String>> {
+    if vars.is_process()? {
+        return Ok(Vec::new());
+    }
     let admins = without(vars.0.group("infra"), &vars.0.group("etcd"));
     Ok(if admins.is_empty() || vars.text("etcd_cluster")? == default_cluster(vars)? {
         admins

@@ -124,6 +124,7 @@ pub(crate) fn corruption_checks(vars: &Vars<'_>) -> Result<Vec<&'static str>> {
 pub(crate) fn configuration_models(vars: &Vars<'_>) -> Result<Vec<String>> {
     if vars.seen()?.file("etcd.conf").is_some()
         || vars.flag("etcd_adopted")?
+        || vars.is_process()?
         || vars.text("etcd_init")? != "existing"
     {
         return Ok(Vec::new());

@@ -21,6 +21,9 @@ const HASH: &str = "grep -Ev '^(initial-|#)' | sha256sum";
 pub(crate) struct Traits {
     is_unit: bool,
     is_container: bool,
+    is_process: bool,
+    /// etcd's programs are files of the host.
+    has_programs: bool,
     /// A kubelet starts and stops it, when it notices that its manifest has changed.
     has_manifest: bool,
     /// Its host reports on its process, and starts and stops it.
@@ -41,6 +44,8 @@ pub(crate) fn runtime(vars: &Vars<'_>) -> Result<Traits> {
     Ok(Traits {
         is_unit: runtime == Runtime::Systemd,
         is_container: runtime.is_container(),
+        is_process: runtime == Runtime::Process,
+        has_programs: runtime.has_programs(),
         has_manifest: runtime == Runtime::StaticPod,
         has_host,
         role: if has_host { "etcd" } else { "etcd_pod" },
@@ -50,11 +55,12 @@ pub(crate) fn runtime(vars: &Vars<'_>) -> Result<Traits> {
     })
 }
 
-/// The name of the unit or container, or the path of the manifest.
+/// The name of the unit or container, the path of the manifest, or the prefix.
 pub(crate) fn process_name(vars: &Vars<'_>) -> Result<String> {
     match vars.runtime()? {
         Runtime::Podman | Runtime::Docker => vars.text("etcd_container"),
         Runtime::StaticPod => vars.text("etcd_manifest"),
+        Runtime::Process => vars.text("etcd_prefix"),
         Runtime::Systemd if vars.flag("etcd_keep")? => vars.text("etcd_unit"),
         Runtime::Systemd | Runtime::StatefulSet => Ok("etcd".to_owned()),
     }
@@ -62,7 +68,7 @@ pub(crate) fn process_name(vars: &Vars<'_>) -> Result<String> {
 
 /// The hosts whose containers or pods show how a new one should look.
 pub(crate) fn models(vars: &Vars<'_>) -> Result<Vec<String>> {
-    if vars.is_unit()? || !vars.runtime()?.has_host() {
+    if vars.runtime()?.has_programs() || !vars.runtime()?.has_host() {
         return Ok(Vec::new());
     }
     vars.hosts_with(&vars.texts("etcd_rest")?, "etcd_is_off", |it| !it.is_truthy())
@@ -113,13 +119,15 @@ pub(crate) fn paths(vars: &Vars<'_>) -> Result<Paths> {
     if vars.flag("etcd_foreign")? {
         return Ok(vars.seen()?.process.files);
     }
-    let own = |name: &str| vec![format!("/etc/etcd/{name}")];
+    let folder = vars.path("/etc/etcd")?;
+    let own = |name: &str| vec![format!("{folder}/{name}")];
     Ok(Paths { ca: own("ca.crt"), cert: own("server.crt"), key: own("server.key") })
 }
 
 /// The user and the group of the member's files. In the role's own containers, etcd runs as root.
 pub(crate) fn ids(vars: &Vars<'_>) -> Result<[String; 2]> {
-    let found = if vars.flag("etcd_adopted")? { vars.seen()?.process.owner } else { String::new() };
+    let is_found = vars.flag("etcd_adopted")? || vars.is_process()?;
+    let found = if is_found { vars.seen()?.process.owner } else { String::new() };
     let own = if vars.is_unit()? { ("etcd", "etcd") } else { ("root", "root") };
     let (user, group) = found.split_once(':').unwrap_or(own);
     Ok([user.to_owned(), group.to_owned()])
@@ -160,7 +168,7 @@ fn trusted_cas(vars: &Vars<'_>) -> Result<Vec<String>> {
 /// The files that etcd reads only when it starts, as words for a shell.
 fn read_at_start(vars: &Vars<'_>) -> Result<String> {
     let mut files = trusted_cas(vars)?;
-    files.extend((!vars.flag("etcd_foreign")?).then(|| "/etc/etcd/etcd.conf".to_owned()));
+    files.extend((!vars.flag("etcd_foreign")?).then_some(vars.path("/etc/etcd/etcd.conf")?));
     files.extend(vars.is_unit()?.then(|| "/etc/systemd/system/etcd.service".to_owned()));
     Ok(words(&files))
 }
@@ -219,5 +227,6 @@ pub(crate) fn unchanged_test(vars: &Vars<'_>) -> Result<String> {
     } else {
         ":".to_owned()
     };
-    Ok(format!("if {now} | cmp -s - {STARTED}{unmarked}; then {settled}; else echo stale; fi"))
+    let record = shell(&vars.path(STARTED)?);
+    Ok(format!("if {now} | cmp -s - {record}{unmarked}; then {settled}; else echo stale; fi"))
 }

@@ -4,9 +4,9 @@
 
 use crate::reports::{Cluster, Host, Loop, Stat};
 use crate::vars::{Result, Vars};
+use quorate_host::member::PACKAGED_PROGRAM;
 use serde::{Deserialize, Serialize};
 
-const PACKAGED: &str = "/usr/bin/etcd";
 const NONE: &str = "none";
 
 /// The result of `etcd_release_facts`; no version if the task has not run.
@@ -97,7 +97,7 @@ fn program_stays(vars: &Vars<'_>) -> Result<bool> {
 pub(crate) fn program(vars: &Vars<'_>) -> Result<String> {
     match (program_stays(vars)?, is_from_package(vars)?) {
         (true, _) => program_there(vars),
-        (false, true) => Ok(PACKAGED.to_owned()),
+        (false, true) => vars.path(PACKAGED_PROGRAM),
         (false, false) => vars.text("etcd_released_program"),
     }
 }
@@ -115,7 +115,7 @@ pub(crate) fn release_due(vars: &Vars<'_>) -> Result<bool> {
 
 /// The command that prints the release of the next start: that of the unit, or of `etcd_image`.
 fn version_of(vars: &Vars<'_>) -> Result<Vec<String>> {
-    if vars.is_unit()? {
+    if vars.runtime()?.has_programs() {
         return Ok(vec![vars.text("etcd_program")?, "--version".to_owned()]);
     }
     let (engine, image) = (vars.runtime()?.name(), vars.text("etcd_image")?);
@@ -135,7 +135,7 @@ pub(crate) struct Download {
 }
 
 pub(crate) fn download(vars: &Vars<'_>) -> Result<Download> {
-    let is_due = vars.is_unit()? && release_due(vars)?;
+    let is_due = vars.runtime()?.has_programs() && release_due(vars)?;
     Ok(Download {
         may_fall_back: is_due
             && vars.text("etcd_source_fallback")? == "package"
@@ -156,12 +156,14 @@ pub(crate) struct Install {
 }
 
 pub(crate) fn install(vars: &Vars<'_>) -> Result<Install> {
-    let (is_packaged, by_dnf) = (vars.text("etcd_program")? == PACKAGED, on_host(vars)?.by_dnf);
+    let (is_packaged, by_dnf) =
+        (vars.text("etcd_program")? == vars.path(PACKAGED_PROGRAM)?, on_host(vars)?.by_dnf);
     // if both programs are there, nothing is downloaded, so that later runs work on hosts without a network
     let lacks =
         is_packaged && !vars.read::<Loop<Stat>>("etcd_programs")?.results.iter().all(|it| it.stat.exists);
-    let has_files = !vars.texts("etcd_debs")?.is_empty();
-    let package = match (lacks && !has_files, by_dnf) {
+    let is_unit = vars.is_unit()?;
+    let has_files = is_unit && !vars.texts("etcd_debs")?.is_empty();
+    let package = match (lacks && is_unit && !has_files, by_dnf) {
         (false, _) => serde_json::json!({}),
         (true, true) => serde_json::json!({"name": rpms(vars)?}),
         (true, false) => {
@@ -185,6 +187,7 @@ pub(crate) fn install(vars: &Vars<'_>) -> Result<Install> {
         } else {
             (lacks && has_files).then(|| package_tasks(by_dnf))
         },
+        (lacks && !is_unit).then_some("link.yml"),
         has_files.then_some("allow.yml"),
         (is_packaged && program_there(vars)? == vars.text("etcd_released_program")?)
             .then_some("packaged.yml"),
@@ -214,7 +217,7 @@ pub(crate) fn upgrade(vars: &Vars<'_>) -> Result<Upgrade> {
         package_file: package_tasks(host.by_dnf),
         program: match host_program.filter(|_| is_kept) {
             Some(own) => own,
-            None if is_packaged => PACKAGED.to_owned(),
+            None if is_packaged => PACKAGED_PROGRAM.to_owned(),
             None => vars.text("etcd_released_program")?,
         },
         candidate: vars
@@ -233,12 +236,14 @@ fn package_tasks(by_dnf: bool) -> &'static str {
 /// Which release a new cluster of units gets, for one of its hosts to print.
 pub(crate) fn given(vars: &Vars<'_>) -> Result<String> {
     let release = vars.read::<Installed>("etcd_given")?.version.unwrap_or_default();
-    if release.is_empty() || !vars.is_unit()? || !vars.is_speaker()? {
+    if release.is_empty() || !vars.runtime()?.has_programs() || !vars.is_speaker()? {
         return Ok(String::new());
     }
-    let (is_packaged, missed) = (vars.text("etcd_program")? == PACKAGED, vars.text("etcd_source_missed")?);
+    let (is_packaged, missed) =
+        (vars.text("etcd_program")? == vars.path(PACKAGED_PROGRAM)?, vars.text("etcd_source_missed")?);
     let origin = match (is_packaged, vars.texts("etcd_debs")?.is_empty()) {
         (false, _) => "an official release",
+        (true, _) if vars.is_process()? => "which the hosts have already",
         (true, true) => "from the package repositories",
         (true, false) => "from the packages in etcd_debs",
     };
@@ -290,6 +295,8 @@ pub(crate) fn release(vars: &Vars<'_>) -> Result<Release> {
                 vars.host()?,
                 vars.text("etcd_cluster")?,
                 match (is_unit, is_package) {
+                    _ if vars.is_process()? =>
+                        format!("etcd_source to release, and etcd_version to 3.{oldest}"),
                     (true, false) => format!("etcd_version to a release of 3.{oldest}"),
                     (true, true) =>
                         format!("etcd_debs to a list of packages of 3.{oldest} on the controller"),
@@ -319,7 +326,7 @@ pub(crate) fn settings(vars: &Vars<'_>) -> Result<Settings> {
              the flags of the {noun} instead"
         )
     });
-    let is_on_host = is_from_package(vars)? || !vars.is_unit()? || program_stays(vars)?;
+    let is_on_host = is_from_package(vars)? || !vars.runtime()?.has_programs() || program_stays(vars)?;
     Ok(Settings {
         refusal: refusal.unwrap_or_default(),
         command: if is_on_host { version_of(vars)? } else { Vec::new() },

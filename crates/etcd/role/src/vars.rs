@@ -82,6 +82,15 @@ impl Vars<'_> {
         Ok(Runtime::named(&self.text("etcd_runtime")?).unwrap_or_default())
     }
 
+    /// Where a path of the role is on this host.
+    pub(crate) fn path(&self, of_role: &str) -> Result<String> {
+        Ok(self.text("etcd_top")? + of_role)
+    }
+
+    pub(crate) fn is_process(&self) -> Result<bool> {
+        Ok(self.runtime()? == Runtime::Process)
+    }
+
     pub(crate) fn is_unit(&self) -> Result<bool> {
         Ok(self.runtime()? == Runtime::Systemd)
     }

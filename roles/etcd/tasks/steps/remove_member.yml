@@ -11,7 +11,7 @@
     groups: etcd_sync_gone
     etcd_gone_id: "{{ etcd_next.id }}"
     etcd_gone_name: "{{ item.name }}"
-    etcd_gone_not_purged: "{{ item.not_purged }}"
+    etcd_gone_not_purged: "{{ 'its etcd_prefix has left the inventory with it, so delete that folder yourself' if etcd_runner.is_process else item.not_purged }}"
     etcd_gone_target: "{{ item.target }}"
     etcd_gone_data: "{{ etcd_data }}"
     etcd_gone_put_aside: "{{ etcd_put_aside }}"

@@ -141,7 +141,7 @@ impl Call {
     }
 
     /// The script for the host. The variables in `found` count unless its profile or an option sets them.
-    pub(super) fn script(&self, found: &std::collections::BTreeMap<String, String>) -> String {
+    pub(super) fn script(&self, profile: &str, found: &std::collections::BTreeMap<String, String>) -> String {
         let is_option = |name: &str| {
             let option = name.to_lowercase().replace("etcdctl_", "--");
             self.words.iter().any(|word| word.split('=').next() == Some(&option))
@@ -151,9 +151,10 @@ impl Call {
             .map(|(name, value)| format!("[ -n \"${name}\" ] || export {name}={}\n", quote(value)))
             .collect();
         let login = self.login.as_ref().map(|login| format!("export ETCDCTL_USER={}\n", quote(login)));
+        let profile = quote(profile);
         let promotes = positional(&self.words).starts_with(&["member", "promote"]);
         format!(
-            "PATH=$PATH:/usr/local/bin\n[ ! -e /etc/profile.d/etcdctl.sh ] || . /etc/profile.d/etcdctl.sh </dev/null >&2\n\
+            "PATH=$PATH:/usr/local/bin\n[ ! -e {profile} ] || . {profile} </dev/null >&2\n\
              {}{}{}set -- {}\n{RUN}",
             defaults.concat(),
             login.unwrap_or_default(),
@@ -191,7 +192,8 @@ mod tests {
 
     #[test]
     fn promotion_goes_to_the_leader() {
-        let script = |line| call(line).script(&std::collections::BTreeMap::new());
+        let script =
+            |line| call(line).script("/etc/profile.d/etcdctl.sh", &std::collections::BTreeMap::new());
         assert!(script("-w json member promote 1f").contains(TO_LEADER));
         assert!(!script("member promote 1f --endpoints=a").contains(TO_LEADER));
         // the IDs are equal as floating-point numbers

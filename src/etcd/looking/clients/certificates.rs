@@ -39,8 +39,8 @@ pub(super) async fn on_host(context: &GuardContext, host: &str, limit: Duration)
     let scope = context.scope(host);
     let monitor = text(&scope, "etcd_monitor_dir").unwrap_or_else(|| "/etc/prometheus/etcd".to_owned());
     let files = [
-        (Holder::Server, "/etc/etcd/server.crt".to_owned()),
-        (Holder::Etcdctl, "/etc/etcd/client.crt".to_owned()),
+        (Holder::Server, inventory::path(&scope, "/etc/etcd/server.crt")),
+        (Holder::Etcdctl, inventory::path(&scope, "/etc/etcd/client.crt")),
         (Holder::Patroni, "/etc/patroni/tls/patroni.crt".to_owned()),
         (Holder::Prometheus, format!("{monitor}/client.crt")),
     ];
