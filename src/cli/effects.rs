@@ -42,34 +42,48 @@ impl Effects {
 
     fn add_call(&mut self, step: &Step, scope: &TaskScope) {
         let Value::Dict(written) = &step.task.action.args else { return };
+        let module =
+            step.module().trim_start_matches("quorate.etcd.").trim_start_matches("community.crypto.");
         // arguments that depend on a loop or a result stay as they are written
-        let args: Dict = written
-            .iter()
-            .filter(|(key, _)| !matches!(key.as_str(), Some("content" | "process" | "configuration")))
-            .map(|(key, value)| {
-                (key.clone(), render::without_effects(scope, value).unwrap_or_else(|_| value.clone()))
-            })
-            .collect();
-        let text = |names: &[&str]| names.iter().find_map(|name| args.get(name)).map(str_of);
-        match step.module() {
+        let render = |value: &Value| render::without_effects(scope, value).unwrap_or_else(|_| value.clone());
+        let text =
+            |names: &[&str]| names.iter().find_map(|name| written.get(name)).map(|it| str_of(&render(it)));
+
+        match module {
             "copy" | "template" | "file" | "lineinfile" | "blockinfile" | "ini_file" | "get_url"
             | "assemble" | "unarchive" | "replace" | "openssl_privatekey" | "x509_certificate"
-            | "openssl_csr" | "command" | "shell" | "etcd_snapshot" => {
-                // a path such as `{{ item }}` says nothing without its loop
-                match text(&["dest", "path", "creates", "removes"]) {
-                    Some(path) if path.starts_with("{{") => self.set_by_loop = true,
-                    path => self.files.extend(path),
-                }
+            | "openssl_csr" | "command" | "shell" => {
+                self.add_file(text(&["dest", "path", "creates", "removes"]))
+            }
+            // the name has the time in it
+            "etcd_snapshot" => {
+                self.add_file(text(&["dest"]).and_then(|path| Some(path.rsplit_once('/')?.0.to_owned())))
             }
             "service" | "systemd" | "systemd_service" => {
                 self.units.extend(text(&["name", "service", "unit"]));
             }
             "etcd_service" => {
                 self.units.insert("etcd".into());
+                self.stops_member |= text(&["state"]).is_some_and(|state| state != "started");
             }
             _ => {}
         }
-        self.stops_member |= crate::etcd::guard::takes_away(step.module(), &args);
+
+        // Rendering takes most of the time, and these cannot stop a service.
+        if !module.starts_with("etcd_")
+            && !matches!(module, "assert" | "debug" | "set_fact" | "copy" | "template" | "file")
+        {
+            let args: Dict = written.iter().map(|(key, value)| (key.clone(), render(value))).collect();
+            self.stops_member |= crate::etcd::guard::takes_away(step.module(), &args);
+        }
+    }
+
+    fn add_file(&mut self, path: Option<String>) {
+        match path {
+            // a path such as `{{ item }}` says nothing without its loop
+            Some(path) if path.starts_with("{{") => self.set_by_loop = true,
+            path => self.files.extend(path),
+        }
     }
 
     pub(super) fn shown(&self) -> String {

@@ -37,7 +37,7 @@ pub(super) fn tasks_before_run(
     host: &Arc<str>,
     step: &Arc<Step>,
 ) -> Option<Program> {
-    if step.task.looped.is_some() {
+    if step.task.looped.is_some() && str_of(&step.task.action.args).contains("{{") {
         return None;
     }
     let scope = TaskScope::new(&compiler.shared, vars, host, Some(step));

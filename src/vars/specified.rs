@@ -39,7 +39,6 @@ fn declared_types() -> Vec<(String, ParamType)> {
     let mut types = Vec::new();
     for options in specifications().flat_map(|(_, text)| options_in(text)) {
         for (name, option) in &options {
-            // A path is expanded by the module that uses it, since it may be one of a host.
             let kind = match option.get("type").and_then(Value::as_str) {
                 Some("bool") => ParamType::Bool,
                 Some("int") => ParamType::Int,
@@ -47,12 +46,26 @@ fn declared_types() -> Vec<(String, ParamType)> {
                 Some("str") => ParamType::Str,
                 Some("list") => ParamType::List,
                 Some("dict") => ParamType::Dict,
+            // A path is expanded by the module that uses it, since it may be one of a host.
+Some("path") => ParamType::Raw,
                 _ => continue,
             };
             types.push((name.json_text().into_owned(), kind));
         }
     }
     types
+}
+
+/// Whether a condition is false, and reads only settings of the shipped roles, so that no host can make it true.
+pub(crate) fn rules_out(scope: &TaskScope, condition: &Value) -> bool {
+    let Value::Str(text) = condition else { return false };
+    let Ok(compiled) = scope.shared.engine.compile_condition(text) else { return false };
+    let is_plain_setting = |name: &str| {
+        TYPES.contains_key(name)
+            && !scope.lookup(name).is_some_and(|value| quorate_value::str_of(&value).contains('{'))
+    };
+    compiled.reads().names.iter().all(|name| is_plain_setting(name))
+        && super::render::condition(scope, condition).is_ok_and(|holds| !holds)
 }
 
 /// Whether [`convert`] may change or refuse the value of a variable.

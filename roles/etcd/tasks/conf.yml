@@ -27,7 +27,9 @@
     file: port_copy.yml
     apply:
       tags: always
-  when: etcd_server_ca_file != '' and etcd_tls | bool and not etcd_adopted and 'client-port.crt' not in etcd_noted
+  when:
+    - etcd_server_ca_file != ''
+    - etcd_tls | bool and not etcd_adopted and 'client-port.crt' not in etcd_noted
 
 # The unit deletes this file once the member is ready. If the data is lost later, the member does not start, so it cannot create another cluster.
 - name: Allow the member to start without data once

@@ -9,5 +9,6 @@
     etcd_auth_member: "{{ etcd_me.name }}"
     etcd_leaving: "{{ etcd_removing }}"
   when:
-    - etcd_auth | default(false) | bool and not etcd_keep | bool and etcd_next is not defined
+    - etcd_auth | default(false) | bool and not etcd_keep | bool
+    - etcd_next is not defined
     - etcd_known.quorum and (etcd_rest | length > 0 or not etcd_removing)

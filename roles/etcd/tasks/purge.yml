@@ -72,7 +72,7 @@
     - name: Move the data aside
       ansible.builtin.command:
         argv: [sh, -c, "{{ etcd_put_aside }}", sh, "{{ etcd_data }}", "{{ etcd_purged_as }}"]
-        removes: "{{ etcd_do.purge.moves }}"
+        removes: "{{ etcd_data if etcd_beside == etcd_data else etcd_data ~ '/member' }}"
       register: etcd_moved
 
     # A file `.saved` in a directory means that a snapshot or another member has the data, too.

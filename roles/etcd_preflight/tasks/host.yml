@@ -40,4 +40,6 @@
         tasks_from: cert_issue
         apply:
           tags: always
-      when: pki_ca_file | default('') != '' and etcd_saved_ca | default('') == ''
+      when:
+        - pki_ca_file | default('') != ''
+        - etcd_saved_ca | default('') == ''

@@ -1,12 +1,13 @@
 //! A play as a few nodes: each has the neighbouring tasks of one tag or role, with what they may change.
 //!
-//! Conditions are not evaluated, since most depend on the hosts. Names are those of the play's first host.
+//! Conditions are not evaluated, since most depend on the hosts; only the settings of the shipped roles rule tasks out.
+//! Names are those of the play's first host.
 
 use crate::cli::effects::{Effects, MAX_INCLUDE_DEPTH, included_by, steps_of};
 use crate::compile::PlayCompiler;
 use crate::program::draw::Drawing;
 use crate::program::{Barrier, EdgeReason, GraphNode, Step};
-use crate::vars::{PlayVars, SharedVars, TaskScope};
+use crate::vars::{PlayVars, SharedVars, TaskScope, specified};
 use indexmap::IndexSet;
 use quorate_value::str_of;
 use std::sync::Arc;
@@ -36,16 +37,18 @@ pub(super) struct Outliner<'a> {
     pub(super) vars: &'a Arc<PlayVars>,
     /// Each task gets a node of its own.
     pub(super) by_steps: bool,
+    pub(super) is_shipped: bool,
 }
 
 impl Outliner<'_> {
     pub(super) fn outline(&self, play: &Drawing) -> Outline {
-        let Some(host) = play.hosts.first().map(|host| Arc::from(host.as_str())) else {
+        let hosts: Vec<Arc<str>> = play.hosts.iter().map(|host| Arc::from(host.as_str())).collect();
+        if hosts.is_empty() {
             return Outline {
                 title: format!("{}: no hosts, unless the run adds some", play.title),
                 nodes: Vec::new(),
             };
-        };
+        }
 
         let mut nodes: Vec<Node> = Vec::new();
         let mut is_in_step = false;
@@ -60,7 +63,7 @@ impl Outliner<'_> {
                 first_task: name(step),
                 ..Node::default()
             });
-            self.add(&mut node, step, &host, 0);
+            self.add(&mut node, step, &hosts, 0);
             for (_, reason) in play.graph.before(id) {
                 match reason {
                     EdgeReason::Barrier(Barrier::ErrorsFatal) => is_in_step = true,
@@ -99,8 +102,14 @@ impl Outliner<'_> {
         }
     }
 
-    fn add(&self, node: &mut Node, step: &Arc<Step>, host: &Arc<str>, depth: usize) {
-        node.effects.add(step, &TaskScope::new(self.shared, self.vars, host, Some(step)));
+    fn add(&self, node: &mut Node, step: &Arc<Step>, hosts: &[Arc<str>], depth: usize) {
+        let scope = |host| TaskScope::new(self.shared, self.vars, host, Some(step));
+        let may_run = |scope: &TaskScope| {
+            !self.is_shipped || !step.keywords.when.iter().any(|it| specified::rules_out(scope, it))
+        };
+        let Some(host) = hosts.iter().find(|host| may_run(&scope(host))) else { return };
+
+        node.effects.add(step, &scope(host));
         node.notifies.extend(step.keywords.notify.iter().map(str_of));
 
         let Some(written) = included_by(step) else { return };
@@ -109,7 +118,7 @@ impl Outliner<'_> {
         match included {
             Some(program) => {
                 for inner in steps_of(&program) {
-                    self.add(node, inner, host, depth + 1);
+                    self.add(node, inner, hosts, depth + 1);
                 }
             }
             None => node.effects.unknown_includes.extend([written]),
@@ -129,6 +138,10 @@ impl Node {
         let mut files: Vec<&str> =
             effects.files.iter().map(|path| path.strip_prefix(&here).unwrap_or(path)).collect();
         files.sort_unstable();
+        // of the project's own files, such as keys, the folder says enough
+        files.dedup_by(|path, folder| {
+            !path.starts_with('/') && std::path::Path::new(path).starts_with(folder)
+        });
         files.extend(effects.set_by_loop.then_some("…"));
         let mut services: Vec<&str> = effects.units.iter().map(String::as_str).collect();
         services.extend(effects.stops_member.then_some("MAY STOP A MEMBER"));

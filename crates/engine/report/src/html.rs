@@ -662,6 +662,12 @@ mod tests {
             "At the lowest point, 1 of 3 voters were healthy (2 needed): the cluster had no quorum."
         ));
         assert!(page.contains("<tr class=\"failed\"><th scope=\"row\">2.0 s</th>"));
+
+        // nothing is known about the time between two distant checks
+        run.sightings = vec![seen(0, MemberState::Voter, 3), seen(20_000, MemberState::Voter, 3)];
+        let page = super::page(&run, "x");
+        let widths = page.split("<rect class=\"leader\"").skip(1).map(|bar| bar.split('"').nth(5).unwrap());
+        assert_eq!(widths.collect::<Vec<_>>(), ["3.0", "3.0"]);
     }
 
     #[test]

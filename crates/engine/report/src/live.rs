@@ -13,7 +13,7 @@ pub use short::ShortView;
 use super::ansible::origin;
 use super::display::{self, OutputStyle, Tone};
 use super::probed::ProbeLine;
-use super::record::{ClusterSample, MemberState};
+use super::record::{ClusterSample, FRESH, MemberState};
 use super::{DefaultCallback, Event, EventSink, OutputOptions, ReportedResult, Status, diff};
 use crate::program::{Step, StepId};
 use indexmap::IndexMap;
@@ -47,6 +47,8 @@ struct RunningState {
     /// Durations of steps that have ended but have not been reported yet.
     took: std::collections::HashMap<(StepId, Arc<str>), Duration>,
     clusters: IndexMap<String, ClusterSample>,
+    /// When each cluster was last observed.
+    observed: IndexMap<String, Instant>,
     probe: Option<Box<dyn Fn() -> Vec<ProbeLine> + Send>>,
     hosts: usize,
 }
@@ -110,6 +112,7 @@ impl RunningSteps {
             None => none,
             Some(before) => before.starting && (none || seen.healthy < seen.voters),
         };
+        state.observed.insert(seen.cluster.clone(), Instant::now());
         state.clusters.insert(seen.cluster.clone(), seen);
     }
 }
@@ -554,7 +557,13 @@ impl View {
 
     /// A line for each cluster, and the lines of `--probe`.
     fn cluster_lines(&self, state: &RunningState, probes: Vec<ProbeLine>, columns: usize) -> Vec<String> {
-        let clusters = state.clusters.iter().map(|(name, cluster)| self.cluster(name, cluster, columns));
+        let clusters = state.clusters.iter().map(|(name, cluster)| {
+            let age = state.observed.get(name).map(Instant::elapsed).unwrap_or_default();
+            if age.as_millis() <= u128::from(FRESH) {
+                return self.cluster(name, cluster, columns);
+            }
+            self.cluster(&format!("{name}, {} s ago", age.as_secs()), cluster, columns)
+        });
         let probes = probes.into_iter().map(|line| {
             let text = line.text.replace('·', self.signs.dot);
             let tone = if line.outage { Tone::Error } else { Tone::Plain };

@@ -44,6 +44,9 @@ pub enum MemberState {
     Away,
 }
 
+/// For so many milliseconds, an observation of a cluster counts as its present state.
+pub(crate) const FRESH: u64 = 2000;
+
 /// The state of a cluster at a point in time.
 #[derive(Debug, Clone)]
 pub struct ClusterSample {
@@ -211,9 +214,9 @@ impl StepClock {
         }
         seen.starting = starting.contains(&seen.cluster);
         drop(starting);
-        // waiting tasks observe often, so an unchanged state is recorded only once
-        if all.iter().rev().find(|last| last.cluster == seen.cluster).is_none_or(|last| !last.same_as(&seen))
-        {
+        // waiting tasks observe often, so not every repetition is recorded
+        let last = all.iter().rev().find(|last| last.cluster == seen.cluster);
+        if last.is_none_or(|last| !last.same_as(&seen) || seen.at >= last.at + FRESH / 4) {
             all.push(seen);
         }
     }

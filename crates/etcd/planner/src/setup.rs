@@ -420,7 +420,8 @@ impl SetupInput {
         let token = self.seen.configured_token();
         let hosts_with_data = self.hosts_with_data();
         if self.hosts_outside_run() > 0 && self.cluster.live {
-            return Some(SetupRefusal::Splits);
+            let is_member = self.has_served() && self.has_data();
+            return Some(if is_member { SetupRefusal::Secedes } else { SetupRefusal::Splits });
         }
         let had_data = self.seen.is_live() || self.seen.wal || self.seen.configured_state() == "existing";
         if self.hosts_outside_run() > 0 && had_data && self.purges() && !self.is_being_created() {

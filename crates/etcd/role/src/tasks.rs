@@ -190,7 +190,7 @@ pub(crate) struct Purge {
     state: &'static str,
     /// Stopping a unit does not stop an etcd that was started by hand.
     waits: bool,
-    /// There is something to move if this path exists.
+    /// For copies of the role from 0.5.0 and before: there is something to move if this path exists.
     moves: String,
     /// A snapshot or another member has the data, too.
     is_saved: bool,

@@ -190,6 +190,14 @@ pub(super) fn judge(facts: &ClusterFacts<'_>) -> ClusterStatus {
             advice: false,
         });
     }
+    let absent = facts.problems.iter().any(|it| *it.reason == Reason::NotCreated);
+    if let Some(backup) = facts.backup.as_ref().filter(|_| absent) {
+        let restore = format!("quorate restore {}", quorate_value::quote::shell(&backup.file));
+        next.push(facts.problem(
+            "to get the data of its last snapshot back, instead of an empty cluster:".to_owned(),
+            Some(&restore),
+        ));
+    }
     next.extend(facts.problems.iter().map(|problem| facts.finding(problem)));
     let is_whole = quorum
         && seen.alarms.is_empty()
@@ -238,7 +246,7 @@ pub(super) fn judge(facts: &ClusterFacts<'_>) -> ClusterStatus {
         wrong_endpoints,
         not_checked,
         next,
-        absent: facts.problems.iter().any(|it| *it.reason == Reason::NotCreated),
+        absent,
     }
 }
 

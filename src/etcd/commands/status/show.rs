@@ -71,6 +71,9 @@ pub(super) fn text(clusters: &[ClusterStatus], look: OutputStyle) -> String {
 
 fn block(cluster: &ClusterStatus, look: OutputStyle) -> String {
     let (tone, head) = match cluster.state {
+        ClusterState::NoQuorum if cluster.absent && cluster.backup.is_some() => {
+            (Tone::Warning, "does not exist, but has a snapshot".to_owned())
+        }
         ClusterState::NoQuorum if cluster.absent => (Tone::Warning, "does not exist yet".to_owned()),
         ClusterState::NoQuorum => (Tone::Error, "NO QUORUM".to_owned()),
         ClusterState::Unknown => (Tone::Error, "UNKNOWN, no member answers".to_owned()),

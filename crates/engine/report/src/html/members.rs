@@ -2,9 +2,9 @@
 //!
 //! In: the observed states of clusters, and the tasks of the run. Out: a chart, and a table with the same data.
 //!
-//! **Invariant:** only observations are drawn. Between two of them, a row shows the earlier one.
+//! **Invariant:** only observations are drawn. A bar joins two of them only if they are close together.
 
-use super::super::record::{ClusterSample, HostResult, MemberState, RunRecord, TaskRecord};
+use super::super::record::{ClusterSample, FRESH, HostResult, MemberState, RunRecord, TaskRecord};
 use super::{cells, chart_height, chart_row, chart_times, chart_x, escape, seconds};
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -68,9 +68,9 @@ fn describe_lowest_point(states: &[&ClusterSample]) -> String {
     };
     if running().all(|seen| seen.healthy == seen.voters && !seen.members.is_empty()) {
         let since = if states.iter().any(|seen| seen.starting) {
-            "once the cluster had started"
+            "at each check once the cluster had started"
         } else {
-            "the whole time"
+            "at each check"
         };
         return format!("All voters were healthy {since}.");
     }
@@ -101,11 +101,11 @@ pub(super) fn section(out: &mut String, run: &RunRecord) {
         let states = distinct_sightings(run, cluster);
         let _ = writeln!(
             out,
-            "<h3>{}</h3><p>{} Between two checks, the chart shows the state at the first of them.</p>",
+            "<h3>{}</h3><p>{} Where the chart is empty, the run did not look, or no member answered.</p>",
             escape(cluster),
             escape(&describe_lowest_point(&states))
         );
-        chart(out, run, cluster, &states);
+        chart(out, run, cluster);
         table(out, run, cluster, &states);
     }
     out.push_str(
@@ -113,9 +113,25 @@ pub(super) fn section(out: &mut String, run: &RunRecord) {
     );
 }
 
-fn chart(out: &mut String, run: &RunRecord, cluster: &str, states: &[&ClusterSample]) {
+/// Each state of a cluster, with the time until which it was watched.
+fn periods<'a>(run: &'a RunRecord, cluster: &str) -> Vec<(&'a ClusterSample, u64)> {
+    let mut periods: Vec<(&ClusterSample, u64)> = Vec::new();
+    for seen in run.sightings.iter().filter(|seen| seen.cluster == cluster) {
+        if let Some((before, until)) = periods.last_mut().filter(|(_, until)| seen.at <= until + FRESH) {
+            *until = seen.at;
+            if before.same_as(seen) {
+                continue;
+            }
+        }
+        periods.push((seen, seen.at));
+    }
+    periods
+}
+
+fn chart(out: &mut String, run: &RunRecord, cluster: &str) {
+    let periods = periods(run, cluster);
     let mut members: Vec<&str> = Vec::new();
-    for (member, _) in states.iter().flat_map(|seen| &seen.members) {
+    for (member, _) in periods.iter().flat_map(|(seen, _)| &seen.members) {
         if !members.contains(&member.as_str()) {
             members.push(member);
         }
@@ -134,17 +150,16 @@ fn chart(out: &mut String, run: &RunRecord, cluster: &str, states: &[&ClusterSam
     chart_times(out, members.len(), end);
     for (number, member) in members.iter().enumerate() {
         let y = chart_row(out, number, member);
-        for (at, seen) in states.iter().enumerate() {
+        for &(seen, until) in &periods {
             // the member was not in the cluster at this time
             let Some((_, state)) = seen.members.iter().find(|(name, _)| name == member) else { continue };
-            let until = states.get(at + 1).map_or(end, |next| next.at);
             let word = state_name(*state);
             let _ = write!(
                 out,
                 "<rect class=\"{word}\" x=\"{:.1}\" y=\"{:.0}\" width=\"{:.1}\" height=\"14\"><title>{} · {word} · from {}</title></rect>",
                 x(seen.at),
                 y + 2.0,
-                (x(until) - x(seen.at)).max(1.0),
+                (x(until) - x(seen.at)).max(3.0),
                 escape(member),
                 seconds(seen.at)
             );

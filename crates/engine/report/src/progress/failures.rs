@@ -73,9 +73,11 @@ impl Failures {
             }
         };
         let of_cluster = module(step) == "etcd_plan";
-        let general = without_host(&text, &outcome.host);
-        let is_alike =
-            |group: &&Group| self.has_one_refusal && without_host(&group.text, &group.hosts[0]) == general;
+        // the evidence has numbers, such as the ID of a process
+        let general =
+            |text: &str, host: &str| without_host(text, host).replace(|c: char| c.is_ascii_digit(), "");
+        let own = general(&text, &outcome.host);
+        let is_alike = |group: &&Group| self.has_one_refusal && general(&group.text, &group.hosts[0]) == own;
         let key = key.unwrap_or_else(|| {
             self.groups.values().find(is_alike).map_or(&text, |first| &first.text).clone()
         });

@@ -19,6 +19,8 @@ pub enum SetupRefusal {
     },
     /// The cluster runs on hosts that are not in this run.
     Splits,
+    /// The same on a host that has a member of the running cluster.
+    Secedes,
     /// The run would create a cluster, but hosts that may have data of an older one are not in the run.
     RebuildsPart,
     /// The existing configuration belongs to another cluster, with this token.
@@ -75,6 +77,7 @@ impl SetupRefusal {
                 (Some("if it is the same cluster, and only the inventory has changed"), Request::SYNC)
             }
             Self::Splits | Self::Beside => (Some("to add it to the running cluster"), Request::Add { hosts }),
+            Self::Secedes => (Some("to apply the inventory to the running cluster"), Request::SYNC),
             Self::Forgot(_) => (Some("if its data is lost"), Request::SYNC),
             Self::NotAnnounced => (None, Request::Add { hosts }),
             Self::DataGone { quorum: true, .. } => {
@@ -108,6 +111,10 @@ impl SetupRefusal {
             Self::Splits => format!(
                 "this run would create a second cluster on {host}, because cluster {name} already runs without it \
                  ({answers}). Nothing was changed"
+            ),
+            Self::Secedes => format!(
+                "{host} is a member of the running cluster {name}, and this run would create a second cluster in its \
+                 place. Nothing was changed. To update this member, add -e etcd_init=existing"
             ),
             Self::RebuildsPart => format!(
                 "this run would create cluster {name} on only some of its hosts. The new cluster would have the same \
