@@ -53,11 +53,11 @@ impl Effects {
             "copy" | "template" | "file" | "lineinfile" | "blockinfile" | "ini_file" | "get_url"
             | "assemble" | "unarchive" | "replace" | "openssl_privatekey" | "x509_certificate"
             | "openssl_csr" | "command" | "shell" => {
-                self.add_file(text(&["dest", "path", "creates", "removes"]))
+                self.add_file(text(&["dest", "path", "creates", "removes"]));
             }
             // the name has the time in it
             "etcd_snapshot" => {
-                self.add_file(text(&["dest"]).and_then(|path| Some(path.rsplit_once('/')?.0.to_owned())))
+                self.add_file(text(&["dest"]).and_then(|path| Some(path.rsplit_once('/')?.0.to_owned())));
             }
             "service" | "systemd" | "systemd_service" => {
                 self.units.extend(text(&["name", "service", "unit"]));

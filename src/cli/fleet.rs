@@ -20,7 +20,7 @@ use zeroize::Zeroizing;
 #[command(
     name = "quorate fleet",
     disable_version_flag = true,
-    after_help = "Examples:\n  quorate fleet join --etcd https://10.10.10.10:2379 --cacert ca.crt --cert fleet.crt --key fleet.key\n  quorate fleet play site.yml -i hosts.yml --etcd https://10.10.10.10:2379 --cacert ca.crt --cert fleet.crt --key fleet.key\n  quorate fleet status --etcd https://10.10.10.10:2379 --cacert ca.crt --cert fleet.crt --key fleet.key"
+    after_help = "This command is deprecated, and keeps working. For several controllers, run Quorate in jobs of AWX or ansible-runner instead.\n\nExamples:\n  quorate fleet join --etcd https://10.10.10.10:2379 --cacert ca.crt --cert fleet.crt --key fleet.key\n  quorate fleet play site.yml -i hosts.yml --etcd https://10.10.10.10:2379 --cacert ca.crt --cert fleet.crt --key fleet.key\n  quorate fleet status --etcd https://10.10.10.10:2379 --cacert ca.crt --cert fleet.crt --key fleet.key"
 )]
 struct Args {
     #[command(subcommand)]

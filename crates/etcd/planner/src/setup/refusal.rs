@@ -72,12 +72,13 @@ impl SetupRefusal {
     pub fn cure(&self, host: &str) -> Option<Advice> {
         let hosts = vec![host.to_owned()];
         let (condition, request) = match self {
-            Self::Runs => (Some("to apply the inventory to the running cluster"), Request::SYNC),
+            Self::Secedes | Self::Runs => {
+                (Some("to apply the inventory to the running cluster"), Request::SYNC)
+            }
             Self::OtherCluster { .. } => {
                 (Some("if it is the same cluster, and only the inventory has changed"), Request::SYNC)
             }
             Self::Splits | Self::Beside => (Some("to add it to the running cluster"), Request::Add { hosts }),
-            Self::Secedes => (Some("to apply the inventory to the running cluster"), Request::SYNC),
             Self::Forgot(_) => (Some("if its data is lost"), Request::SYNC),
             Self::NotAnnounced => (None, Request::Add { hosts }),
             Self::DataGone { quorum: true, .. } => {
