@@ -691,11 +691,11 @@ mod tests {
             run.sightings = clock.sightings();
             let page = page(&run, "x");
             let text = page.split("<h3>etcd</h3><p>").nth(1).unwrap();
-            text.split(" Between two checks").next().unwrap().to_owned()
+            text.split(" Where the chart").next().unwrap().to_owned()
         };
         assert_eq!(
             summary(&[(0, 0), (3, 1), (3, 2), (3, 3)]),
-            "All voters were healthy once the cluster had started."
+            "All voters were healthy at each check once the cluster had started."
         );
         assert_eq!(
             summary(&[(3, 2)]),

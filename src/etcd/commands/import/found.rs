@@ -661,10 +661,11 @@ mod tests {
 
     #[test]
     fn new_member_gets_the_settings_of_most_members() {
-        let members = [(1, "--max-wals=9"), (2, "--name=b"), (3, "--max-wals=9")].map(|(number, flags)| {
-            let peer = format!("https://10.0.0.{number}:2380").parse().unwrap();
-            FoundMember::new("a", &peer, Ok((format!("10.0.0.{number}"), with_flags(flags))))
-        });
+        let members =
+            [(1, "--max-wals=9"), (2, "--name=default"), (3, "--max-wals=9")].map(|(number, flags)| {
+                let peer = format!("https://10.0.0.{number}:2380").parse().unwrap();
+                FoundMember::new("a", &peer, Ok((format!("10.0.0.{number}"), with_flags(flags))))
+            });
         let text = FoundCluster::new(None, &members).unwrap().inventory(None);
         assert_has(
             &text,

@@ -253,7 +253,8 @@ fn cluster_that_does_not_exist_has_not_lost_its_quorum() {
     let absent = Finding::of(Reason::NotCreated, None);
     let status = with_findings(&["a", "b", "c"], Some(&[absent]));
     let text = show::text(&[status], OutputStyle { colour: false, columns: 80 });
-    assert!(text.starts_with("etcd: does not exist yet\n"), "{text}");
+    assert!(text.starts_with("etcd: does not exist, but has a snapshot\n"), "{text}");
+    assert!(text.contains("quorate restore files/backup/etcd/x.db -i prod.yml"), "{text}");
 }
 
 #[test]
