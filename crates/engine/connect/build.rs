@@ -4,7 +4,6 @@
 //! profile. With `QUORATE_HELPER=path`, a helper that is already built is used instead (by `./test` and by packagers).
 //! Helpers for other architectures are files of their own: `src/helpers.rs`.
 
-use sha2::{Digest as _, Sha256};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -18,19 +17,13 @@ fn main() {
         .to_owned();
     let out = PathBuf::from(std::env::var("OUT_DIR").expect("cargo sets it"));
     let arch = std::env::var("CARGO_CFG_TARGET_ARCH").expect("cargo sets it");
-    for path in [
-        "agent/src",
-        "agent/Cargo.toml",
-        "crates/etcd/backups/src",
-        "crates/etcd/settings/src",
-        "crates/engine/value/src",
-        "Cargo.lock",
-    ] {
-        println!("cargo::rerun-if-changed={}", root.join(path).display());
+    for folder in packaging(&root, &["--crates"]).lines() {
+        println!("cargo::rerun-if-changed={folder}/src\ncargo::rerun-if-changed={folder}/Cargo.toml");
     }
+    println!("cargo::rerun-if-changed={}", root.join("Cargo.lock").display());
     println!("cargo::rerun-if-env-changed=QUORATE_HELPER");
     println!("cargo::rustc-env=QUORATE_HELPER_ARCH={}", as_uname_prints(&arch));
-    println!("cargo::rustc-env=QUORATE_HELPER_SOURCES={}", hash_of_sources(&root));
+    println!("cargo::rustc-env=QUORATE_HELPER_FILE={}", packaging(&root, &["--name", "ARCH"]));
     let profile = helper_profile(&out);
     let binary = match std::env::var_os("QUORATE_HELPER") {
         Some(path) => {
@@ -64,32 +57,11 @@ fn as_uname_prints(arch: &str) -> &str {
     }
 }
 
-/// The beginning of a hash of the helper's source code. `packaging/helper` computes the same.
-fn hash_of_sources(root: &Path) -> String {
-    let (mut folders, mut files) = (
-        vec![
-            root.join("agent/src"),
-            root.join("crates/etcd/backups/src"),
-            root.join("crates/etcd/settings/src"),
-            root.join("crates/engine/value/src"),
-        ],
-        Vec::new(),
-    );
-    while let Some(folder) = folders.pop() {
-        for path in folder.read_dir().expect("the sources can be read").flatten().map(|entry| entry.path()) {
-            if path.is_dir() {
-                folders.push(path);
-            } else if path.extension().is_some_and(|extension| extension == "rs") {
-                files.push(path.into_os_string());
-            }
-        }
-    }
-    files.sort();
-    let mut hash = Sha256::new();
-    for file in &files {
-        hash.update(std::fs::read(file).expect("the sources can be read"));
-    }
-    hash.finalize()[..6].iter().map(|byte| format!("{byte:02x}")).collect()
+/// What `packaging/helper` prints. It asks cargo for the helper's sources.
+fn packaging(root: &Path, arguments: &[&str]) -> String {
+    let output = Command::new(root.join("packaging/helper")).args(arguments).output().expect("bash runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8_lossy(&output.stdout).trim_end().to_owned()
 }
 
 /// The profile in Cargo.toml with which to build the helper. `PROFILE` tells only whether this is a release build; the

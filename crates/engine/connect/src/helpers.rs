@@ -52,7 +52,7 @@ pub(super) fn in_folders(folders: &[PathBuf]) -> Vec<Helper> {
 }
 
 pub(super) fn file_name(arch: &str) -> String {
-    format!("quorate-helper-{arch}-{}.gz", env!("QUORATE_HELPER_SOURCES"))
+    env!("QUORATE_HELPER_FILE").replace("ARCH", arch)
 }
 
 /// The helper for a host.
