@@ -30,6 +30,15 @@ pub(crate) fn folder(inventories: &[String]) -> PathBuf {
     own.ancestors().take(3).take_while(is_private).find(is_top).unwrap_or(own).to_path_buf()
 }
 
+/// The folder of the project with the playbooks in `dir`. A copy of the shipped ones has an `ansible.cfg`, and is no project.
+pub(crate) fn folder_of_playbooks(dir: &Path) -> PathBuf {
+    let found = folder(&[crate::whole_folder(dir).display().to_string()]);
+    match found.parent() {
+        Some(above) if found.ends_with("playbooks") && has_copy(above) => above.to_owned(),
+        _ => found,
+    }
+}
+
 /// Whether a folder has the usual place of an environment, such as `inventories/prod`.
 pub(crate) fn is_environment(folder: &Path) -> bool {
     let names = ["inventories", "inventory", "environments"];
@@ -81,7 +90,7 @@ pub(super) fn imported_playbook(name: &str, dir: &Path) -> Result<Option<PathBuf
         return Err(unknown.did_you_mean(name, shipped::playbooks().map(full_name)));
     };
 
-    let project = folder(&[crate::whole_folder(dir).display().to_string()]);
+    let project = folder_of_playbooks(dir);
     if has_copy(&project) {
         return Ok(Some(project.join("playbooks").join(file)));
     }

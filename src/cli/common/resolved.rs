@@ -60,7 +60,9 @@ impl Resolved {
             folder.filter(|dir| !dir.as_os_str().is_empty()).map_or_else(|| cwd.clone(), |dir| cwd.join(dir));
         let (sources, sources_set_in) = sources(flags, &settings, &playbook_dir, &cwd);
         let project = match playbook {
-            Some(own) if !shipped::contains(own) => Some(project::folder(&[own.display().to_string()])),
+            Some(own) if !shipped::contains(own) => {
+                Some(project::folder_of_playbooks(own.parent().unwrap_or(own)))
+            }
             _ => shipped::are_used().then(|| project::folder(&sources)),
         };
         let mut own_roles = roles_of_copy(&playbook_dir).filter(|_| !project::has_copy(&cwd));
