@@ -47,7 +47,13 @@ impl Module for Replace {
         if !Path::new(path).exists() {
             return Err(Failure::new(format!("Path {path} does not exist !")).with("rc", 257i64));
         }
-        let text = FileText::read(path, true)?.with_line_ends(args);
+        // ASCII can also be replaced between bytes that cannot be decoded
+        let is_ascii = ["regexp", "replace", "after", "before"].iter().all(|name| args.text(name).is_ascii());
+        let text = match FileText::read_encoded(path, true, args) {
+            Err(_) if is_ascii => FileText::read(path, true)?,
+            read => read?,
+        };
+        let text = text.with_line_ends(args);
         let adapt = |name: &str| args.str(name).map(|value| text.adapt(value));
         let section_pattern = match (adapt("after"), adapt("before")) {
             (Some(after), Some(before)) => Some(format!("{after}(?P<subsection>.*?){before}")),

@@ -19,16 +19,21 @@ pub(super) fn add_passwords(
     to: &mut CommandLine,
 ) -> Result<(), CommandError> {
     let configured = |name| settings.some(name).map(Path::new);
+    let asks_for_ssh = flags.ask_pass || settings.flag("DEFAULT_ASK_PASS");
     to.password = password(
-        flags.ask_pass || settings.flag("DEFAULT_ASK_PASS"),
+        asks_for_ssh,
         flags.connection_password_file.as_deref().or(configured("CONNECTION_PASSWORD_FILE")),
         "SSH password: ",
     )?;
+
     to.become_password = password(
         flags.ask_become_pass || settings.flag("DEFAULT_BECOME_ASK_PASS"),
         flags.become_password_file.as_deref().or(configured("BECOME_PASSWORD_FILE")),
         "BECOME password: ",
     )?;
+    if asks_for_ssh && to.become_password.as_ref().is_some_and(|typed| typed.as_str().is_empty()) {
+        to.become_password.clone_from(&to.password);
+    }
     Ok(())
 }
 

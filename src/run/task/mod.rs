@@ -338,7 +338,7 @@ impl TaskExecution<'_> {
             value.as_ref().and_then(|v| render::value(scope, v).ok()).and_then(|v| number(&v))
         };
         if until.is_empty() && task.retries.is_none() {
-            return self.attempt_once(scope).await;
+            return self.attempt_once(scope, None).await;
         }
         let (retries, looping, delay) = self
             .evaluate(|| {
@@ -354,12 +354,13 @@ impl TaskExecution<'_> {
         let looping = looping && retries > 0;
         let attempts = if looping { retries.saturating_add(1) } else { 1 };
         let mut number = 1;
+        let mut args = None;
         loop {
             let mut attempt = if looping && (self.has_own_result || self.register_name(scope).is_some()) {
                 // conditions may read the number of attempts from the result
-                self.attempt_once(&scope.fork().with(ATTEMPTS, number)).await
+                self.attempt_once(&scope.fork().with(ATTEMPTS, number), Some(&mut args)).await
             } else {
-                self.attempt_once(scope).await
+                self.attempt_once(scope, Some(&mut args)).await
             };
             if !looping
                 || attempt.status == Status::Unreachable
@@ -485,9 +486,10 @@ impl TaskExecution<'_> {
     }
 
     /// Runs the module once. If the evaluation before has read other hosts' state too early, waits and begins again.
-    async fn attempt_once(&self, scope: &TaskScope) -> Attempt {
+    /// A task with retries keeps its arguments in `kept`, since each attempt has to repeat the same request.
+    async fn attempt_once(&self, scope: &TaskScope, mut kept: Option<&mut Option<Dict>>) -> Attempt {
         loop {
-            let failure = match self.execute(scope).await {
+            let failure = match self.execute(scope, kept.as_deref_mut()).await {
                 Ok(attempt) => {
                     if matches!(attempt.status, Status::Changed | Status::Failed | Status::Unreachable) {
                         let is_check = self.run.shared.options.check
@@ -502,6 +504,9 @@ impl TaskExecution<'_> {
             let Some(pipelined) = self.pipelined.filter(|pipelined| pipelined.take_needs_others()) else {
                 return self.failed(scope, failure);
             };
+            if let Some(args) = &mut kept {
+                **args = None;
+            }
             let resumed = pipelined.wait_for_others().await;
             // if the run was interrupted, a loop that has begun runs to its end
             if !resumed || (self.run.is_interrupted() && self.step.task.looped.is_none()) {
@@ -512,14 +517,22 @@ impl TaskExecution<'_> {
     }
 
     /// Renders everything that the task needs, runs its module or action, and evaluates the result.
-    async fn execute(&self, scope: &TaskScope) -> Result<Attempt, TaskFailure> {
+    async fn execute(
+        &self,
+        scope: &TaskScope,
+        kept: Option<&mut Option<Dict>>,
+    ) -> Result<Attempt, TaskFailure> {
         let task = &self.step.task;
         self.check_numbers(scope)?;
         let delegated = self.keyword(scope, InheritedKeyword::DelegateTo)?.map(|v| str_of(&v));
         let delegated = delegated.as_deref().filter(|name| !name.is_empty());
         let mut scope_for_args = scope.fork();
         scope_for_args.delegated = delegated.map(Arc::from);
-        let args = self.arguments(&scope_for_args)?;
+        let args = match kept {
+            Some(Some(args)) => args.clone(),
+            Some(first) => first.insert(self.arguments(&scope_for_args)?).clone(),
+            None => self.arguments(&scope_for_args)?,
+        };
         let (check, diff) = self.check_and_diff(scope)?;
         self.check_texts(scope)?;
         let environment = self.environment(scope)?;
