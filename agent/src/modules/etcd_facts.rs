@@ -98,6 +98,7 @@ impl Module for EtcdFacts {
             .with("unit_state", state)
             .with("process", process)
             .with("data", data.to_string_lossy().as_ref())
+            .with("log_directory", found.log.to_string_lossy().as_ref())
             .with(
                 "aside",
                 former_data_path(data, &std::fs::read_to_string("/proc/self/mountinfo").unwrap_or_default()),
