@@ -2,7 +2,7 @@
 
 use crate::compile::PlayCompiler;
 use crate::program::{Program, SlotContent, Step};
-use crate::vars::{PlayVars, SharedVars, TaskScope, render};
+use crate::vars::{PlayVars, SharedVars, TaskScope, render, shipped, specified};
 use quorate_value::{Dict, Value, str_of};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -123,7 +123,8 @@ pub(super) struct TagEffects<'a> {
     pub(super) compiler: &'a PlayCompiler,
     pub(super) shared: &'a Arc<SharedVars>,
     pub(super) vars: &'a Arc<PlayVars>,
-    pub(super) host: Arc<str>,
+    /// The hosts of the play.
+    pub(super) hosts: Vec<Arc<str>>,
     pub(super) by_tag: BTreeMap<String, Effects>,
 }
 
@@ -139,7 +140,13 @@ impl TagEffects<'_> {
             Some(through) if all(through) => step.tags.clone(),
             Some(through) => step.tags.iter().filter(|tag| through.contains(tag)).cloned().collect(),
         };
-        let scope = TaskScope::new(self.shared, self.vars, &self.host, Some(step));
+        let Some((host, scope)) = first_host(step, self.shared, self.vars, &self.hosts) else {
+            // it counts, so that its include is not taken for one without tasks of that tag
+            for tag in tags {
+                self.by_tag.entry(tag).or_default().tasks += 1;
+            }
+            return;
+        };
         for tag in &tags {
             self.by_tag.entry(tag.clone()).or_default().add(step, &scope);
         }
@@ -147,9 +154,8 @@ impl TagEffects<'_> {
         if tags.is_empty() {
             return;
         }
-        let program = (depth < MAX_INCLUDE_DEPTH)
-            .then(|| self.compiler.included(self.vars, &self.host, step))
-            .flatten();
+        let program =
+            (depth < MAX_INCLUDE_DEPTH).then(|| self.compiler.included(self.vars, &host, step)).flatten();
         let Some(program) = program else {
             for tag in tags {
                 self.by_tag.entry(tag).or_default().unknown_includes.insert(written.clone());
@@ -170,6 +176,21 @@ impl TagEffects<'_> {
         }
         std::mem::forget(program);
     }
+}
+
+/// The first host on which a step may run. Most conditions depend on the hosts, so only the settings of the shipped roles
+/// rule a step out.
+pub(super) fn first_host(
+    step: &Arc<Step>,
+    shared: &Arc<SharedVars>,
+    vars: &Arc<PlayVars>,
+    hosts: &[Arc<str>],
+) -> Option<(Arc<str>, TaskScope)> {
+    let is_shipped = step.context.role.as_deref().is_some_and(shipped::is_role);
+    let mut scopes = hosts.iter().map(|host| (host.clone(), TaskScope::new(shared, vars, host, Some(step))));
+    scopes.find(|(_, scope)| {
+        !is_shipped || !step.keywords.when.iter().any(|it| specified::rules_out(scope, it))
+    })
 }
 
 /// The steps of a program that ansible-core lists: not those of `rescue` and `always`, and no implicit ones, except the

@@ -103,7 +103,6 @@ fn graph(args: &Args) -> Result<(), CommandError> {
         let drawing = Drawing { title, hosts, graph, critical };
         if shows_outline && has_tasks {
             let outliner = outline::Outliner {
-                is_shipped: crate::vars::shipped::is_playbook(&play.file),
                 compiler: &compiler,
                 shared: &project.shared,
                 vars: &vars,

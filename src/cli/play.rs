@@ -780,7 +780,8 @@ fn list(
                 let host = hosts.first().cloned().unwrap_or_else(|| Arc::from("localhost"));
                 let outline = compiler.outline(play, &vars, &host);
                 let (shared, vars, by_tag) = (&project.shared, &vars, std::collections::BTreeMap::new());
-                let mut effects = TagEffects { compiler: &compiler, shared, vars, host, by_tag };
+                let hosts = if hosts.is_empty() { vec![host] } else { hosts.clone() };
+                let mut effects = TagEffects { compiler: &compiler, shared, vars, hosts, by_tag };
                 for step in steps_of(&outline) {
                     if args.list_tags && !project.shared.options.ansible_mode {
                         effects.add(step, None, 0);

@@ -1,13 +1,12 @@
 //! A play as a few nodes: each has the neighbouring tasks of one tag or role, with what they may change.
 //!
-//! Conditions are not evaluated, since most depend on the hosts; only the settings of the shipped roles rule tasks out.
 //! Names are those of the play's first host.
 
-use crate::cli::effects::{Effects, MAX_INCLUDE_DEPTH, included_by, steps_of};
+use crate::cli::effects::{Effects, MAX_INCLUDE_DEPTH, first_host, included_by, steps_of};
 use crate::compile::PlayCompiler;
 use crate::program::draw::Drawing;
 use crate::program::{Barrier, EdgeReason, GraphNode, Step};
-use crate::vars::{PlayVars, SharedVars, TaskScope, specified};
+use crate::vars::{PlayVars, SharedVars};
 use indexmap::IndexSet;
 use quorate_value::str_of;
 use std::sync::Arc;
@@ -37,7 +36,6 @@ pub(super) struct Outliner<'a> {
     pub(super) vars: &'a Arc<PlayVars>,
     /// Each task gets a node of its own.
     pub(super) by_steps: bool,
-    pub(super) is_shipped: bool,
 }
 
 impl Outliner<'_> {
@@ -103,18 +101,13 @@ impl Outliner<'_> {
     }
 
     fn add(&self, node: &mut Node, step: &Arc<Step>, hosts: &[Arc<str>], depth: usize) {
-        let scope = |host| TaskScope::new(self.shared, self.vars, host, Some(step));
-        let may_run = |scope: &TaskScope| {
-            !self.is_shipped || !step.keywords.when.iter().any(|it| specified::rules_out(scope, it))
-        };
-        let Some(host) = hosts.iter().find(|host| may_run(&scope(host))) else { return };
-
-        node.effects.add(step, &scope(host));
+        let Some((host, scope)) = first_host(step, self.shared, self.vars, hosts) else { return };
+        node.effects.add(step, &scope);
         node.notifies.extend(step.keywords.notify.iter().map(str_of));
 
         let Some(written) = included_by(step) else { return };
         let included =
-            if depth < MAX_INCLUDE_DEPTH { self.compiler.included(self.vars, host, step) } else { None };
+            if depth < MAX_INCLUDE_DEPTH { self.compiler.included(self.vars, &host, step) } else { None };
         match included {
             Some(program) => {
                 for inner in steps_of(&program) {

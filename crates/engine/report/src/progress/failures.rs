@@ -36,6 +36,14 @@ struct Group {
     of_cluster: bool,
 }
 
+/// A message without the name of its host, and without the IDs of processes there.
+fn general(text: &str, host: &str) -> String {
+    without_host(text, host)
+        .split("process ")
+        .map(|part| part.trim_start_matches(|c: char| c.is_ascii_digit()))
+        .collect()
+}
+
 impl Failures {
     pub(super) fn with_one_refusal() -> Self {
         Self { has_one_refusal: true, ..Self::default() }
@@ -73,9 +81,6 @@ impl Failures {
             }
         };
         let of_cluster = module(step) == "etcd_plan";
-        // the evidence has numbers, such as the ID of a process
-        let general =
-            |text: &str, host: &str| without_host(text, host).replace(|c: char| c.is_ascii_digit(), "");
         let own = general(&text, &outcome.host);
         let is_alike = |group: &&Group| self.has_one_refusal && general(&group.text, &group.hosts[0]) == own;
         let key = key.unwrap_or_else(|| {
