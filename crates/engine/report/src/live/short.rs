@@ -31,6 +31,7 @@ struct Shared {
     /// Locked while anything is printed, so that nothing is drawn after the end.
     progress: Mutex<Progress>,
     has_ended: AtomicBool,
+    is_by_tags: AtomicBool,
 }
 
 /// What a run is waiting for.
@@ -45,7 +46,14 @@ impl ShortView {
     /// Starts the view. A thread shows waits until the run has ended.
     pub fn new(look: OutputStyle, is_check: bool, is_terminal: bool, running: Arc<RunningSteps>) -> Self {
         let (progress, has_ended) = (Mutex::default(), AtomicBool::new(false));
-        let view = ShortView(Arc::new(Shared { look, is_check, running, progress, has_ended }));
+        let view = ShortView(Arc::new(Shared {
+            look,
+            is_check,
+            running,
+            progress,
+            has_ended,
+            is_by_tags: AtomicBool::new(false),
+        }));
         let watched = view.clone();
         std::thread::spawn(move || watched.show_waits(is_terminal));
         view
@@ -54,6 +62,7 @@ impl ShortView {
     /// Gives each tag a line. Call it before the first event.
     pub fn group_by_tags(&self) {
         *self.progress() = Progress::by_tags();
+        self.0.is_by_tags.store(true, Ordering::Relaxed);
     }
 
     /// Removes the region, and prints the failures and those `messages` that are still missing. Returns what the run has
@@ -73,6 +82,9 @@ impl ShortView {
     fn print(&self, line: &Line) {
         let paint = |tone, text: &str| self.0.look.paint(tone, text);
         let changed = if self.0.is_check { "would change:" } else { "changed:" };
+        // scripts find the messages and failures of a playbook on standard output
+        let trouble =
+            if self.0.is_by_tags.load(Ordering::Relaxed) { display::event_out } else { display::event_err };
         match line {
             Line::Step(number, title) => {
                 display::event_out(&format!("{} {title}", paint(Tone::Changed, &format!("step {number}:"))));
@@ -92,8 +104,8 @@ impl ShortView {
             }
             Line::Diff(text) => display::event_out(text),
             Line::Message(text) => display::event_out(&fitted_event(text)),
-            Line::Warning(text) => display::event_err(&paint(Tone::Warning, &fitted_event(text))),
-            Line::Error(text) => display::event_err(&paint(Tone::Error, &fitted_event(text))),
+            Line::Warning(text) => trouble(&paint(Tone::Warning, &fitted_event(text))),
+            Line::Error(text) => trouble(&paint(Tone::Error, &fitted_event(text))),
         }
     }
 
