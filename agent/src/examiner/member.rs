@@ -148,7 +148,8 @@ impl Presence {
                 Some(_) => Process::Stopped,
             },
             clock: now(),
-            is_outdated: settings.config_file() == Some(CONFIGURATION) && is_outdated(),
+            is_outdated: settings.config_file() == Some(&self.path(CONFIGURATION))
+                && is_outdated(plain::prefix(&self.process)),
             started: statuses.iter().filter_map(|(_, started)| *started).min(),
             running_quota: running.and_then(|pid| running_quota(pid, &settings)),
             data,
@@ -195,12 +196,17 @@ fn room(directory: &Path) -> Option<Room> {
 
 /// Whether the files of the role have changed since its unit recorded their hash, which leaves out comments and the lists
 /// of members.
-fn is_outdated() -> bool {
-    let Ok(recorded) = std::fs::read_to_string("/run/etcd/started") else { return false };
-    let unit = std::fs::read_to_string("/etc/systemd/system/etcd.service").unwrap_or_default();
-    let Some(command) = unit.lines().find(|line| line.contains(">/run/etcd/started")) else { return false };
-    let files = command.split(' ').filter(|word| word.starts_with("/etc/"));
-    let text: String = files.filter_map(|path| std::fs::read_to_string(path).ok()).collect();
+fn is_outdated(prefix: &str) -> bool {
+    let read = |path: &str| std::fs::read_to_string(format!("{prefix}{path}")).ok();
+    let Some(recorded) = read("/run/etcd/started") else { return false };
+    let unit = read("/etc/systemd/system/etcd.service").unwrap_or_default();
+    let files = match unit.lines().find(|line| line.contains(">/run/etcd/started")) {
+        Some(command) => command.split(' ').filter(|word| word.starts_with("/etc/")).collect(),
+        None if prefix.is_empty() => return false,
+        None => vec!["/etc/etcd/ca.crt", CONFIGURATION],
+    };
+
+    let text: String = files.into_iter().filter_map(read).collect();
     let mut hash = Sha256::new();
     for line in
         text.split_terminator('\n').filter(|line| !line.starts_with("initial-") && !line.starts_with('#'))

@@ -2,7 +2,7 @@
 - name: Find the data directory of the member
   etcd_host_facts:
     data: "{{ etcd_data }}"
-    configuration: /etc/etcd/etcd.conf
+    configuration: "{{ etcd_top }}/etc/etcd/etcd.conf"
   register: etcd_folder
   ignore_unreachable: true
   any_errors_fatal: false   # otherwise an unreachable host would end the play for all hosts, without a message

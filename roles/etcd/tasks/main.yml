@@ -47,8 +47,21 @@
 
     - tags: etcd_config
       block:
-        - ansible.builtin.import_tasks: conf.yml
-          tags: etcd_conf
+        - tags: etcd_conf
+          block:
+            - name: Check that the host is set up, if tags leave that out
+              ansible.builtin.include_tasks:
+                file: set_up.yml
+                apply:
+                  tags: always
+              when: etcd_data_parent is not defined and etcd_noted == '' and not etcd_foreign
+            - ansible.builtin.import_tasks: conf.yml
+            - name: Report that the members still run with their former settings
+              ansible.builtin.debug:
+                msg: "next: if you have changed settings, restart the members for them: ./etcd.yml -t etcd_launch"
+              vars:
+                quorate_summary: true
+              when: etcd_conf_file is changed and ansible_run_tags | intersect(['all', 'etcd_launch']) == [] and not ansible_check_mode
         - tags: etcd_cert
           block:
             - ansible.builtin.import_tasks: cert_issue.yml

@@ -109,10 +109,14 @@ fn steps_to_come(session: &EtcdSession<'_>, seen: &Observation, purged: &[String
     for member in &seen.members {
         let (Some(host), Some(id)) = (&member.host, member.id) else { continue };
         if purged.contains(host) {
-            steps.push(format!("{host} is still in the member list. Remove it: etcdctl member remove {id}"));
+            steps.push(format!(
+                "{host} is still in the member list. Remove it: quorate etcdctl member remove {id}"
+            ));
         } else if member.role == MemberRole::Learner && !flag(&context.scope(host), "etcd_learner") {
-            steps.push(format!("{host} has no vote yet. Promote it: etcdctl member promote {id}"));
-            steps.push("refresh the members and etcdctl: ./etcd.yml -t etcd_conf,etcd_env".to_owned());
+            steps.push(format!("{host} has no vote yet. Promote it: quorate etcdctl member promote {id}"));
+            steps.push(
+                "after that, refresh the members and etcdctl: ./etcd.yml -t etcd_conf,etcd_env".to_owned(),
+            );
             if !postgres_hosts(&context, session.cluster.name()).is_empty() {
                 steps.push(format!("refresh Patroni and vip-manager: {REFRESH}"));
             }

@@ -48,7 +48,10 @@ pub(crate) fn main(vars: &Vars<'_>) -> Result<Main> {
         .and_then(|text| quorate_settings::readable_part(text.as_bytes()).remove("data-dir"));
     let is_same_folder = written.is_some() && written == Some(vars.text("etcd_data")?);
     Ok(Main {
-        checks_folder: builds && !is_same_folder && vars.is_unit()? && !vars.flag("etcd_purges_host")?,
+        checks_folder: builds
+            && !is_same_folder
+            && vars.runtime()?.has_programs()
+            && !vars.flag("etcd_purges_host")?,
         checks_host: builds && !vars.flag("etcd_checked")?,
         tries_ports: builds
             && vars.text("etcd_init")? == "new"
@@ -240,6 +243,9 @@ pub(crate) fn saved(vars: &Vars<'_>) -> Result<Saved> {
     let note = match result.get("dest") {
         Some(file) if vars.is_check_mode()? => {
             format!("the data of cluster {cluster} would be saved in {} before the purge", text(file))
+        }
+        Some(file) if vars.is_process()? => {
+            format!("the data of purged cluster {cluster} is saved in {}", text(file))
         }
         Some(file) => format!(
             "the data of purged cluster {cluster} is saved in {}; quorate restore can restore it",

@@ -38,7 +38,7 @@ struct Group {
 
 /// A message without the name of its host, and without the IDs of processes there.
 fn general(text: &str, host: &str) -> String {
-    without_host(text, host)
+    text.replace(host, "")
         .split("process ")
         .map(|part| part.trim_start_matches(|c: char| c.is_ascii_digit()))
         .collect()

@@ -79,7 +79,7 @@ impl SetupRefusal {
                 (Some("if it is the same cluster, and only the inventory has changed"), Request::SYNC)
             }
             Self::Splits | Self::Beside => (Some("to add it to the running cluster"), Request::Add { hosts }),
-            Self::Forgot(_) => (Some("if its data is lost"), Request::SYNC),
+            Self::Forgot(_) => (Some("if the host is new, or its data is lost"), Request::SYNC),
             Self::NotAnnounced => (None, Request::Add { hosts }),
             Self::DataGone { quorum: true, .. } => {
                 (Some("if the data is lost"), Request::Replace { hosts, discard_data: false })
@@ -94,7 +94,8 @@ impl SetupRefusal {
     /// The reason, and what only the user can do about it.
     pub fn cause(&self, input: &SetupInput) -> String {
         let SetupInput { host, cluster_name: name, peer, data, protection, .. } = input;
-        let announce = format!("etcdctl member add {} --learner=true --peer-urls={peer}", input.member);
+        let announce =
+            format!("quorate etcdctl member add {} --learner=true --peer-urls={peer}", input.member);
         let (found, answers) = (input.seen.why.join("; "), input.cluster.why.join("; "));
         match self {
             Self::Runs => format!(
