@@ -46,8 +46,8 @@ fn declared_types() -> Vec<(String, ParamType)> {
                 Some("str") => ParamType::Str,
                 Some("list") => ParamType::List,
                 Some("dict") => ParamType::Dict,
-            // A path is expanded by the module that uses it, since it may be one of a host.
-Some("path") => ParamType::Raw,
+                // A path is expanded by the module that uses it, since it may be one of a host.
+                Some("path") => ParamType::Raw,
                 _ => continue,
             };
             types.push((name.json_text().into_owned(), kind));
