@@ -63,7 +63,7 @@ fn add_names_in_yaml(folder: &Path, names: &mut BTreeSet<String>) {
             for line in std::fs::read_to_string(&path).unwrap().lines() {
                 let line = line.split('#').next().unwrap_or_default();
                 let Some((key, value)) = line.split_once(':') else { continue };
-                if key.trim() == "tags" {
+                if key.trim_matches([' ', '-']) == "tags" {
                     let tags = value.split([' ', ',', '[', ']']).filter(|tag| !tag.is_empty());
                     names.extend(tags.map(|tag| format!("tag {tag}")));
                 } else if folder.ends_with("defaults") && !key.starts_with(' ') {

@@ -7,9 +7,15 @@
     machine: "{{ etcd_machine }}"
     cache: "{{ etcd_release_cache }}"
   register: etcd_tried
-  failed_when: etcd_tried.is_damaged | default(false)    # a wrong checksum may be a sign of tampering
-  any_errors_fatal: true
+  failed_when: false
   when: inventory_hostname == etcd_speaker
+
+- name: Stop at a wrong checksum, which may be a sign of tampering
+  ansible.builtin.assert:
+    that: not etcd_tried.is_damaged | default(false)
+    fail_msg: "{{ etcd_tried.msg | default('') }}"
+    quiet: true
+  any_errors_fatal: true
 
 - vars:
     tried: "{{ hostvars[etcd_speaker].etcd_tried | default({}) }}"

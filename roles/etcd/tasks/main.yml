@@ -58,7 +58,7 @@
             - ansible.builtin.import_tasks: conf.yml
             - name: Report that the members still run with their former settings
               ansible.builtin.debug:
-                msg: "next: if you have changed settings, restart the members for them: ./etcd.yml -t etcd_launch"
+                msg: "New settings take effect once the members restart: ./etcd.yml -t etcd_launch"
               vars:
                 quorate_summary: true
               when: etcd_conf_file is changed and ansible_run_tags | intersect(['all', 'etcd_launch']) == [] and not ansible_check_mode

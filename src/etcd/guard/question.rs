@@ -118,16 +118,7 @@ impl Guard {
             cluster_lock.touch(host, intent == Intent::Restart);
         }
         drop(allowed);
-        if intent != Intent::Restart && !call.check {
-            // The members stop now, and no observation is made before another member starts.
-            let mut then = seen;
-            for member in &mut then.members {
-                if member.host.as_ref().is_some_and(|host| hosts.contains(host)) {
-                    member.condition = quorate_etcd::MemberCondition::Down;
-                }
-            }
-            call.run.record_cluster(cluster.name(), &then, cluster.policy.max_lag);
-        }
+        call.run.record_cluster(cluster.name(), &seen, cluster.policy.max_lag);
         let why: Value = answer.why.iter().map(Value::from).collect();
         let mut result = dict! {"changed" => false, "why" => why};
         record(&mut result, overridden.as_ref());
