@@ -211,8 +211,8 @@ class Quorate:
         return result(10, json.dumps({"clusters": [{"findings": findings}]}))
 
     def check(self, _: str) -> Result:
-        lines = "".join(f'"{one.host}: {one.cause}. Next: {one.cure}"\n' for one in self.of_check())
-        return result(2 * bool(lines), f'"cluster etcd: {self.summary("are ")}"\n{lines}')
+        lines = "".join(f"{one.host}: {one.cause}. Next: {one.cure}\n" for one in self.of_check())
+        return result(2 * bool(lines), f"cluster etcd: {self.summary('are ')}\n{lines}")
 
     def restart(self, _: str) -> None:
         for host in self.cluster.hosts:

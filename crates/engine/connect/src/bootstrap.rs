@@ -576,7 +576,7 @@ mod tests {
             command.env("PATH", format!("{}:/usr/bin:/bin", dir.path().display()));
             command
         };
-        assert!(sh(&prepare).status().unwrap().success());
+        assert!(sh(&prepare).envs(std::env::vars_os()).status().unwrap().success());
         let script = script_for(&helpers::in_folders(&[dir.path().to_path_buf()]), None);
         for printed in ["QUORATE-NEED s390x\nQUORATE-HAVE\nOTHER\n", "QUORATE-HAVE\nOTHER\n"] {
             let file = std::fs::File::open(dir.path().join(helpers::file_name("s390x"))).unwrap();
