@@ -58,7 +58,7 @@ fn etcd_judges_a_configuration_and_changes_no_file_as_root() {
 
 #[tokio::test]
 #[ignore = "needs etcd and root"]
-async fn data_is_tried_on_a_copy() {
+async fn data_is_tried_on_a_copy_as_root() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
     drop(start(&data, 120).await.unwrap());
@@ -74,7 +74,7 @@ async fn data_is_tried_on_a_copy() {
 
 #[tokio::test]
 #[ignore = "needs etcd and root"]
-async fn salvage_is_tried_without_a_change() {
+async fn salvage_is_tried_without_a_change_as_root() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
     drop(start(&data, 120).await.unwrap());

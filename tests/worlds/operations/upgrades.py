@@ -84,7 +84,7 @@ def upgrade_and_add(site: Site, operator: Operator) -> None:
     operator.refuses(
         "etcd-upgrade.yml -e etcd_version=3.3", "cannot be downgraded to 3.3.*restore a snapshot.*Nothing was changed"
     )
-    operator.request(words := with_packages("etcd-upgrade.yml -e etcd_version=3.5"))
+    operator.request(words := with_packages("etcd-upgrade.yml -v -e etcd_version=3.5"))
     goes_host_by_host(operator.printed, "Install packages from the controller")
     operator.again(words)
     operator.refuses("etcd-upgrade.yml -e etcd_version=3.4", "cannot be downgraded to 3.4.*quorate backups")
@@ -124,7 +124,7 @@ def upgrade_to_releases(site: Site, operator: Operator) -> None:
         operator.shows(CONVERGE + consent(site), "To upgrade the members one after another, run quorate upgrade")
         runs(site, old)
         operator.kill = operator.event.killed
-        operator.request(f"etcd-upgrade.yml{consent(site)}")
+        operator.request(f"etcd-upgrade.yml -v{consent(site)}")
         if operator.event.killed == "never":
             goes_host_by_host(operator.printed, "Select the release")
         operator.again("etcd-upgrade.yml")

@@ -14,7 +14,9 @@ use rcgen::{
 use rustix::process::{Pid, Signal, kill_process};
 use zeroize::Zeroizing;
 
-const ETCD: &str = "/usr/bin/etcd";
+fn etcd() -> std::path::PathBuf {
+    Path::new(&std::env::var("QUORATE_ETCD").unwrap_or("/usr/bin".into())).join("etcd")
+}
 
 /// A CA, and certificates with keys that it signed.
 pub(crate) struct Pki {
@@ -126,7 +128,7 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) fn plan(net: u8, size: u8, tls: bool) -> Self {
-        assert!(Path::new(ETCD).exists(), "{ETCD} is missing: install Debian's etcd-server");
+        assert!(etcd().exists(), "{} is missing: install Debian's etcd-server", etcd().display());
         let dir = tempfile::tempdir().unwrap();
         // the second part depends on the process ID, since another run of the tests may be active
         let own = 64 + (std::process::id() % 128) as u8;
@@ -186,7 +188,7 @@ impl Cluster {
         std::fs::create_dir_all(&node.dir).unwrap();
         let log = std::fs::OpenOptions::new().create(true).append(true).open(node.dir.join("log")).unwrap();
         let (client, peer) = (node.client.to_string(), node.peer.to_string());
-        let mut command = Command::new(ETCD);
+        let mut command = Command::new(etcd());
         command
             .args(["--name", &node.name, "--data-dir"])
             .arg(node.dir.join("data"))
