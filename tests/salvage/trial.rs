@@ -119,6 +119,8 @@ async fn store_that_is_written_is_copied_whole() {
             break;
         }
         write(number, 900).await;
+        // no disk slows etcd down if the folder is in memory
+        tokio::time::sleep(std::time::Duration::from_millis(2)).await;
     }
     copies.await.unwrap();
 }
