@@ -207,8 +207,7 @@ impl Original {
         let (_etcd, client) = start(data, 100_000).await.map_err(|why| failed(&why))?;
         let revision = client.put(b"/try", b"", None).await.map_err(|why| failed(&why))? - 1;
         let keys = client.get_prefix(b"/app/", Linearizable).await.map_err(|why| failed(&why))?;
-        // an old block among the leases is not noticed, and then nothing is salvaged (docs/how-to/recover.md)
-        for lease in keys.iter().filter_map(|key| key.lease).filter(|_| salvage.is_some()) {
+        for lease in keys.iter().filter_map(|key| key.lease) {
             client.lease_keep_alive(lease).await.map_err(|why| failed(&why))?;
         }
         let keys: Keys = keys.into_iter().map(|it| (it.key, it.value)).collect();

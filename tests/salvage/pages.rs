@@ -1,7 +1,8 @@
 //! Damage of chosen pages in a store whose log lacks the first writes, so that only both together have all keys.
 
 use crate::{BLOCK, Original, copy, newest};
-use quorate_agent::system::bolt;
+use quorate_agent::system::{bolt, salvage};
+use std::os::unix::fs::FileExt as _;
 
 /// The offsets of the pages with the entries of a bucket, in their order.
 fn leaves(original: &Original, bucket: &str) -> Vec<usize> {
@@ -20,7 +21,7 @@ fn leaves(original: &Original, bucket: &str) -> Vec<usize> {
 async fn share_after(
     original: &Original,
     offset: usize,
-    damage: fn(&mut [u8]),
+    damage: impl Fn(&mut [u8]),
 ) -> Result<Option<f64>, String> {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
@@ -55,4 +56,70 @@ async fn log_fills_the_holes_of_the_store() {
     for offset in keys.iter().rev().skip(5).step_by(2) {
         assert!(share_after(&original, *offset, zero).await.unwrap() > Some(0.85), "zeros at {offset}");
     }
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn outdated_page_in_a_valid_tree_is_noticed() {
+    let original = Original::write(true).await;
+    let store = std::fs::read(newest(&original.folder.path().join("new"), "store")).unwrap();
+    let number = |at: usize| u64::from_le_bytes(*store[at..].first_chunk().unwrap()) as usize;
+    let meta = [0, BLOCK].into_iter().max_by_key(|meta| number(meta + 64)).unwrap();
+    let buckets = number(meta + 32) * BLOCK;
+    let root_of = |name: &[u8]| {
+        let at = store[buckets..].windows(name.len()).position(|text| text == name).unwrap();
+        number(buckets + at + name.len()) * BLOCK
+    };
+
+    // The root of the keys was a leaf of compacted revisions.
+    let leaf = &store[leaves(&original, "key")[0]..][..BLOCK];
+    let share = share_after(&original, root_of(b"key"), |page| page[8..].copy_from_slice(&leaf[8..])).await;
+    assert!(share.unwrap() > Some(0.85));
+
+    // The list of leases had one entry.
+    assert_ne!(root_of(b"lease"), 0, "the leases have no page of their own");
+    assert_eq!(share_after(&original, root_of(b"lease"), |page| page[10] = 1).await, Ok(Some(1.0)));
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn refused_writes_are_not_taken_for_lost_ones() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("data");
+    let running = crate::start(&data, 1000).await.unwrap();
+    let etcdctl = |words: &str| {
+        let mut command = crate::program("etcdctl");
+        command
+            .arg(format!("--endpoints={}", crate::url(12379)))
+            .args(words.split(' '))
+            .output()
+            .unwrap()
+            .status
+            .success()
+    };
+    let setup = [
+        "user add root:r",
+        "user grant-role root root",
+        "user add app:a",
+        "role add app",
+        "user grant-role app app",
+    ];
+    assert!(setup.into_iter().all(etcdctl));
+    assert!(etcdctl("role grant-permission app readwrite /app/ --prefix") && etcdctl("auth enable"));
+    for nth in 0..3 {
+        assert!(etcdctl(&format!("--user=app:a put /app/{nth} {}", "x".repeat(500))));
+        assert!(!etcdctl("--user=app:a put /other refused"));
+    }
+    assert!(etcdctl("--user=root:r defrag"), "this commits the store");
+    drop(running);
+
+    let member = data.join("member");
+    assert!(salvage::is_sound(&member, &member.join("wal")));
+
+    let store = std::fs::File::options().read(true).write(true).open(newest(&data, "store")).unwrap();
+    let drop_entries = |entry: &bolt::BucketEntry<'_>| {
+        store.write_all_at(&[1], entry.offset / BLOCK as u64 * BLOCK as u64 + 10)
+    };
+    bolt::for_each_entry(&store, "key", drop_entries).unwrap();
+    assert!(!salvage::is_sound(&member, &member.join("wal")));
 }

@@ -83,10 +83,11 @@ impl<'a> Remains<'a> {
             match Tree::at(file, meta.clone()).and_then(|tree| Self::open(tree, source)?.checked()) {
                 Ok(whole) if whole.source == source && fits(&whole) => return Some(whole),
                 Ok(mixed) if mixed.source == source => {
-                    // Free pages also have compacted revisions, among them keys that were deleted.
-                    let history =
-                        (mixed.compacted().saturating_add(1).to_be_bytes().to_vec(), everything().1);
-                    best = best.or(Some(Self { source: Source::Pages, gaps: vec![history], ..mixed }));
+                    best = best.or(Some(Self {
+                        source: Source::Pages,
+                        gaps: vec![mixed.suspect_range()],
+                        ..mixed
+                    }));
                 }
                 partial => best = best.or(partial.ok()),
             }
@@ -95,6 +96,30 @@ impl<'a> Remains<'a> {
         let mut remains = best.or_else(|| sizes.find_map(|size| Self::without_meta(file, size)))?;
         remains.fill_gaps();
         Some(remains)
+    }
+
+    /// The revisions that may be missing from a valid tree with an outdated page.
+    fn suspect_range(&self) -> Range {
+        // The page of the root may have been any leaf before.
+        let root = u64_at(&self.keys, 0).and_then(|id| self.tree.read(id));
+        if root.and_then(|page| u16_at(&page, 8)).is_ok_and(|flags| flags == LEAF) {
+            return everything();
+        }
+
+        // Free pages also have compacted revisions, among them keys that were deleted.
+        (self.compacted().saturating_add(1).to_be_bytes().to_vec(), everything().1)
+    }
+
+    /// The last record of the highest revision; empty if a compaction has removed it.
+    pub(crate) fn newest_record(&self) -> Vec<u8> {
+        let mut record = Vec::new();
+        let _read = self.revisions(self.revision, &mut |entry| {
+            if big_endian(entry.key) == self.revision {
+                entry.value.clone_into(&mut record);
+            }
+            Ok(())
+        });
+        record
     }
 
     /// Adds the revisions that were rebuilt for a state that is not whole. Its history may still have holes, so it is

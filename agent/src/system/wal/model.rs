@@ -21,6 +21,8 @@ const AUTH_OFF: u64 = 1011;
 /// An operation of a transaction has the field of the same request, less this.
 const IN_TRANSACTION: u64 = 2;
 
+/// etcd grants no lease of more seconds.
+pub(super) const LONGEST_LEASE: u64 = 9_000_000_000;
 /// The memory for keys, in bytes.
 pub(super) const MEMORY: usize = 128 << 20;
 const DEEPEST: usize = 32;
@@ -42,6 +44,15 @@ pub(super) fn changes_rules((kind, body): Request<'_>) -> bool {
 
 pub(super) fn may_write(kind: u64) -> bool {
     matches!(kind, PUT | DELETE | TRANSACTION | REVOKE)
+}
+
+/// Without an end, a range has one key. A zero stands for all later ones.
+pub(super) fn is_in_range(name: &[u8], start: &[u8], end: &[u8]) -> bool {
+    match end {
+        [] => name == start,
+        [0] => name >= start,
+        _ => (start..end).contains(&name),
+    }
 }
 
 /// The comparisons (1) of a transaction, or its operations in case of success (2) or failure (3).
@@ -95,9 +106,16 @@ impl Keys {
         if store.may_refuse() || store.source == Source::Pages {
             return None;
         }
+        Self::among(store, |_| true)
+    }
+
+    pub(super) fn among(store: &Remains<'_>, is_wanted: impl Fn(&[u8]) -> bool) -> Option<Self> {
         let mut all = Self::with_leases_of(store);
         let read = store.revisions(0, &mut |entry| {
             let (name, key) = all.decode(entry.value);
+            if !is_wanted(name) {
+                return Ok(());
+            }
             all.set(name, key).ok_or(std::io::ErrorKind::OutOfMemory.into())
         });
         read.ok().map(|_| all)
@@ -150,18 +168,14 @@ impl Keys {
     }
 
     fn range(&self, start: &[u8], end: &[u8]) -> impl Iterator<Item = (&Vec<u8>, &Key)> {
-        self.keys.range(start.to_vec()..).take_while(move |(name, _)| match end {
-            [] => *name == start,
-            [0] => true,
-            _ => name.as_slice() < end,
-        })
+        self.keys.range(start.to_vec()..).take_while(move |(name, _)| is_in_range(name, start, end))
     }
 
     /// Applies a request, and returns whether it has used the revision `next`.
     pub(super) fn apply(&mut self, request: Request<'_>, next: u64) -> Option<bool> {
         let message = fields(request.1);
         match request.0 {
-            GRANT if number(&message, 1) > Some(9_000_000_000) => None,
+            GRANT if number(&message, 1) > Some(LONGEST_LEASE) => None,
             GRANT => {
                 self.leases.entry(number(&message, 2)?).or_default();
                 Some(false)

@@ -34,7 +34,7 @@ pub(super) fn was_accepted(entry: &[u8], store: &Remains<'_>) -> bool {
 }
 
 /// All keys that a request reads, compares or writes. etcd checks both branches of a transaction.
-fn ranges_in(entry: &[u8]) -> Vec<Range<'_>> {
+pub(super) fn ranges_in(entry: &[u8]) -> Vec<Range<'_>> {
     let mut ranges = Vec::new();
     for (kind, body) in parts(entry).flat_map(with_operations) {
         let message = fields(body);
