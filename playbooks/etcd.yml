@@ -66,8 +66,15 @@
   vars:
     etcd_verify_by_hand: true
     etcd_verify_purged: "{{ etcd_here }}"
+    etcd_leaves_others: "{{ etcd_removing and 'etcd_launch' not in ansible_run_tags and etcd_rest != [] }}"
   tasks:
     - ansible.builtin.import_role:
         name: etcd
         tasks_from: verify_all
-      when: etcd_removing and 'etcd_launch' not in ansible_run_tags and etcd_rest != [] and etcd_known.quorum | default(false)
+      when: etcd_leaves_others and etcd_known.live | default(true)
+
+    # For example, what a failed creation has left is purged host by host.
+    - name: Say that the other hosts were not checked
+      ansible.builtin.debug:
+        msg: "No member of cluster {{ etcd_cluster }} has answered, so its state is unknown. Next: quorate status"
+      when: etcd_leaves_others and not etcd_known.live | default(true)
