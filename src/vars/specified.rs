@@ -20,6 +20,14 @@ const KEEP: &str = "etcd_keep";
 
 static TYPES: LazyLock<HashMap<String, ParamType>> = LazyLock::new(|| declared_types().into_iter().collect());
 
+static OPTIONS: LazyLock<Vec<Dict>> =
+    LazyLock::new(|| specifications().flat_map(|(_, text)| options_in(text)).collect());
+
+/// The default of a variable in the roles of this release.
+pub(crate) fn default_of(name: &str) -> Option<Value> {
+    OPTIONS.iter().find_map(|options| options.get(name)?.get("default")).cloned()
+}
+
 /// The name of each shipped role, with the text of its specification.
 pub(crate) fn specifications() -> impl Iterator<Item = (&'static str, &'static str)> {
     shipped::PROJECT.iter().filter_map(|(path, text)| {
@@ -37,8 +45,8 @@ pub(crate) fn options_in(specification: &str) -> Vec<Dict> {
 
 fn declared_types() -> Vec<(String, ParamType)> {
     let mut types = Vec::new();
-    for options in specifications().flat_map(|(_, text)| options_in(text)) {
-        for (name, option) in &options {
+    for options in OPTIONS.iter() {
+        for (name, option) in options {
             let kind = match option.get("type").and_then(Value::as_str) {
                 Some("bool") => ParamType::Bool,
                 Some("int") => ParamType::Int,

@@ -3,11 +3,13 @@
 //! **Invariant:** only a number that exceeds all its earlier values is progress, and each has a natural end. So a transfer
 //! that begins again and again, or a member that follows the leader and never serves, does not keep a run waiting.
 
+use super::inventory;
 use super::reach::ClusterConnections;
-use super::{inventory, report};
+use super::report::{self, NoReport};
 use crate::etcd::context::cluster::{Cluster, GuardContext, value};
 use crate::report::Event;
 use crate::run::actions::ActionCall;
+use crate::vars::specified;
 use futures::future::join_all;
 use quorate_etcd::settle::UnmetCondition;
 use quorate_etcd::{ExpectedState, Observation, SeenMember, SettleTiming, wait_settled_after};
@@ -21,8 +23,10 @@ const LOOK_EVERY: Duration = Duration::from_secs(10);
 const REPORT_EVERY: Duration = Duration::from_secs(30);
 /// The memory of an idle process varies by less than this.
 const MEMORY_STEP: u64 = 32 << 20;
-/// The variables with which users limit the waits of the roles, and their defaults.
-const LIMITS: [(&str, i64); 2] = [("etcd_launch_timeout", 120), ("etcd_pod_timeout", 180)];
+/// The variables with which users limit the waits of the roles.
+const LIMITS: [&str; 2] = ["etcd_launch_timeout", "etcd_pod_timeout"];
+/// A wait lasts so many times as long while a host is too busy to tell whether its member makes progress.
+const WHILE_UNKNOWN: u32 = 5;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Measure {
@@ -41,6 +45,8 @@ pub(crate) struct Wait {
     /// The time without progress after which the wait is over.
     patience: Duration,
     progress: Progress,
+    /// At the last look, a host has answered, but not in time.
+    is_unknown: bool,
     moved: Instant,
     looked: Instant,
     reported: Instant,
@@ -49,9 +55,9 @@ pub(crate) struct Wait {
 impl Wait {
     /// The wait of a task. If the user has chosen its `timeout`, that is the limit for the whole wait.
     pub(crate) fn of(call: &ActionCall<'_>, patience: Duration) -> Self {
-        let is_chosen = |(name, default): (&str, i64)| {
+        let is_chosen = |name: &str| {
             call.scope.is_given(name)
-                || value(call.scope, name).is_some_and(|limit| limit.as_int() != Some(default))
+                || value(call.scope, name).is_some_and(|limit| Some(limit) != specified::default_of(name))
         };
         let is_fixed = call.args.contains_key("timeout")
             && (!call.scope.is_of_quorate() || LIMITS.into_iter().any(is_chosen));
@@ -70,6 +76,7 @@ impl Wait {
             host: None,
             patience: limit,
             progress: Progress::default(),
+            is_unknown: false,
             moved: now,
             looked: now,
             reported: now,
@@ -88,7 +95,7 @@ impl Wait {
             Box::pin(self.look()).await;
             self.looked = Instant::now();
         }
-        self.moved.elapsed() >= self.patience
+        self.moved.elapsed() >= self.patience.saturating_mul(if self.is_unknown { WHILE_UNKNOWN } else { 1 })
     }
 
     /// The result of some work; `None` if the wait is over before.
@@ -138,7 +145,8 @@ impl Wait {
             store: statuses().map(|status| status.db_size).max(),
         };
         let is_report_due = self.reported.elapsed() >= REPORT_EVERY;
-        for (host, activity) in activities.into_iter().flatten() {
+        self.is_unknown = activities.iter().flatten().any(|reading| reading.is_slow);
+        for Reading { host, activity, .. } in activities.into_iter().flatten() {
             let Some(line) = self.progress.compare(&host, activity, leader, self.looked.elapsed()) else {
                 continue;
             };
@@ -151,14 +159,21 @@ impl Wait {
     }
 }
 
-async fn activity(context: &GuardContext, member: &SeenMember) -> Option<(String, Activity)> {
+struct Reading {
+    host: String,
+    activity: Activity,
+    is_slow: bool,
+}
+
+async fn activity(context: &GuardContext, member: &SeenMember) -> Option<Reading> {
     let host = member.host.clone()?;
     let question = Question { activity: Some(inventory::data(&context.scope(&host))), ..Question::default() };
     let report = Box::pin(report::ask(context, &host, question, LOOK_EVERY)).await;
 
+    let is_slow = matches!(report, Err(NoReport::Slow(_)));
     let mut activity = report.ok().and_then(|report| report.activity).unwrap_or_default();
     activity.applied = activity.applied.max(member.status.as_ref().map(|status| status.raft_applied));
-    Some((host, activity))
+    Some(Reading { host, activity, is_slow })
 }
 
 /// What a member has to reach, if another one answers.
