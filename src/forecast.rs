@@ -812,7 +812,7 @@ fn digest(value: Option<&Value>) -> Option<String> {
     if let Some((here, there)) = MOVED.get() {
         text = text.replace(here, there);
     }
-    Some(quorate_agent::protocol::hex(&Sha256::digest(text)[..16]))
+    Some(quorate_protocol::hex(&Sha256::digest(text)[..16]))
 }
 
 fn item(key: &ResultKey, step: &Step, done: &TaskResult) -> PlanItem {

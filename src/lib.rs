@@ -22,6 +22,9 @@ pub use quorate_playbook::{
 pub use quorate_report as report;
 pub use quorate_report::outcome;
 
+// These submit the modules and the helper to the linker.
+use {quorate_agent as _, quorate_packed as _};
+
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -35,12 +38,12 @@ pub fn main(commit: &'static str) -> ExitCode {
         return askpass(Path::new(&path));
     }
     // an `async` job on the controller
-    if std::env::args().nth(1).as_deref() == Some(quorate_agent::modules::detached::FLAG) {
-        return quorate_agent::modules::detached::main();
+    if std::env::args().nth(1).as_deref() == Some(quorate_module::detached::FLAG) {
+        return quorate_module::detached::main();
     }
     // the backup timer of a member with `connection: local`
-    if std::env::args().nth(1).as_deref() == Some(quorate_agent::modules::etcd_timer::FLAG) {
-        return quorate_agent::modules::etcd_timer::main();
+    if std::env::args().nth(1).as_deref() == Some(quorate_member::modules::etcd_timer::FLAG) {
+        return quorate_member::modules::etcd_timer::main();
     }
     heap::in_large_pages();
     trace::start();

@@ -3,7 +3,7 @@
 //! In: requests. Out: replies, in the order in which they become ready. Each job runs on a separate thread.
 //!
 //! **Invariant:** when the input ends, all processes of the jobs are killed and the helper exits. Only jobs with
-//! [`crate::result_store::StoreRequest::ends`], whose run continues over another connection, run to their end first. If a module
+//! [`quorate_protocol::result_store::StoreRequest::ends`], whose run continues over another connection, run to their end first. If a module
 //! panics, only its own task fails.
 //!
 //! Not here: the modules (`modules`), the format of messages (`protocol`).
@@ -13,10 +13,11 @@ mod spool;
 mod tidy;
 mod tunnel;
 
-use crate::modules::{detached, etcd_timer};
-use crate::protocol::{self, FrameError, Reply, Request};
-use crate::system::scratch;
 use jobs::Jobs;
+use quorate_member::modules::etcd_timer;
+use quorate_module::detached;
+use quorate_protocol::{self as protocol, FrameError, Reply, Request};
+use quorate_system::scratch;
 use spool::{AfterChunk, Spools};
 use std::io::{Read, Write};
 use std::os::fd::AsFd as _;
@@ -38,7 +39,7 @@ impl Replies {
         };
         if let (Err(FrameError::TooLarge(size)), Reply::Done { id, .. }) = (sent, reply) {
             let msg = format!("the result of this task is too large: {size} bytes");
-            self.send(&Reply::Done { id: *id, result: crate::module::Failure::new(msg).into_result() });
+            self.send(&Reply::Done { id: *id, result: quorate_module::Failure::new(msg).into_result() });
         }
     }
 }
@@ -138,7 +139,7 @@ fn handle(request: Request, replies: &Replies, jobs: &Jobs, spools: &Spools, tun
         Request::TunnelData { id, data } => tunnels.data(id, data),
         Request::TunnelClose { id } => tunnels.close(id),
         Request::Read { id, path, offset } => jobs.read(id, path, offset),
-        Request::Forget => crate::result_store::forget(),
+        Request::Forget => quorate_protocol::result_store::forget(),
         // the caller ends at `Goodbye`, and `read_message` joins the parts
         Request::Goodbye | Request::Part { .. } => {}
     }

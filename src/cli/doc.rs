@@ -15,7 +15,7 @@ use super::error::CommandError;
 use super::status;
 use crate::report::display::{self, OutputStyle};
 use clap::Parser;
-use quorate_agent::spec::{CheckSupport, ConstValue, Param, Spec};
+use quorate_module::spec::{CheckSupport, ConstValue, Param, Spec};
 use quorate_value::{Dict, JsonStyle, Value, dict, str_of};
 use summaries::Summaries;
 
@@ -185,7 +185,7 @@ fn style() -> JsonStyle {
 
 /// The specs of all modules of the helper and all actions of the controller, sorted by collection and name.
 pub(super) fn modules() -> Vec<&'static Spec> {
-    let helper = quorate_agent::modules::MODULES.iter().map(|module| module.spec());
+    let helper = quorate_module::catalogue::all().map(quorate_module::Module::spec);
     let mut all: Vec<&'static Spec> = helper.collect();
     let own = actions::ACTIONS.iter().chain(crate::etcd::actions::SPECS);
     let own = own.filter(|spec| all.iter().all(|known| known.name != spec.name));
@@ -552,7 +552,7 @@ mod tests {
 
     #[test]
     fn pages_match_the_parameter_table() {
-        let text = Page::Module(quorate_agent::modules::find("stat").unwrap().spec()).text("module");
+        let text = Page::Module(quorate_module::catalogue::find("stat").unwrap().spec()).text("module");
         assert!(text.starts_with("> MODULE ansible.builtin.stat (built in)\n"), "{text}");
         assert!(text.contains("\n= path\n"), "{text}");
         assert!(text.contains("        aliases: [dest, name]\n"), "{text}");

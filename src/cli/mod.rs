@@ -230,8 +230,8 @@ pub fn main(args: Vec<String>) -> ExitCode {
     let called = args.first().map(|a| a.rsplit('/').next().unwrap_or(a).to_owned()).unwrap_or_default();
     let rest = args.get(1..).unwrap_or_default().to_vec();
     // an `async` job on the controller
-    if rest.first().map(String::as_str) == Some(quorate_agent::modules::detached::FLAG) {
-        return quorate_agent::modules::detached::main();
+    if rest.first().map(String::as_str) == Some(quorate_module::detached::FLAG) {
+        return quorate_module::detached::main();
     }
     // completions in a shell, for all names of the program
     if rest.first().map(String::as_str) == Some("--quorate-complete") {

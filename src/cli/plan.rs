@@ -167,7 +167,7 @@ fn print(args: &Args, project: &Project, dry: DryRun) -> Result<u8, CommandError
 /// The command that runs a saved plan. A plan does not store `-e`: those of an operation's flags are shown, and
 /// others, which may be secret, are left for the user to fill in.
 fn apply_command(args: &Args, path: &Path) -> String {
-    use quorate_agent::system::shlex::quote;
+    use quorate_system::shlex::quote;
     let typed: Vec<String> = std::env::args().collect();
     let variable = |text: &String| {
         let is_typed = typed.iter().any(|word| word.ends_with(text.as_str()));

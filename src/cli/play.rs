@@ -148,7 +148,7 @@ pub(crate) fn operation(words: &[String], typed: &[String]) -> u8 {
         let confirmed =
             crate::etcd::commands::operations::confirmed(typed, confirm, args.unconfirmed.len() == 1);
         let command = [vec!["quorate".to_owned()], confirmed].concat();
-        display::err(&format!("  {}", quorate_agent::system::shlex::join(&command)));
+        display::err(&format!("  {}", quorate_system::shlex::join(&command)));
     }
     status::CHANGES_PENDING
 }

@@ -8,7 +8,7 @@ use super::error::CommandError;
 use crate::diag::Diag;
 use crate::etcd::commands::operations::find_playbook;
 use crate::vars::shipped;
-use quorate_agent::system::shlex::quote;
+use quorate_system::shlex::quote;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 

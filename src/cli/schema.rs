@@ -6,12 +6,11 @@
 //! **Invariant:** the schema accepts everything that the loader accepts. It may accept more, because the values of
 //! templates are not known.
 
-use super::doc;
-use super::status;
+use super::{doc, status};
 use crate::playbook::{InheritedKeyword, play_keys, task_keys};
 use crate::report::display;
 use clap::Parser;
-use quorate_agent::spec::{Param, ParamType, Spec};
+use quorate_module::spec::{Param, ParamType, Spec};
 use serde_json::{Map, Value, json};
 
 /// The formats for which there is a schema.
@@ -270,7 +269,7 @@ fn definitions() -> Map<String, Value> {
             names.insert((*name).to_owned(), reference.clone());
             names.insert(format!("{}.{name}", spec.collection), reference.clone());
         }
-        names.extend(quorate_agent::modules::later_names(&full).map(|name| (name, reference.clone())));
+        names.extend(quorate_module::renamed::later_names(&full).map(|name| (name, reference.clone())));
         if spec.collection == "ansible.builtin" {
             names.insert(format!("ansible.legacy.{}", spec.name), reference);
         }

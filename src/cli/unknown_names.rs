@@ -16,8 +16,7 @@ use crate::diag::Diag;
 use crate::playbook::{Play, TaskEntry};
 use crate::program::{SlotContent, TagFilter};
 use crate::run::Playbook;
-use crate::vars::GUARD_VARIABLES;
-use crate::vars::{PlayVars, collect_roles};
+use crate::vars::{GUARD_VARIABLES, PlayVars, collect_roles};
 use quorate_inventory::split_pattern;
 use quorate_value::{SourceFile, Span, Str, Value, str_of};
 use quorate_yaml::one_typo;
@@ -508,7 +507,7 @@ impl<'a> KnownNames<'a> {
     fn start_at(&self, name: Option<&str>, found: &mut Vec<Diag>) {
         let Some(name) = name else { return };
         let known = self.tasks.contains(name)
-            || self.tasks.iter().any(|task| quorate_agent::system::glob::fnmatch(task, name))
+            || self.tasks.iter().any(|task| quorate_system::glob::fnmatch(task, name))
             || self.tasks.iter().any(|task| task.contains("{{"))
             || (self.loads_files && self.contains_text(name));
         if !known {

@@ -9,8 +9,7 @@
 
 use super::error::CommandError;
 use super::status;
-use crate::report::ask;
-use crate::report::display;
+use crate::report::{ask, display};
 use crate::settings::Settings;
 use clap::{Parser, Subcommand};
 use quorate_vault::{SecretSource, VaultError, VaultPassword, VaultSecrets};
@@ -783,7 +782,7 @@ fn edit_text(settings: &Settings, path: &Path, plain: &[u8]) -> Result<Zeroizing
     drop(made);
     let visual = crate::environment("VISUAL").filter(|editor| !editor.is_empty());
     let editor = settings.some("EDITOR").or(visual.as_deref()).unwrap_or("vi").to_owned();
-    let words = quorate_agent::system::shlex::split(&editor).unwrap_or_default();
+    let words = quorate_system::shlex::split(&editor).unwrap_or_default();
     let outcome = match words.split_first() {
         Some((program, rest)) => {
             let mut command = tokio::process::Command::new(program);

@@ -12,8 +12,7 @@ pub(crate) mod plugins;
 pub(crate) use hosts::{batch_sizes, in_order, name_of};
 
 use crate::diag::Diag;
-use crate::playbook::span_of;
-use crate::playbook::{Play, Task};
+use crate::playbook::{Play, Task, span_of};
 use crate::program::barriers::BarrierRules;
 use crate::program::steps::{BlockId, implicit_step};
 use crate::program::{
@@ -377,7 +376,7 @@ fn first_match(program: &[Slot], name: &str) -> Option<usize> {
                 let title = step.title();
                 return title == name
                     || step.task.name.as_ref().is_some_and(|n| n.as_str() == name)
-                    || quorate_agent::system::glob::fnmatch(&title, name);
+                    || quorate_system::glob::fnmatch(&title, name);
             }
             _ => {}
         }

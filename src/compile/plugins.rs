@@ -330,7 +330,7 @@ fn error(why: String, help: &str, span: Span) -> Diag {
 
 /// Whether Quorate has the module or action with this full name.
 pub(crate) fn is_built_in(name: &str) -> bool {
-    crate::playbook::actions::is_action(short_name(name)) || quorate_agent::modules::find(name).is_some()
+    crate::playbook::actions::is_action(short_name(name)) || quorate_module::catalogue::find(name).is_some()
 }
 
 /// Whether a module uses Ansible's libraries.

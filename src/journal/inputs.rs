@@ -12,7 +12,7 @@ const MANY: usize = 20_000;
 
 /// The first half of a SHA-256 hash, in hexadecimal: enough to distinguish files.
 fn half(digest: &[u8]) -> String {
-    quorate_agent::protocol::hex(&digest[..16])
+    quorate_protocol::hex(&digest[..16])
 }
 
 /// A digest of words that may be secret. Without the key, guessed words cannot be checked against it.

@@ -319,7 +319,7 @@ impl Journal {
         store.tidy().ok();
         let at = now();
         let (id, file) = store.create(now_millis())?;
-        let user = quorate_agent::system::users::current().map(|user| user.name).unwrap_or_default();
+        let user = quorate_system::users::current().map(|user| user.name).unwrap_or_default();
         let began = Instant::now();
         let mut writer = Writer { file: Some(file) };
         writer.put(&Record::Begun { at, user, pid: std::process::id(), asked });
@@ -916,9 +916,9 @@ impl Resume {
 
 /// Requests the results that a helper has stored for these runs. Empty if the helper does not answer in time.
 async fn request_results(link: &Link, seals: &[[u8; 32]]) -> HashMap<String, Dict> {
-    let seals = seals.iter().map(|seal| Value::from(quorate_agent::protocol::hex(seal))).collect::<Vec<_>>();
+    let seals = seals.iter().map(|seal| Value::from(quorate_protocol::hex(seal))).collect::<Vec<_>>();
     let args = quorate_value::dict! {"seals" => Value::list(seals)};
-    let job = quorate_agent::protocol::Job { module: "_kept".into(), args, ..Default::default() };
+    let job = quorate_protocol::Job { module: "_kept".into(), args, ..Default::default() };
     let Ok(answer) = link.run(job, Vec::new(), Some(KEPT_RESULTS_TIMEOUT)).await else {
         return HashMap::new();
     };
@@ -927,7 +927,7 @@ async fn request_results(link: &Link, seals: &[[u8; 32]]) -> HashMap<String, Dic
         let entry = entry.as_dict()?;
         let result = entry.get("result")?.as_dict()?;
         // some entries only record that a job has begun
-        (!result.contains_key(quorate_agent::result_store::BEGUN))
+        (!result.contains_key(quorate_protocol::result_store::BEGUN))
             .then(|| Some((entry.get("name")?.as_str()?.to_owned(), result.clone())))?
     };
     entries.iter().filter_map(entry).collect()

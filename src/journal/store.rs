@@ -4,7 +4,7 @@
 
 use super::frames;
 use crate::os::random;
-use quorate_agent::protocol::hex;
+use quorate_protocol::hex;
 use rustix::fs::{AtFlags, FileType, FlockOperation, Mode, OFlags, RawDir};
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};

@@ -19,7 +19,7 @@ use crate::connect::{Blob, JobError, Link};
 use crate::playbook::InheritedKeyword;
 use crate::program::Step;
 use crate::vars::{Position, TaskView};
-use quorate_agent::protocol::Job;
+use quorate_protocol::Job;
 use quorate_value::{Dict, Value};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -338,7 +338,7 @@ pub(super) fn may_stream(step: &Step) -> bool {
             .any(|kw| step.keywords.get(kw).is_some())
         && (matches!(module, "copy" | "template")
             || (!crate::playbook::actions::is_action(module)
-                && quorate_agent::modules::find(module).is_some()))
+                && quorate_module::catalogue::find(module).is_some()))
 }
 
 /// Whether an action or module sends at most one job, and affects only its own host.
@@ -347,7 +347,8 @@ fn sends_one_job(module: &str) -> bool {
         "debug" | "set_fact" | "assert" | "copy" | "template" => true,
         _ if crate::playbook::actions::is_action(module) => false,
         _ => {
-            quorate_agent::modules::find(module).is_some() && crate::playbook::actions::reach_is_host(module)
+            quorate_module::catalogue::find(module).is_some()
+                && crate::playbook::actions::reach_is_host(module)
         }
     }
 }

@@ -6,7 +6,7 @@
 //! **Invariant:** no code searches the messages of Quorate or Ansible for words, so these can be reworded.
 
 use crate::connect::ConnectStage;
-use quorate_agent::module::FailureKind;
+use quorate_module::FailureKind;
 use quorate_template::{Error as TemplateError, TemplateErrorKind};
 use std::sync::Arc;
 

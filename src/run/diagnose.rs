@@ -10,7 +10,7 @@ use crate::playbook::span_of;
 use crate::program::Step;
 use crate::report::ErrorChain;
 use crate::vars::{TaskScope, render};
-use quorate_agent::module::FailureKind;
+use quorate_module::FailureKind;
 use quorate_value::{Dict, JsonStyle, Span, Str, Value, str_of};
 use std::sync::Arc;
 

@@ -119,7 +119,7 @@ fn names_of(hosts: &str) -> HashMap<String, IpAddr> {
 impl Controller {
     /// Addresses and the hosts file of this machine.
     fn read() -> Self {
-        let addresses = quorate_agent::system::netlink::addresses().unwrap_or_default();
+        let addresses = quorate_system::netlink::addresses().unwrap_or_default();
         let hosts = std::fs::read_to_string("/etc/hosts").unwrap_or_default();
         Controller {
             own: addresses.into_iter().map(|address| address.local).collect(),

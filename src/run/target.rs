@@ -255,7 +255,7 @@ impl Sources<'_> {
             .or_else(|| self.configured(self.cli.ssh_extra_args.as_ref(), "SSH_EXTRA_ARGS"));
         let mut words = Vec::new();
         for args in [Some(basic), common, extra].into_iter().flatten() {
-            let split = quorate_agent::system::shlex::split(&args);
+            let split = quorate_system::shlex::split(&args);
             words.extend(
                 split.map_err(|e| self.error(format!("cannot parse the ssh arguments `{args}`: {e}")))?,
             );
@@ -387,7 +387,7 @@ impl Sources<'_> {
 
 fn logs_in_as(target: &Target, user: &str) -> bool {
     match target.kind {
-        ConnectionKind::Local => quorate_agent::system::users::current().is_some_and(|own| own.name == user),
+        ConnectionKind::Local => quorate_system::users::current().is_some_and(|own| own.name == user),
         _ => target.user.as_deref() == Some(user),
     }
 }

@@ -7,7 +7,7 @@
 //! Not here: reading that documentation (`plugins`), running the module (`run/actions/remote.rs`).
 
 use crate::playbook::actions;
-use quorate_agent::spec::{Param, Spec};
+use quorate_module::spec::{Param, Spec};
 use quorate_value::{Dict, Value, str_of};
 
 /// Whether the built-in module lacks one of the arguments, or a choice for one, and a module in Python could replace it.
@@ -80,7 +80,7 @@ mod tests {
     use quorate_value::dict;
 
     fn spec(name: &str) -> &'static Spec {
-        quorate_agent::modules::find(name).unwrap().spec()
+        quorate_module::catalogue::find(name).unwrap().spec()
     }
 
     #[test]

@@ -236,7 +236,7 @@ fn fileglob(scope: &TaskScope, call: &LookupCall) -> Result<Vec<Value>> {
         };
         for dir in dirs {
             let full = dir.join(base);
-            let matches: Vec<String> = quorate_agent::system::glob::glob(&full.display().to_string(), None)
+            let matches: Vec<String> = quorate_system::glob::glob(&full.display().to_string(), None)
                 .into_iter()
                 .filter(|path| path.is_file())
                 .map(|path| std::path::absolute(&path).unwrap_or(path).display().to_string())

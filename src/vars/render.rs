@@ -1,8 +1,7 @@
 //! Renders templates with the variables of a task. Only this module gives templates access to the controller's files
 //! and environment.
 
-use super::TaskScope;
-use super::{lookups, specified};
+use super::{TaskScope, lookups, specified};
 use crate::settings::Settings;
 use crate::settings::release::Change;
 use quorate_template::{
@@ -267,11 +266,11 @@ impl FileAccess for Disk {
     fn home(&self, user: Option<&str>) -> Option<PathBuf> {
         match user {
             None => Some(crate::home().to_path_buf()),
-            Some(name) => quorate_agent::system::users::by_name(name).map(|user| PathBuf::from(user.home)),
+            Some(name) => quorate_system::users::by_name(name).map(|user| PathBuf::from(user.home)),
         }
     }
     fn glob(&self, pattern: &str) -> Vec<PathBuf> {
-        quorate_agent::system::glob::glob(pattern, None)
+        quorate_system::glob::glob(pattern, None)
     }
 }
 
@@ -541,7 +540,7 @@ pub fn template_vars(scope: &TaskScope, path: &Path, options: &Dict) -> Dict {
     let full = std::path::absolute(path).unwrap_or_else(|_| path.to_path_buf());
     let meta = std::fs::metadata(path).ok();
     let uid = meta.as_ref().map_or(0, std::os::unix::fs::MetadataExt::uid);
-    let owner = quorate_agent::system::users::by_uid(uid).map_or_else(|| uid.to_string(), |user| user.name);
+    let owner = quorate_system::users::by_uid(uid).map_or_else(|| uid.to_string(), |user| user.name);
     let mtime = meta.as_ref().and_then(|m| m.modified().ok()).unwrap_or(std::time::UNIX_EPOCH);
     let node = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let managed = scope.lookup("ansible_managed").unwrap_or_else(|| {
@@ -572,8 +571,8 @@ pub fn template_vars(scope: &TaskScope, path: &Path, options: &Dict) -> Dict {
         "template_uid" => owner,
         "template_path" => path.display().to_string(),
         "template_fullpath" => full.display().to_string(),
-        "template_run_date" => quorate_agent::system::clock::datetime(&quorate_agent::system::clock::now()),
-        "template_mtime" => quorate_agent::system::clock::format(mtime, "%Y-%m-%d %H:%M:%S"),
+        "template_run_date" => quorate_system::clock::datetime(&quorate_system::clock::now()),
+        "template_mtime" => quorate_system::clock::format(mtime, "%Y-%m-%d %H:%M:%S"),
         "template_destpath" => options.get("dest").map_or(Value::Null, Clone::clone),
     }
 }

@@ -7,8 +7,8 @@
 //! **Invariant:** a cluster may be purged only by values that allowed it in every release.
 
 use super::{TaskScope, render, shipped};
-use quorate_agent::args::{self, CheckedOn};
-use quorate_agent::spec::ParamType;
+use quorate_module::args::{self, CheckedOn};
+use quorate_module::spec::ParamType;
 use quorate_template::{Error, Result};
 use quorate_value::{Dict, FileId, Value, str_of};
 use std::collections::HashMap;

@@ -3,9 +3,9 @@
 //! **Invariant:** a job with [`Job::after`] begins only when that job has succeeded, and is skipped if it has failed.
 
 use super::{Replies, Spools};
-use crate::module::{ContentProvider, Failure};
-use crate::protocol::{CHUNK, Job, Reply};
-use crate::system::process::{Cancel, errno};
+use quorate_module::{ContentProvider, Failure};
+use quorate_protocol::{CHUNK, Job, Reply};
+use quorate_system::process::{Cancel, errno};
 use quorate_value::{Dict, Value, dict};
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::io::{Read as _, Seek as _, SeekFrom};
@@ -36,12 +36,12 @@ struct State {
     /// Waiting jobs, by the ID of the job that they wait for.
     waiting: BTreeMap<u64, Vec<(u64, Job)>>,
     running: HashMap<u64, Cancel>,
-    /// Running jobs that run to their end even if the connection ends ([`crate::result_store::StoreRequest::ends`]).
+    /// Running jobs that run to their end even if the connection ends ([`quorate_protocol::result_store::StoreRequest::ends`]).
     must_end: HashSet<u64>,
     /// Whether each ended job has succeeded, for jobs with [`Job::after`].
     succeeded: HashMap<u64, bool>,
     stopped: bool,
-    /// Whether a job with [`crate::result_store::StoreRequest::ends`] has begun, so that another helper may take over.
+    /// Whether a job with [`quorate_protocol::result_store::StoreRequest::ends`] has begun, so that another helper may take over.
     can_be_taken_over: bool,
 }
 
@@ -135,13 +135,13 @@ impl Jobs {
         }
     }
 
-    /// Kills the running jobs and starts no more. Returns when the jobs with [`crate::result_store::StoreRequest::ends`] have ended.
+    /// Kills the running jobs and starts no more. Returns when the jobs with [`quorate_protocol::result_store::StoreRequest::ends`] have ended.
     pub(crate) fn stop(&self) {
         let mut state = self.shared.state();
         state.stopped = true;
         state.ready.clear();
         state.waiting.clear();
-        crate::result_store::controller_left();
+        quorate_protocol::result_store::controller_left();
         let State { running, must_end, .. } = &mut *state;
         running.iter().filter(|(id, _)| !must_end.contains(id)).for_each(|(_, cancel)| cancel.cancel());
         drop(state);
@@ -160,7 +160,7 @@ impl Jobs {
             state = self.shared.ended.wait(state).unwrap_or_else(PoisonError::into_inner);
         }
         drop(state);
-        while !crate::result_store::is_taken_over() {
+        while !quorate_protocol::result_store::is_taken_over() {
             std::thread::sleep(std::time::Duration::from_millis(250));
         }
         self.stop();
@@ -210,7 +210,7 @@ impl Shared {
     fn run_job(self: &Arc<Self>, id: u64, job: Job, cancel: &Cancel) {
         let provider = super::spool::JobContent::new(id, Arc::clone(&self.spools));
         let provider: Arc<dyn ContentProvider> = Arc::new(provider);
-        match crate::module::run(job, provider, cancel) {
+        match quorate_module::run(job, provider, cancel) {
             Ok(result) => self.finish(id, result),
             Err(panic) => {
                 self.replies.send(&Reply::Panicked { id, message: panic.to_string() });

@@ -6,10 +6,10 @@
 //! **Invariant:** a job gets only content whose hash is correct.
 
 use super::Replies;
-use crate::module::{ContentError, ContentProvider, FileContent, Spool};
-use crate::protocol::{Content, ContentChecksums, Hash, Reply};
-use crate::system::process::{Cancel, errno};
-use crate::system::scratch::Scratch;
+use quorate_module::{ContentError, ContentProvider, FileContent, Spool};
+use quorate_protocol::{Content, ContentChecksums, Hash, Reply};
+use quorate_system::process::{Cancel, errno};
+use quorate_system::scratch::Scratch;
 use std::collections::HashMap;
 use std::fs::File;
 use std::io::{self, Write as _};

@@ -1,7 +1,7 @@
 //! Tests of the main loop over pipes, as a controller uses it.
 
 use super::*;
-use crate::protocol::{Content, Job, VERSION, read_message, write_message};
+use quorate_protocol::{Content, Job, VERSION, read_message, write_message};
 use quorate_value::{Dict, Value, dict};
 use std::io::PipeWriter;
 use std::thread::JoinHandle;
@@ -170,7 +170,7 @@ fn tree_args(root: &std::path::Path, files: &[(&str, &str)]) -> Dict {
     let manifest: Vec<Value> = files
         .iter()
         .map(|(path, text)| {
-            let hash = crate::protocol::hex(&crate::protocol::hash_of(text.as_bytes()));
+            let hash = quorate_protocol::hex(&quorate_protocol::hash_of(text.as_bytes()));
             Value::from(dict! {"path" => *path, "kind" => "file", "hash" => hash, "size" => text.len()})
         })
         .collect();
@@ -178,7 +178,7 @@ fn tree_args(root: &std::path::Path, files: &[(&str, &str)]) -> Dict {
 }
 
 fn content(text: &str) -> Request {
-    let hash = crate::protocol::hash_of(text.as_bytes());
+    let hash = quorate_protocol::hash_of(text.as_bytes());
     Request::Content { hash, offset: 0, data: text.as_bytes().to_vec(), last: true, sums: None }
 }
 
@@ -194,10 +194,10 @@ fn directory_copy_requests_content_ahead() {
     let files = [("a", "one"), ("b", "two"), ("c", "one"), ("here", "here")];
     helper.run(1, "copy", tree_args(&root, &files), None);
     let Reply::NeedMany { id: 1, hashes } = helper.next() else { panic!("not asked for") };
-    assert_eq!(hashes, ["one", "two"].map(|text| crate::protocol::hash_of(text.as_bytes())));
+    assert_eq!(hashes, ["one", "two"].map(|text| quorate_protocol::hash_of(text.as_bytes())));
     // the answers can arrive in any order
     let complete =
-        |text: &str| Content { hash: crate::protocol::hash_of(text.as_bytes()), data: text.into() };
+        |text: &str| Content { hash: quorate_protocol::hash_of(text.as_bytes()), data: text.into() };
     helper.send(&Request::Contents(vec![complete("two"), complete("one")]));
     let (_, result) = helper.next_result();
     assert_eq!(result.get("changed"), Some(&Value::Bool(true)), "{result:?}");
@@ -229,7 +229,7 @@ fn failed_directory_copy_releases_content() {
     let (_, result) = helper.next_result();
     assert_eq!(result.get("failed"), Some(&Value::Bool(true)), "{result:?}");
     // the controller refuses content for a job that has ended
-    let two = crate::protocol::hash_of(b"two");
+    let two = quorate_protocol::hash_of(b"two");
     helper.run(2, "copy", tree_args(&other, &[("b", "two")]), None);
     helper.send(&Request::NoContent { hash: two, why: "the controller has no such content".into() });
     // `NeedContent` if the second job has relied on the request of the first one
@@ -246,14 +246,14 @@ fn failed_directory_copy_releases_content() {
 fn large_content_is_written_directly_to_its_destination() {
     let dir = tempfile::tempdir().unwrap();
     let bytes = vec![7u8; (1 << 20) + 5];
-    let hash = crate::protocol::hash_of(&bytes);
+    let hash = quorate_protocol::hash_of(&bytes);
     let mut helper = Helper::start();
     let copy = |name: &str| {
         let dest = dir.path().join(name).to_string_lossy().into_owned();
-        dict! {"dest" => dest, "_content" => crate::protocol::hex(&hash), "_size" => bytes.len(), "_original_basename" => "x"}
+        dict! {"dest" => dest, "_content" => quorate_protocol::hex(&hash), "_size" => bytes.len(), "_original_basename" => "x"}
     };
     let end = |data: Vec<u8>, offset: usize| {
-        let sums = Some(crate::protocol::ContentChecksums { sha1: "sha1".into(), md5: "md5".into() });
+        let sums = Some(quorate_protocol::ContentChecksums { sha1: "sha1".into(), md5: "md5".into() });
         Request::Content { hash, offset: offset as u64, data, last: true, sums }
     };
     helper.run(1, "copy", copy("big"), None);

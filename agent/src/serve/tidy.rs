@@ -5,7 +5,7 @@
 //!
 //! **Invariant:** only files with a helper's name are removed, and only if file and folder belong to the same user.
 
-use crate::system::users;
+use quorate_system::users;
 use rustix::fs::{AtFlags, CWD, FileType, Mode, OFlags, Timespec, Timestamps, UTIME_NOW, UTIME_OMIT};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};

@@ -1,8 +1,8 @@
 //! Tunnels: TCP connections from the host, whose data is sent in frames between controller and helper.
 
 use super::Replies;
-use crate::modules::etcd_service::network;
-use crate::protocol::{CHUNK, ContainerName, Reply};
+use quorate_member::modules::etcd_service::network;
+use quorate_protocol::{CHUNK, ContainerName, Reply};
 use std::collections::HashMap;
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, TcpStream, ToSocketAddrs as _};

@@ -1,6 +1,7 @@
 //! Tests of modules: each runs a job on real files and checks its result.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on should stop where it stands")]
 
+mod catalogue;
 mod command;
 mod containers;
 mod copy;

@@ -10,8 +10,8 @@ use crate::cli::doc;
 use crate::diag::Diag;
 use crate::playbook::{Loader, kv, short_name, task_keys};
 use crate::vars::render;
-use quorate_agent::args::{CheckedOn, convert};
-use quorate_agent::spec::{Param, ParamType, Spec};
+use quorate_module::args::{CheckedOn, convert};
+use quorate_module::spec::{Param, ParamType, Spec};
 use quorate_template::{Engine, PluginKind};
 use quorate_value::{Span, Str, Value, str_of};
 use quorate_yaml::{Mapping, Node};
@@ -32,7 +32,7 @@ pub(crate) fn spec_of(name: &str) -> Option<&'static Spec> {
         }
         all
     });
-    let first = quorate_agent::modules::first_name(name);
+    let first = quorate_module::renamed::first_name(name);
     specs.get(short_name(name)).or_else(|| specs.get(&*first)).copied()
 }
 

@@ -68,7 +68,7 @@ impl LoaderEnv for ProjectEnv {
         self.shared.upgrade().map(|shared| shared.settings.hash_behaviour()).unwrap_or_default()
     }
 
-    fn installed_takes_over(&self, native: &quorate_agent::spec::Spec, args: &Dict) -> bool {
+    fn installed_takes_over(&self, native: &quorate_module::spec::Spec, args: &Dict) -> bool {
         self.shared.upgrade().is_some_and(|shared| shared.plugins.takes_over(native, args))
     }
 
@@ -153,7 +153,7 @@ impl LoaderEnv for ProjectEnv {
     fn action_names(&self) -> Vec<String> {
         let actions = crate::playbook::actions::ACTIONS.iter().filter(|action| action.runs != Executor::Host);
         let mut names: Vec<String> = actions.map(|action| action.name.to_owned()).collect();
-        names.extend(quorate_agent::modules::names().map(str::to_owned));
+        names.extend(quorate_module::catalogue::names().map(str::to_owned));
         names
     }
 
@@ -203,7 +203,7 @@ fn resolve(name: &str) -> Option<String> {
     if matches!(name, "shutdown") && crate::playbook::actions::is_action(shutdown) {
         return Some(shutdown.to_owned());
     }
-    if let Some(module) = quorate_agent::modules::find(name) {
+    if let Some(module) = quorate_module::catalogue::find(name) {
         let spec = module.spec();
         return Some(if name.contains('.') {
             name.to_owned()

@@ -2,7 +2,7 @@
 //!
 //! Not here: their functions (`run/actions`).
 
-use quorate_agent::spec::{CheckSupport, ConstValue, Param, ParamType, Spec};
+use quorate_module::spec::{CheckSupport, ConstValue, Param, ParamType, Spec};
 
 const fn action(name: &'static str, summary: &'static str, params: &'static [Param]) -> Spec {
     Spec::new(name, summary).params(params)

@@ -6,7 +6,7 @@ use super::{Args, Directories, Requirement, absolute, files, git, requirements};
 use crate::cli::error::CommandError;
 use crate::cli::status;
 use crate::report::display;
-use quorate_agent::protocol::hex;
+use quorate_protocol::hex;
 use quorate_value::{Dict, JsonStyle, Value, dict, str_of};
 use sha2::{Digest as _, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -316,7 +316,7 @@ fn build_ignore(dir: &Path) -> Vec<String> {
 fn is_excluded(base: &Path, path: &Path, ignored: &[String], about: &Metadata) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let below = path.strip_prefix(base).unwrap_or(path).display().to_string();
-    let glob = quorate_agent::system::glob::fnmatch;
+    let glob = quorate_system::glob::fnmatch;
     let own = format!("{}-{}-*.tar.gz", about.namespace, about.name);
     let top = path.parent() == Some(base);
     matches!(name.as_ref(), ".git" | "__pycache__")

@@ -1,7 +1,7 @@
 //! Clones git repositories.
 
 use crate::cli::error::CommandError;
-use quorate_agent::modules::git::login::UrlLogin;
+use quorate_ansible::packages::git::login::UrlLogin;
 use std::path::Path;
 use std::process::Command;
 

@@ -11,7 +11,7 @@ use super::Args;
 use super::version::Version;
 use crate::cli::error::CommandError;
 use crate::settings::Settings;
-use quorate_agent::system::http::{HttpRequest, HttpResponse, Url, fetch};
+use quorate_http::{HttpRequest, HttpResponse, Url, fetch};
 use quorate_value::{Value, quote, str_of};
 use std::cell::OnceCell;
 use std::collections::HashSet;

@@ -10,7 +10,7 @@ use crate::cli::doc;
 use crate::playbook::{play_keys, short_name};
 use crate::vars::magic_names;
 use lsp_types::{CompletionItem, CompletionItemKind, Documentation, MarkupContent, MarkupKind};
-use quorate_agent::spec::{Param, ParamType as Type};
+use quorate_module::spec::{Param, ParamType as Type};
 
 /// The word at a column of a line.
 pub(super) fn word_at(row: &str, column: u32) -> String {

@@ -12,7 +12,7 @@ use crate::forecast::{ExpectedStatus, PlanItem, PlannedCall};
 use crate::playbook::short_name;
 use crate::report::display;
 use indexmap::IndexMap;
-use quorate_agent::system::shlex;
+use quorate_system::shlex;
 use quorate_value::{Dict, Value, raw, str_of};
 use sha2::{Digest as _, Sha256};
 

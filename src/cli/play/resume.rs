@@ -114,7 +114,7 @@ pub(super) fn read_plan(args: &mut PlayArgs, path: &Path) -> Result<Plan, Comman
             plan.quorate
         )));
     }
-    let command = format!("quorate play --plan {}", quorate_agent::system::shlex::quote(&name.to_string()));
+    let command = format!("quorate play --plan {}", quorate_system::shlex::quote(&name.to_string()));
     same_place(plan.place.as_ref(), &format!("the plan {name}"), &command)?;
     move_here(&mut plan);
     complete(args, &plan.asked, "the plan")?;

@@ -10,7 +10,6 @@ use crate::etcd::looking::wait::Wait;
 use crate::forecast::MemberChange;
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
-use quorate_agent::module::FailureKind;
 use quorate_etcd::endpoint::are_loopback;
 use quorate_etcd::error::Answer;
 use quorate_etcd::observation::ListAgreement;
@@ -19,6 +18,7 @@ use quorate_etcd::settle::ExpectedState;
 use quorate_etcd::{
     ClusterChange, Endpoint, EtcdError, MemberCondition, MemberId, MemberRole, Observation, SeenMember,
 };
+use quorate_module::FailureKind;
 use quorate_value::{Dict, dict};
 use std::time::Duration;
 

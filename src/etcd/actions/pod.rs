@@ -10,10 +10,10 @@ use crate::etcd::looking::session::EtcdSession;
 use crate::etcd::looking::wait::Wait;
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
-use quorate_agent::protocol::Job;
 use quorate_etcd::guard::Intent;
 use quorate_etcd::{MemberCondition, MemberRole, Observation, TargetMember};
 use quorate_planner::Runtime;
+use quorate_protocol::Job;
 use quorate_value::{Dict, Value, dict};
 use std::time::Duration;
 

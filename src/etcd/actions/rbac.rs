@@ -107,7 +107,7 @@ fn check_one_password_format(user: &str, releases: &[&str]) -> Result<(), TaskFa
 /// A permission as etcd stores it: key, end of the range, and type.
 type Stored = (Vec<u8>, Vec<u8>, PermissionType);
 
-fn wanted(args: &quorate_agent::args::Args) -> Result<Vec<Stored>, TaskFailure> {
+fn wanted(args: &quorate_module::args::Args) -> Result<Vec<Stored>, TaskFailure> {
     let mut all = Vec::new();
     for item in args.dicts("permissions") {
         let key = item.text("key").as_bytes().to_vec();

@@ -10,7 +10,7 @@
 use super::checked;
 use crate::run::actions::{ActionCall, remote};
 use crate::run::task::TaskFailure;
-use quorate_agent::args::nearest;
+use quorate_module::args::nearest;
 use quorate_settings::releases::Kind::{self, Bool, Count, List, Nanoseconds, Security, Text};
 use quorate_settings::releases::{KEYS, Known, NEWEST, SECURITY, carry_over, nanoseconds};
 use quorate_value::{Dict, Value, dict, str_of};

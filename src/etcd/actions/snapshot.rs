@@ -5,7 +5,7 @@
 
 use crate::run::actions::{ActionCall, remote};
 use crate::run::task::TaskFailure;
-use quorate_agent::args::Args;
+use quorate_module::args::Args;
 use quorate_value::{Dict, Value, dict, str_of};
 use std::path::Path;
 use std::time::SystemTime;

@@ -12,8 +12,8 @@ use crate::cli::units::{age, size};
 use crate::etcd::looking::backups::FOR_DECISION;
 use crate::report::display;
 use clap::Parser;
-use quorate_agent::system::shlex::quote;
 use quorate_store::catalogue::{Entry, Origin};
+use quorate_system::shlex::quote;
 use serde::Serialize;
 
 /// List the backups of etcd clusters on this controller and in the second location.

@@ -14,7 +14,7 @@ pub(super) use update::note as update_note;
 use crate::cli::error::CommandError;
 use crate::report::display;
 use clap::Parser;
-use quorate_agent::system::shlex::quote;
+use quorate_system::shlex::quote;
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, IsTerminal as _};
 use std::path::{Path, PathBuf};

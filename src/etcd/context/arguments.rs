@@ -4,9 +4,9 @@ use crate::etcd::context::spec;
 use crate::run::FailureCause;
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
-use quorate_agent::args::{Args, CheckedOn, check};
-use quorate_agent::module::FailureKind;
 use quorate_etcd::Endpoint;
+use quorate_module::FailureKind;
+use quorate_module::args::{Args, CheckedOn, check};
 use quorate_value::str_of;
 
 /// Checks and converts the arguments by the module's table.

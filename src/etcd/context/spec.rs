@@ -2,8 +2,8 @@
 //!
 //! Every module that connects to a cluster finds it in the same three ways: `members`, `endpoints`, or the inventory.
 
-use quorate_agent::modules::etcd_service::PROCESS;
-use quorate_agent::spec::{CheckSupport, ConstValue, Param, ParamRules, ParamType, RequiredIf, Spec};
+use quorate_member::modules::etcd_service::PROCESS;
+use quorate_module::spec::{CheckSupport, ConstValue, Param, ParamRules, ParamType, RequiredIf, Spec};
 
 /// The parameters of a module, followed by those that select the cluster.
 macro_rules! cluster {

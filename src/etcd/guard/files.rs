@@ -11,7 +11,7 @@
 use super::paths::{Pattern, ShellState};
 use super::shell::DetectedAction;
 use super::words::{SimpleCommand, base, has_option};
-use quorate_agent::system::glob::fnmatch;
+use quorate_system::glob::fnmatch;
 use quorate_value::{Dict, Value, str_of};
 
 /// Programs that do not change the files in their arguments, or not in a way that etcd notices. etcd's own tools do not

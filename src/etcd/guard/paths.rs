@@ -6,7 +6,7 @@
 //! **Invariant:** the number and the length of the patterns of one word are limited, whatever the script does.
 
 use super::words::SimpleCommand;
-use quorate_agent::system::glob::fnmatch;
+use quorate_system::glob::fnmatch;
 use std::collections::HashMap;
 
 /// Maximum number of texts that a word expands to, and of the steps that this takes.

@@ -214,7 +214,7 @@ fn command_line(args: &Dict) -> Option<String> {
 
 fn script(call: &ActionCall<'_>) -> Option<String> {
     let line = command_line(&call.args)?;
-    let words = quorate_agent::system::shlex::split(&line).ok()?;
+    let words = quorate_system::shlex::split(&line).ok()?;
     let path = crate::vars::render::find_file(call.scope, "files", words.first()?).ok()?;
     let size = std::fs::metadata(&path).ok().filter(std::fs::Metadata::is_file)?.len();
     if size > SCRIPT_LIMIT {

@@ -4,8 +4,8 @@ use super::facts::Patience;
 use super::preview::Preview;
 use crate::connect::{ConnectError, Link};
 use crate::etcd::context::cluster::GuardContext;
-use quorate_agent::protocol::Job;
 use quorate_host::{EXAMINER, HostReport, Question};
+use quorate_protocol::Job;
 use quorate_value::{Value, dict, str_of};
 use std::time::{Duration, Instant};
 

@@ -13,12 +13,12 @@ use crate::forecast::{ANNOUNCED, is_planned};
 use crate::report::Event;
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
-use quorate_agent::args::Args;
 use quorate_etcd::observe::{ClusterSpec, SpecMember};
 use quorate_etcd::{
     Access, Endpoint, EtcdError, EtcdLogin, MemberClient, MemberCondition, MemberId, MemberRole, Observation,
     SeenMember, TargetMember,
 };
+use quorate_module::args::Args;
 use quorate_value::{Value, dict, str_of};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};

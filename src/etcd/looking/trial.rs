@@ -13,9 +13,9 @@ use crate::etcd::context::refusal::RefusedStep;
 use crate::report::Event;
 use crate::run::task::TaskFailure;
 use futures::future::join_all;
-use quorate_agent::protocol::Job;
 use quorate_planner::Runtime;
 use quorate_planner::setting::Setting;
+use quorate_protocol::Job;
 use quorate_settings::trial::Trial;
 use quorate_value::{Dict, dict, to_json};
 

@@ -4,7 +4,7 @@ use crate::etcd::context::cluster::text;
 use crate::etcd::looking::backups::saved_at;
 use crate::run::task::TaskFailure;
 use crate::vars::TaskScope;
-use quorate_agent::args::Args;
+use quorate_module::args::Args;
 use quorate_planner::facts::StoredAlarms;
 use quorate_planner::id::MemberId;
 use quorate_planner::{Release, Request, Restore, Snapshot};

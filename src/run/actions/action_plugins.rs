@@ -237,7 +237,7 @@ async fn on_host(task: &ActionCall<'_>, kind: &str, request: &Dict) -> ActionRes
     let flag = |name: &str| request.get(name).is_some_and(Value::is_truthy);
     let name = request.get("name").map(str_of).unwrap_or_default();
     let mut args = request.get("args").and_then(Value::as_dict).cloned().unwrap_or_default();
-    if let Some(module) = quorate_agent::modules::find(&name).filter(|_| flag("ignores_unknown")) {
+    if let Some(module) = quorate_module::catalogue::find(&name).filter(|_| flag("ignores_unknown")) {
         let is_known =
             |key: &str| module.spec().all_params().any(|it| it.name == key || it.aliases.contains(&key));
         args.retain(|key, _| key.as_str().is_some_and(is_known));

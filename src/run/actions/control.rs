@@ -6,7 +6,7 @@ use crate::run::FailureCause;
 use crate::run::task::{PlayEffect, RenderedInclude, TaskFailure};
 use crate::settings::release::Change;
 use crate::vars::render;
-use quorate_agent::module::FailureKind;
+use quorate_module::FailureKind;
 use quorate_template::Dialect;
 use quorate_value::{BigInt, Dict, Key, Span, Str, Value, dict, str_of};
 use std::path::{Path, PathBuf};
@@ -110,10 +110,10 @@ pub(super) fn debug(call: &ActionCall<'_>) -> ActionResult {
     }
     let mut verbosity = 0;
     if let Some(value) = call.args.get("verbosity").filter(|value| !value.is_null()) {
-        let converted = quorate_agent::args::convert(
-            quorate_agent::spec::ParamType::Int,
+        let converted = quorate_module::args::convert(
+            quorate_module::spec::ParamType::Int,
             value,
-            quorate_agent::args::CheckedOn::Controller,
+            quorate_module::args::CheckedOn::Controller,
         );
         match converted {
             Ok(value) => verbosity = number(&value).unwrap_or(0.0) as i64,
@@ -670,7 +670,7 @@ pub(super) async fn pause(call: &ActionCall<'_>) -> ActionResult {
     let prompt = call.args.get("prompt").filter(|v| !v.is_null()).map(str_of);
     let echo = flag(call, "echo", true)?;
     let started = Instant::now();
-    let clock = || quorate_agent::system::clock::datetime(&quorate_agent::system::clock::now());
+    let clock = || quorate_system::clock::datetime(&quorate_system::clock::now());
     let start = clock();
     let mut input = Str::default();
     if let Some(wait) = wait {
@@ -685,7 +685,7 @@ pub(super) async fn pause(call: &ActionCall<'_>) -> ActionResult {
             |_| format!("Pausing for {shown} seconds\n(ctrl+C then 'C' = continue early, ctrl+C then 'A' = abort)\r"),
         );
         (call.emit)(crate::report::Event::Paused { text, asks: false });
-        let mut left = quorate_agent::system::clock::whole_pause(wait)
+        let mut left = quorate_system::clock::whole_pause(wait)
             .map_err(|why| TaskFailure::task(call.step, vec![(why.to_string(), Span::default())]))?;
         while !left.is_zero() && !call.run.is_interrupted() {
             let interval = left.min(Duration::from_millis(200));

@@ -11,9 +11,9 @@ use crate::run::task::TaskFailure;
 use crate::settings::release::Change;
 use crate::vars::render;
 use base64::Engine as _;
-use quorate_agent::modules::assemble::{join_files, unescape};
-use quorate_agent::protocol::{Hash, hash_of, hex};
-use quorate_agent::system::files::{Algorithm, content_hash};
+use quorate_module::files::fragments::{join_files, unescape};
+use quorate_module::files::{Algorithm, content_hash};
+use quorate_protocol::{Hash, hash_of, hex};
 use quorate_value::{Dict, Value, dict, str_of};
 use std::collections::HashMap;
 use std::path::{Component, Path, PathBuf};
@@ -642,7 +642,7 @@ pub(crate) async fn script(call: &ActionCall<'_>) -> ActionResult {
         return Err(invalid(call, "This action (script) does not support async."));
     }
     let line = text(call, "_raw_params").or_else(|| text(call, "cmd")).unwrap_or_default();
-    let words = quorate_agent::system::shlex::split(&line)
+    let words = quorate_system::shlex::split(&line)
         .map_err(|e| TaskFailure::action(format!("cannot parse the command line: {e}")))?;
     let Some(name) = words.first() else {
         return Err(invalid(call, "one of the following is required: _raw_params, cmd"));
@@ -657,7 +657,7 @@ pub(crate) async fn script(call: &ActionCall<'_>) -> ActionResult {
     let rest = line
         .trim_start()
         .strip_prefix(name.as_str())
-        .map_or_else(|| quorate_agent::system::shlex::join(&words[1..]), |r| r.trim_start().to_owned());
+        .map_or_else(|| quorate_system::shlex::join(&words[1..]), |r| r.trim_start().to_owned());
     args.insert("_content", hex(&hash));
     args.insert("_size", size);
     args.insert("_arguments", rest);
@@ -730,7 +730,7 @@ pub(crate) async fn fetch(call: &ActionCall<'_>) -> ActionResult {
             Vec::new(),
         ));
     }
-    let dest = quorate_agent::args::CheckedOn::Host(&[]).expand_path(&dest);
+    let dest = quorate_module::args::CheckedOn::Host(&[]).expand_path(&dest);
     let base = call.run.shared.playbook_dir().join(&dest);
     let base = if dest.ends_with('/') { format!("{}/", base.display()) } else { base.display().to_string() };
     let path: PathBuf = fetch_path(&base, call.host, &source, flat).components().collect();

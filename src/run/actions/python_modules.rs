@@ -1,7 +1,7 @@
 //! Runs Python modules that use Ansible's libraries, if ansible-core is installed on the controller.
 //!
 //! In: a file of a `library/` folder, or the name of a module in an installed collection. Out: a standalone program
-//! with a placeholder for the arguments, which the helper runs (`agent/src/modules/foreign.rs`). The script
+//! with a placeholder for the arguments, which the helper runs (`crates/helper/ansible/src/commands/foreign.rs`). The script
 //! `python_modules.py` runs in ansible-core's Python on the controller and lets ansible-core pack the module. The host
 //! needs Python, too. Everything else works without Python and ansible-core.
 //!
@@ -77,7 +77,7 @@ async fn pack(
     let beside = beside.iter().filter(|dir| dir.is_dir()).map(|dir| Value::from(dir.display().to_string()));
     let request = dict! {
         "name" => name, "path" => file.map(|_| absolute.display().to_string()).unwrap_or_default(), "mark" => "the arguments of the task",
-        "place" => quorate_agent::modules::foreign::PLACE, "module_utils" => beside.collect::<Value>(),
+        "place" => quorate_protocol::PLACE, "module_utils" => beside.collect::<Value>(),
         "collections" => crate::vars::collection_paths(&call.run.shared.options.playbook_dir, &call.run.shared.settings),
     };
     let request = to_json(&Value::dict(request));

@@ -8,10 +8,10 @@ use crate::run::ahead::PipelinedTask;
 use crate::run::task::{TaskFailure, connection_failure};
 use crate::settings::release::Change;
 use crate::vars::{OwnAction, bridge, render};
-use quorate_agent::module::newer;
-use quorate_agent::protocol::{AsyncSpec, Job, hex};
-use quorate_agent::result_store::StoreRequest;
-use quorate_agent::system::clock;
+use quorate_module::newer;
+use quorate_protocol::result_store::StoreRequest;
+use quorate_protocol::{AsyncSpec, Job, hex};
+use quorate_system::clock;
 use quorate_value::quote::shell_always;
 use quorate_value::{Dict, Str, Value, dict, str_of};
 use std::borrow::Cow;
@@ -106,13 +106,13 @@ pub(super) async fn module_from(
     }
     mask_secrets(&mut result, url.as_deref());
     remove_internals(&mut result, is_foreign);
-    quorate_agent::module::add_lines(&mut result);
+    quorate_module::add_lines(&mut result);
     Ok(result)
 }
 
 /// Whether only the module of the controller's ansible-core can run a task: Quorate has none, or its own lacks an argument.
 fn needs_installed_module(call: &ActionCall<'_>, name: &str, args: &Dict) -> bool {
-    let Some(native) = quorate_agent::modules::find(name) else { return true };
+    let Some(native) = quorate_module::catalogue::find(name) else { return true };
     call.run.shared.plugins.takes_over(native.spec(), args)
 }
 
@@ -163,7 +163,7 @@ fn mask_secrets(result: &mut Dict, url: Option<&str>) {
 /// ansible-core removes the same entries.
 fn remove_internals(result: &mut Dict, foreign: bool) {
     let is_internal = |name: &str| {
-        (name.starts_with("_ansible_") && name != quorate_agent::module::FAILURE_KIND)
+        (name.starts_with("_ansible_") && name != quorate_module::FAILURE_KIND)
             || matches!(name, "add_host" | "add_group")
     };
     let mut warnings = Vec::new();
@@ -382,7 +382,7 @@ fn may_repeat_effects(module: &str) -> bool {
     matches!(
         module,
         "command" | "shell" | "script" | "raw" | "expect" | "postgresql_query" | "quorate_foreign"
-    ) || quorate_agent::modules::find(module).is_none()
+    ) || quorate_module::catalogue::find(module).is_none()
 }
 
 /// Continues a job after the controller that had the host was lost, and another one of the fleet has taken the host
@@ -619,7 +619,7 @@ fn with_interpreter(call: &ActionCall<'_>, mut bytes: Vec<u8>) -> Result<Vec<u8>
 
 /// The arguments and the content with which the helper runs a program as a module.
 fn program(name: &str, bytes: &[u8]) -> (Dict, Blob) {
-    let hash = quorate_agent::protocol::hash_of(bytes);
+    let hash = quorate_protocol::hash_of(bytes);
     let blob = Blob { hash, source: crate::connect::BlobSource::Bytes(bytes.to_vec().into()) };
     (dict! {"_content" => hex(&hash), "_name" => name}, blob)
 }

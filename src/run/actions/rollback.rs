@@ -8,12 +8,11 @@
 //! works without the controller. Either the timer or the confirmation takes effect, never both: the first one creates
 //! the folder `decided` with `mkdir`.
 
-use super::remote;
-use super::{ActionCall, ActionResult};
+use super::{ActionCall, ActionResult, remote};
 use crate::connect::{Become, Target};
 use crate::run::task::TaskFailure;
-use quorate_agent::protocol::hex;
-use quorate_agent::system::shlex;
+use quorate_protocol::hex;
+use quorate_system::shlex;
 use quorate_value::{Dict, Value, dict, str_of};
 use sha2::{Digest as _, Sha256};
 use std::collections::HashMap;

@@ -5,8 +5,8 @@ use crate::connect::{ConnectionKind, Target, check_names};
 use crate::run::target;
 use crate::run::task::{TaskFailure, connection_failure};
 use crate::vars::render;
-use quorate_agent::args::CheckedOn;
-use quorate_agent::system::shlex;
+use quorate_module::args::CheckedOn;
+use quorate_system::shlex;
 use quorate_value::{Dict, Str, Value, str_of};
 
 /// Adds the host's address to `src` or `dest`, and runs the module on the controller, or on the host to which the task

@@ -31,7 +31,7 @@ use crate::vars::{PlayVars, TaskScope, render};
 use futures::StreamExt as _;
 use futures::stream::FuturesOrdered;
 use own_result::Progress;
-use quorate_agent::system::clock;
+use quorate_system::clock;
 use quorate_template::Error as TemplateError;
 use quorate_value::{Dict, Key, Span, Str, Value, dict, str_of};
 use result::{causes, failure_text, is_set};

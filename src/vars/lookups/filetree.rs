@@ -59,8 +59,8 @@ fn described(path: &Path) -> Option<Dict> {
     } else {
         return None;
     }
-    let user = quorate_agent::system::users::by_uid(meta.uid());
-    let group = quorate_agent::system::users::group_by_gid(meta.gid());
+    let user = quorate_system::users::by_uid(meta.uid());
+    let group = quorate_system::users::group_by_gid(meta.gid());
     out.insert("uid", meta.uid());
     out.insert("gid", meta.gid());
     out.insert("owner", user.map_or_else(|| Value::from(meta.uid()), |user| Value::from(user.name)));

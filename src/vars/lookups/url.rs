@@ -5,7 +5,7 @@
 
 use super::{failed, flag};
 use crate::vars::TaskScope;
-use quorate_agent::system::http::{HttpError, HttpRequest, Redirects, fetch};
+use quorate_http::{HttpError, HttpRequest, Redirects, fetch};
 use quorate_template::{Caller, LookupCall, Result};
 use quorate_value::{Value, raw, str_of};
 use std::io::Read as _;

@@ -619,7 +619,10 @@ mod tests {
         };
         let user = format!("test{}", std::process::id());
         program(dir.path().join("id"), &format!("#!/bin/sh\necho {user}\n"));
-        program(dir.path().join(format!("agent-{}", helpers::OWN_NAME)), "#!/bin/sh\necho PLANTED\n");
+        program(
+            dir.path().join(format!("agent-{}", quorate_protocol::packed::own().name)),
+            "#!/bin/sh\necho PLANTED\n",
+        );
         let link = format!("/tmp/quorate-{user}");
         symlink(dir.path(), &link).unwrap();
         let run = std::process::Command::new("sh")

@@ -10,9 +10,6 @@ use std::borrow::Cow;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-/// The name of the helper in the program; all controllers of a fleet must have the same.
-pub(super) const OWN_NAME: &str = env!("QUORATE_HELPER_NAME");
-
 /// A helper, compressed with gzip.
 pub(super) struct Helper {
     /// The architecture, as `uname -m` prints it.
@@ -34,15 +31,15 @@ fn folders() -> [PathBuf; 2] {
 pub(super) fn in_folders(folders: &[PathBuf]) -> Vec<Helper> {
     const ARCHITECTURES: [&str; 5] = ["x86_64", "aarch64", "ppc64le", "s390x", "riscv64"];
     let own = Helper {
-        arch: env!("QUORATE_HELPER_ARCH").to_owned(),
-        name: OWN_NAME.to_owned(),
-        bytes: Cow::Borrowed(include_bytes!(concat!(env!("OUT_DIR"), "/helper.gz"))),
+        arch: quorate_protocol::packed::own().arch.to_owned(),
+        name: quorate_protocol::packed::own().name.to_owned(),
+        bytes: Cow::Borrowed(quorate_protocol::packed::own().bytes),
     };
     let read = |arch: &str| {
         let bytes = folders.iter().find_map(|folder| std::fs::read(folder.join(file_name(arch))).ok())?;
         // gzip's trailer has the checksum and the size of the content; hashing all of it would delay every run
         let identity = [file_name(arch).as_bytes(), &bytes.last_chunk::<8>()?[..]].concat();
-        let name = quorate_agent::protocol::hex(&Sha256::digest(identity)[..12]);
+        let name = quorate_protocol::hex(&Sha256::digest(identity)[..12]);
         Some(Helper { arch: arch.to_owned(), name, bytes: bytes.into() })
     };
     let mut all: Vec<Helper> =
@@ -52,7 +49,7 @@ pub(super) fn in_folders(folders: &[PathBuf]) -> Vec<Helper> {
 }
 
 pub(super) fn file_name(arch: &str) -> String {
-    env!("QUORATE_HELPER_FILE").replace("ARCH", arch)
+    quorate_protocol::packed::own().file.replace("ARCH", arch)
 }
 
 /// The helper for a host.

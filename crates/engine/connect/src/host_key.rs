@@ -7,7 +7,7 @@
 
 use super::Target;
 use super::native::KnownHosts;
-use quorate_agent::system::shlex;
+use quorate_system::shlex;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;

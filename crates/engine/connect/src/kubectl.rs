@@ -100,7 +100,7 @@ impl KubectlOptions {
         }
         if let Some(extra) = value(&["ansible_kubectl_extra_args"], &["K8S_AUTH_EXTRA_ARGS"])? {
             let text = str_of(&extra);
-            let words = quorate_agent::system::shlex::split(&text).map_err(|e| {
+            let words = quorate_system::shlex::split(&text).map_err(|e| {
                 E::from(format!("cannot split ansible_kubectl_extra_args into arguments: {e}"))
             })?;
             for (flag, ..) in SECRETS {
@@ -157,7 +157,8 @@ impl KubectlOptions {
         loader: &str,
     ) -> Result<Link, ConnectError> {
         let failed = |why: String| ConnectError::new(ConnectStage::Helper, why);
-        let (packed, mut helper) = (&helpers::find(env!("QUORATE_HELPER_ARCH"), pod)?.bytes, Vec::new());
+        let (packed, mut helper) =
+            (&helpers::find(quorate_protocol::packed::own().arch, pod)?.bytes, Vec::new());
         flate2::read::GzDecoder::new(&packed[..])
             .read_to_end(&mut helper)
             .map_err(|error| failed(error.to_string()))?;

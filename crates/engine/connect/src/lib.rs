@@ -25,6 +25,9 @@ pub use bootstrap::quote;
 pub use link::{Blob, BlobSource, IN_MEMORY, JobError, Link, OnDisk, Tunnel, TunnelStream};
 pub use process::Channel;
 
+#[cfg(test)]
+use {quorate_agent as _, quorate_packed as _};
+
 use quorate_playbook::{environment, home, os, secrets};
 use quorate_value::Str;
 use std::collections::{HashMap, HashSet};

@@ -7,10 +7,10 @@
 
 use super::process::Channel;
 use super::{ConnectError, ConnectStage, local};
-use quorate_agent::protocol::{
-    self, Assembler, ContainerName, Content, ContentChecksums, Hash, Job, Reply, Request,
+use quorate_module::files::Algorithm;
+use quorate_protocol::{
+    self as protocol, Assembler, ContainerName, Content, ContentChecksums, Hash, Job, Reply, Request,
 };
-use quorate_agent::system::files::Algorithm;
 use quorate_value::Dict;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -28,7 +28,7 @@ async fn connect_here(
     port: u16,
 ) -> std::io::Result<tokio::net::TcpStream> {
     let Some(container) = container else { return tokio::net::TcpStream::connect((host, port)).await };
-    let connect = move || quorate_agent::modules::etcd_service::network::connect(&container, &host, port);
+    let connect = move || quorate_module::catalogue::connect_in(&container, &host, port);
     let stream = tokio::task::spawn_blocking(connect).await??;
     stream.set_nonblocking(true)?;
     tokio::net::TcpStream::from_std(stream)
@@ -399,7 +399,7 @@ impl Link {
     /// Tells the helper to delete the results that it keeps for a resumed run.
     pub async fn forget(&self) {
         match &self.remote {
-            None => quorate_agent::result_store::forget(),
+            None => quorate_protocol::result_store::forget(),
             Some(remote) => {
                 let sent = remote.send(&Request::Forget);
                 // a helper that does not read this keeps them for some days

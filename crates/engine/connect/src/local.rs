@@ -1,9 +1,9 @@
 //! The controller as a host: runs the same modules in this process.
 
 use super::link::{Blob, BlobSource};
-use quorate_agent::module::{ContentError, ContentProvider, FileContent, run_local};
-use quorate_agent::protocol::{Hash, Job};
-use quorate_agent::system::process::Cancel;
+use quorate_module::{ContentError, ContentProvider, FileContent, run_local};
+use quorate_protocol::{Hash, Job};
+use quorate_system::process::Cancel;
 use quorate_value::Dict;
 use std::collections::HashMap;
 use std::sync::Arc;

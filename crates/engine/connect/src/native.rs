@@ -117,7 +117,7 @@ impl NativeSsh {
         }
         let user = match &options.user {
             Some(user) => user.clone(),
-            None => match quorate_agent::system::users::current() {
+            None => match quorate_system::users::current() {
                 Some(own) => own.name,
                 None => return Ok(None),
             },
@@ -270,7 +270,7 @@ impl KnownHosts {
         let matches_name = |pattern: &String| {
             pattern.contains('|') || {
                 let pattern = pattern.strip_prefix('!').unwrap_or(pattern);
-                quorate_agent::system::glob::fnmatch(name, &pattern.replace('[', "[[]"))
+                quorate_system::glob::fnmatch(name, &pattern.replace('[', "[[]"))
             }
         };
         if self.unsupported.iter().flatten().any(matches_name) {

@@ -6,7 +6,7 @@
 //! is never guessed.
 
 use super::Target;
-use quorate_agent::system::glob::fnmatch;
+use quorate_system::glob::fnmatch;
 use std::path::{Path, PathBuf};
 
 /// What to do with the key of a host that is in no `known_hosts` file.
@@ -172,7 +172,7 @@ impl SshConfigFiles {
                     for pattern in words {
                         let pattern = expand_home(&pattern);
                         let mut found =
-                            quorate_agent::system::glob::glob(&pattern, Some(&base_dir.to_string_lossy()));
+                            quorate_system::glob::glob(&pattern, Some(&base_dir.to_string_lossy()));
                         found.sort();
                         for path in found {
                             let path = if path.is_absolute() { path } else { base_dir.join(path) };
@@ -358,7 +358,7 @@ fn directive(line: &str) -> Option<(String, Vec<String>)> {
     let end = line.find(|c: char| c.is_whitespace() || c == '=')?;
     let (key, rest) = line.split_at(end);
     let rest = rest.trim_start().strip_prefix('=').unwrap_or(rest).trim();
-    let words = quorate_agent::system::shlex::split(rest).ok()?;
+    let words = quorate_system::shlex::split(rest).ok()?;
     let words: Vec<String> = words.into_iter().take_while(|word| !word.starts_with('#')).collect();
     (!words.is_empty()).then(|| (key.to_ascii_lowercase(), words))
 }

@@ -5,7 +5,7 @@
 //! **Invariant:** only the network decides, not the environment variables: in a lab, the same address is another
 //! machine.
 
-use quorate_agent::system::shlex::quote;
+use quorate_system::shlex::quote;
 use serde::{Deserialize, Serialize};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;

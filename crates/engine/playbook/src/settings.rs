@@ -380,7 +380,7 @@ impl Reader<'_> {
         let path = self.with_variables(&written.replace("{{CWD}}", &self.cwd.display().to_string()));
         let home = |user: &str| match user {
             "" => Some((self.env)("HOME").unwrap_or_else(|| "/root".into())),
-            user => quorate_agent::system::users::by_name(user).map(|user| user.home),
+            user => quorate_system::users::by_name(user).map(|user| user.home),
         };
         let path = match path.strip_prefix('~') {
             Some(rest) => {

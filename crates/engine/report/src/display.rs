@@ -403,7 +403,7 @@ pub fn log(text: &str) {
     } else {
         "INFO"
     };
-    let user = quorate_agent::system::users::current().map(|user| user.name).unwrap_or_default();
+    let user = quorate_system::users::current().map(|user| user.name).unwrap_or_default();
     let text = escape_except_colours(text, false);
     let text = text.trim_start_matches('\n');
     if text.is_empty() {
@@ -411,7 +411,7 @@ pub fn log(text: &str) {
     }
     let head = format!(
         "{},{millis:03} p={} u={user} n=ansible {level}| ",
-        quorate_agent::system::clock::format(now, "%Y-%m-%d %H:%M:%S"),
+        quorate_system::clock::format(now, "%Y-%m-%d %H:%M:%S"),
         std::process::id(),
     );
     writeln!(file.lock().expect("no panic while printing"), "{}", format_log_record(&head, text)).ok();

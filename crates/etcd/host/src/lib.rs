@@ -5,12 +5,13 @@
 //! **Invariants.** What could not be determined is `None` or empty, and never looks like "no". A report has no private
 //! key. It judges nothing.
 //!
-//! Not here: the examination (`agent/src/examiner`). The modules `etcd_facts`, `etcd_survey` and `etcd_host_facts` show
+//! Not here: the examination (`crates/etcd/member/src/examiner`). The modules `etcd_facts`, `etcd_survey` and `etcd_host_facts` show
 //! parts of a report, so the names of their fields are released.
 
 pub mod clients;
 pub mod id;
 pub mod installation;
+pub mod log;
 pub mod member;
 pub mod question;
 mod site;

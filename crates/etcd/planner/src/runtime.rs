@@ -1,6 +1,6 @@
 //! What the controller knows about each [`Runtime`].
 //!
-//! Not here: what happens on a host (`agent/src/modules/etcd_service`).
+//! Not here: what happens on a host (`crates/etcd/member/src/modules/etcd_service`).
 
 use quorate_host::member::PROCESS_LOG;
 use quorate_value::quote::shell;

@@ -6,7 +6,7 @@
 //!
 //! **Invariants.** The StatefulSet is never written. Looking sends only GET requests. No value of a Secret is in an error.
 //!
-//! Not here: whether a member may stop (`quorate_planner`), and the files on a volume (`agent/src/volume.rs`).
+//! Not here: whether a member may stop (`quorate_planner`), and the files on a volume (`crates/etcd/member/src/volume.rs`).
 
 mod api;
 mod definition;

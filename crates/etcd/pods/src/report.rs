@@ -1,7 +1,7 @@
 //! The planner's facts about a member, from the specification, the state and the log of its pod.
 
-use quorate_agent::system::pki::chain;
 use quorate_host::member::{DataFacts, Definition as Defined, MemberReport, NextStart, PodReport, Process};
+use quorate_pki::chain;
 
 use crate::{Definition, Error, Pod, Result, Set, stand_in};
 
@@ -51,11 +51,11 @@ impl Set {
             }
             Some(pod) => {
                 let log = self.last_log(pod).await?;
-                last_error = quorate_agent::last_error_in(&log, started.is_none() && !pod.was_killed());
+                last_error = quorate_host::log::last_error_in(&log, started.is_none() && !pod.was_killed());
                 waits = pod.obstacle().or(pod.last_end());
                 if waits.is_none()
                     && pod.restarts() > 0
-                    && quorate_agent::last_error_in(&log, false).is_none()
+                    && quorate_host::log::last_error_in(&log, false).is_none()
                 {
                     waits = self.warnings(pod).await.iter().find_map(|warning| failed_probe(warning));
                 }
@@ -64,7 +64,7 @@ impl Set {
         }
         let last_line = match pod.as_ref().filter(|_| !answers && started.is_some()) {
             Some(pod) => {
-                self.log(pod, false).await.ok().and_then(|log| quorate_agent::last_error_in(&log, true))
+                self.log(pod, false).await.ok().and_then(|log| quorate_host::log::last_error_in(&log, true))
             }
             None => None,
         };

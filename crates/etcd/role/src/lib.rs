@@ -6,7 +6,7 @@
 //! **Invariants.** Pure: no clock, no I/O. A computation reads other variables of the role by their names, so that a role
 //! which overrides one (`etcd_here`, `etcd_purges_host`) changes all that depends on it.
 //!
-//! Not here: what happens to a cluster ([`quorate_planner`]), and to a process (`agent/src/modules/etcd_service`).
+//! Not here: what happens to a cluster ([`quorate_planner`]), and to a process (`crates/etcd/member/src/modules/etcd_service`).
 
 mod certificates;
 mod checks;

@@ -75,7 +75,7 @@ pub(crate) fn models(vars: &Vars<'_>) -> Result<Vec<String>> {
 }
 
 /// The processes of the [`models`], each with the words to replace for this host. A new member gets what most of them
-/// have in common (`agent/src/modules/etcd_service/like.rs`). None if most of them are from this role.
+/// have in common (`crates/etcd/member/src/modules/etcd_service/like.rs`). None if most of them are from this role.
 pub(crate) fn likes(vars: &Vars<'_>) -> Result<Vec<Map<String, Json>>> {
     let mut all = vars.read::<Loop<Host>>("etcd_pattern")?.results;
     all.retain(|it| it.process.exists);

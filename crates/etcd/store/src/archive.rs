@@ -10,7 +10,7 @@ use crate::encryption;
 use crate::file::{self, Format};
 use flate2::{Compression, GzBuilder, read::GzDecoder};
 use hmac::{Hmac, KeyInit as _, Mac as _};
-use quorate_agent::protocol::hex;
+use quorate_protocol::hex;
 use quorate_vault::{VaultPassword, VaultSecrets};
 use sha2::{Digest as _, Sha256};
 use std::fs::File;

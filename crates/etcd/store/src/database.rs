@@ -3,11 +3,11 @@
 //! The bucket `key` has every change since the last compaction, and the last change before it of each key that existed
 //! then. Its keys are revisions: eight bytes, `_`, eight more for the place within a transaction, and `t` for a deletion.
 //!
-//! Not here: the pages of the file (`quorate_agent::system::bolt`).
+//! Not here: the pages of the file (`quorate_data::bolt`).
 
 use crate::Progress;
 use prost::Message as _;
-use quorate_agent::system::bolt;
+use quorate_data::bolt;
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _};

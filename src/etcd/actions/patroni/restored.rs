@@ -1,6 +1,6 @@
 //! Patroni's settings and system identifier in a restore: PostgreSQL is not restored, so its present ones stay.
 //!
-//! The restored data has these keys with empty values (`quorate_agent::system::patroni`), and `state: restored` fills them.
+//! The restored data has these keys with empty values (`quorate_data::patroni`), and `state: restored` fills them.
 //!
 //! **Invariants.** A key that has a value is not changed. It gets that of the snapshot only if no Patroni of its cluster is
 //! found, on a host or by a key that it renews.
@@ -11,7 +11,8 @@ use crate::etcd::looking::patroni::keys::{self, printable};
 use crate::etcd::looking::patroni::saved::{Saved, source};
 use crate::etcd::looking::session::PAUSE;
 use crate::run::task::TaskFailure;
-use quorate_etcd::kv::{Compare, CompareOp, ReadConsistency::Linearizable, Txn, TxnOp};
+use quorate_etcd::kv::ReadConsistency::Linearizable;
+use quorate_etcd::kv::{Compare, CompareOp, Txn, TxnOp};
 use quorate_planner::clients::ClusterKeys;
 use quorate_value::{Value, to_json};
 use std::collections::{BTreeMap, BTreeSet};

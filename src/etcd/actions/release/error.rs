@@ -1,7 +1,7 @@
 //! Errors of getting the programs of a release.
 
 use super::SUMS;
-use quorate_agent::system::http::HttpError;
+use quorate_http::HttpError;
 use std::io;
 use thiserror::Error;
 

@@ -1,7 +1,7 @@
 //! One call of etcdctl: its arguments without passwords, whether it reads input, and the script that runs it.
 
 use super::CommandError;
-use quorate_agent::system::shlex::{join, quote};
+use quorate_system::shlex::{join, quote};
 
 /// Options of etcdctl that take the next word as their value, as far as they can come before a command or with `put`.
 const WITH_VALUE: [&str; 18] = [

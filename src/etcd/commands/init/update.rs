@@ -38,7 +38,7 @@ fn digest(bytes: &[u8]) -> String {
             None => hash.update(line),
         }
     }
-    quorate_agent::protocol::hex(&hash.finalize()[..8])
+    quorate_protocol::hex(&hash.finalize()[..8])
 }
 
 /// The manifest of a project with the files of this program.

@@ -183,13 +183,8 @@ impl Unfinished {
     pub(super) fn of(args: &Args, now: &Now) -> Self {
         let request =
             format!("{:?}", (now.info.cluster.to_string(), &args.prefix, args.to, args.ago, &args.from));
-        let hash = quorate_agent::protocol::hash_of(request.as_bytes());
-        Self(
-            now.cluster
-                .backups
-                .folder
-                .join(format!("undo-{}.json", quorate_agent::protocol::hex(&hash[..8]))),
-        )
+        let hash = quorate_protocol::hash_of(request.as_bytes());
+        Self(now.cluster.backups.folder.join(format!("undo-{}.json", quorate_protocol::hex(&hash[..8]))))
     }
 
     pub(super) fn read(&self) -> Option<Begun> {

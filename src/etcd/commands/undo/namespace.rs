@@ -13,12 +13,12 @@ use crate::cli::units::age;
 use crate::etcd::commands::store::{self, Progress, Session};
 use crate::etcd::looking::clients::{self, script};
 use crate::report::display;
-use quorate_agent::system::shlex::join;
 use quorate_etcd::kv::ReadConsistency;
 use quorate_store::database::Database;
 use quorate_store::undo::Verdict;
 use quorate_store::undo::kubernetes::Name;
 use quorate_store::undo::namespace::{self, Life, Plan};
+use quorate_system::shlex::join;
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -2,11 +2,11 @@
 
 use crate::cli::check::count;
 use crate::report::display;
-use quorate_agent::system::shlex::join;
 use quorate_store::history::Event;
 use quorate_store::key_text;
 use quorate_store::undo::kubernetes::{Deletion, Name};
 use quorate_store::undo::{Step, Verdict};
+use quorate_system::shlex::join;
 use std::collections::BTreeMap;
 
 /// How many keys are named for each verdict.

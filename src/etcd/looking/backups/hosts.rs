@@ -6,7 +6,7 @@ use crate::etcd::looking::inventory::process_arguments;
 use crate::etcd::looking::pods;
 use crate::run::actions::{ActionCall, files};
 use crate::run::task::TaskFailure;
-use quorate_agent::protocol::{Job, hex};
+use quorate_protocol::{Job, hex};
 use quorate_value::{Dict, Value, dict, str_of};
 use std::io::Write;
 use std::os::fd::AsRawFd as _;

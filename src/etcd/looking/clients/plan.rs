@@ -11,7 +11,7 @@ use crate::etcd::looking::session::EtcdSession;
 use crate::run::FailureCause;
 use crate::run::actions::ActionCall;
 use crate::run::task::TaskFailure;
-use quorate_agent::args::Args;
+use quorate_module::args::Args;
 use quorate_planner::Release;
 use quorate_planner::clients::endpoints::{self, ClientEndpoint, Stale, pair};
 use quorate_planner::clients::{Fault, WantedClients, faults, operations};

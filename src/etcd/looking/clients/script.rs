@@ -1,7 +1,7 @@
 //! Runs shell scripts and modules on the hosts of clients: as root, on any host of the inventory, and also in check mode.
 
 use crate::etcd::context::cluster::GuardContext;
-use quorate_agent::protocol::Job;
+use quorate_protocol::Job;
 use quorate_value::{Dict, Value, dict, str_of};
 use std::time::Duration;
 

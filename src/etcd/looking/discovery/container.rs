@@ -1,6 +1,6 @@
 //! What `quorate set` would do to a member whose settings are the flags and variables of a container.
 //!
-//! **Invariant:** nothing is changed. The restart of the member makes the change (`agent/src/modules/etcd_service`).
+//! **Invariant:** nothing is changed. The restart of the member makes the change (`crates/etcd/member/src/modules/etcd_service`).
 
 use super::host::{Host, PATIENCE};
 use quorate_doctor::setup::Setup;

@@ -14,15 +14,16 @@ use crate::etcd::looking::clients::certificates::common_name;
 use crate::etcd::looking::clients::script::{self, ScriptError};
 use crate::etcd::looking::report::{self, NoReport};
 use crate::run::task::TaskFailure;
-use quorate_agent::protocol::hex;
-use quorate_agent::system::pki::{cert::Certificate, times};
 use quorate_host::Question;
 use quorate_host::clients::{self as reported, Activity, PostgresClients, Service};
+use quorate_pki::cert::Certificate;
+use quorate_pki::times;
 use quorate_planner::clients::credentials::Credentials;
 use quorate_planner::clients::endpoints::{self, Known, pair};
 use quorate_planner::clients::{
     Api, Obstacle, Patroni, UnitState, VipManager, configuration, operations, release,
 };
+use quorate_protocol::hex;
 use quorate_value::quote::shell;
 use quorate_value::{Dict, Value, dict, from_json_str, to_json};
 use sha2::{Digest as _, Sha256};

@@ -6,7 +6,8 @@
 
 use crate::etcd::looking::session::{EtcdSession, PAUSE, to_failure};
 use crate::run::task::TaskFailure;
-use quorate_etcd::kv::{Compare, CompareOp, KeyValue, ReadConsistency::Linearizable, Txn, TxnOp};
+use quorate_etcd::kv::ReadConsistency::Linearizable;
+use quorate_etcd::kv::{Compare, CompareOp, KeyValue, Txn, TxnOp};
 use quorate_etcd::rbac::AuthState;
 use quorate_etcd::{ClusterSpec, EtcdError, MemberClient, Observation};
 use quorate_planner::clients::endpoints::{Known, pair};
@@ -126,8 +127,7 @@ impl<'a> Store<'a> {
             }
             client.get(FOUNDING, Linearizable).await
         });
-        let founding =
-            founding.await?.map(|key| quorate_agent::protocol::hex(&key.value)).unwrap_or_default();
+        let founding = founding.await?.map(|key| quorate_protocol::hex(&key.value)).unwrap_or_default();
         let ids = self.connection.iter().flat_map(|(_, seen)| &seen.cluster_ids);
         Ok(ids.map(ToString::to_string).chain([founding]).collect::<Vec<_>>().join("-"))
     }

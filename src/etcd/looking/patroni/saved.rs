@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The keys `config` and `initialize` in a snapshot, for the result of `etcd_snapshot_copy`. Settings may have passwords.
 pub(crate) fn read(snapshot: &std::fs::File) -> std::io::Result<Value> {
     let mut found = Dict::new();
-    for (key, value) in quorate_agent::system::patroni::settings(snapshot)? {
+    for (key, value) in quorate_data::patroni::settings(snapshot)? {
         let value = Value::from(value);
         found.insert(key.as_str(), if key.ends_with("config") { value.secret() } else { value });
     }

@@ -144,7 +144,7 @@ impl Lead {
     ) -> Result<Arc<Self>, FleetError> {
         let (key, text) = new_key()?;
         let run = new_id()?;
-        let helper = crate::helpers::OWN_NAME.to_owned();
+        let helper = quorate_protocol::packed::own().name.to_owned();
         let mirror = meeting.mirror().await?;
         let leads =
             LeadEntry { name: name.to_owned(), run: run.clone(), key: text.clone(), helper: helper.clone() };
@@ -467,9 +467,9 @@ impl Lead {
         if lock(&self.started_helpers).insert(key.clone()) {
             return Ok(link);
         }
-        let seal = Value::from(quorate_agent::protocol::hex(&self.result_key()));
+        let seal = Value::from(quorate_protocol::hex(&self.result_key()));
         let args = quorate_value::dict! {"seals" => Value::list(vec![seal]), "take_over" => true};
-        let job = quorate_agent::protocol::Job { module: "_kept".into(), args, ..Default::default() };
+        let job = quorate_protocol::Job { module: "_kept".into(), args, ..Default::default() };
         let answer = link.run(job, Vec::new(), None).await.map_err(|error| match error {
             super::super::JobError::Lost(error) => error,
             error @ super::super::JobError::TimedOut(_) => {
@@ -482,7 +482,7 @@ impl Lead {
             let name = entry.get("name").and_then(Value::as_str);
             let result = entry.get("result").and_then(Value::as_dict);
             let (Some(name), Some(result)) = (name, result) else { continue };
-            if result.contains_key(quorate_agent::result_store::BEGUN) {
+            if result.contains_key(quorate_protocol::result_store::BEGUN) {
                 jobs.entry(name.to_owned()).or_default();
             } else {
                 jobs.insert(name.to_owned(), Some(result.clone()));

@@ -147,7 +147,7 @@ fn new_key() -> std::io::Result<(Arc<PrivateKey>, String)> {
 }
 
 fn new_id() -> std::io::Result<String> {
-    Ok(quorate_agent::protocol::hex(&crate::os::random::<6>()?))
+    Ok(quorate_protocol::hex(&crate::os::random::<6>()?))
 }
 
 /// The default name of this controller: its host name and process ID.

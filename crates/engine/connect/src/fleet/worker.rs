@@ -85,7 +85,7 @@ async fn work_for_one_lease(
         address: Some(offer.address.clone()),
         key: text,
         carries: offer.carries,
-        helper: crate::helpers::OWN_NAME.to_owned(),
+        helper: quorate_protocol::packed::own().name.to_owned(),
     };
     let entry = etcd.key(&format!("workers/{id}"));
     let lock =

@@ -156,8 +156,8 @@ pub fn runs_module(module: &str) -> bool {
 pub fn reach_is_host(module: &str) -> bool {
     match find(module) {
         Some(action) if action.runs != Host => action.own_host,
-        _ => quorate_agent::modules::find(module)
-            .is_some_and(|module| module.spec().reach == quorate_agent::spec::Reach::Host),
+        _ => quorate_module::catalogue::find(module)
+            .is_some_and(|module| module.spec().reach == quorate_module::spec::Reach::Host),
     }
 }
 

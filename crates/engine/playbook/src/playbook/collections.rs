@@ -7,7 +7,7 @@
 //! Source: "Collection structure" and "Module defaults" of Ansible's documentation.
 
 use super::{elsewhere, short_name};
-use quorate_agent::modules;
+use quorate_module::catalogue;
 use quorate_value::Value;
 use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
@@ -195,7 +195,7 @@ impl Collections {
 
     /// The same text for all full names of one module.
     pub fn identity(&self, name: &str) -> String {
-        let built_in = |name: &str| Some(modules::find(name)?.spec().name.to_owned());
+        let built_in = |name: &str| Some(catalogue::find(name)?.spec().name.to_owned());
         built_in(name).unwrap_or_else(|| {
             let name = self.redirected("modules", name);
             built_in(&name).unwrap_or_else(|| short_name(&name).to_owned())
@@ -235,7 +235,7 @@ impl Collections {
         };
         let built_in = BUILT_IN_GROUPS.iter().find(|(name, _)| *name == owner);
         if let Some((_, first)) = built_in.filter(|_| short == "all") {
-            let specs = modules::names().filter_map(modules::find).map(quorate_agent::module::Module::spec);
+            let specs = catalogue::names().filter_map(catalogue::find).map(quorate_module::Module::spec);
             members.extend(specs.filter(|spec| spec.collection == *first).map(|spec| spec.name.to_owned()));
         }
         let Some((collection, _)) = self.of(group) else {

@@ -61,7 +61,7 @@ pub trait LoaderEnv: Send + Sync {
     /// The warning that the project may expect a change, although it names no release.
     fn expectation(&self, change: Change) -> Option<String>;
     /// Whether a module in Python runs a task instead of this built-in one, because only that knows its arguments.
-    fn installed_takes_over(&self, native: &quorate_agent::spec::Spec, args: &Dict) -> bool;
+    fn installed_takes_over(&self, native: &quorate_module::spec::Spec, args: &Dict) -> bool;
 }
 
 /// The folders where roles and collections are searched.
@@ -1410,7 +1410,7 @@ impl Loader {
     }
 
     /// See [`LoaderEnv::installed_takes_over`].
-    pub fn installed_takes_over(&self, native: &quorate_agent::spec::Spec, args: &Dict) -> bool {
+    pub fn installed_takes_over(&self, native: &quorate_module::spec::Spec, args: &Dict) -> bool {
         self.env.installed_takes_over(native, args)
     }
 

@@ -84,7 +84,7 @@ fn register_settings(text: &str) {
 
 /// The settings in a line: `name = value`, and `name=value` anywhere in the line.
 fn settings(line: &str) -> Vec<(String, String)> {
-    let words = quorate_agent::system::shlex::split(line).unwrap_or_default();
+    let words = quorate_system::shlex::split(line).unwrap_or_default();
     let words = words.iter().filter_map(|word| word.split_once('='));
     let all = line.split_once(['=', ':']).into_iter().chain(words);
     all.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()

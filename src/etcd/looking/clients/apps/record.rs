@@ -5,7 +5,7 @@
 use super::VARIABLE;
 use crate::etcd::looking::backups::relative;
 use crate::vars::TaskScope;
-use quorate_agent::system::files::{self, WantedAttributes};
+use quorate_module::files::{self, WantedAttributes};
 use quorate_value::{Dict, FileId, Span, Value, dict, source_of, str_of};
 use quorate_yaml::{MappingEntry, Node};
 

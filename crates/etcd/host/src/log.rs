@@ -1,0 +1,122 @@
+//! The lines of a member's log, in one form for all runtimes and releases.
+//!
+//! **Invariant:** no line that quotes a request is returned, since it has the names of keys.
+
+use serde_json::Value as Json;
+
+/// The longest message, in characters.
+const LONGEST: usize = 300;
+
+/// The time of a line, whether etcd ended with it, and its message.
+pub type Line = (Option<f64>, bool, String);
+
+/// The last error in the log of a container. If that `has_ended` without such a message, its last line tells most.
+pub fn last_error_in(log: &str, has_ended: bool) -> Option<String> {
+    let lines: Vec<Line> = log.lines().filter_map(parse).collect();
+    let is_removed = lines.iter().find(|(.., text)| text.contains("permanently removed"));
+    let last = is_removed
+        .or(lines.last().filter(|_| has_ended))
+        .map(|(.., text)| text.replace(char::is_control, " "));
+    last_fatal(lines).or(last)
+}
+
+/// The message with which a process that has printed this has ended.
+pub fn last_words(printed: &str) -> Option<String> {
+    let lines: Vec<Line> = printed.lines().filter_map(parse).collect();
+    let first_fatal = lines.iter().find(|(_, fatal, _)| *fatal);
+    first_fatal.or(lines.last()).map(|(.., text)| text.replace(char::is_control, " "))
+}
+
+/// The last message with which etcd has ended, unless it has served clients since.
+pub fn last_fatal(lines: Vec<Line>) -> Option<String> {
+    let mut since =
+        lines.into_iter().rev().take_while(|(.., text)| !text.contains("ready to serve client requests"));
+    since.find(|(_, fatal, _)| *fatal).map(|(.., text)| text.replace(char::is_control, " "))
+}
+
+fn timestamp(text: &str) -> Option<f64> {
+    Some(text.parse::<jiff::Timestamp>().ok()?.as_millisecond() as f64 / 1000.0)
+}
+
+/// `None` for noise, and for a line with the names of keys.
+pub fn parse(line: &str) -> Option<Line> {
+    let (first, rest) = line.split_once(' ').unwrap_or((line, ""));
+    let (mut time, line) = match (first.parse::<f64>(), timestamp(first)) {
+        (Ok(time), _) => (Some(time), rest.split_once(": ").map_or(rest, |(_, message)| message)),
+        (_, Some(time)) => (Some(time), rest.trim_start_matches("stderr F ").trim_start_matches("stdout F ")),
+        _ => (None, line),
+    };
+    let (fatal, message) = if let Ok(entry @ Json::Object(_)) = serde_json::from_str::<Json>(line) {
+        time = time.or_else(|| timestamp(entry["ts"].as_str()?));
+        let parts: Vec<&str> =
+            ["msg", "error", "took"].iter().filter_map(|name| entry[name].as_str()).collect();
+        (
+            entry["level"] == "fatal"
+                || entry["level"] == "panic"
+                || parts.first() == Some(&"failed to verify flags"),
+            parts.join(": "),
+        )
+    } else if let Some((head, message)) = line.split_once(" | ") {
+        (head.ends_with(" C") || message.contains("error verifying flags"), message.to_owned())
+    } else {
+        let starts = [
+            "panic: ",
+            "fatal error: ",
+            "flag provided but not defined",
+            "invalid value ",
+            "error verifying flags",
+            "the data of this member is gone",
+        ];
+        (
+            starts.iter().any(|start| line.starts_with(start))
+                || line.contains("Failed at step")
+                || line.contains("Failed to load environment"),
+            line.to_owned(),
+        )
+    };
+    // a probe of a port leaves a rejected connection
+    let is_probe = message.contains("rejected connection")
+        && (message.contains("EOF") || message.contains("reset by peer"));
+    let is_noise = message.trim().is_empty()
+        || line.starts_with([' ', '\t'])
+        || message.contains("and used environment variable");
+    let has_keys = message.replace(".key: ", "").contains("key:") || message.contains("request \"");
+    (fatal && !has_keys || !(is_probe || is_noise || has_keys))
+        .then(|| (time, fatal, message.chars().take(LONGEST).collect()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn last_fatal_message_is_found_in_every_format() {
+        let fatal_message = |log: &str| last_fatal(log.lines().filter_map(parse).collect());
+        let zap = "{\"level\":\"warn\",\"msg\":\"a\"}\n{\"level\":\"fatal\",\"msg\":\"discovery failed\",\"error\":\"port in use\"}\nexit";
+        assert_eq!(fatal_message(zap).as_deref(), Some("discovery failed: port in use"));
+        assert_eq!(fatal_message("2020-01-01 C | etcdmain: denied\n").as_deref(), Some("etcdmain: denied"));
+        assert_eq!(fatal_message("panic: bad page\n\ngoroutine 1\n").as_deref(), Some("panic: bad page"));
+        let denied = "open /etc/etcd/server.key: permission denied";
+        assert_eq!(fatal_message(&format!("2020-01-01 C | {denied}")).as_deref(), Some(denied));
+        assert_eq!(fatal_message("panic: old\nready to serve client requests\n"), None);
+    }
+
+    #[test]
+    fn lines_of_all_runtimes_and_releases_get_one_form() {
+        let zap = r#"{"level":"fatal","ts":"1970-01-01T01:00:09.000+0100","msg":"failed","error":"in use"}"#;
+        for line in [
+            zap.to_owned(),
+            format!("9.000000 h1 etcd[7]: {zap}"),
+            format!("1970-01-01T00:00:09.000000000Z stderr F {zap}"),
+            "1970-01-01T00:00:09Z 2020-01-01 10:00:00.1 C | failed: in use".to_owned(),
+        ] {
+            assert_eq!(parse(&line), Some((Some(9.0), true, "failed: in use".to_owned())), "{line}");
+        }
+        assert_eq!(
+            parse(
+                r#"9.0 h1 etcd[7]: 2020-01-01 W | read-only range request "key:\"/secret\"" took too long"#
+            ),
+            None
+        );
+    }
+}

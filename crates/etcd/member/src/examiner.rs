@@ -1,0 +1,118 @@
+//! The one examiner of a host: it answers a [`Question`] about etcd and its clients with a [`HostReport`].
+//!
+//! **Invariants.** Nothing is written. A part that cannot be determined is `None` or empty, and does not fail the others.
+//!
+//! Not here: any judgement. The modules `etcd_facts`, `etcd_survey` and `etcd_host_facts` show parts of a report.
+
+mod activity;
+pub(crate) mod certificates;
+mod clients;
+pub(crate) mod containers;
+pub(crate) mod data;
+pub(crate) mod files;
+pub(crate) mod installation;
+mod load;
+pub(crate) mod log;
+pub(crate) mod member;
+mod needrestart;
+pub(crate) mod network;
+mod oddities;
+pub(crate) mod process;
+pub(crate) mod settings;
+pub(crate) mod shared;
+pub(crate) mod site;
+
+use member::Presence;
+use process::{Process, entries, file_name, now, output, text};
+use quorate_host::question::Measuring;
+use quorate_host::surroundings::{Clock, Surroundings};
+use quorate_host::{HostReport, Question};
+use quorate_module::args::Args;
+use quorate_module::spec::{Param, Spec};
+use quorate_module::{Ctx, Failure, Module, Outcome};
+use quorate_value::{Value, dict};
+use std::path::Path;
+use std::time::Duration;
+
+/// What runs for a job with the name [`quorate_host::EXAMINER`]. Question and report travel as JSON.
+pub(crate) struct Examiner;
+
+static SPEC: Spec = Spec::new("examiner", "").params(&[Param::str("question").required()]);
+
+impl Module for Examiner {
+    fn spec(&self) -> &'static Spec {
+        &SPEC
+    }
+
+    fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
+        let invalid = |error: serde_json::Error| Failure::new(error.to_string());
+        let report = examine(ctx, &serde_json::from_str(args.text("question")).map_err(invalid)?)?;
+        Ok(Outcome::ok().with("report", serde_json::to_string(&report).map_err(invalid)?))
+    }
+}
+
+/// Answers a question. Only a container's engine that fails is an error.
+pub(crate) fn examine(ctx: &Ctx, question: &Question) -> Result<HostReport, Failure> {
+    let presence = |member: &quorate_host::question::Member| {
+        let process = Args::new(dict! {"runtime" => &member.runtime, "name" => &member.name}, &SPEC);
+        let (state, process) = crate::modules::etcd_service::inspect(ctx, &process, &member.name)?;
+        Ok::<_, Failure>(Presence::of(ctx, &member.name, (state, process), Path::new(&member.data)))
+    };
+    let member =
+        question.member.as_ref().map(|(member, depth)| presence(member).map(|it| it.report(ctx, *depth)));
+    let replays = question.replays_v2.as_ref().map(|member| presence(member).map(|it| it.replays_v2()));
+    let pem_file = |path: &String| Some((path.clone(), clients::pem_file(path)?));
+    Ok(HostReport {
+        installation: question.installation.then(|| installation::find(ctx)),
+        member: member.transpose()?.flatten(),
+        activity: question.activity.as_ref().map(|data| activity::measure(Path::new(data))),
+        replays_v2: replays.transpose()?,
+        surroundings: question.surroundings.as_ref().map(|wanted| surroundings(ctx, wanted)),
+        client_files: certificates::client(&question.client_files),
+        certificates: question.certificates.iter().filter_map(certificates::describe).collect(),
+        ports: network::probe(&question.ports, 1),
+        filters: question.filters.then(|| network::filters(ctx)),
+        postgres: question.postgres.then(|| clients::postgres(ctx)),
+        endpoints: clients::endpoints(&question.endpoints),
+        connections: (!question.connections.is_empty()).then(|| clients::connections(&question.connections)),
+        pem_files: question.pem_files.iter().filter_map(pem_file).collect(),
+        names: clients::resolve(ctx, &question.names),
+        role_marks: question.role_marks.as_deref().map(clients::role_marks),
+        etcdctl: if question.etcdctl { clients::etcdctl(ctx) } else { std::collections::BTreeMap::new() },
+    })
+}
+
+/// A part of a report, as the result of a module has it.
+pub(crate) fn view(part: &impl serde::Serialize) -> Value {
+    Value::from(serde_json::to_value(part).unwrap_or_default())
+}
+
+fn surroundings(ctx: &Ctx, wanted: &Measuring) -> Surroundings {
+    let (began, window, data) = (now(), Duration::from_secs(wanted.seconds.clamp(1, 600)), &wanted.data);
+    let store = data.first().map(|data| Path::new(data).join("member/snap/db"));
+    let runtime = wanted.runtime.as_deref();
+    let own = wanted.sources.iter().chain(&wanted.reads).chain(&wanted.program);
+    std::thread::scope(|scope| {
+        let load = scope.spawn(|| load::measure(wanted.pid?, store.as_deref(), window).into());
+        let peers = scope.spawn(|| network::probe(&wanted.peers, window.as_secs().min(10) as u32 * 4));
+        let ports = scope.spawn(|| network::probe(&wanted.ports, 1));
+        Surroundings {
+            log: log::read(ctx, wanted, began),
+            edited: files::last_change(own).map(|at| began - at),
+            expired_clients: certificates::expired_clients(&wanted.certificates),
+            access: files::access(wanted.user.as_deref(), &wanted.groups, data, &wanted.reads),
+            disks: data.iter().filter_map(|path| files::disk(Path::new(path), data)).collect(),
+            program: wanted.program.as_ref().and_then(|program| files::try_program(ctx, program)),
+            certificates: wanted.certificates.iter().filter_map(certificates::describe).collect(),
+            listeners: network::listeners(),
+            addresses: network::addresses(),
+            control_plane: crate::kubeadm::first_end().filter(|_| runtime == Some("staticpod")),
+            has_chrony: ctx.which("chronyc").is_some(),
+            load: load.join().unwrap_or_default(),
+            peers: peers.join().unwrap_or_default(),
+            ports: ports.join().unwrap_or_default(),
+            filters: runtime.map(|_| network::filters(ctx)).unwrap_or_default(),
+            clock: Clock { sent: wanted.sent, began, ended: now() },
+        }
+    })
+}

@@ -1,0 +1,226 @@
+//! Finds each Patroni of a host, by its process or else by its configuration, and its PostgreSQL.
+
+use super::{is_ours, service};
+use crate::examiner::network::{LISTENING, sockets};
+use crate::examiner::{Process, entries, now, output, text};
+use quorate_host::clients::{Patroni, Postgres, Secret};
+use quorate_module::Ctx;
+use quorate_system::glob::glob;
+use quorate_system::process::is_executable;
+use std::io::Read as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use zeroize::Zeroizing;
+
+/// The configuration that `pgsql.yml` writes.
+pub(super) const OURS: &str = "/etc/patroni/config.yml";
+/// Where a stopped one may have its configuration.
+const USUAL: [&str; 4] = [OURS, "/etc/patroni/*.yml", "/etc/patroni/*.yaml", "/etc/patroni.yml"];
+/// What it logs while it waits for etcd.
+const WAITING: [&str; 3] = ["waiting on etcd", "list of machines", "not get cluster from dcs"];
+/// What it logs if etcd does not serve it.
+const COMPLAINTS: [&str; 3] = ["list of machines", "Request to server", "CommonName"];
+
+/// The last error in a log with which Patroni ends, unless it has worked after that.
+fn fatal_error(log: &str) -> Option<&str> {
+    let last = log.lines().rfind(|line| {
+        ["CRITICAL: ", "Lock owner", "no action", "bootstrap"].iter().any(|it| line.contains(it))
+    });
+    Some(last?.split_once("CRITICAL: ")?.1)
+}
+
+pub(super) fn find(ctx: &Ctx, processes: &[Process]) -> Vec<Patroni> {
+    let (mut all, mut without_unit) = (Vec::new(), Vec::new());
+    if is_ours(OURS) {
+        all.push(describe(ctx, OURS, Some("patroni"), None));
+    }
+    for process in processes {
+        let Some((program, config)) = invocation(&process.words("cmdline"), &process.link("cwd")) else {
+            continue;
+        };
+        let Some(unit) = service::unit_of(ctx, *process) else {
+            without_unit.push(config);
+            continue;
+        };
+        let is_same = |other: &Patroni| {
+            other.config == config
+                && (!config.is_empty() || other.service.as_ref().is_some_and(|it| it.unit == unit))
+        };
+        if (Path::new(&config).exists() || !variables(*process).is_empty()) && !all.iter().any(is_same) {
+            all.push(describe(ctx, &config, Some(&unit), program.parent()));
+        }
+    }
+    let uses_etcd = |path: &PathBuf| {
+        !path.ends_with("dcs.yml")
+            && Zeroizing::new(text(path))
+                .lines()
+                .any(|line| line.starts_with("etcd:") || line.starts_with("etcd3:"))
+    };
+    if all.is_empty()
+        && let Some(config) = USUAL.iter().flat_map(|pattern| glob(pattern, None)).find(uses_etcd)
+    {
+        let config = config.display().to_string();
+        all.push(describe(ctx, &config, (!without_unit.contains(&config)).then_some("patroni"), None));
+    }
+    all
+}
+
+fn is_patroni(word: &str) -> bool {
+    matches!(word.rsplit('/').next(), Some("patroni" | "patroni.py"))
+}
+
+/// The program and the configuration in a command of Patroni, which may begin with its interpreter.
+fn invocation(words: &[String], directory: &str) -> Option<(PathBuf, String)> {
+    let words: Vec<&String> = words.iter().filter(|word| !word.starts_with('-')).collect();
+    let program = words.iter().take(2).find(|word| is_patroni(word))?;
+    let config = words.last().filter(|last| *last != program).map(|last| Path::new(directory).join(last));
+    Some((PathBuf::from(program), config.map(|path| path.display().to_string()).unwrap_or_default()))
+}
+
+fn variables(process: Process) -> Secret {
+    let all = Zeroizing::new(process.words("environ"));
+    all.iter().filter(|it| it.starts_with("PATRONI_")).flat_map(|it| [it, "\0"]).collect::<String>().into()
+}
+
+/// `programs` is the directory of the running one.
+fn describe(ctx: &Ctx, config: &str, unit: Option<&str>, programs: Option<&Path>) -> Patroni {
+    let is_part = |path: &PathBuf| path.extension().is_some_and(|end| end == "yml" || end == "yaml");
+    let files = [PathBuf::from(config)].into_iter().chain(entries(config).into_iter().filter(is_part));
+    let texts: Vec<Secret> = files.filter(|path| path.is_file()).map(|path| text(path).into()).collect();
+    let beside =
+        programs.map(|folder| folder.join("patronictl")).filter(|it| it.is_absolute() && is_executable(it));
+    let patronictl = beside.map(|path| path.display().to_string()).or_else(|| ctx.which("patronictl"));
+    let service = unit.map(|unit| service::describe(ctx, unit, config));
+    let main = service.as_ref().and_then(|it| it.pid).map(|pid| Process(pid.into()));
+    let environment = main.map(variables).unwrap_or_default();
+    let log =
+        main.map(|it| output(ctx, &["journalctl", "-q", "-o", "cat", "-n", "8", &format!("_PID={}", it.0)]));
+    let (log, is_ours) = (log.unwrap_or_default(), is_ours(config));
+    let waits = main.is_some_and(|main| waits(main, &log));
+    let complaint = log.lines().rfind(|line| COMPLAINTS.iter().any(|words| line.contains(words)));
+    let asked = service.as_ref().zip(patronictl.as_ref()).filter(|_| waits || main.is_none());
+    let given = environment.split('\0').find_map(|it| it.strip_prefix("PATRONI_POSTGRESQL_DATA_DIR="));
+    let data = given
+        .filter(|it| !it.is_empty())
+        .or_else(|| texts.iter().rev().find_map(|text| data_directory(text)));
+    let postgres = data.map(postgres).unwrap_or_default();
+    let idle = unit.filter(|_| main.is_none() || !(postgres.is_primary || postgres.replicates));
+    let earlier = idle.map(|unit| output(ctx, &["journalctl", "-q", "-o", "cat", "-n", "20", "-u", unit]));
+    Patroni {
+        fatal: earlier.as_deref().and_then(fatal_error).map(str::to_owned),
+        config: config.to_owned(),
+        is_file: Path::new(config).is_file(),
+        is_ours,
+        waits,
+        error: complaint.filter(|_| waits || !is_ours).map(str::to_owned),
+        release: asked.and_then(|(it, ctl)| release(ctx, it.user.as_deref(), ctl)).unwrap_or_default(),
+        has_pause_file: Path::new(&format!("{config}.paused")).exists(),
+        certified: std::fs::metadata("/etc/patroni/tls/patroni.crt")
+            .ok()
+            .filter(|_| is_ours)
+            .map(|it| it.mtime()),
+        postgres,
+        texts,
+        environment,
+        service,
+        patronictl,
+    }
+}
+
+fn data_directory(config: &str) -> Option<&str> {
+    let value = config.lines().find_map(|line| line.trim_start().strip_prefix("data_dir:"))?;
+    Some(value.split(" #").next()?.trim().trim_matches(['"', '\''])).filter(|path| !path.is_empty())
+}
+
+/// Patroni opens its REST API only after etcd has answered. Without a sign in its log, it gets 30 s for that.
+fn waits(main: Process, log: &str) -> bool {
+    let is_late = || main.started().is_some_and(|started| now() as i64 - started > 30);
+    main.words("cmdline").iter().any(|word| is_patroni(word))
+        && !main.link("fd/1").is_empty()
+        && sockets(LISTENING, &[main]).iter().all(|socket| socket.owner.is_none())
+        && (WAITING.iter().any(|words| log.contains(words)) || is_late())
+}
+
+/// The interpreter of patronictl answers much sooner than patronictl itself.
+fn release(ctx: &Ctx, user: Option<&str>, patronictl: &str) -> Option<String> {
+    let run = |words: &[&str]| {
+        let command = ctx.command(["runuser", "-u", user.unwrap_or("root"), "--", "timeout", "3"]);
+        let output =
+            ctx.run(&command.args(words.iter().copied()).directory("/").timeout(Duration::from_secs(6)));
+        output
+            .ok()
+            .filter(quorate_system::process::Output::ok)?
+            .stdout_text()
+            .split_whitespace()
+            .last()
+            .map(str::to_owned)
+    };
+    let script = text(patronictl);
+    let by_interpreter = || {
+        let words = script.lines().next()?.strip_prefix("#!")?.split_whitespace();
+        run(&words
+            .chain(["-c", "from patroni.version import __version__ as it; print(it)"])
+            .collect::<Vec<_>>())
+    };
+    by_interpreter().or_else(|| run(&[patronictl, "version"]))
+}
+
+fn postgres(data: &str) -> Postgres {
+    let file = |name: &str| Path::new(data).join(name);
+    let mut identifier = [0; 8];
+    let read =
+        std::fs::File::open(file("global/pg_control")).and_then(|mut it| it.read_exact(&mut identifier));
+    let pid = text(file("postmaster.pid")).lines().next().and_then(|line| line.parse::<u32>().ok());
+    let runs = pid.is_some_and(|pid| Path::new(&format!("/proc/{pid}")).is_dir());
+    let receives = |process: &Process| {
+        let title = process.read("cmdline");
+        title.starts_with("postgres: ") && ["walreceiver", "wal receiver"].iter().any(|it| title.contains(it))
+    };
+    Postgres {
+        data: data.to_owned(),
+        identifier: read.ok().map(|()| u64::from_ne_bytes(identifier)),
+        settings: text(file("patroni.dynamic.json")).into(),
+        is_primary: runs && !file("standby.signal").exists() && !file("recovery.conf").exists(),
+        replicates: runs && Process::all().iter().any(receives),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fatal_error_counts_until_patroni_works_again() {
+        let log =
+            "INFO: Lock owner: a; I am b\n12:00 CRITICAL: system ID mismatch\npatroni.service: Failed\n";
+        assert_eq!(fatal_error(log), Some("system ID mismatch"));
+        assert_eq!(fatal_error(&format!("{log}INFO: trying to bootstrap from leader 'a'")), None);
+    }
+
+    #[test]
+    fn configuration_is_the_last_word_of_a_command_of_patroni() {
+        let config = |command: &str| {
+            invocation(&command.split(' ').map(str::to_owned).collect::<Vec<_>>(), "/w")
+                .map(|(_, config)| config)
+        };
+        assert_eq!(config("/usr/bin/python3 -u /v/bin/patroni /etc/p.yml").as_deref(), Some("/etc/p.yml"));
+        assert_eq!(config("python3 patroni.py p.yml").as_deref(), Some("/w/p.yml"));
+        assert_eq!(config("/usr/bin/patroni").as_deref(), Some(""));
+        assert_eq!(config("sudo -u postgres patroni p.yml"), None);
+    }
+
+    #[test]
+    fn stopped_database_has_its_identifier_and_no_role() {
+        let dir = tempfile::tempdir().unwrap();
+        let config = format!("postgresql:\n  data_dir: '{}' # here\n", dir.path().display());
+        std::fs::create_dir(dir.path().join("global")).unwrap();
+        std::fs::write(dir.path().join("global/pg_control"), 7_u64.to_ne_bytes()).unwrap();
+        let found = || postgres(data_directory(&config).unwrap());
+        assert_eq!((found().identifier, found().is_primary), (Some(7), false));
+        std::fs::write(dir.path().join("postmaster.pid"), format!("{}\n", std::process::id())).unwrap();
+        assert!(found().is_primary);
+        std::fs::write(dir.path().join("standby.signal"), "").unwrap();
+        assert!(!found().is_primary);
+    }
+}

@@ -1,0 +1,85 @@
+//! The unit of a client, as systemd has it.
+
+use crate::examiner::network::{ESTABLISHED, sockets};
+use crate::examiner::shared::unit_properties;
+use crate::examiner::{Process, entries, output, text};
+use jiff::Timestamp;
+use quorate_host::clients::{Activity, Service};
+use quorate_module::Ctx;
+use std::path::PathBuf;
+
+const PROPERTIES: &str =
+    "--property=ActiveState,InvocationID,KillMode,MainPID,UnitFileState,User,ExecMainStartTimestamp";
+
+/// Any user can start a program with a certain name, so only the main process of a system unit may name files and programs.
+pub(super) fn unit_of(ctx: &Ctx, process: Process) -> Option<String> {
+    let is_plain = |unit: &String| unit.chars().all(|c| c.is_ascii_alphanumeric() || "_.@-".contains(c));
+    let unit = process.unit().filter(is_plain)?;
+    let shown = unit_properties(ctx, &format!("{unit}.service"), &["MainPID"])?;
+    (shown.trim() == format!("MainPID={}", process.0)).then_some(unit)
+}
+
+/// A unit whose program reads this file or directory.
+pub(super) fn describe(ctx: &Ctx, unit: &str, config: &str) -> Service {
+    let show = |options: &[&str]| {
+        output(ctx, &[&["env", "TZ=UTC", "systemctl", "show", PROPERTIES], options, &["--", unit]].concat())
+    };
+    // before release 247, systemd prints only seconds
+    let shown = Some(show(&["--timestamp=us+utc"]))
+        .filter(|it| it.contains("ActiveState="))
+        .unwrap_or_else(|| show(&[]));
+    let get =
+        |name: &str| shown.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('=')).unwrap_or("");
+    let (pid, started) =
+        (get("MainPID").parse::<u32>().ok().filter(|pid| *pid != 0), time(get("ExecMainStartTimestamp")));
+    let main = Vec::from_iter(pid.map(|pid| Process(pid.into())));
+    let own = sockets(ESTABLISHED, &main).into_iter().filter(|socket| socket.owner.is_some());
+    Service {
+        unit: unit.to_owned(),
+        activity: match get("ActiveState") {
+            "active" | "activating" | "reloading" => Activity::Running,
+            "failed" => Activity::Failed,
+            _ => Activity::Stopped,
+        },
+        invocation: get("InvocationID").to_owned(),
+        pid,
+        user: Some(get("User").to_owned()).filter(|user| !user.is_empty()),
+        is_enabled: get("UnitFileState") == "enabled",
+        stops_only_main: get("KillMode") == "process",
+        started: started.map(Timestamp::as_second),
+        knows_config: config.is_empty() || started.is_some_and(|started| is_unchanged(config, started)),
+        record: text(format!("/var/lib/quorate/{unit}")).lines().next().unwrap_or_default().to_owned(),
+        connections: own.map(|socket| socket.peer).collect(),
+    }
+}
+
+/// A time such as `Wed 2026-12-30 09:21:09.123456 UTC`.
+fn time(shown: &str) -> Option<Timestamp> {
+    shown.split_once(' ')?.1.strip_suffix(" UTC").and_then(|time| format!("{time}Z").parse().ok())
+}
+
+/// Whether a file, or each file of a directory, was written before this time.
+fn is_unchanged(config: &str, since: Timestamp) -> bool {
+    let files = [PathBuf::from(config)].into_iter().chain(entries(config));
+    let mut written =
+        files.filter_map(|path| path.metadata().ok().filter(std::fs::Metadata::is_file)?.modified().ok());
+    std::path::Path::new(config).exists() && written.all(|time| time <= since.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn file_that_was_written_after_the_start_is_not_known() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = std::fs::File::create(dir.path().join("a.yml")).unwrap();
+        file.set_modified(time("Thu 1970-01-01 00:00:09.500000 UTC").unwrap().into()).unwrap();
+        let knows = |started| is_unchanged(dir.path().to_str().unwrap(), time(started).unwrap());
+        assert_eq!(
+            ["Thu 1970-01-01 00:00:09 UTC", "Thu 1970-01-01 00:00:09.6 UTC"].map(knows),
+            [false, true]
+        );
+        assert_eq!(["", "n/a"].map(time), [None, None]);
+    }
+}

@@ -1,0 +1,91 @@
+//! Finds each vip-manager of a host, with the flags, the variables and the file that it has.
+
+use super::{is_ours, service};
+use crate::examiner::settings::StartSettings;
+use crate::examiner::{Process, file_name, output, text};
+use quorate_host::clients::VipManager;
+use quorate_module::Ctx;
+use quorate_system::glob::glob;
+use quorate_value::dict;
+use std::path::{Path, PathBuf};
+use zeroize::Zeroizing;
+
+const PROGRAM: &str = "vip-manager";
+/// The configuration that `pgsql.yml` writes.
+const OURS: &str = "/etc/default/vip-manager.yml";
+
+pub(super) fn find(ctx: &Ctx, processes: &[Process]) -> Vec<VipManager> {
+    let running = processes.iter().filter(|process| process.name() == PROGRAM);
+    let running = running.filter_map(|process| Some((service::unit_of(ctx, *process)?, Some(*process))));
+    // Packages leave a sample file, so a stopped one counts only if pgsql.yml has set it up, or its unit is enabled.
+    let starts_it = |path: &PathBuf| {
+        let is_command = |line: &str| {
+            line.starts_with("ExecStart=") && line.split(' ').any(|word| word.ends_with("/vip-manager"))
+        };
+        text(path).lines().any(is_command)
+    };
+    let enabled = glob("/etc/systemd/system/*.wants/*.service", None).into_iter().filter(starts_it);
+    let enabled = enabled.map(|path| file_name(&path).trim_end_matches(".service").to_owned());
+    let stopped = is_ours(OURS).then(|| PROGRAM.to_owned()).into_iter().chain(enabled);
+    let mut all: Vec<VipManager> = Vec::new();
+    for (unit, process) in running.chain(stopped.map(|unit| (unit, None))) {
+        if all.iter().all(|other| other.service.unit != unit) {
+            all.push(describe(ctx, &unit, process));
+        }
+    }
+    all
+}
+
+/// Without a process, it has what its unit would start with.
+fn describe(ctx: &Ctx, unit: &str, process: Option<Process>) -> VipManager {
+    let (words, variables, directory) = if let Some(process) = process {
+        (process.words("cmdline"), process.words("environ"), process.link("cwd"))
+    } else {
+        let next = StartSettings::of(ctx, &dict! {"runtime" => "systemd"}, unit);
+        let words = next.commands.first().into_iter().flat_map(|(words, _)| words);
+        let variables = next.variable_pairs().into_iter().map(|(name, value)| format!("{name}={value}"));
+        let words = words.filter(|word| !word.contains('$')).cloned();
+        (words.collect(), variables.collect(), next.paths().directory.clone())
+    };
+    let (words, mut variables) = (Zeroizing::new(words), Zeroizing::new(variables));
+    variables.retain(|variable| variable.starts_with("VIP_"));
+    let named = quorate_settings::flags(&words).remove("config");
+    let named = named
+        .or_else(|| variables.iter().rev().find_map(|it| it.strip_prefix("VIP_CONFIG=")).map(str::to_owned));
+    let config = named
+        .filter(|it| !it.is_empty())
+        .map(|it| Path::new("/").join(directory).join(it).display().to_string());
+    let config = config.unwrap_or_default();
+    VipManager {
+        is_ours: is_ours(&config),
+        text: text(&config).into(),
+        words: words.join("\n").into(),
+        environment: variables.join("\n").into(),
+        service: service::describe(ctx, unit, &config),
+        release: release(&output(ctx, &[PROGRAM, "--version"])).unwrap_or_default().to_owned(),
+        config,
+    }
+}
+
+fn release(printed: &str) -> Option<&str> {
+    printed.match_indices("version").find_map(|(at, word)| {
+        let rest = printed[at + word.len()..].trim_start_matches([':', ' ']).trim_start_matches('v');
+        rest.split(|c: char| !c.is_ascii_digit() && c != '.')
+            .next()
+            .filter(|it| it.starts_with(|c: char| c.is_ascii_digit()))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn release_is_found_in_the_words_of_each_one() {
+        let printed = [
+            "version: 1.0.2\n",
+            "No version given\nversion: v2.8.0-dirty",
+            "vip-manager version 4.0.0",
+            "usage",
+        ];
+        assert_eq!(printed.map(super::release), [Some("1.0.2"), Some("2.8.0"), Some("4.0.0"), None]);
+    }
+}

@@ -1,0 +1,53 @@
+//! What is wrong around a member, although it can serve.
+//!
+//! Not here: the cures, which `doctor` adds.
+
+use super::certificates::expired_clients;
+use super::entries;
+use super::installation::usual_directories;
+use super::settings::StartSettings;
+use quorate_data::wal::{self, WalEnd};
+use quorate_host::member::{Oddity, is_set_aside};
+use quorate_host::question::CertificateFiles;
+use std::path::{Path, PathBuf};
+
+/// More directories beside the data are not looked at.
+const MOST_NEIGHBOURS: usize = 200;
+/// Each start adds so many entries at most, also to a store that nobody uses.
+const ENTRIES_OF_STARTS: u64 = 10;
+
+/// For a running unit, whose process has `data` open.
+pub(super) fn starts_elsewhere(settings: &StartSettings, data: &Path) -> Option<Oddity> {
+    let next = settings.path("data-dir")?;
+    (Path::new(&next).canonicalize().ok() != data.canonicalize().ok())
+        .then_some(Oddity::StartsElsewhere(next))
+}
+
+pub(super) fn of_clients(settings: &StartSettings) -> Vec<Oddity> {
+    let files = |side: &str| {
+        Some(CertificateFiles {
+            path: settings.path(&format!("{side}cert-file"))?,
+            key: settings.path(&format!("{side}key-file")),
+            ca: settings.path(&format!("{side}trusted-ca-file")),
+        })
+    };
+    let known: Vec<CertificateFiles> = ["", "peer-"].into_iter().filter_map(files).collect();
+    expired_clients(&known).into_iter().map(|it| Oddity::ClientExpired(Box::new(it))).collect()
+}
+
+/// An only member begins anew, with the same ID, after its data was moved. So does one whose `data-dir` is one level off,
+/// if people write its settings.
+pub(super) fn longer_log(data: &Path, own: WalEnd, is_by_hand: bool) -> Option<Oddity> {
+    let inside = |folder: &Path| entries(folder).into_iter().take(MOST_NEIGHBOURS);
+    let above = data.parent().filter(|_| is_by_hand);
+    let near =
+        above.into_iter().flat_map(|above| inside(data).chain([above.to_owned()]).chain(inside(above)));
+    let is_other = |other: &PathBuf| {
+        !is_set_aside(&other.to_string_lossy()) && other.canonicalize().ok() != data.canonicalize().ok()
+    };
+    near.chain(usual_directories()).filter(is_other).find_map(|other| {
+        let end = wal::end(&other.join("member/wal"))?;
+        (end.member == own.member && own.index > 0 && end.index > own.index + ENTRIES_OF_STARTS)
+            .then(|| Oddity::DataBeside { path: other.display().to_string(), index: end.index })
+    })
+}

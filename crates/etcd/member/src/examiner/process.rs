@@ -1,0 +1,110 @@
+//! Reads processes, small files and the output of programs. What cannot be read is empty.
+
+use quorate_host::surroundings::Program;
+use quorate_module::Ctx;
+use std::path::Path;
+use std::time::{Duration, SystemTime};
+
+/// The time that a program such as `journalctl` or `docker` gets. On a host in trouble, any of them may hang.
+const PROGRAM_TIMEOUT: Duration = Duration::from_secs(6);
+
+/// Seconds since 1970.
+pub(super) fn now() -> f64 {
+    SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs_f64()
+}
+
+/// What a program prints on both streams; empty if it cannot run.
+pub(super) fn output(ctx: &Ctx, words: &[&str]) -> String {
+    let Some(program) = words.first().and_then(|name| ctx.which(name)) else { return String::new() };
+    let command = ctx.command([program.as_str()]).args(words[1..].iter().copied());
+    let output = ctx.run(&command.env("LC_ALL", "C").timeout(PROGRAM_TIMEOUT));
+    output.map(|output| output.stdout_text() + &output.stderr_text()).unwrap_or_default()
+}
+
+/// The text of a regular file of at most 1 MiB; empty if there is none.
+pub(super) fn text(path: impl AsRef<Path>) -> String {
+    let is_small = std::fs::metadata(&path).is_ok_and(|file| file.is_file() && file.len() <= 1 << 20);
+    let bytes = is_small.then(|| std::fs::read(&path).ok()).flatten().unwrap_or_default();
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+/// The paths in a directory, sorted.
+pub(super) fn entries(directory: impl AsRef<Path>) -> Vec<std::path::PathBuf> {
+    let mut paths: Vec<_> =
+        std::fs::read_dir(directory).into_iter().flatten().flatten().map(|it| it.path()).collect();
+    paths.sort();
+    paths
+}
+
+/// The last part of a path.
+pub(super) fn file_name(path: &Path) -> String {
+    path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+}
+
+/// A process, as `/proc` shows it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Process(pub(crate) i64);
+
+impl Process {
+    pub(crate) fn all() -> Vec<Self> {
+        entries("/proc").iter().filter_map(|path| file_name(path).parse().ok()).map(Self).collect()
+    }
+
+    pub(super) fn read(self, name: &str) -> String {
+        text(format!("/proc/{}/{name}", self.0))
+    }
+
+    pub(super) fn link(self, name: &str) -> String {
+        std::fs::read_link(format!("/proc/{}/{name}", self.0)).unwrap_or_default().display().to_string()
+    }
+
+    pub(super) fn name(self) -> String {
+        self.read("comm").trim().to_owned()
+    }
+
+    /// The fields of `stat` from the state on.
+    pub(crate) fn stat(self) -> Vec<String> {
+        let stat = self.read("stat");
+        stat.rsplit_once(')').map_or("", |(_, rest)| rest).split_whitespace().map(str::to_owned).collect()
+    }
+
+    pub(super) fn cgroup(self) -> String {
+        let groups = self.read("cgroup");
+        let path = |mark: &str| {
+            groups.lines().find_map(|line| Some(format!(":{line}").split_once(mark)?.1.to_owned()))
+        };
+        // a host may have both versions of cgroups, and use only one
+        path(":0::").filter(|path| path != "/").or_else(|| path(":name=systemd:")).unwrap_or_default()
+    }
+
+    /// The service of the system that it belongs to.
+    pub(super) fn unit(self) -> Option<String> {
+        let group = self.cgroup();
+        let unit = group.rsplit('/').next()?.strip_suffix(".service")?;
+        (!group.contains("/user.slice/")).then(|| unit.to_owned())
+    }
+
+    /// Each open file: its path in `/proc`, and what it is.
+    pub(super) fn open_files(self) -> Vec<(std::path::PathBuf, String)> {
+        let target = |path: std::path::PathBuf| {
+            let target = std::fs::read_link(&path).ok()?.display().to_string();
+            Some((path, target))
+        };
+        entries(format!("/proc/{}/fd", self.0)).into_iter().filter_map(target).collect()
+    }
+
+    pub(super) fn describe(self) -> Program {
+        Program { pid: self.0, name: self.name(), unit: self.unit() }
+    }
+
+    /// The words of `cmdline` or `environ`.
+    pub(crate) fn words(self, file: &str) -> Vec<String> {
+        self.read(file).split_terminator('\0').map(str::to_owned).collect()
+    }
+
+    /// When it started, in seconds since 1970.
+    pub(super) fn started(self) -> Option<i64> {
+        let uptime: f64 = text("/proc/uptime").split(' ').next()?.parse().ok()?;
+        Some(now() as i64 - uptime as i64 + self.stat().get(19)?.parse::<i64>().ok()? / 100)
+    }
+}
