@@ -5,22 +5,30 @@
 //! `ARCHITECTURE.md` lists the modules, and what each does not do.
 
 pub mod cli;
-mod compile;
-pub mod etcd;
-pub mod forecast;
 mod heap;
-pub mod journal;
-pub mod run;
 mod trace;
-pub mod vars;
 
-pub use quorate_connect as connect;
+/// Connections to hosts.
+pub mod connect {
+    pub use quorate_connect::*;
+    pub use quorate_fleet as fleet;
+}
+
+/// The part of a run that knows etcd.
+pub mod etcd {
+    pub use quorate_guard as guard;
+    pub use quorate_operations::actions;
+}
+
+pub use quorate_journal::{self as journal, forecast};
 pub use quorate_playbook::{
     codes, diag, environment, home, normalize_path, os, place, playbook, program, secrets, settings,
     whole_folder, without_detours,
 };
 pub use quorate_report as report;
 pub use quorate_report::outcome;
+pub use quorate_run as run;
+pub use quorate_vars as vars;
 
 // These submit the modules and the helper to the linker.
 use {quorate_agent as _, quorate_packed as _};

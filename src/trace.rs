@@ -6,7 +6,7 @@
 //! **Invariant:** events contain hosts, tasks, modules and times, never arguments or results. In addition, `display`
 //! masks known secrets in all that it writes.
 
-use crate::report::display;
+use quorate_report::display;
 use std::io;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt::MakeWriter;
@@ -18,7 +18,8 @@ const VARIABLE: &str = "QUORATE_LOG";
 
 /// Starts the trace if `QUORATE_LOG` is set.
 pub(crate) fn start() {
-    let Some(wanted) = crate::environment(VARIABLE).filter(|wanted| !wanted.trim().is_empty()) else {
+    let Some(wanted) = quorate_playbook::environment(VARIABLE).filter(|wanted| !wanted.trim().is_empty())
+    else {
         return;
     };
     match targets(wanted.trim()) {

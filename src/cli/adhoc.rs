@@ -3,12 +3,12 @@
 use super::common::{self, CommonArgs};
 use super::error::CommandError;
 use super::status;
-use crate::playbook::{Play, TaskEntry};
-use crate::program::TagFilter;
-use crate::report::display;
-use crate::run::{Playbook, Runner};
-use crate::settings::PatternMismatch;
 use clap::Parser;
+use quorate_playbook::playbook::{Play, TaskEntry};
+use quorate_playbook::program::TagFilter;
+use quorate_playbook::settings::PatternMismatch;
+use quorate_report::display;
+use quorate_run::{Playbook, Runner};
 use quorate_value::{FileId, JsonStyle, Span, Str, Value, dict};
 use std::path::Path;
 use std::sync::Arc;
@@ -84,7 +84,7 @@ pub fn main(args: &[String], ansible: bool) -> u8 {
 fn adhoc(args: &Args, ansible: bool) -> Result<u8, CommandError> {
     let pattern = args.pattern.clone().unwrap_or_default();
     let dir = args.playbook_dir.as_ref().map(|dir| Path::new(dir).join("adhoc.yml"));
-    crate::secrets::set_debug_shows(args.show_secrets);
+    quorate_playbook::secrets::set_debug_shows(args.show_secrets);
     let mut project = common::project(&args.shape, dir.as_deref(), ansible, (&[], &[]))?;
     project.output.verbosity = project.shared.options.verbosity;
     let strict = !ansible && !args.shape.lenient;
@@ -131,7 +131,7 @@ fn adhoc(args: &Args, ansible: bool) -> Result<u8, CommandError> {
             [] => format!("`{pattern}` matches no hosts"),
             limit => format!("no host is in both `{pattern}` and -l {}", limit.join(",")),
         };
-        let diag = crate::diag::Diag::error("E0302", why)
+        let diag = quorate_playbook::diag::Diag::error("E0302", why)
             .note("`quorate inventory --graph` shows all hosts and groups");
         return Err(CommandError::from_diag(&diag, project.look.colour));
     }
@@ -159,7 +159,7 @@ fn adhoc(args: &Args, ansible: bool) -> Result<u8, CommandError> {
         return Err(CommandError::usage(text));
     }
     let text: Arc<str> = format!("- {module}: {}\n", args.args).into();
-    let file = FileId::register(Path::new(crate::report::ADHOC), text.clone());
+    let file = FileId::register(Path::new(quorate_report::ADHOC), text.clone());
     let span = Span::new(file, 1, 3);
     let mut task = match parse_task(&module, &args.args, file, &project)? {
         Ok(task) => task,
@@ -185,7 +185,7 @@ fn adhoc(args: &Args, ansible: bool) -> Result<u8, CommandError> {
         }
     }
     if let Some(seconds) = args.task_timeout {
-        task.keywords.set(crate::playbook::InheritedKeyword::Timeout, Value::from(seconds));
+        task.keywords.set(quorate_playbook::playbook::InheritedKeyword::Timeout, Value::from(seconds));
     }
     if let Some(seconds) = args.background {
         task.async_seconds = Some(Value::from(seconds));
@@ -203,12 +203,12 @@ fn adhoc(args: &Args, ansible: bool) -> Result<u8, CommandError> {
     };
     let runtime = common::runtime()?;
     let code = runtime.block_on(async {
-        let run = common::start_minimal(&project, args.one_line, args.tree.as_deref());
+        let run = common::minimal_run(&project, args.one_line, args.tree.as_deref());
         common::watch_interrupts(&run);
         let mut runner = Runner::new(run.clone(), TagFilter::default(), project.limit.clone(), None);
         let book = Playbook { path: "__adhoc_playbook__".into(), plays: vec![play] };
         let outcome = runner.playbook(&book).await;
-        run.etcd().close().await;
+        run.etcd.close().await;
         run.pool.close().await;
         if let Err(diag) = outcome {
             let text =
@@ -220,7 +220,7 @@ fn adhoc(args: &Args, ansible: bool) -> Result<u8, CommandError> {
         if run.is_interrupted() {
             return Ok(status::INTERRUPTED);
         }
-        Ok(if run.etcd().guard.refused() && !ansible && runner.status() == 2 {
+        Ok(if run.etcd.guard.refused() && !ansible && runner.status() == 2 {
             status::REFUSED
         } else {
             runner.status()
@@ -235,13 +235,14 @@ fn parse_task(
     text: &str,
     file: FileId,
     project: &common::Project,
-) -> Result<Result<crate::playbook::Task, crate::diag::Diag>, CommandError> {
+) -> Result<Result<quorate_playbook::playbook::Task, quorate_playbook::diag::Diag>, CommandError> {
     let trimmed = text.trim();
     let json = || quorate_value::from_json_str(trimmed).map(|value| value.trusted());
     let written = Value::Str(Str::written(text, Span::new(file, 1, 3)));
     let value = if !trimmed.starts_with('{') || trimmed.starts_with("{{") {
         written
-    } else if matches!(crate::playbook::short_name(module), "command" | "shell" | "raw" | "script") {
+    } else if matches!(quorate_playbook::playbook::short_name(module), "command" | "shell" | "raw" | "script")
+    {
         // `{ cd /; ls; }` is a shell command
         json().ok().filter(|value| value.as_dict().is_some_and(|args| !args.is_empty())).unwrap_or(written)
     } else {

@@ -14,16 +14,15 @@ mod values;
 
 use super::common::{self, CommonArgs, Project};
 use super::error::CommandError;
-use super::status;
-use super::unknown_names;
-use crate::compile::PlayCompiler;
-use crate::diag::{Diag, Severity};
-use crate::playbook::{Keywords, LoadContext, RoleArguments, RoleFrom};
-use crate::program::TagFilter;
-use crate::report::display::{self, OutputStyle};
-use crate::run::Playbook;
+use super::{status, unknown_names};
 use clap::Parser;
 use files::ProjectFileKind;
+use quorate_playbook::diag::{Diag, Severity};
+use quorate_playbook::playbook::{Keywords, LoadContext, RoleArguments, RoleFrom};
+use quorate_playbook::program::TagFilter;
+use quorate_report::display::{self, OutputStyle};
+use quorate_run::Playbook;
+use quorate_run::compile::PlayCompiler;
 use quorate_value::{JsonStyle, Span, Value, dict, source_of};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -111,8 +110,11 @@ fn check(args: &Args) -> Result<u8, CommandError> {
         ..CommonArgs::default()
     };
     let mut found = all(&paths, &shape)?;
-    let settings = crate::settings::Settings::load(&crate::environment, &crate::whole_folder(Path::new("")))?;
-    names::check(&paths, &shape.extra_vars, &crate::vars::render::engine(&settings), &mut found.diags);
+    let settings = quorate_playbook::settings::Settings::load(
+        &quorate_playbook::environment,
+        &quorate_playbook::whole_folder(Path::new("")),
+    )?;
+    names::check(&paths, &shape.extra_vars, &quorate_vars::render::engine(&settings), &mut found.diags);
     if let Some(own) = common::roles_before_installation(&settings).filter(|_| found.playbooks > 0) {
         let text =
             format!("no folder of `roles_path` exists, so the roles in {} were checked", own.display());
@@ -161,7 +163,7 @@ fn check_with_shipped_roles(
     let folder = super::project::shipped_folder()?;
     let project = common::inspect(shape, Some(&folder.join("etcd.yml")), &mut Vec::new())?;
     let mut books = Vec::new();
-    for name in crate::vars::shipped::playbooks() {
+    for name in quorate_vars::shipped::playbooks() {
         let (plays, _) = project.shared.loader().playbook_with_mistakes(&folder.join(name));
         books.push(Playbook { path: name.to_owned(), plays });
     }
@@ -267,7 +269,7 @@ pub(crate) fn all(paths: &[PathBuf], shape: &CommonArgs) -> Result<Findings, Com
         }
         found.diags.extend(project.shared.loader().take_warnings());
         lint(&project, &mut linted, &mut found.diags);
-        let engine = crate::vars::render::engine(&project.shared.settings);
+        let engine = quorate_vars::render::engine(&project.shared.settings);
         let mut templates: Vec<PathBuf> = of(ProjectFileKind::Template).collect();
         for role in &roles {
             files::walk(&role.join("templates"), &mut templates, 0);
@@ -318,7 +320,7 @@ fn check_plugins(project: &Project, books: &[Playbook], out: &mut Vec<Diag>) {
     // roles may have vars plug-ins, and the implicit localhost has variables, too
     let inventory = project.shared.inventory();
     let localhost = inventory.host_id("localhost").and_then(|host| inventory.host_vars(host).err());
-    out.extend(localhost.map(|error| crate::vars::unreadable(&error)));
+    out.extend(localhost.map(|error| quorate_vars::unreadable(&error)));
 }
 
 /// Whether the inventory has hosts besides the implicit localhost.
@@ -375,7 +377,7 @@ fn add_mistakes_without_play(read: Result<(), Diag>, project: &Project, out: &mu
 /// Checks arguments and templates in all files that the project's loader has read, except those in `linted`.
 fn lint(project: &Project, linted: &mut HashSet<PathBuf>, out: &mut Vec<Diag>) {
     let loader = project.shared.loader();
-    let engine = crate::vars::render::engine(&project.shared.settings);
+    let engine = quorate_vars::render::engine(&project.shared.settings);
     let files = loader.files();
     let defaults = files.iter().any(|(_, node)| tasks::has_defaults(node));
     let mut lint = tasks::Lint::new(loader, &engine, defaults);
@@ -451,7 +453,7 @@ pub(crate) fn check_syntax(path: &Path) -> Vec<Diag> {
             .flat_map(|document| &document.warnings)
             .map(|warning| Diag::warning("W0101", warning.to_string()).at(warning.span()))
             .collect(),
-        Err(error) => vec![crate::playbook::yaml_diag(&error)],
+        Err(error) => vec![quorate_playbook::playbook::yaml_diag(&error)],
     }
 }
 
@@ -487,7 +489,7 @@ fn summary(args: &Args, found: &Findings) -> (Vec<String>, u8) {
         }
         Format::Github => found.diags.iter().map(annotation).collect(),
         Format::Text => {
-            let look = OutputStyle::detect(crate::environment("NO_COLOR").is_some(), false);
+            let look = OutputStyle::detect(quorate_playbook::environment("NO_COLOR").is_some(), false);
             let mut text: Vec<String> =
                 merged(&found.diags).iter().map(|diag| diag.render(look.colour) + "\n").collect();
             let checked = [
@@ -523,8 +525,11 @@ fn merged(diags: &[Diag]) -> Vec<Diag> {
             n if n < MERGED_FROM => out.push(diag.clone()),
             n => {
                 let others = places.remove(&key(diag)).unwrap_or_default();
-                let some: Vec<String> =
-                    others[1..].iter().take(3).map(|span| crate::diag::short_place(*span)).collect();
+                let some: Vec<String> = others[1..]
+                    .iter()
+                    .take(3)
+                    .map(|span| quorate_playbook::diag::short_place(*span))
+                    .collect();
                 let rest = if n > 4 { format!(" and {} more", n - 4) } else { String::new() };
                 let mut first = diag.clone();
                 let text = format!("the same in {} more places: {}{rest}", n - 1, some.join(", "));

@@ -8,14 +8,15 @@ mod resolved;
 pub(super) use resolved::roles_before_installation;
 
 use super::error::CommandError;
-use crate::connect::Pool;
-use crate::diag::Diag;
-use crate::report::{DefaultCallback, Event, EventSink as _, OutputOptions, display, file};
-use crate::run::Run;
-use crate::settings::Settings;
-use crate::vars::{OwnPlugins, SharedVars};
+use quorate_connect::Pool;
 use quorate_inventory::Limit;
+use quorate_operations::EtcdRun;
+use quorate_playbook::diag::Diag;
+use quorate_playbook::settings::Settings;
+use quorate_report::{DefaultCallback, Event, EventSink as _, OutputOptions, display, file};
+use quorate_run::Run;
 use quorate_value::{Dict, Key};
+use quorate_vars::{OwnPlugins, SharedVars};
 use resolved::{Caller, Resolved};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicU8;
@@ -196,7 +197,7 @@ fn load(
 ) -> Result<Project, CommandError> {
     let settings = resolved.settings.clone();
     if resolved.is_strict() {
-        crate::secrets::mask_plain();
+        quorate_playbook::secrets::mask_plain();
     }
     let vault = Arc::new(inputs::vault_secrets(shape, &settings)?);
     let extra = Arc::new(inputs::extra_vars(&shape.extra_vars, &vault, &settings, !resolved.is_strict())?);
@@ -204,7 +205,9 @@ fn load(
     let loaded = inventory::load(&mut resolved, &own, &vault, &extra, mistakes)?;
     let Resolved { caller, mut options, limit, look, output, search_paths, .. } = resolved;
     inputs::add_passwords(shape, &settings, &mut options.connection)?;
-    crate::secrets::show_hosts(loaded.inventory.hosts().map(|id| loaded.inventory.host_name(id).as_ref()));
+    quorate_playbook::secrets::show_hosts(
+        loaded.inventory.hosts().map(|id| loaded.inventory.host_name(id).as_ref()),
+    );
     let vault = Arc::unwrap_or_clone(vault);
     let shared = Arc::new(SharedVars::new(settings, options, loaded.inventory, extra, vault, own));
     let loader = loader_env::loader(&shared, search_paths)?;
@@ -249,7 +252,7 @@ pub(super) fn only_localhost(project: &Project, pattern: &str) -> bool {
 }
 
 /// Creates a run, whose output is in the format of the stdout callback.
-pub fn start(project: &Project) -> Arc<Run> {
+pub(crate) fn run_with_output(project: &Project) -> EtcdRun {
     let name = project.shared.settings.text("DEFAULT_STDOUT_CALLBACK");
     if let Some(file) =
         project.shared.plugins.own.file("callback", name).filter(|_| !is_under_runner(project))
@@ -262,9 +265,11 @@ pub fn start(project: &Project) -> Arc<Run> {
     match stdout_callback(project).as_str() {
         "minimal" => start_with_minimal_output(project, false, None),
         "oneline" => start_with_minimal_output(project, true, None),
-        "json" => {
-            run_with_readers(project, Box::new(crate::report::callbacks::JsonCallback::default()), Vec::new())
-        }
+        "json" => run_with_readers(
+            project,
+            Box::new(quorate_report::callbacks::JsonCallback::default()),
+            Vec::new(),
+        ),
         other => {
             if !matches!(other, "default" | "yaml" | "live" | "dense") {
                 display::warning(&format!(
@@ -287,8 +292,9 @@ pub fn start_live_view(project: &Project, run: &Run, shape: &CommonArgs, ansible
     let settings = &project.shared.settings;
     // `dense` is Ansible's callback that redraws one line for each task
     let asked = matches!(stdout_callback(project).as_str(), "live" | "dense");
-    let chosen = settings.source("DEFAULT_STDOUT_CALLBACK") != &crate::settings::SettingSource::Default;
-    let dumb = crate::environment("TERM").is_none_or(|term| term.is_empty() || term == "dumb");
+    let chosen =
+        settings.source("DEFAULT_STDOUT_CALLBACK") != &quorate_playbook::settings::SettingSource::Default;
+    let dumb = quorate_playbook::environment("TERM").is_none_or(|term| term.is_empty() || term == "dumb");
     let plain = shape.plain
         || dumb
         || is_under_runner(project)
@@ -297,25 +303,26 @@ pub fn start_live_view(project: &Project, run: &Run, shape: &CommonArgs, ansible
     if plain || (!asked && (ansible || chosen)) {
         return;
     }
-    let running = Arc::new(crate::report::RunningSteps::default());
+    let running = Arc::new(quorate_report::RunningSteps::default());
     run.running.set(running.clone()).ok();
     let id = run.journal.get().map(|journal| journal.id.clone());
     let diffs = project.shared.options.diff;
-    let mut live = crate::report::LiveView::new(project.look, project.output, diffs, id, running);
+    let mut live = quorate_report::LiveView::new(project.look, project.output, diffs, id, running);
     *run.events.lock().unwrap_or_else(std::sync::PoisonError::into_inner) =
         Box::new(move |event: Event| live.event(&event.sanitize()));
 }
 
 /// Whether ansible-runner has started this command, and expects its events.
 fn is_under_runner(project: &Project) -> bool {
-    project.shared.settings.text("DEFAULT_STDOUT_CALLBACK") == crate::report::runner::CALLBACK
+    project.shared.settings.text("DEFAULT_STDOUT_CALLBACK") == quorate_report::runner::CALLBACK
 }
 
 /// The name of the stdout callback, without its collection. ansible-runner moves the user's choice to another variable.
 pub(super) fn stdout_callback(project: &Project) -> String {
     let name = if is_under_runner(project) {
-        let usual = if crate::environment("AD_HOC_COMMAND_ID").is_some() { "minimal" } else { "default" };
-        crate::environment("ORIGINAL_STDOUT_CALLBACK").unwrap_or_else(|| usual.to_owned())
+        let usual =
+            if quorate_playbook::environment("AD_HOC_COMMAND_ID").is_some() { "minimal" } else { "default" };
+        quorate_playbook::environment("ORIGINAL_STDOUT_CALLBACK").unwrap_or_else(|| usual.to_owned())
     } else {
         project.shared.settings.text("DEFAULT_STDOUT_CALLBACK").to_owned()
     };
@@ -326,56 +333,56 @@ pub(super) fn stdout_callback(project: &Project) -> String {
 pub fn mask_variables(project: &Project) {
     let inventory = project.shared.inventory();
     for vars in inventory.hosts().filter_map(|host| inventory.host_vars(host).ok()) {
-        crate::secrets::register_named(&vars);
+        quorate_playbook::secrets::register_named(&vars);
     }
 }
 
 /// As [`start`], without any output of the run.
-pub fn start_silent(project: &Project) -> Arc<Run> {
+pub(crate) fn silent_run(project: &Project) -> EtcdRun {
     new_run(project, Box::new(|_| ()))
 }
 
 /// As [`start`], for ad-hoc commands, which print a block (or a line) for each host.
-pub fn start_minimal(project: &Project, one_line: bool, tree: Option<&str>) -> Arc<Run> {
+pub(crate) fn minimal_run(project: &Project, one_line: bool, tree: Option<&str>) -> EtcdRun {
     let settings = &project.shared.settings;
     let is_chosen = settings.text("DEFAULT_STDOUT_CALLBACK") != "default";
     if !one_line && tree.is_none() && is_chosen && settings.flag("DEFAULT_LOAD_CALLBACK_PLUGINS") {
-        return start(project);
+        return run_with_output(project);
     }
     start_with_minimal_output(project, one_line, tree)
 }
 
 /// Creates a run with the output of the `minimal` or `oneline` callback. With `tree`, the result of each host is also
 /// written to a file in that directory.
-fn start_with_minimal_output(project: &Project, one_line: bool, tree: Option<&str>) -> Arc<Run> {
+fn start_with_minimal_output(project: &Project, one_line: bool, tree: Option<&str>) -> EtcdRun {
     print_config_file(project);
     let helps = !project.shared.options.ansible_mode;
-    let files = tree.map(|dir| crate::report::callbacks::tree(dir.into()));
-    let shown = crate::report::MinimalCallback::new(project.look, project.output, one_line, helps);
+    let files = tree.map(|dir| quorate_report::callbacks::tree(dir.into()));
+    let shown = quorate_report::MinimalCallback::new(project.look, project.output, one_line, helps);
     run_with_readers(project, Box::new(shown), files.into_iter().collect())
 }
 
 /// Creates a run whose events go to `reader`, to the readers in `beside`, and to the callbacks in `callbacks_enabled`.
 pub(super) fn run_with_readers(
     project: &Project,
-    mut reader: Box<dyn crate::report::EventSink>,
-    mut beside: Vec<Box<dyn crate::report::EventSink>>,
-) -> Arc<Run> {
+    mut reader: Box<dyn quorate_report::EventSink>,
+    mut beside: Vec<Box<dyn quorate_report::EventSink>>,
+) -> EtcdRun {
     if is_under_runner(project) {
-        reader = Box::new(crate::report::runner::RunnerEvents::new(reader));
+        reader = Box::new(quorate_report::runner::RunnerEvents::new(reader));
     }
     for name in project.shared.settings.text("CALLBACKS_ENABLED").split(',').map(str::trim) {
         if name.is_empty() {
             continue;
         }
         let is_own = project.shared.plugins.own.file("callback", name).is_some();
-        match crate::report::callbacks::additional(name, project.look.columns).filter(|_| !is_own) {
+        match quorate_report::callbacks::additional(name, project.look.columns).filter(|_| !is_own) {
             Some(reader) => beside.push(reader),
             // `callbacks_enabled` may contain stdout callbacks, which have no effect there
             None if matches!(name.rsplit('.').next(), Some("default" | "minimal" | "oneline" | "json")) => {}
             None => display::warning(&format!(
                 "Skipping callback plugin '{name}', unable to load: callbacks written in Python are not supported (available: {})",
-                crate::report::callbacks::BESIDE.join(", ")
+                quorate_report::callbacks::BESIDE.join(", ")
             )),
         }
     }
@@ -448,35 +455,31 @@ fn forks(text: &str) -> Result<usize, ForksError> {
 pub fn pool(settings: &Settings) -> Pool {
     let control = settings
         .some("SSH_CONTROL_PATH_DIR")
-        .map_or_else(|| crate::home().join(".cache/quorate/cp"), PathBuf::from);
+        .map_or_else(|| quorate_playbook::home().join(".cache/quorate/cp"), PathBuf::from);
     Pool::new(control, persist_seconds(settings.text("ANSIBLE_SSH_ARGS")))
 }
 
-fn new_run(project: &Project, reader: Box<dyn FnMut(Event) + Send>) -> Arc<Run> {
-    Arc::new(Run {
-        shared: project.shared.clone(),
-        pool: pool(&project.shared.settings),
-        supervisor: Box::<crate::etcd::supervisor::Etcd>::default(),
-        interrupted: AtomicU8::new(0),
-        stopping: tokio::sync::Notify::new(),
-        contents: crate::run::actions::ContentCache::default(),
-        payloads: crate::run::actions::python_modules::Payloads::default(),
-        action_plugins: crate::run::actions::action_plugins::Workers::default(),
-        clock: std::sync::OnceLock::new(),
-        members: Mutex::default(),
-        running: std::sync::OnceLock::new(),
-        journal: std::sync::OnceLock::new(),
-        resume: std::sync::OnceLock::new(),
-        forecast: std::sync::OnceLock::new(),
-        saved_plan: std::sync::OnceLock::new(),
-        switches: crate::run::actions::rollback::RollbackBlocks::default(),
-        summary: crate::run::summary::RunSummary::default(),
-        events: Mutex::new(reader),
-    })
+fn new_run(project: &Project, reader: Box<dyn FnMut(Event) + Send>) -> EtcdRun {
+    EtcdRun::new(project.shared.clone(), pool(&project.shared.settings), reader)
+}
+
+/// For other programs: a run with the output that the project has chosen.
+pub fn start(project: &Project) -> Arc<Run> {
+    run_with_output(project).run
+}
+
+/// The same without output.
+pub fn start_silent(project: &Project) -> Arc<Run> {
+    silent_run(project).run
+}
+
+/// The same with the output of ad-hoc commands.
+pub fn start_minimal(project: &Project, one_line: bool, tree: Option<&str>) -> Arc<Run> {
+    minimal_run(project, one_line, tree).run
 }
 
 /// Loads a playbook. The errors are diagnostics as Quorate's own commands print them.
-pub fn plays(project: &Project, path: &Path) -> Result<Vec<crate::playbook::Play>, CommandError> {
+pub fn plays(project: &Project, path: &Path) -> Result<Vec<quorate_playbook::playbook::Play>, CommandError> {
     let failed = |diags: Vec<Diag>| {
         CommandError::from_diags(super::status::DOES_NOT_COMPILE, &diags, project.look.colour)
     };
@@ -494,7 +497,7 @@ pub fn runtime() -> Result<tokio::runtime::Runtime, CommandError> {
 
 /// The record of a run, and the files of `--report` and `--junit`.
 pub struct Recording {
-    record: Arc<Mutex<crate::report::record::RunRecord>>,
+    record: Arc<Mutex<quorate_report::record::RunRecord>>,
     /// Opened before the run begins, so that a file that cannot be written is an error at the start.
     report: Option<(PathBuf, std::fs::File)>,
     junit: Option<(PathBuf, std::fs::File)>,
@@ -513,14 +516,18 @@ pub fn record(run: &Run, shape: &CommonArgs) -> Result<Option<Recording>, Comman
 pub fn collect(run: &Run, shape: &CommonArgs) -> Result<Recording, CommandError> {
     let create = |path: &PathBuf| {
         file::open(path, file::IfExists::Replace).map(|file| (path.clone(), file)).map_err(|e| {
-            CommandError::start(format!("cannot write {}: {}", path.display(), crate::os::plain_io(&e)))
+            CommandError::start(format!(
+                "cannot write {}: {}",
+                path.display(),
+                quorate_playbook::os::plain_io(&e)
+            ))
         })
     };
     let lines = shape.events.as_ref().map(&create).transpose()?.map(|(_, file)| file);
     let report = shape.report.as_ref().map(&create).transpose()?;
     let junit = shape.junit.as_ref().map(&create).transpose()?;
     let mut recorder =
-        crate::report::record::Recorder::new(run.clock.get_or_init(Arc::default).clone(), lines);
+        quorate_report::record::Recorder::new(run.clock.get_or_init(Arc::default).clone(), lines);
     let record = recorder.record.clone();
     let mut events = run.events.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
     let mut before = std::mem::replace(&mut *events, Box::new(|_| ()));
@@ -534,7 +541,7 @@ pub fn collect(run: &Run, shape: &CommonArgs) -> Result<Recording, CommandError>
 
 impl Recording {
     /// A copy of what was recorded so far.
-    pub fn record(&self) -> crate::report::record::RunRecord {
+    pub fn record(&self) -> quorate_report::record::RunRecord {
         self.record.lock().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
     }
 
@@ -546,8 +553,8 @@ impl Recording {
     /// Adds what the report shows besides the run: the previous run, and where the values of variables come from.
     pub fn add_context(
         &self,
-        earlier: Option<crate::report::record::EarlierRun>,
-        origins: Vec<crate::report::record::Origin>,
+        earlier: Option<quorate_report::record::EarlierRun>,
+        origins: Vec<quorate_report::record::Origin>,
     ) {
         let mut record = self.record.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         (record.earlier, record.origins) = (earlier, origins);
@@ -557,14 +564,14 @@ impl Recording {
     pub fn finish(&self, command: &str) -> Result<(), CommandError> {
         let record = self.record();
         let write = |(path, file): &(PathBuf, std::fs::File), text: String| {
-            std::io::Write::write_all(&mut &*file, crate::secrets::scrub_own(&text).as_bytes())
+            std::io::Write::write_all(&mut &*file, quorate_playbook::secrets::scrub_own(&text).as_bytes())
                 .map_err(|e| CommandError::start(format!("cannot write {}: {e}", path.display())))
         };
         if let Some(junit) = &self.junit {
-            write(junit, crate::report::junit::page(&record))?;
+            write(junit, quorate_report::junit::page(&record))?;
         }
         match &self.report {
-            Some(report) => write(report, crate::report::html::page(&record, command)),
+            Some(report) => write(report, quorate_report::html::page(&record, command)),
             None => Ok(()),
         }
     }
@@ -642,8 +649,7 @@ pub fn watch_interrupts(run: &Arc<Run>) {
                     continue;
                 }
                 // tasks that end with this process have not failed, so nothing is printed after this message
-                let pauses =
-                    run.etcd().guard.postgres.left_open().into_iter().map(|it| format!("\nWARNING: {it}"));
+                let pauses = run.supervisor.left_open().into_iter().map(|it| format!("\nWARNING: {it}"));
                 let words = match run.journal.get() {
                     _ if run.shared.options.ansible_mode => "[ERROR]: User interrupted execution".to_owned(),
                     Some(journal) => {
@@ -652,9 +658,9 @@ pub fn watch_interrupts(run: &Arc<Run>) {
                     None => "\nstopped; run the same command again to continue".to_owned(),
                 };
                 display::last_words(&std::iter::once(words).chain(pauses).collect::<String>());
-                crate::os::end_now();
+                quorate_playbook::os::end_now();
                 if let Some(journal) = run.journal.get() {
-                    journal.end(super::status::INTERRUPTED, true, &crate::report::Recap::default());
+                    journal.end(super::status::INTERRUPTED, true, &quorate_report::Recap::default());
                 }
                 // twice, because a process may have been starting during the first pass
                 for _ in 0..2 {

@@ -9,11 +9,11 @@ use super::check::count;
 use super::common::{self, CommonArgs};
 use super::lsp::index::{Index, Usage};
 use super::status;
-use crate::compile::PlayCompiler;
-use crate::program::{SlotContent, TagFilter};
-use crate::report::display;
-use crate::vars::PlayVars;
 use clap::Parser;
+use quorate_playbook::program::{SlotContent, TagFilter};
+use quorate_report::display;
+use quorate_run::compile::PlayCompiler;
+use quorate_vars::PlayVars;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -176,9 +176,9 @@ impl CommandLine {
                 let mut first = rest.remove(0);
                 // `plan replace HOST` takes the arguments of `replace`
                 if first == "plan"
-                    && rest.first().is_some_and(|word| {
-                        crate::etcd::commands::operations::names().any(|name| name == word)
-                    })
+                    && rest
+                        .first()
+                        .is_some_and(|word| crate::cli::etcd::operations::names().any(|name| name == word))
                 {
                     first = rest.remove(0);
                 }
@@ -281,7 +281,7 @@ impl CommandLine {
         match (&self.command, &self.option) {
             (None, _) => {
                 if self.before.first().is_some_and(|word| word == "help") {
-                    for (code, what, _) in crate::codes::CODES {
+                    for (code, what, _) in quorate_playbook::codes::CODES {
                         all.insert((*code).to_owned(), (*what).to_owned());
                     }
                 }
@@ -368,7 +368,7 @@ impl CommandLine {
                 }));
             }
             "RUN" => {
-                let past = crate::journal::newest(50).unwrap_or_default();
+                let past = quorate_journal::newest(50).unwrap_or_default();
                 all.extend(past.into_iter().map(|run| (run.id.clone(), super::history::command_line(&run))));
             }
             "TASK" => {

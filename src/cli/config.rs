@@ -8,10 +8,10 @@ mod about;
 
 use super::error::CommandError;
 use super::status;
-use crate::report::display;
-use crate::settings::{KEYS, SettingKey, SettingSource, SettingType, Settings, parse_ini};
 use about::{SettingEffect, about};
 use clap::{Parser, Subcommand, ValueEnum};
+use quorate_playbook::settings::{KEYS, SettingKey, SettingSource, SettingType, Settings, parse_ini};
+use quorate_report::display;
 use quorate_value::{Dict, JsonStyle, Value, dict, str_of};
 use quorate_yaml::{EmitStyle, to_yaml};
 use std::path::{Path, PathBuf};
@@ -156,8 +156,8 @@ fn act(action: &Action, ansible: bool) -> Result<u8, CommandError> {
     }
     let settings = read(of.config.as_deref())?;
     if let Some(path) = settings.config_file.as_ref().filter(|_| !ansible) {
-        crate::secrets::mask_plain();
-        crate::secrets::register_source(&read_text(path)?);
+        quorate_playbook::secrets::mask_plain();
+        quorate_playbook::secrets::register_source(&read_text(path)?);
     }
     match action {
         Action::List { format, .. } => {
@@ -193,7 +193,7 @@ fn read(config: Option<&Path>) -> Result<Settings, CommandError> {
     let chosen = config.map(|path| path.display().to_string());
     let env = |name: &str| match (name, &chosen) {
         ("ANSIBLE_CONFIG", Some(path)) => Some(path.clone()),
-        _ => crate::environment(name),
+        _ => quorate_playbook::environment(name),
     };
     let settings = Settings::load(&env, &cwd)?;
     settings.warnings.iter().for_each(|warning| display::warning(warning));
@@ -334,7 +334,7 @@ fn servers(settings: &Settings) -> Vec<(String, Vec<ServerSetting>)> {
             }
             _ => Value::from(text),
         };
-        if let Some(text) = crate::environment(&variable) {
+        if let Some(text) = quorate_playbook::environment(&variable) {
             return (name, format!("env: {variable}"), typed(&text));
         }
         if let Some(text) = settings.written(&format!("galaxy_server.{server}"), name) {
@@ -436,7 +436,8 @@ fn validate(settings: &Settings, format: ValidateFormat) -> Result<u8, CommandEr
             let entries =
                 ini.sections.iter().flat_map(|(name, own)| own.entries.iter().map(move |it| (name, it)));
             for (section, (name, entry)) in entries {
-                let is_release = (section.as_str(), name.as_str()) == crate::settings::release::KEY;
+                let is_release =
+                    (section.as_str(), name.as_str()) == quorate_playbook::settings::release::KEY;
                 if is_release || (section.starts_with("galaxy_server.") && SERVER.contains(&name.as_str())) {
                     continue;
                 }

@@ -13,9 +13,9 @@ pub(super) mod summaries;
 
 use super::error::CommandError;
 use super::status;
-use crate::report::display::{self, OutputStyle};
 use clap::Parser;
 use quorate_module::spec::{CheckSupport, ConstValue, Param, Spec};
+use quorate_report::display::{self, OutputStyle};
 use quorate_value::{Dict, JsonStyle, Value, dict, str_of};
 use summaries::Summaries;
 
@@ -187,7 +187,7 @@ fn style() -> JsonStyle {
 pub(super) fn modules() -> Vec<&'static Spec> {
     let helper = quorate_module::catalogue::all().map(quorate_module::Module::spec);
     let mut all: Vec<&'static Spec> = helper.collect();
-    let own = actions::ACTIONS.iter().chain(crate::etcd::actions::SPECS);
+    let own = actions::ACTIONS.iter().chain(quorate_operations::actions::SPECS);
     let own = own.filter(|spec| all.iter().all(|known| known.name != spec.name));
     let own: Vec<&'static Spec> = own.collect();
     all.extend(own);
@@ -501,8 +501,8 @@ fn wrapped(text: &str, margin: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::playbook::actions::Executor;
     use clap::CommandFactory as _;
+    use quorate_playbook::playbook::actions::Executor;
     use std::collections::BTreeSet;
 
     #[test]
@@ -513,7 +513,8 @@ mod tests {
     #[test]
     fn every_action_has_a_page() {
         let pages = modules();
-        for action in crate::playbook::actions::ACTIONS.iter().filter(|action| action.runs != Executor::Host)
+        for action in
+            quorate_playbook::playbook::actions::ACTIONS.iter().filter(|action| action.runs != Executor::Host)
         {
             let name = action.name;
             let short = name.rsplit('.').next().unwrap_or(name);
@@ -542,7 +543,7 @@ mod tests {
             let short = name.rsplit('.').next().unwrap();
             let writes = ["default", "dense", "json", "minimal", "oneline", "yaml"].contains(&short);
             assert!(
-                writes || crate::report::callbacks::additional(short, 80).is_some(),
+                writes || quorate_report::callbacks::additional(short, 80).is_some(),
                 "there is no callback {name}"
             );
         }

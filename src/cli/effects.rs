@@ -1,9 +1,9 @@
 //! What tasks may change, as far as the playbook and the inventory show it: for `--list-tags` and `quorate graph`.
 
-use crate::compile::PlayCompiler;
-use crate::program::{Program, SlotContent, Step};
-use crate::vars::{PlayVars, SharedVars, TaskScope, render, shipped, specified};
+use quorate_playbook::program::{Program, SlotContent, Step};
+use quorate_run::compile::PlayCompiler;
 use quorate_value::{Dict, Value, str_of};
+use quorate_vars::{PlayVars, SharedVars, TaskScope, render, shipped, specified};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -74,7 +74,7 @@ impl Effects {
             && !matches!(module, "assert" | "debug" | "set_fact" | "copy" | "template" | "file")
         {
             let args: Dict = written.iter().map(|(key, value)| (key.clone(), render(value))).collect();
-            self.stops_member |= crate::etcd::guard::takes_away(step.module(), &args);
+            self.stops_member |= quorate_guard::takes_away(step.module(), &args);
         }
     }
 

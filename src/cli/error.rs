@@ -4,7 +4,7 @@
 //! one of Ansible's names.
 
 use super::status;
-use crate::diag::Diag;
+use quorate_playbook::diag::Diag;
 use std::fmt;
 
 /// The reason why a command cannot continue, and its exit status.
@@ -23,8 +23,8 @@ enum Message {
     Rendered(String),
 }
 
-impl From<crate::settings::SettingsError> for CommandError {
-    fn from(error: crate::settings::SettingsError) -> Self {
+impl From<quorate_playbook::settings::SettingsError> for CommandError {
+    fn from(error: quorate_playbook::settings::SettingsError) -> Self {
         CommandError::start(error)
     }
 }
@@ -96,7 +96,7 @@ impl CommandError {
     /// Prints the message and returns the exit status.
     pub fn report(&self, ansible: bool) -> u8 {
         let (text, is_sentence) = (self.shown(ansible), !ansible && matches!(self.message, Message::Text(_)));
-        crate::report::display::err(&if is_sentence { crate::report::wrap::fitted(&text) } else { text });
+        quorate_report::display::err(&if is_sentence { quorate_report::wrap::fitted(&text) } else { text });
         self.status
     }
 }

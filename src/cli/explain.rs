@@ -9,14 +9,14 @@ mod definitions;
 
 use super::common::{self, CommonArgs, Project};
 use super::error::CommandError;
-use crate::compile::PlayCompiler;
-use crate::playbook::Play;
-use crate::program::{EdgeReason, GraphNode, PlayGraph, SlotContent, TagFilter};
-use crate::report::record::Origin;
-use crate::vars::{Level, PlayVars, TaskScope, render, roles_of};
 use clap::Parser;
 use definitions::{HostScopes, PlayView};
+use quorate_playbook::playbook::Play;
+use quorate_playbook::program::{EdgeReason, GraphNode, PlayGraph, SlotContent, TagFilter};
+use quorate_report::record::Origin;
+use quorate_run::compile::PlayCompiler;
 use quorate_value::{JsonStyle, Span, Value, str_of};
+use quorate_vars::{Level, PlayVars, TaskScope, render, roles_of};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -110,7 +110,7 @@ fn playbooks_here() -> Vec<String> {
         .map(|path| path.strip_prefix(".").unwrap_or(&path).display().to_string())
         .collect();
     if found.is_empty() {
-        found.extend(crate::vars::shipped::playbooks().map(str::to_owned));
+        found.extend(quorate_vars::shipped::playbooks().map(str::to_owned));
     }
     found.sort_by_key(|path| (path.len(), path.clone()));
     found
@@ -130,7 +130,7 @@ fn explain_in(
     if is_host {
         return host(&project, &plays, what).map(Ok);
     }
-    if crate::playbook::is_identifier(what)
+    if quorate_playbook::playbook::is_identifier(what)
         && let Some(text) = variable(&project, &plays, what)?
     {
         return Ok(Ok(text));
@@ -165,9 +165,9 @@ fn shown(name: &str, value: &Value) -> String {
         return "********".into();
     }
     // mask secrets before the text is cut, because a part of a secret is not recognised
-    let beside_name = crate::secrets::without_named(&quorate_value::dict! {name => value.clone()});
+    let beside_name = quorate_playbook::secrets::without_named(&quorate_value::dict! {name => value.clone()});
     let text = JsonStyle::default().write(beside_name.get(name).unwrap_or(value));
-    let text = crate::secrets::scrub(&text).into_owned();
+    let text = quorate_playbook::secrets::scrub(&text).into_owned();
     if text.chars().count() > 100 { text.chars().take(97).chain("...".chars()).collect() } else { text }
 }
 
@@ -205,8 +205,8 @@ fn selected_hosts(
 /// its defaults and its `vars` define them.
 pub(super) fn origins(
     project: &Project,
-    books: &[crate::run::Playbook],
-    recap: &crate::report::Recap,
+    books: &[quorate_run::Playbook],
+    recap: &quorate_report::Recap,
 ) -> Vec<Origin> {
     let hosts: Vec<Arc<str>> = recap.hosts.keys().cloned().collect();
     let included_hosts = &hosts[..hosts.len().min(MAX_HOSTS)];
@@ -240,7 +240,7 @@ pub(super) fn origins(
             let winner = lines.remove(at);
             let value = match winner.level {
                 22 => "(given on the command line)".to_owned(),
-                _ if crate::secrets::may_be_named(&name) => "(not shown)".to_owned(),
+                _ if quorate_playbook::secrets::may_be_named(&name) => "(not shown)".to_owned(),
                 _ => shown(&name, &winner.value),
             };
             found
@@ -339,7 +339,11 @@ pub(super) fn variable(
 
 /// Like [`shown`], but masks the options with `no_log` of the roles in these plays.
 fn shown_in(plays: &[Play], name: &str, value: &Value) -> String {
-    if is_hidden_option(plays, name) { crate::secrets::STARS.to_owned() } else { shown(name, value) }
+    if is_hidden_option(plays, name) {
+        quorate_playbook::secrets::STARS.to_owned()
+    } else {
+        shown(name, value)
+    }
 }
 
 /// Whether a variable is an option with `no_log` of a role in these plays.
@@ -349,7 +353,7 @@ fn is_hidden_option(plays: &[Play], name: &str) -> bool {
         let no_log = spec.get("options")?.get(name)?.get("no_log")?;
         no_log.to_bool_loose()
     };
-    crate::secrets::masks_plain()
+    quorate_playbook::secrets::masks_plain()
         && roles.iter().any(|role| role.role.argument_specs.values().any(|spec| hides(spec) == Some(true)))
 }
 
@@ -419,7 +423,7 @@ fn task(project: &Project, plays: &[Play], what: &str) -> Result<Option<String>,
     for play in plays {
         let vars = Arc::new(PlayVars::new(play));
         let scope = TaskScope::new(&project.shared, &vars, &Arc::from("localhost"), None);
-        let cannot = |diag: crate::diag::Diag| CommandError::from_diag(&diag, false);
+        let cannot = |diag: quorate_playbook::diag::Diag| CommandError::from_diag(&diag, false);
         let hosts = compiler.hosts(play, &scope).map_err(cannot)?;
         let graph = compiler.graph(play, &vars, &hosts).map_err(cannot)?;
         for (id, point) in graph.points() {

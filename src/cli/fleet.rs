@@ -2,14 +2,13 @@
 //!
 //! `play` leads a run, `join` works for the leader, `status` lists the controllers.
 
-use super::common;
 use super::error::CommandError;
-use super::play;
-use crate::connect::fleet::{self, FleetAddress, FleetState, JoinOptions, Lead};
-use crate::report::display;
-use crate::run::Run;
+use super::{common, play};
 use clap::{Parser, Subcommand};
 use quorate_etcd::{Access, ClientIdentity, Endpoint, EtcdLogin};
+use quorate_fleet::{self as fleet, FleetAddress, FleetState, JoinOptions, Lead};
+use quorate_report::display;
+use quorate_run::Run;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -103,16 +102,19 @@ impl EtcdArgs {
         let mut endpoints = Vec::new();
         for url in &self.etcd {
             endpoints.push(url.parse::<Endpoint>().map_err(|e| {
-                CommandError::start(format!("--etcd: {}", crate::secrets::without_passwords(&e.to_string())))
+                CommandError::start(format!(
+                    "--etcd: {}",
+                    quorate_playbook::secrets::without_passwords(&e.to_string())
+                ))
             })?);
         }
         if self.fleet.is_empty() || self.fleet.contains(['/', ' ']) {
             return Err(CommandError::start("--fleet: a name must not contain a slash or a space"));
         }
         let read = |path: &PathBuf| {
-            std::fs::read(path)
-                .map(Zeroizing::new)
-                .map_err(|e| CommandError::start(format!("{}: {}", path.display(), crate::os::plain_io(&e))))
+            std::fs::read(path).map(Zeroizing::new).map_err(|e| {
+                CommandError::start(format!("{}: {}", path.display(), quorate_playbook::os::plain_io(&e)))
+            })
         };
         let unusable = |e: &dyn std::fmt::Display| CommandError::start(format!("the certificates: {e}"));
         let identity = match (&self.cacert, &self.cert, &self.key) {
@@ -237,11 +239,11 @@ fn join(
 ) -> Result<(), CommandError> {
     let cwd = std::env::current_dir()
         .map_err(|e| CommandError::start(format!("cannot read the working directory: {e}")))?;
-    let settings = crate::settings::Settings::load(&crate::environment, &cwd)?;
+    let settings = quorate_playbook::settings::Settings::load(&quorate_playbook::environment, &cwd)?;
     let runtime = common::runtime()?;
     let done = runtime.block_on(async {
         let cannot = |e: std::io::Error| {
-            CommandError::start(format!("cannot listen on {listen}: {}", crate::os::plain_io(&e)))
+            CommandError::start(format!("cannot listen on {listen}: {}", quorate_playbook::os::plain_io(&e)))
         };
         let listener = tokio::net::TcpListener::bind(listen).await.map_err(cannot)?;
         let port = listener.local_addr().map_err(cannot)?.port();
@@ -348,7 +350,7 @@ fn shown(name: &str, picture: &FleetState) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::connect::fleet::{LeadEntry, WorkerEntry};
+    use quorate_fleet::{LeadEntry, WorkerEntry};
 
     #[test]
     fn ports_and_ipv6_addresses_are_distinguished() {

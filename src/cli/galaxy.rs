@@ -19,9 +19,9 @@ mod skeleton;
 mod version;
 
 use super::error::CommandError;
-use crate::report::display;
-use crate::settings::Settings;
 use clap::Parser;
+use quorate_playbook::settings::Settings;
+use quorate_report::display;
 use quorate_value::Value;
 use server::Servers;
 use std::path::{Path, PathBuf};
@@ -102,7 +102,7 @@ pub(super) fn main(args: &[String], ansible: bool) -> u8 {
         return super::print_version(name);
     }
     if !ansible {
-        crate::secrets::mask_plain();
+        quorate_playbook::secrets::mask_plain();
     }
     super::finish(galaxy(&args), ansible)
 }
@@ -146,7 +146,7 @@ fn usage(text: impl std::fmt::Display) -> CommandError {
 
 fn expand_home(path: &str) -> String {
     match path.strip_prefix("~/") {
-        Some(rest) => crate::home().join(rest).display().to_string(),
+        Some(rest) => quorate_playbook::home().join(rest).display().to_string(),
         None => path.to_owned(),
     }
 }
@@ -157,7 +157,7 @@ fn absolute(path: &Path) -> PathBuf {
 
 fn galaxy(args: &Args) -> Result<u8, CommandError> {
     let cwd = std::env::current_dir().map_err(|e| CommandError::start(e.to_string()))?;
-    let settings = Settings::load(&|name| crate::environment(name), &cwd)?;
+    let settings = Settings::load(&|name| quorate_playbook::environment(name), &cwd)?;
     let mut words: Vec<&str> = args.words.iter().map(String::as_str).collect();
     let kind = match words.first() {
         Some(&"role") => Some("role"),

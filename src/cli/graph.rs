@@ -6,15 +6,15 @@ mod picture;
 
 use super::common::{self, CommonArgs};
 use super::error::CommandError;
-use crate::compile::PlayCompiler;
-use crate::journal::RecordedRun;
-use crate::program::critical::{self, PathPoint};
-use crate::program::draw::{self, Drawing};
-use crate::program::{GraphNode, PlayGraph, TagFilter};
-use crate::report::display;
-use crate::run::Playbook;
-use crate::vars::{PlayVars, TaskScope};
 use clap::Parser;
+use quorate_journal::RecordedRun;
+use quorate_playbook::program::critical::{self, PathPoint};
+use quorate_playbook::program::draw::{self, Drawing};
+use quorate_playbook::program::{GraphNode, PlayGraph, TagFilter};
+use quorate_report::display;
+use quorate_run::Playbook;
+use quorate_run::compile::PlayCompiler;
+use quorate_vars::{PlayVars, TaskScope};
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -84,14 +84,14 @@ fn graph(args: &Args) -> Result<(), CommandError> {
     let filter = TagFilter::new(&args.tags, &args.skip_tags);
     let compiler = PlayCompiler::printing(&project.shared, filter, project.limit.clone());
     let shows_outline = args.format == Format::Svg || (args.format == Format::Text && !args.steps);
-    let recorded = if shows_outline { None } else { crate::journal::last_of(&path, None) };
+    let recorded = if shows_outline { None } else { quorate_journal::last_of(&path, None) };
 
     let mut pictures = Vec::new();
     let mut outlines = Vec::new();
     for play in &plays {
         let vars = Arc::new(PlayVars::new(play));
         let scope = TaskScope::new(&project.shared, &vars, &Arc::from("localhost"), None);
-        let cannot = |diag: crate::diag::Diag| CommandError::from_diag(&diag, colour);
+        let cannot = |diag: quorate_playbook::diag::Diag| CommandError::from_diag(&diag, colour);
         let hosts = compiler.hosts(play, &scope).map_err(cannot)?;
         let graph = compiler.graph(play, &vars, &hosts).map_err(cannot)?;
         let title =
@@ -122,7 +122,7 @@ fn graph(args: &Args) -> Result<(), CommandError> {
     };
     match &args.output {
         None => display::out(output.trim_end()),
-        Some(path) => crate::report::file::write(path, &crate::secrets::scrub(&output))
+        Some(path) => quorate_report::file::write(path, &quorate_playbook::secrets::scrub(&output))
             .map_err(|e| CommandError::start(format!("cannot write {}: {e}", path.display())))?,
     }
     Ok(())
@@ -136,7 +136,7 @@ fn critical(recorded: &RecordedRun, graph: &PlayGraph, hosts: &[String]) -> Opti
     let mut at: HashMap<String, usize> = HashMap::new();
     for (id, point) in graph.points() {
         if let GraphNode::Step(step) = point {
-            at.entry(crate::journal::place(step)).or_insert(id);
+            at.entry(quorate_journal::place(step)).or_insert(id);
         }
     }
     let order: HashMap<usize, usize> =

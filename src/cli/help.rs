@@ -1,8 +1,8 @@
 //! `quorate help`: prints the list of commands, the help of one command, or the meaning of a message code.
 
 use super::status;
-use crate::codes::CODES;
-use crate::report::display;
+use quorate_playbook::codes::CODES;
+use quorate_report::display;
 
 /// All commands, each with a short description.
 pub(super) const HELP: &str =
@@ -121,7 +121,7 @@ pub(crate) fn main(args: &[String]) -> u8 {
     let mut words = args.to_vec();
     words.push("--help".into());
     let is_command =
-        COMMANDS.iter().copied().chain(crate::etcd::commands::operations::names()).any(|name| name == word);
+        COMMANDS.iter().copied().chain(crate::cli::etcd::operations::names()).any(|name| name == word);
     if is_command && !matches!(word.as_str(), "help" | "version") {
         return super::command(&words);
     }

@@ -7,11 +7,11 @@ mod written;
 
 use super::error::CommandError;
 use super::status;
-use crate::journal::{self, RecordedResult, RecordedRun, RunEnd};
-use crate::place::RunLocation;
-use crate::report::{Status, display};
 use clap::{Parser, Subcommand};
 use indexmap::IndexMap;
+use quorate_journal::{self as journal, RecordedResult, RecordedRun, RunEnd};
+use quorate_playbook::place::RunLocation;
+use quorate_report::{Status, display};
 use std::path::PathBuf;
 use unicode_width::UnicodeWidthStr as _;
 
@@ -417,7 +417,7 @@ fn differences(a: &RecordedRun, b: &RecordedRun, only: (&str, &str)) -> Vec<Stri
 pub(super) fn compare_with_previous(
     run: &str,
     playbook: &std::path::Path,
-) -> Option<crate::report::record::EarlierRun> {
+) -> Option<quorate_report::record::EarlierRun> {
     let then = journal::last_of(playbook, Some(run))?;
     let now = journal::so_far(run)?;
     // With other tags or hosts, it has done other work.
@@ -425,7 +425,7 @@ pub(super) fn compare_with_previous(
         return None;
     }
     let lines = differences(&then, &now, ("only in the earlier run", "only in this run"));
-    Some(crate::report::record::EarlierRun {
+    Some(quorate_report::record::EarlierRun {
         lines,
         at: then.at,
         took: then.took,

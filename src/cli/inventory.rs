@@ -5,9 +5,9 @@
 use super::common::{self, CommonArgs};
 use super::error::CommandError;
 use super::status;
-use crate::report::display;
 use clap::Parser;
 use quorate_inventory::{SecretDisplay, ShowError, ShowFormat, ShowOptions};
+use quorate_report::display;
 use std::path::Path;
 
 /// Show the hosts, groups and variables of an inventory.
@@ -147,7 +147,7 @@ fn inventory(args: &Args, ansible: bool) -> Result<(), CommandError> {
         limit: project.limit.clone(),
         extra_vars: (*project.shared.extra).clone(),
         mark_unsafe: !ansible,
-        mask: Some(crate::secrets::without_named),
+        mask: Some(quorate_playbook::secrets::without_named),
         secrets: if ansible || args.show_secrets { SecretDisplay::Plain } else { SecretDisplay::Masked },
     };
     // the limit does not apply to `--host` and `--graph`
@@ -192,10 +192,10 @@ fn inventory(args: &Args, ansible: bool) -> Result<(), CommandError> {
     let text = if lines && !args.graph { text.as_str() } else { text.trim_end_matches('\n') };
     let text = match show.secrets {
         SecretDisplay::Plain => text.into(),
-        SecretDisplay::Masked => crate::secrets::scrub(text),
+        SecretDisplay::Masked => quorate_playbook::secrets::scrub(text),
     };
     // variables may contain passwords, so only the user can read the file
-    let file = crate::report::file::open(Path::new(path), crate::report::file::IfExists::Replace);
+    let file = quorate_report::file::open(Path::new(path), quorate_report::file::IfExists::Replace);
     file.and_then(|mut file| std::io::Write::write_all(&mut file, text.as_bytes())).map_err(|error| {
         CommandError::start(format!(
             "Unable to write to destination file '{path}': {}",

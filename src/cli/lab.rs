@@ -7,12 +7,12 @@
 use super::common::{self, CommonArgs};
 use super::error::CommandError;
 use super::status;
-use crate::report::display::{self, OutputStyle, Tone};
-use crate::vars::{PlayVars, SharedVars, TaskScope, aliases, render};
 use clap::{Parser, Subcommand};
-use quorate_lab::fault::{Direction, FaultTarget, Peer, Signal};
-use quorate_lab::{BaseImage, Flavour, HostSpec, Lab, LabError, Power, UpOptions, UpProgress, fault};
+use quorate_lab::fault::{self, Direction, FaultTarget, Peer, Signal};
+use quorate_lab::{BaseImage, Flavour, HostSpec, Lab, LabError, Power, UpOptions, UpProgress};
+use quorate_report::display::{self, OutputStyle, Tone};
 use quorate_value::{Value, str_of};
+use quorate_vars::{PlayVars, SharedVars, TaskScope, aliases, render};
 use std::ffi::OsString;
 use std::net::IpAddr;
 use std::os::unix::process::CommandExt as _;
@@ -208,7 +208,7 @@ fn act(args: Args) -> Result<u8, CommandError> {
             }
         });
     }
-    let named = args.name.or_else(|| crate::environment("QUORATE_LAB"));
+    let named = args.name.or_else(|| quorate_playbook::environment("QUORATE_LAB"));
     let project = if named.is_some() { None } else { std::env::current_dir().ok() };
     let name = named.unwrap_or_else(|| "lab".into());
     let exe = std::env::current_exe()
@@ -258,8 +258,9 @@ fn act(args: Args) -> Result<u8, CommandError> {
             // so that `quorate` runs this program in the lab, too
             if let Some(dir) = exe.parent() {
                 let path = entered.get_envs().find(|(name, _)| *name == "PATH").and_then(|(_, path)| path);
-                let path =
-                    path.map(|p| p.to_string_lossy().into_owned()).or_else(|| crate::environment("PATH"));
+                let path = path
+                    .map(|p| p.to_string_lossy().into_owned())
+                    .or_else(|| quorate_playbook::environment("PATH"));
                 entered.env("PATH", format!("{}:{}", dir.display(), path.unwrap_or_default()));
             }
             entered.env("QUORATE_LAB", &name);
@@ -477,7 +478,7 @@ fn progress_printer() -> impl FnMut(UpProgress) {
 
 fn show(lab: &Lab) -> Result<u8, CommandError> {
     let hosts = lab.status()?;
-    let look = OutputStyle::detect(crate::environment("NO_COLOR").is_some(), false);
+    let look = OutputStyle::detect(quorate_playbook::environment("NO_COLOR").is_some(), false);
     let width = hosts.iter().map(|h| h.name.len()).max().unwrap_or(0).max(4);
     if !hosts.is_empty() {
         display::out(&format!(

@@ -12,8 +12,6 @@ use super::check::{self, files};
 use super::common::{self, CommonArgs};
 use super::error::CommandError;
 use super::{explain, status};
-use crate::diag::{Diag, Severity};
-use crate::playbook::is_identifier;
 use clap::Parser;
 use index::{Index, Usage};
 use lsp_server::{Connection, ErrorCode, Message, Notification, Request, Response};
@@ -26,6 +24,8 @@ use lsp_types::{
     TextDocumentPositionParams, TextDocumentSyncCapability, TextDocumentSyncKind, TextEdit, Uri,
     WorkDoneProgressOptions, WorkspaceEdit,
 };
+use quorate_playbook::diag::{Diag, Severity};
+use quorate_playbook::playbook::is_identifier;
 use quorate_value::source_of;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -388,7 +388,7 @@ impl Server {
         let plays = book.and_then(|book| project.shared.loader().playbook(book).ok()).unwrap_or_default();
         common::mask_variables(&project);
         if let Ok(Some(text)) = explain::variable(&project, &plays, name) {
-            return Some(crate::secrets::scrub(&text).into_owned());
+            return Some(quorate_playbook::secrets::scrub(&text).into_owned());
         }
         // the playbook does not define it: list all places that do
         let all = self.index.occurrences(name);
@@ -552,7 +552,7 @@ fn role_dirs(root: &Path, path: &Path) -> Vec<PathBuf> {
         dirs.extend(role.parent().map(Path::to_path_buf));
     }
     dirs.extend(path.parent().map(|dir| dir.join("roles")));
-    if let Ok(settings) = crate::settings::Settings::load(&crate::environment, root) {
+    if let Ok(settings) = quorate_playbook::settings::Settings::load(&quorate_playbook::environment, root) {
         dirs.extend(settings.paths("DEFAULT_ROLES_PATH"));
     }
     dirs.push(root.join("roles"));
@@ -582,7 +582,7 @@ fn named_file(root: &Path, path: &Path, text: &str, line: u32, column: u32) -> O
     let context = place::context(text, line, column);
     let key = context.key.as_deref().unwrap_or_default();
     let parent = context.keys.last().map(String::as_str).unwrap_or_default();
-    let short = |word: &str| crate::playbook::short_name(word).to_owned();
+    let short = |word: &str| quorate_playbook::playbook::short_name(word).to_owned();
     let is_role = key == "role"
         || (parent == "roles" && (key.is_empty() || key == "name"))
         || (key == "name" && matches!(short(parent).as_str(), "import_role" | "include_role"))

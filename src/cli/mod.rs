@@ -8,6 +8,7 @@ mod config;
 mod doc;
 mod effects;
 pub(crate) mod error;
+mod etcd;
 mod explain;
 mod fleet;
 mod galaxy;
@@ -28,10 +29,10 @@ pub(crate) mod units;
 mod unknown_names;
 mod vault;
 
-use crate::etcd::commands::{backups, doctor, du, etcdctl, hosted, import, init, operations, undo};
-use crate::settings::Settings;
-use crate::settings::release::Release;
+use crate::cli::etcd::{backups, doctor, du, etcdctl, hosted, import, init, operations, undo};
 use error::CommandError;
+use quorate_playbook::settings::Settings;
+use quorate_playbook::settings::release::Release;
 use std::process::ExitCode;
 
 /// Exit statuses of Quorate's own commands. Commands that are called by Ansible's names have Ansible's.
@@ -66,11 +67,11 @@ pub mod status {
 /// wrong usage for an error, which goes to standard error.
 fn usage(error: &clap::Error, ansible: bool) -> u8 {
     if error.use_stderr() {
-        crate::report::display::err(error.render().to_string().trim_end());
+        quorate_report::display::err(error.render().to_string().trim_end());
         // argparse ends with 2, Quorate's own commands with 5
         if ansible { 2 } else { status::USAGE }
     } else {
-        crate::report::display::out(error.render().to_string().trim_end());
+        quorate_report::display::out(error.render().to_string().trim_end());
         status::DONE
     }
 }
@@ -110,7 +111,7 @@ pub(crate) fn parsed_with<A: clap::FromArgMatches>(
     let name = command.get_name().to_owned();
     let matches = parse_words(command, &name, args, false)?;
     if let Some(id) = refused.iter().find(|id| matches.contains_id(id)) {
-        crate::report::display::err(&format!("error: `{name}` runs nothing, so it has no --{id}"));
+        quorate_report::display::err(&format!("error: `{name}` runs nothing, so it has no --{id}"));
         return Err(status::USAGE);
     }
     A::from_arg_matches(&matches).map_err(|error| usage(&error, false))
@@ -151,8 +152,8 @@ pub(crate) fn parse_words(
                 error.get(clap::error::ContextKind::InvalidArg)
             && !word.starts_with('-')
         {
-            let word = crate::connect::quote(word);
-            crate::report::display::err(&format!("pass a command with -a: quorate run PATTERN -a {word}"));
+            let word = quorate_connect::quote(word);
+            quorate_report::display::err(&format!("pass a command with -a: quorate run PATTERN -a {word}"));
         }
         status
     })
@@ -178,7 +179,7 @@ impl CommandResult for () {
 
 impl CommandResult for String {
     fn status(self) -> u8 {
-        crate::report::display::out(self.trim_end());
+        quorate_report::display::out(self.trim_end());
         status::DONE
     }
 }
@@ -204,9 +205,10 @@ pub(crate) fn run<A, D: CommandResult>(
 
 /// Prints the version. Under Ansible's names, also prints the configuration file and the search paths, as Ansible does.
 fn print_version(name: &str) -> u8 {
-    let settings =
-        std::env::current_dir().ok().and_then(|dir| Settings::load(&crate::environment, &dir).ok());
-    crate::report::display::out(&match settings.filter(|_| name.starts_with("ansible")) {
+    let settings = std::env::current_dir()
+        .ok()
+        .and_then(|dir| Settings::load(&quorate_playbook::environment, &dir).ok());
+    quorate_report::display::out(&match settings.filter(|_| name.starts_with("ansible")) {
         Some(settings) => common::about(name, &settings),
         None => version(name),
     });
@@ -240,7 +242,7 @@ pub fn main(args: Vec<String>) -> ExitCode {
     // Ansible reads its settings before the arguments, and has a separate exit status for invalid settings
     if called.starts_with("ansible")
         && let Ok(dir) = std::env::current_dir()
-        && let Err(error) = Settings::load(&crate::environment, &dir)
+        && let Err(error) = Settings::load(&quorate_playbook::environment, &dir)
     {
         return ExitCode::from(CommandError::usage(error).report(true));
     }
@@ -253,7 +255,7 @@ pub fn main(args: Vec<String>) -> ExitCode {
         "ansible-config" => config::main(&rest, true),
         "ansible-galaxy" => galaxy::main(&rest, true),
         "ansible-console" | "ansible-pull" => {
-            crate::report::display::err(&format!(
+            quorate_report::display::err(&format!(
                 "{called} is not supported; README.md lists the supported commands"
             ));
             status::CANNOT_START
@@ -271,7 +273,7 @@ fn command(words: &[String]) -> u8 {
     {
         return command(&words);
     }
-    crate::etcd::commands::set::only(words)
+    crate::cli::etcd::set::only(words)
         .unwrap_or_else(|| hosted::run(words, |with_inventory| dispatch(with_inventory, words)))
 }
 
@@ -293,7 +295,7 @@ fn dispatch(words: &[String], typed: &[String]) -> u8 {
         Some("plan") => plan_command(rest),
         Some("graph") => graph::main(rest),
         Some("history") => history::main(rest),
-        Some("status") => crate::etcd::commands::status::main(rest),
+        Some("status") => crate::cli::etcd::status::main(rest),
         Some("doctor") => doctor::main(rest),
         Some("backups") => backups::main(rest),
         Some("du") => du::main(rest),
@@ -311,7 +313,7 @@ fn dispatch(words: &[String], typed: &[String]) -> u8 {
         Some("help") => help::main(rest),
         Some("-h" | "--help") => help::main(&[]),
         Some("--version" | "-V" | "version") => {
-            crate::report::display::out(&version("quorate"));
+            quorate_report::display::out(&version("quorate"));
             status::DONE
         }
         other => report_unknown(other),
@@ -333,14 +335,14 @@ fn plan_command(words: &[String]) -> u8 {
 /// Prints that a command does not exist, with suggestions, and returns the exit status.
 fn report_unknown(word: Option<&str>) -> u8 {
     if let Some((word, meant)) = word.and_then(|word| Some((word, suggestions::commands_for(word)?))) {
-        crate::report::display::err(&format!("error: `{word}` is not a command; these may help:\n{meant}"));
+        quorate_report::display::err(&format!("error: `{word}` is not a command; these may help:\n{meant}"));
         return status::USAGE;
     }
     let near = word.and_then(|word| {
         let near = quorate_yaml::nearest(word, help::COMMANDS.iter().copied().chain(operations::names()));
         near.first().map(ToString::to_string)
     });
-    crate::report::display::err(&match (word, near) {
+    quorate_report::display::err(&match (word, near) {
         (Some(word), Some(near)) => {
             format!(
                 "error: `{word}` is not a command; did you mean `{near}`?\n`quorate help` lists all commands"
@@ -373,7 +375,7 @@ pub(crate) fn commands() -> Vec<(&'static str, clap::Command)> {
         ("galaxy", galaxy::command()),
         ("plan", plan::command()),
         ("graph", graph::command()),
-        ("status", crate::etcd::commands::status::command()),
+        ("status", crate::cli::etcd::status::command()),
         ("doctor", doctor::command()),
         ("backups", backups::command()),
         ("du", du::command()),

@@ -13,13 +13,13 @@ use super::check::count;
 use super::common::{self, CommonArgs, Project};
 use super::error::CommandError;
 use super::status;
-use crate::etcd::looking::preview::Preview;
-use crate::forecast::{Forecast, Plan, PlanItem, PlannedCall};
-use crate::program::TagFilter;
-use crate::report::record::{HostResult, RunRecord, TaskRecord};
-use crate::report::{Event, Status, diff, display};
-use crate::run::{Playbook, Runner};
 use clap::Parser;
+use quorate_journal::forecast::{Forecast, Plan, PlanItem, PlannedCall};
+use quorate_looking::preview::Preview;
+use quorate_playbook::program::TagFilter;
+use quorate_report::record::{HostResult, RunRecord, TaskRecord};
+use quorate_report::{Event, Status, diff, display};
+use quorate_run::{Playbook, Runner};
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -98,7 +98,7 @@ fn plan(args: &Args, preview: &Arc<Preview>) -> Result<u8, CommandError> {
     let dry = dry_run(&project, &books, filter, None, &shape, colour, preview)?;
     // a playbook that waits for a confirmation changes nothing, so its plan would hide what is at stake
     if let [confirm] = &dry.confirm[..]
-        && confirm != crate::run::summary::OTHER_COMMAND
+        && confirm != quorate_run::summary::OTHER_COMMAND
         && !shape.extra_vars.contains(confirm)
         && dry.status == status::DONE
         && args.out.is_none()
@@ -183,7 +183,7 @@ fn file_name(path: &str) -> &str {
 
 /// Whether all playbooks have the names of those that `quorate init` writes.
 fn is_shipped(playbooks: &[String]) -> bool {
-    playbooks.iter().all(|path| crate::vars::shipped::playbooks().any(|name| name == file_name(path)))
+    playbooks.iter().all(|path| quorate_vars::shipped::playbooks().any(|name| name == file_name(path)))
 }
 
 /// The results of a run in check mode.
@@ -211,7 +211,7 @@ pub(super) fn dry_run(
 ) -> Result<DryRun, CommandError> {
     let runtime = common::runtime()?;
     let found = runtime.block_on(async {
-        let run = common::start_silent(project);
+        let run = common::silent_run(project);
         let summary = Arc::new(Mutex::new(Summary::default()));
         let reader = summary.clone();
         *run.events.lock().unwrap_or_else(PoisonError::into_inner) =
@@ -219,7 +219,7 @@ pub(super) fn dry_run(
         let recording = common::collect(&run, shape)?;
         let forecast = Arc::new(Forecast::default());
         run.forecast.set(forecast.clone()).ok();
-        run.etcd().preview.set(preview.clone()).ok();
+        run.etcd.memory.preview.set(preview.clone()).ok();
         run.running.set(Arc::default()).ok();
         common::watch_interrupts(&run);
         let mut runner = Runner::new(run.clone(), filter, project.limit.clone(), start_at);
@@ -242,15 +242,15 @@ pub(super) fn dry_run(
             let plan =
                 Planned { playbooks, is_shipped: is_shipped(&paths), items: &items, forecast: &forecast };
             for (cluster, now) in super::play::closing::observe(project, &run).await {
-                summary.add_cluster(&crate::etcd::commands::clusters::context(&run), &cluster, &now, &plan);
+                summary.add_cluster(&crate::cli::etcd::clusters::context(&run), &cluster, &now, &plan);
             }
         }
-        run.etcd().close().await;
+        run.etcd.close().await;
         run.pool.close().await;
         if run.is_interrupted() {
             return Err(CommandError::new(status::INTERRUPTED, "interrupted; nothing was changed"));
         }
-        let quorum = forecast.clusters().iter().flat_map(crate::forecast::quorum).collect();
+        let quorum = forecast.clusters().iter().flat_map(quorate_journal::forecast::quorum).collect();
         Ok(DryRun { recording, items, status, quorum, summary, confirm })
     });
     runtime.shutdown_timeout(std::time::Duration::from_millis(200));
@@ -272,16 +272,16 @@ fn save(
     let at =
         std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).map_or(0, |since| since.as_secs());
     let plan = Plan {
-        version: crate::forecast::VERSION,
+        version: quorate_journal::forecast::VERSION,
         quorate: env!("CARGO_PKG_VERSION").to_owned(),
         at,
-        place: Some(crate::place::RunLocation::here().clone()),
+        place: Some(quorate_playbook::place::RunLocation::here().clone()),
         asked,
         inputs: super::play::resume::inputs(project, shape).all().into_iter().collect(),
         items: items.into_iter().map(|(item, _)| item).collect(),
     };
     let text = serde_json::to_string_pretty(&plan).map_err(|e| cannot(&e))?;
-    crate::report::file::replace(path, &(text + "\n")).map_err(|e| cannot(&e))
+    quorate_report::file::replace(path, &(text + "\n")).map_err(|e| cannot(&e))
 }
 
 /// How much of a difference is shown.
@@ -367,7 +367,7 @@ impl<'a> PlannedTasks<'a> {
     fn of_new_cluster(&self) -> String {
         let overwrites = |task: &&PlannedTask| {
             task.diff.lines().any(|line| line.starts_with('-') && !line.starts_with("---"))
-                && crate::playbook::short_name(task.module) != "file"
+                && quorate_playbook::playbook::short_name(task.module) != "file"
         };
         let shown = PlannedTasks {
             changes: self.changes.iter().filter(overwrites).cloned().collect(),
@@ -438,7 +438,7 @@ fn json(run: &RunRecord, summary: &Summary, tasks: &PlannedTasks) -> String {
         warnings: &'a [String],
     }
     let outcome = match tasks.count() {
-        _ if run.recap.values().any(crate::report::Counts::is_bad) => "fails",
+        _ if run.recap.values().any(quorate_report::Counts::is_bad) => "fails",
         0 => "unchanged",
         _ => "changes",
     };
@@ -453,7 +453,7 @@ fn json(run: &RunRecord, summary: &Summary, tasks: &PlannedTasks) -> String {
 /// Masks the secrets in each text. Masking the whole document could take a quote with it.
 fn mask(value: &mut serde_json::Value) {
     match value {
-        serde_json::Value::String(text) => *text = crate::secrets::scrub(text).into_owned(),
+        serde_json::Value::String(text) => *text = quorate_playbook::secrets::scrub(text).into_owned(),
         serde_json::Value::Array(items) => items.iter_mut().for_each(mask),
         serde_json::Value::Object(entries) => entries.values_mut().for_each(mask),
         _ => {}
@@ -490,8 +490,8 @@ fn names(hosts: &[&Arc<str>]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::program::StepId;
-    use crate::report::record::PlayRecord;
+    use quorate_playbook::program::StepId;
+    use quorate_report::record::PlayRecord;
 
     #[test]
     fn hosts_that_change_alike_share_a_difference() {

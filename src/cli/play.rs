@@ -7,15 +7,16 @@ use super::common::{self, CommonArgs, Project};
 use super::effects::{TagEffects, steps_of};
 use super::error::CommandError;
 use super::status;
-use crate::compile::PlayCompiler;
-use crate::diag::Diag;
-use crate::playbook::Play;
-use crate::program::TagFilter;
-use crate::report::{Event, ShortView, display};
-use crate::run::{Playbook, Run, Runner};
-use crate::vars::{PlayVars, TaskScope, render};
 use clap::Parser;
+use quorate_operations::EtcdRun;
+use quorate_playbook::diag::Diag;
+use quorate_playbook::playbook::Play;
+use quorate_playbook::program::TagFilter;
+use quorate_report::{Event, ShortView, display};
+use quorate_run::compile::PlayCompiler;
+use quorate_run::{Playbook, Run, Runner};
 use quorate_value::{Dict, Str, Value, str_of};
+use quorate_vars::{PlayVars, TaskScope, render};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -135,7 +136,7 @@ pub(crate) fn operation(words: &[String], typed: &[String]) -> u8 {
         && std::io::stderr().is_terminal()
     {
         let prompt = format!("Type {name} to confirm, or press Enter to change nothing: ");
-        if crate::report::ask::visible(&display::escape_controls(&prompt))
+        if quorate_report::ask::visible(&display::escape_controls(&prompt))
             .is_ok_and(|answer| answer.trim() == name)
         {
             let variable = ["-e".to_owned(), confirm.clone()];
@@ -144,9 +145,8 @@ pub(crate) fn operation(words: &[String], typed: &[String]) -> u8 {
         display::err("nothing was changed");
         return status::CHANGES_PENDING;
     }
-    for confirm in args.unconfirmed.iter().filter(|it| *it != crate::run::summary::OTHER_COMMAND) {
-        let confirmed =
-            crate::etcd::commands::operations::confirmed(typed, confirm, args.unconfirmed.len() == 1);
+    for confirm in args.unconfirmed.iter().filter(|it| *it != quorate_run::summary::OTHER_COMMAND) {
+        let confirmed = crate::cli::etcd::operations::confirmed(typed, confirm, args.unconfirmed.len() == 1);
         let command = [vec!["quorate".to_owned()], confirmed].concat();
         display::err(&format!("  {}", quorate_system::shlex::join(&command)));
     }
@@ -174,7 +174,7 @@ pub(super) fn run_args(args: &mut PlayArgs, ansible: bool, fleet: Option<super::
 /// Adds the tags of the settings to those of the command line. Only under Ansible's names do they widen `--tags`.
 fn configured_tags(args: &mut PlayArgs, ansible: bool) -> Result<(), CommandError> {
     let cwd = std::env::current_dir().map_err(|e| CommandError::start(e.to_string()))?;
-    let settings = crate::settings::Settings::load(&crate::environment, &cwd)?;
+    let settings = quorate_playbook::settings::Settings::load(&quorate_playbook::environment, &cwd)?;
     for (given, name) in [(&mut args.tags, "TAGS_RUN"), (&mut args.skip_tags, "TAGS_SKIP")] {
         if given.is_empty() || ansible || name == "TAGS_SKIP" {
             let mut configured = settings.list(name);
@@ -197,21 +197,21 @@ fn write_retry_file(run: &Run, runner: &Runner, playbook: &str) {
     let name = book.file_stem().unwrap_or_default().to_string_lossy();
     let file = dir.join(format!("{name}.retry"));
     let text: String = lost.iter().map(|host| format!("{host}\n")).collect();
-    let written = crate::report::file::write(&file, &text);
+    let written = quorate_report::file::write(&file, &text);
     run.emit(match written {
         Ok(()) => Event::Verbose(0, format!("\tto retry, use: --limit @{}", file.display())),
         Err(e) => Event::Warning(format!(
             "Could not create retry file '{}': {}",
             file.display(),
-            crate::os::plain_io(&e)
+            quorate_playbook::os::plain_io(&e)
         )),
     });
 }
 
 fn play(
     args: &PlayArgs,
-    resumed: Option<crate::journal::RecordedRun>,
-    saved_plan: Option<crate::forecast::Plan>,
+    resumed: Option<quorate_journal::RecordedRun>,
+    saved_plan: Option<quorate_journal::forecast::Plan>,
     ansible: bool,
     fleet: Option<super::fleet::LeadOptions>,
 ) -> Result<(u8, Vec<String>), CommandError> {
@@ -227,9 +227,9 @@ fn play(
     let wanted = if every { vec!["all".to_owned(), "never".to_owned()] } else { args.tags.clone() };
     let filter = TagFilter::new(&wanted, &args.skip_tags);
     if !args.no_journal {
-        crate::secrets::collect_plain();
+        quorate_playbook::secrets::collect_plain();
     }
-    crate::secrets::set_debug_shows(args.show_secrets);
+    quorate_playbook::secrets::set_debug_shows(args.show_secrets);
     let project = common::project(
         &CommonArgs { force_handlers: args.force_handlers, ..args.shape.clone() },
         Some(&first),
@@ -298,7 +298,7 @@ fn check_limit(project: &Project) -> Result<(), CommandError> {
 /// Reads the playbooks, and prints the warnings about them.
 fn load_books(args: &PlayArgs, project: &Project, ansible: bool) -> Result<Vec<Playbook>, CommandError> {
     let mut books = Vec::new();
-    let compile = |diags: Vec<crate::diag::Diag>| {
+    let compile = |diags: Vec<quorate_playbook::diag::Diag>| {
         if !ansible {
             return CommandError::from_diags(status::DOES_NOT_COMPILE, &diags, project.look.colour);
         }
@@ -313,12 +313,12 @@ fn load_books(args: &PlayArgs, project: &Project, ansible: bool) -> Result<Vec<P
     for warning in project.shared.loader().take_warnings() {
         match &warning.ansible {
             None if ansible && warning.code == "W0103" => {
-                let origin = crate::report::origin(warning.span);
+                let origin = quorate_report::origin(warning.span);
                 display::warning(&format!("{}\n{}\n", warning.message, origin.trim_end()));
             }
             Some(words) if ansible => display::warning(&format!(
                 "{words}\n{}\nUsing last defined value only.\n",
-                crate::report::origin(warning.span).trim_end()
+                quorate_report::origin(warning.span).trim_end()
             )),
             _ if ansible || args.shape.lenient => display::warning(&warning.one_line()),
             _ => display::err(&warning.render(project.look.colour)),
@@ -332,10 +332,10 @@ async fn start(
     args: &PlayArgs,
     project: &Project,
     books: &[Playbook],
-    (resumed, saved_plan): (Option<&crate::journal::RecordedRun>, Option<&crate::forecast::Plan>),
+    (resumed, saved_plan): (Option<&quorate_journal::RecordedRun>, Option<&quorate_journal::forecast::Plan>),
     fleet: Option<&super::fleet::LeadOptions>,
     ansible: bool,
-) -> Result<(Arc<Run>, Option<ShortView>), CommandError> {
+) -> Result<(EtcdRun, Option<ShortView>), CommandError> {
     let shows_tags = !args.is_operation && !ansible && closing::shows_tags(project, books);
     let is_short = (args.is_operation || shows_tags) && !args.step;
     let short = if is_short { closing::start(project, &args.shape) } else { None };
@@ -343,17 +343,18 @@ async fn start(
         view.group_by_tags();
     }
 
-    let (run, view) = short.map_or_else(|| (common::start(project), None), |(run, view)| (run, Some(view)));
+    let (run, view) =
+        short.map_or_else(|| (common::run_with_output(project), None), |(run, view)| (run, Some(view)));
     if args.is_operation && !args.shape.check {
         run.summary.end_with_command();
     }
     if let Some(saved_plan) = saved_plan {
-        run.saved_plan.set(crate::forecast::PlanEnforcer::of(saved_plan)).ok();
+        run.saved_plan.set(quorate_journal::forecast::PlanEnforcer::of(saved_plan)).ok();
     }
     if args.shape.check && !project.shared.options.ansible_mode {
         run.forecast.set(Arc::default()).ok();
         if run.saved_plan.get().is_none() {
-            run.etcd().preview.set(Arc::default()).ok();
+            run.etcd.memory.preview.set(Arc::default()).ok();
         }
     }
     if let Some(fleet) = fleet {
@@ -376,7 +377,7 @@ async fn run_to_end(
     project: &Project,
     (books, first): (&[Playbook], &Path),
     filter: TagFilter,
-    (run, view): (Arc<Run>, Option<ShortView>),
+    (run, view): (EtcdRun, Option<ShortView>),
     ansible: bool,
 ) -> Result<(u8, Vec<String>), CommandError> {
     let recording = common::record(&run, &args.shape)?;
@@ -387,9 +388,9 @@ async fn run_to_end(
         start_probe(&run, &runner, books, args.shape.check)?;
     }
     let mut code = run_books(&mut runner, &run, project, books, ansible).await?;
-    let probed = run.etcd().probe.get().map(|probe| probe.end()).unwrap_or_default();
+    let probed = run.etcd.probe.get().map(|probe| probe.end()).unwrap_or_default();
     for probed in &probed {
-        run.emit(crate::report::Event::Probed(Arc::new(probed.clone())));
+        run.emit(quorate_report::Event::Probed(Arc::new(probed.clone())));
     }
     if code == status::DONE {
         runner.finish();
@@ -407,10 +408,10 @@ async fn run_to_end(
     if progress.is_some() && !args.is_operation {
         closing::print_recap(project, &runner.recap);
     }
-    for line in probed.iter().flat_map(crate::report::probed::ProbeResults::lines) {
+    for line in probed.iter().flat_map(quorate_report::probed::ProbeResults::lines) {
         display::out(&line);
     }
-    run.etcd().close().await;
+    run.etcd.close().await;
     if code == status::DONE && runner.status() == 0 && !run.is_interrupted() {
         forget_stored_results(&run).await;
     }
@@ -444,7 +445,7 @@ async fn run_to_end(
 /// Runs playbooks until one fails. The status is that of the command, not that of the hosts.
 async fn run_books(
     runner: &mut Runner,
-    run: &Arc<Run>,
+    run: &EtcdRun,
     project: &Project,
     books: &[Playbook],
     ansible: bool,
@@ -476,7 +477,7 @@ async fn run_books(
             break;
         }
         if number + 1 < books.len() {
-            run.emit(crate::report::Event::PlaybookEnded(runner.recap.clone()));
+            run.emit(quorate_report::Event::PlaybookEnded(runner.recap.clone()));
         }
     }
     Ok(code)
@@ -485,7 +486,7 @@ async fn run_books(
 /// After a run without failures, hosts no longer have to keep results for a resumed one.
 async fn forget_stored_results(run: &Run) {
     let resumed = run.resume.get();
-    let ask = async |link: &Arc<crate::connect::Link>| {
+    let ask = async |link: &Arc<quorate_connect::Link>| {
         if let Some(resumed) = resumed {
             resumed.request_stored_results(link).await;
         }
@@ -494,28 +495,28 @@ async fn forget_stored_results(run: &Run) {
 }
 
 /// The exit status of a run, from that of the command and that of the hosts.
-fn exit_status(run: &Run, command: u8, hosts: u8, ansible: bool) -> u8 {
+fn exit_status(run: &EtcdRun, command: u8, hosts: u8, ansible: bool) -> u8 {
     match (command, hosts) {
         _ if run.saved_plan.get().is_some_and(|plan| !plan.deviations().is_empty()) => status::OUT_OF_DATE,
         _ if run.is_interrupted() => status::INTERRUPTED,
         (0, 2 | 4) if !ansible && rolled_back(run) => status::ROLLED_BACK,
-        (0, 2) if run.etcd().guard.refused() && !ansible => status::REFUSED,
+        (0, 2) if run.etcd.guard.refused() && !ansible => status::REFUSED,
         (0, code) | (code, _) => code,
     }
 }
 
 /// Starts the probe, which acts as a client of the clusters of all hosts in the plays.
-fn start_probe(run: &Arc<Run>, runner: &Runner, books: &[Playbook], check: bool) -> Result<(), CommandError> {
+fn start_probe(run: &EtcdRun, runner: &Runner, books: &[Playbook], check: bool) -> Result<(), CommandError> {
     if check {
         return Err(CommandError::start("--probe writes a key, so it cannot be used with --check"));
     }
-    let task = crate::playbook::Task::plain(
+    let task = quorate_playbook::playbook::Task::plain(
         "Probe",
         "ansible.builtin.meta",
         Dict::new(),
         quorate_value::Span::default(),
     );
-    let step = crate::program::steps::implicit_step(task, &Arc::default(), Vec::new());
+    let step = quorate_playbook::program::steps::implicit_step(task, &Arc::default(), Vec::new());
     let mut hosts: Vec<Arc<str>> = Vec::new();
     for play in books.iter().flat_map(|book| &book.plays) {
         let vars = Arc::new(PlayVars::new(play));
@@ -527,13 +528,14 @@ fn start_probe(run: &Arc<Run>, runner: &Runner, books: &[Playbook], check: bool)
             }
         }
     }
-    let project = crate::etcd::context::cluster::GuardContext {
-        run: run.clone(),
+    let project = quorate_looking::context::cluster::EtcdContext {
+        run: run.run.clone(),
+        memory: run.etcd.memory.clone(),
         play: Arc::default(),
         step,
         is_check: false,
     };
-    let Some(probe) = crate::etcd::looking::probe::ClusterProbes::begin(&project, &hosts) else {
+    let Some(probe) = quorate_looking::probe::ClusterProbes::begin(&project, &hosts) else {
         return Err(CommandError::start(
             "--probe: none of these hosts belongs to an etcd cluster (they have no `etcd_cluster`)",
         ));
@@ -542,12 +544,12 @@ fn start_probe(run: &Arc<Run>, runner: &Runner, books: &[Playbook], check: bool)
         let lines = probe.clone();
         running.probe(move || lines.now());
     }
-    run.etcd().probe.set(probe).ok();
+    run.etcd.probe.set(probe).ok();
     Ok(())
 }
 
 /// Whether `rollback_after` has rolled back changes, or will do so because they were not confirmed.
-fn rolled_back(run: &crate::run::Run) -> bool {
+fn rolled_back(run: &quorate_run::Run) -> bool {
     let open = run.switches.open();
     for (host, seconds) in &open {
         display::err(&format!(
@@ -583,7 +585,7 @@ pub(super) fn refuse_mistakes_in(
     let found = super::unknown_names::check(project, books, &selection);
     let lenient = ansible || shape.lenient;
     let (errors, warnings): (Vec<_>, Vec<_>) =
-        found.into_iter().partition(|diag| diag.severity == crate::diag::Severity::Error);
+        found.into_iter().partition(|diag| diag.severity == quorate_playbook::diag::Severity::Error);
     for diag in &warnings {
         if lenient {
             display::warning(&diag.one_line());
@@ -625,16 +627,16 @@ pub(super) fn filter_words(words: &[String]) -> Vec<String> {
 
 /// The playbook `namespace.collection.name` of an installed collection.
 fn playbook_of_collection(name: &str) -> Option<PathBuf> {
-    let here = crate::whole_folder(Path::new(""));
-    let settings = crate::settings::Settings::load(&crate::environment, &here).ok()?;
-    crate::vars::collections(&here, &settings, None).file(name, "playbooks").filter(|_| !name.contains('/'))
+    let here = quorate_playbook::whole_folder(Path::new(""));
+    let settings = quorate_playbook::settings::Settings::load(&quorate_playbook::environment, &here).ok()?;
+    quorate_vars::collections(&here, &settings, None).file(name, "playbooks").filter(|_| !name.contains('/'))
 }
 
 /// The path of a playbook. If it does not exist, the error suggests similar names there and in `playbooks/`.
 pub(super) fn locate(name: &str, ansible: bool) -> Result<PathBuf, CommandError> {
     let path = PathBuf::from(name);
     if path.exists() {
-        return Ok(crate::without_detours(path));
+        return Ok(quorate_playbook::without_detours(path));
     }
     if let Some(path) = playbook_of_collection(name) {
         return Ok(path);
@@ -667,9 +669,9 @@ pub(super) fn locate(name: &str, ansible: bool) -> Result<PathBuf, CommandError>
 }
 
 /// An error as Ansible's command prints it.
-pub(super) fn ansible_error(diag: &crate::diag::Diag) -> String {
+pub(super) fn ansible_error(diag: &quorate_playbook::diag::Diag) -> String {
     let mut text = format!("[ERROR]: {}\n", diag.ansible.as_ref().unwrap_or(&diag.message));
-    text.push_str(&crate::report::origin(diag.ansible_at.unwrap_or(diag.span)));
+    text.push_str(&quorate_report::origin(diag.ansible_at.unwrap_or(diag.span)));
     if let Some(help) = diag.ansible_help {
         text.push_str(&format!("\n{help}\n"));
     }
@@ -699,19 +701,19 @@ fn ask_vars(play: &Play, project: &Project) -> Result<Dict, CommandError> {
             display::warning("Not prompting as we are not in interactive mode");
             let default = prompt.default.clone().unwrap_or_default();
             if prompt.private {
-                crate::secrets::register_written_password(&str_of(&default));
+                quorate_playbook::secrets::register_written_password(&str_of(&default));
             }
             answers.insert(name, if prompt.private { default.secret() } else { default });
             continue;
         }
         let read = || -> Result<String, CommandError> {
-            crate::report::ask::answer(!prompt.private, || display::err(shown.trim_end()))
+            quorate_report::ask::answer(!prompt.private, || display::err(shown.trim_end()))
                 .map_err(|e| CommandError::start(format!("no answer for {name}: {e}")))
         };
         let mut answer = read()?;
         if prompt.confirm {
             let ask = || display::err(&format!("confirm {words}: "));
-            let again = crate::report::ask::answer(!prompt.private, ask)
+            let again = quorate_report::ask::answer(!prompt.private, ask)
                 .map_err(|e| CommandError::start(e.to_string()))?;
             if again != answer {
                 return Err(CommandError::start("***** VALUES ENTERED DO NOT MATCH ****"));
@@ -724,7 +726,7 @@ fn ask_vars(play: &Play, project: &Project) -> Result<Dict, CommandError> {
         }
         let text = Str::from(answer);
         if prompt.private {
-            crate::secrets::register_password(&text);
+            quorate_playbook::secrets::register_password(&text);
         }
         let text = if prompt.private { text.secret() } else { text };
         answers.insert(name, Value::Str(if prompt.unsafe_text { text } else { text.trusted() }));
@@ -752,7 +754,7 @@ fn list(
                     Value::List(items) => items.iter().map(str_of).collect(),
                     other => vec![str_of(&other)],
                 };
-            let name = crate::compile::name_of(play, &scope);
+            let name = quorate_run::compile::name_of(play, &scope);
             let tags: Vec<&str> = play.keywords.tags.iter().map(Str::as_str).collect();
             let mut text = format!(
                 "\n  play #{} ({}): {name}\tTAGS: [{}]",

@@ -5,10 +5,10 @@
 //! Not here: the files in the program (`vars::shipped`).
 
 use super::error::CommandError;
-use crate::diag::Diag;
-use crate::etcd::commands::operations::find_playbook;
-use crate::vars::shipped;
+use crate::cli::etcd::operations::find_playbook;
+use quorate_playbook::diag::Diag;
 use quorate_system::shlex::quote;
+use quorate_vars::shipped;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
@@ -21,9 +21,9 @@ const LANDMARKS: [&str; 5] = ["ansible.cfg", ".git", "inventories", "playbooks",
 /// `inventories/prod/hosts.yml`. Without an inventory file, it is the working directory.
 pub(crate) fn folder(inventories: &[String]) -> PathBuf {
     let Some(first) = inventories.iter().map(Path::new).find(|source| source.exists()) else {
-        return crate::whole_folder(Path::new(""));
+        return quorate_playbook::whole_folder(Path::new(""));
     };
-    let first = crate::without_detours(crate::whole_folder(first));
+    let first = quorate_playbook::without_detours(quorate_playbook::whole_folder(first));
     let own = first.parent().filter(|_| !first.is_dir()).unwrap_or(&first);
     let is_private = |folder: &&Path| folder.metadata().is_ok_and(|about| about.mode() & 0o002 == 0);
     let is_top = |folder: &&Path| LANDMARKS.iter().any(|name| folder.join(name).exists());
@@ -32,7 +32,7 @@ pub(crate) fn folder(inventories: &[String]) -> PathBuf {
 
 /// The folder of the project with the playbooks in `dir`. A copy of the shipped ones has an `ansible.cfg`, and is no project.
 pub(crate) fn folder_of_playbooks(dir: &Path) -> PathBuf {
-    let found = folder(&[crate::whole_folder(dir).display().to_string()]);
+    let found = folder(&[quorate_playbook::whole_folder(dir).display().to_string()]);
     match found.parent() {
         Some(above) if found.ends_with("playbooks") && has_copy(above) => above.to_owned(),
         _ => found,
@@ -54,7 +54,7 @@ pub(crate) fn warn_of_half_an_environment(inventories: &[impl AsRef<Path>]) {
     };
     let has = |name: &str| folder.join(name).is_file();
     if has("inventory.yml") && ["hosts", "hosts.ini", "hosts.yml", "hosts.yaml"].into_iter().any(has) {
-        crate::report::display::warning(&format!(
+        quorate_report::display::warning(&format!(
             "only {} is read, and not the inventory file beside it. To read both, pass the folder: -i {}",
             file.file_name().unwrap_or_default().display(),
             quote(&folder.to_string_lossy())
@@ -132,7 +132,7 @@ pub(super) fn shipped_playbook(path: &Path) -> Result<Option<PathBuf>, CommandEr
 
 /// The playbook of an operation, as an argument of `quorate play`.
 pub(crate) fn operation_playbook(name: &str, inventories: &[String]) -> Result<PathBuf, CommandError> {
-    if crate::etcd::commands::hosted::has_written(inventories) {
+    if crate::cli::etcd::hosted::has_written(inventories) {
         return Ok(shipped_folder()?.join(name));
     }
     let here = Path::new(".");

@@ -7,10 +7,10 @@
 //! templates are not known.
 
 use super::{doc, status};
-use crate::playbook::{InheritedKeyword, play_keys, task_keys};
-use crate::report::display;
 use clap::Parser;
 use quorate_module::spec::{Param, ParamType, Spec};
+use quorate_playbook::playbook::{InheritedKeyword, play_keys, task_keys};
+use quorate_report::display;
 use serde_json::{Map, Value, json};
 
 /// The formats for which there is a schema.
@@ -92,7 +92,7 @@ pub(crate) fn events() -> Value {
     let counts = ["ok", "changed", "unreachable", "failed", "skipped", "rescued", "ignored"];
     let counts: Vec<(&str, &Value)> = counts.iter().map(|name| (*name, &count)).collect();
     let hosts = json!({"type": "object", "additionalProperties": object(&counts)});
-    let version = json!({"const": crate::report::record::EVENTS_VERSION});
+    let version = json!({"const": quorate_report::record::EVENTS_VERSION});
     let one = |name: &str, entries: &[(&str, &Value)]| {
         let event = json!({"const": name});
         let mut all = vec![("event", &event)];
@@ -241,7 +241,7 @@ fn module_schema(spec: &Spec) -> Value {
             }
         }
     }
-    if spec.free_form || crate::playbook::actions::takes_free_form(spec.name) {
+    if spec.free_form || quorate_playbook::playbook::actions::takes_free_form(spec.name) {
         for name in ["cmd", "argv", "free_form"] {
             properties.entry(name).or_insert_with(|| json!({}));
         }
@@ -384,7 +384,7 @@ pub(super) fn role_variables() -> Vec<String> {
 /// The schemas of the variables of the shipped roles, from their argument specifications.
 fn variables() -> Map<String, Value> {
     let mut all = Map::new();
-    for (path, text) in crate::etcd::commands::init::PROJECT {
+    for (path, text) in crate::cli::etcd::init::PROJECT {
         if !path.ends_with("meta/argument_specs.yml") {
             continue;
         }

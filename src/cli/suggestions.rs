@@ -101,20 +101,17 @@ mod tests {
             for word in *words {
                 assert!(seen.insert(*word), "{word} is there twice");
                 let known = super::super::help::COMMANDS.contains(word);
-                assert!(
-                    !known && !crate::etcd::commands::operations::names().any(|name| name == *word),
-                    "{word}"
-                );
+                assert!(!known && !crate::cli::etcd::operations::names().any(|name| name == *word), "{word}");
             }
             for (command, _) in *commands {
                 let mut parts = command.split(' ').skip(1);
                 let name = parts.next().unwrap_or_default();
                 let known = super::super::help::COMMANDS.contains(&name)
-                    || crate::etcd::commands::operations::names().any(|operation| operation == name);
+                    || crate::cli::etcd::operations::names().any(|operation| operation == name);
                 assert!(known, "{command}");
                 for playbook in parts.filter(|part| part.starts_with("playbooks/")) {
                     assert!(
-                        crate::etcd::commands::init::PROJECT.iter().any(|(path, _)| *path == playbook),
+                        crate::cli::etcd::init::PROJECT.iter().any(|(path, _)| *path == playbook),
                         "{command}"
                     );
                 }

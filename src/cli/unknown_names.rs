@@ -11,14 +11,14 @@
 //! Not here: unknown modules, keywords and roles, which the loader reports.
 
 use super::common::Project;
-use crate::compile::PlayCompiler;
-use crate::diag::Diag;
-use crate::playbook::{Play, TaskEntry};
-use crate::program::{SlotContent, TagFilter};
-use crate::run::Playbook;
-use crate::vars::{GUARD_VARIABLES, PlayVars, collect_roles};
 use quorate_inventory::split_pattern;
+use quorate_playbook::diag::Diag;
+use quorate_playbook::playbook::{Play, TaskEntry};
+use quorate_playbook::program::{SlotContent, TagFilter};
+use quorate_run::Playbook;
+use quorate_run::compile::PlayCompiler;
 use quorate_value::{SourceFile, Span, Str, Value, str_of};
+use quorate_vars::{GUARD_VARIABLES, PlayVars, collect_roles};
 use quorate_yaml::one_typo;
 use std::cell::OnceCell;
 use std::collections::{BTreeSet, HashSet};
@@ -154,7 +154,7 @@ impl Corpus {
     }
 
     fn value(&mut self, value: &Value) {
-        crate::program::graph::words(value, &mut |word| {
+        quorate_playbook::program::graph::words(value, &mut |word| {
             self.words.insert(word.to_owned());
         });
     }
@@ -331,7 +331,7 @@ impl<'a> KnownNames<'a> {
             let words = unread.split(|c: char| !(c.is_alphanumeric() || "_./-".contains(c)));
             for word in words.filter(|word| word.contains(['.', '/']) && seen.insert((*word).to_owned())) {
                 let folder = if word.contains('/') {
-                    let role = loader.find_role(word, &crate::playbook::LoadContext::default());
+                    let role = loader.find_role(word, &quorate_playbook::playbook::LoadContext::default());
                     role.map(|(folder, _)| folder).filter(|folder| folder.join("tasks").is_dir())
                 } else {
                     // all roles of a collection, since they include each other by their short names
@@ -442,7 +442,7 @@ impl<'a> KnownNames<'a> {
             match entry {
                 TaskEntry::Task(task) => {
                     self.add_dynamic_task(
-                        crate::playbook::short_name(task.action.name.as_str()),
+                        quorate_playbook::playbook::short_name(task.action.name.as_str()),
                         &task.action.args,
                     );
                     self.add_tags(&task.keywords.tags);
@@ -467,7 +467,7 @@ impl<'a> KnownNames<'a> {
             "add_host" | "group_by" => {
                 self.adds_hosts = true;
                 let added = &mut self.added_words;
-                crate::program::graph::words(args, &mut |word| {
+                quorate_playbook::program::graph::words(args, &mut |word| {
                     added.insert(word.to_owned());
                 });
             }
@@ -715,7 +715,7 @@ pub(super) fn unknown_hosts(
 /// The error at the inventory's line, if a shipped playbook names a group that is spelt differently there.
 fn misspelt_group(wanted: &str, nearest: &[String], play: Span) -> Option<Diag> {
     let [near] = nearest else { return None };
-    quorate_value::source_of(play.file).filter(|file| crate::vars::shipped::is_playbook(&file.path))?;
+    quorate_value::source_of(play.file).filter(|file| quorate_vars::shipped::is_playbook(&file.path))?;
     let is_heading = |line: &str| {
         let rest = line.trim_start().trim_start_matches('[').strip_prefix(near.as_str());
         rest.is_some_and(|rest| rest.starts_with([':', ']']))
@@ -761,5 +761,5 @@ fn unmatched(inventory: &quorate_inventory::Inventory, pattern: &str) -> Vec<Vec
 
 /// Whether the playbooks and roles of the program use this name. A project need not have a copy of them.
 fn is_shipped_variable(name: &str) -> bool {
-    crate::vars::shipped::PROJECT.iter().any(|(_, text)| has_word(text, name))
+    quorate_vars::shipped::PROJECT.iter().any(|(_, text)| has_word(text, name))
 }

@@ -9,9 +9,9 @@
 
 use super::error::CommandError;
 use super::status;
-use crate::report::{ask, display};
-use crate::settings::Settings;
 use clap::{Parser, Subcommand};
+use quorate_playbook::settings::Settings;
+use quorate_report::{ask, display};
 use quorate_vault::{SecretSource, VaultError, VaultPassword, VaultSecrets};
 use std::io::{IsTerminal as _, Read as _, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
@@ -231,7 +231,7 @@ impl Tool {
     fn new() -> Result<Self, CommandError> {
         let cwd = std::env::current_dir()
             .map_err(|e| CommandError::start(format!("cannot read the working directory: {e}")))?;
-        let settings = Settings::load(&crate::environment, &cwd)?;
+        let settings = Settings::load(&quorate_playbook::environment, &cwd)?;
         settings.warnings.iter().for_each(|warning| display::warning(warning));
         Ok(Tool { settings })
     }
@@ -780,7 +780,7 @@ fn edit_text(settings: &Settings, path: &Path, plain: &[u8]) -> Result<Zeroizing
     let mut made = open.write(true).create_new(true).mode(0o600).open(&file).map_err(failed)?;
     made.write_all(plain).map_err(failed)?;
     drop(made);
-    let visual = crate::environment("VISUAL").filter(|editor| !editor.is_empty());
+    let visual = quorate_playbook::environment("VISUAL").filter(|editor| !editor.is_empty());
     let editor = settings.some("EDITOR").or(visual.as_deref()).unwrap_or("vi").to_owned();
     let words = quorate_system::shlex::split(&editor).unwrap_or_default();
     let outcome = match words.split_first() {
@@ -868,10 +868,11 @@ async fn run_editor(
 /// Prints a text, in a pager if standard output is a terminal.
 fn page(text: &[u8]) {
     if std::io::stdout().is_terminal() {
-        let pager = crate::environment("PAGER").filter(|p| !p.is_empty()).unwrap_or_else(|| "less".into());
+        let pager =
+            quorate_playbook::environment("PAGER").filter(|p| !p.is_empty()).unwrap_or_else(|| "less".into());
         let child = std::process::Command::new("sh")
             .args(["-c", &pager])
-            .env("LESS", crate::environment("LESS").unwrap_or_else(|| "FRSX".into()))
+            .env("LESS", quorate_playbook::environment("LESS").unwrap_or_else(|| "FRSX".into()))
             .stdin(std::process::Stdio::piped())
             .spawn();
         if let Ok(mut child) = child {

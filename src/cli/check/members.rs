@@ -6,8 +6,8 @@
 //! **Invariant:** only literal values are checked, because a template may have any value.
 
 use crate::cli::common::Project;
-use crate::diag::Diag;
 use quorate_inventory::{Definition, GroupId, HostId, Inventory};
+use quorate_playbook::diag::Diag;
 use quorate_value::{Span, Value, str_of};
 use std::collections::HashMap;
 

@@ -7,11 +7,11 @@
 
 use super::files::{self, ProjectFileKind};
 use super::tasks;
-use crate::diag::Diag;
-use crate::vars::magic_names;
 use fancy_regex::Regex;
+use quorate_playbook::diag::Diag;
 use quorate_template::Engine;
 use quorate_value::{FileId, Span};
+use quorate_vars::magic_names;
 use quorate_yaml::{Mapping, Node};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

@@ -2,9 +2,9 @@
 //!
 //! In: playbooks, and the filter of tags. Out: the places of tasks that no play will run.
 
-use crate::playbook::TaskEntry;
-use crate::program::TagFilter;
-use crate::run::Playbook;
+use quorate_playbook::playbook::TaskEntry;
+use quorate_playbook::program::TagFilter;
+use quorate_run::Playbook;
 use quorate_value::{Span, Str};
 use std::borrow::Cow;
 use std::collections::HashSet;

@@ -7,13 +7,13 @@
 mod releases;
 
 use crate::cli::doc;
-use crate::diag::Diag;
-use crate::playbook::{Loader, kv, short_name, task_keys};
-use crate::vars::render;
 use quorate_module::args::{CheckedOn, convert};
 use quorate_module::spec::{Param, ParamType, Spec};
+use quorate_playbook::diag::Diag;
+use quorate_playbook::playbook::{Loader, kv, short_name, task_keys};
 use quorate_template::{Engine, PluginKind};
 use quorate_value::{Span, Str, Value, str_of};
+use quorate_vars::render;
 use quorate_yaml::{Mapping, Node};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::PathBuf;
@@ -186,7 +186,7 @@ impl<'a> Lint<'a> {
                     || param.deprecated_aliases.iter().any(|(alias, ..)| *alias == name)
             })
         };
-        let free = spec.free_form || crate::playbook::actions::takes_free_form(called);
+        let free = spec.free_form || quorate_playbook::playbook::actions::takes_free_form(called);
         // parameters that misspelled names were meant for are not reported as missing
         let mut intended: Vec<&str> = Vec::new();
         // after free text instead of `name=value`, no parameter is reported as missing
@@ -290,7 +290,7 @@ impl<'a> Lint<'a> {
                 && !str_of(item).contains(',')
                 && !param.choices.contains(&str_of(item).as_str());
             if wrong_choice {
-                let text = crate::secrets::value_at(span, str_of(item));
+                let text = quorate_playbook::secrets::value_at(span, str_of(item));
                 self.found.push(
                     Diag::error("E0147", format!("`{}` of `{called}` cannot be `{text}`", param.name))
                         .at(span)
@@ -311,7 +311,7 @@ impl<'a> Lint<'a> {
             self.found.push(
                 Diag::error("E0147", format!("`{}` of `{called}` must be {}", param.name, type_name(kind)))
                     .at(span)
-                    .note(crate::secrets::value_at(span, error.to_string())),
+                    .note(quorate_playbook::secrets::value_at(span, error.to_string())),
             );
         }
     }
@@ -397,7 +397,7 @@ impl<'a> Lint<'a> {
                 let mut diag = diag.did_you_mean(name, known.iter().copied());
                 // the controller that runs the playbook may have the collection
                 if name.matches('.').count() >= 2 && short_name(name) == name && diag.help.is_none() {
-                    diag.severity = crate::diag::Severity::Warning;
+                    diag.severity = quorate_playbook::diag::Severity::Warning;
                     diag.help = Some(format!(
                         "install ansible-core and the collection of this {kind} on the controller"
                     ));
@@ -412,8 +412,8 @@ impl<'a> Lint<'a> {
 
 /// The error for free text in a module that takes none.
 fn free_text_error(module: &str, text: &Value, place: Span) -> Diag {
-    let free = crate::playbook::actions::free_form().collect::<Vec<_>>().join(", ");
-    let text = crate::secrets::value_at(place, quorate_value::str_of(text));
+    let free = quorate_playbook::playbook::actions::free_form().collect::<Vec<_>>().join(", ");
+    let text = quorate_playbook::secrets::value_at(place, quorate_value::str_of(text));
     Diag::error(
         "E0143",
         format!(

@@ -6,13 +6,13 @@
 
 use super::tasks::is_literal;
 use crate::cli::common::Project;
-use crate::diag::Diag;
-use crate::playbook::{Play, RoleUse};
-use crate::program::StepContext;
-use crate::run::argspec;
-use crate::vars::{PlayVars, TaskScope, render, roles_in_context, specified};
 use quorate_inventory::HostId;
+use quorate_playbook::diag::Diag;
+use quorate_playbook::playbook::{Play, RoleUse};
+use quorate_playbook::program::StepContext;
+use quorate_run::argspec;
 use quorate_value::{Dict, Value, dict, str_of};
+use quorate_vars::{PlayVars, TaskScope, render, roles_in_context, specified};
 use std::collections::HashSet;
 use std::path::Path;
 use std::sync::Arc;
@@ -132,7 +132,7 @@ fn refusal(project: &Project, host: HostId, role: &str, name: &str, why: String)
     let span = found.last().map(|definition| definition.span).unwrap_or_default();
     Diag::error("E0308", format!("the role {role} refuses this value of `{name}`"))
         .at(span)
-        .note(crate::secrets::value_at(span, why))
+        .note(quorate_playbook::secrets::value_at(span, why))
         .help(format!("`quorate doc -t role {role}` describes its variables"))
 }
 
@@ -144,7 +144,7 @@ fn options(role: &RoleUse) -> Option<&Dict> {
 /// Why a role refuses a value.
 fn mistake(is_etcd: bool, name: &str, option: &Value, value: &Value) -> Option<String> {
     if let Err(errors) = argspec::validate(&dict! {name => option.clone()}, &dict! {name => value.clone()}) {
-        let is_secret = crate::secrets::may_be_named(name) || value.holds_secret();
+        let is_secret = quorate_playbook::secrets::may_be_named(name) || value.holds_secret();
         return Some(if is_secret { "it does not fit the specification".into() } else { errors.join("; ") });
     }
     if !is_etcd {

@@ -4,10 +4,10 @@
 
 use super::CommonArgs;
 use crate::cli::error::CommandError;
-use crate::report::display;
-use crate::settings::Settings;
-use crate::vars::CommandLine;
+use quorate_playbook::settings::Settings;
+use quorate_report::display;
 use quorate_value::{Dict, FileId, Str, Value};
+use quorate_vars::CommandLine;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Mutex;
@@ -75,7 +75,7 @@ fn password(ask: bool, file: Option<&Path>, prompt: &str) -> Result<Option<Str>,
         let secret = quorate_vault::read_password_file(path, "default", &quorate_vault::VaultSecrets::new())
             .map_err(|e| CommandError::start(e.to_string()))?;
         let text = String::from_utf8_lossy(secret.expose()).into_owned();
-        crate::secrets::register_password(&text);
+        quorate_playbook::secrets::register_password(&text);
         return Ok(Some(Str::from(text).secret()));
     }
     if !ask {
@@ -87,9 +87,9 @@ fn password(ask: bool, file: Option<&Path>, prompt: &str) -> Result<Option<Str>,
     if let Some(text) = entered.get(prompt) {
         return Ok(Some(text.clone()));
     }
-    let text = crate::report::ask::password(prompt)
+    let text = quorate_report::ask::password(prompt)
         .map_err(|e| CommandError::start(format!("no password was given: {e}")))?;
-    crate::secrets::register_password(&text);
+    quorate_playbook::secrets::register_password(&text);
     let text = Str::from(text).secret();
     entered.insert(prompt.to_owned(), text.clone());
     Ok(Some(text))
@@ -119,7 +119,7 @@ pub(super) fn vault_secrets(
         }
         let prompt =
             if id == "default" { "Vault password: ".to_owned() } else { format!("Vault password ({id}): ") };
-        let text = crate::report::ask::password(&prompt)
+        let text = quorate_report::ask::password(&prompt)
             .map_err(|e| CommandError::start(format!("no vault password was given: {e}")))?;
         let secret = quorate_vault::VaultPassword::new(text.as_bytes())
             .map_err(|e| CommandError::start(e.to_string()))?;
@@ -127,7 +127,7 @@ pub(super) fn vault_secrets(
     }
     // a task may print the password file, so its content is masked
     for secret in secrets.all() {
-        crate::secrets::register_written_password(&String::from_utf8_lossy(secret.expose()));
+        quorate_playbook::secrets::register_written_password(&String::from_utf8_lossy(secret.expose()));
     }
     crate::cli::vault::at_least_one(secrets, missing)
 }
@@ -148,7 +148,7 @@ pub(super) fn extra_vars(
                 let bytes = quorate_value::read(Path::new(path)).map_err(|e| {
                     CommandError::start(format!(
                         "cannot read the variables of -e @{path}: {}",
-                        crate::os::plain_io(&e)
+                        quorate_playbook::os::plain_io(&e)
                     ))
                 })?;
                 vaulted = bytes.starts_with(b"$ANSIBLE_VAULT");
@@ -165,10 +165,10 @@ pub(super) fn extra_vars(
             }
             None if text.starts_with(['{', '[']) => (text.to_owned(), "<command line>".into()),
             None => {
-                let shown = crate::secrets::pairs_without_secrets(text);
-                let parsed =
-                    crate::playbook::kv::parse_kv(&Str::new(text).trusted(), false).map_err(|e| {
-                        crate::secrets::register_pairs(text);
+                let shown = quorate_playbook::secrets::pairs_without_secrets(text);
+                let parsed = quorate_playbook::playbook::kv::parse_kv(&Str::new(text).trusted(), false)
+                    .map_err(|e| {
+                        quorate_playbook::secrets::register_pairs(text);
                         // the error repeats the text, so it may contain a secret
                         let hidden = matches!(shown, std::borrow::Cow::Owned(_));
                         let why =
@@ -181,7 +181,7 @@ pub(super) fn extra_vars(
                     // the rest may be part of a password with a space
                     let hidden = matches!(shown, std::borrow::Cow::Owned(_));
                     if hidden {
-                        crate::secrets::register_pairs(text);
+                        quorate_playbook::secrets::register_pairs(text);
                     }
                     let rest = if hidden { shown.into_owned() } else { rest };
                     let help = if hidden {
@@ -218,7 +218,7 @@ pub(super) fn extra_vars(
             let file = FileId::register(Path::new(&name), shown.into());
             quorate_yaml::parse(&source, file).map_err(|e| CommandError::start(e.report()))?.root.to_value()
         };
-        let value = if vaulted { crate::secrets::values(&value) } else { value };
+        let value = if vaulted { quorate_playbook::secrets::values(&value) } else { value };
         match value {
             Value::Dict(entries) => settings.combine(&mut all, &entries),
             Value::Null => {}
@@ -230,8 +230,10 @@ pub(super) fn extra_vars(
             }
         }
     }
-    crate::secrets::register_named(&all);
-    if let Some(bad) = all.keys().find(|key| !key.as_str().is_some_and(crate::playbook::is_identifier)) {
+    quorate_playbook::secrets::register_named(&all);
+    if let Some(bad) =
+        all.keys().find(|key| !key.as_str().is_some_and(quorate_playbook::playbook::is_identifier))
+    {
         return Err(CommandError::start(format!("invalid variable name in -e: `{}`", bad.json_text())));
     }
     Ok(all)

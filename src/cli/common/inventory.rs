@@ -4,15 +4,15 @@
 
 use super::resolved::{Caller, Resolved};
 use crate::cli::error::CommandError;
-use crate::diag::{Diag, Severity};
-use crate::report::display;
-use crate::settings::{SettingSource, Settings};
-use crate::vars::{OwnPlugins, PythonSources, contains_etcd_cluster, unreadable, whole_file};
 use quorate_inventory::{
     GroupNames, Inventory, InventoryError, InventoryOptions, InventoryWarning, LoadedInventory,
 };
+use quorate_playbook::diag::{Diag, Severity};
+use quorate_playbook::settings::{SettingSource, Settings};
+use quorate_report::display;
 use quorate_template::{Dialect, RenderContext};
 use quorate_value::{Dict, Str, Value};
+use quorate_vars::{OwnPlugins, PythonSources, contains_etcd_cluster, unreadable, whole_file};
 use quorate_vault::VaultSecrets;
 use std::path::Path;
 use std::sync::Arc;
@@ -38,7 +38,7 @@ pub(super) fn load(
     let in_python =
         Arc::new(PythonSources::new(own.clone(), settings.clone(), vault.clone(), dir.clone(), !inspects));
     let options = InventoryOptions {
-        playbook_dir: Some(dir).filter(|_| !crate::etcd::commands::hosted::has_written(&resolved.sources)),
+        playbook_dir: Some(dir).filter(|_| !crate::cli::etcd::hosted::has_written(&resolved.sources)),
         extra_vars: extra.clone(),
         decrypt: Some(Arc::new(VaultDecrypt(vault.clone()))),
         plugins: Some(in_python.clone()),
@@ -73,13 +73,13 @@ fn configured(settings: &Settings, own: &OwnPlugins) -> InventoryOptions {
             "silently" => GroupNames::Silently,
             _ => GroupNames::Never,
         },
-        implicit_python: crate::vars::playbook_python(),
+        implicit_python: quorate_vars::playbook_python(),
         enabled: enabled_plugins(settings, own),
         ignored_extensions: settings.list("INVENTORY_IGNORE_EXTS"),
         ignored_patterns: settings.list("INVENTORY_IGNORE_PATTERNS"),
         templates: Some(Arc::new(InventoryTemplates {
-            engine: crate::vars::render::engine(settings),
-            dialect: crate::vars::project_dialect(settings),
+            engine: quorate_vars::render::engine(settings),
+            dialect: quorate_vars::project_dialect(settings),
         })),
         ..InventoryOptions::default()
     }
@@ -191,7 +191,7 @@ impl quorate_inventory::Decrypt for VaultDecrypt {
         let plain = quorate_vault::decrypt(&String::from_utf8_lossy(text), &self.0)?;
         let text = String::from_utf8(plain.to_vec())
             .map_err(|_| format!("{} is not UTF-8 text after decryption", path.display()))?;
-        crate::secrets::register_file_text(&text);
+        quorate_playbook::secrets::register_file_text(&text);
         Ok(text)
     }
 }
@@ -331,10 +331,10 @@ fn source_diags(loaded: &LoadedInventory, found: &mut Vec<Diag>) {
                 && let Some(source) = quorate_value::source_of(span.file)
                 && let Some(line) = source.text.lines().nth((span.line as usize).saturating_sub(1))
             {
-                crate::secrets::register_pairs(line);
+                quorate_playbook::secrets::register_pairs(line);
             }
             // Both can contain the output of an inventory script.
-            crate::secrets::register_shown(&Value::from(error.to_string()));
+            quorate_playbook::secrets::register_shown(&Value::from(error.to_string()));
             let place = error.span().or_else(|| whole_file(Path::new(&failure.source)));
             found.push(with_place_and_help(
                 Diag::error("E0303", error.to_string()),
@@ -350,7 +350,7 @@ fn source_diags(loaded: &LoadedInventory, found: &mut Vec<Diag>) {
             continue;
         }
         let text = warning.to_string();
-        crate::secrets::register_shown(&Value::from(text.as_str()));
+        quorate_playbook::secrets::register_shown(&Value::from(text.as_str()));
         let diag = Diag::warning("W0303", text);
         found.push(with_place_and_help(diag, warning.span(), None, warning.nearest()));
     }

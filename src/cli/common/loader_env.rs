@@ -1,14 +1,14 @@
 //! Connects the loader of playbooks to a project: its vaults, variables, modules and lookups.
 
 use crate::cli::error::CommandError;
-use crate::diag::Diag;
-use crate::playbook::actions::Executor;
-use crate::playbook::{Collections, Loader, LoaderEnv, SearchPaths, elsewhere, short_name};
-use crate::report::display;
-use crate::settings::Settings;
-use crate::settings::release::{Change, Release};
-use crate::vars::SharedVars;
+use quorate_playbook::diag::Diag;
+use quorate_playbook::playbook::actions::Executor;
+use quorate_playbook::playbook::{Collections, Loader, LoaderEnv, SearchPaths, elsewhere, short_name};
+use quorate_playbook::settings::Settings;
+use quorate_playbook::settings::release::{Change, Release};
+use quorate_report::display;
 use quorate_value::{Dict, FileId, Value};
+use quorate_vars::SharedVars;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -108,15 +108,15 @@ impl LoaderEnv for ProjectEnv {
             return Ok(value.clone());
         }
         let shared = self.shared.upgrade().expect("the run outlives its loader");
-        let play = Arc::new(crate::vars::PlayVars::default());
-        let mut scope = crate::vars::TaskScope::new(&shared, &play, &Arc::from(""), None);
+        let play = Arc::new(quorate_vars::PlayVars::default());
+        let mut scope = quorate_vars::TaskScope::new(&shared, &play, &Arc::from(""), None);
         for layer in vars.iter().rev() {
             scope.locals.update(layer);
         }
         let extra = shared.extra.clone();
         scope.locals.update(&extra);
-        crate::vars::render::value(&scope, value).map_err(|e| {
-            let span = crate::playbook::span_of(value, quorate_value::Span::default());
+        quorate_vars::render::value(&scope, value).map_err(|e| {
+            let span = quorate_playbook::playbook::span_of(value, quorate_value::Span::default());
             Diag::error(
                 "E0112",
                 format!("the name of an import cannot depend on a host, because imports are read before the run: {e}"),
@@ -127,7 +127,7 @@ impl LoaderEnv for ProjectEnv {
     }
 
     fn resolve_action(&self, name: &str, collections: &[String]) -> Option<String> {
-        if self.rejected.iter().any(|word| crate::playbook::short_name(name) == word) {
+        if self.rejected.iter().any(|word| quorate_playbook::playbook::short_name(name) == word) {
             return None;
         }
         let built_in = resolve(name);
@@ -151,14 +151,16 @@ impl LoaderEnv for ProjectEnv {
     }
 
     fn action_names(&self) -> Vec<String> {
-        let actions = crate::playbook::actions::ACTIONS.iter().filter(|action| action.runs != Executor::Host);
+        let actions = quorate_playbook::playbook::actions::ACTIONS
+            .iter()
+            .filter(|action| action.runs != Executor::Host);
         let mut names: Vec<String> = actions.map(|action| action.name.to_owned()).collect();
         names.extend(quorate_module::catalogue::names().map(str::to_owned));
         names
     }
 
     fn has_lookup(&self, name: &str) -> bool {
-        let short = crate::playbook::short_name(name);
+        let short = quorate_playbook::playbook::short_name(name);
         // lookups of collections are only searched when they run
         short.contains('.')
             || crate::cli::doc::summaries::LOOKUPS.iter().any(|(known, _)| *known == short)
@@ -192,7 +194,7 @@ impl LoaderEnv for ProjectEnv {
 /// The full name of a module or action of Quorate; `None` if there is no such module.
 fn resolve(name: &str) -> Option<String> {
     let short = short_name(name);
-    if crate::playbook::actions::is_action(short) {
+    if quorate_playbook::playbook::actions::is_action(short) {
         return Some(if name.contains('.') || short.starts_with("etcd_") {
             name.to_owned()
         } else {
@@ -200,7 +202,7 @@ fn resolve(name: &str) -> Option<String> {
         });
     }
     let shutdown = "community.general.shutdown";
-    if matches!(name, "shutdown") && crate::playbook::actions::is_action(shutdown) {
+    if matches!(name, "shutdown") && quorate_playbook::playbook::actions::is_action(shutdown) {
         return Some(shutdown.to_owned());
     }
     if let Some(module) = quorate_module::catalogue::find(name) {

@@ -8,11 +8,11 @@
 use super::CommonArgs;
 use crate::cli::error::CommandError;
 use crate::cli::project;
-use crate::playbook::SearchPaths;
-use crate::report::{OutputOptions, display};
-use crate::settings::{SettingSource, Settings};
-use crate::vars::{CommandLine, RunOptions, shipped};
 use quorate_inventory::Limit;
+use quorate_playbook::playbook::SearchPaths;
+use quorate_playbook::settings::{SettingSource, Settings};
+use quorate_report::{OutputOptions, display};
+use quorate_vars::{CommandLine, RunOptions, shipped};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -118,9 +118,12 @@ impl Resolved {
 
 /// Reads the settings, prints their warnings, and opens the log that they name.
 fn read_settings(cwd: &Path) -> Result<Settings, CommandError> {
-    let settings = Settings::load(&crate::environment, cwd)?;
-    for warning in
-        settings.warnings.iter().chain(&settings.slips).chain(&settings.without_effect(&crate::environment))
+    let settings = Settings::load(&quorate_playbook::environment, cwd)?;
+    for warning in settings
+        .warnings
+        .iter()
+        .chain(&settings.slips)
+        .chain(&settings.without_effect(&quorate_playbook::environment))
     {
         display::warning(warning);
     }
@@ -176,14 +179,15 @@ fn search_paths(
 ) -> SearchPaths {
     let inspects = caller == Caller::Inspection;
     let mut roles = settings.paths("DEFAULT_ROLES_PATH");
-    if let Some(own) = own_roles.filter(|own| !roles.iter().any(|known| crate::normalize_path(known) == *own))
+    if let Some(own) =
+        own_roles.filter(|own| !roles.iter().any(|known| quorate_playbook::normalize_path(known) == *own))
     {
         roles.insert(0, own);
     }
     roles.extend(roles_before_installation(settings).filter(|_| inspects));
     let source_tree = playbook_dir.ancestors().filter(|_| inspects).find_map(collection_in);
     SearchPaths {
-        collections: Arc::new(crate::vars::collections(&playbook_dir, settings, source_tree)),
+        collections: Arc::new(quorate_vars::collections(&playbook_dir, settings, source_tree)),
         playbook_dir,
         roles,
         private_roles: settings.flag("DEFAULT_PRIVATE_ROLE_VARS"),
@@ -212,7 +216,7 @@ fn verbosity(settings: &Settings, name: &str) -> u8 {
 /// Waiting for hosts is cheap, so without an explicit number of forks, many hosts are worked on in parallel.
 fn forks(settings: &Settings) -> usize {
     let is_set = settings.source("DEFAULT_FORKS") != &SettingSource::Default;
-    settings.number("DEFAULT_FORKS").filter(|_| is_set).map_or(crate::vars::WIDE, |n| n.max(1) as usize)
+    settings.number("DEFAULT_FORKS").filter(|_| is_set).map_or(quorate_vars::WIDE, |n| n.max(1) as usize)
 }
 
 fn overrides_guard(flags: &CommonArgs) -> Result<bool, CommandError> {

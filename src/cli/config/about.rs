@@ -1,6 +1,6 @@
 //! The description of each setting, and whether it has an effect in Quorate.
 //!
-//! **Invariant:** every key of [`crate::settings::KEYS`] is in this table once, and has the effect `Works` only if the
+//! **Invariant:** every key of [`quorate_playbook::settings::KEYS`] is in this table once, and has the effect `Works` only if the
 //! program uses it. `tests/settings/run` checks the effect of each such setting.
 
 /// The effect of a setting.
@@ -154,7 +154,7 @@ mod tests {
     #[test]
     fn every_setting_is_described_once() {
         let mut described: Vec<&str> = ABOUT.iter().map(|(name, ..)| *name).collect();
-        let mut known: Vec<&str> = crate::settings::KEYS.iter().map(|key| key.name).collect();
+        let mut known: Vec<&str> = quorate_playbook::settings::KEYS.iter().map(|key| key.name).collect();
         described.sort_unstable();
         known.sort_unstable();
         assert_eq!(described, known);

@@ -45,7 +45,7 @@ pub(in crate::cli) fn all() -> impl Iterator<Item = Keyword> {
 
 #[cfg(test)]
 mod tests {
-    use crate::playbook::{play_keys, task_keys};
+    use quorate_playbook::playbook::{play_keys, task_keys};
     use std::collections::BTreeSet;
 
     #[test]

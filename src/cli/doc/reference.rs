@@ -143,7 +143,7 @@ fn releases_page() -> String {
     let mut table = String::from(
         "| releases | what is different there | with 2.19, and without the setting |\n|---|---|---|",
     );
-    for row in &crate::settings::release::CHANGES {
+    for row in &quorate_playbook::settings::release::CHANGES {
         let _ = write!(table, "\n| {} | {} | {} |", row.releases(), cell(row.there), cell(row.usually));
     }
     include_str!("releases.txt").replace("NOTE\n", NOTE).replace("TABLE", &table)
@@ -158,7 +158,7 @@ fn errors_page() -> String {
     let mut out = format!(
         "# Message codes\n{NOTE}\n`quorate help CODE` shows the same. Codes begin with E (error), W (warning) or G (a step that a guard refused).\n\n| code | what it means | what to do |\n|---|---|---|\n"
     );
-    for (code, what, remedy) in crate::codes::CODES {
+    for (code, what, remedy) in quorate_playbook::codes::CODES {
         let _ = writeln!(out, "| {code} | {} | {} |", cell(what), cell(remedy));
     }
     out.push_str("\n## Exit statuses\n\n| status | meaning for Quorate's own commands |\n|---|---|\n");

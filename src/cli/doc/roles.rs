@@ -5,8 +5,8 @@
 use super::{Args, option, style, wrapped, yaml};
 use crate::cli::error::CommandError;
 use crate::cli::status;
-use crate::report::display;
-use crate::settings::Settings;
+use quorate_playbook::settings::Settings;
+use quorate_report::display;
 use quorate_value::{Dict, FileId, Value, dict, str_of};
 use std::path::{Path, PathBuf};
 
@@ -20,7 +20,7 @@ struct Role {
 
 /// Prints a template of the shipped roles.
 pub(super) fn template(name: &str) -> Result<u8, CommandError> {
-    let files = crate::vars::shipped::PROJECT.iter();
+    let files = quorate_vars::shipped::PROJECT.iter();
     let templates: Vec<_> =
         files.filter_map(|(path, text)| Some((path.split_once("/templates/")?.1, *text))).collect();
     let Some((_, text)) = templates.iter().find(|(file, _)| *file == name) else {
@@ -123,10 +123,10 @@ fn find_roles(args: &Args) -> Result<Vec<Role>, CommandError> {
     let mut folders: Vec<PathBuf> =
         args.roles_path.iter().flat_map(|paths| paths.split(':')).map(PathBuf::from).collect();
     folders.push(args.playbook_dir.as_ref().map_or_else(|| here.clone(), PathBuf::from).join("roles"));
-    folders.extend(Settings::load(&crate::environment, &here)?.paths("DEFAULT_ROLES_PATH"));
+    folders.extend(Settings::load(&quorate_playbook::environment, &here)?.paths("DEFAULT_ROLES_PATH"));
     // the roles of the program are shown, but not listed
     if !args.names.is_empty() {
-        folders.extend(crate::vars::shipped::folder().map(|folder| folder.join("roles")));
+        folders.extend(quorate_vars::shipped::folder().map(|folder| folder.join("roles")));
     }
     let mut roles: Vec<Role> = Vec::new();
     for entry in folders.iter().filter_map(|folder| folder.read_dir().ok()).flatten().flatten() {

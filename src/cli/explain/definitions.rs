@@ -6,11 +6,11 @@
 use super::relative;
 use crate::cli::common::Project;
 use crate::cli::error::CommandError;
-use crate::compile::PlayCompiler;
-use crate::playbook::{Play, RoleUse};
-use crate::program::{SlotContent, StepContext, TagFilter};
-use crate::vars::{Level, PlayVars, TaskScope, find_vars_file, roles_of};
+use quorate_playbook::playbook::{Play, RoleUse};
+use quorate_playbook::program::{SlotContent, StepContext, TagFilter};
+use quorate_run::compile::PlayCompiler;
 use quorate_value::{Value, str_of};
+use quorate_vars::{Level, PlayVars, TaskScope, find_vars_file, roles_of};
 use std::collections::HashSet;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -76,7 +76,7 @@ impl<'a> PlayView<'a> {
                     .vars_files
                     .iter()
                     .flat_map(|it| it.as_list().unwrap_or(std::slice::from_ref(it)));
-                let names = names.filter_map(|name| crate::vars::render::value(scope, name).ok());
+                let names = names.filter_map(|name| quorate_vars::render::value(scope, name).ok());
                 names.filter_map(|name| find_vars_file(&self.vars.dir, &str_of(&name))).collect()
             }
             _ => vec![self.play.file.clone()],

@@ -5,8 +5,8 @@ mod by_name;
 use super::{Args, Directories, Requirement, absolute, files, git, requirements};
 use crate::cli::error::CommandError;
 use crate::cli::status;
-use crate::report::display;
 use quorate_protocol::hex;
+use quorate_report::display;
 use quorate_value::{Dict, JsonStyle, Value, dict, str_of};
 use sha2::{Digest as _, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,7 +79,7 @@ fn is_name(text: &str) -> bool {
 
 fn json_file(path: &Path) -> Result<Value, CommandError> {
     let text = std::fs::read(path).map_err(|e| {
-        CommandError::start(format!("cannot read {}: {}", path.display(), crate::os::plain_io(&e)))
+        CommandError::start(format!("cannot read {}: {}", path.display(), quorate_playbook::os::plain_io(&e)))
     })?;
     quorate_yaml::parse_file(path, &text).map(|d| d.root.to_value()).map_err(CommandError::start)
 }

@@ -16,7 +16,7 @@ pub(super) fn clone(url: &str, version: Option<&str>, into: &Path) -> Result<(),
     let mut command = Command::new("git");
     command.args(["clone", "--quiet", "--", bare]).arg(into);
     if let Some(login) = &login {
-        command.envs(login.environment(crate::environment("GIT_CONFIG_PARAMETERS")));
+        command.envs(login.environment(quorate_playbook::environment("GIT_CONFIG_PARAMETERS")));
     }
     run(&mut command, &format!("git clone {bare}"))?;
     if let Some(version) = version.filter(|version| *version != "HEAD") {
@@ -28,10 +28,9 @@ pub(super) fn clone(url: &str, version: Option<&str>, into: &Path) -> Result<(),
 }
 
 fn run(command: &mut Command, what: &str) -> Result<(), CommandError> {
-    let output = command
-        .stdin(std::process::Stdio::null())
-        .output()
-        .map_err(|e| CommandError::start(format!("cannot start `git`: {}", crate::os::plain_io(&e))))?;
+    let output = command.stdin(std::process::Stdio::null()).output().map_err(|e| {
+        CommandError::start(format!("cannot start `git`: {}", quorate_playbook::os::plain_io(&e)))
+    })?;
     if output.status.success() {
         return Ok(());
     }

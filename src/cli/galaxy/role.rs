@@ -3,7 +3,7 @@
 use super::{Directories, Requirement, absolute, files, git, requirements};
 use crate::cli::error::CommandError;
 use crate::cli::status;
-use crate::report::display;
+use quorate_report::display;
 use quorate_value::{Value, str_of};
 use std::path::Path;
 

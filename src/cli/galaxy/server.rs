@@ -10,8 +10,8 @@
 use super::Args;
 use super::version::Version;
 use crate::cli::error::CommandError;
-use crate::settings::Settings;
 use quorate_http::{HttpRequest, HttpResponse, Url, fetch};
+use quorate_playbook::settings::Settings;
 use quorate_value::{Value, quote, str_of};
 use std::cell::OnceCell;
 use std::collections::HashSet;
@@ -84,7 +84,9 @@ impl<'a> Servers<'a> {
 
     fn setting(&self, variable: &str, section: &str, key: &str) -> Option<String> {
         let written = || self.settings.written(section, key).map(str::to_owned);
-        crate::environment(&variable.to_uppercase()).or_else(written).filter(|text| !text.is_empty())
+        quorate_playbook::environment(&variable.to_uppercase())
+            .or_else(written)
+            .filter(|text| !text.is_empty())
     }
 
     fn general(&self, key: &str) -> Option<String> {
@@ -106,7 +108,7 @@ impl<'a> Servers<'a> {
         Ok(Server {
             login: url
                 .take_credentials()
-                .inspect(|(_, password)| crate::secrets::register_password(password)),
+                .inspect(|(_, password)| quorate_playbook::secrets::register_password(password)),
             url,
             token: None,
             token_service: None,
@@ -122,7 +124,8 @@ impl<'a> Servers<'a> {
             CommandError::start(format!("the server `{name}` has no `url`: set it in [galaxy_server.{name}]"))
         };
         let server = self.at(&self.of(name, "url").ok_or_else(no_url)?)?;
-        let secret = |key| self.of(name, key).inspect(|text| crate::secrets::register_password(text));
+        let secret =
+            |key| self.of(name, key).inspect(|text| quorate_playbook::secrets::register_password(text));
         let login = self.of(name, "username").map(|user| (user, secret("password").unwrap_or_default()));
         let client = self.of(name, "client_id").unwrap_or_else(|| "cloud-services".into());
         let is_unchecked =
@@ -244,7 +247,7 @@ impl Server {
         let mut response = self.get(url)?.ok_or_else(|| failed(url, "there is no such file"))?;
         let copied =
             std::fs::File::create(to).and_then(|mut file| std::io::copy(&mut response.body, &mut file));
-        copied.map(drop).map_err(|error| failed(url, crate::os::plain_io(&error)))
+        copied.map(drop).map_err(|error| failed(url, quorate_playbook::os::plain_io(&error)))
     }
 
     fn collection_url(&self, name: &str) -> Result<Option<String>, CommandError> {
@@ -326,7 +329,7 @@ impl Server {
         let mut request = HttpRequest::get(&url.text());
         (request.timeout, request.tls.insecure) = (self.timeout, self.is_unchecked);
         request.agent = format!("ansible-galaxy (quorate {})", env!("CARGO_PKG_VERSION"));
-        request.proxy_environment = Some(crate::vars::proxy_variables());
+        request.proxy_environment = Some(quorate_vars::proxy_variables());
         request
     }
 
@@ -347,7 +350,7 @@ impl Server {
         let answer = read_json(&url, fetch(&request).map_err(|error| failed(&url, error))?)?;
         let access = answer.and_then(|answer| text(&answer, "access_token"));
         let access = access.ok_or_else(|| failed(&url, "it does not accept the token; get a new one"))?;
-        crate::secrets::register_password(&access);
+        quorate_playbook::secrets::register_password(&access);
         Ok(Some(self.authorization.get_or_init(|| format!("Bearer {access}")).clone()))
     }
 }
@@ -358,7 +361,7 @@ fn read_json(url: &Url, response: HttpResponse) -> Result<Option<Value>, Command
         .body
         .take(LARGEST_ANSWER)
         .read_to_end(&mut bytes)
-        .map_err(|error| failed(url, crate::os::plain_io(&error)))?;
+        .map_err(|error| failed(url, quorate_playbook::os::plain_io(&error)))?;
     Ok(quorate_value::from_json_str(&String::from_utf8_lossy(&bytes)).ok())
 }
 

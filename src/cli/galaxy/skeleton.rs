@@ -3,7 +3,7 @@
 use super::Args;
 use crate::cli::error::CommandError;
 use crate::cli::status;
-use crate::report::display;
+use quorate_report::display;
 use std::path::PathBuf;
 
 fn new_directory(args: &Args, below: &str, what: &str) -> Result<PathBuf, CommandError> {

@@ -3,12 +3,12 @@
 //! Names are those of the play's first host.
 
 use crate::cli::effects::{Effects, MAX_INCLUDE_DEPTH, first_host, included_by, steps_of};
-use crate::compile::PlayCompiler;
-use crate::program::draw::Drawing;
-use crate::program::{Barrier, EdgeReason, GraphNode, Step};
-use crate::vars::{PlayVars, SharedVars};
 use indexmap::IndexSet;
+use quorate_playbook::program::draw::Drawing;
+use quorate_playbook::program::{Barrier, EdgeReason, GraphNode, Step};
+use quorate_run::compile::PlayCompiler;
 use quorate_value::str_of;
+use quorate_vars::{PlayVars, SharedVars};
 use std::sync::Arc;
 
 /// A title names so many hosts.
@@ -127,7 +127,7 @@ impl Node {
     /// What its tasks may do, in lines of about this many characters.
     pub(super) fn lines(&self, width: usize) -> Vec<String> {
         let effects = &self.effects;
-        let here = format!("{}/", crate::whole_folder(std::path::Path::new("")).display());
+        let here = format!("{}/", quorate_playbook::whole_folder(std::path::Path::new("")).display());
         let mut files: Vec<&str> =
             effects.files.iter().map(|path| path.strip_prefix(&here).unwrap_or(path)).collect();
         files.sort_unstable();

@@ -1,8 +1,8 @@
 //! Draws the outlines of plays, as text or as SVG. Their nodes follow each other, so they need no layout.
 
 use super::outline::Outline;
-use crate::report::display::one_line;
-use crate::report::escape_xml;
+use quorate_report::display::one_line;
+use quorate_report::escape_xml;
 use unicode_width::UnicodeWidthStr as _;
 
 /// The characters beside a label.
@@ -85,7 +85,7 @@ struct Canvas {
 impl Canvas {
     fn write(&mut self, x: usize, class: &str, text: &str) {
         // An escaped secret would no longer be found.
-        let text = crate::secrets::scrub(text);
+        let text = quorate_playbook::secrets::scrub(text);
         self.width = self.width.max(x + text.width() * COLUMN + GAP);
         self.body += &format!(
             "<text class=\"{class}\" x=\"{x}\" y=\"{}\">{}</text>\n",

@@ -1,7 +1,7 @@
 //! How long each host worked and waited during a run, and for which task of which host it waited longest.
 
 use super::{columns, seconds};
-use crate::journal::{RecordedResult, RecordedRun};
+use quorate_journal::{RecordedResult, RecordedRun};
 use std::collections::BTreeMap;
 
 /// Gaps between tasks below so many milliseconds are the time that the controller itself needs, not waits.
@@ -89,7 +89,7 @@ pub(super) fn table(run: &RecordedRun, all: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::journal::tests::successful_tasks;
+    use quorate_journal::tests::successful_tasks;
 
     #[test]
     fn host_waits_for_the_one_that_ends_last() {

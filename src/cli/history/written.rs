@@ -2,11 +2,11 @@
 
 use super::command_line;
 use crate::cli::error::CommandError;
-use crate::journal::{RecordedRun, RunEnd};
-use crate::program::StepId;
-use crate::report::record::{HostResult, PlayRecord, RunRecord, TaskRecord};
-use crate::report::{Counts, file, html};
 use indexmap::IndexMap;
+use quorate_journal::{RecordedRun, RunEnd};
+use quorate_playbook::program::StepId;
+use quorate_report::record::{HostResult, PlayRecord, RunRecord, TaskRecord};
+use quorate_report::{Counts, file, html};
 use std::io::Write as _;
 use std::path::Path;
 use std::sync::Arc;
@@ -14,11 +14,15 @@ use std::sync::Arc;
 /// Writes the report, and returns a message with its path.
 pub(super) fn write(run: &RecordedRun, path: &Path) -> Result<String, CommandError> {
     let cannot = |e: std::io::Error| {
-        CommandError::start(format!("cannot write {}: {}", path.display(), crate::os::plain_io(&e)))
+        CommandError::start(format!(
+            "cannot write {}: {}",
+            path.display(),
+            quorate_playbook::os::plain_io(&e)
+        ))
     };
     let page = html::page(&record(run), &command_line(run));
     let mut file = file::open(path, file::IfExists::Replace).map_err(cannot)?;
-    file.write_all(crate::secrets::scrub(&page).as_bytes()).map_err(cannot)?;
+    file.write_all(quorate_playbook::secrets::scrub(&page).as_bytes()).map_err(cannot)?;
     Ok(format!("wrote {}", path.display()))
 }
 

@@ -7,10 +7,10 @@ use super::place::CursorContext;
 use crate::cli::check::files::ProjectFileKind;
 use crate::cli::check::tasks::{entry_keys, spec_of};
 use crate::cli::doc;
-use crate::playbook::{play_keys, short_name};
-use crate::vars::magic_names;
 use lsp_types::{CompletionItem, CompletionItemKind, Documentation, MarkupContent, MarkupKind};
 use quorate_module::spec::{Param, ParamType as Type};
+use quorate_playbook::playbook::{play_keys, short_name};
+use quorate_vars::magic_names;
 
 /// The word at a column of a line.
 pub(super) fn word_at(row: &str, column: u32) -> String {

@@ -7,7 +7,7 @@
 
 use crate::cli::check::files::{self, ProjectFileKind};
 use crate::cli::check::tasks;
-use crate::playbook::is_identifier;
+use quorate_playbook::playbook::is_identifier;
 use quorate_value::{FileId, Span};
 use quorate_yaml::{Mapping, Node};
 use std::collections::HashMap;

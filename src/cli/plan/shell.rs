@@ -8,10 +8,10 @@
 //! secrets: the comment names the variable or the file that has them. Text of hosts is quoted, or part of a comment of
 //! one line.
 
-use crate::forecast::{ExpectedStatus, PlanItem, PlannedCall};
-use crate::playbook::short_name;
-use crate::report::display;
 use indexmap::IndexMap;
+use quorate_journal::forecast::{ExpectedStatus, PlanItem, PlannedCall};
+use quorate_playbook::playbook::short_name;
+use quorate_report::display;
 use quorate_system::shlex;
 use quorate_value::{Dict, Value, raw, str_of};
 use sha2::{Digest as _, Sha256};
@@ -243,7 +243,8 @@ fn ownership(args: &Args<'_>, path: &str) -> Vec<String> {
 fn ownership_of_copy(call: &PlannedCall) -> Vec<String> {
     let args = Args(&call.args);
     let copied = matches!(short_name(&call.module), "copy" | "template") && !call.hidden;
-    let path = args.text(&["dest"]).filter(|path| copied && !crate::secrets::contains_secret(path));
+    let path =
+        args.text(&["dest"]).filter(|path| copied && !quorate_playbook::secrets::contains_secret(path));
     path.map_or_else(Vec::new, |path| ownership(&args, &path))
 }
 
@@ -399,7 +400,7 @@ fn commands(call: &PlannedCall, item: &PlanItem) -> Result<Vec<String>, NotScrip
     {
         let text = |names: &[&str]| {
             let found = names.iter().find_map(|name| call.args.get(name)).map(str_of);
-            found.filter(|text| !crate::secrets::contains_secret(text))
+            found.filter(|text| !quorate_playbook::secrets::contains_secret(text))
         };
         let target = text(&["dest", "path"]).map_or_else(String::new, |path| format!(" for {path}"));
         let file = text(&["src"]).map(|src| format!("the file {src} on this computer"));
@@ -413,8 +414,8 @@ fn commands(call: &PlannedCall, item: &PlanItem) -> Result<Vec<String>, NotScrip
     }
     let (args, diff) = (Args(&call.args), call.diff.as_str());
     // secrets in a difference are masked, so the file would get wrong content, and its digest would not match
-    if diff.contains(crate::secrets::STARS)
-        || args.text(&["content"]).is_some_and(|text| text.contains(crate::secrets::STARS))
+    if diff.contains(quorate_playbook::secrets::STARS)
+        || args.text(&["content"]).is_some_and(|text| text.contains(quorate_playbook::secrets::STARS))
     {
         let target = args.text(&["dest", "path"]).unwrap_or_default();
         return Err(NotScripted::Masked(target));
@@ -614,7 +615,7 @@ fn commands(call: &PlannedCall, item: &PlanItem) -> Result<Vec<String>, NotScrip
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::forecast::PlanKey;
+    use quorate_journal::forecast::PlanKey;
     use quorate_value::{Str, dict};
 
     fn call(module: &str, args: Dict, diff: &str) -> PlannedCall {
@@ -631,7 +632,7 @@ mod tests {
             nth: 0,
             changes: true,
             diff: diff.into(),
-            after: crate::forecast::PlannedContent::Unknown,
+            after: quorate_journal::forecast::PlannedContent::Unknown,
         }
     }
 
@@ -737,7 +738,7 @@ mod tests {
         ] {
             for context in [0, 3] {
                 let value = Value::dict(dict! {"before" => before.as_str(), "after" => after.as_str()});
-                let diff = crate::report::diff::render_within(&value, context);
+                let diff = quorate_report::diff::render_within(&value, context);
                 let commands = edit_commands(&diff, &path).unwrap().join("\n");
                 std::fs::write(&file, &before).unwrap();
                 assert_eq!(run(&commands), (true, String::new()), "{commands}");
@@ -751,7 +752,7 @@ mod tests {
             }
         }
         let without_line_end =
-            crate::report::diff::render_within(&Value::dict(dict! {"before" => "a", "after" => "b"}), 3);
+            quorate_report::diff::render_within(&Value::dict(dict! {"before" => "a", "after" => "b"}), 3);
         assert_eq!(edit_commands(&without_line_end, "/x"), None, "{without_line_end}");
     }
 

@@ -6,12 +6,12 @@
 //! **Invariant:** "no keys" is said only of a shipped playbook, or of a plan without unknown tasks.
 
 use crate::cli::check::count;
-use crate::etcd::context::cluster::{self, Cluster, GuardContext};
-use crate::forecast::{ClusterEffects, ExpectedStatus, Forecast, PlanItem, PlannedCall};
-use crate::report::progress::{Line, Progress};
-use crate::report::{Event, Recap, Status};
 use quorate_etcd::Observation;
+use quorate_journal::forecast::{ClusterEffects, ExpectedStatus, Forecast, PlanItem, PlannedCall};
+use quorate_looking::context::cluster::{self, Cluster, EtcdContext};
 use quorate_planner::facts::CONFIGURATION;
+use quorate_report::progress::{Line, Progress};
+use quorate_report::{Event, Recap, Status};
 use quorate_value::str_of;
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -105,7 +105,7 @@ impl Summary {
 
     pub(super) fn add_cluster(
         &mut self,
-        context: &GuardContext,
+        context: &EtcdContext,
         cluster: &Cluster,
         now: &Observation,
         plan: &Planned,
@@ -207,7 +207,7 @@ impl Planned<'_> {
     }
 
     /// Whether the plan creates the data directory of a member.
-    fn creates_data(&self, scope: &crate::vars::TaskScope) -> bool {
+    fn creates_data(&self, scope: &quorate_vars::TaskScope) -> bool {
         let data = cluster::text(scope, "etcd_data").unwrap_or_else(|| "/data/etcd".into());
         self.items
             .iter()

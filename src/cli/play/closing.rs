@@ -1,25 +1,26 @@
 //! The short output of an operation: whether a run gets it, and its closing sentence with the state of the cluster.
 
 use crate::cli::common::{self, CommonArgs, Project};
+use crate::cli::etcd::clusters;
 use crate::cli::status;
-use crate::etcd::commands::clusters;
-use crate::etcd::context::cluster::Cluster;
-use crate::etcd::looking::reach::ClusterConnections;
-use crate::report::progress::Progress;
-use crate::report::{DefaultCallback, Event, EventSink as _, Recap, RunningSteps, ShortView};
-use crate::run::Run;
 use quorate_etcd::Observation;
+use quorate_looking::context::cluster::Cluster;
+use quorate_looking::reach::ClusterConnections;
+use quorate_operations::EtcdRun;
+use quorate_report::progress::Progress;
+use quorate_report::{DefaultCallback, Event, EventSink as _, Recap, RunningSteps, ShortView};
+use quorate_run::Run;
 use std::io::IsTerminal as _;
 use std::sync::Arc;
 
 /// Creates a run with the short output; `None` with `-v`, and if a callback for programs is set.
-pub(super) fn start(project: &Project, shape: &CommonArgs) -> Option<(Arc<Run>, ShortView)> {
+pub(super) fn start(project: &Project, shape: &CommonArgs) -> Option<(EtcdRun, ShortView)> {
     if project.output.verbosity > 0
         || matches!(common::stdout_callback(project).as_str(), "json" | "minimal" | "oneline")
     {
         return None;
     }
-    let is_dumb = crate::environment("TERM").is_none_or(|term| term.is_empty() || term == "dumb");
+    let is_dumb = quorate_playbook::environment("TERM").is_none_or(|term| term.is_empty() || term == "dumb");
     let is_terminal = !shape.plain && !is_dumb && std::io::stdout().is_terminal();
     let running = Arc::new(RunningSteps::default());
     let view = ShortView::new(project.look, shape.check, is_terminal, running.clone());
@@ -29,11 +30,11 @@ pub(super) fn start(project: &Project, shape: &CommonArgs) -> Option<(Arc<Run>, 
 }
 
 /// Whether `quorate play` shows a line for each tag: all plays are Quorate's own, and no other output is set.
-pub(super) fn shows_tags(project: &Project, books: &[crate::run::Playbook]) -> bool {
-    let is_default =
-        project.shared.settings.source("DEFAULT_STDOUT_CALLBACK") == &crate::settings::SettingSource::Default;
+pub(super) fn shows_tags(project: &Project, books: &[quorate_run::Playbook]) -> bool {
+    let is_default = project.shared.settings.source("DEFAULT_STDOUT_CALLBACK")
+        == &quorate_playbook::settings::SettingSource::Default;
     let mut plays = books.iter().flat_map(|book| &book.plays).peekable();
-    is_default && plays.peek().is_some() && plays.all(|play| crate::vars::shipped::is_playbook(&play.file))
+    is_default && plays.peek().is_some() && plays.all(|play| quorate_vars::shipped::is_playbook(&play.file))
 }
 
 /// Prints the counts of each host, which scripts look for.
@@ -42,7 +43,7 @@ pub(super) fn print_recap(project: &Project, recap: &Recap) {
 }
 
 /// The present state of the clusters that a run has worked on.
-pub(in crate::cli) async fn observe(project: &Project, run: &Arc<Run>) -> Vec<(Cluster, Observation)> {
+pub(in crate::cli) async fn observe(project: &Project, run: &EtcdRun) -> Vec<(Cluster, Observation)> {
     let names = run.running.get().map(|running| running.cluster_names()).unwrap_or_default();
     if names.is_empty() {
         return Vec::new();
@@ -59,7 +60,7 @@ pub(in crate::cli) async fn observe(project: &Project, run: &Arc<Run>) -> Vec<(C
 }
 
 /// The last line of an operation that ends with the status `code`. With several clusters, it has a line for each.
-pub(super) async fn sentence(project: &Project, run: &Arc<Run>, progress: &Progress, code: u8) -> String {
+pub(super) async fn sentence(project: &Project, run: &EtcdRun, progress: &Progress, code: u8) -> String {
     if project.shared.options.check {
         let verdict = if code == status::DONE { "nothing was changed" } else { "this run would fail" };
         return format!("{verdict} (--check)");

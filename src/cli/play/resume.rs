@@ -5,12 +5,14 @@ use super::super::common::{CommonArgs, Project};
 use super::super::error::CommandError;
 use super::super::{history, status};
 use super::PlayArgs;
-use crate::forecast::{self, Plan};
-use crate::journal::{self, ConnectionFlags, Inputs, Journal, RecordedRun, Resume, RunEnd, RunRequest};
-use crate::place::RunLocation;
-use crate::program::TagFilter;
-use crate::report::{Recap, display};
-use crate::run::{Playbook, Run};
+use quorate_journal::forecast::{self, Plan};
+use quorate_journal::{
+    self as journal, ConnectionFlags, Inputs, Journal, RecordedRun, Resume, RunEnd, RunRequest,
+};
+use quorate_playbook::place::RunLocation;
+use quorate_playbook::program::TagFilter;
+use quorate_report::{Recap, display};
+use quorate_run::{Playbook, Run};
 use std::path::{Component, Path, PathBuf};
 
 fn out_of_date(text: String) -> CommandError {
@@ -159,7 +161,7 @@ fn move_here(plan: &mut Plan) {
 
 /// Whether a playbook is one that a command such as `quorate sync` runs.
 fn is_of_operation(playbook: &Path) -> bool {
-    crate::vars::shipped::playbooks().any(|name| name.starts_with("etcd-") && playbook.ends_with(name))
+    quorate_vars::shipped::playbooks().any(|name| name.starts_with("etcd-") && playbook.ends_with(name))
 }
 
 /// An error if the hosts have changed since the plan was made: a plan made now would have other changes.

@@ -9,10 +9,10 @@
 //! Not here: what runs on which host (`run`).
 
 mod bootstrap;
-pub mod fleet;
 mod helpers;
 mod host_key;
 pub mod kubectl;
+mod lead;
 mod link;
 mod local;
 mod native;
@@ -22,6 +22,7 @@ mod ssh;
 pub mod ssh_config;
 
 pub use bootstrap::quote;
+pub use lead::{FleetLead, WorkerOutcome};
 pub use link::{Blob, BlobSource, IN_MEMORY, JobError, Link, OnDisk, Tunnel, TunnelStream};
 pub use process::Channel;
 
@@ -374,7 +375,7 @@ pub struct Pool {
     /// For how many seconds the master processes of OpenSSH stay after the run.
     persist: u64,
     /// The fleet whose controllers hold the connections to the hosts, if this controller leads one.
-    fleet: std::sync::OnceLock<Arc<fleet::Lead>>,
+    fleet: std::sync::OnceLock<Arc<dyn FleetLead>>,
 }
 
 impl Pool {
@@ -402,12 +403,12 @@ impl Pool {
     }
 
     /// Reaches the hosts through a fleet from now on.
-    pub fn led_by(&self, lead: Arc<fleet::Lead>) {
+    pub fn led_by(&self, lead: Arc<dyn FleetLead>) {
         self.fleet.set(lead).ok();
     }
 
     /// The fleet that this controller leads, if any.
-    pub fn fleet(&self) -> Option<&Arc<fleet::Lead>> {
+    pub fn fleet(&self) -> Option<&Arc<dyn FleetLead>> {
         self.fleet.get()
     }
 
@@ -622,7 +623,7 @@ impl Pool {
 
     /// Starts a command over the session of a host. If the session turns out to be dead, or sshd allows no more
     /// (`MaxSessions`), connects again and tries once more.
-    async fn channel(&self, target: &Target, command: &str) -> Result<process::Channel, ConnectError> {
+    pub async fn channel(&self, target: &Target, command: &str) -> Result<process::Channel, ConnectError> {
         let mut last = None;
         for _ in 0..2 {
             match self.session(target).await {
@@ -646,7 +647,7 @@ impl Pool {
     }
 
     /// Starts a helper over this controller's own connection to the host and returns its channel, before the handshake.
-    async fn helper(
+    pub async fn helper(
         &self,
         target: &Target,
         escalation: Option<&Become>,

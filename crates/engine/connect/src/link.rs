@@ -191,7 +191,7 @@ impl Link {
     }
 
     /// Performs the handshake with a helper that has just started.
-    pub(super) async fn handshake(channel: Channel, host: &str) -> Result<Self, ConnectError> {
+    pub async fn handshake(channel: Channel, host: &str) -> Result<Self, ConnectError> {
         let Channel { mut stdin, mut stdout, mut stderr, ending } = channel;
         let broken =
             |what: &str| ConnectError::new(ConnectStage::Helper, format!("the helper on {host} {what}"));

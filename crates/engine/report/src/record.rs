@@ -77,11 +77,11 @@ impl ClusterSample {
     /// `CLUSTER/NAME`, from earlier observations; this one adds to it.
     pub fn of(
         cluster: &str,
-        seen: &quorate_etcd::Observation,
+        seen: &quorate_quorum::Observation,
         max_lag: u64,
         known: &mut HashMap<String, String>,
     ) -> Self {
-        let mut label = |member: &quorate_etcd::SeenMember| match (&member.id, &member.host) {
+        let mut label = |member: &quorate_quorum::SeenMember| match (&member.id, &member.host) {
             (Some(id), Some(host)) => {
                 known.insert(id.to_string(), host.clone());
                 known.insert(format!("{cluster}/{}", member.name), host.clone());
@@ -90,12 +90,12 @@ impl ClusterSample {
             (Some(id), None) => known.get(&id.to_string()).cloned().unwrap_or_else(|| member.label()),
             _ => member.label(),
         };
-        let state = |member: &quorate_etcd::SeenMember| {
+        let state = |member: &quorate_quorum::SeenMember| {
             if !member.serves(max_lag) {
                 MemberState::Away
             } else if seen.leader.is_some() && member.id == seen.leader {
                 MemberState::Leader
-            } else if member.role == quorate_etcd::MemberRole::Learner {
+            } else if member.role == quorate_quorum::MemberRole::Learner {
                 MemberState::Learner
             } else {
                 MemberState::Voter
@@ -104,7 +104,7 @@ impl ClusterSample {
         let mut members: Vec<(String, MemberState)> = seen
             .members
             .iter()
-            .filter(|member| member.role != quorate_etcd::MemberRole::Unlisted)
+            .filter(|member| member.role != quorate_quorum::MemberRole::Unlisted)
             .map(|member| (label(member), state(member)))
             .collect();
         sort_members(&mut members);

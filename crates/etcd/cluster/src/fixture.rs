@@ -199,5 +199,5 @@ pub(crate) fn see(text: &str) -> Observation {
         words.iter().filter(|word| word.in_spec).map(|word| probe(word, &words)).collect();
     let extra: BTreeMap<MemberId, EndpointProbe> =
         words.iter().filter(|word| !word.in_spec).map(|word| (word.id, probe(word, &words))).collect();
-    Observation::assemble(&spec, &probes, &extra, Instant::now())
+    crate::observation::assemble(&spec, &probes, &extra, Instant::now())
 }

@@ -292,11 +292,11 @@ fn every_refusal_has_a_code_and_advice() {
         code(&Claims { held: vec![], poisoned: Some("h1 did not come back".into()) }, seen.taken).to_owned(),
     );
     // several pods in one command: this refusal comes from the controller, which parses commands
-    // (src/etcd/guard/pods.rs)
+    // (crates/etcd/guard/src/pods.rs)
     said.insert("G0121".to_owned());
-    // a start without data: this refusal comes from the controller, which queries the host (src/etcd/guard/start.rs)
+    // a start without data: this refusal comes from the controller, which queries the host (crates/etcd/guard/src/start.rs)
     said.insert("G0122".to_owned());
-    // so do those for the settings of a start, and for a second name of a machine (src/etcd/guard/identity.rs)
+    // so do those for the settings of a start, and for a second name of a machine (crates/etcd/guard/src/identity.rs)
     said.extend(["G0123", "G0124"].map(str::to_owned));
     let documented: std::collections::BTreeSet<String> = include_str!("../../../../docs/reference/errors.md")
         .lines()

@@ -9,6 +9,7 @@
 mod memory;
 
 pub use memory::Memory;
+pub use quorate_quorum::spec::{ClusterSpec, SpecMember};
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -25,38 +26,6 @@ use crate::observation::{
     EndpointProbe, EndpointResponses, ListedMember, Observation, SeenMember, StatusResponse, member_list,
 };
 use crate::peer_http::{self, PeerMembers};
-
-/// The etcd member of one host in the inventory.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SpecMember {
-    /// The host's name in the inventory.
-    pub host: String,
-    /// The member's name, if it is known.
-    pub name: Option<String>,
-    /// Its client URL.
-    pub client: Endpoint,
-    /// Its peer URL.
-    pub peer: Endpoint,
-}
-
-/// A cluster as described by the inventory.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClusterSpec {
-    /// The cluster's name, as shown to the user.
-    pub name: String,
-    /// The cluster's members.
-    pub members: Vec<SpecMember>,
-}
-
-impl ClusterSpec {
-    /// The client URL of a member: that of its host, or else the one in the member list.
-    pub fn client_url(&self, member: &SeenMember) -> Option<Endpoint> {
-        let known = self.members.iter().find(|it| Some(&it.host) == member.host.as_ref());
-        known
-            .map(|it| it.client.clone())
-            .or_else(|| member.client_urls.iter().find_map(|url| url.parse().ok()))
-    }
-}
 
 /// If collecting the answers takes longer than this, the members that answered quickly are queried again.
 const MAX_AGE: Duration = Duration::from_millis(800);
@@ -82,7 +51,7 @@ pub async fn observe_with(spec: &ClusterSpec, access: &Access, memory: Option<&M
 
     // Members outside the inventory, and members whose client URL differs from the one in the inventory.
     let found = probes(&queried);
-    let first = Observation::assemble(spec, &found, &BTreeMap::new(), started);
+    let first = crate::observation::assemble(spec, &found, &BTreeMap::new(), started);
     let elsewhere = first.members.iter().filter(|member| member.via.is_none()).filter_map(|member| {
         let known = spec.members.iter().find(|host| Some(&host.host) == member.host.as_ref());
         let urls = member.client_urls.iter().filter_map(|url| url.parse::<Endpoint>().ok());
@@ -112,7 +81,7 @@ pub async fn observe_with(spec: &ClusterSpec, access: &Access, memory: Option<&M
         }
     }
     let extra = extra.into_iter().map(|(id, queried)| (id, queried.probe)).collect();
-    Observation::assemble(spec, &probes(&queried), &extra, started)
+    crate::observation::assemble(spec, &probes(&queried), &extra, started)
 }
 
 /// Queries the learners whose status is still unknown again, with a token from a voter.

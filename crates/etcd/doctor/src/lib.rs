@@ -10,7 +10,7 @@
 //! * Causes come before their symptoms, and a symptom whose cause is known is left out.
 //! * Text from a host is quoted in commands, and escaped in the page.
 //!
-//! Not here: collecting the facts (`src/etcd/commands/doctor`, and the examiner on the hosts).
+//! Not here: collecting the facts (`src/cli/etcd/doctor`, and the examiner on the hosts).
 
 mod cause;
 pub mod check;

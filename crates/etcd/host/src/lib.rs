@@ -9,7 +9,6 @@
 //! parts of a report, so the names of their fields are released.
 
 pub mod clients;
-pub mod id;
 pub mod installation;
 pub mod log;
 pub mod member;
@@ -23,6 +22,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 pub use question::Question;
+pub use quorate_quorum::id;
 pub use site::Site;
 
 /// The name under which the helper takes a [`Question`]. It is no module for playbooks.

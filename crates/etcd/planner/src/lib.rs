@@ -26,17 +26,14 @@ pub mod clients;
 mod cure;
 mod doubt;
 mod due;
-pub mod endpoint;
 pub mod facts;
 mod finding;
 mod findings;
 mod inventory;
-pub mod live;
 pub mod naming;
 mod operation;
 mod operations;
 mod pods;
-pub mod quorum;
 mod reason;
 mod release;
 pub mod released;
@@ -61,7 +58,7 @@ pub use operations::{
     Defrag, MigrateRefusal, NewAddress, RestoreRefusal, UpgradeRefusal, assume_new_addresses,
 };
 pub use pods::{PodTrouble, SetFacts};
-pub use quorate_host::id;
+pub use quorate_quorum::{endpoint, id, live, quorum};
 pub use reason::{Damage, Hazard, Reason};
 pub use release::Release;
 pub use request::{Circumstances, ProjectKeys, Request, Restore, Snapshot};

@@ -3,9 +3,9 @@
 //!
 //! In: a compiled text, and the files of the project. Out: warnings.
 
-use crate::diag::Diag;
-use crate::playbook::{Loader, is_identifier};
-use crate::settings::release::{Change, Release};
+use quorate_playbook::diag::Diag;
+use quorate_playbook::playbook::{Loader, is_identifier};
+use quorate_playbook::settings::release::{Change, Release};
 use quorate_template::{Engine, Template};
 use quorate_value::{Span, Str, Value};
 use quorate_yaml::Node;

@@ -8,7 +8,7 @@ use crate::cli::galaxy::resolve::{Index, Need, resolve};
 use crate::cli::galaxy::server::{Release, Server};
 use crate::cli::galaxy::version::Version;
 use crate::cli::galaxy::{Directories, Requirement};
-use crate::report::display;
+use quorate_report::display;
 use std::collections::HashMap;
 use std::path::Path;
 use std::rc::Rc;

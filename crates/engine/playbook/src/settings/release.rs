@@ -2,7 +2,7 @@
 //!
 //! Source: the changelogs and porting guides of ansible-core, and runs of each release.
 //!
-//! Not here: the warnings for projects that name no release (`src/vars/releases.rs`).
+//! Not here: the warnings for projects that name no release (`crates/engine/vars/src/releases.rs`).
 
 use std::fmt;
 

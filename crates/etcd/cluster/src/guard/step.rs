@@ -9,22 +9,7 @@ use crate::id::MemberId;
 use crate::quorum::VoterCount;
 use crate::refusal::Refusal;
 
-/// The member that a step is about.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum TargetMember {
-    /// By its ID.
-    Id(MemberId),
-    /// By the name of its host in the inventory.
-    Host(String),
-}
-
-impl TargetMember {
-    /// The member on this host.
-    pub fn host(name: impl Into<String>) -> Self {
-        Self::Host(name.into())
-    }
-}
+pub use quorate_quorum::observation::TargetMember;
 
 /// A step that changes a cluster or stops its members.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

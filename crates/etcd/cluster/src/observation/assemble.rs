@@ -12,100 +12,96 @@ use crate::error::{Answer, EtcdError};
 use crate::id::MemberId;
 use crate::observe::ClusterSpec;
 
-impl Observation {
-    /// Assembles an observation. `probes` has the same order as `spec.members`. `extra` has members outside the
-    /// inventory, and members that were queried at the client URL of the member list because the inventory's URL did
-    /// not answer.
-    pub fn assemble(
-        spec: &ClusterSpec,
-        probes: &[EndpointProbe],
-        extra: &BTreeMap<MemberId, EndpointProbe>,
-        taken: Instant,
-    ) -> Self {
-        let all = || probes.iter().chain(extra.values());
-        let (view, listed) = member_list::choose(spec, probes, extra);
-        let mut cluster_ids: Vec<_> = all().filter_map(status).map(|status| status.cluster).collect();
-        cluster_ids.sort_unstable();
-        cluster_ids.dedup();
-        let alarms = alarms(all());
+/// Assembles an observation. `probes` has the same order as `spec.members`. `extra` has members outside the
+/// inventory, and members that were queried at the client URL of the member list because the inventory's URL did
+/// not answer.
+pub fn assemble(
+    spec: &ClusterSpec,
+    probes: &[EndpointProbe],
+    extra: &BTreeMap<MemberId, EndpointProbe>,
+    taken: Instant,
+) -> Observation {
+    let all = || probes.iter().chain(extra.values());
+    let (view, listed) = member_list::choose(spec, probes, extra);
+    let mut cluster_ids: Vec<_> = all().filter_map(status).map(|status| status.cluster).collect();
+    cluster_ids.sort_unstable();
+    cluster_ids.dedup();
+    let alarms = alarms(all());
 
-        let agreed = matches!(view, ListAgreement::Agreed { .. }).then_some(listed.as_slice());
-        let mut members = Vec::new();
-        let mut taken_ids = Vec::new();
-        for (host, probe) in spec.members.iter().zip(probes) {
-            // a member that has moved to another host has its old name until it starts there
-            let has_left = |entry: &ListedMember| {
-                !member_list::is_at(entry, host)
-                    && spec.members.iter().any(|it| member_list::is_at(entry, it))
-            };
-            let entry = member_list::find_on(&listed, host).filter(|entry| !has_left(entry));
-            taken_ids.extend(entry.map(|entry| entry.id));
-            let better = entry.and_then(|entry| extra.get(&entry.id)).filter(|_| probe.grpc.is_err());
-            members.push(seen_member(
-                Some(host.host.clone()),
-                entry,
-                better.unwrap_or(probe),
-                agreed,
-                &alarms,
-                taken,
-            ));
-        }
-        for entry in listed.iter().filter(|entry| !taken_ids.contains(&entry.id)) {
-            let unasked = EndpointProbe { grpc: Err(not_queried(entry)), peer: None };
-            members.push(seen_member(
-                None,
-                Some(entry),
-                extra.get(&entry.id).unwrap_or(&unasked),
-                agreed,
-                &alarms,
-                taken,
-            ));
-        }
-
-        name_leader(&mut members);
-        let mut reported: BTreeMap<MemberId, usize> = BTreeMap::new();
-        let voters = || members.iter().filter(|member: &&SeenMember| member.role == MemberRole::Voter);
-        let leader_of = |member: &SeenMember| member.status.as_ref()?.leader;
-        for leader in voters().filter_map(leader_of).filter(|id| *id != SOME_LEADER) {
-            *reported.entry(leader).or_default() += 1;
-        }
-        let named = reported.into_iter().max_by_key(|(_, times)| *times);
-        let named = named.filter(|(id, _)| voters().any(|member| member.id == Some(*id)));
-        let (leader, known_by) = named.map_or((None, 0), |(id, times)| (Some(id), times));
-        // Without a login, a member may not name its leader. A linearizable read needs a leader with a quorum, so a
-        // member that completed one has a leader.
-        let by_read = |member: &&SeenMember| {
-            member.status.as_ref().is_none_or(|status| status.leader == Some(SOME_LEADER))
-                && member.condition == MemberCondition::Healthy
+    let agreed = matches!(view, ListAgreement::Agreed { .. }).then_some(listed.as_slice());
+    let mut members = Vec::new();
+    let mut taken_ids = Vec::new();
+    for (host, probe) in spec.members.iter().zip(probes) {
+        // a member that has moved to another host has its old name until it starts there
+        let has_left = |entry: &ListedMember| {
+            !member_list::is_at(entry, host) && spec.members.iter().any(|it| member_list::is_at(entry, it))
         };
-        let leader_known_by = known_by + voters().filter(by_read).count();
-        let raft_term = all().filter_map(status).map(|status| status.raft_term).max().unwrap_or(0);
-
-        let index_of = |member: &SeenMember| member.status.as_ref().map(|status| status.raft_index);
-        let ahead = members
-            .iter()
-            .find(|member| leader.is_some() && member.id == leader)
-            .and_then(index_of)
-            .or_else(|| voters().filter_map(index_of).max());
-        for member in &mut members {
-            let applied = member.status.as_ref().map(|status| status.raft_applied);
-            member.lag = ahead.zip(applied).map(|(ahead, applied)| ahead.saturating_sub(applied));
-        }
-        Self {
-            cluster: spec.name.clone(),
+        let entry = member_list::find_on(&listed, host).filter(|entry| !has_left(entry));
+        taken_ids.extend(entry.map(|entry| entry.id));
+        let better = entry.and_then(|entry| extra.get(&entry.id)).filter(|_| probe.grpc.is_err());
+        members.push(seen_member(
+            Some(host.host.clone()),
+            entry,
+            better.unwrap_or(probe),
+            agreed,
+            &alarms,
             taken,
-            cluster_ids,
-            view,
-            members,
-            leader,
-            leader_known_by,
-            is_denied: all().any(|it| {
-                it.grpc.as_ref().is_ok_and(|it| it.read.as_ref().is_err_and(EtcdError::denies_access))
-            }),
-            raft_term,
-            alarms,
-            cuts: Vec::new(),
-        }
+        ));
+    }
+    for entry in listed.iter().filter(|entry| !taken_ids.contains(&entry.id)) {
+        let unasked = EndpointProbe { grpc: Err(not_queried(entry)), peer: None };
+        members.push(seen_member(
+            None,
+            Some(entry),
+            extra.get(&entry.id).unwrap_or(&unasked),
+            agreed,
+            &alarms,
+            taken,
+        ));
+    }
+
+    name_leader(&mut members);
+    let mut reported: BTreeMap<MemberId, usize> = BTreeMap::new();
+    let voters = || members.iter().filter(|member: &&SeenMember| member.role == MemberRole::Voter);
+    let leader_of = |member: &SeenMember| member.status.as_ref()?.leader;
+    for leader in voters().filter_map(leader_of).filter(|id| *id != SOME_LEADER) {
+        *reported.entry(leader).or_default() += 1;
+    }
+    let named = reported.into_iter().max_by_key(|(_, times)| *times);
+    let named = named.filter(|(id, _)| voters().any(|member| member.id == Some(*id)));
+    let (leader, known_by) = named.map_or((None, 0), |(id, times)| (Some(id), times));
+    // Without a login, a member may not name its leader. A linearizable read needs a leader with a quorum, so a
+    // member that completed one has a leader.
+    let by_read = |member: &&SeenMember| {
+        member.status.as_ref().is_none_or(|status| status.leader == Some(SOME_LEADER))
+            && member.condition == MemberCondition::Healthy
+    };
+    let leader_known_by = known_by + voters().filter(by_read).count();
+    let raft_term = all().filter_map(status).map(|status| status.raft_term).max().unwrap_or(0);
+
+    let index_of = |member: &SeenMember| member.status.as_ref().map(|status| status.raft_index);
+    let ahead = members
+        .iter()
+        .find(|member| leader.is_some() && member.id == leader)
+        .and_then(index_of)
+        .or_else(|| voters().filter_map(index_of).max());
+    for member in &mut members {
+        let applied = member.status.as_ref().map(|status| status.raft_applied);
+        member.lag = ahead.zip(applied).map(|(ahead, applied)| ahead.saturating_sub(applied));
+    }
+    Observation {
+        cluster: spec.name.clone(),
+        taken,
+        cluster_ids,
+        view,
+        members,
+        leader,
+        leader_known_by,
+        is_denied: all()
+            .any(|it| it.grpc.as_ref().is_ok_and(|it| it.read.as_ref().is_err_and(EtcdError::denies_access))),
+        raft_term,
+        alarms,
+        cuts: Vec::new(),
     }
 }
 

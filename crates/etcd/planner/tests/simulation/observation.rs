@@ -243,7 +243,7 @@ impl World {
         let spec = ClusterSpec { name: "etcd".into(), members: hosts.iter().map(member).collect() };
         let probes: Vec<EndpointProbe> =
             hosts.iter().map(|at| self.probe(self.hosts[*at].alias_of.unwrap_or(*at))).collect();
-        let first = Observation::assemble(&spec, &probes, &BTreeMap::new(), Instant::now());
+        let first = quorate_etcd::observation::assemble(&spec, &probes, &BTreeMap::new(), Instant::now());
         let other = |member: &quorate_etcd::SeenMember| {
             let at = (0..self.hosts.len()).find(|at| {
                 member.client_urls.contains(&url(*at, self.hosts[*at].address, 2379).to_string())
@@ -255,7 +255,7 @@ impl World {
         let mut seen = if others.is_empty() {
             first
         } else {
-            Observation::assemble(&spec, &probes, &others, Instant::now())
+            quorate_etcd::observation::assemble(&spec, &probes, &others, Instant::now())
         };
         let healthy: Vec<MemberId> = seen
             .voters()

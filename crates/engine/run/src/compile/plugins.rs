@@ -1,0 +1,388 @@
+//! Finds the plug-ins and modules in Python that plays need, but that cannot run. A run ends before its first task then.
+//!
+//! In: plays, the selected tags, the project's own plug-ins. Out: errors, and warnings about callbacks.
+//!
+//! **Invariant:** a plug-in of the project counts if a selected task uses it, whatever its conditions are. A module of
+//! a collection counts only if its task has none, since roles have tasks for systems that a run never meets.
+//!
+//! Not here: vars and inventory plug-ins, which fail when the inventory is read; includes whose names are templates,
+//! whose tasks fail when they are reached.
+
+use super::PlayCompiler;
+use quorate_playbook::diag::Diag;
+use quorate_playbook::playbook::{InheritedKeyword, Keywords, LoadContext, Loader, Play, RoleArguments, RoleFrom, Task, TaskEntry, short_name};
+use quorate_vars::{OwnAction, PlayVars, Plugins, TaskScope, render};
+use quorate_value::{Span, source_of, str_of};
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// The kinds of connection that Quorate has, without their collections.
+const CONNECTIONS: [&str; 9] =
+    ["local", "ssh", "smart", "paramiko", "paramiko_ssh", "openssh", "docker", "podman", "kubectl"];
+
+const INSTALL: &str = "install ansible-core on this controller";
+
+/// What [`PlayCompiler::unusable_plugins`] has found.
+#[derive(Default)]
+pub struct UnusablePlugins {
+    /// Errors about the project's own files, connections and strategies.
+    pub own: Vec<Diag>,
+    /// Errors about modules of collections, which another controller may have.
+    pub installed: Vec<Diag>,
+    /// Warnings about callbacks.
+    pub callbacks: Vec<Diag>,
+}
+
+impl PlayCompiler {
+    /// Checks the plug-ins of these plays. Plays that match no host are left out, unless `all_plays` is set.
+    pub fn unusable_plugins(&self, plays: &[&Play], all_plays: bool) -> UnusablePlugins {
+        let plugins = &*self.shared.plugins;
+        let mut search = Search {
+            compiler: self,
+            plugins,
+            includes: self.may_include_plugins().then(|| Arc::new(self.shared.loader().detached())),
+            followed: HashSet::new(),
+            modules: HashMap::new(),
+            found: UnusablePlugins::default(),
+        };
+        // earlier plays may add hosts
+        let mut hosts_are_known = true;
+        for play in plays {
+            let vars = Arc::new(PlayVars::new(play));
+            let scope = TaskScope::new(&self.shared, &vars, &Arc::from("localhost"), None);
+            let pattern = render::value(&scope, &play.hosts).ok();
+            let inventory = self.shared.inventory();
+            let hosts = pattern.map(|pattern| inventory.select_value(&pattern, self.limit.as_ref()).hosts);
+            let connections: BTreeSet<Option<String>> = (hosts.iter().flatten())
+                .filter_map(|host| inventory.host_vars(*host).ok())
+                .map(|vars| vars.get("ansible_connection").map(str_of))
+                .collect();
+            drop(inventory);
+            let has_hosts = hosts.is_some_and(|hosts| !hosts.is_empty());
+            if !has_hosts && hosts_are_known && !all_plays {
+                continue;
+            }
+            let dir = play.file.parent().unwrap_or(Path::new("")).to_path_buf();
+            let around = LoadContext {
+                beside: self.shared.loader().foreign_playbook_dir(&dir),
+                ..LoadContext::default()
+            };
+            let outer =
+                Outer { is_certain: has_hosts || all_plays, ..Outer::default() }.inside(&play.keywords);
+            let mut uses = Uses::default();
+            for entries in [&play.pre_tasks, &play.roles, &play.tasks, &play.post_tasks] {
+                search.entries(entries, &outer, &around, &mut uses);
+            }
+            search.entries(&play.handlers, &outer.of_handlers(), &around, &mut uses);
+            hosts_are_known &= !uses.adds_hosts;
+            search.strategy(play);
+            for connection in connections.into_iter().filter(|_| uses.connects) {
+                search.connection(play, connection);
+            }
+        }
+        search.template_plugins();
+        search.found.callbacks = plugins.own.all("callback").iter().filter_map(unloaded_callback).collect();
+        search.found
+    }
+
+    /// Whether a dynamic include may have a task that needs a plug-in of the project. Only then are includes read early.
+    fn may_include_plugins(&self) -> bool {
+        const KINDS: [(&str, &str); 5] = [
+            ("action", "action_plugins"),
+            ("module", "library"),
+            ("filter", "filter_plugins"),
+            ("test", "test_plugins"),
+            ("lookup", "lookup_plugins"),
+        ];
+        let plugins = &self.shared.plugins;
+        if plugins.can_run() {
+            return false;
+        }
+        let paths = self.shared.loader().paths();
+        let folders = std::iter::once(paths.playbook_dir.join("roles")).chain(paths.roles.iter().cloned());
+        let mut roles = folders.filter_map(|folder| folder.read_dir().ok()).flatten().flatten();
+        KINDS.iter().any(|(kind, _)| plugins.own.has_any(kind))
+            || roles.any(|role| KINDS.iter().any(|(_, folder)| role.path().join(folder).is_dir()))
+    }
+}
+
+/// What tasks inherit.
+#[derive(Clone, Default)]
+struct Outer {
+    tags: Vec<String>,
+    /// Whether they run and have to succeed, unless an earlier task fails.
+    is_certain: bool,
+    /// Whether they use another connection than that of their host.
+    is_elsewhere: bool,
+}
+
+impl Outer {
+    fn inside(&self, keywords: &Keywords) -> Outer {
+        let is_set = |keyword| keywords.get(keyword).is_some();
+        Outer {
+            tags: self.tags.iter().cloned().chain(keywords.tags.iter().map(|tag| tag.to_string())).collect(),
+            is_certain: self.is_certain
+                && keywords.when.is_empty()
+                && !is_set(InheritedKeyword::IgnoreErrors),
+            is_elsewhere: self.is_elsewhere || is_set(InheritedKeyword::DelegateTo),
+        }
+    }
+
+    /// Handlers run with any selection of tags, but only if they are notified.
+    fn of_handlers(&self) -> Outer {
+        Outer { tags: vec!["always".into()], is_certain: false, ..self.clone() }
+    }
+}
+
+/// What the tasks of a play do.
+#[derive(Default)]
+struct Uses {
+    connects: bool,
+    adds_hosts: bool,
+    /// Whether a `meta` task may end the play, a host or a role before the next task.
+    may_have_ended: bool,
+}
+
+struct Search<'a> {
+    compiler: &'a PlayCompiler,
+    plugins: &'a Plugins,
+    /// Reads dynamic includes, if they are followed.
+    includes: Option<Arc<Loader>>,
+    /// The includes that were followed; one may include itself.
+    followed: HashSet<Span>,
+    /// The answers of ansible-core.
+    modules: HashMap<String, bool>,
+    found: UnusablePlugins,
+}
+
+impl Search<'_> {
+    fn entries(&mut self, entries: &[TaskEntry], outer: &Outer, around: &LoadContext, uses: &mut Uses) {
+        for entry in entries {
+            match entry {
+                TaskEntry::Task(task) => self.task(task, outer, around, uses),
+                TaskEntry::Block(block) => {
+                    let inner = outer.inside(&block.keywords);
+                    let uncertain = Outer { is_certain: false, ..inner.clone() };
+                    self.entries(
+                        &block.body,
+                        if block.rescue.is_empty() { &inner } else { &uncertain },
+                        around,
+                        uses,
+                    );
+                    self.entries(&block.rescue, &uncertain, around, uses);
+                    self.entries(&block.always, &inner, around, uses);
+                }
+                TaskEntry::Role(role) => {
+                    let inner = outer.inside(&role.keywords);
+                    let around = LoadContext { role_dir: Some(role.role.path.clone()), ..around.clone() };
+                    self.entries(&role.tasks, &inner, &around, uses);
+                    self.entries(&role.handlers, &inner.of_handlers(), &around, uses);
+                }
+            }
+        }
+    }
+
+    fn task(&mut self, task: &Task, outer: &Outer, around: &LoadContext, uses: &mut Uses) {
+        let own = outer.inside(&task.keywords);
+        if !own.tags.iter().any(|tag| tag.contains("{{")) && !self.compiler.tags.selects(&own.tags) {
+            return;
+        }
+        let (full, written) = (task.action.name.as_str(), task.action.written.as_str());
+        let module = short_name(full);
+        let span = task.action.name.span();
+        uses.may_have_ended |= module == "meta" && str_of(&task.action.args).contains("end_");
+        let may_pass = task.looped.is_some() || task.failed_when.is_some() || uses.may_have_ended;
+        let is_certain = own.is_certain && !may_pass;
+        uses.adds_hosts |=
+            matches!(module, "add_host" | "group_by" | "meta" | "include_tasks" | "include_role");
+        uses.connects |= is_certain && !own.is_elsewhere && module != "meta";
+        match self.plugins.own.action(written) {
+            Some(OwnAction::Unsupported(why)) => {
+                let help = "replace the task by tasks with modules, or run this playbook with ansible-core";
+                self.found.own.push(error(why, help, span));
+            }
+            Some(OwnAction::Plugin(_)) if self.plugins.can_run() => {}
+            Some(OwnAction::Plugin(file)) => {
+                let why = format!("`{written}` is an action plug-in in Python ({})", file.display());
+                self.found.own.push(error(why, INSTALL, span));
+            }
+            Some(OwnAction::Module(file)) => {
+                let needs_python =
+                    || std::fs::read_to_string(&file).is_ok_and(|text| uses_ansible_libraries(&text));
+                if !self.plugins.can_run() && needs_python() {
+                    let why =
+                        format!("the module `{written}` ({}) needs Ansible's libraries", file.display());
+                    self.found.own.push(error(why, INSTALL, span));
+                }
+            }
+            None if matches!(module, "include_tasks" | "include_role") => {
+                // included tasks do not inherit tags, but `apply` may give them some
+                let tags =
+                    if task.action.args.get("apply").is_some() { own.tags } else { outer.tags.clone() };
+                self.include(task, &Outer { tags, is_certain: false, ..own }, around, uses);
+            }
+            None if is_certain && !is_built_in(full) && !full.contains("{{") => self.installed(full, span),
+            None => {}
+        }
+    }
+
+    /// Checks a module that Quorate does not have.
+    fn installed(&mut self, name: &str, span: Span) {
+        let is_installed = || self.plugins.has("module", name) || self.plugins.has("action", name);
+        if *self.modules.entry(name.to_owned()).or_insert_with(is_installed) {
+            return;
+        }
+        let why = format!("Quorate does not have the module `{name}`");
+        let help = "use a module that `quorate doc -l` lists, or install ansible-core and the module's collection on this controller";
+        self.found.installed.push(error(why, help, span));
+    }
+
+    /// Follows an include whose name is not a template. The run reports what cannot be read.
+    fn include(&mut self, task: &Task, outer: &Outer, around: &LoadContext, uses: &mut Uses) {
+        let Some(loader) = self.includes.clone().filter(|_| self.followed.insert(task.span)) else { return };
+        let text = |keys: &[&str]| keys.iter().find_map(|key| task.action.args.get(key)).map(str_of);
+        let dir = source_of(task.span.file).and_then(|source| source.path.parent().map(PathBuf::from));
+        let around = LoadContext { dir: dir.unwrap_or_default(), via: task.via.clone(), ..around.clone() };
+        let entries = if let Some(role) = text(&["name", "role"]) {
+            let from = RoleFrom { tasks: text(&["tasks_from"]), ..RoleFrom::default() };
+            let (keywords, given) = (Keywords::default(), RoleArguments::default());
+            let role = loader.role(&role, task.span, keywords, given, from, &around, false, true);
+            role.ok().map(|role| vec![TaskEntry::Role(role)])
+        } else {
+            let name = text(&["_raw_params", "file"]).unwrap_or_default();
+            let path = loader.find_tasks(name.trim(), &around, false);
+            path.and_then(|path| loader.task_file(&path, &around.through(name.trim())).ok())
+        };
+        self.entries(&entries.unwrap_or_default(), outer, &around, uses);
+    }
+
+    fn strategy(&mut self, play: &Play) {
+        let configured = || self.compiler.shared.settings.text("DEFAULT_STRATEGY").to_owned();
+        let name = play.strategy.as_ref().map_or_else(configured, str_of);
+        let short = name.rsplit('.').next().unwrap_or_default();
+        let is_own = self.plugins.own.file("strategy", &name).is_some() && !short.starts_with("mitogen_");
+        if is_own || (name.contains('.') && !name.contains("{{") && super::is_free(short).is_none()) {
+            let why = format!("the strategy `{name}` is a plug-in in Python, which Quorate cannot run");
+            self.found.own.push(error(why, "use linear, free or host_pinned", play.span));
+        }
+    }
+
+    /// Checks the connection of hosts that have this value of `ansible_connection`.
+    fn connection(&mut self, play: &Play, of_host: Option<String>) {
+        let shared = &self.compiler.shared;
+        let variable = |vars: &quorate_value::Dict| vars.get("ansible_connection").map(str_of);
+        let name = (variable(&shared.extra).or_else(|| variable(&play.vars)).or(of_host))
+            .or_else(|| play.keywords.get(InheritedKeyword::Connection).map(str_of))
+            .or_else(|| shared.options.connection.connection.clone())
+            .unwrap_or_else(|| shared.settings.text("DEFAULT_TRANSPORT").to_owned());
+        let short = name.rsplit('.').next().unwrap_or_default();
+        let is_plugin = name.contains('.') || matches!(short, "winrm" | "psrp");
+        if self.plugins.own.file("connection", &name).is_some()
+            || (is_plugin && !name.contains("{{") && !CONNECTIONS.contains(&short))
+        {
+            let why = format!("the connection `{name}` is a plug-in in Python, which Quorate cannot run");
+            let help = "use ssh, local, docker, podman or kubectl, or leave its hosts out with -l";
+            self.found.own.push(error(why, help, play.hosts_span));
+        }
+    }
+
+    /// Checks the project's filters, tests and lookups that its files use.
+    fn template_plugins(&mut self) {
+        let of_kind =
+            |kind| self.plugins.own.all(kind).into_iter().map(move |(name, file)| (kind, name, file));
+        let own: Vec<_> = ["filter", "test", "lookup"].into_iter().flat_map(of_kind).collect();
+        if own.is_empty() {
+            return;
+        }
+        let loaders = std::iter::once(self.compiler.shared.loader()).chain(&self.includes);
+        let texts = project_texts(loaders.flat_map(|loader| loader.files()));
+        for (kind, name, file) in own {
+            if !texts.iter().any(|text| uses_plugin(text, kind, &name)) {
+                continue;
+            }
+            let (why, help) = match self.plugins.load(kind, &name) {
+                Some(Ok(true)) => continue,
+                Some(Ok(false)) => (
+                    "cannot be loaded".to_owned(),
+                    "run the file with the Python of ansible-core to see the error",
+                ),
+                Some(Err(why)) => (format!("cannot be loaded: {}", why.detail()), "correct the file"),
+                None => ("is written in Python".to_owned(), INSTALL),
+            };
+            let place = quorate_vars::whole_file(&file).unwrap_or_default();
+            self.found.own.push(error(
+                format!("the {kind} `{name}` ({}) {why}", file.display()),
+                help,
+                place,
+            ));
+        }
+    }
+}
+
+fn error(why: String, help: &str, span: Span) -> Diag {
+    let ansible = format!("{why}; {help}");
+    Diag::error("E0208", why).at(span).help(help).as_ansible(ansible, span)
+}
+
+/// Whether Quorate has the module or action with this full name.
+pub(crate) fn is_built_in(name: &str) -> bool {
+    quorate_playbook::playbook::actions::is_action(short_name(name)) || quorate_module::catalogue::find(name).is_some()
+}
+
+/// Whether a module uses Ansible's libraries.
+pub(crate) fn uses_ansible_libraries(text: &str) -> bool {
+    ["ansible.module_utils", "ansible.plugins.action", "#<<INCLUDE_ANSIBLE_MODULE_COMMON>>", "AnsibleModule("]
+        .iter()
+        .any(|sign| text.contains(sign))
+}
+
+/// The text of these files, and of the templates and variables of their playbooks and roles.
+fn project_texts(files: impl Iterator<Item = (PathBuf, Arc<quorate_yaml::Node>)>) -> Vec<Arc<str>> {
+    let mut texts = Vec::new();
+    let mut paths = BTreeSet::new();
+    for (path, node) in files {
+        texts.extend(source_of(node.span.file).map(|source| source.text.clone()));
+        let dir = path.parent().unwrap_or(Path::new(""));
+        let base = if dir.ends_with("tasks") { dir.parent().unwrap_or(dir) } else { dir };
+        paths.extend(["templates", "group_vars", "host_vars"].map(|name| (base.join(name), 0)));
+    }
+    while let Some((path, depth)) = paths.pop_first() {
+        match path.read_dir() {
+            Ok(entries) if depth < 8 => {
+                paths.extend(entries.flatten().map(|entry| (entry.path(), depth + 1)));
+            }
+            _ => texts.extend(std::fs::read_to_string(&path).ok().map(Arc::from)),
+        }
+    }
+    texts
+}
+
+/// Whether a text calls a filter, a test or a lookup outside of a comment.
+fn uses_plugin(text: &str, kind: &str, name: &str) -> bool {
+    let is_word = |c: char| c.is_alphanumeric() || c == '_';
+    text.match_indices(name).any(|(at, _)| {
+        let line = text[..at].rsplit('\n').next().unwrap_or_default();
+        let before = line.trim_end_matches(['\'', '"']).trim_end();
+        let signs: &[&str] = match kind {
+            "filter" => &["|", "map("],
+            "test" => &[" is", " is not", "select(", "reject("],
+            _ => &["lookup(", "query(", "q(", "with_"],
+        };
+        !text[at + name.len()..].starts_with(is_word)
+            && !line.trim_start().starts_with('#')
+            && signs.iter().any(|sign| before.ends_with(sign))
+    })
+}
+
+/// The warning about a callback that ansible-core would load without a setting. The output warns of the enabled ones.
+fn unloaded_callback((name, file): &(String, PathBuf)) -> Option<Diag> {
+    let text = std::fs::read_to_string(file).unwrap_or_default().replace(' ', "").replace('"', "'");
+    let signs = ["CALLBACK_NEEDS_ENABLED=True", "CALLBACK_NEEDS_WHITELIST=True", "CALLBACK_TYPE='stdout'"];
+    let why = format!(
+        "the callback `{name}` ({}) is not loaded: Quorate runs no callbacks in Python",
+        file.display()
+    );
+    (!signs.iter().any(|sign| text.contains(sign)))
+        .then(|| Diag::warning("W0208", why).help("--events FILE writes the events of a run as JSON"))
+}

@@ -1,0 +1,47 @@
+//! All that the engine knows about the clusters that a run works on.
+
+use super::actions::{ActionCall, ActionResult};
+use super::task::TaskFailure;
+use quorate_playbook::program::{Step, StepId};
+use futures::future::BoxFuture;
+use std::sync::Arc;
+
+/// Adds actions to a run, and decides whether its tasks may run.
+pub trait Supervisor: Send + Sync {
+    /// Begins one of its actions; `None` if it has none of this name.
+    fn action<'a>(&'a self, name: &str, call: &'a ActionCall<'a>) -> Option<BoxFuture<'a, ActionResult>>;
+
+    /// Warnings about what stays unfinished if the program ends at once.
+    fn left_open(&self) -> Vec<String>;
+
+    /// Whether a task may need a permit. This makes no connections.
+    fn is_interested(&self, call: &ActionCall<'_>) -> bool;
+
+    /// Waits until a task may run. Most tasks need no permit.
+    fn permit<'a>(
+        &'a self,
+        call: &'a ActionCall<'a>,
+    ) -> BoxFuture<'a, Result<Option<Box<dyn Permit>>, TaskFailure>>;
+
+    /// The message of a failed assertion, with advice that would not be refused.
+    fn advised<'a>(&'a self, call: &'a ActionCall<'a>, message: &'a str) -> BoxFuture<'a, String>;
+
+    /// A step begins on a host.
+    fn begin_step(&self, step: &Arc<Step>, host: &Arc<str>);
+
+    /// A step has ended on a host.
+    fn end_step(&self, step: StepId, host: &Arc<str>);
+
+    /// A task has changed something, or has failed and may have. In check mode, it only would.
+    fn note_change(&self, is_certain: bool, is_check: bool);
+}
+
+/// The permission for one task.
+pub trait Permit: Send {
+    /// Waits for the effect of the task, which may turn its outcome into a failure.
+    fn settle<'a>(
+        self: Box<Self>,
+        call: &'a ActionCall<'a>,
+        outcome: ActionResult,
+    ) -> BoxFuture<'a, ActionResult>;
+}

@@ -1,0 +1,551 @@
+//! Runs tasks with a loop: renders the items, runs the task for each, and combines the results.
+//!
+//! Source: "Loops" of Ansible's documentation.
+
+use super::*;
+
+/// The variable that a loop registers: for each item, it has the result of the item before.
+struct PreviousResult {
+    name: Option<String>,
+    value: Mutex<Option<Value>>,
+}
+
+impl PreviousResult {
+    fn add_to(&self, scope: &mut TaskScope) {
+        let value = self.value.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        if let (Some(name), Some(value)) = (&self.name, value) {
+            scope.locals.insert(name, value);
+        }
+    }
+}
+
+/// The items of a loop, and the variables in which a task sees them.
+struct Items<'a> {
+    items: &'a [Value],
+    var: String,
+    index_var: Option<String>,
+    /// Whether there is `ansible_loop`.
+    extended: bool,
+    /// `ansible_loop.allitems`
+    all_items: Option<Value>,
+    /// The seconds between two items.
+    pause: Option<f64>,
+}
+
+impl Items<'_> {
+    /// The variables of an item.
+    fn locals(&self, index: usize) -> Dict {
+        let mut locals = dict! {&self.var => self.items[index].clone(), "ansible_loop_var" => &self.var};
+        if let Some(name) = &self.index_var {
+            locals.insert(name, index);
+            locals.insert("ansible_index_var", name);
+        }
+        if self.extended {
+            let count = self.items.len();
+            let mut info = dict! {
+                "length" => count, "index" => index + 1, "index0" => index, "first" => index == 0,
+                "last" => index + 1 == count, "revindex" => count - index, "revindex0" => count - index - 1,
+            };
+            let (previous, next) = (self.items[..index].last(), self.items.get(index + 1));
+            for (key, value) in
+                [("allitems", self.all_items.as_ref()), ("previtem", previous), ("nextitem", next)]
+            {
+                if let Some(value) = value {
+                    info.insert(key, value.clone());
+                }
+            }
+            locals.insert("ansible_loop", info);
+        }
+        locals
+    }
+}
+
+/// What the items of a loop have done so far.
+#[derive(Default)]
+struct Totals {
+    /// Their results as they are registered.
+    results: Vec<Value>,
+    effects: Vec<PlayEffect>,
+    notify: Vec<String>,
+    delegate: Option<String>,
+    has_run: bool,
+    has_changed: bool,
+    has_failure: bool,
+    has_unignored_failure: bool,
+    has_ignored_failure: bool,
+    has_unreachable: bool,
+    is_hidden: bool,
+}
+
+impl Totals {
+    fn add(&mut self, attempt: Attempt, locals: &Dict) {
+        self.results.push(registered_item(&attempt, locals));
+        self.effects.extend(attempt.effects);
+        self.delegate = attempt.delegate.or(self.delegate.take());
+        self.has_run |= attempt.status != Status::Skipped;
+        self.has_changed |= attempt.status == Status::Changed || is_set(&attempt.result, "changed");
+        self.has_failure |= attempt.status == Status::Failed;
+        self.has_unignored_failure |= attempt.status == Status::Failed && !attempt.ignored;
+        self.has_ignored_failure |= attempt.status == Status::Failed && attempt.ignored;
+        self.has_unreachable |= attempt.status == Status::Unreachable;
+    }
+
+    /// Whether an item only adds hosts that earlier items have added. It does not count as changed then.
+    fn has_added_hosts_of(&self, attempt: &Attempt) -> bool {
+        let was_added = |effect: &PlayEffect| match effect {
+            PlayEffect::AddHost { name, groups, vars } => self.effects.iter().any(|earlier| {
+                matches!(earlier, PlayEffect::AddHost { name: n, groups: g, vars: v }
+                    if n == name && groups.iter().all(|group| g.contains(group)) && v == vars)
+            }),
+            _ => false,
+        };
+        !attempt.effects.is_empty() && attempt.effects.iter().all(was_added)
+    }
+
+    /// The status and the result of the whole loop. Takes the results of the items.
+    fn result(&mut self) -> (Status, Dict) {
+        // ansible-core has no separate message for unreachable hosts
+        let (status, message, mark) = match self {
+            Totals { has_unreachable: true, .. } => {
+                (Status::Unreachable, "One or more items failed", Some("unreachable"))
+            }
+            Totals { has_failure: true, .. } => (Status::Failed, "One or more items failed", Some("failed")),
+            Totals { has_run: false, .. } => (Status::Skipped, "All items skipped", None),
+            Totals { has_changed: true, .. } => (Status::Changed, "All items completed", None),
+            _ => (Status::Ok, "All items completed", None),
+        };
+        let mut result = dict! {
+            "results" => Value::list(std::mem::take(&mut self.results)), "changed" => self.has_changed,
+            "msg" => message, "skipped" => !self.has_run,
+        };
+        for key in mark.into_iter().chain(self.is_hidden.then_some("_ansible_no_log")) {
+            result.insert(key, true);
+        }
+        (status, result)
+    }
+}
+
+/// Gives the result of a whole loop the keys that it has since ansible-core 2.21.
+pub(crate) fn with_newer_keys(result: &mut Dict, status: Status) {
+    if status != Status::Skipped {
+        result.remove("skipped");
+    }
+    result.insert("failed", status == Status::Failed);
+    let without_invocation = |item: &Value| {
+        let mut item = item.as_dict().cloned().unwrap_or_default();
+        item.remove("invocation");
+        if item.contains_key("skipped") && !item.contains_key("failed") {
+            item.insert("failed", false);
+        }
+        Value::dict(item)
+    };
+    let items = result.get("results").and_then(Value::as_list).unwrap_or_default().iter();
+    let items: Value = items.map(without_invocation).collect();
+    result.insert("results", items);
+}
+
+/// The entry of an item in `results`.
+fn registered_item(attempt: &Attempt, locals: &Dict) -> Value {
+    let mut kept = registered(&attempt.result);
+    // ansible-core removes `invocation` only from the top level of a registered result
+    if let Some(invocation) = attempt.result.get("invocation") {
+        kept.insert("invocation", invocation.clone());
+    }
+    // keep ansible-core's order of keys: it is visible if a later task loops over these results
+    let failed = (attempt.status != Status::Failed).then_some("failed");
+    let last = ["stdout_lines", "stderr_lines"].into_iter().chain(failed).chain(["exception"]);
+    for key in last.chain(locals.keys().filter_map(Key::as_str)) {
+        if let Some(value) = kept.remove(key) {
+            kept.insert(key, value);
+        }
+    }
+    Value::dict(kept)
+}
+
+/// The failure of a whole loop.
+fn loop_failure(message: String, span: Span) -> TaskFailure {
+    TaskFailure {
+        result: dict! {"msg" => &message, "failed" => true},
+        links: vec![(message, span)],
+        ..TaskFailure::default()
+    }
+}
+
+impl TaskExecution<'_> {
+    /// The items of the loop.
+    pub(super) fn items(&self, scope: &TaskScope) -> Result<Vec<Value>, TaskFailure> {
+        let looped = self.step.task.looped.as_ref().expect("only loops come here");
+        let fail = |error: TemplateError| {
+            let span = span_of(&looped.items, looped.span);
+            let links = causes("", &error, span);
+            if error.is_undefined() {
+                return TaskFailure::task(self.step, links).because(&error);
+            }
+            loop_failure(error.to_string(), links[0].1).because(&error)
+        };
+        match &looped.lookup {
+            None => match render::value(scope, &looped.items).map_err(fail)? {
+                Value::List(items) => Ok(items.to_vec()),
+                other => {
+                    let span = span_of(&looped.items, looped.place);
+                    let message =
+                        format!("The `loop` value must resolve to a 'list', not '{}'.", other.type_name());
+                    if scope.wants_cure()
+                        && matches!(render::older_value(scope, &looped.items), Some(Value::List(_)))
+                    {
+                        scope.name_cure(span);
+                    }
+                    let help = "Provide a list of items/templates, or a template resolving to a list.";
+                    let failure = loop_failure(message, span).because(FailureCause::NotAList);
+                    Err(TaskFailure { help: Some(help.into()), ..failure })
+                }
+            },
+            Some(lookup) => render::with_lookup(scope, lookup, &looped.items).map_err(fail),
+        }
+    }
+
+    pub(super) async fn run_loop(&self, mut scope: TaskScope) -> TaskResult {
+        let items = match self.evaluate(|| self.items(&scope)).await {
+            Ok(items) if !items.is_empty() => items,
+            none => return self.finish_without_items(&scope, none.err()).await,
+        };
+        let (looped, register) =
+            self.evaluate(|| (self.loop_over(&scope, &items), self.register_name(&scope))).await;
+        let looped = match looped {
+            Ok(looped) => looped,
+            Err(failure) => {
+                let attempt = Attempt { delegate: self.delegate_label(None), ..self.failed(&scope, failure) };
+                return self.finish_single(&scope, attempt).await;
+            }
+        };
+        let previous_result = PreviousResult { name: register, value: Mutex::default() };
+        let streams = items.len() > 1
+            && self.pipelined.is_some_and(PipelinedTask::allows_pipelining)
+            && ahead::may_stream(self.step);
+        // the items that run or were sent ahead
+        let mut stream = FuturesOrdered::new();
+        // for each item that was sent ahead: signals that its turn has come
+        let mut turns: VecDeque<oneshot::Sender<()>> = VecDeque::new();
+        // receives the job of the last item when it has been sent
+        let mut last_sent: Option<oneshot::Receiver<LastJob>> = None;
+        let mut totals = Totals::default();
+        for (index, item) in items.iter().enumerate() {
+            for next in (index + stream.len()..items.len().min(index + ahead::DEPTH)).filter(|_| streams) {
+                let ((sent, is_sent), (turn, turn_begins)) = (oneshot::channel(), oneshot::channel());
+                let mut here = scope.fork();
+                here.locals.update(&looped.locals(next));
+                if next > index {
+                    turns.push_back(turn);
+                } else {
+                    turn.send(()).ok();
+                }
+                let previous = last_sent.replace(is_sent);
+                stream.push_back(self.stream_item(next, here, &previous_result, previous, turn_begins, sent));
+            }
+            if index > 0
+                && let Err(failure) = pause(looped.pause).await
+            {
+                return self.finish_single(&scope, self.failed(&scope, failure)).await;
+            }
+            let locals = looped.locals(index);
+            scope.locals.update(&locals);
+            let execution = TaskExecution { nth: index, earlier: &totals.results, ..*self };
+            let mut attempt = match stream.next().await {
+                Some(attempt) => attempt,
+                None => execution.item(scope.fork()).await,
+            };
+            let breaks = execution.breaks(&scope, &locals, &mut attempt).await;
+            self.finish_item(&mut scope, item, &locals, attempt, &mut totals).await;
+            if previous_result.name.is_some() {
+                *previous_result.value.lock().unwrap_or_else(PoisonError::into_inner) =
+                    totals.results.last().map(Value::untrusted);
+                previous_result.add_to(&mut scope);
+            }
+            self.add_own_result(&mut scope, Progress::Items(&totals.results));
+            if let Some(turn) = turns.pop_front() {
+                turn.send(()).ok();
+            }
+            match breaks {
+                Ok(false) => {}
+                Ok(true) => break,
+                Err(failure) => return self.finish_single(&scope, self.failed(&scope, failure)).await,
+            }
+        }
+        self.finish_loop(scope, &looped, totals).await
+    }
+
+    /// The result of a loop that has no items, or whose items cannot be rendered.
+    async fn finish_without_items(&self, scope: &TaskScope, failure: Option<TaskFailure>) -> TaskResult {
+        let attempt = match failure {
+            // a condition that is false without an item skips the task, even if the loop has an error
+            Some(failure) => match self.evaluate(|| self.first_false(scope)).await {
+                Ok(Some(condition)) => skipped(condition),
+                _ => self.failed(scope, failure),
+            },
+            None => self.with_forecast(Attempt::skipped(dict! {
+                "changed" => false, "results" => Value::list([]), "skipped" => true, "skipped_reason" => "No items in the list",
+            })),
+        };
+        self.finish_single(scope, attempt).await
+    }
+
+    /// Renders the parts of `loop_control` that are the same for all items.
+    fn loop_over<'a>(&self, scope: &TaskScope, items: &'a [Value]) -> Result<Items<'a>, TaskFailure> {
+        let control = &self.step.task.loop_control;
+        let text = |name, value| self.control(scope, name, value, "str", |it| Some(str_of(it)));
+        let flag = |name, value| self.control(scope, name, value, "bool", Value::to_bool_loose);
+        let extended = flag("extended", control.extended.as_ref())?.unwrap_or(false);
+        let has_all = flag("extended_allitems", control.extended_allitems.as_ref())?.unwrap_or(true);
+        Ok(Items {
+            items,
+            var: text("loop_var", Some(&control.loop_var))?.unwrap_or_else(|| "item".into()),
+            index_var: text("index_var", control.index_var.as_ref())?,
+            extended,
+            all_items: (extended && has_all).then(|| Value::list(items)),
+            pause: self.control(scope, "pause", control.pause.as_ref(), "float", number)?,
+        })
+    }
+
+    /// The value of a keyword of `loop_control`, converted to its type. `None` if it is not set.
+    fn control<T>(
+        &self,
+        scope: &TaskScope,
+        name: &str,
+        written: Option<&Value>,
+        kind: &str,
+        convert: impl Fn(&Value) -> Option<T>,
+    ) -> Result<Option<T>, TaskFailure> {
+        let Some(written) = written else { return Ok(None) };
+        let invalid = |why: String| {
+            loop_failure(
+                format!("Error processing keyword '{name}': {why}"),
+                span_of(written, self.step.task.span),
+            )
+        };
+        match render::value(scope, written).map_err(|error| invalid(error.to_string()).because(&error))? {
+            Value::Null | Value::Omit => Ok(None),
+            value => convert(&value).map(Some).ok_or_else(|| {
+                let shown = quorate_value::repr(&value);
+                invalid(format!("The value {shown} could not be converted to '{kind}'."))
+                    .because(FailureCause::Template)
+            }),
+        }
+    }
+
+    /// Reports an item that has ended, and adds it to the totals.
+    async fn finish_item(
+        &self,
+        scope: &mut TaskScope,
+        item: &Value,
+        locals: &Dict,
+        mut attempt: Attempt,
+        totals: &mut Totals,
+    ) {
+        attempt.result.update(locals);
+        let template = self.step.task.loop_control.label.as_ref();
+        let mut label = item.clone();
+        if let Some(template) = template {
+            match self.evaluate(|| self.label(scope, &attempt, template)).await {
+                Ok(rendered) => label = rendered,
+                Err(failure) => {
+                    attempt = self.failed(scope, failure);
+                    attempt.result.update(locals);
+                }
+            }
+        }
+        // `no_log` can depend on the item
+        let no_log = self.evaluate(|| self.no_log(scope)).await;
+        if no_log {
+            totals.is_hidden = true;
+            quorate_playbook::secrets::register_hidden(item);
+            label = Value::from("(censored due to no_log)");
+        }
+        if template.is_some() {
+            attempt.result.insert("_ansible_item_label", label.clone());
+        }
+        let label = Str::from(label_text(&label, template.is_some()));
+        if attempt.status == Status::Changed && totals.has_added_hosts_of(&attempt) {
+            attempt.status = Status::Ok;
+            attempt.result.insert("changed", false);
+        }
+        // later items see what earlier ones set
+        add_set_variables(scope, &attempt.effects);
+        if attempt.status != Status::Skipped && !self.step.keywords.notify.is_empty() {
+            totals.notify.extend(self.evaluate(|| self.notified(scope)).await);
+        }
+        self.report_item(scope, &attempt, &label, no_log);
+        for effect in &mut attempt.effects {
+            if let PlayEffect::Expand(expand) = effect {
+                (expand.label, expand.locals) = (Some(label.clone()), locals.clone());
+            }
+        }
+        totals.add(attempt, locals);
+    }
+
+    fn report_item(&self, scope: &TaskScope, attempt: &Attempt, label: &Str, no_log: bool) {
+        // an include is reported when it has been read
+        if matches!(self.step.module(), "include_tasks" | "include_role") && attempt.status == Status::Ok {
+            return;
+        }
+        let outcome = ReportedResult {
+            host: self.host.clone(),
+            delegate: attempt.delegate.clone(),
+            status: attempt.status,
+            result: Arc::new(shown(&attempt.result, no_log)),
+            ignored: attempt.ignored,
+            error: self.chain(scope, attempt),
+        };
+        (self.emit)(Event::Item { step: self.step.clone(), label: label.clone(), outcome });
+    }
+
+    /// Whether `loop_control.break_when` ends the loop after this item. An error in it fails the loop; since
+    /// ansible-core 2.21, it fails the item instead.
+    async fn breaks(
+        &self,
+        scope: &TaskScope,
+        locals: &Dict,
+        attempt: &mut Attempt,
+    ) -> Result<bool, TaskFailure> {
+        let conditions = &self.step.task.loop_control.break_when;
+        let Some(first) = conditions.first() else { return Ok(false) };
+        attempt.result.update(locals);
+        let judged = self.evaluate(|| verdict::all_true(&self.with_result(scope, attempt), conditions)).await;
+        let at = span_of(first, self.step.task.span);
+        if scope.follows(Change::ResultKeys) {
+            let answer = judged.as_ref().map_or_else(|error| error.to_string().into(), |it| Value::from(*it));
+            attempt.result.insert("break_when_result", answer);
+        }
+        judged.or_else(|error| {
+            if !scope.meets(Change::BreakErrors, at) {
+                return Err(loop_failure(error.to_string(), causes("", &error, at)[0].1).because(&error));
+            }
+            let failure =
+                loop_failure(format!("A 'break_when' expression failed: {error}"), at).because(&error);
+            let failure = TaskFailure { result: std::mem::take(&mut attempt.result), ..failure };
+            *attempt = Attempt { delegate: attempt.delegate.take(), ..self.failed(scope, failure) };
+            Ok(true)
+        })
+    }
+
+    /// Combines the results of all items.
+    async fn finish_loop(&self, mut scope: TaskScope, looped: &Items<'_>, mut totals: Totals) -> TaskResult {
+        let with_last_item = scope.fork();
+        for name in looped.index_var.iter().chain([&looped.var]) {
+            scope.locals.remove(name);
+        }
+        let (status, mut result) = totals.result();
+        if scope.follows(Change::ResultKeys) {
+            with_newer_keys(&mut result, status);
+        }
+        // a loop notifies as a whole, with the handlers of all items that have run
+        if status != Status::Changed {
+            totals.notify.clear();
+        }
+        totals.notify.dedup();
+        let is_ignored = || match status {
+            Status::Failed => {
+                !totals.has_unignored_failure
+                    || (totals.has_ignored_failure && scope.meets(Change::IgnoredErrors, self.step.task.span))
+            }
+            Status::Unreachable => self.ignores(&scope, InheritedKeyword::IgnoreUnreachable),
+            Status::Ok | Status::Changed | Status::Skipped => false,
+        };
+        let (ignored, register) = self.evaluate(|| (is_ignored(), self.register_name(&scope))).await;
+        let Totals { effects, delegate, notify, .. } = totals;
+        let result = Arc::new(result);
+        let done = TaskResult {
+            status,
+            looped: true,
+            ignored,
+            effects,
+            error: None,
+            delegate,
+            notify,
+            register,
+            result,
+        };
+        self.with_projections(&with_last_item, done).await
+    }
+
+    /// Runs an item that may be sent before the earlier ones have ended. `previous` receives the job of the item before
+    /// when that one has been sent, `turn` signals that all earlier items have been processed, and `sent` passes the
+    /// job of this item to the next one.
+    async fn stream_item(
+        &self,
+        nth: usize,
+        mut scope: TaskScope,
+        previous_result: &PreviousResult,
+        previous: Option<oneshot::Receiver<LastJob>>,
+        turn: oneshot::Receiver<()>,
+        sent: oneshot::Sender<LastJob>,
+    ) -> Attempt {
+        let sent = Arc::new(Mutex::new(Some(sent)));
+        let commit = || {
+            let sent = sent.clone();
+            move |commit: JobSentSignal| {
+                let sent = sent.lock().unwrap_or_else(PoisonError::into_inner).take();
+                if let (Some(sent), Some(last_job)) = (sent, commit.last_job) {
+                    sent.send(last_job).ok();
+                }
+            }
+        };
+        let task = self.pipelined.expect("items are only streamed for tasks that may be sent ahead");
+        let last_job = match previous {
+            None => None,
+            Some(previous) => previous.await.ok(),
+        };
+        let pipelined = if let Some(last_job) = last_job {
+            // if the item reads this variable, it is deferred
+            let unknown = Vec::from_iter(previous_result.name.clone());
+            for name in &unknown {
+                scope.locals.remove(name);
+            }
+            task.item(Some((last_job, turn, unknown)), commit())
+        } else {
+            turn.await.ok();
+            previous_result.add_to(&mut scope);
+            task.item(None, commit())
+        };
+        let mut here = scope.fork();
+        here.view = Some(pipelined.view());
+        let attempt = TaskExecution { pipelined: Some(&pipelined), nth, ..*self }.item(here).await;
+        pipelined.wait_for_turn(true).await;
+        if !pipelined.is_deferred() {
+            return attempt;
+        }
+        let pipelined = task.item(None, commit());
+        let mut here = scope;
+        previous_result.add_to(&mut here);
+        here.view = Some(pipelined.view());
+        TaskExecution { pipelined: Some(&pipelined), nth, ..*self }.item(here).await
+    }
+
+    /// Renders `loop_control.label`. It may use the variable that the task registers.
+    fn label(&self, scope: &TaskScope, attempt: &Attempt, label: &Value) -> Result<Value, TaskFailure> {
+        render::value(&self.with_result(scope, attempt), label).map_err(|error| {
+            let text = format!("Failed to template loop_control.label: {error}");
+            TaskFailure::task(self.step, vec![(text, span_of(label, self.step.task.span))]).because(&error)
+        })
+    }
+}
+
+/// `loop_control.pause`
+async fn pause(seconds: Option<f64>) -> Result<(), TaskFailure> {
+    let Some(seconds) = seconds else { return Ok(()) };
+    let pause = clock::pause(seconds).map_err(|why| TaskFailure {
+        links: vec![(why.to_string(), Span::default())],
+        ..TaskFailure::action(format!("Unexpected failure during task execution: {why}"))
+    })?;
+    tokio::time::sleep(pause).await;
+    Ok(())
+}
+
+/// The label of an item for the output. A template for labels can read a part of a secret.
+fn label_text(label: &Value, is_template: bool) -> String {
+    match label {
+        Value::Str(text) if is_template && text.is_secret() => {
+            quorate_playbook::secrets::without_parts(text).into_owned()
+        }
+        label => str_of(label),
+    }
+}

@@ -1,0 +1,664 @@
+//! Parses shell commands, to find those that start, stop or restart a service, or shut down the host.
+//!
+//! In: shell code, or words. Out: the effect of each simple command, in their order.
+//!
+//! **Invariant:** the code is parsed, never executed. If the effect is unclear (because of a variable instead of a
+//! unit, or an unknown file), it counts as "stops etcd" only if the code contains the word etcd.
+//!
+//! Not here: whether the unit is a member of a cluster ([`recognise`](super::recognise)).
+
+use super::words::{self, SimpleCommand, after_options, base};
+
+/// The effect on the subject.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum DetectedEffect {
+    /// It is started.
+    Start,
+    /// It is restarted.
+    Restart,
+    /// Its process is killed. The service manager decides whether to start it again.
+    Kill,
+    /// It is stopped.
+    Stop,
+}
+
+/// The subject of an action.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Subject {
+    /// A unit or service, as written in the command.
+    Unit(String),
+    /// The host.
+    Host,
+    /// A container, as written in the command.
+    Container(String),
+    /// A path that is deleted or moved with everything below it (a stop), or that may be changed (a restart).
+    Path(String),
+    /// Pods, independently of the host where the command runs.
+    Pods(Pods),
+    /// Packages that are upgraded, which restarts their services.
+    Packages(UpgradedPackages),
+}
+
+/// Packages that a task upgrades and that may run a member. Their installation scripts restart the service.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct UpgradedPackages {
+    /// The package manager updates its package index first, so the versions that the host knows now may be outdated.
+    pub(crate) refreshed: bool,
+    /// The task selects the version.
+    pub(crate) has_version: bool,
+}
+
+/// The pods in a Kubernetes command.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Pods {
+    /// The selection.
+    pub(crate) which: PodSelection,
+    /// The namespace, if it is given.
+    pub namespace: Option<String>,
+}
+
+/// A selection of pods.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum PodSelection {
+    /// The pod with this name.
+    Named(String),
+    /// The pods of a StatefulSet from this index on.
+    Set(String, u64),
+    /// All pods of a namespace.
+    All,
+    /// Some pods, but only Kubernetes knows which: those on a node, or those in a variable.
+    Some(String),
+}
+
+impl Pods {
+    /// Whether the selection may include this pod.
+    pub(crate) fn include(&self, pod: &str, namespace: Option<&str>) -> bool {
+        if let (Some(ours), Some(theirs)) = (self.namespace.as_deref(), namespace)
+            && ours != theirs
+        {
+            return false;
+        }
+        match &self.which {
+            PodSelection::Named(name) => name == pod,
+            PodSelection::Set(name, from) => pod
+                .strip_prefix(name.as_str())
+                .and_then(|rest| rest.strip_prefix('-'))
+                .and_then(|number| number.parse::<u64>().ok())
+                .is_some_and(|number| number >= *from),
+            PodSelection::All | PodSelection::Some(_) => true,
+        }
+    }
+}
+
+/// The effect of one command.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct DetectedAction {
+    /// The effect.
+    pub kind: DetectedEffect,
+    /// The subject.
+    pub(crate) subject: Subject,
+    /// The command returns before it takes effect.
+    pub(crate) returns_early: bool,
+    /// The command takes effect at a later time, for which no task waits.
+    pub(crate) is_scheduled: bool,
+}
+
+impl DetectedAction {
+    pub fn unit(kind: DetectedEffect, unit: &str) -> Self {
+        DetectedAction {
+            kind,
+            subject: Subject::Unit(unit.to_owned()),
+            returns_early: false,
+            is_scheduled: false,
+        }
+    }
+
+    pub fn host(kind: DetectedEffect) -> Self {
+        DetectedAction { kind, subject: Subject::Host, returns_early: true, is_scheduled: false }
+    }
+}
+
+impl DetectedAction {
+    /// An upgrade of packages that run a member.
+    pub fn upgrade(refreshed: bool, has_version: bool) -> Self {
+        let subject = Subject::Packages(UpgradedPackages { refreshed, has_version });
+        DetectedAction { kind: DetectedEffect::Restart, subject, returns_early: false, is_scheduled: false }
+    }
+
+    /// Deleting or moving a path, which stops a member whose data is there.
+    pub fn path(path: &str) -> Self {
+        DetectedAction {
+            kind: DetectedEffect::Stop,
+            subject: Subject::Path(path.to_owned()),
+            returns_early: false,
+            is_scheduled: false,
+        }
+    }
+
+    /// A step that may end the process of the member with this data or manifest. The member has to be healthy
+    /// afterwards.
+    pub(crate) fn possible_stop(path: &str, returns_early: bool) -> Self {
+        DetectedAction { kind: DetectedEffect::Restart, returns_early, ..DetectedAction::path(path) }
+    }
+}
+
+/// Packages whose upgrade restarts the container daemon, and so its containers.
+pub(crate) const DOCKER_PACKAGES: [&str; 5] =
+    ["docker.io", "docker-ce", "docker", "containerd", "containerd.io"];
+
+/// Whether a package runs members: those of etcd and of Docker.
+pub(crate) fn runs_members(name: &str) -> bool {
+    let stem = name.rsplit('/').next().unwrap_or(name).split(['=', ':', '_']).next().unwrap_or(name);
+    is_server_package(stem) || DOCKER_PACKAGES.contains(&stem)
+}
+
+/// Whether removing a package stops etcd.
+pub(crate) fn is_server_package(name: &str) -> bool {
+    // `etcd=3.5`, `etcd:amd64`, `etcd-3.5.1-1.x86_64`, `etcd*`
+    let stem = name.split(['=', ':', '*', '?']).next().unwrap_or(name);
+    matches!(stem, "etcd" | "etcd-server")
+        || stem.strip_prefix("etcd-").is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
+}
+
+/// Returns the effects of shell code.
+pub(crate) fn scan(text: &str) -> Vec<DetectedAction> {
+    let mut detected = Vec::new();
+    if may_have_effect(text) {
+        let mentions = mentions_etcd(text);
+        for simple in &words::of_text(text) {
+            command(simple, mentions, &mut detected);
+        }
+    }
+    // with `apt-get update` before the upgrade, there may be newer packages than the host knows now
+    if text.split_whitespace().any(|word| word == "update") {
+        for action in &mut detected {
+            if let Subject::Packages(packages) = &mut action.subject {
+                packages.refreshed = true;
+            }
+        }
+    }
+    detected
+}
+
+/// Returns the effects of a command that is not run by a shell.
+pub(crate) fn scan_words(words: &[String]) -> Vec<DetectedAction> {
+    let mut detected = Vec::new();
+    if words.iter().any(|word| may_have_effect(word) || word == "oc") {
+        let mentions = words.iter().any(|word| mentions_etcd(word));
+        for simple in &words::of_words(words) {
+            command(simple, mentions, &mut detected);
+        }
+    }
+    detected
+}
+
+/// Whether the text may have any effect. Most commands are excluded by this search for substrings.
+fn may_have_effect(text: &str) -> bool {
+    const SIGNS: [&str; 20] = [
+        "etcd",
+        "upgrade",
+        "update",
+        "dpkg",
+        "rpm",
+        "zypper",
+        "distro-sync",
+        "systemctl",
+        "reboot",
+        "shutdown",
+        "poweroff",
+        "halt",
+        "init",
+        "kexec",
+        "docker",
+        "podman",
+        "nerdctl",
+        "crictl",
+        "kubectl",
+        "oc ",
+    ];
+    SIGNS.iter().any(|sign| text.contains(sign))
+}
+
+/// Whether the text contains `etcd` as a separate word, and not as part of `etcdctl` or `/var/lib/etcd/…`.
+fn mentions_etcd(text: &str) -> bool {
+    text.match_indices("etcd").any(|(at, _)| {
+        let before = text[..at].chars().next_back();
+        let after = text[at + 4..].chars().next();
+        let word = |c: Option<char>| c.is_some_and(|c| c.is_alphanumeric() || matches!(c, '_' | '/' | '-'));
+        !word(before) && !word(after)
+    })
+}
+
+/// Determines the effect of one simple command.
+fn command(simple: &SimpleCommand, mentions: bool, detected: &mut Vec<DetectedAction>) {
+    let Some((first, rest)) = simple.words.split_first() else { return };
+    match base(first) {
+        "systemctl" => systemctl(rest, mentions, detected),
+        "service" | "rc-service" | "invoke-rc.d" => {
+            let rest = after_options(rest, &[]);
+            if let [unit, verb, ..] = rest {
+                service(unit, verb, mentions, detected);
+            }
+        }
+        unit if first.contains("/init.d/") => {
+            if let Some(verb) = rest.first() {
+                service(unit, verb, mentions, detected);
+            }
+        }
+        "pkill" | "killall" | "skill" => {
+            let harmless = rest.iter().any(|word| matches!(word.as_str(), "-0" | "-l" | "--list" | "--help"));
+            let names = rest.iter().filter(|word| !word.starts_with('-'));
+            let hit = names.filter(|word| word.contains("etcd") && !word.contains("etcdctl")).count() > 0;
+            if hit && !harmless {
+                detected.push(DetectedAction::unit(DetectedEffect::Kill, "etcd"));
+            }
+        }
+        "kill" => {
+            let harmless = rest.iter().any(|word| matches!(word.as_str(), "-0" | "-l" | "-L"));
+            if !harmless && rest.iter().any(|word| word.starts_with("$(") && mentions_etcd(word)) {
+                detected.push(DetectedAction::unit(DetectedEffect::Kill, "etcd"));
+            }
+        }
+        name @ ("reboot" | "poweroff" | "halt")
+            if !rest.iter().any(|word| matches!(word.as_str(), "-w" | "--wtmp-only" | "--help")) =>
+        {
+            let restarts = name == "reboot"
+                && !rest.iter().any(|word| matches!(word.as_str(), "-p" | "--poweroff" | "--halt"));
+            detected.push(DetectedAction::host(if restarts {
+                DetectedEffect::Restart
+            } else {
+                DetectedEffect::Stop
+            }));
+        }
+        "apt" | "apt-get" | "aptitude" | "dpkg" | "yum" | "dnf" | "dnf5" | "microdnf" | "rpm" | "apk"
+        | "zypper" => {
+            packages(base(first), rest, detected);
+        }
+        "unattended-upgrade" | "unattended-upgrades" if !rest.iter().any(|word| word == "--dry-run") => {
+            detected.push(DetectedAction::upgrade(false, false));
+        }
+        "podman" | "docker" | "nerdctl" | "crictl" => container(rest, mentions, detected),
+        "kubectl" | "oc" => kubernetes(rest, detected),
+        // these programs contain kubectl
+        "k3s" | "microk8s" | "k0s" if rest.first().is_some_and(|word| word == "kubectl") => {
+            kubernetes(&rest[1..], detected);
+        }
+        "minikube" if rest.first().is_some_and(|word| word == "kubectl") => {
+            kubernetes(after_options(&rest[1..], &[]), detected);
+        }
+        "shutdown" => shutdown(rest, detected),
+        "init" | "telinit" => match rest.first().map(String::as_str) {
+            Some("0" | "1") => detected.push(DetectedAction::host(DetectedEffect::Stop)),
+            Some("6") => detected.push(DetectedAction::host(DetectedEffect::Restart)),
+            _ => {}
+        },
+        _ => {}
+    }
+}
+
+fn systemctl(words: &[String], mentions: bool, detected: &mut Vec<DetectedAction>) {
+    const WITH_VALUE: [&str; 15] = [
+        "-t",
+        "--type",
+        "-p",
+        "--property",
+        "-P",
+        "-s",
+        "--signal",
+        "-n",
+        "--lines",
+        "-o",
+        "--output",
+        "--job-mode",
+        "--kill-whom",
+        "--kill-who",
+        "--state",
+    ];
+    let mut names: Vec<&str> = Vec::new();
+    let (mut now, mut returns_early, mut is_scheduled) = (false, false, false);
+    let mut words = words.iter().map(String::as_str);
+    while let Some(word) = words.next() {
+        match word {
+            "--now" => now = true,
+            "--no-block" => returns_early = true,
+            // these options select another service manager, another machine, or only a file tree
+            "--user" | "--global" | "-H" | "-M" => return,
+            _ if ["--host", "--machine", "--root", "--image"]
+                .iter()
+                .any(|option| word.starts_with(option)) =>
+            {
+                return;
+            }
+            _ if word.starts_with("--when") => is_scheduled = true,
+            _ if WITH_VALUE.contains(&word) => {
+                words.next();
+            }
+            _ if word.starts_with('-') => {}
+            _ => names.push(word),
+        }
+    }
+    let Some((verb, units)) = names.split_first() else { return };
+    let kind = match *verb {
+        "start" => DetectedEffect::Start,
+        "enable" | "reenable" if now => DetectedEffect::Start,
+        "stop" => DetectedEffect::Stop,
+        "disable" | "mask" if now => DetectedEffect::Stop,
+        // etcd's units do not support reloading, so these commands restart it
+        "restart"
+        | "try-restart"
+        | "condrestart"
+        | "force-reload"
+        | "reload-or-restart"
+        | "try-reload-or-restart" => DetectedEffect::Restart,
+        "kill" => DetectedEffect::Kill,
+        "reboot" | "kexec" | "soft-reboot" => {
+            detected.push(DetectedAction { is_scheduled, ..DetectedAction::host(DetectedEffect::Restart) });
+            return;
+        }
+        "poweroff"
+        | "halt"
+        | "suspend"
+        | "hibernate"
+        | "hybrid-sleep"
+        | "suspend-then-hibernate"
+        | "rescue"
+        | "emergency"
+        | "isolate" => {
+            detected.push(DetectedAction { is_scheduled, ..DetectedAction::host(DetectedEffect::Stop) });
+            return;
+        }
+        verb if verb.contains('$') && mentions => DetectedEffect::Stop,
+        _ => return,
+    };
+    for unit in units {
+        // a variable may contain etcd, if the code mentions etcd
+        let unit = if unit.contains('$') && mentions { "etcd" } else { unit };
+        detected.push(DetectedAction { returns_early, ..DetectedAction::unit(kind, unit) });
+    }
+}
+
+fn packages(tool: &str, words: &[String], detected: &mut Vec<DetectedAction>) {
+    let removes = match tool {
+        "dpkg" => words.iter().any(|word| matches!(word.as_str(), "-r" | "-P" | "--remove" | "--purge")),
+        "rpm" => words.iter().any(|word| matches!(word.as_str(), "-e" | "--erase")),
+        _ => words.iter().find(|word| !word.starts_with('-')).is_some_and(|verb| {
+            matches!(verb.as_str(), "remove" | "purge" | "autoremove" | "autopurge" | "erase" | "del" | "rm")
+        }),
+    };
+    let is_dry_run = words.iter().any(|word| {
+        matches!(
+            word.as_str(),
+            "-s" | "--simulate"
+                | "--dry-run"
+                | "--assumeno"
+                | "--test"
+                | "-d"
+                | "--download-only"
+                | "--downloadonly"
+        )
+    });
+    if is_dry_run {
+        return;
+    }
+    if removes && words.iter().any(|word| is_server_package(word)) {
+        detected.push(DetectedAction::unit(DetectedEffect::Stop, "etcd"));
+    }
+    detected.extend(upgrades(tool, words));
+}
+
+/// Upgrades such as `apt-get upgrade`, `dnf update etcd` and `dpkg -i etcd-server_3.5.deb`.
+fn upgrades(tool: &str, words: &[String]) -> Option<DetectedAction> {
+    let mut plain = words.iter().map(String::as_str).filter(|word| !word.starts_with('-'));
+    let option = |names: &[&str]| words.iter().any(|word| names.contains(&word.as_str()));
+    // a pattern may match any package
+    let names = |all: &[&str]| all.iter().any(|name| runs_members(name) || name.contains(['*', '$']));
+    match tool {
+        "dpkg" => {
+            let files: Vec<&str> = plain.collect();
+            (option(&["-i", "--install"]) && names(&files)).then(|| DetectedAction::upgrade(false, true))
+        }
+        "rpm" => {
+            let files: Vec<&str> = plain.collect();
+            let installs = words.iter().any(|word| {
+                matches!(word.as_str(), "--upgrade" | "--freshen" | "--install")
+                    || (word.starts_with('-')
+                        && !word.starts_with("--")
+                        && word.contains(['U', 'F', 'i'])
+                        && !word.contains('q'))
+            });
+            (installs && names(&files)).then(|| DetectedAction::upgrade(false, true))
+        }
+        _ => {
+            let verb = plain.next()?;
+            let rest: Vec<&str> = plain.collect();
+            let refreshes = tool != "apt" && tool != "apt-get" && tool != "aptitude";
+            match verb {
+                "upgrade" | "dist-upgrade" | "full-upgrade" | "safe-upgrade" | "distro-sync" | "dup"
+                | "up" | "patch"
+                    if rest.is_empty() || names(&rest) =>
+                {
+                    Some(DetectedAction::upgrade(refreshes, false))
+                }
+                // for apt, `update` only updates the package index
+                "update" if refreshes && tool != "apk" && (rest.is_empty() || names(&rest)) => {
+                    Some(DetectedAction::upgrade(true, false))
+                }
+                "install" | "reinstall" | "localinstall" if rest.iter().any(|name| runs_members(name)) => {
+                    let release =
+                        rest.iter().any(|name| runs_members(name) && name.contains(['=', '/', '_']));
+                    let again = verb == "reinstall" || option(&["--reinstall"]);
+                    Some(DetectedAction::upgrade(refreshes, release || again))
+                }
+                _ => None,
+            }
+        }
+    }
+}
+
+/// Commands such as `podman stop etcd`.
+fn container(words: &[String], mentions: bool, detected: &mut Vec<DetectedAction>) {
+    const VERBS: [&str; 10] =
+        ["run", "stop", "stopp", "rm", "rmp", "pause", "kill", "restart", "start", "exec"];
+    let mut names = words.iter().filter(|word| !word.starts_with('-')).map(String::as_str);
+    // values of options may come before the verb (`-r unix:///run/containerd.sock stop`)
+    let verb = names.find(|word| VERBS.contains(word));
+    let kind = match verb {
+        Some("stop" | "stopp" | "rm" | "rmp" | "pause") => DetectedEffect::Stop,
+        Some("kill") => DetectedEffect::Kill,
+        Some("restart") => DetectedEffect::Restart,
+        Some("start") => DetectedEffect::Start,
+        _ => return,
+    };
+    for name in names {
+        // a variable may contain etcd, if the code mentions etcd
+        let name = if name.contains('$') && mentions { "etcd" } else { name };
+        let subject = Subject::Container(name.to_owned());
+        detected.push(DetectedAction { subject, ..DetectedAction::unit(kind, name) });
+    }
+}
+
+/// Commands such as `kubectl delete pod etcd-0`. Kubernetes creates a deleted pod again if a controller owns it.
+fn kubernetes(words: &[String], detected: &mut Vec<DetectedAction>) {
+    // options whose value is the next word, and which do not matter here
+    const WITH_VALUE: [&str; 17] = [
+        "-f",
+        "-o",
+        "-c",
+        "-s",
+        "--context",
+        "--cluster",
+        "--user",
+        "--kubeconfig",
+        "--server",
+        "--token",
+        "--as",
+        "--grace-period",
+        "--timeout",
+        "--container",
+        "--output",
+        "--cascade",
+        "--field-manager",
+    ];
+    let end = words.iter().position(|word| word == "--").unwrap_or(words.len());
+    let inside = words.get(end + 1..).unwrap_or_default();
+    let (mut namespace, mut selector, mut replicas) = (None, None, None);
+    let (mut all, mut returns_early) = (false, false);
+    let mut names: Vec<&str> = Vec::new();
+    let mut words = words[..end].iter().map(String::as_str);
+    while let Some(word) = words.next() {
+        let (option, value) =
+            word.split_once('=').map_or((word, None), |(option, value)| (option, Some(value)));
+        let mut value = || value.map(str::to_owned).or_else(|| words.next().map(str::to_owned));
+        match option {
+            "-n" | "--namespace" => namespace = value(),
+            "-l" | "--selector" => selector = value(),
+            "--replicas" => replicas = value(),
+            "--dry-run" if !word.ends_with("=none") => return,
+            "--help" | "-h" => return,
+            "--wait" => returns_early = word.ends_with("=false"),
+            "--now" | "--force" => {}
+            "--all" => all = !word.ends_with("=false"),
+            _ if option.starts_with('-') => {
+                if WITH_VALUE.contains(&word) {
+                    words.next();
+                }
+            }
+            _ => names.push(word),
+        }
+    }
+    let which = |name: &str| {
+        let name = name.to_owned();
+        if name.contains('$') { PodSelection::Some(name) } else { PodSelection::Named(name) }
+    };
+    let mut detect = |kind: DetectedEffect, which: PodSelection| {
+        let subject = Subject::Pods(Pods { which, namespace: namespace.clone() });
+        detected.push(DetectedAction { kind, subject, returns_early, is_scheduled: false });
+    };
+    // `TYPE/NAME…` or `TYPE NAME…`; several types are separated by commas
+    let things = |names: &[&str]| -> Vec<(String, Option<String>)> {
+        let Some(first) = names.first() else { return Vec::new() };
+        if names.iter().any(|name| name.contains('/')) {
+            let pair = |name: &&str| {
+                name.split_once('/').map(|(kind, name)| (kind.to_owned(), Some(name.to_owned())))
+            };
+            return names.iter().filter_map(pair).collect();
+        }
+        let kinds = first.split(',').map(str::to_owned);
+        kinds
+            .flat_map(|kind| {
+                let none = (names.len() == 1).then(|| (kind.clone(), None));
+                let named = names[1..]
+                    .iter()
+                    .map(|name| (kind.clone(), Some((*name).to_owned())))
+                    .collect::<Vec<_>>();
+                named.into_iter().chain(none)
+            })
+            .collect()
+    };
+    let (pod, set) = (
+        |kind: &str| matches!(kind, "pod" | "pods" | "po"),
+        |kind: &str| matches!(kind.split('.').next(), Some("statefulset" | "statefulsets" | "sts")),
+    );
+    match names.as_slice() {
+        ["delete", rest @ ..] => {
+            // only Kubernetes knows the pods of a selector; if the selector contains `etcd`, it counts as etcd's pods
+            let unclear = selector.as_ref().filter(|text| text.contains('$'));
+            let chosen =
+                all || unclear.is_some() || selector.as_ref().is_some_and(|text| text.contains("etcd"));
+            let chosen_ones =
+                unclear.map_or(PodSelection::All, |text| PodSelection::Some(format!("-l {text}")));
+            for (kind, name) in things(rest) {
+                match name {
+                    Some(name) if pod(&kind) => detect(DetectedEffect::Restart, which(&name)),
+                    Some(name) if set(&kind) => detect(DetectedEffect::Stop, PodSelection::Set(name, 0)),
+                    Some(name) if matches!(kind.as_str(), "namespace" | "namespaces" | "ns") => {
+                        let pods = Pods { which: PodSelection::All, namespace: Some(name) };
+                        detected.push(DetectedAction {
+                            kind: DetectedEffect::Stop,
+                            subject: Subject::Pods(pods),
+                            returns_early,
+                            is_scheduled: false,
+                        });
+                        return;
+                    }
+                    None if chosen && pod(&kind) => detect(DetectedEffect::Restart, chosen_ones.clone()),
+                    None if chosen && (set(&kind) || kind == "all") => {
+                        detect(DetectedEffect::Stop, chosen_ones.clone());
+                    }
+                    _ => {}
+                }
+            }
+        }
+        ["scale", rest @ ..] => {
+            let left = replicas.and_then(|number| number.parse().ok()).unwrap_or(0);
+            for (kind, name) in things(rest) {
+                if let Some(name) = name.filter(|_| set(&kind)) {
+                    detect(DetectedEffect::Stop, PodSelection::Set(name, left));
+                }
+            }
+        }
+        // Kubernetes restarts one pod after another, but does not check etcd's quorum in between
+        ["rollout", "restart", rest @ ..] => {
+            for (kind, name) in things(rest) {
+                if let Some(name) = name.filter(|_| set(&kind)) {
+                    detect(DetectedEffect::Restart, PodSelection::Set(name, 0));
+                }
+            }
+        }
+        ["drain", nodes @ ..] => {
+            for node in nodes {
+                let which = PodSelection::Some(format!("those on {node}"));
+                // the pods on a node may be in any namespace
+                let subject = Subject::Pods(Pods { which, namespace: None });
+                detected.push(DetectedAction {
+                    kind: DetectedEffect::Restart,
+                    subject,
+                    returns_early: false,
+                    is_scheduled: false,
+                });
+            }
+        }
+        ["exec", name, ..] => {
+            let name = name.rsplit('/').next().unwrap_or(name);
+            let ends = |c: char| c.is_whitespace() || ";&|()".contains(c);
+            let inner: Vec<&str> = inside.iter().flat_map(|word| word.split(ends)).collect();
+            let kills = inner.iter().any(|word| matches!(base(word), "kill" | "pkill" | "killall"));
+            // etcd is the first process of its pod
+            if kills && !inner.iter().any(|word| matches!(*word, "-0" | "-l" | "-L")) {
+                detect(DetectedEffect::Kill, which(name));
+            }
+        }
+        _ => {}
+    }
+}
+
+fn service(unit: &str, verb: &str, mentions: bool, detected: &mut Vec<DetectedAction>) {
+    let kind = match verb {
+        "start" => DetectedEffect::Start,
+        "stop" => DetectedEffect::Stop,
+        "restart" | "force-reload" | "condrestart" | "try-restart" | "--full-restart" => {
+            DetectedEffect::Restart
+        }
+        _ => return,
+    };
+    let unit = if unit.contains('$') && mentions { "etcd" } else { unit };
+    detected.push(DetectedAction::unit(kind, unit));
+}
+
+fn shutdown(words: &[String], detected: &mut Vec<DetectedAction>) {
+    let has = |letter: char| {
+        words.iter().any(|word| word.starts_with('-') && !word.starts_with("--") && word.contains(letter))
+    };
+    let long = |name: &str| words.iter().any(|word| word == name);
+    if has('c') || has('k') || long("--help") || long("--show") {
+        return;
+    }
+    let kind = if has('r') || long("--reboot") { DetectedEffect::Restart } else { DetectedEffect::Stop };
+    let when = words.iter().find(|word| !word.starts_with('-')).map(String::as_str);
+    let is_scheduled = !matches!(when, Some("now" | "+0"));
+    detected.push(DetectedAction { is_scheduled, ..DetectedAction::host(kind) });
+}
+
+#[cfg(test)]
+#[path = "shell_tests.rs"]
+mod tests;

@@ -1,0 +1,212 @@
+//! Watches the pauses of a run from the controller, whatever its tasks wait for, and whichever hosts it loses.
+//!
+//! **Invariants.** A pause ends once the primary is lost, if possible before the leader key expires. It stays while the
+//! primary's host shows that PostgreSQL runs, since a replica would become a second primary. A run that leaves a pause says
+//! so.
+
+use quorate_looking::context::cluster::{EtcdContext, inventories};
+use quorate_looking::patroni::host::Instance;
+use quorate_looking::patroni::keys;
+use quorate_looking::reach::ClusterConnections;
+use quorate_report::Event;
+use futures::future::{join_all, select_ok};
+use quorate_etcd::{IdleConnection, MemberClient};
+use quorate_planner::clients::PauseOwner;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::task::JoinHandle;
+use tokio::time::{sleep, timeout};
+
+/// The time between two reads of the keys.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// The time for which a member may still answer after it has closed its idle connections.
+const LAST_ANSWERS: Duration = Duration::from_secs(2);
+/// The time in which the primary's host has to answer.
+const HOST_TIMEOUT: Duration = Duration::from_secs(8);
+/// The longest time by which a pause delays the end of the run.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The name of an etcd cluster, and the prefix of a PostgreSQL cluster in it.
+type Name = (String, String);
+
+/// What a run knows about PostgreSQL clusters beyond one task.
+#[derive(Default)]
+pub struct Watched(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    pauses: BTreeMap<Name, (Arc<Pause>, JoinHandle<()>)>,
+}
+
+/// A pause that this run has made.
+pub struct Pause {
+    pub context: EtcdContext,
+    pub reach: ClusterConnections,
+    /// The Patronis of the cluster, at least one.
+    pub instances: Vec<Instance>,
+    /// The host for whose member the cluster is paused.
+    pub member: Option<String>,
+    /// The time after which the hosts end it.
+    pub after: Duration,
+}
+
+impl Watched {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Ends the pause once the primary is lost, or the `process` of the member has ended.
+    pub fn watch(&self, pause: Pause, process: Option<IdleConnection>) {
+        let name = (pause.reach.spec.name.clone(), pause.instances[0].prefix.clone());
+        self.forget(&name.0, &name.1);
+        let pause = Arc::new(pause);
+        self.state().pauses.insert(name, (pause.clone(), tokio::spawn(pause.watch(process))));
+    }
+
+    /// Whether the run has paused a cluster, and no task has resumed it since.
+    pub fn has_paused(&self, etcd: &str, prefix: &str) -> bool {
+        self.state().pauses.contains_key(&(etcd.into(), prefix.into()))
+    }
+
+    /// Stops watching a pause, and returns whether there was one.
+    pub fn forget(&self, etcd: &str, prefix: &str) -> bool {
+        self.state().pauses.remove(&(etcd.into(), prefix.into())).inspect(|(_, task)| task.abort()).is_some()
+    }
+
+    /// For a run that stops at once: a warning about each pause that has not ended.
+    pub fn left_open(&self) -> Vec<String> {
+        let state = self.state();
+        state
+            .pauses
+            .values()
+            .filter(|(_, task)| !task.is_finished())
+            .map(|(pause, _)| pause.warning())
+            .collect()
+    }
+
+    /// At the end of the run: ends the pauses that have no purpose any more, and reports the others.
+    pub async fn close(&self) {
+        // they stay recorded meanwhile, since the user may stop the run at once
+        let open: Vec<Arc<Pause>> = {
+            let state = self.state();
+            state
+                .pauses
+                .values()
+                .filter(|(_, task)| !task.is_finished())
+                .map(|(pause, _)| pause.clone())
+                .collect()
+        };
+        join_all(open.iter().map(|pause| pause.close())).await;
+        for (_, task) in std::mem::take(&mut self.state().pauses).into_values() {
+            task.abort();
+        }
+    }
+}
+
+impl Pause {
+    async fn watch(self: Arc<Self>, process: Option<IdleConnection>) {
+        let stopped = async {
+            match process {
+                Some(mut process) => process.ended().await,
+                None => std::future::pending().await,
+            }
+            sleep(LAST_ANSWERS).await;
+        };
+        tokio::select! {
+            () = self.end(false) => {}
+            () = stopped => self.end(true).await,
+        }
+    }
+
+    async fn close(&self) {
+        let ended = async {
+            if self.member.is_some() || self.is_primary_lost().await {
+                self.end(true).await;
+                return Some(true);
+            }
+            self.try_end(&self.connect().await?, false).await
+        };
+        if timeout(CLOSE_TIMEOUT, Box::pin(ended)).await != Ok(Some(true)) {
+            self.context.run.emit(Event::Warning(self.warning()));
+        }
+    }
+
+    /// For a run that leaves the pause.
+    fn warning(&self) -> String {
+        format!(
+            "PostgreSQL cluster {} stays paused, so it has no failover. Its hosts end the pause within {} s, once etcd \
+             answers. To end it earlier: quorate sync --clients{}",
+            self.instances[0].scope(),
+            self.after.as_secs(),
+            inventories(&self.context)
+        )
+    }
+
+    /// Returns once the pause has ended. Ends it `now`, or else if the primary is lost.
+    async fn end(&self, now: bool) {
+        loop {
+            if let Some(client) = self.connect().await {
+                while let Some(has_ended) = Box::pin(self.try_end(&client, now)).await {
+                    if has_ended {
+                        return;
+                    }
+                    sleep(INTERVAL).await;
+                }
+            }
+            sleep(INTERVAL).await;
+        }
+    }
+
+    /// Whether the pause has ended; `None` if the member does not answer.
+    async fn try_end(&self, client: &MemberClient, now: bool) -> Option<bool> {
+        let first = &self.instances[0];
+        let keys = keys::read(client, &first.prefix).await.ok()?;
+        // after a restore or a rebuild, only the Patronis know of the pause at first
+        let Some(settings) = keys.settings else { return Some(false) };
+        if settings.pause != Some(PauseOwner::Quorate) {
+            return Some(true);
+        }
+        // a standby cluster has no primary to lose
+        let is_lost = !now
+            && settings.standby.is_none()
+            && keys.lacks_leader()
+            && keys.obstacle(None).is_none()
+            && self.is_primary_lost().await;
+        if now || is_lost {
+            keys::set_pause(client, &first.prefix, false).await.ok()?;
+        }
+        if is_lost {
+            self.context.run.emit(Event::Warning(format!(
+                "PostgreSQL cluster {} has lost its primary: its pause was ended, so that a replica can take over",
+                first.scope()
+            )));
+        }
+        Some(now || is_lost)
+    }
+
+    /// Whether no host that had the primary shows that it still runs.
+    async fn is_primary_lost(&self) -> bool {
+        for before in self.instances.iter().filter(|it| it.primary) {
+            let now = timeout(HOST_TIMEOUT, Box::pin(Instance::inspect(&self.context, &before.host))).await;
+            if now.into_iter().flatten().flatten().any(|it| it.prefix == before.prefix && it.primary) {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Connects to the member that answers first. The one that stops is used only if there is no other.
+    async fn connect(&self) -> Option<MemberClient> {
+        let members = &self.reach.spec.members;
+        let usable = members.iter().filter(|it| members.len() == 1 || self.member.as_ref() != Some(&it.host));
+        let mut attempts = Vec::new();
+        for member in usable {
+            attempts.push(Box::pin(quorate_etcd::lock::any_voter(
+                std::slice::from_ref(&member.client),
+                &self.reach.access,
+            )));
+        }
+        if attempts.is_empty() { None } else { Some(select_ok(attempts).await.ok()?.0) }
+    }
+}

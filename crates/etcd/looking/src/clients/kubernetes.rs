@@ -1,0 +1,26 @@
+//! Asks a host about its API server of Kubernetes, with the module `etcd_apiserver`.
+
+use super::script;
+use crate::context::cluster::EtcdContext;
+use quorate_planner::clients::endpoints::pair;
+use quorate_planner::clients::kubernetes::{ApiServer, ApiState, Expiry};
+use quorate_value::{dict, str_of};
+
+/// The host's API server; `None` if it has none, or does not answer.
+pub(super) async fn inspect(context: &EtcdContext, host: &str) -> Option<ApiServer> {
+    let result =
+        script::module(context, host, "quorate.etcd.etcd_apiserver", dict! {"state" => "read"}, false)
+            .await
+            .ok()?;
+    let state = match result.get("state")?.as_str()? {
+        "ready" => ApiState::Ready,
+        "left_stopped" => ApiState::LeftStopped,
+        "stopped" => ApiState::Stopped,
+        _ => ApiState::NotReady(result.get("why").map(str_of).unwrap_or_default()),
+    };
+    let endpoints = result.get("urls")?.as_list()?.iter().map(|url| pair(&str_of(url))).collect();
+    let first =
+        result.get("certificate").zip(result.get("certificate_ends").and_then(quorate_value::Value::as_int));
+    let expiry = first.map(|(file, end)| Expiry::new(str_of(file), end, jiff::Timestamp::now().as_second()));
+    Some(ApiServer { host: host.to_owned(), endpoints, state, expiry })
+}

@@ -1,0 +1,26 @@
+//! Reaches members, hosts, clients and backups, and collects the facts about them.
+
+pub mod advice;
+pub mod backups;
+pub mod clients;
+pub mod contents;
+pub mod context;
+pub mod discovery;
+pub mod facts;
+pub mod inventory;
+pub mod lock;
+pub mod memory;
+pub mod patroni;
+pub mod pods;
+pub mod preview;
+pub mod probe;
+pub mod reach;
+pub mod report;
+pub mod routes;
+pub mod salvage;
+pub mod senders;
+pub mod session;
+pub mod trial;
+pub mod wait;
+
+pub use context::call::EtcdCall;

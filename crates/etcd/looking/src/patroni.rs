@@ -1,0 +1,7 @@
+//! Patroni and vip-manager: their processes on hosts, and their keys in etcd and in snapshots.
+
+pub mod host;
+pub mod keys;
+pub mod saved;
+mod sources;
+pub mod vip;

@@ -1,0 +1,471 @@
+//! Patroni and vip-manager on a host: what their processes know, and their restarts.
+//!
+//! Patroni reads the endpoints of etcd only when it starts, and does not report them. So it knows those in its configuration
+//! if it started after the file was written, or if a record from the last check has this process with these settings.
+//!
+//! **Invariant:** Patroni is ended by SIGKILL. After SIGTERM it stops PostgreSQL, unless it has read the pause from etcd,
+//! which a Patroni that has lost etcd cannot do.
+
+use super::keys::{self, MARK};
+use super::sources::Sources;
+use crate::clients::certificates::common_name;
+use crate::clients::script::{self, ScriptError};
+use crate::context::cluster::{EtcdContext, text};
+use crate::report::{self, NoReport};
+use quorate_connect::quote;
+use quorate_host::Question;
+use quorate_host::clients::{self as reported, Activity, PostgresClients, Service};
+use quorate_pki::cert::Certificate;
+use quorate_pki::times;
+use quorate_planner::clients::credentials::Credentials;
+use quorate_planner::clients::endpoints::{self, Known, pair};
+use quorate_planner::clients::{
+    Api, Obstacle, Patroni, UnitState, VipManager, configuration, operations, release,
+};
+use quorate_protocol::hex;
+use quorate_run::task::TaskFailure;
+use quorate_value::quote::shell;
+use quorate_value::{Dict, Value, dict, from_json_str, to_json};
+use sha2::{Digest as _, Sha256};
+use std::time::Duration;
+use zeroize::Zeroizing;
+
+/// The configuration that `pgsql.yml` writes.
+const CONFIG: &str = "/etc/patroni/config.yml";
+/// Runs a command with Patroni's variables from the process of the unit `$1`. They may have passwords, so they are no
+/// arguments of a program.
+const WITH_ENVIRONMENT: &str = r#"environ=/proc/$(systemctl show --value -p MainPID "$1")/environ; shift
+for name in $(grep -aszo '^PATRONI_[A-Z0-9_]*' "$environ" | tr '\0' ' '); do
+  export "$name=$(sed -zn "s/^$name=//p" "$environ" | tr -d '\0')"
+done
+exec "$@""#;
+
+/// A Patroni with what is needed to change it.
+#[derive(Clone)]
+pub struct Instance {
+    pub facts: Patroni,
+    /// etcd's history when the clients last worked.
+    pub history: Option<String>,
+    /// Whether it has the file with which roles of earlier releases mark their pause.
+    pub has_pause_file: bool,
+    /// Its configuration.
+    pub text: Zeroizing<String>,
+    /// Whether its endpoints are written with `https://`.
+    pub has_urls: bool,
+    /// Its password in etcd.
+    pub password: Option<Zeroizing<String>>,
+    /// The shell words that run `patronictl` as Patroni's user; `None` if the host does not have it.
+    patronictl: Option<String>,
+    /// The settings of its cluster as it last saw them.
+    pub dynamic: Option<Dict>,
+    /// The system identifier of its data.
+    pub identifier: Option<String>,
+    /// PostgreSQL's data directory.
+    data: String,
+    /// The name and the password of PostgreSQL's superuser.
+    superuser: (String, Zeroizing<String>),
+    /// The configuration of its vip-manager.
+    pub vip_text: Zeroizing<String>,
+    /// When that has started, in seconds since 1970.
+    pub(crate) vip_started: Option<i64>,
+    digest: String,
+    recorded: String,
+}
+
+impl std::ops::Deref for Instance {
+    type Target = Patroni;
+
+    fn deref(&self) -> &Patroni {
+        &self.facts
+    }
+}
+
+pub fn unit_state(service: &Service) -> UnitState {
+    match service.activity {
+        Activity::Running => UnitState::Running,
+        Activity::Failed => UnitState::Failed,
+        Activity::Stopped => UnitState::Stopped,
+    }
+}
+
+/// The endpoints in a text with commas.
+pub fn pairs(list: &str) -> Vec<String> {
+    list.split(',').filter(|it| !it.trim().is_empty()).map(pair).collect()
+}
+
+/// The prefix of a cluster's keys, with `/` at both ends.
+pub fn prefix(namespace: &str, scope: &str) -> String {
+    let parts = namespace.split('/').chain(scope.split('/')).filter(|part| !part.is_empty());
+    parts.fold("/".to_owned(), |path, part| path + part + "/")
+}
+
+impl Instance {
+    /// The Patronis of a host that use etcd.
+    pub async fn inspect(context: &EtcdContext, host: &str) -> Result<Vec<Self>, ScriptError> {
+        match report::ask(context, host, Question { postgres: true, ..Question::default() }, script::TIMEOUT)
+            .await
+        {
+            Ok(report) => {
+                let mut all = Self::all(host, &report.postgres.unwrap_or_default())?;
+                for instance in
+                    all.iter_mut().filter(|it| !it.managed || it.vip.as_ref().is_some_and(|vip| !vip.managed))
+                {
+                    instance.look_up(context).await?;
+                }
+                Ok(all)
+            }
+            Err(NoReport::Failed(why)) => Err(ScriptError::Failed(why)),
+            Err(_) => Ok(Self::of_inventory(context, host).into_iter().collect()),
+        }
+    }
+
+    /// Adds what the configuration only names: the addresses of hosts, and certificates.
+    async fn look_up(&mut self, context: &EtcdContext) -> Result<(), ScriptError> {
+        let Patroni { host, endpoints, vip, addresses, certificates, credentials, managed, .. } =
+            &mut self.facts;
+        let all = endpoints.iter().chain(vip.iter().flat_map(|it| &it.endpoints));
+        let names: Vec<String> = all.filter_map(|it| endpoints::name(it).map(str::to_owned)).collect();
+        let files = credentials.files().chain(vip.iter_mut().flat_map(|it| it.credentials.files()));
+        let pem_files: Vec<String> = files.map(|file| file.path.clone()).collect();
+        if pem_files.is_empty() && names.is_empty() {
+            return Ok(());
+        }
+        let report =
+            report::ask(context, host, Question { pem_files, names, ..Question::default() }, script::TIMEOUT)
+                .await;
+        let report = report.map_err(|why| ScriptError::Failed(why.to_string()))?;
+        for (name, resolved) in &report.names {
+            addresses.extend(resolved.iter().map(|address| (name.clone(), address.to_string())));
+        }
+        // Patroni reads its files for each connection, vip-manager only when it starts
+        let read = |credentials: &mut Credentials, started: Option<i64>| {
+            for file in credentials.files() {
+                let found = report.pem_files.get(&file.path).cloned().unwrap_or_default();
+                file.is_unread = started.is_some_and(|started| found.changed > started);
+                file.text = found.certificates;
+            }
+        };
+        read(credentials, None);
+        if let Some(vip) = vip {
+            read(&mut vip.credentials, self.vip_started);
+            vip.user = vip.user.take().or_else(|| common_name(&vip.credentials.certificate.as_ref()?.text));
+        }
+        let own = credentials.certificate.as_ref();
+        let of_vip = vip
+            .iter()
+            .flat_map(|it| &it.credentials.certificate)
+            .filter(|it| own.is_none_or(|own| own.path != it.path));
+        certificates.extend(own.filter(|_| !*managed).into_iter().chain(of_vip).filter_map(|file| {
+            let ends = Certificate::load(file.text.as_bytes()).ok()?.not_after;
+            Some((file.path.clone(), (ends - times::now()).div_euclid(86_400)))
+        }));
+        Ok(())
+    }
+
+    /// Whether PostgreSQL would take a write. If its superuser cannot log in, whether it runs as a primary.
+    pub(crate) async fn takes_writes(&self, context: &EtcdContext) -> bool {
+        let (user, password) = &self.superuser;
+        let args = [self.data.as_str(), user];
+        self.primary
+            && !script::run(context, &self.host, include_str!("writes.sh"), &args, password)
+                .await
+                .is_ok_and(|it| it == "f")
+    }
+
+    /// The same Patroni as it is now.
+    pub async fn again(&self, context: &EtcdContext) -> Result<Self, TaskFailure> {
+        if self.state == UnitState::Unreachable {
+            return Ok(self.clone());
+        }
+        let all =
+            Self::inspect(context, &self.host).await.map_err(|error| cannot_inspect(&self.host, &error))?;
+        Ok(all
+            .into_iter()
+            .find(|it| it.config == self.config && it.prefix == self.prefix)
+            .unwrap_or_else(|| self.clone()))
+    }
+
+    /// The Patronis in the report of a host that use etcd, each with its vip-manager.
+    pub fn all(host: &str, report: &PostgresClients) -> Result<Vec<Self>, ScriptError> {
+        let mut all = Vec::new();
+        for found in &report.patronis {
+            let texts: Vec<&str> = found.texts.iter().map(|text| &**text).collect();
+            // the parser's message could have a password
+            let config = Sources::parse(&texts, (*found.environment).to_owned())
+                .ok_or_else(|| ScriptError::Failed(format!("{} is not valid YAML", found.config)))?;
+            all.extend(Self::of(host, &report.hostname, found, &config));
+        }
+        for found in &report.vip_managers {
+            super::vip::attach(&mut all, found, report);
+        }
+        Ok(all)
+    }
+
+    fn of(host: &str, hostname: &str, found: &reported::Patroni, config: &Sources) -> Option<Self> {
+        let text = found.texts.first().filter(|_| found.is_file).map_or("", |text| text);
+        let (service, postgres) = (&found.service.clone().unwrap_or_default(), &found.postgres);
+        let (api, section) = config.section()?;
+        let etcd = |name| config.text(&format!("{section}.{name}"));
+        let superuser = |name| config.text(&format!("postgresql.authentication.superuser.{name}"));
+        // a file of the v2 API counts in any case, since it makes an upgrade unsafe
+        let scope = config.text("scope").or_else(|| (api == Api::V2).then(String::new))?;
+        let group = config.text("citus.group").unwrap_or_default();
+        let written = config.in_files(section).map(to_json).unwrap_or_default();
+        let digest = hex(&Sha256::digest(format!("{} {written}", service.invocation)));
+        let dynamic = from_json_str(&postgres.settings).ok().and_then(|settings| settings.as_dict().cloned());
+        let record = service.record.split_once(' ');
+        let user = quote(service.user.as_deref().unwrap_or("root"));
+        let has_urls = config.members(section).is_some_and(|it| it.1.contains("https://"));
+        let patroni = Patroni {
+            host: host.to_owned(),
+            prefix: prefix(
+                config.text("namespace").as_deref().unwrap_or("service"),
+                &format!("{scope}/{group}"),
+            ),
+            has_group: !group.is_empty(),
+            name: config.text("name").unwrap_or_else(|| hostname.to_owned()),
+            config: found.config.clone(),
+            unit: found.service.as_ref().map(|it| it.unit.clone()),
+            state: found.service.as_ref().map_or(UnitState::Running, unit_state),
+            starts_at_boot: service.is_enabled,
+            keeps_postgres: service.stops_only_main,
+            managed: found.is_ours,
+            api,
+            endpoints: config.endpoints(section),
+            has_tls: etcd("protocol").as_deref() == Some("https") || has_urls,
+            has_list: config.obeys_list() && configuration::with_hosts(text, &[]).is_some(),
+            connections: service.connections.iter().map(ToString::to_string).collect(),
+            api_address: pair(
+                &config
+                    .text("restapi.connect_address")
+                    .or_else(|| config.text("restapi.listen"))
+                    .unwrap_or_default(),
+            ),
+            knows_config: service.knows_config || record.is_some_and(|it| it.1 == digest),
+            user: etcd("username"),
+            credentials: Credentials::new(etcd("password").as_deref(), etcd("cacert"), etcd("cert")),
+            process: service.pid,
+            certified: found.certified,
+            obstacle: found.error.as_deref().and_then(Obstacle::in_log),
+            waits: found.waits.then(|| {
+                let line = found.error.as_deref().unwrap_or_default();
+                keys::printable(line.split_once("ERROR: ").map_or(line, |it| it.1).trim())
+                    .chars()
+                    .take(300)
+                    .collect()
+            }),
+            fatal: found.fatal.as_deref().map(|line| keys::printable(line).chars().take(300).collect()),
+            release: release(&found.release),
+            primary: postgres.is_primary,
+            replicates: postgres.replicates,
+            settings: dynamic.as_ref().and_then(keys::settings),
+            ..Patroni::default()
+        };
+        let environment = (!found.environment.is_empty())
+            .then(|| format!("sh -c {} sh {} ", quote(WITH_ENVIRONMENT), quote(&service.unit)));
+        Some(Instance {
+            facts: patroni,
+            history: record.map(|it| it.0.to_owned()),
+            has_pause_file: found.has_pause_file,
+            text: Zeroizing::new(text.to_owned()),
+            has_urls,
+            password: etcd("password").map(Zeroizing::new),
+            patronictl: found.patronictl.as_deref().map(|ctl| {
+                format!("{}runuser -u {user} -- timeout 45 {}", environment.unwrap_or_default(), quote(ctl))
+            }),
+            dynamic: dynamic.filter(|it| !it.is_empty()),
+            identifier: postgres.identifier.map(|it| it.to_string()),
+            data: postgres.data.clone(),
+            superuser: (
+                superuser("username").unwrap_or_else(|| "postgres".into()),
+                Zeroizing::new(superuser("password").unwrap_or_default()),
+            ),
+            vip_text: Zeroizing::default(),
+            vip_started: None,
+            digest,
+            recorded: service.record.clone(),
+        })
+    }
+
+    /// The Patroni of a host that does not answer, with the names that the role `patroni` gives it.
+    pub fn of_inventory(context: &EtcdContext, host: &str) -> Option<Self> {
+        let scope = context.scope(host);
+        let cluster = text(&scope, "pg_cluster")?;
+        let config = dict! {
+            "namespace" => text(&scope, "pg_namespace").unwrap_or_else(|| "/pg".into()),
+            "name" => format!("{cluster}-{}", text(&scope, "pg_seq")?),
+            "scope" => cluster,
+            "etcd3" => Value::Null,
+        };
+        let found = reported::Patroni { config: CONFIG.to_owned(), ..Default::default() };
+        let mut instance = Self::of(host, "", &found, &Sources::of(Value::dict(config)))?;
+        instance.facts.state = UnitState::Unreachable;
+        Some(instance)
+    }
+
+    /// How long it may repeat a request with its present login, whose failure would make its primary step down.
+    pub fn repeats_with_login(&self) -> Duration {
+        let settings = self.settings.unwrap_or_default();
+        let is_at_risk = self.runs() && self.primary && self.user.is_some() && settings.pause.is_none();
+        if is_at_risk { settings.retry_timeout + Duration::from_secs(1) } else { Duration::ZERO }
+    }
+
+    /// Whether it is a client of the cluster. If the inventory `is_listing` the host as one, a Patroni at the usual
+    /// place counts even if it has lost all members.
+    pub fn uses(&self, known: &Known, is_listing: bool) -> bool {
+        !self.reached(known, &self.endpoints).is_empty()
+            || is_listing && self.api == Api::V3 && self.config == CONFIG
+    }
+
+    /// Whether Quorate has changed lines in a configuration that is not its own.
+    pub fn is_changed(&self) -> bool {
+        self.text.contains(configuration::MARK)
+    }
+
+    /// Runs `patronictl` with these shell words, and returns its output.
+    pub async fn patronictl(&self, context: &EtcdContext, words: &str) -> Result<String, ScriptError> {
+        if self.patronictl.is_none() {
+            return Err(ScriptError::Failed("patronictl is not installed".into()));
+        }
+        script::run(context, &self.host, &format!("cd /; {} {words}", self.ctl()), &[], "").await
+    }
+
+    /// The shell words that run `patronictl` with its configuration.
+    fn ctl(&self) -> String {
+        let ctl = self.patronictl.as_deref().unwrap_or("patronictl");
+        if self.config.is_empty() { ctl.to_owned() } else { format!("{ctl} -c {}", quote(&self.config)) }
+    }
+
+    /// Checks that PostgreSQL would keep running, and that a new Patroni process could read its keys.
+    pub async fn check_restart(&self, context: &EtcdContext) -> Result<(), TaskFailure> {
+        operations::restartable(self).map_err(|refusal| TaskFailure::action(refusal.to_string()))?;
+        if self.patronictl.is_none() {
+            return Ok(());
+        }
+        self.patronictl(context, "list -f json").await.map(drop).map_err(|error| {
+            TaskFailure::action(format!(
+                "Patroni on {} was not restarted, since it could not use etcd afterwards: {error}. Check that the host \
+                 reaches {}, and the login: `patronictl -c {} list` has to work there",
+                self.host,
+                self.endpoints.join(", "),
+                shell(&self.config)
+            ))
+        })
+    }
+
+    /// Checks that `patronictl` works with another configuration. If it `replaces` the present one, that is kept as a
+    /// copy.
+    pub async fn try_config(
+        &self,
+        context: &EtcdContext,
+        text: &str,
+        replaces: bool,
+    ) -> Result<(), TaskFailure> {
+        let ctl = self.patronictl.as_deref().unwrap_or("patronictl");
+        let test = format!(r#"{ctl} -c "$new" list -f json >/dev/null"#);
+        let done = self.write(context, &self.config, text, &test, replaces).await;
+        done.map_err(|error| {
+            TaskFailure::action(format!(
+                "{} on {} was not changed, since `patronictl list` fails with the change: {error}",
+                self.config, self.host
+            ))
+        })
+    }
+
+    /// Writes `text` beside a file of others, and runs `test` on `$new`. If it `replaces` the file, that is kept as a copy.
+    pub async fn write(
+        &self,
+        context: &EtcdContext,
+        path: &str,
+        text: &str,
+        test: &str,
+        replaces: bool,
+    ) -> Result<(), ScriptError> {
+        let script = format!(
+            r#"set -e; cd /; file=$(readlink -f "$1"); new=$(mktemp "$file.XXXXXX"); trap 'rm -f "$new"' EXIT
+            cat >"$new"; chmod --reference="$file" "$new"; chown --reference="$file" "$new"
+            {test}
+            if [ "$2" = true ]; then ln -f "$file" "$file.before-quorate"; sync "$new"; mv -T "$new" "$file"; fi"#
+        );
+        script::run(context, &self.host, &script, &[path, &replaces.to_string()], text).await.map(drop)
+    }
+
+    /// Restarts Patroni, and leaves PostgreSQL running.
+    pub async fn restart_patroni(&self, context: &EtcdContext) -> Result<(), TaskFailure> {
+        let script = r#"process=$(systemctl show --value -p MainPID "$1")
+            if [ "$process" != 0 ] && kill -9 "$process"; then while [ -d "/proc/$process" ]; do sleep 0.1; done; fi
+            systemctl reset-failed "$1"; systemctl start "$1""#;
+        self.restart(context, self.unit_name(), script).await
+    }
+
+    pub async fn restart_vip_manager(
+        &self,
+        context: &EtcdContext,
+        vip: &VipManager,
+    ) -> Result<(), TaskFailure> {
+        self.restart(context, &vip.unit, r#"systemctl reset-failed "$1"; systemctl restart "$1""#).await
+    }
+
+    async fn restart(&self, context: &EtcdContext, unit: &str, script: &str) -> Result<(), TaskFailure> {
+        script::run(context, &self.host, script, &[unit], "").await.map(drop).map_err(|error| {
+            TaskFailure::action(format!(
+                "cannot restart {unit} on {}: {error}. Fix the cause that `journalctl -u {}` shows there",
+                self.host,
+                shell(unit)
+            ))
+        })
+    }
+
+    pub fn unit_name(&self) -> &str {
+        self.unit.as_deref().unwrap_or("patroni")
+    }
+
+    /// The unit that ends a pause if the controller does not.
+    fn timer(&self) -> String {
+        format!("quorate-resume-{}", self.unit_name().replace('@', "-"))
+    }
+
+    /// Sets a timer that ends a playbook's pause. Its service repeats until it succeeds.
+    pub async fn set_timer(&self, context: &EtcdContext, after: Duration) {
+        let script = r#"systemctl stop "$1.timer" "$1.service" 2>/dev/null
+            systemd-run --quiet --collect --unit="$1" --on-active="$2" --timer-property=AccuracySec=1s \
+              -p Restart=on-failure -p RestartSec=5 -p StartLimitIntervalSec=0 sh -c "$3""#;
+        let (ctl, edit) = (self.ctl(), keys::edit_pause(false));
+        let resume = format!("case $({ctl} show-config) in '') exit 1 ;; *{MARK}:*) {ctl} {edit} ;; esac");
+        self.try_run(context, script, &[&self.timer(), &after.as_secs().to_string(), &resume]).await;
+    }
+
+    /// Removes the timer and the file of a pause that has ended.
+    pub async fn forget_pause(&self, context: &EtcdContext) {
+        self.try_run(
+            context,
+            r#"rm -f "$2.paused"; systemctl stop "$1.timer" "$1.service""#,
+            &[&self.timer(), &self.config],
+        )
+        .await;
+    }
+
+    /// Records that the running processes work with this history of etcd, and with the present configuration.
+    pub async fn record(&self, context: &EtcdContext, history: &str) {
+        let Ok(now) = self.again(context).await else { return };
+        let line = format!("{history} {}", if now.knows_config { &now.digest } else { "" });
+        if line != now.recorded {
+            let script =
+                r#"mkdir -p /var/lib/quorate && umask 077 && printf '%s\n' "$2" >"/var/lib/quorate/$1""#;
+            self.try_run(context, script, &[self.unit_name(), &line]).await;
+        }
+    }
+
+    /// Runs a script whose failure does no harm: other hosts have a timer, too, and a missing record costs a restart.
+    async fn try_run(&self, context: &EtcdContext, script: &str, args: &[&str]) {
+        if self.state != UnitState::Unreachable
+            && let Err(error) = script::run(context, &self.host, script, args, "").await
+        {
+            tracing::debug!("{}: {error}", self.host);
+        }
+    }
+}
+
+pub fn cannot_inspect(host: &str, error: &ScriptError) -> TaskFailure {
+    TaskFailure::action(format!("cannot inspect Patroni on {host}: {error}"))
+}

@@ -1,0 +1,168 @@
+//! Reads the settings of a vip-manager: its flags, which override its environment, which overrides its file.
+
+use super::host::{Instance, pairs, prefix, unit_state};
+use quorate_host::clients::{self as reported, PostgresClients, Secret};
+use quorate_planner::clients::credentials::Credentials;
+use quorate_planner::clients::{Api, VipManager, configuration, release};
+use quorate_value::{FileId, Value, str_of};
+use zeroize::Zeroizing;
+
+struct Settings {
+    /// One in each line.
+    words: Secret,
+    environment: Secret,
+    file: Value,
+}
+
+impl Settings {
+    /// A flag or a variable.
+    fn given(&self, name: &str) -> Option<&str> {
+        let words: Vec<&str> = self.words.lines().collect();
+        let flag = words.iter().enumerate().rev().find_map(|(at, word)| {
+            match word.strip_prefix('-')?.trim_start_matches('-').strip_prefix(name)? {
+                "" => words.get(at + 1).copied(),
+                rest => rest.strip_prefix('='),
+            }
+        });
+        let start = format!("VIP_{}=", name.replace('-', "_").to_uppercase());
+        flag.filter(|it| !it.is_empty())
+            .or_else(|| self.environment.lines().rev().find_map(|it| it.strip_prefix(&start)))
+            .filter(|it| !it.is_empty())
+    }
+
+    /// A setting, by its name or by that of earlier releases. The items of a list are separated by commas.
+    fn text(&self, names: &[&str]) -> Option<String> {
+        let in_file = |name: &str| {
+            let value = self.file.get(name).filter(|it| it.is_truthy())?;
+            Some(
+                value
+                    .as_list()
+                    .unwrap_or(std::slice::from_ref(value))
+                    .iter()
+                    .map(str_of)
+                    .collect::<Vec<_>>()
+                    .join(","),
+            )
+        };
+        names.iter().find_map(|name| self.given(name).map(str::to_owned).or_else(|| in_file(name)))
+    }
+}
+
+fn parse(text: &str) -> Option<Value> {
+    Some(quorate_yaml::parse(text, FileId::default()).ok()?.root.to_value())
+}
+
+/// The file with these URLs; `None` if that would not be valid.
+pub fn with_urls(text: &str, urls: &[String]) -> Option<String> {
+    configuration::with_dcs_endpoints(text, urls).filter(|text| parse(text).is_some())
+}
+
+/// Gives a vip-manager to the Patroni whose leader key it watches. One that asks the REST API belongs to the first.
+pub(crate) fn attach(all: &mut [Instance], found: &reported::VipManager, host: &PostgresClients) {
+    let (text, service, managed) = (Zeroizing::new((*found.text).to_owned()), &found.service, found.is_ours);
+    let (process, file) = (service.pid, parse(&text).unwrap_or_default());
+    let settings = Settings { words: found.words.clone(), environment: found.environment.clone(), file };
+    let key = settings.text(&["trigger-key", "key"]).unwrap_or_default();
+    let uses_etcd = settings.text(&["dcs-type", "type"]).is_none_or(|it| it == "etcd");
+    let is_watched = |it: &&mut Instance| {
+        // a package may have enabled its unit with a sample
+        let is_meant = managed
+            || process.is_some()
+            || !uses_etcd
+            || !key.is_empty()
+                && settings.text(&["trigger-value", "nodename", "host"]).is_none_or(|name| name == it.name);
+        is_meant
+            && (["", "/leader", "/primary", "/master"].contains(&key.as_str())
+                || prefix(&key, "") == prefix(&it.prefix, "leader"))
+    };
+    let Some(instance) = all.iter_mut().find(is_watched).filter(|it| it.vip.is_none()) else { return };
+    let urls =
+        settings.text(&["dcs-endpoints", "endpoint", "endpoints"]).unwrap_or_else(|| "127.0.0.1".into());
+    let password = settings.text(&["etcd-password", "etcd_password"]).map(Zeroizing::new);
+    let release = release(&found.release);
+    instance.facts.vip = Some(VipManager {
+        unit: service.unit.clone(),
+        process,
+        config: found.config.clone(),
+        user: settings.text(&["etcd-user", "etcd_user"]),
+        credentials: Credentials::new(
+            password.as_deref().map(String::as_str),
+            settings.text(&["etcd-ca-file"]),
+            settings.text(&["etcd-cert-file"]),
+        ),
+        state: unit_state(service),
+        managed,
+        uses_v2: !managed && matches!(release[..], [0 | 1, _, ..]) && process.is_some(),
+        release,
+        endpoints: if uses_etcd { pairs(&urls.replace(' ', ",")) } else { Vec::new() },
+        has_tls: urls.contains("https://"),
+        has_list: instance.api == Api::V3
+            && settings.given("dcs-endpoints").is_none()
+            && with_urls(&text, &[]).is_some(),
+        knows_config: service.knows_config || process.is_none(),
+        other_name: settings
+            .text(&["trigger-value", "nodename", "host"])
+            .or_else(|| Some(host.hostname.clone()))
+            .filter(|name| uses_etcd && !managed && !key.is_empty() && *name != instance.name),
+        is_connected: !service.connections.is_empty(),
+        has_address: settings
+            .text(&["ip"])
+            .is_some_and(|ip| ip.parse().is_ok_and(|ip| host.addresses.contains(&ip))),
+    });
+    (instance.vip_text, instance.vip_started) = (text, service.started.filter(|_| process.is_some()));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The vip-managers of the Patronis of the clusters `a` and `b`.
+    fn found(process: u32, [words, environment, file]: [&str; 3]) -> Vec<Option<VipManager>> {
+        let patroni = |more| reported::Patroni {
+            texts: vec![format!("etcd3: {{host: a}}\nname: n\n{more}").into()],
+            ..Default::default()
+        };
+        let [words, environment, text] = [words, environment, file].map(|text| text.to_owned().into());
+        let service = reported::Service { pid: Some(process).filter(|pid| *pid != 0), ..Default::default() };
+        let report = PostgresClients {
+            patronis: vec![patroni("scope: a"), patroni("scope: b\ncitus: {group: 1}")],
+            vip_managers: vec![reported::VipManager {
+                words,
+                environment,
+                text,
+                service,
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        let all = Instance::all("h", &report).unwrap();
+        all.into_iter().map(|it| it.facts.vip).collect()
+    }
+
+    #[test]
+    fn vip_manager_belongs_to_the_patroni_whose_key_it_watches() {
+        for (process, file, owner) in [
+            (9, "trigger-key: /service/b/1/leader", Some(1)),
+            (0, "trigger-key: /service/a/leader\ntrigger-value: n", Some(0)),
+            (0, "trigger-key: /service/a/leader\ntrigger-value: sample", None),
+            (0, "", None),
+        ] {
+            assert_eq!(found(process, ["", "", file]).iter().position(Option::is_some), owner, "{file}");
+        }
+    }
+
+    #[test]
+    fn only_a_list_that_counts_can_be_updated() {
+        for (words, environment, endpoints, has_list) in [
+            ("", "", "a:1 b:1", true),
+            ("", "VIP_DCS_ENDPOINTS=http://c:1", "c:1", false),
+            ("--dcs-endpoints\nhttp://d:1,http://e:1", "VIP_DCS_ENDPOINTS=http://c:1", "d:1 e:1", false),
+            ("--dcs-type=patroni", "", "", true),
+        ] {
+            let vip = found(9, [words, environment, "dcs-endpoints:\n- http://a:1\n- http://b:1"])
+                .remove(0)
+                .unwrap();
+            assert_eq!((vip.endpoints.join(" ").as_str(), vip.has_list), (endpoints, has_list));
+        }
+    }
+}

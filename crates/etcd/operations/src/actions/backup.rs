@@ -1,0 +1,331 @@
+//! `etcd_snapshot` and `etcd_snapshot_sync`: save a snapshot on the controller, and copy snapshots to a second location.
+//!
+//! **Invariant:** older snapshots are deleted only for one that is complete and not damaged, and whose member is not known
+//! to differ from the others.
+//!
+//! Not here: the files and their formats (`quorate_store`).
+
+use super::snapshot::passphrase;
+use quorate_etcd::{ClusterId, EtcdError, MemberCondition, Observation};
+use quorate_looking::EtcdCall;
+use quorate_looking::backups::policy::KEEP;
+use quorate_looking::backups::{Backups, identity, s3_settings};
+use quorate_looking::clients::certificates::project;
+use quorate_looking::context::cluster::{Cluster, EtcdContext, flag, inventories};
+use quorate_looking::senders::Sender;
+use quorate_looking::session::{EtcdSession, to_failure};
+use quorate_module::args::Args;
+use quorate_planner::clients::secrets::VAULT;
+use quorate_report::Event;
+use quorate_run::FailureCause;
+use quorate_run::actions::ActionCall;
+use quorate_run::task::TaskFailure;
+use quorate_store::catalogue::{self, Catalogue, Entry, Flaw, Owner};
+use quorate_store::copies::{self, Policy};
+use quorate_store::file::{self, Facts, Format, OpenError, Plain, Source, Writer};
+use quorate_store::location::Location;
+use quorate_store::retention::Retention;
+use quorate_value::{Dict, Value, dict};
+use quorate_vault::VaultSecrets;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+/// Seconds between two reports of progress.
+const REPORT_EVERY: u64 = 10;
+
+pub(super) async fn snapshot(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
+    let mut session = EtcdSession::open(call).await?;
+    let seen = session.look().await;
+    let (args, name) = (&session.args, session.cluster.name());
+    let dest = Path::new(args.text("dest"));
+    let is_folder = args.text("dest").ends_with('/') || dest.is_dir();
+    let max_age = Duration::from_secs(args.int("max_age").unwrap_or(0).max(0) as u64);
+    let warn = |text| call.run.emit(Event::Warning(text));
+    let mut backups = Backups::of(&EtcdContext::of(call), &session.cluster);
+    let mut format = backups.format(args.bool("compress"), passphrase(args)?).map_err(TaskFailure::action)?;
+    // the name of a file shows its format
+    if !is_folder && !args.text("dest").ends_with(".age") {
+        format.recipients.clear();
+    }
+    let folder = if is_folder { dest } else { dest.parent().unwrap_or(dest) };
+    // keys are saved only with the project's own backups
+    if std::path::absolute(folder).ok() != std::path::absolute(&backups.folder).ok() {
+        (backups.folder, backups.keys) = (folder.to_owned(), Vec::new());
+    }
+    let rescue =
+        backups.lasting_location().map_err(|why| TaskFailure::action(why).because(FailureCause::Refused))?;
+    // the snapshots of operations may precede the cure
+    let is_backup = args.has("keep");
+    if is_backup && args.nonempty("host").is_none() {
+        check_one_cluster(&seen).map_err(|why| TaskFailure::action(why).because(FailureCause::Refused))?;
+    }
+    if is_backup {
+        Box::pin(backups.ask_timers()).await;
+    }
+    let accepts = is_backup && flag(call.scope, "etcd_backup_accept");
+    if accepts && !call.check {
+        if !seen.commits() {
+            return Err(session.without_quorum(&seen));
+        }
+        Box::pin(backups.begin_life(&seen)).await;
+    }
+    let other_data = Box::pin(backups.other_data(&seen)).await;
+    let has_other_data = other_data.is_some();
+    if let Some(data) = other_data {
+        warn(identity::warning(data, &inventories(&EtcdContext::of(call))));
+    }
+    let before = backups.catalogue(Some(&seen));
+    let is_enough =
+        |it: &&Entry| is_folder && !accepts && it.age() < max_age && (!format.encrypts() || it.is_encrypted);
+    if let Some(newest) = before.of_this_life().next().filter(is_enough) {
+        let path = dest.join(&newest.name).display().to_string();
+        let age = newest.age().as_secs() as i64;
+        return Ok(dict! {"changed" => false, "dest" => path, "age" => age, "other_data" => has_other_data});
+    }
+    let retention = args.has("keep").then(|| retention(args)).filter(|_| is_folder);
+    let mut senders =
+        Sender::all(&session.reach, &seen, args.nonempty("host")).await.map_err(TaskFailure::action)?;
+    let failed =
+        |path: &Path, error: std::io::Error| TaskFailure::action(format!("{}: {error}", path.display()));
+    let reserved;
+    let path = match (is_folder, call.check) {
+        (false, _) => dest.to_owned(),
+        (true, true) => dest.join(format.name(name, jiff::Timestamp::now())),
+        (true, false) => {
+            reserved = format.reserve(dest, name).await.map_err(|error| failed(dest, error))?;
+            reserved.0.clone()
+        }
+    };
+    let mut result = dict! {"changed" => true, "dest" => path.display().to_string(), "from" => senders[0].member.label(), "other_data" => has_other_data};
+    if call.check {
+        return Ok(result);
+    }
+    file::remove_parts(folder, name);
+    let remove = |path: &Path| file::remove(path).map_err(|error| failed(path, error));
+    let facts = loop {
+        let checked = Sender::compare(&senders).await;
+        if let Some(finding) = checked.finding {
+            if checked.disputed && retention.is_some() {
+                return Err(TaskFailure::action(format!(
+                    "{finding}. No snapshot was saved, and none was deleted. To save that of one member: -e \
+                     etcd_backup_from=HOST"
+                )));
+            }
+            warn(finding);
+        }
+        let sender = senders.remove(checked.chosen);
+        result.insert("from", sender.member.label());
+        let facts = save(call, &sender, &path, &format, &backups).await?;
+        let Some(damage) = &facts.damage else { break facts };
+        let finding = format!("the snapshot of {} cannot be read: {damage}", sender.member.label());
+        if senders.is_empty() && retention.is_some() {
+            remove(&path)?;
+            return Err(TaskFailure::action(format!(
+                "{finding}. No snapshot was saved, and none was deleted. The member may not start again. Beside a \
+                 healthy majority, replace it; otherwise restore one of the snapshots that `quorate backups` lists"
+            )));
+        }
+        warn(format!("{finding}. To repair the member: quorate replace HOST --discard-data"));
+        // an operation that saves a snapshot first may be the cure
+        if senders.is_empty() {
+            break facts;
+        }
+    };
+    if let Some(location) = rescue {
+        let allows_plain = flag(call.scope, "etcd_backup_copy_plain");
+        tokio::task::block_in_place(|| copies::copy_one(&path, &backups.owner, &location, allows_plain))
+            .map_err(|error| {
+                TaskFailure::action(format!(
+                    "the snapshot is deleted with this job, and cannot be copied to {location}: {error}"
+                ))
+            })?;
+    }
+    warnings(&before, &facts, &format).for_each(warn);
+    let mut expired =
+        retention.map(|it| expired(call, &backups.catalogue(Some(&seen)), it)).unwrap_or_default();
+    // the new one is not the newest if the clock was set back a little
+    expired.retain(|old| *old != path);
+    expired.iter().try_for_each(|old| remove(old))?;
+    result.update(&dict! {
+        "cluster" => facts.cluster, "member" => facts.member, "version" => facts.version, "revision" => facts.revision,
+        "bytes" => facts.bytes as i64, "sha256" => facts.sha256, "db_sha256" => facts.db_sha256,
+        "removed" => expired.iter().map(|old| Value::from(old.display().to_string())).collect::<Value>(),
+    });
+    Ok(result)
+}
+
+/// Checks that the hosts that answer are of one cluster. An etcd that a package has started, and that is unused, is none.
+fn check_one_cluster(seen: &Observation) -> Result<(), String> {
+    let mut clusters: BTreeMap<ClusterId, (Vec<String>, i64)> = BTreeMap::new();
+    for (member, status) in seen.members.iter().filter_map(|member| Some((member, member.status.as_ref()?))) {
+        if !status.cluster.is_unused(1, status.revision) {
+            let (members, revision) = clusters.entry(status.cluster).or_default();
+            members.push(member.label());
+            *revision = status.revision.max(*revision);
+        }
+    }
+    if clusters.len() < 2 {
+        return Ok(());
+    }
+    let each = clusters
+        .iter()
+        .map(|(id, (members, revision))| format!("{id} with revision {revision} on {}", members.join(", ")));
+    Err(format!(
+        "the members form {} clusters: {}. No snapshot was saved, and none was deleted. To save the data that clients \
+         need: -e etcd_backup_from=HOST",
+        clusters.len(),
+        each.collect::<Vec<_>>().join("; ")
+    ))
+}
+
+/// The snapshots to delete. Warns if the default retention does not suit frequent backups.
+fn expired(call: &EtcdCall<'_>, all: &Catalogue, retention: Retention) -> Vec<PathBuf> {
+    let expired = catalogue::expired(all.originals(), &retention);
+    if retention == (Retention { newest: KEEP, ..Retention::default() })
+        && expired.first().is_some_and(|it| it.age() < Duration::from_hours(24))
+    {
+        let text = "no snapshot is kept for as long as a day. To keep older ones, set in the inventory: \
+                    etcd_backup_retention: { hourly: 24, daily: 14, weekly: 8 }";
+        call.run.emit(Event::Warning(text.into()));
+    }
+    expired.iter().map(|it| all.folder.join(&it.name)).collect()
+}
+
+/// What the user has to know about a new snapshot, and about those `before` it.
+fn warnings(before: &Catalogue, facts: &Facts, format: &Format) -> impl Iterator<Item = String> {
+    let future = before.originals().find(|it| it.flaw == Some(Flaw::Future)).map(|it| {
+        format!(
+            "{} is dated in the future, so it neither counts nor expires: check the controller's clock",
+            it.name
+        )
+    });
+    let was_encrypted = before.originals().find(|it| it.is_usable()).is_some_and(|it| it.is_encrypted);
+    let plain = (was_encrypted && !format.encrypts()).then(|| {
+        "this snapshot is not encrypted, unlike the one before: set etcd_backup_passphrase in the inventory".to_owned()
+    });
+    let unverified = (!facts.verified && facts.damage.is_none()).then(|| {
+        "only the hash of this snapshot is verified: set TMPDIR to a folder with room for twice the store"
+            .to_owned()
+    });
+    let v2 = (facts.source.v2_keys > 0).then(|| {
+        format!(
+            "the cluster has keys of the v2 API (at least {}). No snapshot has them, so a restore loses them",
+            facts.source.v2_keys
+        )
+    });
+    [future, plain, unverified, v2].into_iter().flatten()
+}
+
+/// Saves the snapshot of one member, with its facts.
+async fn save(
+    call: &EtcdCall<'_>,
+    from: &Sender,
+    path: &Path,
+    format: &Format,
+    backups: &Backups,
+) -> Result<Facts, TaskFailure> {
+    let (Sender { member, client, .. }, name) = (from, &backups.owner.name);
+    let local = |why: &dyn std::fmt::Display| TaskFailure::action(format!("{}: {why}", path.display()));
+    let size = member.status.as_ref().map_or(0, |status| status.db_size);
+    let (began, reported) = (Instant::now(), AtomicU64::new(0));
+    let progress = |bytes: u64| {
+        let turn = began.elapsed().as_secs() / REPORT_EVERY;
+        if reported.swap(turn, Ordering::Relaxed) < turn {
+            let state = quorate_looking::wait::transfer(bytes, Some(size), bytes, began.elapsed());
+            call.run.emit(Event::Progress(format!("saving a snapshot of {name}: {state}")));
+        }
+    };
+    let mut writer = Writer::create(path, format, size).map_err(|error| local(&error))?;
+    let info = file::download(client, &mut writer, &progress).await.map_err(|error| match error {
+        EtcdError::Local(why) => local(&why),
+        other => to_failure(other),
+    })?;
+    let v2_keys = from.v2_keys().await.unwrap_or(0);
+    let source = backups.source(format, |text| call.run.emit(Event::Warning(text))).await;
+    let identity = backups.catalogue(None).owner.identity.condensed();
+    let finish = || {
+        let facts = writer.finish(&info, Source { v2_keys, identity, ..source })?;
+        if matches!(member.condition, MemberCondition::Healthy | MemberCondition::Stranger(_)) {
+            return Ok(facts);
+        }
+        let facts = Facts { no_quorum: true, ..facts };
+        facts.write(path).map(|()| facts)
+    };
+    tokio::task::block_in_place(finish).map_err(|error: std::io::Error| local(&error))
+}
+
+pub(super) async fn sync(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
+    let args = super::checked(call)?;
+    let s3 = s3_settings(call.scope, |name| args.text(&format!("s3_{name}")).to_owned());
+    let (from, dest) = (Path::new(args.text("src")), args.text("dest"));
+    let location = Location::new(dest, &s3, call.environment.clone());
+    let (context, name) = (EtcdContext::of(call), args.text("cluster"));
+    let scope = context.scope(call.host);
+    let backups =
+        Cluster::of(&context, call.host).filter(|it| it.name() == name).map(|it| Backups::of(&context, &it));
+    let has_recipients =
+        |backups: &Backups| backups.format(false, None).is_ok_and(|format| format.encrypts());
+    let encrypts = args.bool("encrypted_only") || backups.as_ref().is_some_and(has_recipients);
+    let lacks_keys = backups.as_ref().is_some_and(|it| it.owner.ca.is_some() && !it.keys.is_empty())
+        && !encrypts
+        && !project(&scope).join(VAULT).is_file();
+    let owner = backups.map_or_else(|| Owner { name: name.to_owned(), ..Owner::default() }, |it| it.owner);
+    let plain = if encrypts { Some(false) } else { flag(&scope, "etcd_backup_copy_plain").then_some(true) };
+    let sync =
+        || copies::sync(from, &owner, &location, Policy { retention: retention(&args), plain }, call.check);
+    let synced = tokio::task::block_in_place(sync).map_err(|error| {
+        TaskFailure::action(format!(
+            "the snapshot is saved on the controller, but cannot be copied to {dest}: {error}"
+        ))
+    })?;
+    let some = |names: &[String]| match names {
+        [.., last] if names.len() > 3 => format!("{} snapshots, such as {last}", names.len()),
+        _ => names.join(", "),
+    };
+    let notes = [
+        (&synced.withheld, format!("in {}, so not copied to {dest}", from.display())),
+        (&synced.plain_there, format!("in {dest} from before the passphrase was set")),
+    ];
+    let notes = notes.iter().filter(|(names, _)| !names.is_empty());
+    let notes = notes
+        .map(|(names, place)| Value::from(format!("WARNING: not encrypted, and {place}: {}", some(names))));
+    let notes = notes.chain(lacks_keys.then(|| {
+        Value::from(format!(
+            "{dest} lacks the project's keys, which are copied only encrypted: set etcd_backup_passphrase"
+        ))
+    }));
+    let hidden =
+        (!synced.deleted.is_empty()).then(|| tokio::task::block_in_place(|| location.hidden(name))).flatten();
+    let notes =
+        notes.chain(synced.undeleted.iter().chain(&hidden).map(|why| Value::from(format!("WARNING: {why}"))));
+    let list = |names: &[String]| names.iter().map(Value::from).collect::<Value>();
+    Ok(dict! {
+        "changed" => synced.copied.len() + synced.deleted.len() > 0, "copied" => list(&synced.copied),
+        "deleted" => list(&synced.deleted), "withheld" => list(&synced.withheld), "notes" => notes.collect::<Value>(),
+    })
+}
+
+/// Opens a snapshot file. The tasks of several hosts share the unpacked copy, which is as large as the store.
+pub(super) async fn unpacked(path: &Path, secrets: &VaultSecrets) -> Result<Arc<Plain>, OpenError> {
+    static LAST: tokio::sync::Mutex<Option<(PathBuf, Weak<Plain>)>> = tokio::sync::Mutex::const_new(None);
+    let mut last = LAST.lock().await;
+    if let Some(plain) =
+        last.as_ref().filter(|(known, _)| known == path).and_then(|(_, plain)| plain.upgrade())
+    {
+        return Ok(plain);
+    }
+    let plain = Arc::new(tokio::task::block_in_place(|| file::open(path, secrets, &|_| {}))?);
+    *last = Some((path.to_owned(), Arc::downgrade(&plain)));
+    Ok(plain)
+}
+
+fn retention(args: &Args) -> Retention {
+    let count = |args: &Args, name: &str| args.int(name).unwrap_or(0).max(0) as usize;
+    let tiers = args.sub("retention");
+    let [hourly, daily, weekly] =
+        ["hourly", "daily", "weekly"].map(|name| tiers.as_ref().map_or(0, |tiers| count(tiers, name)));
+    Retention { newest: count(args, "keep"), hourly, daily, weekly }
+}

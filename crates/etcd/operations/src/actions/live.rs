@@ -1,0 +1,203 @@
+//! `etcd_live`: finds out whether a member runs on this host and, if not, whether its data exists.
+//!
+//! Four facts decide: the unit, the processes that have the data directory open, the client port and the peer port. The
+//! host provides the first two. One yes is enough, so the ports are queried only if there is none. An unknown fact
+//! counts as "may be running".
+
+use super::{checked, context, endpoint, pki, required, shown};
+use quorate_etcd::live::{Liveness, LivenessFacts};
+use quorate_etcd::observe::{ClusterSpec, SpecMember};
+use quorate_etcd::{Access, Endpoint, EtcdError, MemberClient, peer_http};
+use quorate_looking::EtcdCall;
+use quorate_looking::preview::Preview;
+use quorate_looking::reach::identity;
+use quorate_looking::routes::{HelperRoute, access};
+use quorate_run::actions::{ActionCall, remote};
+use quorate_run::task::TaskFailure;
+use quorate_value::{Dict, Value, dict, str_of, to_json};
+
+pub(super) async fn live(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
+    checked(call)?;
+    let client = endpoint("endpoint", &required(call, "endpoint")?)?;
+    let peer = endpoint("peer", &required(call, "peer")?)?;
+    let data = required(call, "data")?;
+    let process = call.args.get("process").filter(|given| !given.is_null()).cloned();
+    let of_process = |name: &str| process.as_ref().and_then(|process| process.get(name)).map(str_of);
+    let is_unit = of_process("runtime").is_none_or(|runtime| runtime == "systemd");
+    let named = call.args.get("unit").filter(|v| !v.is_null()).map(str_of);
+    let unit = named.or_else(|| of_process("name").filter(|_| is_unit)).unwrap_or_else(|| "etcd".into());
+    let mut facts_args = dict! {"unit" => &unit, "data" => &data};
+    if let Some(process) = &process {
+        facts_args.insert("process", process.clone());
+    }
+    for name in ["programs", "files"] {
+        if let Some(paths) = call.args.get(name).filter(|paths| !paths.is_null()) {
+            facts_args.insert(name, paths.clone());
+        }
+    }
+    let spec = ClusterSpec {
+        name: String::new(),
+        members: vec![SpecMember {
+            host: call.target.host.clone(),
+            name: None,
+            client: client.clone(),
+            peer: peer.clone(),
+        }],
+    };
+    let through = HelperRoute::new(call.target.clone(), call.become_.cloned());
+    let access = access(&context(call), &spec, identity(&pki(call)?).0, Some(through));
+    let facts = host_facts(call, facts_args).await?;
+    if has_failed(&facts) {
+        return Ok(facts);
+    }
+
+    let state = facts.get("unit_state").and_then(Value::as_str).map(str::to_owned);
+    let holders = facts.get("holders").and_then(Value::as_list).map(<[Value]>::to_vec);
+    let known = |name: &str| facts.get(name).and_then(Value::as_bool);
+    let log_says =
+        |name: &str| facts.get("log").and_then(Value::as_dict).and_then(|log| log.get(name)?.as_int());
+    let mut seen = LivenessFacts {
+        log_empty: log_says("index") == Some(0) && log_says("commit") == Some(0),
+        unit_active: state.as_deref().map(|state| !matches!(state, "inactive" | "failed")),
+        process_holds_dir: holders.as_ref().map(|pids| !pids.is_empty()),
+        wal_exists: known("wal"),
+        db_exists: known("db"),
+        ..LivenessFacts::default()
+    };
+    if Liveness::of(seen) != Liveness::Live {
+        (seen.grpc_answers, seen.peer_answers) =
+            tokio::join!(Box::pin(grpc(&client, &access)), Box::pin(peer_answers(&peer, &access)));
+    }
+    let now = Liveness::of(seen);
+    let host = call.delegated.unwrap_or(call.host);
+    let verdict = call.run.forecast.get().map_or(now, |forecast| forecast.planned_verdict(host, &data, now));
+    let mut why: Vec<String> = Vec::new();
+    if verdict != now {
+        why.push(format!("the member is {now} now, and {verdict} after earlier tasks of the plan"));
+    }
+    for (answer, url) in [(seen.grpc_answers, &client), (seen.peer_answers, &peer)] {
+        match answer {
+            Some(true) => why.push(format!("{url} answers")),
+            None if verdict == Liveness::Unknown => {
+                why.push(format!("{} does not answer", shown(url.address())));
+            }
+            _ => {}
+        }
+    }
+    let runner = runner(process.as_ref(), &unit);
+    match (&state, seen.unit_active) {
+        (Some(state), Some(true)) => why.push(format!("{runner} is {state}")),
+        (None, _) => why.push(format!("cannot read the state of {runner}")),
+        _ => {}
+    }
+    match &holders {
+        Some(pids) if !pids.is_empty() => {
+            let pids: Vec<String> = pids.iter().map(str_of).collect();
+            why.push(format!("process {} has {data} open", pids.join(", ")));
+        }
+        None => why.push("an etcd process is running, and only root can read its open files".into()),
+        Some(_) => {}
+    }
+    match (seen.wal_exists, seen.db_exists) {
+        (Some(true), _) if seen.log_empty => {
+            why.push(format!(
+                "{data} has a write-ahead log without an entry: the member was started after its data was lost"
+            ));
+        }
+        (Some(true), _) => why.push(format!("{data} has a write-ahead log")),
+        (None, _) => why.push(format!("{data} cannot be read")),
+        (_, Some(true)) => why.push(format!("{data} has a database without a log")),
+        _ => {}
+    }
+    let wal = match verdict {
+        _ if verdict == now => seen.wal_exists.unwrap_or(true),
+        Liveness::Absent => false,
+        _ => true,
+    };
+    let mut runs_as = facts.get("process").cloned().unwrap_or(Value::Null);
+    if let Some(mut planned) =
+        runs_as.as_dict().filter(|_| verdict == Liveness::Absent && verdict != now).cloned()
+    {
+        // an earlier task of the plan moves the data aside
+        planned.insert("used", false);
+        runs_as = planned.into();
+    }
+    let why: Value = why.iter().map(Value::from).collect();
+    Ok(dict! {
+        "changed" => false, "live" => verdict == Liveness::Live, "verdict" => verdict.to_string(),
+        "wal" => wal, "why" => why, "is_foreseen" => verdict != now,
+        "has_process" => seen.unit_active == Some(true) || seen.process_holds_dir == Some(true),
+        "is_between_starts" => seen.unit_active == Some(true) && seen.process_holds_dir == Some(false),
+        "process" => runs_as,
+        // the cluster that the data belongs to, according to the log
+        "log" => facts.get("log").filter(|_| verdict != Liveness::Absent).cloned().unwrap_or(Value::Null),
+        "aside" => facts.get("aside").cloned().unwrap_or(Value::Null),
+        "machine" => facts.get("machine").cloned().unwrap_or(Value::Null),
+        "pkg_mgr" => facts.get("pkg_mgr").cloned().unwrap_or(Value::Null),
+        "programs" => facts.get("programs").cloned().unwrap_or(Value::Null),
+        // if the plan changes the verdict, an earlier task would write the files, which do not exist yet
+        "files" => facts.get("files").filter(|_| verdict == now).cloned().unwrap_or(Value::Null),
+    })
+}
+
+/// The result of `etcd_facts`. A preview gets an answer only once, since it changes nothing.
+async fn host_facts(call: &EtcdCall<'_>, args: Dict) -> Result<Dict, TaskFailure> {
+    let context = context(call);
+    // an earlier task that is still running may be a real one
+    let is_own_turn = call.scope.view.as_ref().is_none_or(|view| view.is_own_turn());
+    let preview = Preview::of(&context).filter(|_| is_own_turn);
+    let question = format!("{:?} {}", call.become_.map(|it| &it.user), to_json(&args.clone().into()));
+    let asked = (call.delegated.unwrap_or(call.host).to_owned(), question);
+    if let Some(earlier) = preview.and_then(|it| it.facts.recall(&asked)) {
+        return Ok(earlier);
+    }
+    let facts = remote::module(call, "etcd_facts", args, Vec::new()).await?;
+    preview.filter(|_| !has_failed(&facts)).inspect(|it| it.facts.note(asked, &facts));
+    Ok(facts)
+}
+
+fn has_failed(result: &Dict) -> bool {
+    result.get("failed").is_some_and(Value::is_truthy)
+}
+
+/// Describes what runs the member: `unit etcd`, `container etcd` or `manifest /etc/…`.
+fn runner(process: Option<&Value>, unit: &str) -> String {
+    let process = process.and_then(Value::as_dict);
+    let text =
+        |name: &str| process.and_then(|process| process.get(name)).filter(|v| !v.is_null()).map(str_of);
+    let what = match text("runtime").as_deref() {
+        Some("podman" | "docker") => "container",
+        Some("staticpod") => "manifest",
+        Some("process") => "the process below",
+        _ => return format!("unit {unit}"),
+    };
+    format!("{what} {}", text("name").unwrap_or_else(|| "etcd".into()))
+}
+
+async fn grpc(url: &Endpoint, access: &Access) -> Option<bool> {
+    is_listening(MemberClient::connect(url, access).await.map(drop))
+}
+
+async fn peer_answers(url: &Endpoint, access: &Access) -> Option<bool> {
+    is_listening(peer_http::members(url, access).await.map(drop))
+}
+
+/// Whether a member listens, according to the result of a request. A rejected certificate also proves that one does.
+fn is_listening(outcome: Result<(), EtcdError>) -> Option<bool> {
+    match outcome {
+        Ok(())
+        | Err(
+            EtcdError::Tls { .. }
+            | EtcdError::Says { .. }
+            | EtcdError::Protocol { .. }
+            | EtcdError::Broken { .. },
+        ) => Some(true),
+        Err(EtcdError::Refused { .. }) => Some(false),
+        Err(
+            EtcdError::Silent { .. }
+            | EtcdError::Unknown { .. }
+            | EtcdError::Unreachable { .. }
+            | EtcdError::Local(_),
+        ) => None,
+    }
+}

@@ -1,0 +1,497 @@
+//! `etcd_patroni`: makes running Patronis and vip-managers use an etcd cluster as it is now, and pauses PostgreSQL
+//! clusters.
+//!
+//! In: hosts with Patroni. Out: what was restarted, and why.
+//!
+//! **Invariants:** PostgreSQL is never stopped. A Patroni restarts only while its cluster is paused, or has no settings in
+//! etcd yet. A pause by an operator is kept. Any other pause ends: here ([`pause`], `guard::watch`), in the next run, or by a timer
+//! on the hosts. Every wait has a deadline.
+//!
+//! Not here: the processes on hosts ([`host`]), Patroni's keys ([`keys`]), changes to configurations that Quorate did not
+//! write ([`adopted`]), and which Patroni restarts next (`quorate_planner::clients`). Roles write their own files.
+
+mod adopted;
+mod pause;
+mod restored;
+
+use futures::future::join_all;
+use quorate_guard::Guard;
+use quorate_looking::context::cluster::{EtcdContext, flag, text};
+use quorate_looking::patroni::host::{self, Instance};
+use quorate_looking::patroni::keys::{self, Store};
+use quorate_looking::patroni::saved::Saved;
+use quorate_looking::session::{EtcdSession, PAUSE, message};
+use quorate_looking::{EtcdCall, clients};
+use quorate_planner::clients::endpoints::pair;
+use quorate_planner::clients::progress::{Progress, Verdict, next_restart};
+use quorate_planner::clients::{Api, UnitState, auth, configuration, operations};
+use quorate_run::actions::ActionCall;
+use quorate_run::task::TaskFailure;
+use quorate_value::quote::shell;
+use quorate_value::{Dict, Value, dict};
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+/// The time that vip-manager gets to move the address, after its start or a switchover.
+const VIP_DELAY: Duration = Duration::from_secs(2);
+
+pub(super) async fn patroni(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, TaskFailure> {
+    let session = EtcdSession::open(call).await?;
+    let args = &session.args;
+    let seconds = |name| Duration::from_secs(args.int(name).unwrap_or(0).clamp(1, 86_400) as u64);
+    let (state, hosts) = (args.text("state").to_owned(), args.strings("hosts"));
+    let saved = Saved::of(args.dict("snapshot"));
+    let member = args.nonempty("member").map(str::to_owned);
+    if hosts.is_empty() && saved.is_empty() {
+        return Ok(dict! {"changed" => false, "changes" => Value::list(Vec::new())});
+    }
+    let (required, optional) = (args.bool("required"), args.bool("optional"));
+    let mut work = Work {
+        guard,
+        call,
+        context: EtcdContext::of(call),
+        adopts: args.bool("adopt") || state == "etcd3",
+        timeout: seconds("timeout"),
+        resume_after: seconds("resume_after"),
+        restart: args.bool("restart"),
+        endpoints: args.strings("uses").iter().map(|it| pair(it)).collect(),
+        store: Store::new(session),
+        armed: None,
+        changes: Vec::new(),
+        warnings: Vec::new(),
+    };
+    let mut found = Vec::new();
+    for (host, answer) in
+        hosts.iter().zip(join_all(hosts.iter().map(|it| Instance::inspect(&work.context, it))).await)
+    {
+        match answer.map_err(|error| host::cannot_inspect(host, &error)) {
+            Ok(instances) => found.extend(instances),
+            Err(failure) if required => return Err(failure),
+            Err(failure) => work.warnings.push(message(&failure)),
+        }
+    }
+    if state == "idle" {
+        let known = work.store.known();
+        let ours = found.iter().filter(|it| it.uses(&known, true) && !call.check);
+        tokio::time::sleep(ours.map(host::Instance::repeats_with_login).max().unwrap_or_default()).await;
+        return Ok(dict! {"changed" => false});
+    }
+    if member.is_some() && !found.is_empty() && !call.check {
+        // otherwise the guard would wait during the pause
+        tokio::time::sleep(guard.cooldown(work.store.session.cluster.name())).await;
+    }
+    let failure = if found.is_empty() { None } else { work.store.connect().await.err() };
+    found.retain(|it| it.api == Api::V3 || matches!(state.as_str(), "working" | "etcd3"));
+    let mut clusters = work.clusters(found).await;
+    if let Some(failure) = failure.filter(|_| !clusters.is_empty()) {
+        let why = format!("cannot read Patroni's keys: {}", message(&failure));
+        if call.check {
+            return Ok(dict! {"changed" => false, "skipped" => true, "msg" => why});
+        }
+        if required && !optional && state != "resumed" && clusters.values().flatten().any(|it| it.runs()) {
+            return Err(TaskFailure::action(format!("{why}. `quorate status` shows what to do")));
+        }
+        work.warnings.push(why);
+        clusters.clear();
+    }
+    if state == "restored" {
+        Box::pin(work.fill_settings(&std::mem::take(&mut clusters), &saved)).await?;
+    }
+    let mut problems = Vec::new();
+    for instances in clusters.values() {
+        work.armed = None;
+        if let Some(cure) = work.store.lacks_login(&instances[0].prefix).await {
+            let only_checks = matches!(state.as_str(), "working" | "resumed")
+                && !instances.iter().any(|it| work.is_due(it));
+            let list = if only_checks { &mut work.warnings } else { &mut problems };
+            list.push(format!("cannot read the keys of PostgreSQL cluster {}: {cure}", instances[0].scope()));
+            continue;
+        }
+        let done = match state.as_str() {
+            "paused" => Box::pin(work.hold(instances, member.as_deref(), optional)).await,
+            "resumed" => work.end_pause(instances).await,
+            "logged_in" => Box::pin(work.log_in(instances)).await,
+            "replica" => work.hand_over(instances).await,
+            "etcd3" => Box::pin(work.move_to_etcd3(instances)).await,
+            _ => Box::pin(work.follow(instances)).await,
+        };
+        problems.extend(done.err().as_ref().map(message));
+    }
+    if !required {
+        work.warnings.append(&mut problems);
+    }
+    let list = |texts: &[String]| texts.iter().map(Value::from).collect::<Value>();
+    let mut result = dict! {"changed" => !work.changes.is_empty(), "changes" => list(&work.changes)};
+    if !work.warnings.is_empty() {
+        result.insert("warnings", list(&work.warnings));
+    }
+    if problems.is_empty() {
+        return Ok(result);
+    }
+    let anyway = match state.as_str() {
+        "replica" | "etcd3" => "",
+        _ => ". To continue although these clients do not work: -e etcd_client_ready=false",
+    };
+    let mut failure =
+        TaskFailure::action(format!("{}. Then run the same command again{anyway}", problems.join(". ")));
+    failure.result.update(&result);
+    Err(failure)
+}
+
+/// The state of one call. Its methods get the instances of one PostgreSQL cluster, at least one.
+struct Work<'a> {
+    guard: &'a Guard,
+    call: &'a EtcdCall<'a>,
+    context: EtcdContext,
+    store: Store<'a>,
+    /// Whether Patronis that `pgsql.yml` has not set up are changed and restarted, too.
+    adopts: bool,
+    timeout: Duration,
+    resume_after: Duration,
+    /// Whether all running clients restart.
+    restart: bool,
+    /// The members that clients have to use, as `host:port`; empty if any will do.
+    endpoints: Vec<String>,
+    /// When the timers that end the pause were set.
+    armed: Option<Instant>,
+    changes: Vec<String>,
+    warnings: Vec<String>,
+}
+
+impl Work<'_> {
+    /// The Patronis that use this etcd cluster, by their prefix. Their endpoints show that, or else their keys.
+    async fn clusters(&mut self, found: Vec<Instance>) -> BTreeMap<String, Vec<Instance>> {
+        let (known, mut clusters) = (self.store.known(), BTreeMap::<String, Vec<Instance>>::new());
+        // a snapshot of another cluster has the keys of that cluster's Patronis
+        let listed = clients::hosts(&self.context, self.store.session.cluster.name());
+        let postgres = clients::postgres_hosts(&self.context, self.store.session.cluster.name());
+        for it in found {
+            let may_have_key = listed.contains(&it.host) && self.store.seen().is_some();
+            if it.uses(&known, !self.adopts || postgres.contains(&it.host))
+                || may_have_key
+                    && self
+                        .store
+                        .read(&it.prefix)
+                        .await
+                        .is_ok_and(|keys| it.has_key_in(&keys) || self.adopts && it.has_lost(&keys))
+            {
+                clusters.entry(it.prefix.clone()).or_default().push(it);
+            }
+        }
+        clusters
+    }
+
+    /// `state: working`.
+    async fn follow(&mut self, all: &[Instance]) -> Result<(), TaskFailure> {
+        let mut instances = Vec::new();
+        for instance in all {
+            let mut instance = instance.clone();
+            if !self.endpoints.is_empty() {
+                instance = self.update_vip_manager(&instance).await?;
+                if self.adopts {
+                    instance = self.update_members(&instance).await?;
+                }
+            }
+            self.check_members(&instance)?;
+            instances.extend((instance.api == Api::V3).then_some(instance));
+        }
+        if instances.is_empty() {
+            return Ok(());
+        }
+        let (instances, history) = (instances.as_slice(), self.store.history().await?);
+        let outdated = instances.iter().map(|it| self.outdated(it, &history)).collect();
+        let restarted = self.restart_patronis(instances, outdated, true).await;
+        let resumed = self.resume(instances).await;
+        restarted.and(resumed)?;
+        self.place_address(instances, &history).await?;
+        if !self.call.check {
+            let ours = instances.iter().filter(|it| self.is_in_charge(it));
+            join_all(ours.map(|instance| instance.record(&self.context, &history))).await;
+        }
+        Ok(())
+    }
+
+    /// `state: logged_in`. The file is the host's own, so it sets only the password of the user that the inventory has
+    /// for this host.
+    async fn log_in(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
+        if !self.store.has_auth().await? {
+            return Ok(());
+        }
+        for instance in instances {
+            let (Some(user), Some(password)) = (&instance.user, &instance.password) else { continue };
+            let wanted =
+                text(&self.context.scope(&instance.host), "pg_etcd_user").filter(|it| !it.is_empty());
+            let wanted = wanted.unwrap_or_else(|| "patroni".into());
+            if !auth::may_set_password(user, &wanted, &self.store.member_names()) {
+                self.warnings.push(format!(
+                    "the password of Patroni on {} was not set in etcd, since its user is not the one in pg_etcd_user \
+                     ({wanted}), or is not Patroni's alone",
+                    instance.host
+                ));
+            } else if !self.call.check {
+                self.store.set_password(user, password).await?;
+            }
+        }
+        self.restart = true;
+        self.follow(instances).await
+    }
+
+    /// `state: replica`. Patroni chooses the new primary.
+    async fn hand_over(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
+        let keys = self.store.read(&instances[0].prefix).await?;
+        let leader = keys.leader.as_ref().filter(|_| keys.members.len() > 1);
+        let is_primary =
+            |it: &&Instance| *it.host == **self.call.host && leader.is_some_and(|key| key.name == it.name);
+        let Some(primary) = instances.iter().find(is_primary) else { return Ok(()) };
+        let timeout = self.timeout;
+        let keys = self
+            .store
+            .retry(|client| async move { keys::caught_up(&client, &primary.prefix, timeout).await })
+            .await?;
+        if let Some(why) = keys.obstacle(keys.position()) {
+            let scope = primary.scope().to_owned();
+            if !self.store.session.cluster.policy.allow_outage && !flag(self.call.scope, "etcd_allow_outage")
+            {
+                return Err(TaskFailure::action(operations::Refusal::NoReplica { scope, why }.to_string()));
+            }
+            self.warnings.push(format!("the primary of {scope} stays on {}: {why}", primary.host));
+            return Ok(());
+        }
+        self.changes.push(format!("switch the primary of {} away from {}", primary.scope(), primary.host));
+        if self.call.check {
+            return Ok(());
+        }
+        // its exit status does not show whether the switchover was done
+        let printed =
+            primary.patronictl(&self.context, "switchover --force").await.unwrap_or_else(|it| it.to_string());
+        let began = Instant::now();
+        while self.store.read(&primary.prefix).await?.leader.is_none_or(|it| it.name == primary.name) {
+            if self.is_over(began, self.timeout) {
+                let why = printed.lines().rfind(|line| !line.starts_with(['+', '|'])).unwrap_or_default();
+                return Err(TaskFailure::action(format!(
+                    "no replica has taken over from {}: {why}. Fix the cause that `patronictl list` shows there",
+                    primary.host
+                )));
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+        Ok(())
+    }
+
+    /// Fails if a running Patroni knows only members that leave: a restart would not help.
+    fn check_members(&mut self, instance: &Instance) -> Result<(), TaskFailure> {
+        let (known, host, endpoints) = (self.store.known(), &instance.host, &instance.endpoints);
+        if instance.state == UnitState::Failed {
+            let unit = shell(instance.unit_name());
+            self.warnings
+                .push(format!("Patroni on {host} has failed, and was not started: see journalctl -u {unit}"));
+        }
+        let stays = self.endpoints.is_empty() || instance.reaches(&known, endpoints, &self.endpoints);
+        // in check mode, the file was not written
+        if stays || self.call.check || !instance.runs() || instance.reached(&known, endpoints).is_empty() {
+            return Ok(());
+        }
+        Err(TaskFailure::action(format!(
+            "Patroni on {host} knows only members that leave the cluster ({}). Set `hosts` in {} to {}, and restart \
+             Patroni while its cluster is paused",
+            endpoints.join(", "),
+            instance.config,
+            self.endpoints.join(", ")
+        )))
+    }
+
+    /// Whether this call looks after a Patroni and its vip-manager.
+    fn is_in_charge(&self, instance: &Instance) -> bool {
+        instance.managed || self.adopts
+    }
+
+    fn may_restart(&self, instance: &Instance) -> bool {
+        instance.managed || self.adopts && operations::restartable(instance).is_ok()
+    }
+
+    /// Why a Patroni has to restart even if it works now.
+    fn outdated(&self, instance: &Instance, history: &str) -> Option<&'static str> {
+        match () {
+            () if !instance.runs() || !self.may_restart(instance) => None,
+            () if self.restart => Some("its login or its view of etcd may be outdated"),
+            () if !instance.knows_config && (instance.managed || instance.is_changed()) => {
+                Some("it has started with other endpoints or another login")
+            }
+            () if instance.history.as_ref().is_some_and(|known| known != history) => {
+                Some("etcd was restored or rebuilt")
+            }
+            () => None,
+        }
+    }
+
+    /// Restarts the Patronis that are outdated or do not work, and waits until all work. With `all`, a Patroni must not run
+    /// on an unreachable host.
+    async fn restart_patronis(
+        &mut self,
+        instances: &[Instance],
+        outdated: Vec<Option<&'static str>>,
+        all: bool,
+    ) -> Result<(), TaskFailure> {
+        let is_watched = |it: &Instance| it.runs() || all && it.state == UnitState::Unreachable;
+        let (watched, mut progress): (Vec<&Instance>, Vec<Progress>) = instances
+            .iter()
+            .zip(outdated)
+            .filter(|(it, _)| is_watched(it))
+            .map(|(it, why)| {
+                (it, Progress::new(&it.name, it.primary, self.may_restart(it) && it.runs(), why))
+            })
+            .unzip();
+        let mut since = Instant::now();
+        loop {
+            let keys = self.store.read(&instances[0].prefix).await?;
+            for it in &mut progress {
+                it.observe(&keys);
+            }
+            if self.call.check {
+                let due = watched.iter().zip(&progress).filter_map(|(it, now)| Some((&it.host, now.due()?)));
+                self.changes.extend(due.map(|(host, why)| format!("restart Patroni on {host}: {why}")));
+                return Ok(());
+            }
+            if let Some((at, why)) = next_restart(&progress, &keys) {
+                let instance = watched[at];
+                instance.check_restart(&self.context).await?;
+                self.pause(instances).await?;
+                let keys = self.store.read(&instance.prefix).await?;
+                progress[at].observe(&keys);
+                if !progress[at].is_urgent(&keys) && instance.primary {
+                    // Patroni disarms its watchdog when it sees the pause
+                    self.wait_for_pause(instances).await?;
+                }
+                instance.restart_patroni(&self.context).await?;
+                progress[at].restarted(&keys);
+                self.changes.push(format!("restarted Patroni on {}: {why}", instance.host));
+                since = Instant::now();
+                continue;
+            }
+            if self.call.run.is_interrupted() && !progress.iter().all(Progress::is_settled) {
+                return Err(TaskFailure::action(
+                    "interrupted before Patroni was checked; `quorate status` shows it",
+                ));
+            }
+            let is_late = self.is_over(since, self.timeout + 2 * keys.loop_wait());
+            if is_late || progress.iter().all(Progress::is_settled) {
+                return self.report(&watched, &progress);
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+
+    /// Fails for Patronis that do not work, or that run and cannot be updated.
+    fn report(&mut self, instances: &[&Instance], progress: &[Progress]) -> Result<(), TaskFailure> {
+        let mut problems = Vec::new();
+        for (instance, progress) in instances.iter().zip(progress) {
+            let host = &instance.host;
+            match (progress.verdict, instance.runs()) {
+                (Verdict::Works, true) if progress.due().is_some() => {
+                    problems.push(format!("Patroni on {host} was not restarted yet: see `patronictl list`"));
+                }
+                (Verdict::Works, true) => {}
+                (Verdict::Works, false) => problems.push(format!(
+                    "Patroni on {host} runs, but cannot be updated, since the host is unreachable. Make it reachable"
+                )),
+                (_, false) => self.warnings.push(format!(
+                    "{host} is unreachable, so its Patroni was not updated. When the host is back, run quorate sync --clients"
+                )),
+                (Verdict::Undecided(why) | Verdict::Broken(why), true) => problems.push(format!(
+                    "Patroni on {host} does not work: {why}. Fix the cause that `journalctl -u patroni` shows there"
+                )),
+            }
+        }
+        if problems.is_empty() { Ok(()) } else { Err(TaskFailure::action(problems.join(". "))) }
+    }
+
+    /// Waits until the cluster has a primary, and exactly its host has the virtual IP. vip-manager reads the leader key
+    /// once and then watches it from that revision, so it restarts if etcd has another history now.
+    async fn place_address(&mut self, instances: &[Instance], history: &str) -> Result<(), TaskFailure> {
+        let (began, prefix) = (Instant::now(), &instances[0].prefix);
+        let is_restore =
+            text(self.call.scope, "etcd_restore").as_deref() == Some(self.store.session.cluster.name());
+        let mut restarted: Vec<String> = Vec::new();
+        let mut since = began;
+        let mut instances = instances.to_vec();
+        loop {
+            let keys = self.store.read(prefix).await?;
+            let leader = keys.leader.as_ref().map(|leader| leader.name.as_str());
+            // without a running Patroni, or in an operator's pause, no primary is elected
+            let elects = instances.iter().any(|it| it.runs()) && keys.pause().is_none();
+            let mut problem = None;
+            if leader.is_none() && elects && !self.call.check {
+                problem = Some(format!(
+                    "PostgreSQL cluster {prefix} has no primary. Fix the cause that `patronictl list` and `journalctl -u \
+                     patroni` show on {}",
+                    instances[0].host
+                ));
+                (since, instances) = (Instant::now(), self.inspect_again(instances).await?);
+            } else {
+                // the primary's last, so that two hosts never have the address
+                instances.sort_by_key(|it| leader == Some(it.name.as_str()));
+                for instance in &instances {
+                    let Some(vip) =
+                        instance.vip.as_ref().filter(|vip| vip.managed || self.is_in_charge(instance))
+                    else {
+                        continue;
+                    };
+                    let host = &instance.host;
+                    let wrong = vip.fault(leader == Some(instance.name.as_str()));
+                    // one that was just imported has no record yet
+                    let is_behind =
+                        instance.history.as_ref().map_or(vip.managed || is_restore, |it| it != history);
+                    let why = match wrong {
+                        _ if vip.state == UnitState::Stopped || restarted.contains(host) => None,
+                        _ if !vip.knows_config && instance.vip_text.contains(configuration::MARK) => {
+                            Some("it has started with other endpoints")
+                        }
+                        _ if (self.restart || is_behind) && !vip.endpoints.is_empty() => {
+                            Some("it may watch revisions that etcd no longer has")
+                        }
+                        Some(fault) if self.call.check || since.elapsed() > VIP_DELAY => Some(fault),
+                        _ => None,
+                    };
+                    if let Some(why) = why {
+                        let done = if self.call.check { "restart" } else { "restarted" };
+                        if !self.call.check {
+                            instance.restart_vip_manager(&self.context, vip).await?;
+                        }
+                        self.changes.push(format!("{done} vip-manager on {host}: {why}"));
+                        restarted.push(host.clone());
+                        since = Instant::now();
+                    }
+                    let astray = instance.astray_vip_manager(&self.store.known()).map(|it| it.to_string());
+                    problem = problem.or(astray).or(wrong.map(|fault| {
+                        format!(
+                            "vip-manager on {host} does not work: {fault}. Start it, or fix the cause that `journalctl -u \
+                             {}` shows there", shell(&vip.unit)
+                        )
+                    }));
+                }
+                // right after a restart, the address is still where the old process has left it
+                if self.call.check
+                    || problem.is_none() && (restarted.is_empty() || since.elapsed() > VIP_DELAY)
+                {
+                    return Ok(());
+                }
+                tokio::time::sleep(PAUSE).await;
+                instances = self.inspect_again(instances).await?;
+            }
+            if let Some(problem) =
+                problem.filter(|_| self.is_over(began, self.timeout + 2 * keys.loop_wait()))
+            {
+                return Err(TaskFailure::action(problem));
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+
+    async fn inspect_again(&self, instances: Vec<Instance>) -> Result<Vec<Instance>, TaskFailure> {
+        join_all(instances.iter().map(|it| it.again(&self.context))).await.into_iter().collect()
+    }
+
+    fn is_over(&self, began: Instant, limit: Duration) -> bool {
+        began.elapsed() >= limit || self.call.run.is_interrupted()
+    }
+}

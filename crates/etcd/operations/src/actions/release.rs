@@ -1,0 +1,572 @@
+//! `etcd_release`: gets the programs of an official etcd release, and stores them on the controller.
+//!
+//! In: a release, and the source of its tarballs: a URL, a directory, or files. Out: the unpacked programs in a cache.
+//!
+//! **Invariant:** a directory of the cache with its final name is complete, and comes from a tarball that matches its
+//! checksum, if `SHA256SUMS` has one.
+//!
+//! Not here: copying the programs to hosts, and which of them a member runs (role `etcd`).
+
+mod error;
+
+use super::checked;
+use quorate_http::{self as http, HttpRequest};
+use quorate_looking::EtcdCall;
+use quorate_module::files::Algorithm;
+use quorate_run::actions::ActionCall;
+use quorate_run::task::TaskFailure;
+use quorate_value::{Dict, Value, dict};
+use std::collections::HashMap;
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use error::{ReadError, ReleaseError};
+
+/// Programs of a release. Releases before 3.5 have no `etcdutl`.
+const PROGRAMS: &[&str] = &["etcd", "etcdctl", "etcdutl"];
+const SUMS: &str = "SHA256SUMS";
+/// For each minor release, the last patch release that passed an upgrade on lab hosts. A release page has no way to find
+/// the newest one, so `3.6` means this one there.
+pub const TESTED: &[&str] = &["3.5.33", "3.6.14", "3.7.1"];
+
+/// The time before the second attempt of a download. The third one follows after twice as long.
+const RETRY_PAUSE: Duration = Duration::from_secs(2);
+
+pub(super) async fn release(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
+    let args = checked(call)?;
+    let find = |name: &str| {
+        quorate_vars::render::find_file(call.scope, "files", name).map_err(|searched| {
+            let places: Vec<String> = searched.iter().map(|path| path.display().to_string()).collect();
+            TaskFailure::action(format!(
+                "cannot find {name} on the controller; searched: {}",
+                places.join(", ")
+            ))
+        })
+    };
+    let (files, url) = (args.strings("files"), args.text("url"));
+    let source = if !files.is_empty() {
+        Source::Files(files.iter().map(|name| find(name)).collect::<Result<_, _>>()?)
+    } else if url.contains("://") {
+        match url.strip_prefix("file://") {
+            Some(path) => Source::Folder(PathBuf::from(path)),
+            None => Source::Web(url.trim_end_matches('/').to_owned()),
+        }
+    } else {
+        Source::Folder(find(url)?)
+    };
+    let mut environment: HashMap<String, String> = std::env::vars_os()
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
+        .filter(|(name, _)| name.to_lowercase().ends_with("_proxy") || name.starts_with("SSL_CERT_"))
+        .collect();
+    environment.extend(call.environment.iter().cloned());
+    let wanted = ReleaseRequest {
+        version: args.text("version").trim().trim_start_matches('v').to_owned(),
+        architecture: architecture(args.nonempty("machine").unwrap_or(std::env::consts::ARCH).trim())
+            .to_owned(),
+        source,
+        cache: args
+            .nonempty("cache")
+            .map_or_else(|| quorate_vars::shipped::cache().join("etcd"), PathBuf::from),
+        check: call.check,
+        environment,
+    };
+    let found = tokio::task::spawn_blocking(move || wanted.get_patiently(RETRY_PAUSE)).await;
+    found.map_err(|error| TaskFailure::action(error.to_string()))?.map_err(|error| {
+        let mut failure = TaskFailure::action(error.to_string());
+        failure.result.insert("is_damaged", matches!(error, ReleaseError::Damaged { .. }));
+        failure
+    })
+}
+
+/// The name of an architecture on etcd's release page.
+fn architecture(machine: &str) -> &str {
+    match machine {
+        "x86_64" => "amd64",
+        "aarch64" => "arm64",
+        other => other,
+    }
+}
+
+enum Source {
+    /// The part of the URL before `/vX.Y.Z/`.
+    Web(String),
+    /// A directory with the same layout.
+    Folder(PathBuf),
+    /// Tarballs with the file names of the release page.
+    Files(Vec<PathBuf>),
+}
+
+struct ReleaseRequest {
+    version: String,
+    architecture: String,
+    source: Source,
+    cache: PathBuf,
+    check: bool,
+    environment: HashMap<String, String>,
+}
+
+impl ReleaseRequest {
+    fn get_patiently(&self, pause: Duration) -> Result<Dict, ReleaseError> {
+        for pause in [pause, 2 * pause] {
+            match self.get() {
+                Err(error) if error.may_pass() => std::thread::sleep(pause),
+                outcome => return outcome,
+            }
+        }
+        self.get()
+    }
+
+    fn get(&self) -> Result<Dict, ReleaseError> {
+        match &self.source {
+            Source::Files(files) => self.read_file(files),
+            Source::Folder(folder) => {
+                let version = self.newest(folder)?;
+                let folder = folder.join(format!("v{version}"));
+                self.read_page(&version, &folder.display().to_string(), |name| {
+                    Ok(Box::new(File::open(folder.join(name))?))
+                })
+            }
+            Source::Web(url) => {
+                let fits =
+                    |tested: &&&str| tested.rsplit_once('.').is_some_and(|(minor, _)| minor == self.version);
+                let version = match TESTED.iter().find(fits) {
+                    Some(tested) => *tested,
+                    None if is_full_version(&self.version) => self.version.as_str(),
+                    None => return Err(ReleaseError::NotFullVersion(self.version.clone())),
+                };
+                let page = format!("{url}/v{version}");
+                self.read_page(version, &without_password(&page), |name| {
+                    self.download(&format!("{page}/{name}"))
+                })
+            }
+        }
+    }
+
+    /// Finds the newest release in a directory: `3.6` means the newest 3.6 there.
+    fn newest(&self, folder: &Path) -> Result<String, ReleaseError> {
+        let entries = std::fs::read_dir(folder).map_err(ReleaseError::at(folder.display()))?;
+        let mut there: Vec<String> = entries
+            .flatten()
+            .filter_map(|entry| Some(entry.file_name().to_str()?.strip_prefix('v')?.to_owned()))
+            .filter(|version| is_full_version(version))
+            .collect();
+        there.sort_by_key(|version| numbers(version));
+        let fits = |version: &&String| {
+            **version == self.version || version.starts_with(&format!("{}.", self.version))
+        };
+        match there.iter().rfind(fits) {
+            Some(newest) => Ok(newest.clone()),
+            None => Err(ReleaseError::NotInFolder {
+                folder: folder.display().to_string(),
+                version: self.version.clone(),
+                there,
+            }),
+        }
+    }
+
+    fn read_page(
+        &self,
+        version: &str,
+        page: &str,
+        read: impl Fn(&str) -> Result<Box<dyn io::Read>, ReadError>,
+    ) -> Result<Dict, ReleaseError> {
+        let folder = self.cache.join(format!("v{version}")).join(format!("linux-{}", self.architecture));
+        let _lock = if self.check { None } else { Some(self.lock()?) };
+        if let Some(programs) = complete(&folder) {
+            return Ok(self.result(version, &programs, false));
+        }
+        let mut sums = String::new();
+        read(SUMS)
+            .map_err(|why| ReleaseError::NoChecksums { version: version.into(), page: page.into(), why })?
+            .take(1 << 20)
+            .read_to_string(&mut sums)
+            .map_err(ReleaseError::at(format!("{page}/{SUMS}")))?;
+        let name = format!("etcd-v{version}-linux-{}.tar.gz", self.architecture);
+        let released = architectures(&sums, version);
+        if released.is_empty() {
+            return Err(ReleaseError::NotChecksums { version: version.into(), page: page.into() });
+        }
+        let Some(sum) = sum_of(&sums, &name) else {
+            let architecture = self.architecture.clone();
+            return Err(ReleaseError::OtherArchitectures {
+                version: version.into(),
+                architecture,
+                page: page.into(),
+                released,
+            });
+        };
+        if self.check {
+            return Ok(self.result(version, &planned(&folder), true));
+        }
+        let tarball = tempfile::Builder::new()
+            .prefix(".tarball-")
+            .tempfile_in(&self.cache)
+            .map_err(ReleaseError::at(self.cache.display()))?;
+        let url = format!("{page}/{name}");
+        io::copy(&mut read(&name).map_err(ReleaseError::at(&url))?, &mut tarball.as_file())
+            .map_err(|why| ReleaseError::Interrupted { url: url.clone(), why })?;
+        verify_checksum(tarball.path(), &sum, &url)?;
+        let programs = self.unpack(tarball.path(), &folder, &url)?;
+        Ok(self.result(version, &programs, true))
+    }
+
+    fn read_file(&self, files: &[PathBuf]) -> Result<Dict, ReleaseError> {
+        let ending = format!("-linux-{}.tar.gz", self.architecture);
+        let named = |path: &Path| {
+            let name = path.file_name()?.to_str()?;
+            Some((name.to_owned(), name.strip_prefix("etcd-v")?.strip_suffix(&ending)?.to_owned()))
+        };
+        let fits = |version: &str| {
+            self.version.is_empty()
+                || version == self.version
+                || version.starts_with(&format!("{}.", self.version))
+        };
+        let found = files
+            .iter()
+            .find_map(|path| named(path).filter(|(_, version)| fits(version)).map(|found| (path, found)));
+        let Some((path, (name, version))) = found else {
+            let release =
+                if self.version.is_empty() { "vX.Y.Z".into() } else { format!("v{}", self.version) };
+            let given = files.iter().map(|path| path.display().to_string()).collect();
+            return Err(ReleaseError::NotInFiles { release, ending, given });
+        };
+        let shown = path.display().to_string();
+        let has = digest(path)?;
+        if let Ok(sums) = std::fs::read_to_string(path.with_file_name(SUMS))
+            && let Some(sum) = sum_of(&sums, &name)
+        {
+            verify_checksum(path, &sum, &shown)?;
+        }
+        // a custom build may have the same version as another one, so the directory's name has a part of the checksum
+        let short: String = has.chars().take(12).collect();
+        let folder =
+            self.cache.join(format!("v{version}")).join(format!("linux-{}-{short}", self.architecture));
+        if let Some(programs) = complete(&folder) {
+            return Ok(self.result(&version, &programs, false));
+        }
+        if self.check {
+            return Ok(self.result(&version, &planned(&folder), true));
+        }
+        let _lock = self.lock()?;
+        let programs = self.unpack(path, &folder, &shown)?;
+        Ok(self.result(&version, &programs, true))
+    }
+
+    /// Waits until no other host or run uses the cache, so that a tarball is downloaded only once.
+    fn lock(&self) -> Result<File, ReleaseError> {
+        let io = |why: io::Error| ReleaseError::Cache { folder: self.cache.display().to_string(), why };
+        std::fs::create_dir_all(&self.cache).map_err(io)?;
+        let path = self.cache.join(".lock");
+        let file = File::options().create(true).truncate(false).write(true).open(path).map_err(io)?;
+        file.lock().map_err(io)?;
+        Ok(file)
+    }
+
+    fn unpack(&self, tarball: &Path, folder: &Path, shown: &str) -> Result<Vec<PathBuf>, ReleaseError> {
+        self.unpack_programs(tarball, folder).map_err(ReleaseError::at(shown))?;
+        complete(folder).ok_or_else(|| ReleaseError::NoPrograms(shown.to_owned()))
+    }
+
+    /// Unpacks the programs of a tarball. An existing directory is replaced only if the tarball has them.
+    fn unpack_programs(&self, tarball: &Path, folder: &Path) -> io::Result<()> {
+        let parent = folder.parent().unwrap_or(&self.cache);
+        std::fs::create_dir_all(parent)?;
+        let part = tempfile::Builder::new().prefix(".unpacked-").tempdir_in(parent)?;
+        let mut archive = tar::Archive::new(flate2::read::MultiGzDecoder::new(File::open(tarball)?));
+        for entry in archive.entries()? {
+            let mut entry = entry?;
+            let name =
+                entry.path()?.file_name().and_then(|name| name.to_str()).unwrap_or_default().to_owned();
+            if !PROGRAMS.contains(&name.as_str()) || !entry.header().entry_type().is_file() {
+                continue;
+            }
+            let mut file =
+                File::options().write(true).create_new(true).mode(0o755).open(part.path().join(name))?;
+            io::copy(&mut entry, &mut file)?;
+            file.sync_all()?;
+        }
+        if complete(part.path()).is_none() {
+            return Ok(());
+        }
+        if folder.exists() {
+            std::fs::remove_dir_all(folder)?;
+        }
+        std::fs::rename(part.keep(), folder)?;
+        File::open(parent)?.sync_all()
+    }
+
+    fn download(&self, url: &str) -> Result<Box<dyn io::Read>, ReadError> {
+        let request = HttpRequest {
+            timeout: Duration::from_secs(30),
+            proxy_environment: Some(self.environment.clone()),
+            tls: http::TlsOptions::of_environment(|name| self.environment.get(name).cloned()),
+            decompress: false,
+            ..HttpRequest::get(url)
+        };
+        let response = http::fetch(&request)?;
+        if !response.is_good() {
+            return Err(ReadError::Status { code: response.status, message: response.message() });
+        }
+        Ok(Box::new(response.body))
+    }
+
+    fn result(&self, version: &str, programs: &[PathBuf], changed: bool) -> Dict {
+        let programs = programs.iter().map(|path| Value::from(path.display().to_string()));
+        dict! {
+            "changed" => changed, "version" => version, "architecture" => &self.architecture,
+            "programs" => programs.collect::<Value>(),
+        }
+    }
+}
+
+fn is_full_version(version: &str) -> bool {
+    version.split('.').count() == 3 && numbers(version).len() == 3
+}
+
+fn numbers(version: &str) -> Vec<u32> {
+    version.split('.').map_while(|part| part.parse().ok()).collect()
+}
+
+fn without_password(url: &str) -> String {
+    match url.split_once("://") {
+        Some((scheme, rest)) => {
+            let end = rest.find('/').unwrap_or(rest.len());
+            let start = rest[..end].rfind('@').map_or(0, |at| at + 1);
+            format!("{scheme}://{}", &rest[start..])
+        }
+        None => url.to_owned(),
+    }
+}
+
+fn planned(folder: &Path) -> Vec<PathBuf> {
+    PROGRAMS.iter().map(|name| folder.join(name)).collect()
+}
+
+/// The programs in a directory, if it has those that a member needs.
+fn complete(folder: &Path) -> Option<Vec<PathBuf>> {
+    let there: Vec<PathBuf> = planned(folder).into_iter().filter(|path| path.is_file()).collect();
+    ["etcd", "etcdctl"].iter().all(|name| folder.join(name).is_file()).then_some(there)
+}
+
+fn digest(path: &Path) -> Result<String, ReleaseError> {
+    let sha256 = Algorithm::named("sha256").ok_or_else(|| io::Error::other("SHA-256 is not available"));
+    sha256.and_then(|sha256| sha256.digest_file(path)).map_err(ReleaseError::at(path.display()))
+}
+
+fn verify_checksum(path: &Path, sum: &str, shown: &str) -> Result<(), ReleaseError> {
+    let has = digest(path)?;
+    if has.eq_ignore_ascii_case(sum) {
+        return Ok(());
+    }
+    Err(ReleaseError::Damaged { shown: shown.to_owned(), has, wanted: sum.to_owned() })
+}
+
+fn lines(sums: &str) -> impl Iterator<Item = (&str, &str)> {
+    sums.trim_start_matches('\u{feff}').lines().filter_map(|line| {
+        let (sum, name) = line.trim().split_once(char::is_whitespace)?;
+        Some((sum, name.trim().trim_start_matches(['*', '.', '/'])))
+    })
+}
+
+fn sum_of(sums: &str, name: &str) -> Option<String> {
+    lines(sums).find(|(_, known)| *known == name).map(|(sum, _)| sum.to_owned())
+}
+
+fn architectures(sums: &str, version: &str) -> Vec<String> {
+    let start = format!("etcd-v{version}-linux-");
+    lines(sums)
+        .filter_map(|(_, name)| Some(name.strip_prefix(&start)?.strip_suffix(".tar.gz")?.to_owned()))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::io::Write as _;
+
+    /// Creates a directory with the layout of the release page. The programs contain only their names.
+    fn page(root: &Path, version: &str, architecture: &str) {
+        let folder = root.join(format!("v{version}"));
+        std::fs::create_dir_all(&folder).unwrap();
+        let inside = format!("etcd-v{version}-linux-{architecture}");
+        let file = folder.join(format!("{inside}.tar.gz"));
+        let gzip = flate2::write::GzEncoder::new(File::create(&file).unwrap(), flate2::Compression::fast());
+        let mut tar = tar::Builder::new(gzip);
+        for name in ["README.md", "etcd", "etcdctl", "etcdutl"] {
+            let text = format!("{name} {version}");
+            let mut header = tar::Header::new_gnu();
+            header.set_size(text.len() as u64);
+            header.set_mode(0o755);
+            header.set_cksum();
+            tar.append_data(&mut header, format!("{inside}/{name}"), text.as_bytes()).unwrap();
+        }
+        tar.into_inner().unwrap().finish().unwrap();
+        let mut sums = File::options().create(true).append(true).open(folder.join(SUMS)).unwrap();
+        writeln!(sums, "{}  {inside}.tar.gz\r", digest(&file).unwrap()).unwrap();
+    }
+
+    fn wanted(version: &str, machine: &str, source: Source, cache: &Path) -> ReleaseRequest {
+        ReleaseRequest {
+            version: version.into(),
+            architecture: architecture(machine).into(),
+            source,
+            cache: cache.join("cache"),
+            check: false,
+            environment: HashMap::new(),
+        }
+    }
+
+    fn text(result: &Dict, name: &str) -> String {
+        quorate_value::str_of(result.get(name).unwrap())
+    }
+
+    #[test]
+    fn release_of_a_folder_is_the_newest_that_fits_and_is_unpacked_once() {
+        let dir = tempfile::tempdir().unwrap();
+        for version in ["3.5.9", "3.5.16", "3.6.1"] {
+            page(dir.path(), version, "arm64");
+        }
+        let folder = || Source::Folder(dir.path().to_owned());
+        let first = wanted("3.5", "aarch64", folder(), dir.path()).get().unwrap();
+        assert_eq!((text(&first, "version"), text(&first, "changed")), ("3.5.16".into(), "True".into()));
+        let program = dir.path().join("cache/v3.5.16/linux-arm64/etcdutl");
+        assert_eq!(std::fs::read_to_string(program).unwrap(), "etcdutl 3.5.16");
+        assert_eq!(
+            text(&wanted("3.5.16", "aarch64", folder(), dir.path()).get().unwrap(), "changed"),
+            "False"
+        );
+        let none = wanted("3.7.0", "aarch64", folder(), dir.path()).get().unwrap_err().to_string();
+        assert!(none.ends_with("has no etcd 3.7.0. It has 3.5.9, 3.5.16, 3.6.1"), "{none}");
+        std::fs::write(dir.path().join("v3.5.9").join(SUMS), "<html>please log in</html>").unwrap();
+        let page = wanted("3.5.9", "aarch64", folder(), dir.path()).get().unwrap_err().to_string();
+        assert!(page.contains("is not the file of this release"), "{page}");
+        let other = wanted("3.6.1", "riscv64", folder(), dir.path()).get().unwrap_err().to_string();
+        assert!(
+            other.starts_with("etcd 3.6.1 is not released for riscv64")
+                && other.ends_with("lists Linux tarballs only for arm64"),
+            "{other}"
+        );
+    }
+
+    #[test]
+    fn download_is_tried_again_while_the_server_is_unavailable() {
+        let dir = tempfile::tempdir().unwrap();
+        page(dir.path(), "3.6.1", "amd64");
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let root = dir.path().to_owned();
+        std::thread::spawn(move || {
+            for (status, stream) in [503, 200, 502, 200, 200].into_iter().zip(listener.incoming()) {
+                let mut stream = stream.unwrap();
+                let lines = io::BufRead::lines(io::BufReader::new(&stream)).map(Result::unwrap);
+                let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
+                let body = std::fs::read(root.join(&head[0].split(' ').nth(1).unwrap()[1..])).unwrap();
+                let head = format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n", body.len());
+                stream.write_all(&[head.as_bytes(), &body].concat()).unwrap();
+            }
+        });
+
+        let found = wanted("3.6.1", "x86_64", Source::Web(url), dir.path()).get_patiently(Duration::ZERO);
+        assert_eq!(text(&found.unwrap(), "version"), "3.6.1");
+    }
+
+    #[test]
+    fn each_machine_gets_the_programs_for_its_hardware() {
+        let dir = tempfile::tempdir().unwrap();
+        for architecture in ["amd64", "arm64"] {
+            page(dir.path(), "3.6.1", architecture);
+        }
+        for (machine, architecture) in [("x86_64", "amd64"), ("aarch64", "arm64")] {
+            let source = Source::Folder(dir.path().to_owned());
+            let got = wanted("3.6", machine, source, dir.path()).get().unwrap();
+            assert_eq!(text(&got, "architecture"), architecture);
+            assert!(
+                text(&got, "programs").contains(&format!("/v3.6.1/linux-{architecture}/etcd")),
+                "{got:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn release_with_a_wrong_checksum_leaves_nothing_in_the_cache() {
+        let dir = tempfile::tempdir().unwrap();
+        page(dir.path(), "3.5.16", "amd64");
+        let tarball = dir.path().join("v3.5.16/etcd-v3.5.16-linux-amd64.tar.gz");
+        File::options().append(true).open(&tarball).unwrap().write_all(b"x").unwrap();
+        let folder = wanted("3.5.16", "x86_64", Source::Folder(dir.path().to_owned()), dir.path())
+            .get()
+            .unwrap_err()
+            .to_string();
+        assert!(folder.contains("is damaged"), "{folder}");
+        let file =
+            wanted("", "x86_64", Source::Files(vec![tarball]), dir.path()).get().unwrap_err().to_string();
+        assert!(file.contains("is damaged"), "{file}");
+        assert!(!dir.path().join("cache/v3.5.16").exists());
+    }
+
+    #[test]
+    fn check_mode_of_a_release_finds_mistakes_and_writes_nothing() {
+        let dir = tempfile::tempdir().unwrap();
+        page(dir.path(), "3.5.16", "amd64");
+        let mut job = wanted("3.5.16", "x86_64", Source::Folder(dir.path().to_owned()), dir.path());
+        job.check = true;
+        assert_eq!(text(&job.get().unwrap(), "changed"), "True");
+        job.version = "3.5.17".into();
+        job.get().unwrap_err();
+        assert!(!dir.path().join("cache").exists());
+    }
+
+    #[test]
+    fn release_is_downloaded_by_its_whole_version_and_a_password_is_not_shown() {
+        let dir = tempfile::tempdir().unwrap();
+        page(dir.path(), "3.5.16", "amd64");
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let root = dir.path().to_owned();
+        std::thread::spawn(move || {
+            for stream in listener.incoming() {
+                let mut stream = stream.unwrap();
+                let mut request = Vec::new();
+                while !request.ends_with(b"\r\n\r\n") {
+                    let mut byte = [0];
+                    stream.read_exact(&mut byte).unwrap();
+                    request.push(byte[0]);
+                }
+                let line = String::from_utf8_lossy(&request).into_owned();
+                let path = line.split(' ').nth(1).unwrap_or("/").trim_start_matches("/mirror/").to_owned();
+                let (status, body) = std::fs::read(root.join(path))
+                    .map_or(("404 Not Found", Vec::new()), |body| ("200 OK", body));
+                write!(
+                    stream,
+                    "HTTP/1.1 {status}\r\nContent-Length: {}\r\nConnection: close\r\n\r\n",
+                    body.len()
+                )
+                .unwrap();
+                stream.write_all(&body).unwrap();
+            }
+        });
+        let web = |user: &str| Source::Web(format!("http://{user}127.0.0.1:{port}/mirror"));
+        assert_eq!(
+            text(&wanted("3.5.16", "x86_64", web(""), dir.path()).get().unwrap(), "architecture"),
+            "amd64"
+        );
+        let missing =
+            wanted("3.5.99", "x86_64", web("me:hidden@"), dir.path()).get().unwrap_err().to_string();
+        assert!(
+            missing.contains("/mirror/v3.5.99/SHA256SUMS: HTTP Error 404") && !missing.contains("hidden"),
+            "{missing}"
+        );
+        assert!(
+            wanted("3.4", "x86_64", web(""), dir.path())
+                .get()
+                .unwrap_err()
+                .to_string()
+                .contains("full version")
+        );
+        let minor = wanted("3.6", "x86_64", web(""), dir.path()).get().unwrap_err().to_string();
+        assert!(minor.starts_with(&format!("cannot get etcd {}", TESTED[1])), "{minor}");
+    }
+}

@@ -1,0 +1,97 @@
+//! `etcd_restore`, and the times in the names of snapshots.
+//!
+//! **Invariant:** a data directory with its final name is a complete restore of exactly the snapshot and the token in
+//! its marker file.
+
+use quorate_looking::EtcdCall;
+use quorate_module::args::Args;
+use quorate_run::actions::{ActionCall, remote};
+use quorate_run::task::TaskFailure;
+use quorate_value::{Dict, Value, dict, str_of};
+use std::path::Path;
+use std::time::SystemTime;
+
+pub(super) fn passphrase(args: &Args) -> Result<Option<quorate_vault::VaultPassword>, TaskFailure> {
+    let read = |file| quorate_store::file::read_passphrase(Path::new(file));
+    args.nonempty("passphrase_file")
+        .map(read)
+        .transpose()
+        .map_err(|error| TaskFailure::action(error.to_string()))
+}
+
+/// A time in the format of file names: `20261121T134501Z`.
+pub(super) fn stamp(at: SystemTime) -> String {
+    let at = jiff::Timestamp::try_from(at).unwrap_or_default();
+    at.strftime("%Y%m%dT%H%M%SZ").to_string()
+}
+
+const RESTORE: &str = include_str!("restore.sh");
+
+pub(super) async fn restore(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
+    let args = super::checked(call)?;
+    let data = args.text("data");
+    let bump = args.text("bump");
+    if bump != "auto" && (bump.is_empty() || !bump.bytes().all(|byte| byte.is_ascii_digit())) {
+        return Err(TaskFailure::action(format!("bump must be `auto` or a whole number, not `{bump}`")));
+    }
+    let mut words: Vec<String> = vec!["sh".into(), "-c".into(), RESTORE.into(), "restore".into()];
+    words.extend(
+        [
+            data,
+            args.text("snapshot"),
+            args.text("sha256"),
+            args.text("name"),
+            args.text("peer"),
+            args.text("initial_cluster"),
+            args.text("token"),
+        ]
+        .map(str::to_owned),
+    );
+    words.push(args.text("bump").to_owned());
+    words.push(if args.bool("skip_hash_check") { "yes" } else { "no" }.to_owned());
+    words.push(args.text("owner").to_owned());
+    words.push(args.text("unit").to_owned());
+    words.push(if call.check { "yes" } else { "no" }.to_owned());
+    words.push(args.text("image").to_owned());
+    words.push(args.text("runtime").to_owned());
+    let argv: Value = words.iter().map(Value::from).collect();
+    let answer = remote::module_now(call, "command", dict! {"argv" => argv}).await?;
+    let text = |name: &str| answer.get(name).map(str_of).unwrap_or_default();
+    let failed = answer.get("rc").map(str_of).is_none_or(|rc| rc != "0");
+    if failed {
+        let said = text("stderr");
+        let lines: Vec<&str> = said.lines().filter(|line| !line.trim().is_empty()).collect();
+        let last = lines.iter().rev().take(3).rev().copied().collect::<Vec<_>>().join(" ");
+        let last = if last.is_empty() { text("msg") } else { last };
+        return Err(TaskFailure::action(format!("cannot restore {data}: {last}")));
+    }
+    let mut result = dict! {"changed" => text("stdout").lines().last() != Some("same"), "data" => data};
+    if !call.check {
+        // this is also needed if an earlier run has created the data, because that run may have been interrupted before
+        // this step
+        let hidden =
+            remote::module_now(call, "etcd_log", dict! {"data" => data, "state" => "restored"}).await?;
+        if hidden.get("failed").is_some_and(Value::is_truthy) {
+            let why = hidden.get("msg").map(str_of).unwrap_or_default();
+            return Err(TaskFailure::action(format!("{data} was restored, but cannot be used yet: {why}")));
+        }
+        result.insert("hidden", hidden.get("hidden").cloned());
+    }
+    Ok(result)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+
+    #[test]
+    fn times_of_the_calendar() {
+        let at = |seconds| stamp(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds));
+        assert_eq!(at(0), "19700101T000000Z");
+        assert_eq!(at(951_782_399), "20000228T235959Z");
+        assert_eq!(at(951_782_400), "20000229T000000Z");
+        assert_eq!(at(1_795_268_701), "20261121T134501Z");
+        assert_eq!(at(4_107_542_400), "21000301T000000Z");
+    }
+}

@@ -1,0 +1,53 @@
+//! The lookups of the shipped roles, and the keys that a job needs before its first task.
+
+mod decisions;
+mod role;
+
+use quorate_planner::clients::secrets::VAULT;
+use quorate_playbook::diag::Diag;
+use quorate_store::keys::Keys;
+use quorate_value::{Str, str_of};
+use quorate_vars::extension::Extension;
+use quorate_vars::job::{is_job, is_transient};
+use quorate_vars::{TaskScope, render, specified};
+use std::path::{Path, PathBuf};
+
+linked::submit!(Extension {
+    lookups: &[
+        ("quorate.etcd", role::compute),
+        ("quorate.etcd_setup", |scope, call, _| decisions::setup(scope, call)),
+        ("quorate.etcd_arrival", |_, call, _| decisions::arrival(call)),
+        ("quorate.etcd_departure", |_, call, _| decisions::departure(call)),
+        ("quorate.etcd_recovery", |_, call, _| decisions::recovery(call)),
+    ],
+    prepare: unpack_keys,
+});
+
+/// Unpacks the keys from a credential or from the project's vault to their default place beside the job's inventory.
+fn unpack_keys(scope: &TaskScope) -> Result<(), Diag> {
+    if !is_job() {
+        return Ok(());
+    }
+    let Ok(inventory) = render::expression(scope, &Str::new("inventory_dir").trusted()) else {
+        return Ok(());
+    };
+    let files = Path::new(&str_of(&inventory)).join("files");
+    let vault = match quorate_playbook::environment("QUORATE_KEYS_VAULT") {
+        Some(path) => PathBuf::from(path),
+        None if Path::new(VAULT).is_file() && !scope.shared.vault.is_empty() => PathBuf::from(VAULT),
+        None => return Ok(()),
+    };
+    let has_lasting_keys = match specified::read(scope, "pki_dir") {
+        Ok(Some(folder)) => !is_transient(Path::new(&str_of(&folder))),
+        _ => false,
+    };
+    if has_lasting_keys || !is_transient(&files) || files.join("pki/ca.crt").exists() {
+        return Ok(());
+    }
+
+    let folders = ["pki", "secrets", "env"].map(|name| (name, files.join(name)));
+    Keys::open(&vault, &scope.shared.vault).and_then(|keys| keys.unpack(&folders)).map_err(|error| {
+        Diag::error("E0303", format!("cannot unpack the keys in {}: {error}", vault.display()))
+            .help("give the job the password of this vault as a credential")
+    })
+}

@@ -1,0 +1,49 @@
+//! The module `etcd_plan`: collects the facts, asks the planner, and hands its steps to the role `etcd`.
+//!
+//! **facts → plan → steps → check.** `roles/etcd/tasks/converge.yml` calls the module, includes the file of the step that
+//! it returns, and calls it again until no step is left. `etcd-verify.yml` then checks how it ended.
+//!
+//! Not here: any decision (`quorate_planner`).
+
+mod addresses;
+mod cluster_steps;
+mod operation;
+mod ports;
+mod released;
+mod removal;
+mod removed_host;
+mod request;
+mod restore;
+pub mod settings;
+mod staged;
+mod turns;
+mod verify;
+
+pub(crate) use operation::Operations;
+pub use verify::diagnose;
+
+use quorate_looking::EtcdCall;
+use quorate_looking::session::EtcdSession;
+use quorate_run::actions::ActionCall;
+use quorate_run::task::TaskFailure;
+use quorate_value::Dict;
+
+/// The module `etcd_plan`.
+pub async fn plan(
+    call: &EtcdCall<'_>,
+    guard: &quorate_guard::Guard,
+    operations: &Operations,
+) -> Result<Dict, TaskFailure> {
+    let mut session = EtcdSession::open(call).await?;
+    match session.args.nonempty("request") {
+        None => released::plan(&mut session).await,
+        Some("verify") => verify::verify(&mut session).await,
+        Some("begin") => Box::pin(verify::begin_life(&mut session)).await,
+        Some("defrag" | "configure") => Box::pin(turns::plan(&mut session)).await,
+        Some("set") => Box::pin(settings::plan(&mut session)).await,
+        Some("ports") => Box::pin(ports::before_creation(&session)).await,
+        Some("move") => staged::urls(&session).await,
+        Some("certificates") => staged::certificates(&session).await,
+        Some(_) => operation::next_step(&mut session, guard, operations).await,
+    }
+}

@@ -1,0 +1,229 @@
+//! Tries the ports between hosts before a member is created, and opens them if `etcd_firewall` is `open`.
+//!
+//! A closed peer port refuses the operation; a client port that is closed to a known client is a warning.
+//!
+//! **Invariants.** What could not be tried counts as open. A rule is added only for a connection that has failed.
+
+use futures::future::join_all;
+use quorate_doctor::firewall::Firewall;
+use quorate_etcd::{Endpoint, SpecMember};
+use quorate_host::Question;
+use quorate_host::question::Depth;
+use quorate_host::surroundings::Probe;
+use quorate_looking::clients::{self, script};
+use quorate_looking::context::cluster::{EtcdContext, text};
+use quorate_looking::session::EtcdSession;
+use quorate_looking::{inventory, report};
+use quorate_planner::facts::Health;
+use quorate_planner::{Facts, Plan, Request, Runtime, Step};
+use quorate_report::Event;
+use quorate_run::FailureCause;
+use quorate_run::task::TaskFailure;
+use quorate_value::{Dict, Value, dict};
+
+/// A connection from one host to a member's port.
+#[derive(Clone, Copy)]
+struct Way<'a> {
+    from: &'a str,
+    to: &'a SpecMember,
+    url: &'a Endpoint,
+}
+
+/// Whether the ports are tried before this plan. Nothing delays the start of members, a recovery or a restore.
+pub(super) fn are_due(request: &Request, plan: &Plan) -> bool {
+    matches!(
+        request,
+        Request::Sync { .. } | Request::Add { .. } | Request::Replace { .. } | Request::Migrate { .. }
+    ) && !matches!(plan.steps.first(), Some(Step::Start(_) | Step::Stop(_) | Step::UpdateAddress { .. }))
+}
+
+/// For the hosts that get a member by this plan.
+pub(super) async fn before_steps(
+    session: &EtcdSession<'_>,
+    facts: &Facts,
+    plan: &Plan,
+) -> Result<(), TaskFailure> {
+    let adds = |step: &&Step| matches!(step, Step::Create(_) | Step::Join(_) | Step::Arrive(_));
+    let new: Vec<String> = plan.steps.iter().filter(adds).flat_map(Step::hosts).cloned().collect();
+    let serves =
+        |host: &&String| facts.cluster.ports.get(*host) == Some(&Health::Healthy) && !new.contains(host);
+    check(session, &new, &facts.hosts.keys().filter(serves).cloned().collect::<Vec<_>>()).await
+}
+
+/// `etcd_plan` with `request: ports`, for `etcd.yml`. Two names of one machine reach each other, so they are refused first.
+pub(super) async fn before_creation(session: &EtcdSession<'_>) -> Result<Dict, TaskFailure> {
+    let (context, on) = (&EtcdContext::of(session.call), session.args.strings("on"));
+    let ask = async |host: &String| {
+        Some((
+            host.clone(),
+            quorate_looking::facts::query(context, &session.cluster, host, Depth::Settings, script::TIMEOUT)
+                .await?,
+        ))
+    };
+    let facts = Facts {
+        hosts: join_all(on.iter().map(ask)).await.into_iter().flatten().collect(),
+        ..Facts::default()
+    };
+    quorate_planner::check_machines(&facts, &inventory::of(context, &session.cluster)).map_err(|reason| {
+        TaskFailure::action(format!("{reason}. Nothing was changed")).because(FailureCause::Refused)
+    })?;
+    check(session, &on, &[]).await?;
+    Ok(dict! {"changed" => false})
+}
+
+async fn check(session: &EtcdSession<'_>, new: &[String], serving: &[String]) -> Result<(), TaskFailure> {
+    let (call, context) = (session.call, &EtcdContext::of(session.call));
+    let opens = match text(call.scope, "etcd_firewall").as_deref() {
+        Some("open") => true,
+        Some("ignore") => return Ok(()),
+        _ if new.is_empty() => return Ok(()),
+        _ => false,
+    };
+    let members =
+        session.cluster.spec.members.iter().filter(|it| new.contains(&it.host) || serving.contains(&it.host));
+    let members: Vec<&SpecMember> = members.collect();
+    let mut clients =
+        [clients::hosts(context, session.cluster.name()), clients::group(context, "infra")].concat();
+    clients.extend(members.iter().filter(|_| opens).map(|member| member.host.clone()));
+    clients.sort();
+    clients.dedup();
+    let mut ways = Vec::new();
+    for &to in &members {
+        ways.extend(members.iter().map(|from| Way { from: &from.host, to, url: &to.peer }));
+        ways.extend(clients.iter().map(|from| Way { from, to, url: &to.client }));
+    }
+    let is_new = |host: &str| new.iter().any(|it| it == host);
+    ways.retain(|way| way.from != way.to.host && !way.url.address().is_loopback());
+    // the hosts are not in the networks of containers
+    ways.retain(|way| inventory::unless_off(&context.scope(&way.to.host), "etcd_published"));
+    ways.retain(|way| opens || is_new(way.from) || is_new(&way.to.host));
+    let mut failed = try_all(context, &ways, new).await;
+    if opens && !failed.is_empty() {
+        let is_dry = call.check && context.run.saved_plan.get().is_none() || session.args.bool("show");
+        let mut again = Vec::new();
+        for (way, probe) in &failed {
+            let is_open = open(session, way, probe, is_dry).await;
+            again.extend((!is_dry || !is_open).then_some(*way));
+        }
+        failed = try_all(context, &again, new).await;
+    }
+    let mut refusals = Vec::new();
+    for (way, probe) in &failed {
+        let line = describe(context, way, probe, is_new(&way.to.host)).await;
+        if *way.url == way.to.peer && (is_new(way.from) || is_new(&way.to.host)) {
+            refusals.push(line);
+        } else {
+            call.run.emit(Event::Warning(line));
+        }
+    }
+    if refusals.is_empty() {
+        return Ok(());
+    }
+    let hint = if opens || failed.iter().all(|(_, probe)| probe.address.is_none()) {
+        ""
+    } else {
+        "`etcd_firewall: open` in the inventory lets Quorate open the ports, and "
+    };
+    Err(TaskFailure::action(format!(
+        "the members of cluster {} could not reach each other, so none was added or removed:\n  {}\n{hint}`etcd_firewall: ignore` turns this check off",
+        session.cluster.name(),
+        refusals.join("\n  ")
+    ))
+    .because(FailureCause::Refused))
+}
+
+/// The ways that fail. Meanwhile, the helpers on the `new` hosts answer in the place of their members.
+async fn try_all<'a>(context: &EtcdContext, ways: &[Way<'a>], new: &[String]) -> Vec<(Way<'a>, Probe)> {
+    let listen = async |host: &String, is_on: bool| {
+        let own = ways.iter().filter(|way| way.to.host == *host);
+        let ports: std::collections::BTreeSet<i64> = own.map(|way| way.url.address().port.into()).collect();
+        // the published port of a container does not pass the rules for the host's own programs
+        if ports.is_empty()
+            || !matches!(inventory::runtime(&context.scope(host)), Runtime::Systemd | Runtime::StaticPod)
+        {
+            return Vec::new();
+        }
+        let ports: Value = ports.into_iter().filter(|_| is_on).collect();
+        let args = dict! {"gather" => "listen", "listen" => ports};
+        let result = script::module(context, host, "etcd_survey", args, false).await.unwrap_or_default();
+        let free = result.get("survey").and_then(Value::as_list).unwrap_or_default();
+        free.iter().filter_map(Value::as_int).collect()
+    };
+    let free = join_all(new.iter().map(|host| listen(host, true))).await;
+    let is_answered = |way: &&Way<'_>| {
+        new.iter()
+            .position(|host| *host == way.to.host)
+            .is_none_or(|at| free[at].contains(&i64::from(way.url.address().port)))
+    };
+    let try_one = async |way: &Way<'a>| {
+        let failure = async || {
+            let question = Question { ports: vec![way.url.to_string()], ..Question::default() };
+            let probe = report::ask(context, way.from, question, script::TIMEOUT).await.ok()?.ports.pop()?;
+            (probe.ms.is_empty() || probe.drops_large).then_some(probe)
+        };
+        // a single lost packet is no verdict
+        failure().await?;
+        Some((*way, failure().await?))
+    };
+    let failed = join_all(ways.iter().filter(is_answered).map(try_one)).await;
+    join_all(new.iter().map(|host| listen(host, false))).await;
+    failed.into_iter().flatten().collect()
+}
+
+async fn firewall(context: &EtcdContext, host: &str) -> Option<Firewall> {
+    let question = Question { filters: true, ..Question::default() };
+    Firewall::of(&report::ask(context, host, question, script::TIMEOUT).await.ok()?.filters?)
+}
+
+/// Opens the port of a way, and returns whether that was possible.
+async fn open(session: &EtcdSession<'_>, way: &Way<'_>, probe: &Probe, is_dry: bool) -> bool {
+    let (context, host, port) = (&EtcdContext::of(session.call), &way.to.host, way.url.address().port);
+    let (Some(firewall), Some(source)) = (firewall(context, host).await, probe.source) else { return false };
+    let Some(command) = firewall.open_for_good(port, source).filter(|_| !probe.drops_large) else {
+        return false;
+    };
+    let is_open = is_dry || script::run(context, host, &command, &[], "").await.is_ok();
+    let verb = match (is_dry, is_open) {
+        (true, _) => "would open",
+        (false, true) => "opened",
+        (false, false) => "could not open",
+    };
+    session
+        .call
+        .run
+        .emit(Event::Warning(format!("{host}: {verb} port {port} to {source} in {}", firewall.name())));
+    is_open
+}
+
+/// The cause and the cure for a way that fails. It leads to a member that `is_new`, or to one that runs.
+async fn describe(context: &EtcdContext, way: &Way<'_>, probe: &Probe, is_new: bool) -> String {
+    let (from, to, address) = (way.from, &way.to.host, way.url.address());
+    if probe.address.is_none() {
+        return format!(
+            "{from} cannot resolve {}: repair DNS or /etc/hosts there, or set etcd_address of {to} to its IP address",
+            address.host
+        );
+    }
+    if probe.drops_large {
+        return format!(
+            "the path from {from} to {address} drops large packets: lower the MTU of both hosts, or raise that of the path"
+        );
+    }
+    let cure = match firewall(context, to).await.zip(probe.source) {
+        Some((firewall, source)) => {
+            let caveat = firewall.caveat().map(|caveat| format!(" ({caveat})")).unwrap_or_default();
+            format!(
+                "To open its firewall{caveat}, run on {to}: {}",
+                firewall.open(address.port, source).join(" && ")
+            )
+        }
+        None if probe.refused > 0 && *way.url == way.to.peer && !is_new => format!(
+            "If its member listens only at another address, add {} to its listen-peer-urls, and run `quorate restart {to}`",
+            way.url
+        ),
+        None => format!(
+            "Check that {to} has this address and listens there, and the firewalls on and between the hosts"
+        ),
+    };
+    format!("{from} cannot connect to {address}. {cure}")
+}

@@ -1,0 +1,117 @@
+//! The host to purge after `sync` has removed a member that is no longer in the inventory.
+//!
+//! **Invariant:** names and URLs in the member list come from the members themselves, so they decide neither which host
+//! is purged nor which file is deleted. The address becomes a host only if it is neither the controller's nor that of a
+//! host in the inventory, and the role purges it only if it has the removed member's data.
+
+use quorate_etcd::{Endpoint, MemberId};
+use quorate_looking::context::cluster::{EtcdContext, text};
+use quorate_planner::Inventory;
+use quorate_value::{Dict, dict};
+use std::net::{IpAddr, ToSocketAddrs as _, UdpSocket};
+
+/// Describes the host of a removed member for `add_host`. If the members have a network of their own, ssh finds it
+/// at the address of its `client` URL.
+pub(super) fn describe(
+    context: &EtcdContext,
+    inventory: &Inventory,
+    id: MemberId,
+    name: &str,
+    peer: &str,
+    client: Option<&str>,
+) -> Dict {
+    let is_apart =
+        inventory.hosts.iter().any(|host| text(&context.scope(&host.name), "etcd_peer_address").is_some());
+    let url = client.filter(|_| is_apart).unwrap_or(peer);
+    let has_number = |number: &str| {
+        let mut scopes = inventory.hosts.iter().map(|host| context.scope(&host.name));
+        scopes.any(|scope| text(&scope, "etcd_seq").as_deref() == Some(number))
+    };
+    decide(&inventory.cluster, id, name, url, |address| is_in_inventory(context, address), has_number)
+}
+
+/// `is_listed`: whether a host of the inventory has this address. `is_taken`: whether one has this `etcd_seq`.
+fn decide(
+    cluster: &str,
+    id: MemberId,
+    name: &str,
+    url: &str,
+    is_listed: impl Fn(&str) -> bool,
+    is_taken: impl Fn(&str) -> bool,
+) -> Dict {
+    let address = url.parse::<Endpoint>().map(|url| url.address().host.clone()).unwrap_or_default();
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || ".:_-".contains(c);
+    let not_purged =
+        if address.is_empty() || address.starts_with(['-', '.', '_']) || !address.chars().all(is_plain) {
+            "its URL has no valid address".to_owned()
+        } else if is_controller(&address) {
+            format!("{address}, the address in its URL, is the controller")
+        } else if is_listed(&address) {
+            format!("{address}, the address in its URL, is that of a host in the inventory")
+        } else {
+            String::new()
+        };
+    // the file of Prometheus's target has the member's name, unless a host of the inventory has that name now
+    let number = name.strip_prefix(cluster).and_then(|rest| rest.strip_prefix('-'));
+    let is_ours = number.is_some_and(|number| {
+        !number.is_empty() && number.bytes().all(|it| it.is_ascii_digit()) && !is_taken(number)
+    });
+    dict! {
+        "host" => if not_purged.is_empty() { address.clone() } else { format!("member-{id}") },
+        "dialled" => if address.contains(':') { format!("[{address}]") } else { address },
+        "name" => name, "not_purged" => not_purged, "target" => if is_ours { name } else { "" },
+    }
+}
+
+/// Whether an address leads to this machine: only its own addresses can be bound.
+fn is_controller(address: &str) -> bool {
+    let is_own = |ip: IpAddr| {
+        ip.to_canonical().is_loopback() || ip.is_unspecified() || UdpSocket::bind((ip, 0)).is_ok()
+    };
+    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    name.trim().eq_ignore_ascii_case(address)
+        || (address, 0).to_socket_addrs().is_ok_and(|mut all| all.any(|it| is_own(it.ip())))
+}
+
+fn is_in_inventory(context: &EtcdContext, address: &str) -> bool {
+    let inventory = context.run.shared.inventory();
+    let hosts: Vec<String> = inventory.hosts().map(|id| inventory.host_name(id).to_string()).collect();
+    drop(inventory);
+    hosts.iter().any(|host| {
+        let scope = context.scope(host);
+        let names = ["ansible_host", "ansible_ssh_host", "etcd_address", "etcd_peer_address", "pg_address"];
+        let is_there =
+            host == address || names.iter().any(|name| text(&scope, name).as_deref() == Some(address));
+        is_there && scope.lookup("etcd_gone_id").is_none()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn member_chooses_neither_the_host_that_is_purged_nor_the_file_that_is_deleted() {
+        for (address, name, expected) in [
+            ("localhost", "../prometheus", ["member-a1", ""]),
+            ("192.0.2.20", "c-2", ["member-a1", ""]),
+            ("x y", "d-8", ["member-a1", ""]),
+            ("-oProxyCommand", "c-8", ["member-a1", "c-8"]),
+            ("192.0.2.9", "c-9", ["192.0.2.9", "c-9"]),
+        ] {
+            let peer = format!("https://{address}:2380");
+            let host = decide("c", MemberId::new(0xa1), name, &peer, |it| it == "192.0.2.20", |it| it == "2");
+            let field = |name| host.get(name).map(quorate_value::str_of).unwrap();
+            assert_eq!([field("host"), field("target")], expected, "{address}");
+            assert_eq!(field("not_purged").is_empty(), address == "192.0.2.9", "{address}");
+        }
+    }
+
+    #[test]
+    fn every_spelling_of_the_controller_is_recognised() {
+        for address in ["localhost", "127.0.0.2", "127.1", "0.0.0.0", "::", "::ffff:127.0.0.1"] {
+            assert!(is_controller(address), "{address}");
+        }
+        assert!(!is_controller("192.0.2.1"));
+    }
+}

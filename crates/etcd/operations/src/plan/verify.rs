@@ -1,0 +1,206 @@
+//! `etcd_plan` with `request: verify`: checks that a cluster is right at the end of an operation.
+//!
+//! It is right if it takes a write and all its voters are healthy. Otherwise the task fails with the planner's findings,
+//! and with the command that leads on. The hosts are asked only then.
+
+use quorate_etcd::{EtcdError, MemberRole, Observation};
+use quorate_looking::backups::Backups;
+use quorate_looking::clients::{REFRESH, postgres_hosts};
+use quorate_looking::context::cluster::{Cluster, EtcdContext, flag, inventories};
+use quorate_looking::facts::Patience;
+use quorate_looking::pods::{MemberPod, are_pods};
+use quorate_looking::reach::ClusterConnections;
+use quorate_looking::session::{EtcdSession, PAUSE};
+use quorate_looking::{advice, inventory};
+use quorate_planner::DEFAULT_QUOTA;
+use quorate_report::Event;
+use quorate_run::FailureCause;
+use quorate_run::task::TaskFailure;
+use quorate_value::{Dict, dict};
+use std::time::{Duration, Instant};
+
+/// How long a member that was just started or restarted may take to be healthy.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a member may take to apply a write, and to raise an alarm for it.
+const ALARM_DELAY: Duration = Duration::from_secs(1);
+/// How long Kubernetes may take to replace one pod.
+const ROLLOUT: Duration = Duration::from_mins(1);
+
+pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
+    if session.call.check {
+        return Ok(dict! {"changed" => false, "state" => ""});
+    }
+    let (mut began, name) = (Instant::now(), session.cluster.name().to_owned());
+    let end_of_rollout = began + ROLLOUT * session.cluster.spec.members.len() as u32;
+    // in a run that has changed nothing, the observation of the planner still counts
+    let mut is_idle = !session.call.memory.has_changed();
+    let mut rolls = false;
+    let purged = session.args.strings("purged");
+    let why = loop {
+        let seen =
+            if std::mem::take(&mut is_idle) { session.recent_look().await } else { session.look().await };
+        let count = seen.count_voters(session.cluster.policy.max_lag);
+        let is_whole = session.cluster.policy.allow_degraded
+            || seen
+                .voters()
+                .all(|voter| voter.serves(session.cluster.policy.max_lag) || purged.contains(&voter.label()));
+        let written = write(session, &seen).await;
+        let seen = if is_beyond_quota(session, &seen) {
+            tokio::time::sleep(ALARM_DELAY).await;
+            session.look().await
+        } else {
+            seen
+        };
+        let why = match written {
+            Ok(()) if is_whole && seen.alarms.is_empty() => {
+                let spare = if count.spare() == 0 {
+                    "none may fail".to_owned()
+                } else {
+                    format!("{} more may fail", count.spare())
+                };
+                let mut state = format!(
+                    "cluster {name} takes writes: {} of {} voters healthy, {spare}",
+                    count.healthy, count.voters
+                );
+                if session.args.bool("by_hand") {
+                    state.extend(
+                        steps_to_come(session, &seen, &purged).iter().map(|step| format!("\nnext: {step}")),
+                    );
+                }
+                Box::pin(compare_with_earlier(session, &seen)).await;
+                session.call.memory.note_settled(session, seen);
+                return Ok(dict! {"changed" => false, "state" => state});
+            }
+            Ok(()) => seen.members_line(Instant::now()),
+            Err(error) => format!("it takes no write: {error}"),
+        };
+        // a rollout may end just after the observation
+        let was_rolling = rolls;
+        rolls =
+            seen.alarms.is_empty() && Instant::now() < end_of_rollout && Box::pin(is_rolling(session)).await;
+        if rolls && !was_rolling {
+            let text = format!("waits until Kubernetes has restarted the pods of cluster {name}");
+            session.call.run.emit(Event::Warning(text));
+        }
+        if rolls || was_rolling {
+            began = Instant::now();
+        }
+        // a member that is down, or an alarm, does not pass by waiting
+        let is_lasting = !seen.alarms.is_empty()
+            || seen.voters().all(|it| it.status.is_none() || it.serves(session.cluster.policy.max_lag));
+        if is_lasting && began.elapsed() >= TIMEOUT / 5
+            || began.elapsed() >= session.cluster.election_timeout(TIMEOUT)
+            || session.call.run.is_interrupted()
+        {
+            break why;
+        }
+        tokio::time::sleep(PAUSE).await;
+    };
+    let problems =
+        diagnose(&EtcdContext::of(session.call), &session.cluster, &mut session.reach).await.unwrap_or(why);
+    Err(TaskFailure::action(format!("cluster {name} is not healthy: {problems}"))
+        .because(FailureCause::Refused))
+}
+
+/// What is left of the procedures that add or remove a member with etcdctl.
+fn steps_to_come(session: &EtcdSession<'_>, seen: &Observation, purged: &[String]) -> Vec<String> {
+    let context = EtcdContext::of(session.call);
+    let mut steps = Vec::new();
+    for member in &seen.members {
+        let (Some(host), Some(id)) = (&member.host, member.id) else { continue };
+        if purged.contains(host) {
+            steps.push(format!(
+                "{host} is still in the member list. Remove it: quorate etcdctl member remove {id}"
+            ));
+        } else if member.role == MemberRole::Learner && !flag(&context.scope(host), "etcd_learner") {
+            steps.push(format!("{host} has no vote yet. Promote it: quorate etcdctl member promote {id}"));
+            steps.push(
+                "after that, refresh the members and etcdctl: ./etcd.yml -t etcd_conf,etcd_env".to_owned(),
+            );
+            if !postgres_hosts(&context, session.cluster.name()).is_empty() {
+                steps.push(format!("refresh Patroni and vip-manager: {REFRESH}"));
+            }
+        }
+    }
+
+    if !purged.is_empty() {
+        steps.push(format!("delete {} from the inventory", purged.join(", ")));
+    }
+    steps
+}
+
+/// Whether Kubernetes restarts the members. After a change of the replicas, it begins once the new ones have joined.
+async fn is_rolling(session: &EtcdSession<'_>) -> bool {
+    let (context, spec) = (EtcdContext::of(session.call), &session.cluster.spec);
+    let Some(member) = spec.members.first().filter(|_| are_pods(&context, spec)) else { return false };
+    match MemberPod::of(&context, &member.host).await {
+        Ok(pod) => pod.set.is_rolling().await,
+        Err(_) => false,
+    }
+}
+
+/// `request: begin`: the cluster was created on purpose, so it need not be the one that it was.
+pub(super) async fn begin_life(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
+    if !session.call.check
+        && let Ok((_, seen)) = session.any_voter().await
+    {
+        Backups::of(&EtcdContext::of(session.call), &session.cluster).begin_life(&seen).await;
+    }
+    Ok(dict! {"changed" => false})
+}
+
+/// Records what the members report, and warns if they have other data than before. The evidence may be out of date, so
+/// it fails no operation.
+async fn compare_with_earlier(session: &EtcdSession<'_>, seen: &Observation) {
+    let context = EtcdContext::of(session.call);
+    let mut backups = Backups::of(&context, &session.cluster);
+    if let Some(data) = backups.other_data(seen).await {
+        session
+            .call
+            .run
+            .emit(Event::Warning(quorate_looking::backups::identity::warning(data, &inventories(&context))));
+    }
+    backups.remember(seen);
+}
+
+/// Whether the next write raises the alarm. etcd does not defragment a learner, and a new member may replay the history that
+/// has once filled the store.
+fn is_beyond_quota(session: &EtcdSession<'_>, seen: &Observation) -> bool {
+    let inventory = inventory::of(&EtcdContext::of(session.call), &session.cluster);
+    let wanted = inventory.hosts.iter().filter_map(|host| host.quota).filter(|quota| *quota > 0).min();
+    let mut stores = seen.members.iter().filter_map(|member| member.status.as_ref());
+    stores.any(|store| store.db_size >= store.db_quota.or(wanted).unwrap_or(DEFAULT_QUOTA))
+}
+
+/// The acute problems of the cluster, with the first command that leads on; `None` if the planner finds none.
+pub async fn diagnose(
+    context: &EtcdContext,
+    cluster: &Cluster,
+    reach: &mut ClusterConnections,
+) -> Option<String> {
+    let patience = Patience { settle: Duration::ZERO, ..Patience::OPERATION };
+    let (facts, inventory, _) = Box::pin(advice::known(context, cluster, reach, patience)).await;
+    let mut problems = quorate_planner::findings(&facts, &inventory);
+    problems.retain(|problem| problem.reason.is_acute());
+    let reasons: Vec<String> = problems.iter().map(|problem| problem.reason.to_string()).collect();
+    let next = problems
+        .iter()
+        .find(|problem| problem.advice.is_some())
+        .map(|problem| problem.next(&inventories(context)));
+    (!reasons.is_empty()).then(|| reasons.join("; ") + &next.unwrap_or_default())
+}
+
+/// Creates a lease and revokes it. etcd refuses that whenever it refuses writes, and no key or revision changes.
+async fn write(session: &EtcdSession<'_>, seen: &Observation) -> Result<(), EtcdError> {
+    let client = quorate_etcd::lock::any_voter(&session.endpoints(seen), &session.reach.access).await?;
+    match client.lease_grant(60).await {
+        Ok(lease) => {
+            // otherwise it expires
+            let _revoked = client.lease_revoke(lease).await;
+            Ok(())
+        }
+        // without a login, the linearizable read that has found this voter is all that can be tried
+        Err(error) if error.denies_access() => Ok(()),
+        Err(error) => Err(error),
+    }
+}

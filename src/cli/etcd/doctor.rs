@@ -1,0 +1,235 @@
+//! `quorate doctor`: finds out why a cluster is slow, full or down, and what will fail later.
+//!
+//! In: one or more hosts, or a project. Out: text, JSON or a page. The exit status shows whether anything was found.
+//!
+//! **Invariants.** It needs only ssh: members are queried through their own hosts, with a certificate from there that
+//! stays in memory. Nothing is changed on a host or in a cluster.
+//!
+//! Not here: any judgement (`quorate_doctor`).
+
+mod examine;
+
+use super::clusters::{self, ConfiguredCluster};
+use super::{hosted, operations};
+use crate::cli::common::{self, CommonArgs, Project};
+use crate::cli::error::CommandError;
+use crate::cli::status;
+use clap::Parser;
+use futures::future::join_all;
+use quorate_doctor::{Cluster, Diagnosis, Emphasis};
+use quorate_looking::context::cluster::EtcdContext;
+use quorate_looking::discovery::{self, Group};
+use quorate_report::display::{self, Tone};
+use std::path::Path;
+use std::time::Duration;
+
+/// Find out why an etcd cluster is slow, full or down, and what will fail later. Needs only ssh, and changes nothing.
+#[derive(Debug, Parser)]
+#[command(
+    name = "quorate doctor",
+    disable_version_flag = true,
+    after_help = "Exit status: 0 no problem was found (there may be advice), 10 there are findings, 4 no host could be examined, 1 the hosts have no etcd.\n\nExamples:\n  quorate doctor db1.example.com\n  quorate doctor admin@10.10.10.10 --report etcd.html\n  quorate doctor --statefulset milvus/milvus-etcd\n  quorate doctor --seconds 60       # in a project, for a problem that comes and goes\n\nOne host is enough, also if no member runs: the others are found from there. The login needs root, or sudo."
+)]
+struct Args {
+    /// Hosts with a member, or clusters of the project. Default: all clusters of the project
+    #[arg(value_name = "HOST", value_delimiter = ',')]
+    hosts: Vec<String>,
+    /// The same, as the other commands take it
+    #[arg(long, value_name = "HOST", value_delimiter = ',', hide = true)]
+    host: Vec<String>,
+    /// If the hosts have several clusters: examine only the one with this peer URL
+    #[arg(long, value_name = "URL")]
+    peer_url: Option<quorate_etcd::Endpoint>,
+    /// Measure for so long
+    #[arg(long, value_name = "SECONDS", default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=600))]
+    seconds: u64,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    shape: CommonArgs,
+}
+
+pub(crate) fn command() -> clap::Command {
+    let shown = ["report", "timeout", "private_key", "ssh_common_args", "ask_pass", "ask_become_pass"];
+    let command = super::store::without_run_options(<Args as clap::CommandFactory>::command());
+    let command = shown.iter().fold(command, |command, id| command.mut_arg(*id, |arg| arg.hide(false)));
+    let [set, context] = super::import::statefulset::options();
+    command.args([set.conflicts_with_all(["hosts", "inventory"]), context]).mut_arg("report", |arg| {
+        arg.help("Also write an HTML page with charts, without values of keys or secrets")
+    })
+}
+
+/// Runs the command and returns its exit status.
+pub(crate) fn main(args: &[String]) -> u8 {
+    crate::cli::run(crate::cli::parsed_with(command(), args, &["events", "junit"]), doctor)
+}
+
+/// The project of this folder, or one that has only these hosts.
+pub(super) fn project(shape: &CommonArgs, hosts: &[String]) -> Result<Project, CommandError> {
+    let playbook = operations::find_playbook(Path::new("."), "etcd-check.yml");
+    let has_inventory =
+        playbook.is_some() || !shape.inventory.is_empty() || Path::new("inventory.yml").exists();
+    if hosts.is_empty() && !has_inventory && !Path::new("ansible.cfg").exists() {
+        return Err(CommandError::usage(
+            "no host was given, and this folder has no project: quorate doctor HOST [-u USER]",
+        ));
+    }
+    let mut shape = CommonArgs { become_: true, report: None, ..shape.clone() };
+    if !has_inventory && !hosts.is_empty() {
+        shape.inventory.push(format!("{},", hosts.join(",")));
+    }
+    common::project(&shape, playbook.as_deref(), false, (&[], &[]))
+}
+
+/// Examines the clusters of these hosts for another command.
+pub(super) async fn examine_hosts(
+    project: &Project,
+    context: &EtcdContext,
+    shape: &CommonArgs,
+    hosts: &[String],
+    peer_url: Option<quorate_etcd::Endpoint>,
+) -> Result<Vec<Cluster>, CommandError> {
+    let args = Args {
+        hosts: hosts.to_vec(),
+        host: Vec::new(),
+        peer_url,
+        seconds: 1,
+        json: false,
+        shape: shape.clone(),
+    };
+    examine_all(&args, project, context).await
+}
+
+fn doctor(mut args: Args) -> Result<u8, CommandError> {
+    args.hosts.append(&mut args.host);
+    hosted::split_user(&mut args.hosts, &mut args.shape)?;
+    let project = project(&args.shape, &args.hosts)?;
+    let runtime = common::runtime()?;
+    let clusters = runtime.block_on(async {
+        let run = common::silent_run(&project);
+        let clusters = examine_all(&args, &project, &clusters::context(&run)).await;
+        run.pool.close().await;
+        clusters
+    });
+    runtime.shutdown_timeout(Duration::from_millis(200));
+    let clusters = clusters?;
+    record(&clusters)?;
+    show(&args, &project, &clusters.iter().map(quorate_doctor::diagnose).collect::<Vec<_>>())
+}
+
+/// Writes the input of the rules to the file in `QUORATE_FIXTURE`, for `tests/worlds`. Only a debug build does, since
+/// the hosts' files may have secrets.
+fn record(clusters: &[Cluster]) -> Result<(), CommandError> {
+    match std::env::var_os("QUORATE_FIXTURE") {
+        Some(path) if cfg!(debug_assertions) => {
+            let text = serde_json::to_string(clusters).map_err(CommandError::start)?;
+            quorate_report::file::write(Path::new(&path), &text).map_err(CommandError::start)
+        }
+        _ => Ok(()),
+    }
+}
+
+async fn examine_all(
+    args: &Args,
+    project: &Project,
+    context: &EtcdContext,
+) -> Result<Vec<Cluster>, CommandError> {
+    let window = Duration::from_secs(args.seconds);
+    let progress = super::store::Progress::new("examining the hosts");
+    let work = async {
+        let configured = configured(args, project, context)?;
+        if configured.is_empty() {
+            let mut groups = discovery::from_hosts(context, &args.hosts).await?;
+            if let Some(peer) = &args.peer_url {
+                groups = vec![super::import::choose(groups, Some(peer)).map_err(CommandError::start)?];
+            }
+            for host in groups.iter().flat_map(|it| &it.idle) {
+                display::warning(&format!("{host} has no member of etcd"));
+            }
+            return Ok(join_all(groups.into_iter().map(|group| async {
+                let login = context.run.shared.options.login.clone();
+                let options = selecting(args, &group) + &login;
+                let cluster = examine::found(context, group, window).await;
+                Cluster {
+                    project: quorate_doctor::Project { is_missing: true, options, login, ..cluster.project },
+                    ..cluster
+                }
+            }))
+            .await);
+        }
+        let options = quorate_looking::context::cluster::inventories(context);
+        let mut all = join_all(configured.iter().map(|one| examine::configured(context, one, window))).await;
+        for cluster in &mut all {
+            cluster.project.options.clone_from(&options);
+        }
+        Ok(all)
+    };
+    let ticks = async {
+        for tick in 0_u64.. {
+            progress.show(|| format!("{} s", tick / 2));
+            tokio::time::sleep(Duration::from_millis(500)).await;
+        }
+    };
+    let is_on_terminal = std::io::IsTerminal::is_terminal(&std::io::stderr());
+    tokio::select! {
+        all = work => all,
+        () = ticks, if is_on_terminal => Ok(Vec::new()),
+    }
+}
+
+/// The clusters of the project that the arguments name. None if an argument is unknown there.
+fn configured(
+    args: &Args,
+    project: &Project,
+    context: &EtcdContext,
+) -> Result<Vec<ConfiguredCluster>, CommandError> {
+    let all = clusters::selected(project, context, &[]);
+    if args.hosts.is_empty() {
+        return all;
+    }
+    let has = |one: &ConfiguredCluster, name: &String| {
+        one.cluster.name() == name || one.cluster.spec.members.iter().any(|it| it.host == *name)
+    };
+    let mut all = all.unwrap_or_default();
+    let knows_all = args.hosts.iter().all(|name| all.iter().any(|one| has(one, name)));
+    all.retain(|one| knows_all && args.hosts.iter().any(|name| has(one, name)));
+    Ok(all)
+}
+
+/// The options with which operations find the same cluster. They name all its hosts, since a member list may lack some.
+fn selecting(args: &Args, group: &Group) -> String {
+    let as_typed = |name: &String| {
+        args.hosts.iter().find(|it| it.starts_with(&format!("{name}:"))).unwrap_or(name).clone()
+    };
+    let mut hosts: Vec<String> = group.members.iter().map(|it| as_typed(&it.host.name)).collect();
+    hosts.dedup();
+    let peer = group.members.iter().any(|it| it.has_neighbours).then(|| group.members[0].selector());
+    hosted::selecting(&hosts, peer.as_ref())
+}
+
+fn show(args: &Args, project: &Project, diagnoses: &[Diagnosis]) -> Result<u8, CommandError> {
+    let now = jiff::Timestamp::now().as_second();
+    if args.json {
+        let document = serde_json::json!({"format": 1, "at": now, "clusters": diagnoses});
+        display::out(&serde_json::to_string_pretty(&document).map_err(CommandError::start)?);
+    } else {
+        let paint = |emphasis, text: &str| {
+            let tone = match emphasis {
+                Emphasis::Good => Tone::Ok,
+                Emphasis::Urgent => Tone::Error,
+                Emphasis::Warning => Tone::Warning,
+            };
+            project.look.paint(tone, text)
+        };
+        let texts: Vec<String> = diagnoses.iter().map(|it| quorate_doctor::text(it, &paint)).collect();
+        display::out(&quorate_report::wrap::fitted(&texts.join("\n\n")));
+    }
+    if let Some(path) = &args.shape.report {
+        let page = quorate_doctor::page(diagnoses, now);
+        quorate_report::file::write(path, &quorate_playbook::secrets::scrub(&page))
+            .map_err(|error| CommandError::start(format!("cannot write {}: {error}", path.display())))?;
+        display::err(&format!("wrote {}", path.display()));
+    }
+    Ok(if diagnoses.iter().all(|it| it.findings.is_empty()) { status::DONE } else { status::CHANGES_PENDING })
+}
