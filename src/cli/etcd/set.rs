@@ -12,7 +12,7 @@ use crate::cli::error::CommandError;
 use crate::cli::status;
 use clap::Parser;
 use quorate_etcd::Endpoint;
-use quorate_host::installation::Runtime;
+use quorate_host::Runtime;
 use quorate_looking::context::cluster::EtcdContext;
 use quorate_looking::discovery::host::Host;
 use quorate_looking::discovery::{self, Found};

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::metrics::Window;
 use crate::setup::{Setup, is_loopback, urls};
-use quorate_host::installation::Runtime;
+use quorate_host::Runtime;
 use quorate_host::surroundings::{Group, Line, Load, Surroundings};
 
 /// A finding of the planner.

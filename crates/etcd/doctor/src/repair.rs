@@ -12,7 +12,7 @@ use quorate_planner::{Reason, check_absence};
 
 use crate::cluster::{Cluster, Member};
 use crate::firewall::Firewall;
-use quorate_host::installation::Runtime;
+use quorate_host::Runtime;
 use quorate_host::surroundings::Consumer;
 
 /// Tools that copy files or make load. Any other program may have data or users.

@@ -15,7 +15,8 @@ use quorate_planner::endpoint::{Endpoint, Scheme};
 use quorate_settings::{Paths, Settings, Start, from_command};
 use serde::{Deserialize, Serialize};
 
-use quorate_host::installation::{Directory, Launcher, Runtime};
+use quorate_host::Runtime;
+use quorate_host::installation::{Directory, Launcher};
 
 /// The settings with the files of a certificate, its key and its CA: for clients, then for peers.
 pub(crate) const TLS: [[&str; 3]; 2] = [
@@ -201,12 +202,10 @@ impl Setup {
     }
 
     /// Its runtime in an inventory.
-    pub fn runtime(&self) -> quorate_planner::Runtime {
+    pub fn runtime(&self) -> Runtime {
         match self.launcher.runtime {
-            Runtime::Systemd | Runtime::Process => quorate_planner::Runtime::Systemd,
-            Runtime::Docker => quorate_planner::Runtime::Docker,
-            Runtime::Podman => quorate_planner::Runtime::Podman,
-            Runtime::StaticPod => quorate_planner::Runtime::StaticPod,
+            Runtime::Process => Runtime::Systemd,
+            other => other,
         }
     }
 

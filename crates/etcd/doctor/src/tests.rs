@@ -10,7 +10,8 @@ use serde_json::{from_value, json};
 use crate::metrics::{Metrics, Window};
 use crate::setup::Setup;
 use crate::{Cluster, Member, Shell, diagnose, page};
-use quorate_host::installation::{Directory, Launcher, Runtime};
+use quorate_host::Runtime;
+use quorate_host::installation::{Directory, Launcher};
 use quorate_host::surroundings::{Line, Load};
 
 const NOW: i64 = 1_800_000_000;

@@ -11,8 +11,8 @@ use super::shell::DetectedAction;
 use super::{Guard, GuardRequest, step};
 use quorate_looking::context::cluster::{EtcdContext, text};
 use quorate_looking::context::refusal::RefusedStep;
-use quorate_report::Event;
 use quorate_planner::Runtime;
+use quorate_report::Event;
 
 /// The effect of a command on members that are pods.
 pub(super) struct MemberPods {
@@ -40,7 +40,7 @@ pub(super) fn member_pods(context: &EtcdContext, detected: &[DetectedAction]) ->
     for id in inventory.hosts() {
         let host = inventory.host_name(id).to_string();
         let scope = context.scope(&host);
-        if text(&scope, "etcd_runtime").and_then(|name| Runtime::named(&name)) != Some(Runtime::StatefulSet) {
+        if quorate_looking::inventory::runtime(&scope).has_host() {
             continue;
         }
         let Some(cluster) = text(&scope, "etcd_cluster").filter(|name| !name.is_empty()) else { continue };

@@ -11,6 +11,7 @@ pub(super) use super::shell::DetectedEffect;
 use super::shell::{self, DetectedAction};
 pub(super) use super::shell::{PodSelection, Subject};
 use super::{runtime, words};
+use quorate_host::Runtime;
 use quorate_looking::context::cluster::{EtcdContext, MANIFEST, data_directories, text};
 use quorate_run::actions::ActionCall;
 use quorate_value::{Dict, Value, dict, str_of};
@@ -21,7 +22,7 @@ const SCRIPT_LIMIT: u64 = 1 << 20;
 /// How the member on a host runs, according to the inventory.
 struct Member {
     files: MemberFiles,
-    runtime: String,
+    runtime: Runtime,
     container: String,
     unit: String,
 }
@@ -29,16 +30,18 @@ struct Member {
 impl Member {
     /// The member on the host that runs the step, if it has one.
     fn of(call: &ActionCall<'_>) -> Option<Member> {
-        let delegated = call.delegated.map(|host| quorate_vars::TaskScope::new(&call.run.shared, call.play, &host.into(), Some(call.step)));
+        let delegated = call.delegated.map(|host| {
+            quorate_vars::TaskScope::new(&call.run.shared, call.play, &host.into(), Some(call.step))
+        });
         let scope = delegated.as_ref().unwrap_or(call.scope);
         scope.lookup("etcd_cluster")?;
         let or = |name: &str, otherwise: &str| text(scope, name).unwrap_or_else(|| otherwise.to_owned());
-        let runtime = or("etcd_runtime", "systemd");
+        let runtime = quorate_looking::inventory::runtime(scope);
         let manifest = text(scope, "etcd_manifest").filter(|path| path.starts_with('/'));
         let files = MemberFiles {
             data: data_directories(scope).iter().map(|path| Pattern::new(path)).collect(),
             manifest: Pattern::new(manifest.as_deref().unwrap_or(MANIFEST)),
-            is_static_pod: runtime == "staticpod",
+            is_static_pod: runtime == Runtime::StaticPod,
         };
         Some(Member {
             files,
@@ -57,7 +60,7 @@ impl Member {
             };
             let chdir = args.get("chdir").map(str_of);
             let mut found = self.files.of_commands(&commands, chdir.as_deref());
-            found.extend(runtime::of_commands(&commands, &self.files, &self.runtime, &self.container));
+            found.extend(runtime::of_commands(&commands, &self.files, self.runtime, &self.container));
             found
         } else {
             self.files.of_module(module, args)
@@ -156,10 +159,10 @@ fn member_process(args: &Dict) -> Vec<DetectedAction> {
     let process = args.get("process").and_then(Value::as_dict);
     let text = |name: &str| process.and_then(|process| process.get(name)).map(str_of).unwrap_or_default();
     let name = Some(text("name")).filter(|name| !name.is_empty()).unwrap_or_else(|| "etcd".into());
-    let subject = match text("runtime").as_str() {
-        "podman" | "docker" => Subject::Container(name),
-        "staticpod" | "process" => Subject::Unit("etcd".into()),
-        _ => Subject::Unit(name),
+    let subject = match process.and_then(Runtime::of).unwrap_or_default() {
+        Runtime::Podman | Runtime::Docker => Subject::Container(name),
+        Runtime::StaticPod | Runtime::Process => Subject::Unit("etcd".into()),
+        Runtime::Systemd | Runtime::StatefulSet => Subject::Unit(name),
     };
     vec![DetectedAction { subject, returns_early, ..DetectedAction::unit(kind, "etcd") }]
 }
@@ -308,12 +311,13 @@ mod tests {
     use quorate_value::dict;
 
     fn member(runtime: &str) -> Member {
+        let runtime = Runtime::named(runtime).unwrap_or_default();
         let files = MemberFiles {
             data: ["/data/etcd", "/var/lib/etcd"].map(Pattern::new).to_vec(),
             manifest: Pattern::new(MANIFEST),
-            is_static_pod: runtime == "staticpod",
+            is_static_pod: runtime == Runtime::StaticPod,
         };
-        Member { files, runtime: runtime.into(), container: "etcd".into(), unit: "etcd".into() }
+        Member { files, runtime, container: "etcd".into(), unit: "etcd".into() }
     }
 
     pub(super) fn effects(runtime: &str, module: &str, args: &Dict) -> Vec<DetectedAction> {

@@ -16,10 +16,10 @@ use quorate_planner::Runtime;
 pub(super) fn of_commands(
     commands: &[SimpleCommand],
     files: &MemberFiles,
-    runtime: &str,
+    runtime: Runtime,
     container: &str,
 ) -> Vec<DetectedAction> {
-    let tools = Runtime::named(runtime).unwrap_or_default().container_tools();
+    let tools = runtime.container_tools();
     if tools.is_empty() {
         return Vec::new();
     }

@@ -72,17 +72,7 @@ pub struct ClosedDirectory {
     pub has_data: bool,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Runtime {
-    Systemd,
-    Docker,
-    Podman,
-    StaticPod,
-    /// Nothing that is known starts it.
-    #[default]
-    Process,
-}
+pub use crate::Runtime;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct File {

@@ -13,6 +13,7 @@ pub mod installation;
 pub mod log;
 pub mod member;
 pub mod question;
+pub mod runtime;
 mod site;
 pub mod surroundings;
 
@@ -23,6 +24,7 @@ use serde::{Deserialize, Serialize};
 
 pub use question::Question;
 pub use quorate_quorum::id;
+pub use runtime::Runtime;
 pub use site::Site;
 
 /// The name under which the helper takes a [`Question`]. It is no module for playbooks.

@@ -42,8 +42,8 @@ pub struct Question {
 /// How to find a member on its host.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Member {
-    /// `systemd`, `podman`, `docker`, `staticpod` or `process`.
-    pub runtime: String,
+    /// What runs it.
+    pub runtime: crate::Runtime,
     /// The name of its unit or container, the path of its manifest, or its prefix.
     pub name: String,
     /// Its data directory.
@@ -74,7 +74,7 @@ pub struct CertificateFiles {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Measuring {
     /// What runs it. With that, its log and the packet filters are read.
-    pub runtime: Option<String>,
+    pub runtime: Option<crate::Runtime>,
     /// The name of its unit or container.
     pub name: String,
     /// Its process.

@@ -14,10 +14,9 @@ use host::{Host, PATIENCE, Route, Routes, Unexamined};
 use quorate_doctor::setup::{Configuration, Setup, is_loopback, urls};
 use quorate_etcd::observation::ListedMember;
 use quorate_etcd::{Access, ClientIdentity, Endpoint, EtcdError, MemberClient, peer_http};
-use quorate_host::Question;
-use quorate_host::installation::Runtime;
 use quorate_host::question::{self, CertificateFiles, Depth};
 use quorate_host::surroundings::ClientFiles;
+use quorate_host::{Question, Runtime};
 use quorate_planner::facts::{LoggedMember, MemberReport, placed};
 use quorate_planner::setting::Setting;
 use quorate_protocol::ContainerName;
@@ -462,15 +461,12 @@ impl Found {
     pub async fn facts(&self, verifies: bool) -> Option<MemberReport> {
         let launcher = &self.setup.launcher;
         let (runtime, name) = match launcher.runtime {
-            Runtime::Process => ("systemd", "etcd-without-unit"),
-            _ => (self.setup.runtime().name(), launcher.name.as_str()),
+            Runtime::Process => (Runtime::Systemd, "etcd-without-unit"),
+            other => (other, launcher.name.as_str()),
         };
         let query = async |depth: Depth| {
-            let member = question::Member {
-                runtime: runtime.to_owned(),
-                name: name.to_owned(),
-                data: self.setup.data_or_nowhere()?,
-            };
+            let member =
+                question::Member { runtime, name: name.to_owned(), data: self.setup.data_or_nowhere()? };
             let report = self
                 .host
                 .ask(Question { member: Some((member, depth)), ..Question::default() }, PATIENCE)

@@ -78,7 +78,7 @@ pub async fn collect(
     patience: Patience,
 ) -> (Facts, Observation) {
     let hosts: Vec<&str> = cluster.spec.members.iter().map(|it| it.host.as_str()).collect();
-    let has_pods = pods::are_pods(context, &cluster.spec);
+    let has_pods = !inventory::has_hosts(context, &cluster.spec);
     let preview = Preview::of(context);
     let began = preview.map_or_else(Instant::now, Preview::began);
     let patience = match preview {
@@ -201,7 +201,7 @@ pub async fn query(
     depth: Depth,
     limit: Duration,
 ) -> Option<MemberReport> {
-    if pods::is_pod(context, host) {
+    if !inventory::runtime_of(context, host).has_host() {
         return None;
     }
     examine(context, cluster, host, depth, limit).await.ok()

@@ -15,8 +15,8 @@ const MANIFEST: &str = "/etc/kubernetes/manifests/etcd.yaml";
 pub fn of(context: &EtcdContext, cluster: &Cluster) -> Inventory {
     let host = |member: &quorate_etcd::SpecMember| {
         let scope = context.scope(&member.host);
-        let is_pod = runtime(&scope) == Runtime::StatefulSet;
-        let keeps_files = is_pod || flag(&scope, "etcd_keep");
+        let is_fixed = runtime(&scope).has_fixed_setup();
+        let keeps_files = is_fixed || flag(&scope, "etcd_keep");
         WantedHost {
             name: member.host.clone(),
             member: member.name.clone().unwrap_or_default(),
@@ -25,14 +25,14 @@ pub fn of(context: &EtcdContext, cluster: &Cluster) -> Inventory {
             data: data(&scope),
             runtime: runtime(&scope),
             quota: match scope.lookup("etcd_quota") {
-                _ if is_pod => None,
+                _ if is_fixed => None,
                 Some(_) => expression(&scope, "{{ etcd_quota | string | human_to_bytes }}")
                     .and_then(|it| it.parse().ok()),
                 None => Some(DEFAULT_QUOTA),
             },
             learner: flag(&scope, "etcd_learner"),
             keeps_files,
-            may_purge: !is_pod && !is_protected(&scope),
+            may_purge: !is_fixed && !is_protected(&scope),
             takes_packages: runtime(&scope) == Runtime::Systemd
                 && text(&scope, "etcd_source").is_none_or(|source| source == "package"),
             image: text(&scope, "etcd_image").unwrap_or_default(),
@@ -112,6 +112,16 @@ pub fn runtime(scope: &TaskScope) -> Runtime {
     text(scope, "etcd_runtime").and_then(|name| Runtime::named(&name)).unwrap_or_default()
 }
 
+/// The same by the name of a host. The members that a task lists need not be in the inventory.
+pub fn runtime_of(context: &EtcdContext, host: &str) -> Runtime {
+    if context.has_host(host) { runtime(&context.scope(host)) } else { Runtime::default() }
+}
+
+/// Whether the members of a cluster have hosts to log in to.
+pub fn has_hosts(context: &EtcdContext, spec: &quorate_etcd::ClusterSpec) -> bool {
+    spec.members.first().is_none_or(|member| runtime_of(context, &member.host).has_host())
+}
+
 /// Where a path of the role is on this host.
 pub fn path(scope: &TaskScope, of_role: &str) -> String {
     let prefix = (runtime(scope) == Runtime::Process).then(|| text(scope, "etcd_prefix")).flatten();
@@ -121,7 +131,7 @@ pub fn path(scope: &TaskScope, of_role: &str) -> String {
 /// The arguments by which modules find the member of a host.
 pub fn process_arguments(scope: &TaskScope) -> Dict {
     let quorate_host::question::Member { runtime, name, data } = member(scope);
-    dict! {"unit" => &name, "data" => data, "process" => dict! {"runtime" => runtime, "name" => &name}}
+    dict! {"unit" => &name, "data" => data, "process" => dict! {"runtime" => runtime.name(), "name" => &name}}
 }
 
 /// The same for the examiner.
@@ -135,7 +145,7 @@ pub fn member(scope: &TaskScope) -> quorate_host::question::Member {
         Runtime::StaticPod => Some(text(scope, "etcd_manifest").unwrap_or_else(|| MANIFEST.to_owned())),
     };
     let name = name.unwrap_or_else(|| "etcd".to_owned());
-    quorate_host::question::Member { runtime: runtime.name().to_owned(), name, data: data(scope) }
+    quorate_host::question::Member { runtime, name, data: data(scope) }
 }
 
 #[cfg(test)]

@@ -47,14 +47,6 @@ pub struct MemberPod {
     pub name: String,
 }
 
-pub fn is_pod(context: &EtcdContext, host: &str) -> bool {
-    context.has_host(host) && inventory::runtime(&context.scope(host)) == Runtime::StatefulSet
-}
-
-pub fn are_pods(context: &EtcdContext, spec: &ClusterSpec) -> bool {
-    spec.members.first().is_some_and(|member| is_pod(context, &member.host))
-}
-
 impl MemberPod {
     pub async fn of(context: &EtcdContext, host: &str) -> Result<Self, Error> {
         let (target, _) = context.as_root(host).map_err(Error::Failed)?;

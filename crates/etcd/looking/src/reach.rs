@@ -12,6 +12,7 @@ use super::preview::Preview;
 use super::routes::{self, CONTROLLER, HelperRoute, access};
 use crate::context::cluster::{Cluster, EtcdContext, Pki, flag, text};
 use crate::discovery::credentials::Credentials;
+use crate::inventory;
 use quorate_etcd::endpoint::Scheme;
 use quorate_etcd::links::{self, Connections};
 use quorate_etcd::observe::{ClusterSpec, Memory, observe_with};
@@ -149,7 +150,7 @@ impl ClusterConnections {
 
     /// For pods: returns the first member. Its certificate stands in for that of the operator.
     async fn use_secrets(&mut self) -> Option<Result<quorate_pods::Definition, quorate_pods::Error>> {
-        let context = self.context.as_ref().filter(|context| pods::are_pods(context, &self.spec))?;
+        let context = self.context.as_ref().filter(|context| !inventory::has_hosts(context, &self.spec))?;
         let member = pods::definition(context, &self.spec.members[0].host).await;
         if self.access.identity.is_none() {
             self.access.identity =

@@ -3,6 +3,7 @@
 use super::facts::Patience;
 use super::preview::Preview;
 use crate::context::cluster::EtcdContext;
+use crate::inventory;
 use quorate_connect::{ConnectError, Link};
 use quorate_host::{EXAMINER, HostReport, Question};
 use quorate_protocol::Job;
@@ -45,7 +46,7 @@ pub async fn ask(
     question: Question,
     limit: Duration,
 ) -> Result<Box<HostReport>, NoReport> {
-    if super::pods::is_pod(context, host) {
+    if !inventory::runtime_of(context, host).has_host() {
         // a pod has no clients and no files of Quorate, and only an operation reads its volume
         let Some(link) = super::pods::stand_in(context, host).await else { return Ok(Box::default()) };
         return over(

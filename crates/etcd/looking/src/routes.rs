@@ -82,7 +82,7 @@ fn access_by(
             [&member.client, &member.peer].map(|url| (url.address().host.clone(), member.host.clone()))
         })
         .collect();
-    if pods::are_pods(context, spec) {
+    if !inventory::has_hosts(context, spec) {
         let otherwise = Arc::new(FromMemberHost { hosts, context: context.clone(), memory });
         let urls = spec
             .members

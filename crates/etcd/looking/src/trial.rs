@@ -49,7 +49,7 @@ pub fn of_result(result: Result<Dict, String>) -> Trial {
 
 /// Why the running member of a host must not restart. `args` are those of `etcd_trial`.
 pub async fn refusal(context: &EtcdContext, host: &str, mut args: Dict) -> Option<RefusedStep> {
-    if inventory::runtime(&context.scope(host)) == Runtime::StatefulSet {
+    if !inventory::runtime(&context.scope(host)).has_host() {
         return None;
     }
     args.insert("if_running", true);

@@ -24,6 +24,7 @@ pub(crate) mod site;
 
 use member::Presence;
 use process::{Process, entries, file_name, now, output, text};
+use quorate_host::Runtime;
 use quorate_host::question::Measuring;
 use quorate_host::surroundings::{Clock, Surroundings};
 use quorate_host::{HostReport, Question};
@@ -54,7 +55,7 @@ impl Module for Examiner {
 /// Answers a question. Only a container's engine that fails is an error.
 pub(crate) fn examine(ctx: &Ctx, question: &Question) -> Result<HostReport, Failure> {
     let presence = |member: &quorate_host::question::Member| {
-        let process = Args::new(dict! {"runtime" => &member.runtime, "name" => &member.name}, &SPEC);
+        let process = Args::new(dict! {"runtime" => member.runtime.name(), "name" => &member.name}, &SPEC);
         let (state, process) = crate::modules::etcd_service::inspect(ctx, &process, &member.name)?;
         Ok::<_, Failure>(Presence::of(ctx, &member.name, (state, process), Path::new(&member.data)))
     };
@@ -90,7 +91,7 @@ pub(crate) fn view(part: &impl serde::Serialize) -> Value {
 fn surroundings(ctx: &Ctx, wanted: &Measuring) -> Surroundings {
     let (began, window, data) = (now(), Duration::from_secs(wanted.seconds.clamp(1, 600)), &wanted.data);
     let store = data.first().map(|data| Path::new(data).join("member/snap/db"));
-    let runtime = wanted.runtime.as_deref();
+    let runtime = wanted.runtime;
     let own = wanted.sources.iter().chain(&wanted.reads).chain(&wanted.program);
     std::thread::scope(|scope| {
         let load = scope.spawn(|| load::measure(wanted.pid?, store.as_deref(), window).into());
@@ -106,7 +107,7 @@ fn surroundings(ctx: &Ctx, wanted: &Measuring) -> Surroundings {
             certificates: wanted.certificates.iter().filter_map(certificates::describe).collect(),
             listeners: network::listeners(),
             addresses: network::addresses(),
-            control_plane: crate::kubeadm::first_end().filter(|_| runtime == Some("staticpod")),
+            control_plane: crate::kubeadm::first_end().filter(|_| runtime == Some(Runtime::StaticPod)),
             has_chrony: ctx.which("chronyc").is_some(),
             load: load.join().unwrap_or_default(),
             peers: peers.join().unwrap_or_default(),

@@ -6,6 +6,7 @@
 //! directory `member` arrives last, so data that has it is complete.
 
 use quorate_data::{salvage, wal};
+use quorate_host::Runtime;
 use quorate_module::args::Args;
 use quorate_module::spec::{Param, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
@@ -62,7 +63,7 @@ impl Places {
         };
         let text = |path: &Path| path.display().to_string();
         dict! {
-            "runtime" => "statefulset", "shape" => spec.to_dict(), "beside" => text(&self.beside("")),
+            "runtime" => Runtime::StatefulSet.name(), "shape" => spec.to_dict(), "beside" => text(&self.beside("")),
             "wal" => self.log.as_deref().map(text).unwrap_or_default(),
         }
     }

@@ -74,7 +74,7 @@ fn usual_cure(
             None => trouble.cures(state),
         },
         Reason::CertificatesExpired(_) | Reason::Hazard { hazard: Hazard::Expired(_), .. }
-            if state.has_pods() =>
+            if state.any_runtime(Runtime::has_fixed_setup) =>
         {
             other(None, Cure::Renew)
         }
@@ -296,7 +296,7 @@ fn may_have_hidden_cause(state: &State<'_>, reason: &Reason) -> bool {
         // etcd may not even get as far as its data
         Reason::NothingLeft(_) => state.hosts.iter().any(|host| {
             host.data == Data::Missing
-                && !host.is_pod()
+                && host.runtime().has_host()
                 && host.facts.is_some_and(|it| it.last_error.is_some())
         }),
         // its disk may hang, or it may lack memory; and podman does not stop a paused container

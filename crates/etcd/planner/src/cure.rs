@@ -5,10 +5,10 @@ use std::fmt;
 use quorate_value::quote::{shell, shell_always};
 
 use crate::clients::secrets::UNPACK;
-use crate::runtime::run_on;
 use crate::setting::Setting;
 use crate::state::{Data, Host, State};
 use crate::{Defrag, Facts, Inventory, Reason, Request, Runtime, Step, operations};
+use quorate_host::runtime::run_on;
 
 /// A command.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -124,7 +124,11 @@ impl Due {
             }
             // not a restart: etcd may not start with that configuration, so `sync` first writes that of the inventory
             Self::Outdated(_) | Self::Ignored { .. } => vec![Cure::Configure(Vec::new())],
-            Self::Expiring { .. } | Self::CaExpiring { .. } if state.has_pods() => vec![Cure::Renew],
+            Self::Expiring { .. } | Self::CaExpiring { .. }
+                if state.any_runtime(crate::Runtime::has_fixed_setup) =>
+            {
+                vec![Cure::Renew]
+            }
             Self::Expiring { .. } => vec![Cure::Renew, Cure::Diagnose],
             Self::CaExpiring { host, .. } if keeps_files(host) => vec![Cure::Diagnose],
             Self::CaExpiring { .. } => vec![Cure::RenewCa, Cure::Diagnose],

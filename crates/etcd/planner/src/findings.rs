@@ -8,37 +8,15 @@ use crate::{Doubt, Facts, Finding, Inventory, Reason, advice};
 /// what the user has to repair before its cure.
 pub fn findings(facts: &Facts, inventory: &Inventory) -> Vec<Finding> {
     let state = State::new(facts, inventory, &[]);
-    let unfinished = state.unfinished_restore().filter(|_| !state.quorum);
-    let blocking = unfinished
-        .map_or(Ok(()), Err)
-        .and_then(|()| state.check_identities())
-        .and_then(|()| state.check_urls())
-        .and_then(|()| state.check_quorum())
-        .and_then(|()| state.check_one_cluster());
-    let mut reasons =
-        blocking.map_or_else(|reason| vec![state.unless_never_started(reason)], |()| state.problems());
-    let obstacles = state.obstacles(&reasons);
-    reasons.extend(obstacles.into_iter().filter(|it| !reasons.contains(it)).collect::<Vec<_>>());
-    state.add_pod_troubles(&mut reasons);
-    reasons.splice(0..0, state.doubts());
-    reasons.extend(state.due().into_iter().map(Reason::Due));
-    reasons.sort_by_key(|reason| !reason.is_acute());
-    let mut problems: Vec<Finding> = Vec::new();
-    // what prevents the cure of a problem is a problem, too
-    while let Some(reason) = reasons.get(problems.len()).cloned() {
-        let reason = state.unless_unknown(reason);
-        let cure = advice::cure(&state, &reason, None);
-        let is_new = |obstacle: &Reason| !reasons.contains(obstacle) && !obstacle.is_about_others();
-        reasons
-            .extend(cure.clone().err().flatten().filter(|obstacle| !reason.is_advice() && is_new(obstacle)));
-        problems.push(state.finding(reason, cure.ok()));
-    }
+    let mut problems = with_cures(&state, state.reasons());
+
     // the cures of the others need the members that expired certificates keep out
     problems.sort_by_key(|it| {
         let keeps_members_out = matches!(*it.reason, Reason::ListensLocally(_));
         (!matches!(*it.reason, Reason::CertificatesExpired(_)), !it.reason.is_acute(), !keeps_members_out)
     });
     advice::unite(&state, &mut problems);
+
     // what is wrong may be a step of that run, or a mistake in the inventory
     let comes_first = |it: &Finding| {
         matches!(
@@ -55,15 +33,63 @@ pub fn findings(facts: &Facts, inventory: &Inventory) -> Vec<Finding> {
     problems
 }
 
+fn with_cures(state: &State<'_>, mut reasons: Vec<Reason>) -> Vec<Finding> {
+    let mut problems: Vec<Finding> = Vec::new();
+    // what prevents the cure of a problem is a problem, too
+    while let Some(reason) = reasons.get(problems.len()).cloned() {
+        let reason = state.unless_unknown(reason);
+        let cure = advice::cure(state, &reason, None);
+        let is_new = |obstacle: &Reason| !reasons.contains(obstacle) && !obstacle.is_about_others();
+        reasons
+            .extend(cure.clone().err().flatten().filter(|obstacle| !reason.is_advice() && is_new(obstacle)));
+        problems.push(state.finding(reason, cure.ok()));
+    }
+    problems
+}
+
 impl State<'_> {
+    /// All that is wrong, the acute first.
+    fn reasons(&self) -> Vec<Reason> {
+        let mut reasons = match self.check_availability() {
+            Ok(()) => self.problems(),
+            Err(cause) if self.pods_explain_outage(&cause) => Vec::new(),
+            Err(cause) => vec![self.unless_never_started(cause)],
+        };
+        let mut obstacles = self.obstacles(&reasons);
+        obstacles.retain(|obstacle| !reasons.contains(obstacle));
+        reasons = [self.pod_troubles(), reasons, obstacles].concat();
+        reasons.extend(self.obstacle_to_deletion(&reasons));
+
+        reasons.splice(0..0, self.doubts());
+        reasons.extend(self.due().into_iter().map(Reason::Due));
+        reasons.sort_by_key(|reason| !reason.is_acute());
+        reasons
+    }
+
+    /// Checks that there is one cluster, with known members and a quorum. Only then can single members be judged.
+    fn check_availability(&self) -> Result<(), Reason> {
+        if !self.quorum
+            && let Some(unfinished) = self.unfinished_restore()
+        {
+            return Err(unfinished);
+        }
+        self.check_identities()?;
+        self.check_urls()?;
+        self.check_quorum()?;
+        self.check_one_cluster()
+    }
+
     /// The reason itself, unless it counts a host as lost that runs and could not be examined, or has a known cause.
     pub(crate) fn unless_unknown(&self, reason: Reason) -> Reason {
         let concerns = |(host, _): &(String, String)| match &reason {
             Reason::Unreachable(silent) => silent == host,
-            Reason::Restore(crate::RestoreRefusal::NoAnswerFrom(silent)) => silent == host && self.has_pods(),
+            Reason::Restore(crate::RestoreRefusal::NoAnswerFrom(silent)) => {
+                silent == host && self.any_runtime(|runtime| !runtime.has_host())
+            }
             Reason::NoAnswer(_)
             | Reason::MajorityLost { .. }
             | Reason::NothingLeft(_)
+            | Reason::Pods(crate::PodTrouble::NoSalvage)
             | Reason::Disconnected(_) => true,
             _ => false,
         };
@@ -126,7 +152,9 @@ impl State<'_> {
         }
         for host in &self.hosts {
             let Some(entry) = self.entry(&host.wanted.name) else {
-                reasons.push(Reason::NotMember(host.name()));
+                if !host.has_pod_trouble() {
+                    reasons.push(Reason::NotMember(host.name()));
+                }
                 continue;
             };
             if host.data == Data::Own {
@@ -189,6 +217,8 @@ impl State<'_> {
                 _ if self.has_moved(host) => Some(self.why_moved(host)),
                 _ => by_its_answer(),
             },
+            (Data::Own | Data::Foreign, _) if host.has_pod_trouble() => None,
+            _ if !member.served && host.has_pod_trouble() => None,
             (Data::Own, _) => Some(Reason::Stopped {
                 host: host.name(),
                 error: host.facts.and_then(|it| it.last_error.clone()),

@@ -1,5 +1,6 @@
 //! What the inventory says about a cluster, and which risks the user accepts.
 
+use crate::Runtime;
 use serde::{Deserialize, Serialize};
 
 /// A cluster as the inventory describes it.
@@ -71,44 +72,4 @@ pub struct WantedHost {
     pub image: String,
     /// `-l` excludes the host, so no step can run there.
     pub outside_run: bool,
-}
-
-/// What runs a member's process.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Runtime {
-    /// A unit.
-    #[default]
-    Systemd,
-    /// A container of podman.
-    Podman,
-    /// A container of Docker.
-    Docker,
-    /// A static pod of kubelet.
-    StaticPod,
-    /// A pod of a `StatefulSet`.
-    StatefulSet,
-    /// A plain process of the user, with its files below `etcd_prefix`.
-    Process,
-}
-
-impl Runtime {
-    const ALL: [Self; 6] =
-        [Self::Systemd, Self::Podman, Self::Docker, Self::StaticPod, Self::StatefulSet, Self::Process];
-
-    /// Its name in `etcd_runtime`.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Systemd => "systemd",
-            Self::Podman => "podman",
-            Self::Docker => "docker",
-            Self::StaticPod => "staticpod",
-            Self::StatefulSet => "statefulset",
-            Self::Process => "process",
-        }
-    }
-
-    /// The runtime with this name.
-    pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|runtime| runtime.name() == name)
-    }
 }

@@ -38,7 +38,6 @@ mod reason;
 mod release;
 pub mod released;
 mod request;
-mod runtime;
 pub mod setting;
 pub mod setup;
 mod state;
@@ -52,12 +51,13 @@ pub use due::{DEFAULT_QUOTA, Due, Limits, larger_quota};
 pub use facts::Facts;
 pub use finding::{Finding, Kind, data_evidence};
 pub use findings::findings;
-pub use inventory::{Inventory, Runtime, WantedHost};
+pub use inventory::{Inventory, WantedHost};
 pub use operation::Operation;
 pub use operations::{
     Defrag, MigrateRefusal, NewAddress, RestoreRefusal, UpgradeRefusal, assume_new_addresses,
 };
 pub use pods::{PodTrouble, SetFacts};
+pub use quorate_host::Runtime;
 pub use quorate_quorum::{endpoint, id, live, quorum};
 pub use reason::{Damage, Hazard, Reason};
 pub use release::Release;

@@ -35,6 +35,7 @@ pub(crate) fn plan(mut state: State<'_>, request: &Request) -> Result<Plan, Reas
         Request::Restore(_) => state.check_machines()?,
         _ => state.check_identities()?,
     }
+
     let other_scheme = state.hosts.iter().find_map(|host| state.other_scheme(host));
     let mut confirm = None;
     match request {
@@ -53,9 +54,15 @@ pub(crate) fn plan(mut state: State<'_>, request: &Request) -> Result<Plan, Reas
         Request::Upgrade { hosts, to, downgrade } => state.upgrade(hosts, *to, *downgrade)?,
         Request::Migrate { from, to, with_data } => state.migrate(from, to, *with_data)?,
     }
-    if state.has_pods() {
-        state.finish_for_pods(request)?;
-    }
+    state.end_holds();
+
+    state.check_statefulset(request)?;
+    check_steps(&state, other_scheme)?;
+    Ok(Plan { steps: state.steps, notes: state.notes, confirm, ..Plan::default() })
+}
+
+/// The rules for the steps of all operations. `other_scheme` is what was wrong with the URLs before them.
+fn check_steps(state: &State<'_>, other_scheme: Option<Reason>) -> Planned {
     // any other step may write a peer URL
     let keeps_urls = |step: &crate::Step| {
         matches!(step, crate::Step::Start(_) | crate::Step::Stop(_) | crate::Step::Restart(_))
@@ -63,16 +70,19 @@ pub(crate) fn plan(mut state: State<'_>, request: &Request) -> Result<Plan, Reas
     if let Some(reason) = other_scheme.filter(|_| !state.steps.iter().all(keeps_urls)) {
         return Err(reason);
     }
+
     // a new member gets the release of the others, which the cluster rejects meanwhile
     if let Some(target) = state.facts.cluster.downgrade.filter(|_| state.facts.has_quorum())
         && state.steps.iter().any(|step| matches!(step, crate::Step::AddLearner(_)))
     {
         return Err(Reason::Due(crate::Due::OpenDowngrade(target)));
     }
+
     let is_outside = |host: &&String| state.host(host).is_some_and(|it| it.wanted.outside_run);
     if let Some(host) = state.steps.iter().flat_map(crate::Step::hosts).find(is_outside) {
         return Err(Reason::OutsideRun(host.clone()));
     }
+
     let lacks_unit = |name: &&String| {
         state
             .host(name)
@@ -83,7 +93,7 @@ pub(crate) fn plan(mut state: State<'_>, request: &Request) -> Result<Plan, Reas
     {
         return Err(Reason::NoUnit(host.clone()));
     }
-    Ok(Plan { steps: state.steps, notes: state.notes, confirm, instead: None })
+    Ok(())
 }
 
 /// Whether a step stops a member that has to come back. One that is removed ends by itself.
@@ -155,11 +165,14 @@ impl State<'_> {
     }
 
     pub(crate) fn no_space(&self) -> Reason {
-        Reason::NoSpace { size: self.store_size(), of_pods: self.has_pods() }
+        Reason::NoSpace {
+            size: self.store_size(),
+            of_pods: self.any_runtime(crate::Runtime::has_fixed_setup),
+        }
     }
 
     fn two_clusters(&self) -> Reason {
-        if self.has_pods() {
+        if self.any_runtime(crate::Runtime::starts_unasked) {
             return crate::PodTrouble::Apart(self.pods_apart()).into();
         }
         Reason::TwoClusters(
@@ -269,6 +282,7 @@ impl State<'_> {
         if let Err(reason) = checked {
             return reason;
         }
+
         // data in another directory may be that of the real cluster, beside a stray one here
         let is_unknown = |host: &&Host<'_>| {
             let other = host.facts.and_then(|it| it.other_directory.as_ref());
@@ -285,6 +299,7 @@ impl State<'_> {
         {
             return reason;
         }
+
         if with_data.len() >= self.need() {
             let found = with_data.iter().filter(|host| !self.is_lost_to_others(host)).count();
             let is_cut = stopped.is_empty() || found < self.need();
@@ -296,9 +311,15 @@ impl State<'_> {
                 Reason::OnlyStopped(names(&stopped))
             };
         }
+        self.why_data_is_scarce(&with_data)
+    }
+
+    /// The reason if the voters that are known to have their data are no majority. What is unknown comes before a loss.
+    fn why_data_is_scarce(&self, with_data: &[&Host<'_>]) -> Reason {
         if let Some(reason) = self.hosts.iter().find_map(|host| self.check_directory(host).err()) {
             return reason;
         }
+
         let silent = self.silent();
         let has_entries = |host: &Host<'_>| {
             host.data == Data::Own && self.entry(&host.wanted.name).is_some_and(|it| it.served)
@@ -308,6 +329,7 @@ impl State<'_> {
                 || host.has_process()
                 || host.facts.is_some_and(|it| self.knows_others(it))
         };
+
         if !silent.is_empty() && (self.members.is_empty() || with_data.len() + silent.len() >= self.need()) {
             Reason::NoAnswer(silent)
         } else if self.survivor().is_some() || silent.is_empty() && self.hosts.iter().any(has_entries) {
@@ -323,7 +345,7 @@ impl State<'_> {
             let unknown = self.inventory.unlisted.clone().map(Reason::SnapshotsUnknown);
             self.hosts.iter().find_map(elsewhere).or(unknown).unwrap_or(Reason::NotCreated)
         } else {
-            Reason::NothingLeft(self.inventory.snapshot.clone())
+            self.damage_by_logs().unwrap_or_else(|| Reason::NothingLeft(self.inventory.snapshot.clone()))
         }
     }
 

@@ -116,7 +116,12 @@ impl PodTrouble {
             Self::Held(host) | Self::Waits { host, .. } | Self::LosesData(host) => vec![host.clone()],
             Self::Apart(hosts) => hosts.clone(),
             Self::Damaged(all) => all.iter().map(|(host, _)| host.clone()).collect(),
-            _ => Vec::new(),
+            Self::NoSalvage
+            | Self::RestoresItself
+            | Self::OtherReplicas(_)
+            | Self::Owned(_)
+            | Self::SettingsInManifest(_)
+            | Self::CertificatesInSecret => Vec::new(),
         }
     }
 
@@ -137,6 +142,12 @@ impl PodTrouble {
         // the data that answers may be the wrong one
         let has_data = state.hosts.iter().any(|host| host.data == Data::Own && !host.is_unused());
         let (condition, request) = match self {
+            Self::NoSalvage => {
+                return vec![
+                    state
+                        .advice(Some("if the data is lost"), Cure::Restore(state.inventory.snapshot.clone())),
+                ];
+            }
             Self::Held(_) if state.quorum => (None, Request::SYNC),
             Self::Apart(_) if !state.quorum => (None, Request::SHOW_RECOVERY),
             Self::Apart(_) if state.hosts.iter().all(is_unused) => (None, Request::SYNC),
@@ -151,12 +162,30 @@ impl PodTrouble {
 }
 
 impl<'a> Host<'a> {
-    pub(crate) fn is_pod(&self) -> bool {
-        self.wanted.runtime == Runtime::StatefulSet
+    pub(crate) fn runtime(&self) -> Runtime {
+        self.wanted.runtime
     }
 
     pub(crate) fn pod(&self) -> Option<&'a PodReport> {
         self.facts?.pod.as_ref()
+    }
+
+    /// Why Kubernetes does not run its member.
+    fn why_idle(&self) -> Option<PodTrouble> {
+        let pod = self.pod()?;
+        if pod.is_held || pod.has_substitute {
+            return Some(PodTrouble::Held(self.name()));
+        }
+        Some(PodTrouble::Waits { host: self.name(), why: pod.waits.clone()? })
+    }
+
+    fn is_apart(&self) -> bool {
+        self.runtime().starts_unasked() && self.data == Data::Foreign
+    }
+
+    /// Whether [`State::pod_troubles`] names it.
+    pub(crate) fn has_pod_trouble(&self) -> bool {
+        self.is_apart() || self.why_idle().is_some()
     }
 
     /// Whether its data is in a pod or a container, and was not read. It then counts as having the data of its member.
@@ -166,13 +195,13 @@ impl<'a> Host<'a> {
 }
 
 impl State<'_> {
-    pub(crate) fn has_pods(&self) -> bool {
-        self.hosts.iter().any(Host::is_pod)
+    pub(crate) fn any_runtime(&self, has: fn(Runtime) -> bool) -> bool {
+        self.hosts.iter().map(Host::runtime).any(has)
     }
 
     /// The pods that run another cluster, or have its data.
     pub(crate) fn pods_apart(&self) -> Vec<String> {
-        self.hosts.iter().filter(|host| host.is_pod() && host.data == Data::Foreign).map(Host::name).collect()
+        self.hosts.iter().filter(|host| host.is_apart()).map(Host::name).collect()
     }
 
     /// Without a member list, a pod that runs and does not answer may be the whole cluster.
@@ -197,47 +226,55 @@ impl State<'_> {
         set.map_or(Ok(()), |set| Err(PodTrouble::OtherReplicas(set.into()).into()))
     }
 
-    /// Adds what only pods can have, in place of the reasons that it explains.
-    pub(crate) fn add_pod_troubles(&self, reasons: &mut Vec<Reason>) {
-        let of_pod = |host: &Host<'_>| match host.pod()? {
-            pod if pod.is_held || pod.has_substitute => Some(PodTrouble::Held(host.name())),
-            pod => Some(PodTrouble::Waits { host: host.name(), why: pod.waits.clone()? }),
-        };
-        let mut troubles: Vec<PodTrouble> = self.hosts.iter().filter_map(of_pod).collect();
+    /// What only pods can have. It comes before all else, since it explains why their members do not serve.
+    pub(crate) fn pod_troubles(&self) -> Vec<Reason> {
+        let mut reasons: Vec<Reason> =
+            self.hosts.iter().filter_map(Host::why_idle).map(Reason::Pods).collect();
+
         let apart = self.pods_apart();
-        troubles.extend((!apart.is_empty()).then_some(PodTrouble::Apart(apart)));
-        // only a recovery reads the volumes, and so knows what can be salvaged
+        if !apart.is_empty() {
+            reasons.push(PodTrouble::Apart(apart).into());
+        }
+
+        reasons.extend(self.check_replicas().err());
+        reasons
+    }
+
+    /// Whether those troubles tell why there is no quorum. A pod that is held shows neither process nor data.
+    pub(crate) fn pods_explain_outage(&self, cause: &Reason) -> bool {
+        let is_held = self.hosts.iter().any(|host| matches!(host.why_idle(), Some(PodTrouble::Held(_))));
+        match cause {
+            Reason::Pods(PodTrouble::Apart(_)) => true,
+            Reason::OnlyStopped(hosts) => is_held || self.named(hosts).iter().all(Host::has_pod_trouble),
+            Reason::MajorityLost { .. } | Reason::NothingLeft(_) | Reason::Pods(PodTrouble::Damaged(_)) => {
+                is_held
+            }
+            _ => false,
+        }
+    }
+
+    /// The damage that only the logs of pods show. A recovery reads their volumes, and so knows what can be salvaged.
+    pub(crate) fn damage_by_logs(&self) -> Option<Reason> {
         let by_log = |host: &Host<'_>| {
             let facts = host.facts.filter(|facts| facts.pod.is_some() && !facts.store)?;
             Some((host.name(), facts.data.as_ref()?.damage.clone()?))
         };
         let damaged: Vec<_> = self.hosts.iter().filter_map(by_log).collect();
-        for reason in
-            reasons.iter_mut().filter(|it| matches!(it, Reason::NothingLeft(_)) && !damaged.is_empty())
-        {
-            *reason = PodTrouble::Damaged(damaged.clone()).into();
+        (!damaged.is_empty()).then(|| PodTrouble::Damaged(damaged).into())
+    }
+
+    /// What forbids the deletion of pods with these problems, which each cure needs.
+    pub(crate) fn obstacle_to_deletion(&self, reasons: &[Reason]) -> Option<Reason> {
+        let broken: Vec<String> =
+            reasons.iter().filter(|reason| reason.is_acute()).flat_map(Reason::hosts).collect();
+        if broken.is_empty() { None } else { self.check_deletion(&broken).err() }
+    }
+
+    /// Adds a step that gives hosts programs and certificates, unless their runtime does that.
+    pub(crate) fn push_preparation(&mut self, step: Step) {
+        if !self.any_runtime(Runtime::has_fixed_setup) {
+            self.push_once(step);
         }
-        let is_held = troubles.iter().any(|it| matches!(it, PodTrouble::Held(_)));
-        let is_known = |host: &String| troubles.iter().any(|it| it.hosts().contains(host));
-        reasons.retain(|reason| match reason {
-            Reason::Pods(PodTrouble::Apart(_)) => false,
-            Reason::OnlyStopped(_)
-            | Reason::MajorityLost { .. }
-            | Reason::NothingLeft(_)
-            | Reason::Pods(PodTrouble::Damaged(_))
-                if is_held =>
-            {
-                false
-            }
-            Reason::Stopped { .. }
-            | Reason::OnlyStopped(_)
-            | Reason::NotMember(_)
-            | Reason::ForeignData { .. } => !reason.hosts().iter().all(is_known),
-            _ => true,
-        });
-        reasons.splice(0..0, troubles.into_iter().map(Reason::Pods).chain(self.check_replicas().err()));
-        let broken: Vec<String> = reasons.iter().filter(|it| it.is_acute()).flat_map(Reason::hosts).collect();
-        reasons.extend(self.check_deletion(&broken).err().filter(|_| !broken.is_empty()));
     }
 
     /// Whether these pods may be deleted.
@@ -267,7 +304,7 @@ impl State<'_> {
 
     /// Whether a report sends the user to the preview of a recovery, since only that reads the volumes. A held pod has
     /// no log, and a log does not say what can be salvaged.
-    fn asks_volumes(&self) -> bool {
+    pub(crate) fn asks_volumes(&self) -> bool {
         let is_open = |host: &Host<'_>| {
             host.pod()
                 .is_some_and(|pod| pod.is_held || pod.has_substitute || matches!(host.data, Data::Damaged(_)))
@@ -286,12 +323,9 @@ impl State<'_> {
     }
 
     /// The refusal, unless it is what such a preview has found out.
-    pub(crate) fn unless_previewed(&self, request: &Request, mut refusal: Finding) -> Result<Plan, Finding> {
+    pub(crate) fn unless_previewed(&self, request: &Request, refusal: Finding) -> Result<Plan, Finding> {
         if !(matches!(request, Request::Recover { confirmed: false, .. }) && self.asks_volumes()) {
             return Err(refusal);
-        }
-        if matches!(*refusal.reason, Reason::NothingLeft(_)) {
-            *refusal.reason = PodTrouble::NoSalvage.into();
         }
         Ok(Plan { notes: crate::operations::survey(self), instead: Some(refusal), ..Plan::default() })
     }
@@ -300,7 +334,7 @@ impl State<'_> {
     pub(crate) fn allows_cure(&self, cure: &Cure) -> Result<bool, Reason> {
         use Request::{Add, Migrate, Remove, Upgrade};
         match cure {
-            _ if !self.has_pods() => Ok(true),
+            _ if !self.any_runtime(Runtime::has_fixed_setup) => Ok(true),
             Cure::Set(settings) => Err(PodTrouble::SettingsInManifest(settings.clone()).into()),
             Cure::Renew | Cure::RenewCa | Cure::RenewExpiring => Err(PodTrouble::CertificatesInSecret.into()),
             Cure::Restore(_) => {
@@ -320,8 +354,8 @@ impl State<'_> {
         }
     }
 
-    /// Ends the holds that an operation has left, and checks that the pods allow its steps.
-    pub(crate) fn finish_for_pods(&mut self, request: &Request) -> Result<(), Reason> {
+    /// Ends the holds that an earlier operation has left on healthy members.
+    pub(crate) fn end_holds(&mut self) {
         let is_left = |host: &&Host<'_>| {
             let is_free = |pod: &PodReport| {
                 pod.is_held && !pod.has_substitute || pod.has_substitute && self.broken_voters().is_empty()
@@ -333,16 +367,10 @@ impl State<'_> {
         };
         let left: Vec<String> = self.hosts.iter().filter(is_left).map(Host::name).collect();
         self.steps.extend(left.into_iter().map(|host| Step::Start(vec![host])));
-        // the StatefulSet has given them all that they need
-        self.steps.retain(|step| !matches!(step, Step::Prepare(_) | Step::PrepareRestore(_)));
-        if let Request::Remove { hosts } = request {
-            // a hold would keep the pod after its owner has lowered the replicas
-            self.steps.retain(|step| !matches!(step, Step::Purge(_) | Step::Stop(_)));
-            self.notes.push(format!(
-                "Kubernetes keeps starting {}: lower the replicas of the StatefulSet, or add the member again with sync",
-                hosts.join(", ")
-            ));
-        }
+    }
+
+    /// Checks that the StatefulSet allows the steps.
+    pub(crate) fn check_statefulset(&self, request: &Request) -> Result<(), Reason> {
         if self.steps.is_empty() {
             return if matches!(request, Request::Sync { .. }) { self.check_replicas() } else { Ok(()) };
         }

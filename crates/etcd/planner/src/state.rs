@@ -126,11 +126,12 @@ impl<'a> State<'a> {
         }
         let most = copies.iter().max_by_key(|(_, count)| **count).map(|(id, _)| *id);
         // pods that have lost their data found another cluster, so a majority of them proves nothing
-        let has_pods = hosts.iter().any(Host::is_pod);
-        let cluster = if quorum || has_pods { seen.id.or(most) } else { most.or(seen.id) };
+        let starts_unasked = hosts.iter().any(|host| host.runtime().starts_unasked());
+        let cluster = if quorum || starts_unasked { seen.id.or(most) } else { most.or(seen.id) };
         let own = cluster.and_then(|id| copies.remove(&id)).unwrap_or(0);
-        let contested =
-            !copies.is_empty() && own <= copies.values().sum() && (quorum || !has_pods || seen.id.is_none());
+        let contested = !copies.is_empty()
+            && own <= copies.values().sum()
+            && (quorum || !starts_unasked || seen.id.is_none());
         let members = if quorum { seen.members.clone() } else { list_without_quorum(facts, &hosts, cluster) };
         let (steps, notes, corrupt) = (Vec::new(), Vec::new(), seen.corrupt);
         let mut state =

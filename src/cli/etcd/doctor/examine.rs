@@ -11,9 +11,8 @@ use quorate_etcd::observation::Alarm;
 use quorate_etcd::{
     ClusterSpec, Endpoint, GuardPolicy, MemberCondition, MemberRole, Observation, SpecMember, TargetMember,
 };
-use quorate_host::Question;
-use quorate_host::installation::Runtime;
 use quorate_host::question::Measuring;
+use quorate_host::{Question, Runtime};
 use quorate_looking::backups::{self, FOR_REPORT};
 use quorate_looking::context::cluster::EtcdContext;
 use quorate_looking::discovery::credentials::{self, Credentials};
@@ -41,7 +40,7 @@ pub(super) async fn configured(context: &EtcdContext, of: &ConfiguredCluster, wi
         Ok(discovery::member_at(context, Host::open(context, &wanted.host).await?, &wanted.peer).await)
     };
     let mut group = Group::default();
-    let has_hosts = !quorate_looking::pods::are_pods(context, &of.cluster.spec);
+    let has_hosts = inventory::has_hosts(context, &of.cluster.spec);
     for visited in join_all(of.cluster.spec.members.iter().filter(|_| has_hosts).map(visit)).await {
         match visited {
             Ok(found) => group.members.extend(found),
@@ -365,11 +364,10 @@ fn measuring(group: &Group, found: &Found, window: Duration) -> Measuring {
         outputs.filter_map(|path| setup.readable(path)).chain(running.and_then(|it| it.output.clone()));
     let groups =
         ["Group", "SupplementaryGroups"].iter().flat_map(|name| setup.property(name).split_whitespace());
-    let runtime = if setup.launcher.runtime == Runtime::Process { "process" } else { setup.runtime().name() };
     let user = Some(setup.property("User"))
         .filter(|user| !user.is_empty() && setup.property("DynamicUser") != "yes");
     Measuring {
-        runtime: Some(runtime.to_owned()),
+        runtime: Some(setup.launcher.runtime),
         name: setup.launcher.name.clone(),
         pid: setup.pid(),
         user: user.map(str::to_owned),

@@ -4,7 +4,7 @@ use super::settings::{self, COLLECTIONS};
 use quorate_doctor::setup::{Setup, is_loopback, urls};
 use quorate_etcd::observation::ListedMember;
 use quorate_etcd::{Endpoint, Scheme};
-use quorate_host::installation::Runtime;
+use quorate_host::Runtime;
 use quorate_looking::context::cluster::SELECTED_BY;
 pub(super) use quorate_looking::discovery::is_host_name as is_address;
 use quorate_looking::discovery::{Found, Group};
@@ -729,7 +729,7 @@ mod tests {
             "etcd_election_timeout: 5000",
         ];
         assert_has(
-            &inventory(setup(json!({"running": running}), None), "etcd-node1"),
+            &inventory(setup(json!({"runtime": "process", "running": running}), None), "etcd-node1"),
             &lines,
             &["etcd_token"],
         );

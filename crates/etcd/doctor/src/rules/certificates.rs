@@ -1,6 +1,6 @@
 //! Certificates that do not work, or soon will not.
 
-use quorate_host::installation::Runtime;
+use quorate_host::Runtime;
 use quorate_host::surroundings::Certificate;
 use quorate_planner::{Cure, Kind};
 

@@ -1,6 +1,6 @@
 //! What works today and will fail: apart from the next start, which `start` examines.
 
-use quorate_host::installation::Runtime;
+use quorate_host::Runtime;
 use quorate_planner::{Cure, Kind, Reason};
 
 use super::set_everywhere;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_host::installation::Runtime;
+use quorate_host::Runtime;
 use quorate_host::surroundings::{Consumer, Group, Load};
 use quorate_planner::facts::Process;
 use quorate_planner::{Kind, Reason};

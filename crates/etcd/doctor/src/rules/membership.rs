@@ -2,7 +2,7 @@
 //!
 //! A new member is always the planner's work, also in a unit that others have written.
 
-use quorate_host::installation::Runtime;
+use quorate_host::Runtime;
 use quorate_planner::facts::{self, ClusterFacts, Health, ListState, Process};
 use quorate_planner::{Advice, Cure, Damage, Kind, Reason, Request};
 

@@ -4,11 +4,12 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use quorate_host::installation::Runtime;
+use quorate_host::Runtime;
 use quorate_host::surroundings::{Hindrance, Listener, Refusal};
+use quorate_planner::endpoint::Endpoint;
 use quorate_planner::facts::{Oddity, Process};
 use quorate_planner::setting::Setting;
-use quorate_planner::{Cure, Hazard, Kind, endpoint::Endpoint};
+use quorate_planner::{Cure, Hazard, Kind};
 use quorate_settings::flags;
 
 use super::{certificates, space};

@@ -2,7 +2,7 @@
 
 use std::mem::discriminant;
 
-use quorate_host::installation::Runtime;
+use quorate_host::Runtime;
 use quorate_planner::facts::Health;
 use quorate_planner::{Advice, Due, Kind, Reason, data_evidence};
 

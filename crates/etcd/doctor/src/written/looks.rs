@@ -1,6 +1,6 @@
 //! The commands that only show something on a member's host.
 
-use quorate_host::installation::Runtime;
+use quorate_host::Runtime;
 
 use super::word;
 use crate::setup::Setup;

@@ -4,7 +4,7 @@ use super::shell::{keep_copy, word};
 use crate::cluster::{Cluster, Member};
 use crate::repair::{FileRepair, Limit, PacketRule, Repair, Source};
 use crate::setup::Setup;
-use quorate_host::installation::Runtime;
+use quorate_host::Runtime;
 use quorate_host::member::Oddity;
 use quorate_host::surroundings::Consumer;
 

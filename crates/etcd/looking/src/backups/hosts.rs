@@ -1,7 +1,7 @@
 //! Jobs about backups on any host of a cluster, as root.
 
 use crate::context::cluster::EtcdContext;
-use crate::inventory::process_arguments;
+use crate::inventory::{self, process_arguments};
 use crate::{EtcdCall, pods};
 use quorate_connect::{Blob, Link};
 use quorate_protocol::{Job, hex};
@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 async fn link(context: &EtcdContext, host: &str) -> Result<Arc<Link>, String> {
-    if pods::is_pod(context, host) {
+    if !inventory::runtime_of(context, host).has_host() {
         return pods::stand_in(context, host)
             .await
             .ok_or_else(|| "the volume of its pod was not read".to_owned());
@@ -41,7 +41,7 @@ pub async fn module(
     mut args: Dict,
     check: bool,
 ) -> Result<Dict, String> {
-    if pods::is_pod(context, host) {
+    if !inventory::runtime_of(context, host).has_host() {
         return Err("it is a pod".to_owned());
     }
     args.update(&process_arguments(&context.scope(host)));

@@ -99,9 +99,7 @@ fn check_members(
     hosts: &[String],
 ) -> Result<(), TaskFailure> {
     let inventory = inventory::of(context, cluster);
-    if let Some(pod) =
-        inventory.hosts.iter().find(|it| it.runtime == Runtime::StatefulSet && hosts.contains(&it.name))
-    {
+    if let Some(pod) = inventory.hosts.iter().find(|it| !it.runtime.has_host() && hosts.contains(&it.name)) {
         return Err(cannot(format!("{} is a pod, not a machine", pod.name)));
     }
     let refusal = |it: Finding| cannot(it.text(&inventories(context)));

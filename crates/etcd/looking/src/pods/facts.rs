@@ -108,7 +108,7 @@ async fn of_volume(
     if !pod.set.lacks_claim(&pod.name).await.map_err(|why| why.to_string())? {
         let link = pod.set.stand_in(&pod.name).await.map_err(|why| why.to_string())?;
         let data = pod.definition().await.map_err(|why| why.to_string())?.data().unwrap_or_default();
-        let member = Member { runtime: Runtime::StatefulSet.name().to_owned(), name: pod.name, data };
+        let member = Member { runtime: Runtime::StatefulSet, name: pod.name, data };
         let question = Question { member: Some((member, depth)), ..Question::default() };
         let report = report::over(&link, question, patience.data.max(patience.host)).await;
         read = report

@@ -8,7 +8,8 @@
 use super::installation::{is_member, is_setting, launcher, variables};
 use super::{Process, entries, now, output};
 use crate::modules::etcd_service::container::{Container, ContainerSpec};
-use quorate_host::installation::{self, ClosedDirectory, Launcher, Runtime};
+use quorate_host::Runtime;
+use quorate_host::installation::{self, ClosedDirectory, Launcher};
 use quorate_module::Ctx;
 use quorate_settings::{is_server, server_command};
 use serde_json::{Value as Json, json};

@@ -4,6 +4,7 @@
 
 use super::settings::StartSettings;
 use quorate_data::wal;
+use quorate_host::Runtime;
 use quorate_host::id::{ClusterId, MemberId};
 use quorate_host::member::LogEnd;
 use quorate_module::Ctx;
@@ -43,7 +44,7 @@ pub(crate) fn former_data_path(data: &Path, mounts: &str) -> String {
 /// A directory that is set in the unit: on its command line, in an environment variable, or in a file that one of them
 /// refers to. `None` if the unit file has changed and systemd has not reloaded it.
 pub(crate) fn directory_in_unit(ctx: &Ctx, unit: &str, name: &str) -> Option<String> {
-    directory(ctx, &dict! {"runtime" => "systemd"}, unit, name)
+    directory(ctx, &dict! {"runtime" => Runtime::Systemd.name()}, unit, name)
 }
 
 /// The same for a process of any runtime.

@@ -6,8 +6,9 @@ use super::{Process, containers, entries, file_name, now, output, text};
 use crate::modules::etcd_service::container::ContainerSpec;
 use crate::modules::etcd_service::manifest::Manifest;
 use quorate_data::{bolt, wal};
+use quorate_host::Runtime;
 use quorate_host::id::{ClusterId, MemberId};
-use quorate_host::installation::{Directory, File, Installation, Launcher, Running, Runtime};
+use quorate_host::installation::{Directory, File, Installation, Launcher, Running};
 use quorate_module::Ctx;
 use quorate_settings::{Paths, Start, is_server};
 use quorate_value::dict;
@@ -62,7 +63,11 @@ pub(super) fn find(ctx: &Ctx) -> Installation {
         }
     }
     let loose = processes.into_iter().filter_map(|process| running(ctx, process));
-    launchers.extend(loose.map(|running| Launcher { running: Some(running), ..Launcher::default() }));
+    launchers.extend(loose.map(|running| Launcher {
+        runtime: Runtime::Process,
+        running: Some(running),
+        ..Launcher::default()
+    }));
     let mut directories = usual_directories();
     for named in launchers.iter().filter_map(data).map(PathBuf::from) {
         // a member that was started by hand has left its data beside the directory of its unit
@@ -241,7 +246,7 @@ fn unit(ctx: &Ctx, name: &str) -> Option<Launcher> {
     let properties: BTreeMap<&str, &str> = shown.lines().filter_map(|line| line.split_once('=')).collect();
     // an alias has the ID of the real unit
     properties.get("Id").filter(|id| **id == service)?;
-    let settings = StartSettings::of(ctx, &dict! {"runtime" => "systemd"}, name);
+    let settings = StartSettings::of(ctx, &dict! {"runtime" => Runtime::Systemd.name()}, name);
     let (commands, variables) = (&settings.commands, &settings.variables);
     let starts_etcd = |words: &Vec<String>| {
         let at = words.iter().position(|word| is_server(word));

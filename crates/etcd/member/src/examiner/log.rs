@@ -3,7 +3,7 @@
 use super::{entries, file_name, output};
 use quorate_host::log::{Line, last_fatal, parse};
 use quorate_host::question::Measuring;
-use quorate_host::surroundings;
+use quorate_host::{Runtime, surroundings};
 use quorate_module::Ctx;
 use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
@@ -14,19 +14,19 @@ const TAIL: u64 = 1 << 20;
 
 /// The ages of the lines count from `now`.
 pub(super) fn read(ctx: &Ctx, member: &Measuring, now: f64) -> Vec<surroundings::Line> {
-    lines(ctx, member.runtime.as_deref().unwrap_or_default(), &member.name, &member.logs)
+    lines(ctx, member.runtime, &member.name, &member.logs)
         .into_iter()
         .map(|(time, fatal, text)| surroundings::Line { age: time.map(|time| now - time), fatal, text })
         .collect()
 }
 
 /// The last message with which etcd has ended, unless it has served clients since.
-pub(crate) fn last_error(ctx: &Ctx, runtime: &str, name: &str) -> Option<String> {
+pub(crate) fn last_error(ctx: &Ctx, runtime: Option<Runtime>, name: &str) -> Option<String> {
     last_fatal(lines(ctx, runtime, name, &[]))
 }
 
 /// The lines that the runtime has, and those of these files, in the order of their times.
-fn lines(ctx: &Ctx, runtime: &str, name: &str, files: &[String]) -> Vec<Line> {
+fn lines(ctx: &Ctx, runtime: Option<Runtime>, name: &str, files: &[String]) -> Vec<Line> {
     let journal = |options: &[&str]| {
         output(
             ctx,
@@ -36,16 +36,16 @@ fn lines(ctx: &Ctx, runtime: &str, name: &str, files: &[String]) -> Vec<Line> {
     // the old logger of etcd gives its level only to the journal
     let mut critical = String::new();
     let mut log = match runtime {
-        "systemd" => {
+        Some(Runtime::Systemd) => {
             critical = journal(&["-n", "20", "--priority", "crit"]);
             journal(&["-n", LINES])
         }
-        tool @ ("docker" | "podman") => {
-            output(ctx, &[tool, "logs", "--timestamps", "--tail", LINES, "--", name])
+        Some(tool @ (Runtime::Docker | Runtime::Podman)) => {
+            output(ctx, &[tool.name(), "logs", "--timestamps", "--tail", LINES, "--", name])
         }
-        "process" => tail(Path::new(&format!("{name}{}", quorate_host::member::PROCESS_LOG))),
-        "staticpod" => pod_logs().iter().map(|path| tail(path)).collect(),
-        _ => String::new(),
+        Some(Runtime::Process) => tail(Path::new(&format!("{name}{}", quorate_host::member::PROCESS_LOG))),
+        Some(Runtime::StaticPod) => pod_logs().iter().map(|path| tail(path)).collect(),
+        Some(Runtime::StatefulSet) | None => String::new(),
     };
     log.extend(files.iter().map(|path| tail(Path::new(path))));
     let mut lines: Vec<_> = log.lines().filter_map(parse).collect();

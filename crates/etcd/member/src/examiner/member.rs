@@ -13,6 +13,7 @@ use crate::modules::etcd_service::plain;
 use quorate_data::salvage::{self, Salvage};
 use quorate_data::wal::{self, history};
 use quorate_data::{alarms, bolt, revision};
+use quorate_host::Runtime;
 use quorate_host::id::MemberId;
 use quorate_host::member::{
     CONFIGURATION, DataFacts, Definition, Denied, LoggedMember, Mark, MemberReport, NextStart,
@@ -87,7 +88,7 @@ impl Presence {
     fn oddities(&self, settings: &StartSettings, open: Option<wal::WalEnd>, has_unit: bool) -> Vec<Oddity> {
         // `renew` includes the clients of Quorate's members and of kubeadm's
         let is_by_hand = settings.config_file() != Some(&self.path(CONFIGURATION))
-            && self.process.get("runtime").and_then(Value::as_str) != Some("staticpod");
+            && Runtime::of(&self.process) != Some(Runtime::StaticPod);
         let mut all = if is_by_hand { oddities::of_clients(settings) } else { Vec::new() };
         if let Some(end) = open {
             all.extend(
@@ -131,7 +132,7 @@ impl Presence {
         let takes_base = salvage.is_some() && !member.join(salvage::BASE).exists();
         let is_alone =
             running.is_some() && settings.get("initial-cluster").is_none_or(|list| !list.value.contains(','));
-        let is_unit = self.process.get("runtime").and_then(Value::as_str) == Some("systemd");
+        let is_unit = Runtime::of(&self.process) == Some(Runtime::Systemd);
         let lacks_unit = is_unit
             && (shared::is_shared(ctx, &self.unit)
                 || !self.is_active && running.is_some_and(|pid| shared::is_detached(ctx, pid)));
@@ -354,17 +355,18 @@ fn logged(id: u64, member: &history::LoggedMember) -> LoggedMember {
 /// The last error that etcd has logged before it ended, unless it was stopped.
 fn last_error(ctx: &Ctx, found: &Presence) -> Option<String> {
     let text = |name: &str| found.process.get(name).map(str_of).unwrap_or_default();
-    let (runtime, name) = (text("runtime"), text("name"));
-    let (name, has_failed) = match runtime.as_str() {
-        "systemd" => (
+    let runtime = Runtime::of(&found.process)?;
+    let name = text("name");
+    let (name, has_failed) = match runtime {
+        Runtime::Systemd => (
             found.unit.as_str(),
             found.is_active || !unit_properties(ctx, &found.unit, &["Result"])?.contains("=success"),
         ),
-        "staticpod" => (name.as_str(), found.is_active),
-        "statefulset" => return None,
-        _ => (name.as_str(), true),
+        Runtime::StaticPod => (name.as_str(), found.is_active),
+        Runtime::StatefulSet => return None,
+        Runtime::Podman | Runtime::Docker | Runtime::Process => (name.as_str(), true),
     };
-    has_failed.then(|| log::last_error(ctx, &runtime, name))?
+    has_failed.then(|| log::last_error(ctx, Some(runtime), name))?
 }
 
 fn other_directory(settings: &StartSettings, data: &Path) -> Option<OtherDirectory> {

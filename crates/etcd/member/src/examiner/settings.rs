@@ -10,6 +10,7 @@ use super::shared::unit_properties;
 use crate::modules::etcd_service::container::ContainerSpec;
 use crate::modules::etcd_service::manifest::Manifest;
 use crate::modules::etcd_service::plain;
+use quorate_host::Runtime;
 use quorate_module::Ctx;
 use quorate_settings::{Paths, Settings, Start, flags, is_server, readable_part, variable};
 use quorate_value::{Dict, Value, str_of};
@@ -119,7 +120,7 @@ impl StartSettings {
             settings.start.paths = spec.paths();
         } else if !plain::prefix(process).is_empty() {
             settings.commands.push((plain::command_line(&name).to_vec(), "its command line".to_owned()));
-        } else if process.get("runtime").is_some_and(|runtime| str_of(runtime) == "systemd") {
+        } else if Runtime::of(&process) == Some(Runtime::Systemd) {
             let mut properties = unit_properties(ctx, unit, &UNIT_PROPERTIES).unwrap_or_default();
             if version == Some(UnitVersion::Written) {
                 (properties, settings.other_lines) = written::properties(&properties, unit, read);

@@ -8,6 +8,7 @@ use super::etcd_service::container::{self, Container};
 use super::etcd_service::kubelet::{has_kubelet, processes};
 use super::etcd_service::pod::ManifestFile;
 use super::etcd_service::{self, Change};
+use quorate_host::Runtime;
 use quorate_module::args::Args;
 use quorate_module::files::io_failure;
 use quorate_module::spec::{Param, ParamType, Spec};
@@ -162,7 +163,8 @@ impl<'a> ControlPlane<'a> {
     /// With `flags`, the container is created again. If the new one exits at once, the old one comes back.
     fn start_container(&self, name: &str, flags: Dict) -> Result<(), Failure> {
         let again = !flags.is_empty();
-        let process = Args::new(dict! {"runtime" => "docker", "name" => name, "flags" => flags}, &SPEC);
+        let process =
+            Args::new(dict! {"runtime" => Runtime::Docker.name(), "name" => name, "flags" => flags}, &SPEC);
         etcd_service::runtime(self.ctx, &process, name).start(&Change::default(), again).map(drop)
     }
 

@@ -13,6 +13,7 @@ use crate::examiner::shared::unit_properties;
 use crate::examiner::{certificates, view};
 use crate::modules::etcd_service::{self, PROCESS};
 use quorate_data::wal;
+use quorate_host::Runtime;
 use quorate_host::member::LogEnd;
 use quorate_host::question::Depth;
 use quorate_module::args::Args;
@@ -81,7 +82,7 @@ impl Module for EtcdFacts {
         }
         let asked = args.strings("programs");
         let mut programs = resolve_programs(&asked);
-        let is_unit = process.get("runtime").and_then(Value::as_str) == Some("systemd");
+        let is_unit = Runtime::of(&process) == Some(Runtime::Systemd);
         let own = (is_unit && !asked.is_empty()).then(|| program_of(&StartSettings::of(ctx, &process, unit)));
         if let Some(own) = own.flatten().filter(|own| !asked.contains(own)) {
             programs.insert("unit", own);

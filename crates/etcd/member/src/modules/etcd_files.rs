@@ -11,6 +11,7 @@ use crate::examiner::settings::StartSettings;
 use crate::examiner::shared::unit_properties;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use quorate_backups::file;
+use quorate_host::Runtime;
 use quorate_module::args::Args;
 use quorate_module::spec::{Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
@@ -100,7 +101,7 @@ impl<'a> Member<'a> {
     fn find(args: &'a Args, ctx: &'a Ctx) -> Result<Self, Failure> {
         let (_, process) = etcd_service::inspect(ctx, &etcd_service::process(args), args.text("unit"))?;
         let settings = StartSettings::of(ctx, &process, args.text("unit"));
-        let is_unit = process.get("runtime").is_some_and(|runtime| str_of(runtime) == "systemd");
+        let is_unit = Runtime::of(&process) == Some(Runtime::Systemd);
         Ok(Self { ctx, unit: is_unit.then(|| args.text("unit")), data: args.text("data"), process, settings })
     }
 
@@ -228,7 +229,10 @@ impl<'a> Member<'a> {
         let replaces = has_no_peer && identity != saved.identity || begun.as_deref() == Some("true");
         let is_due = replaces || begun.is_some() || !self.is_complete();
         // the kubelet would start a manifest at once, without data
-        if !is_due || self.unit != saved.unit.as_deref() || process.text("runtime") == "staticpod" {
+        if !is_due
+            || self.unit != saved.unit.as_deref()
+            || Runtime::of(process.all()) == Some(Runtime::StaticPod)
+        {
             return Ok(Outcome::ok());
         }
         let lacks = match self.unit {

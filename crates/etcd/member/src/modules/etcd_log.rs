@@ -8,6 +8,7 @@ use crate::examiner::view;
 use crate::modules::etcd_service::{self, PROCESS};
 use crate::modules::etcd_trial::{Member, Wishes, as_value, next_start};
 use quorate_data::{patroni, revision, salvage, wal};
+use quorate_host::Runtime;
 use quorate_module::args::Args;
 use quorate_module::spec::{Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
@@ -141,7 +142,7 @@ impl Module for EtcdLog {
 fn start_with(args: &Args, ctx: &Ctx, member: &Path) -> Trial {
     let (process, wishes) =
         (etcd_service::process(args), Wishes { copy_of: Some(member), ..Wishes::default() });
-    if process.text("runtime") == "statefulset" {
+    if Runtime::of(process.all()) == Some(Runtime::StatefulSet) {
         return Trial::Inconclusive("a pod cannot cut it off from the network".to_owned());
     }
     let found =

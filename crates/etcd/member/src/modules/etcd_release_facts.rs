@@ -1,7 +1,7 @@
 //! `etcd_release_facts`: returns the release of etcd that the next start of a member would run, and what its host's
 //! packages offer.
 
-use super::etcd_service::{self, PROCESS, Runtime};
+use super::etcd_service::{self, PROCESS, Runner};
 use crate::examiner::settings::StartSettings;
 use quorate_module::args::Args;
 use quorate_module::spec::{Param, ParamType, Spec};
@@ -52,7 +52,7 @@ impl Module for EtcdReleaseFacts {
 }
 
 /// etcd checks its flags before it prints its version.
-fn refusal(runtime: &dyn Runtime, settings: &StartSettings, program: &str) -> Option<String> {
+fn refusal(runtime: &dyn Runner, settings: &StartSettings, program: &str) -> Option<String> {
     let is_etcd = |word: &String| quorate_settings::is_server(word);
     let (words, _) = settings.commands.iter().rev().find(|(words, _)| words.first().is_some_and(is_etcd))?;
     let flags = words[1..].iter().map(String::as_str).filter(|word| !word.starts_with('$'));

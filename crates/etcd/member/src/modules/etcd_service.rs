@@ -1,4 +1,4 @@
-//! `etcd_service`: starts, stops and removes the process of an etcd member, whatever [`Runtime`] runs it.
+//! `etcd_service`: starts, stops and removes the process of an etcd member, whatever [`Runner`] runs it.
 //!
 //! Not here: whether the member may stop (the guard), the settings of etcd (the role `etcd`).
 
@@ -22,7 +22,7 @@ use quorate_module::args::Args;
 use quorate_module::spec::{Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
 use quorate_value::{Dict, Value};
-pub(crate) use runtime::{Change, Runtime, runtime};
+pub(crate) use runtime::{Change, Runner, runtime};
 
 /// The `etcd_service` module.
 pub struct EtcdService;

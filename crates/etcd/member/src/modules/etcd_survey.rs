@@ -81,7 +81,9 @@ fn certificates(args: &Args) -> Vec<CertificateFiles> {
 
 fn measuring(args: &Args) -> Measuring {
     Measuring {
-        runtime: args.str("runtime").map(str::to_owned),
+        runtime: args
+            .str("runtime")
+            .map(|name| quorate_host::Runtime::named(name).unwrap_or(quorate_host::Runtime::Process)),
         name: args.text("name").to_owned(),
         pid: args.int("pid"),
         user: args.nonempty("user").map(str::to_owned),

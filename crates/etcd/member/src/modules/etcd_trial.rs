@@ -20,6 +20,7 @@ use attempt::{Attempt, Ending};
 use data::Data;
 use launch::{Launch, Running};
 pub(crate) use launch::{Member, is_engine};
+use quorate_host::Runtime;
 use quorate_module::args::Args;
 use quorate_module::spec::{Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
@@ -80,7 +81,7 @@ fn of_configuration(args: &Args, ctx: &Ctx) -> Trial {
 
 fn of_member(args: &Args, ctx: &Ctx) -> Result<Trial, Failure> {
     let process = etcd_service::process(args);
-    if process.text("runtime") == "process" {
+    if Runtime::of(process.all()) == Some(Runtime::Process) {
         // it is there for users who lack the privileges that confine a trial
         return Ok(Trial::NotNeeded);
     }

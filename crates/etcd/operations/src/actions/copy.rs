@@ -5,8 +5,8 @@
 
 use super::snapshot::{passphrase, stamp};
 use quorate_data::{alarms, bolt, revision};
-use quorate_looking::EtcdCall;
 use quorate_looking::backups::{self, saved_at};
+use quorate_looking::{EtcdCall, inventory};
 use quorate_protocol::hex;
 use quorate_run::actions::{ActionCall, files};
 use quorate_run::task::TaskFailure;
@@ -66,7 +66,7 @@ pub(super) async fn copy(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
         result.insert("patroni", settings.ok());
         return Ok(result);
     };
-    if quorate_looking::pods::is_pod(&super::context(call), call.host) {
+    if !inventory::runtime_of(&super::context(call), call.host).has_host() {
         super::pod::send(call, &plain.file, dest).await?;
         result.update(&dict! {"changed" => true, "dest" => dest});
         return Ok(result);

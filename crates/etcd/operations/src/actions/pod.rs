@@ -6,12 +6,12 @@
 use quorate_etcd::guard::Intent;
 use quorate_etcd::{MemberCondition, MemberRole, Observation, TargetMember};
 use quorate_guard::Guard;
-use quorate_looking::EtcdCall;
 use quorate_looking::backups::hosts;
 use quorate_looking::context::cluster::EtcdContext;
 use quorate_looking::pods::{self, MemberPod};
 use quorate_looking::session::EtcdSession;
 use quorate_looking::wait::Wait;
+use quorate_looking::{EtcdCall, inventory};
 use quorate_planner::Runtime;
 use quorate_protocol::Job;
 use quorate_run::actions::ActionCall;
@@ -32,7 +32,7 @@ struct Work<'a> {
 
 pub(super) async fn pod(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, TaskFailure> {
     let (session, context) = (EtcdSession::open(call).await?, EtcdContext::of(call));
-    if !pods::is_pod(&context, call.host) {
+    if inventory::runtime_of(&context, call.host).has_host() {
         return Err(TaskFailure::action(format!(
             "{} is not a pod: its etcd_runtime is not statefulset",
             call.host

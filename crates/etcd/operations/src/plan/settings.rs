@@ -8,7 +8,7 @@ use super::operation;
 use futures::future::join_all;
 use quorate_doctor::setup::Setup;
 use quorate_etcd::SpecMember;
-use quorate_host::installation::Runtime;
+use quorate_host::Runtime;
 use quorate_looking::clients::script;
 use quorate_looking::context::cluster::{EtcdContext, inventories, text};
 use quorate_looking::discovery::host::Host;

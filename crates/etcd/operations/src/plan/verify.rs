@@ -8,7 +8,7 @@ use quorate_looking::backups::Backups;
 use quorate_looking::clients::{REFRESH, postgres_hosts};
 use quorate_looking::context::cluster::{Cluster, EtcdContext, flag, inventories};
 use quorate_looking::facts::Patience;
-use quorate_looking::pods::{MemberPod, are_pods};
+use quorate_looking::pods::MemberPod;
 use quorate_looking::reach::ClusterConnections;
 use quorate_looking::session::{EtcdSession, PAUSE};
 use quorate_looking::{advice, inventory};
@@ -132,7 +132,9 @@ fn steps_to_come(session: &EtcdSession<'_>, seen: &Observation, purged: &[String
 /// Whether Kubernetes restarts the members. After a change of the replicas, it begins once the new ones have joined.
 async fn is_rolling(session: &EtcdSession<'_>) -> bool {
     let (context, spec) = (EtcdContext::of(session.call), &session.cluster.spec);
-    let Some(member) = spec.members.first().filter(|_| are_pods(&context, spec)) else { return false };
+    let Some(member) = spec.members.first().filter(|_| !inventory::has_hosts(&context, spec)) else {
+        return false;
+    };
     match MemberPod::of(&context, &member.host).await {
         Ok(pod) => pod.set.is_rolling().await,
         Err(_) => false,

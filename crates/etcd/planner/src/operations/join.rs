@@ -47,7 +47,7 @@ impl State<'_> {
             } else if !entry.is_healthy() {
                 return Err(Reason::Intact { host: host.name(), is_new: discard_data });
             } else if self.done.is_empty() {
-                let why = if discard_data && host.is_pod() {
+                let why = if discard_data && host.runtime().has_fixed_setup() {
                     "has joined within the last hour, so it is not replaced again; for that, remove it and run sync"
                 } else if discard_data {
                     "has joined within the last hour, so it is not replaced again; for that, remove it and add it"
@@ -93,7 +93,7 @@ impl State<'_> {
         arrivals.sort_by_key(|host| (host.wanted.learner, is_announced(host), self.is_serving(host)));
         let announces = arrivals.iter().any(is_announced);
         for host in &arrivals {
-            self.push_once(Step::Prepare(host.name()));
+            self.push_preparation(Step::Prepare(host.name()));
         }
         if !arrivals.is_empty() {
             self.stop_pods_apart();
@@ -202,7 +202,7 @@ impl State<'_> {
             Data::Foreign
                 if !(may_discard
                     || host.wanted.may_purge && is_idle
-                    || host.is_pod() && host.is_unused()) =>
+                    || host.runtime().starts_unasked() && host.is_unused()) =>
             {
                 return Err(self.data_problem(host));
             }
@@ -274,12 +274,12 @@ impl State<'_> {
     fn remove_for_successor(&mut self, host: &Host<'_>, why: Removal) -> Planned {
         let Some(entry) = self.entry(&host.wanted.name).cloned() else { return Ok(()) };
         if host.data == Data::Foreign && host.has_process() {
-            if !host.is_pod() {
+            if !host.runtime().starts_unasked() {
                 self.push(Step::StopOtherCluster(host.name()));
             }
         } else if host.has_process() && !entry.is_healthy() && host.data != Data::Own {
             // a pod that is held has no log, which may be all that shows the damage
-            if !(host.is_pod() && matches!(host.data, Data::Damaged(_))) {
+            if host.runtime().has_host() || !matches!(host.data, Data::Damaged(_)) {
                 self.push(Step::Stop(host.name()));
             }
         }
@@ -310,7 +310,8 @@ impl State<'_> {
         }
         if host.data != Data::Own && (host.data != Data::Missing || host.has_process()) {
             self.push(Step::MoveAside(host.name()));
-        } else if host.data == Data::Missing && host.is_pod() && !self.was_abandoned(&host) {
+        } else if host.data == Data::Missing && host.runtime().starts_unasked() && !self.was_abandoned(&host)
+        {
             // Kubernetes must not start it between the announcement and the join
             self.push_once(Step::MoveAside(host.name()));
         }

@@ -37,6 +37,8 @@ impl State<'_> {
                 {
                     return Err(self.data_problem(&host));
                 }
+                // a hold would keep the pod after its owner has lowered the replicas
+                _ if host.runtime().starts_unasked() => continue,
                 _ if is_used => {
                     self.push_once(Step::Purge(host.name()));
                     continue;
@@ -45,6 +47,13 @@ impl State<'_> {
             };
             self.notes.push(format!("WARNING: {} is not purged: {kept}", host.name()));
         }
+        if self.any_runtime(crate::Runtime::starts_unasked) {
+            self.notes.push(format!(
+                "Kubernetes keeps starting {}: lower the replicas of the StatefulSet, or add the member again with sync",
+                hosts.join(", ")
+            ));
+        }
+
         let had_learner = self.named(hosts).iter().any(|host| host.wanted.learner);
         if had_learner && self.facts.cluster.no_space && self.voters_have_room() {
             self.push_once(Step::ClearNoSpace);

@@ -94,7 +94,7 @@ impl State<'_> {
                 return Err(Reason::NoRoom { host: host.name(), free, needed, copy: false });
             }
         }
-        self.push_once(Step::Prepare(new.name()));
+        self.push_preparation(Step::Prepare(new.name()));
         self.push_once(Step::Snapshot);
         if new.data != Data::Missing || new.has_process() {
             self.push(Step::MoveAside(new.name()));

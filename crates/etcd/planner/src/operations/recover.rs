@@ -101,7 +101,7 @@ impl<'a> State<'a> {
         }
         // only for pods that run is it known that their cluster has taken fewer writes
         let is_known = |host: &Host<'_>| {
-            host.is_pod()
+            host.runtime().starts_unasked()
                 && (host.is_unused() || host.process == Process::Running && self.facts.cluster.id.is_some())
         };
         if self.hosts.iter().any(|host| host.data == Data::Foreign && !is_known(host)) {
@@ -112,7 +112,14 @@ impl<'a> State<'a> {
             matches!(reason, Reason::MajorityLost { .. } | Reason::NoAnswer(_) | Reason::Disconnected(_));
         let has_moved_alone = self.voters().count() == 1 && matches!(reason, Reason::OnlyStopped(_));
         let Some(survivor) = self.survivor().filter(|_| may_recover || has_moved_alone) else {
-            return Err(reason);
+            // a recovery has read the volumes
+            let is_empty =
+                matches!(reason, Reason::NothingLeft(_) | Reason::Pods(crate::PodTrouble::Damaged(_)));
+            return Err(if is_empty && self.asks_volumes() {
+                crate::PodTrouble::NoSalvage.into()
+            } else {
+                reason
+            });
         };
         self.check_addresses()?;
         // once the newest log is moved aside, an older one may list members that were removed
@@ -284,7 +291,7 @@ format!("WARNING: it may run, and may have a member with newer data, but could n
             Data::StoreOnly if host.salvage().is_some() => {
                 "a store, but no log; if a disk is missing, mount it first".to_owned()
             }
-            Data::Missing | Data::Blank | Data::StoreOnly if host.is_pod() => "no data on its volume".to_owned(),
+            Data::Missing | Data::Blank | Data::StoreOnly if !host.runtime().has_host() => "no data on its volume".to_owned(),
             Data::Missing | Data::Blank | Data::StoreOnly => {
                 "no data; if a disk is missing on this host, mount it first".to_owned()
             }

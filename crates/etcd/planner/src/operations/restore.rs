@@ -149,7 +149,7 @@ impl<'a> State<'a> {
                 return Err(self.data_problem(host));
             }
         }
-        self.push_once(Step::PrepareRestore(voters.clone()));
+        self.push_preparation(Step::PrepareRestore(voters.clone()));
         if progress.due.is_empty() {
             self.push_once(Step::StartRestored(voters));
         } else {
@@ -366,7 +366,7 @@ impl<'a> State<'a> {
         if !matches!(host.data, Data::Missing | Data::StoreOnly | Data::Blank | Data::Own) {
             return Err(self.data_problem(host));
         }
-        self.push_once(Step::Prepare(host.name()));
+        self.push_preparation(Step::Prepare(host.name()));
         self.push_arrival(&host.wanted.name)
     }
 

@@ -54,7 +54,8 @@ impl State<'_> {
             _ => matches!(step, Step::Start(_) | Step::Stop(_)),
         };
         // a refusal leaves no pod held in vain
-        let helps = |step: &Step| !self.has_pods() || !matches!(step, Step::Stop(_));
+        let helps =
+            |step: &Step| !self.any_runtime(crate::Runtime::starts_unasked) || !matches!(step, Step::Stop(_));
         self.steps.iter().any(helps) && self.steps.iter().all(repairs)
     }
 

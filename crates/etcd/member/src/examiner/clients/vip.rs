@@ -3,6 +3,7 @@
 use super::{is_ours, service};
 use crate::examiner::settings::StartSettings;
 use crate::examiner::{Process, file_name, output, text};
+use quorate_host::Runtime;
 use quorate_host::clients::VipManager;
 use quorate_module::Ctx;
 use quorate_system::glob::glob;
@@ -41,7 +42,7 @@ fn describe(ctx: &Ctx, unit: &str, process: Option<Process>) -> VipManager {
     let (words, variables, directory) = if let Some(process) = process {
         (process.words("cmdline"), process.words("environ"), process.link("cwd"))
     } else {
-        let next = StartSettings::of(ctx, &dict! {"runtime" => "systemd"}, unit);
+        let next = StartSettings::of(ctx, &dict! {"runtime" => Runtime::Systemd.name()}, unit);
         let words = next.commands.first().into_iter().flat_map(|(words, _)| words);
         let variables = next.variable_pairs().into_iter().map(|(name, value)| format!("{name}={value}"));
         let words = words.filter(|word| !word.contains('$')).cloned();

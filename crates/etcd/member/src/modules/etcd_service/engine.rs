@@ -5,8 +5,9 @@
 
 use super::compose::Service;
 use super::container::{Container, ContainerSpec, same_image};
-use super::runtime::{Change, Runtime, add_settings, like_most, pairs, process_name, write_started_settings};
+use super::runtime::{Change, Runner, add_settings, like_most, pairs, process_name, write_started_settings};
 use crate::examiner::containers::launch_in;
+use quorate_host::Runtime;
 use quorate_module::args::Args;
 use quorate_module::files::io_failure;
 use quorate_module::{Ctx, Failure, Outcome};
@@ -346,7 +347,7 @@ impl<'a> Engine<'a> {
     /// podman has no daemon: a restart policy counts at boot only if [`PODMAN_AT_BOOT`] is enabled, which not every
     /// package does. Returns whether it was disabled.
     fn enable_at_boot(&self) -> Result<bool, Failure> {
-        if self.process.text("runtime") != "podman" || self.ctx.which("systemctl").is_none() {
+        if Runtime::of(self.process.all()) != Some(Runtime::Podman) || self.ctx.which("systemctl").is_none() {
             return Ok(false);
         }
         let systemctl = |verb| self.ctx.run(&self.ctx.command(["systemctl", verb, PODMAN_AT_BOOT]));
@@ -367,7 +368,7 @@ impl<'a> Engine<'a> {
     /// and ignores `stop`; `cleanup` carries out the start that is due.
     fn halt(&self, name: &str, found: &Container) -> Result<(), Failure> {
         let stop = || self.run_ok(&["stop", "-t", &STOP_SECONDS.to_string(), name]);
-        if self.process.text("runtime") != "podman" || found.spec.restart == "no" {
+        if Runtime::of(self.process.all()) != Some(Runtime::Podman) || found.spec.restart == "no" {
             return if found.running { stop() } else { Ok(()) };
         }
         let mut started = found.started.clone();
@@ -392,7 +393,8 @@ impl<'a> Engine<'a> {
     ) -> Result<bool, Failure> {
         let Some((name, found)) = found else { return Ok(false) };
         let mut off = if change.sets_flags { self.wanted_spec(Some(&found))? } else { found.spec.clone() };
-        let is_service = self.process.text("runtime") == "docker" && Service::of(&found.spec).is_some();
+        let is_service =
+            Runtime::of(self.process.all()) == Some(Runtime::Docker) && Service::of(&found.spec).is_some();
         if let Some(enabled) = change.enabled.filter(|_| !is_service) {
             off.set_enabled(enabled);
         }
@@ -431,7 +433,7 @@ impl<'a> Engine<'a> {
     }
 }
 
-impl Runtime for Engine<'_> {
+impl Runner for Engine<'_> {
     fn inspect(&self) -> Result<(Value, Dict), Failure> {
         let runtime = self.process.text("runtime");
         let mut details =

@@ -2,13 +2,13 @@
 //!
 //! Its data shows which one. If that is lost, its unit, container or pod does, and at last data that was moved aside.
 
-use super::Runtime;
+use super::Runner;
 use quorate_value::Dict;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 /// Adds `owner` as `UID:GID` to the settings of a process, and `used`: whether the directory has a member's data.
-pub(crate) fn add_owner(runtime: &dyn Runtime, details: &mut Dict, data: &Path) {
+pub(crate) fn add_owner(runtime: &dyn Runner, details: &mut Dict, data: &Path) {
     let owner = find(data, || runtime.user(details));
     details.insert("owner", format!("{}:{}", owner.0, owner.1));
     details.insert("used", data.join("member").is_dir());

@@ -2,9 +2,10 @@
 //!
 //! The process is found by the path of its configuration, so there is no file with its ID that could be stale.
 
-use super::runtime::{Change, Runtime, process_name, write_started_settings};
+use super::runtime::{Change, Runner, process_name, write_started_settings};
 use crate::examiner::installation::is_member;
 use crate::examiner::process::Process;
+use quorate_host::Runtime;
 use quorate_host::member::{CONFIGURATION, OFFICIAL_RELEASE, PACKAGED_PROGRAM, PROCESS_LOG};
 use quorate_module::args::Args;
 use quorate_module::{Ctx, Failure, Outcome};
@@ -54,13 +55,13 @@ impl Plain<'_> {
     }
 }
 
-impl Runtime for Plain<'_> {
+impl Runner for Plain<'_> {
     fn inspect(&self) -> Result<(Value, Dict), Failure> {
         let state = if self.find()?.is_some() { "active" } else { "inactive" };
         let prefix = self.prefix()?;
         Ok((
             state.into(),
-            dict! {"runtime" => "process", "own" => true, "name" => prefix, "prefix" => prefix},
+            dict! {"runtime" => Runtime::Process.name(), "own" => true, "name" => prefix, "prefix" => prefix},
         ))
     }
 

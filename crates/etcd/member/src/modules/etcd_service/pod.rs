@@ -7,8 +7,9 @@ use super::container::{ContainerSpec, same_image};
 use super::engine::run_in_image;
 use super::kubelet::{self, has_kubelet, has_sandbox};
 use super::manifest::{self, Manifest};
-use super::runtime::{Change, Runtime, add_settings, like_most, pairs, write_started_settings};
+use super::runtime::{Change, Runner, add_settings, like_most, pairs, write_started_settings};
 use crate::examiner::data::is_held;
+use quorate_host::Runtime;
 use quorate_module::args::Args;
 use quorate_module::files::io_failure;
 use quorate_module::{Ctx, Failure, Outcome};
@@ -191,7 +192,7 @@ fn data_directory(change: &Change<'_>, text: &str) -> Option<PathBuf> {
     })
 }
 
-impl Runtime for Pod<'_> {
+impl Runner for Pod<'_> {
     fn inspect(&self) -> Result<(Value, Dict), Failure> {
         let (is_active, exists) = (self.file.0.exists(), self.file.text().is_some());
         let definition = match exists {
@@ -201,7 +202,7 @@ impl Runtime for Pod<'_> {
         };
         let name = self.file.0.to_string_lossy().into_owned();
         let mut details = dict! {
-            "runtime" => "staticpod", "exists" => exists, "own" => false, "name" => name, "definition" => definition,
+            "runtime" => Runtime::StaticPod.name(), "exists" => exists, "own" => false, "name" => name, "definition" => definition,
         };
         if let Some(text) = self.text()? {
             add_settings(&mut details, &Manifest::read(&text).unwrap_or_default().spec);

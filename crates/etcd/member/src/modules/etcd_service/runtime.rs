@@ -1,14 +1,15 @@
 //! What runs a member's process: one interface for units, containers, pods and plain processes.
 //!
-//! In: the parameter `process` of a module. Out: its [`Runtime`].
+//! In: the parameter `process` of a module. Out: its [`Runner`].
 //!
-//! Not here: what the controller knows about each runtime (`quorate_planner::Runtime`).
+//! Not here: what each runtime is able to do (`quorate_host::Runtime`).
 
 use super::container::{ContainerSpec, same_image};
 use super::engine::Engine;
 use super::like;
 use super::pod::Pod;
 use super::unit::Unit;
+use quorate_host::Runtime;
 use quorate_module::args::Args;
 use quorate_module::{Ctx, Failure, Outcome};
 use quorate_system::process::Output;
@@ -16,7 +17,7 @@ use quorate_value::{Dict, Value, dict, str_of};
 use std::path::Path;
 
 /// What runs a member's process.
-pub(crate) trait Runtime {
+pub(crate) trait Runner {
     /// The state in the words of systemd's `ActiveState` (null if unknown), and the settings, with paths of the host.
     fn inspect(&self) -> Result<(Value, Dict), Failure>;
 
@@ -52,13 +53,13 @@ pub(crate) struct Change<'a> {
 }
 
 /// The runtime of a process. `unit` is its name if it is a unit.
-pub(crate) fn runtime<'a>(ctx: &'a Ctx, process: &'a Args, unit: &'a str) -> Box<dyn Runtime + 'a> {
-    match process.text("runtime") {
-        program @ ("podman" | "docker") => Box::new(Engine::new(ctx, process, program)),
-        "staticpod" => Box::new(Pod::of(ctx, process)),
-        "process" => Box::new(super::plain::Plain { ctx, process }),
-        "statefulset" => Box::new(super::stand_in::StandIn(ctx)),
-        _ => Box::new(Unit { ctx, name: unit }),
+pub(crate) fn runtime<'a>(ctx: &'a Ctx, process: &'a Args, unit: &'a str) -> Box<dyn Runner + 'a> {
+    match Runtime::of(process.all()).unwrap_or_default() {
+        engine @ (Runtime::Podman | Runtime::Docker) => Box::new(Engine::new(ctx, process, engine.name())),
+        Runtime::StaticPod => Box::new(Pod::of(ctx, process)),
+        Runtime::Process => Box::new(super::plain::Plain { ctx, process }),
+        Runtime::StatefulSet => Box::new(super::stand_in::StandIn(ctx)),
+        Runtime::Systemd => Box::new(Unit { ctx, name: unit }),
     }
 }
 

@@ -1,6 +1,6 @@
 //! A member of a StatefulSet, as the stand-in of its pod sees it. Only the controller starts and stops that pod.
 
-use super::runtime::{Change, Runtime};
+use super::runtime::{Change, Runner};
 use crate::volume::Places;
 use quorate_module::{Ctx, Failure, Outcome};
 use quorate_system::process::Output;
@@ -8,7 +8,7 @@ use quorate_value::{Dict, Value};
 
 pub(super) struct StandIn<'a>(pub(super) &'a Ctx);
 
-impl Runtime for StandIn<'_> {
+impl Runner for StandIn<'_> {
     fn inspect(&self) -> Result<(Value, Dict), Failure> {
         Ok(("inactive".into(), Places::of_stand_in(self.0)?.describe(self.0)))
     }

@@ -1,8 +1,9 @@
 //! A member that a systemd unit runs.
 
-use super::runtime::{Change, Runtime};
+use super::runtime::{Change, Runner};
 use crate::examiner::shared::unit_properties;
 use quorate_ansible::services::systemd_service::run_unit;
+use quorate_host::Runtime;
 use quorate_module::{Ctx, Failure, Outcome};
 use quorate_system::process::Output;
 use quorate_value::{Dict, Value, dict};
@@ -28,14 +29,14 @@ impl Unit<'_> {
     }
 }
 
-impl Runtime for Unit<'_> {
+impl Runner for Unit<'_> {
     fn inspect(&self) -> Result<(Value, Dict), Failure> {
         let state = if Path::new("/run/systemd/system").is_dir() {
             self.property("ActiveState").into()
         } else {
             Value::from("inactive")
         };
-        Ok((state, dict! {"runtime" => "systemd", "own" => true}))
+        Ok((state, dict! {"runtime" => Runtime::Systemd.name(), "own" => true}))
     }
 
     fn start(&self, change: &Change<'_>, again: bool) -> Result<Outcome, Failure> {

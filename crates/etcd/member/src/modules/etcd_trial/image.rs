@@ -1,6 +1,7 @@
 //! Takes etcd's program out of an image that the host has. It needs nothing else of the image.
 
 use crate::modules::etcd_service::pod::with_mounted;
+use quorate_host::Runtime;
 use quorate_module::Ctx;
 use quorate_system::process::{Output, write_program};
 use std::fs::{File, Permissions};
@@ -13,7 +14,13 @@ pub(super) const LARGEST_PROGRAM: u64 = 64 << 20;
 const FOLDERS: [&str; 4] = ["/usr/local/bin", "/usr/bin", "/opt/bitnami/etcd/bin", "/bin"];
 
 /// Copies the program into a directory, and opens it.
-pub(super) fn program(ctx: &Ctx, runtime: &str, image: &str, named: &str, directory: &Path) -> Option<File> {
+pub(super) fn program(
+    ctx: &Ctx,
+    runtime: Runtime,
+    image: &str,
+    named: &str,
+    directory: &Path,
+) -> Option<File> {
     let copy = directory.join("etcd");
     let paths: Vec<String> = if named.starts_with('/') {
         vec![named.to_owned()]
@@ -39,9 +46,9 @@ pub(super) fn program(ctx: &Ctx, runtime: &str, image: &str, named: &str, direct
     };
     match runtime {
         // podman has the images of CRI-O
-        "staticpod" => with_mounted(ctx, image, from_mount)
+        Runtime::StaticPod => with_mounted(ctx, image, from_mount)
             .or_else(|| ["podman", "docker"].into_iter().find_map(from_engine)),
-        engine => from_engine(engine),
+        engine => from_engine(engine.name()),
     }?;
     // a link of the image would lead to a file of the host
     (!copy.is_symlink()).then_some(())?;

@@ -450,7 +450,13 @@ impl<'a> Member<'a> {
             running.program.clone()
         } else {
             let named = words.first().filter(|_| is_direct).map_or("etcd", String::as_str);
-            let copy = image::program(ctx, self.process.text("runtime"), image, named, scratch);
+            let copy = image::program(
+                ctx,
+                quorate_host::Runtime::of(self.process.all()).unwrap_or_default(),
+                image,
+                named,
+                scratch,
+            );
             Program::Open(Arc::new(copy.ok_or(format!("the host has no image {image} with etcd's program"))?))
         };
         let user = spec.options.iter().rev().find_map(|option| option.strip_prefix("--user="));

@@ -1,19 +1,78 @@
-//! What the controller knows about each [`Runtime`].
+//! What can run a member, and what each [`Runtime`] is able to do.
 //!
 //! Not here: what happens on a host (`crates/etcd/member/src/modules/etcd_service`).
 
-use quorate_host::member::PROCESS_LOG;
+use crate::member::PROCESS_LOG;
 use quorate_value::quote::shell;
-
-use crate::Runtime;
+use serde::{Deserialize, Serialize};
 
 /// The command line that runs these words as root on a host. The user's shell reads it, and then the module `command`.
-pub(crate) fn run_on(host: &str, words: &[&str]) -> String {
+pub fn run_on(host: &str, words: &[&str]) -> String {
     let words: Vec<String> = words.iter().map(|word| shell(word)).collect();
     format!("quorate run {} -b -a {}", shell(host), shell(&words.join(" ")))
 }
 
+/// What runs a member's process.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Runtime {
+    /// A unit.
+    #[default]
+    #[serde(alias = "Systemd")]
+    Systemd,
+    /// A container of podman.
+    #[serde(alias = "Podman")]
+    Podman,
+    /// A container of Docker.
+    #[serde(alias = "Docker")]
+    Docker,
+    /// A static pod of kubelet.
+    #[serde(alias = "StaticPod")]
+    StaticPod,
+    /// A pod of a `StatefulSet`.
+    #[serde(alias = "StatefulSet")]
+    StatefulSet,
+    /// A process that nothing supervises. One that Quorate has started has its files below `etcd_prefix`.
+    #[serde(alias = "Process")]
+    Process,
+}
+
 impl Runtime {
+    const ALL: [Self; 6] =
+        [Self::Systemd, Self::Podman, Self::Docker, Self::StaticPod, Self::StatefulSet, Self::Process];
+
+    /// Its name in `etcd_runtime`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Systemd => "systemd",
+            Self::Podman => "podman",
+            Self::Docker => "docker",
+            Self::StaticPod => "staticpod",
+            Self::StatefulSet => "statefulset",
+            Self::Process => "process",
+        }
+    }
+
+    /// The runtime with this name.
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|runtime| runtime.name() == name)
+    }
+
+    /// The runtime in the description of a process, as modules get and return it.
+    pub fn of(process: &quorate_value::Dict) -> Option<Self> {
+        Self::named(process.get("runtime")?.as_str()?)
+    }
+
+    /// Whether it starts a member again that was stopped, also without data. That may create a second cluster.
+    pub fn starts_unasked(self) -> bool {
+        self == Self::StatefulSet
+    }
+
+    /// Whether releases, settings, certificates and the number of members are in a manifest that Quorate does not write.
+    pub fn has_fixed_setup(self) -> bool {
+        self == Self::StatefulSet
+    }
+
     /// Whether podman or Docker runs the member.
     pub fn is_container(self) -> bool {
         matches!(self, Self::Podman | Self::Docker)
@@ -24,7 +83,7 @@ impl Runtime {
         matches!(self, Self::Systemd | Self::Process)
     }
 
-    /// Whether the member's host can report on its process and its data, also while it is stopped.
+    /// Whether the member's host can report on its process, its log and its data, also while it is stopped.
     pub fn has_host(self) -> bool {
         self != Self::StatefulSet
     }
