@@ -403,6 +403,7 @@ impl Cause {
     }
 }
 
+#[deny(clippy::wildcard_enum_match_arm)]
 fn code_of(reason: &Reason) -> &'static str {
     match reason {
         Reason::Doubt(
@@ -432,6 +433,61 @@ fn code_of(reason: &Reason) -> &'static str {
         Reason::Due(Due::CaExpiring { seconds: ..=0, .. }) => "expired",
         Reason::Due(Due::CaExpiring { .. } | Due::Expiring { .. }) => "expiring",
         Reason::Due(Due::MixedReleases(_)) => "releases",
-        _ => "membership",
+        Reason::SameMachine { .. }
+        | Reason::ListsDiffer(_)
+        | Reason::TooFewVisible
+        | Reason::NameTaken { .. }
+        | Reason::NotCreated
+        | Reason::OnlyStopped(_)
+        | Reason::Disconnected(_)
+        | Reason::SnapshotsUnknown(_)
+        | Reason::Certificates(_)
+        | Reason::CertificatesExpired(_)
+        | Reason::Unreachable(_)
+        | Reason::Stopped { .. }
+        | Reason::Frozen(_)
+        | Reason::NotServing { .. }
+        | Reason::DataLost(_)
+        | Reason::Damaged { .. }
+        | Reason::LogMissing(_)
+        | Reason::ForeignData { .. }
+        | Reason::Clone { .. }
+        | Reason::DataElsewhere { .. }
+        | Reason::Unmounted { .. }
+        | Reason::Hazard { .. }
+        | Reason::NoKubelet(_)
+        | Reason::NoUnit(_)
+        | Reason::SignsItself(_)
+        | Reason::NotMember(_)
+        | Reason::NotInInventory(_)
+        | Reason::Moved(_)
+        | Reason::PeersWithoutTls(_)
+        | Reason::OtherScheme { .. }
+        | Reason::OtherUrls(_)
+        | Reason::OldAddresses(_)
+        | Reason::TooSmallToMove(_)
+        | Reason::Joining(_)
+        | Reason::JoinsFull(_)
+        | Reason::NoLogin
+        | Reason::Corrupt(_)
+        | Reason::OutsideRun(_)
+        | Reason::Intact { .. }
+        | Reason::KeepsFiles(_)
+        | Reason::NotItsUrl(_)
+        | Reason::QuotaTooSmall { .. }
+        | Reason::NoRoom { .. }
+        | Reason::Pending { .. }
+        | Reason::Broken(_)
+        | Reason::LastVoter
+        | Reason::WouldLoseQuorum { .. }
+        | Reason::Shrinks { .. }
+        | Reason::Outage { .. }
+        | Reason::TooManyRemovals { .. }
+        | Reason::NotFenced(_)
+        | Reason::NotAllHealthy(_)
+        | Reason::NoProgress(_)
+        | Reason::Restore(_)
+        | Reason::Upgrade(_)
+        | Reason::Migrate(_) => "membership",
     }
 }

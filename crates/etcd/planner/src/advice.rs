@@ -48,6 +48,7 @@ pub(crate) fn cure(
 }
 
 #[expect(clippy::too_many_lines, reason = "a table with the cures of each reason")]
+#[deny(clippy::wildcard_enum_match_arm)]
 fn usual_cure(
     state: &State<'_>,
     reason: &Reason,
@@ -165,7 +166,51 @@ fn usual_cure(
         Reason::NoSpace { .. } => {
             vec![state.raise_quota().unwrap_or_else(|| state.advice(None, Cure::FreeSpace))]
         }
-        _ => Vec::from_iter(for_silence(state, reason)),
+        Reason::NoAnswer(_) | Reason::NeverStarted(_) | Reason::Disconnected(_) => {
+            Vec::from_iter(for_silence(state, reason))
+        }
+        // the sentence says what only the user can do
+        Reason::SameMachine { .. }
+        | Reason::ListsDiffer(_)
+        | Reason::TooFewVisible
+        | Reason::TwoClusters(_)
+        | Reason::NameTaken { .. }
+        | Reason::Unexamined(_)
+        | Reason::SnapshotsUnknown(_)
+        | Reason::Certificates(_)
+        | Reason::Unreachable(_)
+        | Reason::NotServing { .. }
+        | Reason::LogMissing(_)
+        | Reason::ForeignData { .. }
+        | Reason::Clone { .. }
+        | Reason::DataElsewhere { .. }
+        | Reason::Unmounted { .. }
+        | Reason::FoundsAlone(_)
+        | Reason::NoKubelet(_)
+        | Reason::NoUnit(_)
+        | Reason::SignsItself(_)
+        | Reason::OtherScheme { .. }
+        | Reason::OtherUrls(_)
+        | Reason::TooSmallToMove(_)
+        | Reason::JoinsFull(_)
+        | Reason::NoLogin
+        | Reason::Cut(_)
+        | Reason::OutsideRun(_)
+        | Reason::Intact { .. }
+        | Reason::KeepsFiles(_)
+        | Reason::NotItsUrl(_)
+        | Reason::QuotaTooSmall { .. }
+        | Reason::NoRoom { .. }
+        | Reason::Broken(_)
+        | Reason::LastVoter
+        | Reason::WouldLoseQuorum { .. }
+        | Reason::Shrinks { .. }
+        | Reason::Outage { .. }
+        | Reason::NotAllHealthy(_)
+        | Reason::NoProgress(_)
+        | Reason::Restore(_)
+        | Reason::Upgrade(_)
+        | Reason::Migrate(_) => Vec::new(),
     };
     first_accepted(state, reason, candidates)
 }

@@ -2,6 +2,8 @@
 //!
 //! A sentence names the cause, and what only the user can do about it. Commands are [`Advice`](crate::Advice).
 
+mod nature;
+
 use std::fmt;
 
 use crate::facts::{Denied, NextStart};
@@ -253,97 +255,6 @@ impl fmt::Display for Hazard {
                 denied.repair(quorate_value::quote::shell).join(" && ")
             ),
         }
-    }
-}
-
-impl Reason {
-    /// The code of the guard's refusal for the same reason, if the guard would refuse the step, too.
-    pub fn guard_code(&self) -> Option<&'static str> {
-        match self {
-            Self::WouldLoseQuorum { restart: true, .. } => Some("G0102"),
-            Self::Outage { .. } => Some("G0110"),
-            Self::Restore(RestoreRefusal::NotWhole(_)) => Some("G0116"),
-            _ => None,
-        }
-    }
-
-    /// The hosts whose members it is about.
-    pub(crate) fn hosts(&self) -> Vec<String> {
-        match self {
-            Self::OnlyStopped(hosts) | Self::NoAnswer(hosts) | Self::CertificatesExpired(hosts) => {
-                hosts.clone()
-            }
-            Self::Unexamined(hosts) => hosts.iter().map(|(host, _)| host.clone()).collect(),
-            Self::Unreachable(host)
-            | Self::Stopped { host, .. }
-            | Self::Frozen(host)
-            | Self::NotServing { member: host, .. }
-            | Self::DataLost(host)
-            | Self::Damaged { host, .. }
-            | Self::LogMissing(host)
-            | Self::ForeignData { host, .. }
-            | Self::DataElsewhere { host, .. }
-            | Self::Unmounted { host, .. }
-            | Self::Hazard { host, .. }
-            | Self::FoundsAlone(host)
-            | Self::NotMember(host)
-            | Self::Moved(host)
-            | Self::PeersWithoutTls(host)
-            | Self::Joining(host) => vec![host.clone()],
-            Self::Pods(trouble) => trouble.hosts(),
-            Self::Due(due) => Vec::from_iter(due.host().map(str::to_owned)),
-            _ => Vec::new(),
-        }
-    }
-
-    /// Whether a request is refused because of another problem of the cluster, whose cure is then the way out.
-    pub(crate) fn is_about_others(&self) -> bool {
-        matches!(
-            self,
-            Self::Broken(_)
-                | Self::WouldLoseQuorum { .. }
-                | Self::NotAllHealthy(_)
-                | Self::Intact { .. }
-                | Self::NoProgress(_)
-                | Self::Corrupt(_)
-        )
-    }
-
-    /// Whether clients suffer from this now, or the cluster tolerates fewer failures than its size promises.
-    pub fn is_acute(&self) -> bool {
-        match self {
-            Self::Doubt(doubt) => return doubt.is_acute(),
-            Self::Pods(trouble) => return trouble.is_acute(),
-            _ => {}
-        }
-        !matches!(
-            self,
-            Self::Hazard { .. }
-                | Self::FoundsAlone(_)
-                | Self::ListensLocally(_)
-                | Self::SignsItself(_)
-                | Self::NoLogin
-                | Self::NotMember(_)
-                | Self::NotInInventory(_)
-                | Self::Moved(_)
-                | Self::PeersWithoutTls(_)
-                | Self::OtherScheme { .. }
-                | Self::OtherUrls(_)
-                | Self::TooSmallToMove(_)
-                | Self::Joining(_)
-                | Self::Cut(_)
-                | Self::Due(_)
-        )
-    }
-
-    /// Whether nothing has to be done about this.
-    pub fn is_advice(&self) -> bool {
-        matches!(
-            self,
-            Self::FoundsAlone(_)
-                | Self::Doubt(Doubt::OtherRun(_))
-                | Self::Due(Due::FreePages(_) | Due::MixedReleases(_))
-        )
     }
 }
 
