@@ -176,9 +176,9 @@ impl CommandLine {
                 let mut first = rest.remove(0);
                 // `plan replace HOST` takes the arguments of `replace`
                 if first == "plan"
-                    && rest
-                        .first()
-                        .is_some_and(|word| crate::cli::etcd::operations::names().any(|name| name == word))
+                    && rest.first().is_some_and(|word| {
+                        super::etcd::operations::OPERATIONS.iter().any(|operation| operation.name == word)
+                    })
                 {
                     first = rest.remove(0);
                 }

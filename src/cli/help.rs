@@ -1,5 +1,6 @@
 //! `quorate help`: prints the list of commands, the help of one command, or the meaning of a message code.
 
+use super::command::{self, Command};
 use super::status;
 use quorate_playbook::codes::CODES;
 use quorate_report::display;
@@ -62,38 +63,6 @@ More: completions, fleet, lsp, man, schema. `quorate help COMMAND|CODE` explains
 Called through a symlink with the name of one of Ansible's commands, such as ansible-playbook, Quorate has its flags, output and
 exit codes.";
 
-/// Names of all commands, for `did you mean`.
-pub(super) const COMMANDS: &[&str] = &[
-    "play",
-    "run",
-    "inventory",
-    "vault",
-    "doc",
-    "config",
-    "galaxy",
-    "plan",
-    "graph",
-    "status",
-    "doctor",
-    "backups",
-    "du",
-    "undo",
-    "etcdctl",
-    "history",
-    "explain",
-    "check",
-    "init",
-    "import",
-    "lsp",
-    "schema",
-    "completions",
-    "man",
-    "lab",
-    "fleet",
-    "help",
-    "version",
-];
-
 /// The help for the only refusal whose code is a word.
 const LOCKED: &str = "locked: Another run holds the lock of the cluster, or no member grants it.\n\n\
 Wait until that run has ended, and run the command again. `quorate status` names the run. The lock of a run that was \
@@ -120,10 +89,8 @@ pub(crate) fn main(args: &[String]) -> u8 {
     }
     let mut words = args.to_vec();
     words.push("--help".into());
-    let is_command =
-        COMMANDS.iter().copied().chain(crate::cli::etcd::operations::names()).any(|name| name == word);
-    if is_command && !matches!(word.as_str(), "help" | "version") {
-        return super::command(&words);
+    if Command::named(word).and_then(Command::definition).is_some() {
+        return command::run(&words);
     }
-    super::report_unknown(Some(word))
+    command::report_unknown(Some(word))
 }

@@ -2,6 +2,7 @@
 
 pub mod adhoc;
 pub(crate) mod check;
+mod command;
 pub mod common;
 mod completions;
 mod config;
@@ -29,7 +30,7 @@ pub(crate) mod units;
 mod unknown_names;
 mod vault;
 
-use crate::cli::etcd::{backups, doctor, du, etcdctl, hosted, import, init, operations, undo};
+use command::commands;
 use error::CommandError;
 use quorate_playbook::settings::Settings;
 use quorate_playbook::settings::release::Release;
@@ -260,98 +261,9 @@ pub fn main(args: Vec<String>) -> ExitCode {
             ));
             status::CANNOT_START
         }
-        _ => command(&rest),
+        _ => command::run(&rest),
     };
     ExitCode::from(code)
-}
-
-/// Runs one of Quorate's own commands. `words` are its name and its arguments.
-fn command(words: &[String]) -> u8 {
-    if words.len() > 1
-        && words[0].starts_with('-')
-        && let Some(words) = short::name_first(&commands(), &play::command(), words)
-    {
-        return command(&words);
-    }
-    crate::cli::etcd::set::only(words)
-        .unwrap_or_else(|| hosted::run(words, |with_inventory| dispatch(with_inventory, words)))
-}
-
-/// Runs the command that the first word names. `typed` is the command line to repeat in messages.
-fn dispatch(words: &[String], typed: &[String]) -> u8 {
-    let rest = words.get(1..).unwrap_or_default();
-    if let Some(expanded) = operations::expanded(play::command, words) {
-        return expanded.map_or_else(|status| status, |words| play::operation(&words, typed));
-    }
-    match words.first().map(String::as_str) {
-        Some("play") => play::main(rest, false),
-        Some("run") => adhoc::main(rest, false),
-        Some("inventory") => inventory::main(rest, false),
-        Some("vault") => vault::main(rest, false),
-        Some("doc") => doc::main(rest, false),
-        Some("config") => config::main(rest, false),
-        Some("galaxy") => galaxy::main(rest, false),
-        Some("explain") => explain::main(rest),
-        Some("plan") => plan_command(rest),
-        Some("graph") => graph::main(rest),
-        Some("history") => history::main(rest),
-        Some("status") => crate::cli::etcd::status::main(rest),
-        Some("doctor") => doctor::main(rest),
-        Some("backups") => backups::main(rest),
-        Some("du") => du::main(rest),
-        Some("undo") => undo::main(rest),
-        Some("etcdctl") => etcdctl::main(rest),
-        Some("check") => check::main(rest),
-        Some("init") => init::main(rest),
-        Some("import") => import::main(rest),
-        Some("lsp") => lsp::main(rest),
-        Some("schema") => schema::main(rest),
-        Some("completions") => completions::main(rest),
-        Some("man") => man::main(rest),
-        Some("lab") => lab::main(rest),
-        Some("fleet") => fleet::main(rest),
-        Some("help") => help::main(rest),
-        Some("-h" | "--help") => help::main(&[]),
-        Some("--version" | "-V" | "version") => {
-            quorate_report::display::out(&version("quorate"));
-            status::DONE
-        }
-        other => report_unknown(other),
-    }
-}
-
-/// Runs `quorate plan`, for playbooks or for an operation.
-fn plan_command(words: &[String]) -> u8 {
-    let operation = short::name_first(&operations::commands().collect::<Vec<_>>(), &plan::command(), words);
-    if let Some(expanded) = operation.and_then(|words| operations::expanded(plan::command, &words)) {
-        return expanded.map_or_else(|status| status, |words| plan::main(&words));
-    }
-    match words.first().filter(|word| !std::path::Path::new(word).exists()) {
-        Some(word) if suggestions::commands_for(word).is_some() => report_unknown(Some(word)),
-        _ => plan::main(words),
-    }
-}
-
-/// Prints that a command does not exist, with suggestions, and returns the exit status.
-fn report_unknown(word: Option<&str>) -> u8 {
-    if let Some((word, meant)) = word.and_then(|word| Some((word, suggestions::commands_for(word)?))) {
-        quorate_report::display::err(&format!("error: `{word}` is not a command; these may help:\n{meant}"));
-        return status::USAGE;
-    }
-    let near = word.and_then(|word| {
-        let near = quorate_yaml::nearest(word, help::COMMANDS.iter().copied().chain(operations::names()));
-        near.first().map(ToString::to_string)
-    });
-    quorate_report::display::err(&match (word, near) {
-        (Some(word), Some(near)) => {
-            format!(
-                "error: `{word}` is not a command; did you mean `{near}`?\n`quorate help` lists all commands"
-            )
-        }
-        (Some(word), None) => format!("error: `{word}` is not a command\n\n{}", help::HELP),
-        (None, _) => help::HELP.to_owned(),
-    });
-    status::USAGE
 }
 
 /// An I/O error as Python prints it.
@@ -360,41 +272,4 @@ fn errno(error: &std::io::Error, path: Option<&std::path::Path>) -> String {
     let words = text.split(" (os error").next().unwrap_or_default();
     let about = path.map_or_else(String::new, |path| format!(": '{}'", path.display()));
     format!("[Errno {}] {words}{about}", error.raw_os_error().unwrap_or(0))
-}
-
-/// The definition of every command, for the reference, manual pages and completions.
-pub(crate) fn commands() -> Vec<(&'static str, clap::Command)> {
-    // the text must not depend on the width of the terminal
-    let all = vec![
-        ("play", play::command()),
-        ("run", adhoc::command()),
-        ("inventory", inventory::command()),
-        ("vault", vault::command()),
-        ("doc", doc::command()),
-        ("config", config::command()),
-        ("galaxy", galaxy::command()),
-        ("plan", plan::command()),
-        ("graph", graph::command()),
-        ("status", crate::cli::etcd::status::command()),
-        ("doctor", doctor::command()),
-        ("backups", backups::command()),
-        ("du", du::command()),
-        ("undo", undo::command()),
-        ("etcdctl", etcdctl::command()),
-        ("history", history::command()),
-        ("check", check::command()),
-        ("init", init::command()),
-        ("import", import::command()),
-        ("lsp", lsp::command()),
-        ("schema", schema::command()),
-        ("completions", completions::command()),
-        ("man", man::command()),
-        ("explain", explain::command()),
-        ("lab", lab::command()),
-        ("fleet", fleet::command()),
-    ];
-    all.into_iter()
-        .chain(operations::commands())
-        .map(|(name, command)| (name, command.max_term_width(100)))
-        .collect()
 }

@@ -73,6 +73,16 @@ pub(crate) fn main(args: &[String]) -> u8 {
     super::run(super::parsed_with(command(), args, &[]), |args: Args| plan(&args, &Arc::default()))
 }
 
+/// The same for an operation, whose command line is parsed.
+pub(super) fn operation(
+    matches: &clap::ArgMatches,
+    playbook: String,
+    shape: CommonArgs,
+) -> Result<u8, CommandError> {
+    let args = <Args as clap::FromArgMatches>::from_arg_matches(matches).map_err(CommandError::usage)?;
+    plan(&Args { playbooks: vec![playbook], shape, ..args }, &Arc::default())
+}
+
 fn plan(args: &Args, preview: &Arc<Preview>) -> Result<u8, CommandError> {
     let mut shape = args.shape.clone();
     (shape.check, shape.diff) = (true, true);

@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Run playbooks, after checking them and the inventory for mistakes.
-#[derive(Debug, Parser)]
+#[derive(Debug, Clone, Parser)]
 #[command(
     name = "quorate play",
     disable_version_flag = true,
@@ -112,24 +112,33 @@ pub fn main(args: &[String], ansible: bool) -> u8 {
     run_args(&mut args, ansible, None)
 }
 
-/// Runs an operation such as `quorate restore`, and returns its exit status. `words` is its command line for `quorate
-/// play`, `typed` is what the user typed. Some playbooks only show what they would do until a variable confirms it. At
+/// Runs an operation such as `quorate restore`, and returns its exit status. `typed` is what the user typed.
+/// Some playbooks only show what they would do until a variable confirms it. At
 /// a terminal, the user can confirm it here. Otherwise, prints the command that confirms it, and returns
 /// [`status::CHANGES_PENDING`].
-pub(crate) fn operation(words: &[String], typed: &[String]) -> u8 {
+pub(super) fn operation(
+    matches: &clap::ArgMatches,
+    playbook: String,
+    shape: CommonArgs,
+    typed: &[String],
+) -> Result<u8, CommandError> {
+    let args = <PlayArgs as clap::FromArgMatches>::from_arg_matches(matches).map_err(CommandError::usage)?;
+    let shown = Some(shape.without_values(typed));
+    Ok(run_and_confirm(
+        PlayArgs { playbooks: vec![playbook], shape, is_operation: true, typed: shown, ..args },
+        typed,
+    ))
+}
+
+fn run_and_confirm(mut original: PlayArgs, typed: &[String]) -> u8 {
     use std::io::IsTerminal as _;
-    let run = |words: &[String]| {
-        let mut args = super::parsed::<PlayArgs>("quorate play", words, false)?;
-        (args.is_operation, args.typed) = (true, Some(args.shape.without_values(typed)));
-        Ok((run_args(&mut args, false, None), args))
-    };
-    let (code, args) = match run(words) {
-        Ok(ran) => ran,
-        Err(status) => return status,
-    };
+
+    let mut args = original.clone();
+    let code = run_args(&mut args, false, None);
     if code != status::DONE || args.shape.check || args.unconfirmed.is_empty() {
         return code;
     }
+
     if let [confirm] = &args.unconfirmed[..]
         && let Some((_, name)) = confirm.split_once('=').filter(|_| !confirm.contains(' '))
         && std::io::stdin().is_terminal()
@@ -139,12 +148,13 @@ pub(crate) fn operation(words: &[String], typed: &[String]) -> u8 {
         if quorate_report::ask::visible(&display::escape_controls(&prompt))
             .is_ok_and(|answer| answer.trim() == name)
         {
-            let variable = ["-e".to_owned(), confirm.clone()];
-            return run(&[words, &variable].concat()).map_or_else(|status| status, |(code, _)| code);
+            original.shape.extra_vars.push(confirm.clone());
+            return run_args(&mut original, false, None);
         }
         display::err("nothing was changed");
         return status::CHANGES_PENDING;
     }
+
     for confirm in args.unconfirmed.iter().filter(|it| *it != quorate_run::summary::OTHER_COMMAND) {
         let confirmed = crate::cli::etcd::operations::confirmed(typed, confirm, args.unconfirmed.len() == 1);
         let command = [vec!["quorate".to_owned()], confirmed].concat();

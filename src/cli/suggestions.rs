@@ -100,14 +100,13 @@ mod tests {
         for (words, commands) in GUESSES {
             for word in *words {
                 assert!(seen.insert(*word), "{word} is there twice");
-                let known = super::super::help::COMMANDS.contains(word);
-                assert!(!known && !crate::cli::etcd::operations::names().any(|name| name == *word), "{word}");
+                let known = crate::cli::command::Command::named(word).is_some();
+                assert!(!known, "{word}");
             }
             for (command, _) in *commands {
                 let mut parts = command.split(' ').skip(1);
                 let name = parts.next().unwrap_or_default();
-                let known = super::super::help::COMMANDS.contains(&name)
-                    || crate::cli::etcd::operations::names().any(|operation| operation == name);
+                let known = crate::cli::command::Command::named(name).is_some();
                 assert!(known, "{command}");
                 for playbook in parts.filter(|part| part.starts_with("playbooks/")) {
                     assert!(

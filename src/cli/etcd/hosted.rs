@@ -17,11 +17,20 @@ use quorate_value::quote::shell;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::PathBuf;
 
-/// The operations that need nothing but what the hosts have.
-pub(super) const OPERATIONS: [&str; 11] =
-    ["sync", "restart", "add", "remove", "replace", "backup", "restore", "recover", "defrag", "set", "renew"];
-/// Those of them that take members out of the member list.
-const REBUILDING: [&str; 6] = ["sync", "add", "remove", "replace", "restore", "recover"];
+/// What a command does to the cluster.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    KeepsMembers,
+    /// It needs the key of a client.
+    Renews,
+    /// It may take any member out of the member list.
+    Rebuilds,
+    // These do so for the hosts that they name.
+    Adds,
+    Removes,
+    Replaces,
+}
+
 const OPTIONS: [&str; 4] = ["--host", "--peer-url", "--statefulset", "--context"];
 
 /// Adds these options to a command.
@@ -68,53 +77,88 @@ pub(crate) fn has_written(inventories: &[String]) -> bool {
     inventories.iter().any(|source| std::path::Path::new(source).starts_with(folder()))
 }
 
-/// Calls `act` with the command line, in which an inventory has replaced `--host`.
-pub(crate) fn run(words: &[String], act: impl FnOnce(&[String]) -> u8) -> u8 {
-    let Some((names, rest, matches)) = parse(words) else { return act(words) };
-    let operation = names.last().map_or("", String::as_str);
-    if let Some(set) = statefulset::Named::of(&matches) {
-        let done = set.read().and_then(|found| {
-            let named = named_hosts(&matches, operation);
-            if let Some(host) =
-                named.iter().find(|host| operation == "replace" && !found.pods.iter().any(|pod| pod == *host))
-            {
-                return Err(without_member(operation, host, &found.pods));
-            }
-            let inventory = private_folder(&found.key)?.join("inventory.yml");
-            write(&inventory, &found.inventory(true))?;
-            Ok(act(
-                &[names, &[format!("--inventory={}", inventory.display())], &without_options(&rest)].concat()
-            ))
-        });
-        return crate::cli::finish(done, false);
+/// Calls `act` with the options, in which an inventory stands for `--host` or `--statefulset`.
+pub(super) fn run(
+    matches: &ArgMatches,
+    mut shape: CommonArgs,
+    purpose: Purpose,
+    is_real: bool,
+    act: impl FnOnce(CommonArgs) -> Result<u8, CommandError>,
+) -> Result<u8, CommandError> {
+    if let Some(set) = statefulset::Named::of(matches) {
+        shape.inventory = vec![inventory_of_pods(&set, matches, purpose)?];
+        return act(shape);
     }
-    let done = prepare(&matches, operation).and_then(|site| {
-        let rebuilds = REBUILDING.contains(&names[0].as_str()) && !matches.get_flag("check");
-        let was_unfinished = site.unfinished.exists();
-        if rebuilds {
-            write(&site.unfinished, &site.hosts.join("\n"))?;
+    if !matches.contains_id("host") {
+        return act(shape);
+    }
+
+    let site = prepare(matches, &mut shape, purpose)?;
+    let rebuilds = is_real && !matches!(purpose, Purpose::KeepsMembers | Purpose::Renews);
+    let was_unfinished = site.unfinished.exists();
+    if rebuilds {
+        write(&site.unfinished, &site.hosts.join("\n"))?;
+    }
+    if purpose == Purpose::Renews {
+        site.forget_keys();
+        import::write_keys(&site.pki, site.keys.as_ref())?;
+    }
+
+    let code = crate::cli::finish(act(shape), false);
+
+    if purpose == Purpose::Renews {
+        site.forget_keys();
+    }
+    let is_over = code == status::DONE || code == status::CHANGES_PENDING && !was_unfinished;
+    if is_over && rebuilds {
+        std::fs::remove_file(&site.unfinished).ok();
+    }
+    Ok(code)
+}
+
+/// The same for a command that is no operation, and whose `main` reads its own words. That reports wrong ones.
+pub(crate) fn look(command: Command, words: &[String], main: fn(&[String]) -> u8) -> u8 {
+    // `doctor` examines hosts without an inventory
+    let imports_hosts = command.get_name() != "quorate doctor";
+    let full = short::expand_options(&command, words);
+    let Ok(matches) = command.no_binary_name(true).try_get_matches_from(&full) else { return main(words) };
+    if !(matches.contains_id("statefulset") || imports_hosts && matches.contains_id("host")) {
+        return main(words);
+    }
+
+    let act = |shape: CommonArgs| {
+        let mut options = vec![format!("--inventory={}", shape.inventory[0])];
+        if !matches.contains_id("user") {
+            options.extend(shape.user.map(|user| format!("--user={user}")));
         }
-        let renews = operation == "renew";
-        if renews {
-            site.forget_keys();
-            import::write_keys(&site.pki, site.keys.as_ref())?;
-        }
-        let code = act(&[names, &site.options, &without_options(&rest)].concat());
-        if renews {
-            site.forget_keys();
-        }
-        let is_over = code == status::DONE || code == status::CHANGES_PENDING && !was_unfinished;
-        if is_over && rebuilds {
-            std::fs::remove_file(&site.unfinished).ok();
-        }
-        Ok(code)
-    });
-    crate::cli::finish(done, false)
+        Ok(main(&[options, without_options(&full)].concat()))
+    };
+    let shape = CommonArgs::from_arg_matches(&matches).map_err(CommandError::usage);
+    crate::cli::finish(shape.and_then(|shape| run(&matches, shape, Purpose::KeepsMembers, false, act)), false)
+}
+
+/// Writes the inventory of a StatefulSet, and returns its path.
+fn inventory_of_pods(
+    set: &statefulset::Named,
+    matches: &ArgMatches,
+    purpose: Purpose,
+) -> Result<String, CommandError> {
+    let found = set.read()?;
+    let is_unknown = |host: &&str| !found.pods.iter().any(|pod| pod == host);
+    if purpose == Purpose::Replaces
+        && let Some(host) = named_hosts(matches, purpose).into_iter().find(is_unknown)
+    {
+        return Err(without_member(purpose, host, &found.pods));
+    }
+
+    let inventory = private_folder(&found.key)?.join("inventory.yml");
+    write(&inventory, &found.inventory(true))?;
+    Ok(inventory.display().to_string())
 }
 
 /// The single hosts whose members an operation changes.
-fn named_hosts<'a>(matches: &'a ArgMatches, operation: &str) -> Vec<&'a str> {
-    if !["add", "remove", "replace"].contains(&operation) {
+fn named_hosts(matches: &ArgMatches, purpose: Purpose) -> Vec<&str> {
+    if !matches!(purpose, Purpose::Adds | Purpose::Removes | Purpose::Replaces) {
         return Vec::new();
     }
     let given = matches.get_many::<String>(operations::POSITIONAL).into_iter().flatten();
@@ -123,33 +167,16 @@ fn named_hosts<'a>(matches: &'a ArgMatches, operation: &str) -> Vec<&'a str> {
 }
 
 /// The refusal of an operation on a host that is none of the cluster's `hosts`.
-fn without_member(operation: &str, host: &str, hosts: &[String]) -> CommandError {
+fn without_member(purpose: Purpose, host: &str, hosts: &[String]) -> CommandError {
     let mut message =
         format!("{host} is no host of this cluster, which has {}. Nothing was changed", hosts.join(", "));
-    if let ("add", Some(first)) = (operation, hosts.first()) {
+    if let (Purpose::Adds, Some(first)) = (purpose, hosts.first()) {
         message = format!(
             "{message}\nIf etcd is set up there for this cluster, name that host in --host, too. A new host needs an \
              inventory: run `quorate import {first}`, give the host a line with `etcd_keep: false`, and run `quorate add {host}`"
         );
     }
     CommandError::start(message)
-}
-
-/// The name of a command with `--host`, such as `plan restart`, its other words, and their meaning. The command itself
-/// reports a wrong command line.
-fn parse(words: &[String]) -> Option<(&[String], Vec<String>, ArgMatches)> {
-    words.iter().find(|word| word.starts_with("--h") || word.starts_with("--st"))?;
-    let (names, rest) = words.split_at_checked(if words[0] == "plan" { 2 } else { 1 })?;
-    let command = match names {
-        [_, name] => operations::for_plan(name)?,
-        _ => crate::cli::commands().into_iter().find(|(name, _)| *name == names[0])?.1,
-    };
-    command.get_arguments().find(|arg| arg.get_id() == "statefulset").filter(|_| names[0] != "import")?;
-    let rest = short::expand_options(&command, rest);
-    let matches = command.try_get_matches_from([&names[..1], &rest].concat()).ok()?;
-    // `doctor` examines hosts without an inventory
-    (matches.contains_id("statefulset") || matches.contains_id("host") && names[0] != "doctor")
-        .then_some((names, rest, matches))
 }
 
 fn without_options(words: &[String]) -> Vec<String> {
@@ -167,8 +194,6 @@ fn without_options(words: &[String]) -> Vec<String> {
 
 /// A cluster whose inventory is written.
 struct Site {
-    /// The options that replace `--host`.
-    options: Vec<String>,
     hosts: Vec<String>,
     /// The file with the hosts of an operation that has not ended.
     unfinished: PathBuf,
@@ -186,14 +211,14 @@ impl Site {
 }
 
 /// A learner stays one, unless the operation adds its host.
-fn prepare(matches: &ArgMatches, operation: &str) -> Result<Site, CommandError> {
-    let mut shape = CommonArgs::from_arg_matches(matches).map_err(CommandError::usage)?;
+fn prepare(matches: &ArgMatches, shape: &mut CommonArgs, purpose: Purpose) -> Result<Site, CommandError> {
     let mut hosts: Vec<String> = matches.get_many("host").into_iter().flatten().cloned().collect();
     let (peer, had_user) = (matches.get_one::<Endpoint>("peer-url"), shape.user.clone());
-    split_user(&mut hosts, &mut shape)?;
+    split_user(&mut hosts, shape)?;
     if had_user.is_some() && had_user != shape.user {
         return Err(CommandError::usage("-u and --host name different users"));
     }
+
     let port = peer.map(|peer| format!("-{}", peer.address())).unwrap_or_default();
     let name = format!("{}{port}", hosts[0]).replace([':', '[', ']', '%'], "-");
     let folder = folder().join(&name);
@@ -202,29 +227,24 @@ fn prepare(matches: &ArgMatches, operation: &str) -> Result<Site, CommandError> 
     let earlier: Vec<String> =
         earlier.lines().filter(|host| discovery::is_host_name(host)).map(str::to_owned).collect();
     let wanted = import::Wanted { hosts: &hosts, earlier: &earlier, peer, cluster: None, keys: None };
-    let (mut found, keys) = import::examine(&shape, wanted)?;
+    let (mut found, keys) = import::examine(shape, wanted)?;
     found.adopted = true;
+
     let (present, mut removed) = (found.hosts(), Vec::new());
-    for host in named_hosts(matches, operation) {
+    for host in named_hosts(matches, purpose) {
         let is_in = |hosts: &[String]| hosts.iter().any(|known| known == host);
-        match operation {
-            "add" if is_in(&present) => found.make_voter(host),
+        match purpose {
+            Purpose::Adds if is_in(&present) => found.make_voter(host),
             _ if is_in(&present) => {}
-            "remove" if is_in(&earlier) => removed.push(host.to_owned()),
-            _ => return Err(without_member(operation, host, &present)),
+            Purpose::Removes if is_in(&earlier) => removed.push(host.to_owned()),
+            _ => return Err(without_member(purpose, host, &present)),
         }
     }
+
     private_folder(&name)?;
     write(&inventory, &found.inventory_for(&selecting(&hosts, peer), &removed))?;
-    let mut options = vec![format!("--inventory={}", inventory.display())];
-    options.extend(shape.user.filter(|_| had_user.is_none()).map(|user| format!("--user={user}")));
-    Ok(Site {
-        options,
-        hosts: [found.machines(), removed].concat(),
-        unfinished,
-        pki: folder.join("files/pki"),
-        keys,
-    })
+    shape.inventory = vec![inventory.display().to_string()];
+    Ok(Site { hosts: [found.machines(), removed].concat(), unfinished, pki: folder.join("files/pki"), keys })
 }
 
 /// Creates the folder for the inventory of one cluster.

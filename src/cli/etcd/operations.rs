@@ -1,22 +1,25 @@
 //! Short names for the operations of a cluster: `quorate replace HOST` runs `playbooks/etcd-replace.yml -l HOST`.
 //!
 //! In: a command line with the flags of an operation ([`table`]) and those of `quorate play` (or `quorate plan`), in
-//! any order. Out: the command line of `quorate play`, in which the flags of the operation are variables.
+//! any order. Out: a playbook and the options for it, in which the flags of the operation are variables.
 
 mod table;
 
-use super::{init, store};
+use super::{hosted, init, store};
 use crate::cli::common::CommonArgs;
 use crate::cli::error::CommandError;
-use crate::cli::{play, project, short};
+use crate::cli::{plan, play, project, short};
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches as _};
 use quorate_report::display;
 use std::path::{Path, PathBuf};
 pub(super) use table::duration;
-use table::{Argument, Effect, Flag, OPERATIONS, Operation};
+use table::{Argument, Effect, Flag};
+pub(crate) use table::{OPERATIONS, Operation};
 
 /// The ID of the positional argument of `quorate play` and `quorate plan`, which an operation replaces with its own.
 pub(super) const POSITIONAL: &str = "playbooks";
+
+const TIMER: &str = "etcd-timer.yml";
 
 /// The options of `quorate play` that the help of an operation shows. The others work, too.
 const SHOWN: [&str; 9] = [
@@ -31,27 +34,11 @@ const SHOWN: [&str; 9] = [
     "ask_become_pass",
 ];
 
-/// The names of all operations.
-pub(crate) fn names() -> impl Iterator<Item = &'static str> {
-    OPERATIONS.iter().map(|operation| operation.name)
-}
-
-/// The definitions of all operations, for help, manual pages and completions.
-pub(crate) fn commands() -> impl Iterator<Item = (&'static str, Command)> {
-    OPERATIONS.iter().map(|operation| (operation.name, operation.command(play::command())))
-}
-
-/// The definition of `quorate plan NAME`.
-pub(super) fn for_plan(name: &str) -> Option<Command> {
-    Some(OPERATIONS.iter().find(|operation| operation.name == name)?.command(crate::cli::plan::command()))
-}
-
-/// The command line of `base` (`quorate play` or `quorate plan`) for an operation; `None` if the first word is not an
-/// operation. If the operation cannot run, prints the reason, and returns the exit status.
-pub(crate) fn expanded(base: fn() -> Command, words: &[String]) -> Option<Result<Vec<String>, u8>> {
-    let (name, rest) = words.split_first()?;
-    let operation = OPERATIONS.iter().find(|operation| operation.name == name)?;
-    Some(operation.expand(base(), rest))
+/// Whether an operation is carried out, or only shown.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Mode {
+    Play,
+    Plan,
 }
 
 /// The arguments that repeat the operation `typed` with the confirmation that it has asked for. `confirm` has the form
@@ -80,7 +67,7 @@ pub(crate) fn confirmed(typed: &[String], confirm: &str, one_cluster: bool) -> V
 
 impl Operation {
     /// `base` with the arguments and the help of this operation.
-    fn command(&self, base: Command) -> Command {
+    pub(crate) fn command(&self, base: Command) -> Command {
         let positional = match self.argument {
             Argument::Nothing => Arg::new(POSITIONAL).hide(true),
             Argument::Hosts { help, .. } => Arg::new(POSITIONAL).value_name("HOST").help(help),
@@ -112,68 +99,96 @@ impl Operation {
                 _ => arg.hide(true),
             });
         let command = command.next_help_heading(None).args(self.flags.iter().map(Flag::arg));
-        if super::hosted::OPERATIONS.contains(&name) { super::hosted::with_options(command) } else { command }
+        if self.without_project.is_some() { hosted::with_options(command) } else { command }
     }
 
-    fn expand(&self, base: Command, rest: &[String]) -> Result<Vec<String>, u8> {
+    /// Runs it with the words after its name, and returns the exit status.
+    pub(crate) fn run(&self, mode: Mode, rest: &[String]) -> u8 {
+        let base = if mode == Mode::Plan { plan::command() } else { play::command() };
+        crate::cli::run(self.parse(base, rest), |matches| {
+            let act = |mut shape| {
+                let playbook = self.apply(&matches, &mut shape)?;
+                match mode {
+                    Mode::Play => {
+                        play::operation(&matches, playbook, shape, &[&[self.name.to_owned()], rest].concat())
+                    }
+                    Mode::Plan => plan::operation(&matches, playbook, shape),
+                }
+            };
+
+            let shape = CommonArgs::from_arg_matches(&matches).map_err(CommandError::usage)?;
+            let is_real = mode == Mode::Play && !shape.check;
+            match self.without_project {
+                Some(purpose) => hosted::run(&matches, shape, purpose, is_real, act),
+                None => act(shape),
+            }
+        })
+    }
+
+    fn parse(&self, base: Command, rest: &[String]) -> Result<ArgMatches, u8> {
         // a shortened option of `base` keeps its meaning, whichever flags the operation has
         let rest = short::expand_options(&base, rest);
         if self.name == "backup" && rest.iter().any(|word| word.starts_with("--encrypt")) {
             let cure = "there is no option `--encrypt`: `quorate backup --passphrase-file FILE` encrypts the snapshot";
             return Err(CommandError::usage(cure).report(false));
         }
-        let command = self.command(base);
-        let rest = short::expand_options(&command, &rest);
-        let matches = crate::cli::parse_words(command.clone(), self.title, &rest, false)?;
-        let is_own = |arg: &Arg| self.flags.iter().any(|flag| arg.get_id() == flag.name);
-        let options = short::options(&command, &rest, |arg| !is_own(arg));
-        self.words(&matches, options).map_err(|error| error.report(false))
+        crate::cli::parse_words(self.command(base), self.title, &rest, false)
     }
 
-    /// The playbook, the variables, and `options`, which come last so that `-e` overrides a flag.
-    fn words(&self, matches: &ArgMatches, options: Vec<String>) -> Result<Vec<String>, CommandError> {
-        let given: Vec<&String> = matches.get_many(POSITIONAL).into_iter().flatten().collect();
-        let shape = CommonArgs::from_arg_matches(matches).map_err(CommandError::usage)?;
-        let mut words = self.argument_words(&given, &shape)?;
-        let mut playbook =
-            if given.is_empty() { self.playbook } else { self.argument.playbook(self.playbook) };
-        if matches.try_contains_id("every").unwrap_or(false) {
-            playbook = "etcd-timer.yml";
-        }
-        for flag in self.flags {
-            if let Effect::Runs(other) = flag.effect
-                && matches.get_flag(flag.name)
-            {
-                playbook = other;
-            }
-        }
+    /// Adds the hosts and variables of its arguments and flags to `shape`, and returns the path of the playbook.
+    fn apply(&self, matches: &ArgMatches, shape: &mut CommonArgs) -> Result<String, CommandError> {
+        let given: Vec<&str> =
+            matches.get_many::<String>(POSITIONAL).into_iter().flatten().map(String::as_str).collect();
+        let mut variables = self.variables_of_argument(&given, shape)?;
+        variables.extend(self.sets.iter().copied().map(str::to_owned));
+
+        let playbook = self.playbook_for(matches, &given);
         print_update_note();
         let path = project::operation_playbook(playbook, &shape.inventory)?;
-        words.extend(self.sets.iter().flat_map(|setting| ["-e".to_owned(), (*setting).to_owned()]));
+
         let mut for_timer = Vec::new();
         for flag in self.flags {
-            let set = flag.words(matches, || only_cluster(&shape))?;
-            let is_for_timer = playbook == "etcd-timer.yml" && flag.name != "every";
-            if is_for_timer { &mut for_timer } else { &mut words }.extend(set);
+            let Some(set) = flag.variables(matches, || only_cluster(shape))? else { continue };
+            if playbook == TIMER && flag.name != "every" {
+                for_timer.extend(["-e".to_owned(), set]);
+            } else {
+                variables.push(set);
+            }
         }
-        if playbook == "etcd-timer.yml" {
-            words.extend(timer_arguments(for_timer, &shape));
+        if playbook == TIMER {
+            variables.extend(timer_arguments(for_timer, shape));
         }
-        Ok([vec![path.display().to_string()], words, options].concat())
+
+        // The user's own come last, so that `-e` overrides a flag.
+        shape.extra_vars.splice(0..0, variables);
+        if matches!(self.argument, Argument::Hosts { .. }) && !given.is_empty() {
+            shape.limit.insert(0, given.join(","));
+        }
+        Ok(path.display().to_string())
     }
 
-    /// Converts the positional arguments to options.
-    fn argument_words(&self, given: &[&String], shape: &CommonArgs) -> Result<Vec<String>, CommandError> {
+    fn playbook_for(&self, matches: &ArgMatches, given: &[&str]) -> &'static str {
+        let of_flag = self.flags.iter().rev().find_map(|flag| match flag.effect {
+            Effect::Runs(other) if matches.get_flag(flag.name) => Some(other),
+            _ => None,
+        });
+        match of_flag {
+            Some(other) => other,
+            None if matches.try_contains_id("every").unwrap_or(false) => TIMER,
+            None if given.is_empty() => self.playbook,
+            None => self.argument.playbook(self.playbook),
+        }
+    }
+
+    /// Checks the positional arguments, and returns the variables that they set.
+    fn variables_of_argument(&self, given: &[&str], shape: &CommonArgs) -> Result<Vec<String>, CommandError> {
         let name = self.name;
         let usage = format!("`quorate {name}{}`", self.argument.usage());
         let wrong = |text: String| Err(CommandError::usage(text));
         match (&self.argument, given) {
-            (Argument::Nothing, [word]) if name == "backup" && matches!(word.as_str(), "list" | "ls") => {
-                wrong(
-                    "`quorate backup` saves a new backup; to list the saved ones, run `quorate backups`"
-                        .into(),
-                )
-            }
+            (Argument::Nothing, [word]) if name == "backup" && matches!(*word, "list" | "ls") => wrong(
+                "`quorate backup` saves a new backup; to list the saved ones, run `quorate backups`".into(),
+            ),
             (Argument::Nothing, [word, ..]) => wrong(format!(
                 "unexpected argument `{word}`; for the arguments of `quorate {name}`, run `quorate help {name}`"
             )),
@@ -189,29 +204,24 @@ impl Operation {
                 let there: String = there.iter().map(|command| format!("\n  {command}")).collect();
                 wrong(format!("no {} given: {usage}{heading}{there}", what.to_lowercase()))
             }
-            (_, []) => Ok(Vec::new()),
-            (Argument::Hosts { .. }, _) => {
-                Ok(vec!["-l".into(), given.iter().map(|host| host.as_str()).collect::<Vec<_>>().join(",")])
-            }
+            (_, []) | (Argument::Hosts { .. }, _) => Ok(Vec::new()),
             (Argument::Value { variable: name @ "etcd_settings", .. }, _) => {
-                let all = given.iter().map(|word| word.as_str()).collect::<Vec<_>>().join(",");
+                let all = given.join(",");
                 quorate_planner::setting::Setting::parse_all(&all).map_err(CommandError::usage)?;
-                Ok(variable(name, &all))
+                Ok(vec![variable(name, &all)])
             }
             (Argument::Value { variable: name @ "etcd_version", .. }, [value]) => {
-                Ok(variable(name, value.trim_start_matches('v')))
+                Ok(vec![variable(name, value.trim_start_matches('v'))])
             }
             (Argument::Value { variable: name, .. }, [value]) if store::remote(value).is_some() => {
                 let file = with_inventory(shape, |session| session.local_file(value))?;
-                Ok(variable(name, &file.to_string_lossy()))
+                Ok(vec![variable(name, &file.to_string_lossy())])
             }
-            (Argument::Value { variable: name, .. }, [value]) => Ok(variable(name, value)),
+            (Argument::Value { variable: name, .. }, [value]) => Ok(vec![variable(name, value)]),
             (Argument::Value { .. }, [_, word, ..]) => {
                 wrong(format!("unexpected argument `{word}`: `quorate {name}` takes only one value"))
             }
-            (Argument::FromTo, [from, to]) => {
-                Ok([variable("etcd_from", from), variable("etcd_to", to)].concat())
-            }
+            (Argument::FromTo, [from, to]) => Ok(vec![variable("etcd_from", from), variable("etcd_to", to)]),
             (Argument::FromTo, _) => wrong(format!("expected two hosts or none: {usage}")),
         }
     }
@@ -245,34 +255,33 @@ impl Flag {
         }
     }
 
-    /// The options `-e` for this flag; none if it is not on the command line.
-    fn words(
+    /// The value of `-e` for this flag; `None` if it is not on the command line.
+    fn variables(
         &self,
         matches: &ArgMatches,
         cluster: impl FnOnce() -> Result<String, CommandError>,
-    ) -> Result<Vec<String>, CommandError> {
+    ) -> Result<Option<String>, CommandError> {
         if matches.value_source(self.name) != Some(clap::parser::ValueSource::CommandLine) {
-            return Ok(Vec::new());
+            return Ok(None);
         }
         let values = || {
             let values = matches.get_many::<String>(self.name).into_iter().flatten();
             values.map(String::as_str).collect::<Vec<_>>().join(",")
         };
         Ok(match self.effect {
-            Effect::Sets(settings) => vec!["-e".into(), settings.into()],
-            Effect::Runs(_) => Vec::new(),
+            Effect::Sets(settings) => Some(settings.into()),
+            Effect::Runs(_) => None,
             Effect::Direct => return Err(CommandError::usage(format!("write --{} in full", self.name))),
-            Effect::Confirms(name) => variable(name, &cluster()?),
-            Effect::Hosts(name) | Effect::Value { variable: name, .. } => variable(name, &values()),
+            Effect::Confirms(name) => Some(variable(name, &cluster()?)),
+            Effect::Hosts(name) | Effect::Value { variable: name, .. } => Some(variable(name, &values())),
         })
     }
 }
 
-/// The option `-e` that sets a variable to exactly this text, which is never taken for a template.
-fn variable(name: &str, value: &str) -> Vec<String> {
+/// The value of `-e` that sets a variable to exactly this text, which is never taken for a template.
+fn variable(name: &str, value: &str) -> String {
     let is_plain = value.chars().all(|c| c.is_ascii_alphanumeric() || "_-./:,@+".contains(c));
-    let set = if is_plain { format!("{name}={value}") } else { format!("{{{name}: {}}}", literal(value)) };
-    vec!["-e".into(), set]
+    if is_plain { format!("{name}={value}") } else { format!("{{{name}: {}}}", literal(value)) }
 }
 
 /// Text as a YAML scalar that is not a template.
@@ -284,9 +293,9 @@ fn literal(text: &str) -> String {
     format!("!unsafe \"{}\"", text.chars().map(escape).collect::<String>())
 }
 
-/// The option `-e` with the arguments for the runs of the timer: `words`, and what this run needs to connect. The
+/// The value of `-e` with the arguments for the runs of the timer: `words`, and what this run needs to connect. The
 /// user's own `-e` are left out: they may have secrets, and every user can read a unit.
-fn timer_arguments(mut words: Vec<String>, shape: &CommonArgs) -> Vec<String> {
+fn timer_arguments(mut words: Vec<String>, shape: &CommonArgs) -> Option<String> {
     let mut add = |option: &str, value: &dyn std::fmt::Display| words.push(format!("--{option}={value}"));
     shape.limit.iter().for_each(|hosts| add("limit", hosts));
     shape.vault_id.iter().for_each(|id| add("vault-id", id));
@@ -295,10 +304,10 @@ fn timer_arguments(mut words: Vec<String>, shape: &CommonArgs) -> Vec<String> {
     shape.private_key.iter().for_each(|file| add("private-key", &file.display()));
     shape.become_password_file.iter().for_each(|file| add("become-password-file", &file.display()));
     if words.is_empty() {
-        return words;
+        return None;
     }
     let words: Vec<String> = words.iter().map(|word| literal(word)).collect();
-    vec!["-e".into(), format!("{{etcd_backup_arguments: [{}]}}", words.join(", "))]
+    Some(format!("{{etcd_backup_arguments: [{}]}}", words.join(", ")))
 }
 
 /// The name of the cluster that a run works on. With several, `--yes` could confirm more than the user means.
@@ -359,8 +368,15 @@ mod tests {
             ("sync -v --clients", "clients.yml -v"),
             ("backup --every 1h", "timer.yml -e etcd_backup_schedule=hourly"),
         ] {
-            let words = expanded(play::command, &split(typed)).unwrap().unwrap();
-            assert_eq!(words.join(" "), format!("playbooks/etcd-{meant}"));
+            let words = split(typed);
+            let operation = OPERATIONS.iter().find(|operation| operation.name == words[0]).unwrap();
+            let matches = operation.parse(play::command(), &words[1..]).unwrap();
+            let mut shape = CommonArgs::from_arg_matches(&matches).unwrap();
+            let playbook = operation.apply(&matches, &mut shape).unwrap();
+
+            let meant = play::command().get_matches_from(split(&format!("play playbooks/etcd-{meant}")));
+            assert_eq!(Some(&playbook), meant.get_one(POSITIONAL));
+            assert_eq!(format!("{shape:?}"), format!("{:?}", CommonArgs::from_arg_matches(&meant).unwrap()));
         }
     }
 

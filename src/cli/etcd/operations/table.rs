@@ -1,5 +1,6 @@
 //! The operations: their playbooks, arguments, flags and help. Each flag sets variables of the playbook.
 
+use crate::cli::etcd::hosted::Purpose;
 use std::time::Duration;
 
 /// The positional argument of an operation.
@@ -44,8 +45,8 @@ pub(super) struct Flag {
     pub(super) help: &'static str,
 }
 
-pub(super) struct Operation {
-    pub(super) name: &'static str,
+pub(crate) struct Operation {
+    pub(crate) name: &'static str,
     /// `quorate NAME`.
     pub(super) title: &'static str,
     pub(super) playbook: &'static str,
@@ -53,6 +54,8 @@ pub(super) struct Operation {
     /// Variables that the operation always sets, unless the command line sets them.
     pub(super) sets: &'static [&'static str],
     pub(super) flags: &'static [Flag],
+    /// Set if it needs nothing but what the hosts have, so that it takes `--host`.
+    pub(super) without_project: Option<Purpose>,
     pub(super) about: &'static str,
     pub(super) details: &'static str,
 }
@@ -70,6 +73,7 @@ const PLAIN: Operation = Operation {
     argument: Argument::Nothing,
     sets: &[],
     flags: &[],
+    without_project: None,
     about: "",
     details: "",
 };
@@ -85,8 +89,9 @@ const fn value(variable: &'static str, what: &'static str, convert: Convert) -> 
 const PASSPHRASE: Effect = value("etcd_backup_passphrase", "FILE", |file| Ok(file.to_owned()));
 
 #[rustfmt::skip] // one line for each flag
-pub(super) const OPERATIONS: &[Operation] = &[
+pub(crate) const OPERATIONS: &[Operation] = &[
     operation!("sync", "etcd-sync.yml",
+        without_project: Some(Purpose::Rebuilds),
         about: "Create clusters, and change them to match the inventory",
         flags: &[
             flag("remove-members", value("etcd_sync_destroy", "COUNT", count), "Confirm that so many members may be removed; one needs no confirmation, unless the inventory sets etcd_sync_destroy: 0"),
@@ -97,11 +102,13 @@ pub(super) const OPERATIONS: &[Operation] = &[
         details: "A new host in the inventory gets a member, and the member of a deleted host is removed. A host that has lost its data gets a new member. If the run is interrupted, the same command finishes it.",
     ),
     operation!("restart", "etcd-restart.yml",
+        without_project: Some(Purpose::KeepsMembers),
         about: "Restart members one by one, the leader last",
         argument: Argument::Hosts { required: false, help: "Hosts whose members to restart. Default: all" },
         details: "The leader first transfers its leadership. A restart that would break the quorum is refused.",
     ),
     operation!("set", "etcd-set.yml",
+        without_project: Some(Purpose::KeepsMembers),
         about: "Change settings of an imported cluster in its own files, and restart its members one by one",
         argument: Argument::Value { variable: "etcd_settings", what: "SETTING", help: "One or more of NAME=VALUE, such as quota-backend-bytes=8G or auto-compaction-retention=24h. NAME= removes a setting" },
         flags: &[
@@ -116,16 +123,19 @@ pub(super) const OPERATIONS: &[Operation] = &[
         details: "Replicas reboot first, each primary after a switchover, and etcd's leader last. A host is fully back before the next one reboots. If the run is interrupted, run it again for the remaining hosts.",
     ),
     operation!("add", "etcd-add.yml",
+        without_project: Some(Purpose::Adds),
         about: "Add a host of the inventory as a member, and update all clients",
         argument: Argument::Hosts { required: true, help: "Hosts to add, one after another" },
         details: "First add the host to the inventory, with an etcd_seq that no other member has. If the run is interrupted, the same command finishes it.",
     ),
     operation!("remove", "etcd-rm.yml",
+        without_project: Some(Purpose::Removes),
         about: "Remove a member from its cluster, update all clients, and purge its host",
         argument: Argument::Hosts { required: true, help: "Hosts whose members to remove" },
         details: "The member is removed even if its host does not answer. Afterwards delete the host from the inventory.",
     ),
     operation!("replace", "etcd-replace.yml",
+        without_project: Some(Purpose::Replaces),
         about: "Replace a dead member with a new one on the same host",
         argument: Argument::Hosts { required: true, help: "Host that was rebuilt, or whose data is lost" },
         flags: &[flag("discard-data", Effect::Sets("etcd_replace_intact=true"), "Replace the member although it still has its data, for example if that is damaged")],
@@ -144,6 +154,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         details: "A snapshot is saved first, and the leader is upgraded last. If the run is interrupted, the same command finishes it.",
     ),
     operation!("backup", "etcd-backup.yml",
+        without_project: Some(Purpose::KeepsMembers),
         about: "Save a snapshot of each cluster on the controller, now or regularly",
         flags: &[
             flag("every", value("etcd_backup_schedule", "INTERVAL", schedule), "Set up a systemd timer on the controller that runs this command, which needs sudo there: 15m, 1h, 1d, a value for OnCalendar, or `never` to remove it"),
@@ -156,6 +167,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         details: "A snapshot contains every secret in the store: encrypt it, or keep it where only you can read it. `quorate backups` lists the snapshots. Older ones are deleted as etcd_backup_keep and etcd_backup_retention in the inventory say.\n\nFor backups that go on while the controller is off or lost, set these variables in the inventory, and run `quorate sync`: etcd_backup_on_members (such as 1h), etcd_backup_recipients (a list of public keys from age-keygen), etcd_backup_copy (a second location) and, for restores, etcd_backup_identity (the file with the private key). The members copy by themselves, so for HOST:FOLDER, root on each member needs an ssh key and the host key of HOST. Encrypted backups include the CA and the passwords of the project.",
     ),
     operation!("restore", "etcd-restore.yml",
+        without_project: Some(Purpose::Rebuilds),
         about: "Restore a whole cluster from a snapshot; every later write is lost",
         argument: Argument::Value { variable: "etcd_snapshot", what: "FILE", help: "The snapshot: a file, HOST:FOLDER/NAME or s3://BUCKET/FOLDER/NAME. `quorate backups` lists them" },
         flags: &[
@@ -167,6 +179,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         details: "The old data directories are renamed, not deleted. If the run is interrupted, the same command finishes it. To bring back some keys and keep all other writes, use `quorate undo`.",
     ),
     operation!("recover", "etcd-recover.yml",
+        without_project: Some(Purpose::Rebuilds),
         about: "Rebuild a cluster that has lost its majority, from the member with the newest data",
         flags: &[
             flag("yes", Effect::Confirms("etcd_recover"), "Rebuild it. Without this flag, the command shows which data is left"),
@@ -176,6 +189,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         details: "This is the last resort: writes that the surviving member did not receive are lost. If a majority still has its data, the command refuses. If the run is interrupted, the same command finishes it.",
     ),
     operation!("renew", "etcd-cert.yml",
+        without_project: Some(Purpose::Renews),
         about: "Renew all certificates of members and clients now, whatever their dates",
         sets: &["etcd_cert=renew"],
         flags: &[
@@ -202,6 +216,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         details: "The command records the application in the variable etcd_apps of the inventory, and writes a folder to copy to the application. The prefix is enforced only with `etcd_auth: true`. `quorate renew` renews the certificate in that folder.",
     ),
     operation!("defrag", "etcd-defrag.yml",
+        without_project: Some(Purpose::KeepsMembers),
         about: "Give free pages of the store back to the disk, one member at a time",
         flags: &[
             flag("compact", Effect::Sets("etcd_compact=true"), "Compact the history first, so that more pages are free. `quorate undo` then needs a snapshot"),
