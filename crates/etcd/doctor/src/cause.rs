@@ -488,6 +488,7 @@ fn code_of(reason: &Reason) -> &'static str {
         | Reason::NoProgress(_)
         | Reason::Restore(_)
         | Reason::Upgrade(_)
+        | Reason::Due(Due::Odd { .. })
         | Reason::Migrate(_) => "membership",
     }
 }

@@ -185,7 +185,9 @@ impl Setup {
                     || self.property("ActiveState") != "inactive"
                     || self.is_masked()
             }
-            Runtime::StaticPod => self.launcher.name.starts_with("/etc/kubernetes/manifests/"),
+            Runtime::StaticPod | Runtime::StatefulSet => {
+                self.launcher.name.starts_with("/etc/kubernetes/manifests/")
+            }
             Runtime::Docker | Runtime::Podman => {
                 self.launcher.container.as_ref().is_some_and(|it| it.is_active)
             }
@@ -383,7 +385,7 @@ impl Setup {
         match self.launcher.runtime {
             Runtime::Docker | Runtime::Podman => self.property("Network") == "host",
             Runtime::Process => self.launcher.running.as_ref().is_some_and(|it| it.root.is_none()),
-            Runtime::Systemd | Runtime::StaticPod => true,
+            Runtime::Systemd | Runtime::StaticPod | Runtime::StatefulSet => true,
         }
     }
 
@@ -413,7 +415,7 @@ impl Setup {
         match self.launcher.runtime {
             Runtime::Systemd => format!("unit {name}"),
             Runtime::Docker | Runtime::Podman => format!("container {name}"),
-            Runtime::StaticPod => "static pod".to_owned(),
+            Runtime::StaticPod | Runtime::StatefulSet => "static pod".to_owned(),
             Runtime::Process => self.pid().map_or("nothing".to_owned(), |pid| format!("process {pid}")),
         }
     }
@@ -426,7 +428,9 @@ fn paths(launcher: &Launcher) -> Paths {
     let mounts = match launcher.runtime {
         Runtime::Systemd => return Paths::of_unit(directory, property("RootDirectory")),
         Runtime::Process => running.and_then(|process| process.root.as_ref()).map(|_| Vec::new()),
-        Runtime::Docker | Runtime::Podman | Runtime::StaticPod => Some(launcher.mounts.clone()),
+        Runtime::Docker | Runtime::Podman | Runtime::StaticPod | Runtime::StatefulSet => {
+            Some(launcher.mounts.clone())
+        }
     };
     Paths { directory: directory.to_owned(), mounts }
 }

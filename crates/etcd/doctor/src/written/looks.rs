@@ -51,7 +51,9 @@ fn log(setup: &Setup) -> String {
         (Runtime::Systemd, _) => format!("journalctl -u {name} -n 50 --no-pager"),
         (Runtime::Docker, _) => format!("docker logs --tail 50 {name}"),
         (Runtime::Podman, _) => format!("podman logs --tail 50 {name}"),
-        (Runtime::StaticPod, _) => "sh -c \"tail -n 50 /var/log/pods/kube-system_etcd*/*/*.log\"".to_owned(),
+        (Runtime::StaticPod | Runtime::StatefulSet, _) => {
+            "sh -c \"tail -n 50 /var/log/pods/kube-system_etcd*/*/*.log\"".to_owned()
+        }
         (Runtime::Process, _) => "journalctl -g etcd -n 50 --no-pager".to_owned(),
     }
 }
