@@ -104,6 +104,11 @@ impl Presence {
     /// `None` if this user cannot read the data, which is then neither missing nor damaged.
     pub(crate) fn report(&self, ctx: &Ctx, depth: Depth) -> Option<MemberReport> {
         let (has_log, member) = (self.has_log?, self.data.join("member"));
+        // The etcd of another user may be this member, with its data elsewhere.
+        if self.holders.is_none() && !has_log {
+            return None;
+        }
+
         let running = self.holders.iter().flatten().copied().find(|pid| process_status(*pid).is_some());
         let settings = StartSettings::beside(ctx, &self.process, &self.unit, running);
         let statuses: Vec<(bool, Option<i64>)> =
