@@ -9,6 +9,7 @@ mod addresses;
 mod cluster_steps;
 mod operation;
 mod ports;
+mod preparation;
 mod released;
 mod removal;
 mod removed_host;

@@ -62,7 +62,7 @@ pub use quorate_quorum::{endpoint, id, live, quorum};
 pub use reason::{Damage, Hazard, Reason};
 pub use release::Release;
 pub use request::{Circumstances, ProjectKeys, Request, Restore, Snapshot};
-pub use step::{Plan, Removal, Step};
+pub use step::{Plan, Precaution, Removal, Step};
 pub use turns::Upkeep;
 
 /// Returns all steps that a request needs on these facts, or the reason why it is refused.

@@ -147,6 +147,19 @@ pub struct Snapshot {
 }
 
 impl Request {
+    /// Whether it needs the volumes of healthy pods, too: they show how far a restore has come, and which member is new.
+    pub fn reads_all_volumes(&self) -> bool {
+        matches!(self, Self::Restore(_) | Self::Replace { discard_data: true, .. })
+    }
+
+    /// Whether it has to know what a salvage would keep: to carry it out, or to offer it in place of a restore.
+    pub fn weighs_salvage(&self) -> bool {
+        match self {
+            Self::Restore(restore) => !restore.confirmed,
+            other => matches!(other, Self::Recover { .. }),
+        }
+    }
+
     /// `quorate sync` without options.
     pub const SYNC: Self = Self::Sync { destroy: 1 };
     /// `quorate recover` without options.

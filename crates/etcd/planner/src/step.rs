@@ -16,6 +16,24 @@ pub struct Plan {
     pub confirm: Option<Request>,
     /// If a preview has no steps to offer: what it has found.
     pub instead: Option<crate::Finding>,
+    /// What has to succeed before the first of the steps.
+    pub precautions: Vec<Precaution>,
+}
+
+/// A trial on the hosts, which changes nothing. It finds what no fact shows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Precaution {
+    /// The members of these hosts would start again.
+    Restarts(Vec<String>),
+    /// etcd would start on what can be salvaged.
+    Salvage {
+        /// The survivor.
+        host: String,
+        /// Its peer URL.
+        peer: String,
+    },
+    /// The hosts that get a member and those that have one reach each other.
+    Ports,
 }
 
 /// One step. A `String` is the name of a host in the inventory.

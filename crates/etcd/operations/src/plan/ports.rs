@@ -29,14 +29,6 @@ struct Way<'a> {
     url: &'a Endpoint,
 }
 
-/// Whether the ports are tried before this plan. Nothing delays the start of members, a recovery or a restore.
-pub(super) fn are_due(request: &Request, plan: &Plan) -> bool {
-    matches!(
-        request,
-        Request::Sync { .. } | Request::Add { .. } | Request::Replace { .. } | Request::Migrate { .. }
-    ) && !matches!(plan.steps.first(), Some(Step::Start(_) | Step::Stop(_) | Step::UpdateAddress { .. }))
-}
-
 /// For the hosts that get a member by this plan.
 pub(super) async fn before_steps(
     session: &EtcdSession<'_>,

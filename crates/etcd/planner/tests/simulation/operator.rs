@@ -2,7 +2,9 @@
 
 use crate::raft::{Disk, Peer, World, index};
 use quorate_planner::facts::{Health, Offer};
-use quorate_planner::{Finding, Operation, Plan, Reason, Release, Request, Restore, Step, findings};
+use quorate_planner::{
+    Finding, Operation, Plan, Precaution, Reason, Release, Request, Restore, Step, findings,
+};
 
 /// How a command has ended.
 #[derive(Debug)]
@@ -23,6 +25,8 @@ pub(crate) enum End {
 }
 
 pub(crate) struct Operator {
+    /// The precautions of the present command.
+    tried: Vec<Precaution>,
     pub(crate) world: World,
     /// Faults, commands and answers, in the form of a scenario.
     pub(crate) transcript: Vec<String>,
@@ -103,8 +107,12 @@ fn parse(line: &str, world: &mut World) -> (Request, Vec<String>) {
 impl Operator {
     /// A healthy cluster of so many voters, with a write, and three more hosts that the inventory lacks.
     pub(crate) fn with_cluster(voters: usize, dice: Option<crate::raft::SeededRandom>) -> Self {
-        let mut it =
-            Self { world: World::new(voters + 3, voters, dice), transcript: Vec::new(), seen: Vec::new() };
+        let mut it = Self {
+            world: World::new(voters + 3, voters, dice),
+            transcript: Vec::new(),
+            tried: Vec::new(),
+            seen: Vec::new(),
+        };
         it.run("quorate sync", None);
         it.world.write();
         it.world.save();
@@ -181,6 +189,7 @@ impl Operator {
             .collect();
         let had_hashes = !members.is_empty() && members.len() == healthy.len();
         let mut operation = Operation::new(request.clone());
+        self.tried.clear();
         let (mut first, mut notes): (Option<Plan>, Vec<String>) = (None, Vec::new());
         loop {
             let count = operation.done().len();
@@ -287,11 +296,30 @@ impl Operator {
             .rewrites_addresses
             .then(|| quorate_planner::assume_new_addresses(&mut facts, &inventory));
         let plan = operation.next(&facts, &inventory)?;
+        self.check_precautions(operation, &plan, facts.statefulset.is_none());
         for one in moved.iter().flatten().filter(|one| one.is_stale && plan.confirm.is_none()) {
             let host = &mut self.world.hosts[index(&one.host)];
             host.written_address = Some(host.address);
         }
         Ok(plan)
+    }
+
+    /// No member is announced before its ports were tried, and none is given up for a salvage that was not.
+    fn check_precautions(&mut self, operation: &Operation, plan: &Plan, has_hosts: bool) {
+        self.tried.extend(plan.precautions.iter().cloned());
+        let is_emergency = matches!(operation.request(), Request::Recover { .. } | Request::Restore(_));
+        let is_tried = match operation.done() {
+            [.., Step::AddLearner(_)] if has_hosts && !is_emergency => {
+                self.tried.contains(&Precaution::Ports)
+            }
+            [Step::Abandon(_), .., Step::ForceNew { salvages: true, .. }] => {
+                self.tried.iter().any(|tried| matches!(tried, Precaution::Salvage { .. }))
+            }
+            _ => true,
+        };
+        if !is_tried {
+            self.world.violations.push(format!("no trial has come before {:?}", operation.done()));
+        }
     }
 
     /// Prints a plan that is not carried out.
