@@ -7,15 +7,15 @@
 //! it makes the observation that decides. A timeout of a step does not mean that it failed: the module observes the
 //! cluster again to find out.
 
-use quorate_looking::EtcdCall;
 use super::{ClusterLock, Guard, GuardRequest, GuardState};
+use quorate_etcd::guard::GrantNote;
+use quorate_etcd::{Claim, ClusterChange, Observation};
+use quorate_looking::EtcdCall;
 use quorate_looking::context::cluster::{Cluster, EtcdContext};
 use quorate_looking::context::refusal::RefusedStep;
 use quorate_looking::reach::ClusterConnections;
 use quorate_report::Event;
 use quorate_run::actions::ActionCall;
-use quorate_etcd::guard::GrantNote;
-use quorate_etcd::{Claim, ClusterChange, Observation};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::time::Instant;

@@ -12,20 +12,20 @@
 //! The hosts of a group are known only when they have reached the step, because a condition, a dynamic include or a
 //! failure may exclude some. So the guard determines which hosts are expected, and waits for them.
 
-use quorate_looking::EtcdCall;
 use super::question::{self, Intent};
 use super::recognise::{self, DetectedEffect, Subject};
 use super::shell::DetectedAction;
 use super::{Guard, GuardRequest, POLL_INTERVAL};
+use quorate_etcd::{Claims, Observation, SeenMember};
+use quorate_looking::EtcdCall;
 use quorate_looking::context::cluster::Cluster;
 use quorate_looking::context::refusal::RefusedStep;
-use quorate_playbook::playbook::{number, InheritedKeyword, Loop};
+use quorate_playbook::playbook::{InheritedKeyword, Loop, number};
 use quorate_playbook::program::{Step, StepId};
 use quorate_report::Event;
 use quorate_run::actions::ActionCall;
-use quorate_vars::{TaskScope, render};
-use quorate_etcd::{Claims, Observation, SeenMember};
 use quorate_value::{Value, str_of};
+use quorate_vars::{TaskScope, render};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -2,11 +2,11 @@
 //!
 //! **Invariant:** the host is only read.
 
+use crate::shell::UpgradedPackages;
 use quorate_looking::EtcdCall;
 use quorate_looking::context::cluster::{EtcdContext, text};
-use crate::shell::UpgradedPackages;
-use quorate_run::actions::{ActionCall, remote};
 use quorate_planner::Runtime;
+use quorate_run::actions::{ActionCall, remote};
 use quorate_value::{Dict, Value, dict, str_of};
 
 /// Shell script that prints the packages whose upgrade would restart the member now. Debian's maintainer scripts check
@@ -29,11 +29,7 @@ done
 exit 0"#;
 
 /// Whether a task that upgrades packages may restart the member on this host.
-pub(crate) async fn may_upgrade(
-    call: &EtcdCall<'_>,
-    packages: &UpgradedPackages,
-    units: &[String],
-) -> bool {
+pub(crate) async fn may_upgrade(call: &EtcdCall<'_>, packages: &UpgradedPackages, units: &[String]) -> bool {
     let mut names = vec!["etcd-server", "etcd"];
     if units.iter().any(|unit| unit == "docker") {
         names.extend(crate::shell::DOCKER_PACKAGES);

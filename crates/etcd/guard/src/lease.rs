@@ -10,15 +10,15 @@
 //! Without a quorum, and while an alarm is raised, there is no lock. The steps that are possible then are started manually, and show first what they
 //! will do.
 
-use quorate_looking::EtcdCall;
 use super::{Guard, GuardRequest, POLL_INTERVAL};
+use quorate_etcd::error::Answer;
+use quorate_etcd::lock::{EtcdLock, LockError, evict};
+use quorate_etcd::{Access, Endpoint, EtcdError, Observation};
+use quorate_looking::EtcdCall;
 use quorate_looking::context::refusal::RefusedStep;
 use quorate_looking::lock::{KEY, RELEASE_TIMEOUT, endpoints, identity, is_dead};
 use quorate_report::Event;
 use quorate_run::actions::ActionCall;
-use quorate_etcd::error::Answer;
-use quorate_etcd::lock::{EtcdLock, LockError, evict};
-use quorate_etcd::{Access, Endpoint, EtcdError, Observation};
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 

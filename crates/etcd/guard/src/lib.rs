@@ -12,6 +12,7 @@
 //! Not here: the arithmetic (`quorate_etcd::guard`), which tasks concern a member ([`recognise`]), who the members are
 //! (`context::cluster`), and how to connect to them (`looking::reach`).
 
+mod admission;
 mod change;
 mod files;
 mod group;
@@ -22,6 +23,7 @@ mod paths;
 mod pods;
 mod question;
 mod recognise;
+mod request;
 mod runtime;
 mod settle;
 pub mod shell;
@@ -29,20 +31,24 @@ mod start;
 pub mod watch;
 mod words;
 
-use quorate_looking::{EtcdCall, advice};
-use quorate_looking::memory::Memory;
-use quorate_looking::context::cluster::{Cluster, EtcdContext};
-use quorate_looking::context::refusal::RefusedStep;
-use quorate_looking::reach::ClusterConnections;
-use quorate_looking::routes::{self, FailedAttempts, HelperRoute};
-use quorate_report::Event;
-use quorate_run::actions::ActionCall;
 use group::GroupDecision;
 pub use question::Intent;
 use quorate_etcd::guard::GrantNote;
-use quorate_etcd::{Claim, ClaimEffect, Claims, ClusterChange, GrantedStep, GuardPolicy, MemberCondition, MemberId, Observation, RefusalReason, SeenMember, TargetMember, check_step};
+use quorate_etcd::{
+    Claim, ClaimEffect, Claims, ClusterChange, GrantedStep, GuardPolicy, MemberCondition, MemberId,
+    Observation, RefusalReason, SeenMember, TargetMember, check_step,
+};
+use quorate_looking::context::cluster::{Cluster, EtcdContext};
+use quorate_looking::context::refusal::RefusedStep;
+use quorate_looking::memory::Memory;
+use quorate_looking::reach::ClusterConnections;
+use quorate_looking::routes::{self, FailedAttempts, HelperRoute};
+use quorate_looking::{EtcdCall, advice};
+use quorate_report::Event;
+use quorate_run::actions::ActionCall;
 use quorate_value::Dict;
 use recognise::{DetectedEffect, Subject};
+use request::GuardRequest;
 pub use settle::Permit;
 use settle::{SettleCondition, StoppedMember};
 use shell::DetectedAction;
@@ -157,146 +163,6 @@ impl Guard {
         Box::pin(self.check_detected(&EtcdCall { action: call, memory: &self.memory }, detected)).await
     }
 
-    async fn check_detected(
-        &self,
-        call: &EtcdCall<'_>,
-        detected: Vec<DetectedAction>,
-    ) -> Result<Option<Permit>, RefusedStep> {
-        let context = EtcdContext::of(call);
-        // a command about pods can run on any host
-        let pod = pods::member_pods(&context, &detected);
-        let host = pod.as_ref().map_or(call.delegated.unwrap_or(call.host), |pod| pod.hosts[0].as_str());
-        let Some(mut cluster) = Cluster::of(&context, host) else { return Ok(None) };
-        let action = match &pod {
-            Some(pod) => pod.action.clone(),
-            None => match recognise::combined_action(&detected, &cluster.units, &cluster.data) {
-                Some(action) => action,
-                None => return Ok(None),
-            },
-        };
-        if let Subject::Packages(packages) = &action.subject
-            && !Box::pin(host::may_upgrade(call, packages, &cluster.units)).await
-        {
-            return Ok(None);
-        }
-        tracing::debug!(host, cluster = cluster.name(), kind = ?action.kind, task = %call.step.title(), "the guard decides");
-        let cluster_lock = self.cluster_lock(cluster.name());
-        let allowed = self.allowed().get(host).copied();
-        let deletes_data = recognise::deletes_data(&detected, &cluster.data);
-        let comes_back = match action.kind {
-            DetectedEffect::Start | DetectedEffect::Restart => allowed != Some(Allowed::Purge),
-            DetectedEffect::Stop | DetectedEffect::Kill => {
-                allowed.is_none() && !deletes_data && start::may_follow(call)
-            }
-        };
-        if comes_back
-            && pod.is_none()
-            && let Some(refusal) = Box::pin(start::refusal(call, &context, &cluster, &action, host)).await
-        {
-            if !cluster.policy.override_quorum {
-                self.memory.record_refusal();
-                return Err(refusal);
-            }
-            // the facts are left out, because they are advice, and the user has decided otherwise
-            call.run.emit(Event::Warning(RefusedStep { facts: Vec::new(), ..refusal }.override_text()));
-        }
-        if action.kind == DetectedEffect::Start {
-            self.forget_allowance(host);
-            cluster_lock.touch(host, true);
-            return Ok(None);
-        }
-        if allowed == Some(Allowed::Purge) {
-            return Ok(None);
-        }
-        if let Some(Allowed::Away { whole }) = allowed {
-            cluster.policy.allow_degraded = true;
-            cluster.policy.allow_outage |= whole;
-        }
-        let through = pod.is_none().then(|| HelperRoute::new(call.target.clone(), call.become_.cloned()));
-        let mut request = GuardRequest {
-            call,
-            host: host.to_owned(),
-            step: step(&action, host),
-            reach: ClusterConnections::new(&context, &cluster, through),
-            cluster,
-            cluster_lock,
-            preapproved: allowed.is_some(),
-            is_identified: pod.is_some(),
-        };
-        let is_group = allowed.is_none() && pod.is_none() && group::is_final(&action, deletes_data);
-        // if the member is down, deleting its files stops no member, but the step may stop the whole cluster with it
-        if matches!(action.subject, Subject::Path(_)) && !call.check {
-            let arrival = is_group.then(|| self.arrive(&request));
-            if !request.member_runs().await {
-                arrival.into_iter().for_each(group::Arrival::leave);
-                return Ok(None);
-            }
-        }
-        let waits = |what| {
-            if let Some(running) = call.run.running.get() {
-                running.waits(call.step.id, call.host, what);
-            }
-        };
-        waits(Some("guard"));
-        if is_group {
-            match Box::pin(self.decide_for_group(&mut request)).await {
-                GroupDecision::Alone => {}
-                GroupDecision::Part => {
-                    request.cluster.policy.allow_degraded = true;
-                    request.preapproved = true;
-                }
-                GroupDecision::Refused(refusal) if call.check => {
-                    waits(None);
-                    call.run.emit(Event::Warning(refusal.check_mode_text()));
-                    return Ok(None);
-                }
-                GroupDecision::Refused(refusal) => {
-                    self.memory.record_refusal();
-                    return Err(refusal);
-                }
-                GroupDecision::Whole => {
-                    waits(None);
-                    request.cluster_lock.touch(host, action.kind != DetectedEffect::Stop);
-                    if call.check {
-                        self.record_absence(&mut request).await;
-                    }
-                    return Ok(None);
-                }
-            }
-        }
-        if call.check {
-            waits(None);
-            self.warn_in_check_mode(&mut request).await;
-            return Ok(None);
-        }
-        let held_lock = request.lock_cluster().await?;
-        let refused = |refusal| {
-            self.memory.record_refusal();
-            refusal
-        };
-        if pod.is_some() {
-            let hosts = request.reach.spec.members.iter().map(|member| member.host.as_str());
-            routes::start_helpers(&context, hosts).await;
-        }
-        request.acquire_run_lock(self).await.map_err(refused)?;
-        if let Some(pod) = pod.as_ref().filter(|pod| pod.hosts.len() > 1) {
-            pods::decide_for_all(self, &mut request, pod).await.map_err(refused)?;
-        }
-        let mut decided = self.decide(&mut request).await.map_err(refused)?;
-        let rest = self.cooldown(request.cluster.name());
-        if !rest.is_zero() {
-            tokio::time::sleep(rest).await;
-            decided = self.decide(&mut request).await.map_err(refused)?;
-        }
-        waits(None);
-        let (verdict, seen) = decided;
-        request.continue_run_lock(self, &seen).await;
-        if allowed.is_some() {
-            self.allowed().remove(host);
-        }
-        Ok(self.grant(request, &action, held_lock, &verdict, &seen).await)
-    }
-
     /// The time until the next member of a cluster may stop.
     pub fn cooldown(&self, cluster: &str) -> Duration {
         let released = self.cluster_lock(cluster).state().last_release;
@@ -320,12 +186,6 @@ impl Guard {
 
     fn allowed(&self) -> MutexGuard<'_, HashMap<String, Allowed>> {
         self.shared.allowed.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Removes the permission of `etcd_guard` for a host whose member starts, because the member counts for the quorum
-    /// again.
-    fn forget_allowance(&self, host: &str) {
-        self.allowed().remove(host);
     }
 
     /// In check mode, warns if the guard would refuse the step according to one observation.
@@ -404,21 +264,9 @@ impl Guard {
         seen: &Observation,
     ) -> Option<Permit> {
         let member = seen.find(&TargetMember::host(&request.host));
-        let mut overridden = None;
-        for note in &verdict.notes {
-            match note {
-                GrantNote::Overridden(refusal) => {
-                    let refusal = RefusedStep::overridden(refusal, request.reach.trouble.as_deref());
-                    request.call.run.emit(Event::Warning(refusal.text.clone()));
-                    overridden = Some(refusal.into_record());
-                }
-                GrantNote::Degraded(_) | GrantNote::Outage if !request.preapproved => {
-                    request.call.run.emit(Event::Warning(format!("{}: {note}", request.step.describe(seen))));
-                }
-                note => request.emit(1, format!("{}: {note}", request.step.describe(seen))),
-            }
-        }
+        let overridden = request.report(verdict, seen);
         request.cluster_lock.touch(&request.host, action.kind != DetectedEffect::Stop);
+
         let served =
             member.is_some_and(|member| member.serves(request.cluster.policy.max_lag) && member.id.is_some());
         let Some(member) = member.filter(|_| served) else {
@@ -427,10 +275,12 @@ impl Guard {
             drop(held_lock);
             return overridden.map(|overridden| Permit { overridden: Some(overridden), watch: None });
         };
+
         if overridden.is_none() && seen.leader == member.id {
             request.move_leadership(seen, member.id).await;
         }
         request.reach.use_running_helpers_only();
+
         let holder = format!("{} ({})", request.step.describe(seen), request.call.title());
         request.cluster_lock.state().holder = Some(holder.clone());
         let claim = Claim {
@@ -441,6 +291,7 @@ impl Guard {
             holder,
         };
         self.shared.held.lock().unwrap_or_else(PoisonError::into_inner).push(claim.clone());
+
         let afterwards = SettleCondition::of(
             action,
             request.call.async_.is_some(),
@@ -488,180 +339,6 @@ impl ClusterLock {
 /// Whether a member answers too late or has no leader, as during an election or on an overloaded machine.
 fn is_unsettled(member: &SeenMember) -> bool {
     matches!(member.condition, MemberCondition::NotServing(_) | MemberCondition::Silent)
-}
-
-/// The step as a value for the guard's rules.
-fn step(action: &DetectedAction, host: &str) -> ClusterChange {
-    match action.kind {
-        DetectedEffect::Stop | DetectedEffect::Kill => ClusterChange::Stop(TargetMember::host(host)),
-        DetectedEffect::Restart | DetectedEffect::Start => ClusterChange::Restart(TargetMember::host(host)),
-    }
-}
-
-/// One request to the guard.
-struct GuardRequest<'a> {
-    call: &'a EtcdCall<'a>,
-    host: String,
-    step: ClusterChange,
-    cluster: Cluster,
-    reach: ClusterConnections,
-    cluster_lock: Arc<ClusterLock>,
-    /// `etcd_guard` was run before, or the whole group of hosts was checked together.
-    preapproved: bool,
-    /// It is known which member the host has.
-    is_identified: bool,
-}
-
-impl GuardRequest<'_> {
-    fn emit(&self, level: u8, text: String) {
-        self.call.run.emit(Event::Verbose(level, text));
-    }
-
-    /// Waits for this run's lock of the cluster.
-    async fn lock_cluster(&self) -> Result<tokio::sync::OwnedMutexGuard<()>, RefusedStep> {
-        let held_lock = if let Ok(held_lock) = self.cluster_lock.mutex.clone().try_lock_owned() {
-            held_lock
-        } else {
-            let holder = self.cluster_lock.state().holder.clone().unwrap_or_else(|| "another step".into());
-            self.emit(
-                1,
-                format!(
-                    "{} waits for another step: {holder} on cluster \"{}\"",
-                    self.host,
-                    self.cluster.name()
-                ),
-            );
-            self.cluster_lock.mutex.clone().lock_owned().await
-        };
-        self.cluster_lock.state().holder = Some(format!("{} ({})", self.host, self.call.title()));
-        if self.call.run.is_interrupted() {
-            let message = "interrupted before this step began".to_owned();
-            return Err(RefusedStep {
-                text: format!("{}: {message}", self.host),
-                message,
-                code: "interrupted".into(),
-                facts: vec![],
-            });
-        }
-        Ok(held_lock)
-    }
-
-    /// Observes the cluster.
-    async fn look(&mut self) -> Observation {
-        let mut seen = self.reach.observe().await;
-        if !std::mem::replace(&mut self.is_identified, true) {
-            let context = EtcdContext::of(self.call);
-            match Box::pin(identity::identify(
-                &context,
-                &self.cluster,
-                &mut self.reach.spec,
-                &seen,
-                &self.host,
-            ))
-            .await
-            {
-                identity::Identity::AsSeen => {}
-                identity::Identity::Moved => seen = self.reach.observe().await,
-                identity::Identity::SecondNameOf(other) => {
-                    if let ClusterChange::Stop(target) | ClusterChange::Restart(target) = &mut self.step {
-                        *target = TargetMember::host(&other);
-                    }
-                    self.host = other;
-                }
-            }
-        }
-        self.reach.add_cuts(&mut seen).await;
-        let mut state = self.cluster_lock.state();
-        if let Some(before) = &state.seen {
-            seen = seen.with_earlier_answers(before);
-        }
-        self.call.run.record_cluster(self.cluster.name(), &seen, self.cluster.policy.max_lag);
-        state.seen = Some(seen.clone());
-        seen
-    }
-
-    /// Whether this host's member runs.
-    async fn member_runs(&mut self) -> bool {
-        let target = TargetMember::host(&self.host);
-        self.look()
-            .await
-            .find(&target)
-            .is_some_and(|member| member.condition != quorate_etcd::MemberCondition::Down)
-    }
-
-    fn may(&self, claims: &Claims, seen: &Observation) -> Result<GrantedStep, quorate_etcd::Refusal> {
-        check_step(&self.step, seen, claims, &self.cluster.policy, Instant::now())
-    }
-
-    /// The time to wait for this reason to end.
-    fn patience(&self, why: &RefusalReason, seen: &Observation) -> Duration {
-        if why.passes_by_itself() {
-            return TRANSIENT_TIMEOUT;
-        }
-        if !matches!(
-            why,
-            RefusalReason::WouldLoseQuorum { .. }
-                | RefusalReason::Degraded { .. }
-                | RefusalReason::NoQuorumNow { .. }
-        ) {
-            return Duration::ZERO;
-        }
-        // Only members that this run has started or restarted may become healthy soon. Others are not waited for.
-        let state = self.cluster_lock.state();
-        let broken = seen.voters().filter(|voter| {
-            voter.host.as_deref() != Some(&self.host) && !voter.serves(self.cluster.policy.max_lag)
-        });
-        let mut patience = if seen.cuts.is_empty() { Duration::ZERO } else { RECONNECT_TIMEOUT };
-        for voter in broken {
-            let dead = voter.condition == MemberCondition::Down;
-            patience = patience.max(match voter.host.as_ref().and_then(|host| state.touched.get(host)) {
-                Some(true) if dead => RESTART_TIMEOUT,
-                Some(true) => TRANSIENT_TIMEOUT,
-                // this run has stopped it on purpose, so only the other members matter
-                Some(false) => Duration::ZERO,
-                None if is_unsettled(voter) => self.cluster.election_timeout(ELECTION_TIMEOUT),
-                None => return Duration::ZERO,
-            });
-        }
-        patience
-    }
-
-    /// Moves the leadership to the voter that is furthest ahead, so that clients need not wait for an election. If this
-    /// fails, etcd moves it when it stops.
-    async fn move_leadership(&self, seen: &Observation, leader: Option<MemberId>) {
-        let policy: &GuardPolicy = &self.cluster.policy;
-        let others = seen.voters().filter(|voter| voter.id != leader && voter.serves(policy.max_lag));
-        // members that were already restarted are preferred, because on any other one the leadership would have to move
-        // again
-        let touched = self.cluster_lock.state().touched.clone();
-        let ahead = |voter: &&quorate_etcd::SeenMember| {
-            let had_its_turn = voter.host.as_ref().is_some_and(|host| touched.contains_key(host));
-            (!had_its_turn, voter.lag.unwrap_or(u64::MAX))
-        };
-        let Some(next_leader) = others.min_by_key(ahead) else { return };
-        let member = self.reach.spec.members.iter().find(|member| member.host == self.host);
-        let (Some(id), Some(member)) = (next_leader.id, member) else { return };
-        let moved = async {
-            let client = quorate_etcd::MemberClient::connect(&member.client, &self.reach.access).await?;
-            client.move_leader(id).await
-        };
-        match tokio::time::timeout(Duration::from_secs(3), moved).await {
-            Ok(Ok(())) => self.emit(
-                1,
-                format!(
-                    "leadership of cluster \"{}\" moved from {} to {}",
-                    self.cluster.name(),
-                    self.host,
-                    next_leader.label()
-                ),
-            ),
-            Ok(Err(error)) => {
-                self.emit(1, format!("cannot move the leadership away from {}: {error}", self.host));
-            }
-            Err(_) => self
-                .emit(1, format!("cannot move the leadership away from {}: no answer within 3 s", self.host)),
-        }
-    }
 }
 
 /// Adds the refusal that the user has overridden to a result.

@@ -5,17 +5,18 @@
 //!
 //! Not here: the rule (`quorate_etcd::guard::check_intent`).
 
-use quorate_looking::EtcdCall;
 use super::identity::{Identity, identify};
 use super::{Allowed, ELECTION_TIMEOUT, Guard, POLL_INTERVAL, TRANSIENT_TIMEOUT, is_unsettled, record};
+pub use quorate_etcd::guard::Intent;
+use quorate_etcd::guard::{Approval, Question, check_intent};
+use quorate_etcd::{Claims, Observation, RefusalReason, SeenMember};
+use quorate_journal::forecast::{Forecast, MemberChange, MemberDowntime};
+use quorate_looking::EtcdCall;
 use quorate_looking::context::cluster::{Cluster, EtcdContext};
 use quorate_looking::context::refusal::RefusedStep;
 use quorate_looking::reach::ClusterConnections;
 use quorate_report::Event;
 use quorate_run::actions::ActionCall;
-pub use quorate_etcd::guard::Intent;
-use quorate_etcd::guard::{Approval, Question, check_intent};
-use quorate_etcd::{Claims, Observation, RefusalReason, SeenMember};
 use quorate_value::{Dict, Value, dict};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -31,99 +32,127 @@ impl Guard {
     ) -> Result<Dict, RefusedStep> {
         let context = EtcdContext::of(call);
         let mut reach = ClusterConnections::new(&context, cluster, None);
-        let cluster_lock = self.cluster_lock(cluster.name());
-        let poisoned = cluster_lock.state().poisoned.clone().filter(|_| intent != Intent::Purge);
-        let claims = Claims { held: Vec::new(), poisoned };
-        let began = Instant::now();
-        let mut seen = reach.observe().await;
-        let mut members = hosts.to_vec();
-        for host in &mut members {
-            match identify(&context, cluster, &mut reach.spec, &seen, host).await {
-                Identity::AsSeen => {}
-                Identity::Moved => seen = reach.observe().await,
-                Identity::SecondNameOf(other) if intent == Intent::Purge && !hosts.contains(&other) => {
-                    self.memory.record_refusal();
-                    let reason = quorate_planner::Reason::SameMachine { host: host.clone(), other };
-                    return Err(RefusedStep::of(
-                        "G0124",
-                        format!("{}: {reason}", intent.describe(hosts)),
-                        Vec::new(),
-                    ));
-                }
-                Identity::SecondNameOf(other) => *host = other,
-            }
-        }
-        let (answer, seen) = loop {
-            reach.add_cuts(&mut seen).await;
-            match decide(cluster, intent, &members, &claims, &seen) {
-                Err(why)
-                    if began.elapsed() < patience(cluster, &why.why, &members, &seen)
-                        && !call.run.is_interrupted()
-                        && !call.check =>
-                {
-                    tokio::time::sleep(POLL_INTERVAL).await;
-                    seen = reach.observe().await;
-                }
-                answer => break (answer, seen),
-            }
-        };
-        cluster_lock.state().seen = Some(seen.clone());
-        if !call.check && answer.is_ok() {
+        let refused = |_: &RefusedStep| self.memory.record_refusal();
+
+        let (answer, seen) = Box::pin(self.observe_and_answer(&context, cluster, &mut reach, intent, hosts))
+            .await
+            .inspect_err(refused)?;
+
+        // Other runs have to wait from here on, since the guard does not decide about the role's steps.
+        if !call.check {
             let endpoints = quorate_looking::lock::endpoints(&reach.spec, &seen);
-            self.acquire_run_lock(call, cluster.name(), &reach.access, &endpoints, &seen).await.inspect_err(
-                |_| {
-                    self.memory.record_refusal();
-                },
-            )?;
+            self.acquire_run_lock(call, cluster.name(), &reach.access, &endpoints, &seen)
+                .await
+                .inspect_err(refused)?;
         }
-        let answer = match answer {
-            Ok(answer) => answer,
-            Err(mut why) => {
-                self.memory.record_refusal();
-                let trouble = reach.trouble.clone();
-                quorate_looking::advice::add(&mut why, &context, cluster, &mut reach).await;
-                return Err(RefusedStep::new(&why, trouble.as_deref()));
-            }
-        };
-        let mut overridden = None;
+
+        // This is also needed in check mode, where the stops that follow are only simulated.
+        self.allow(cluster, intent, hosts, answer.whole);
+        if intent == Intent::Purge
+            && let Some(forecast) = call.run.forecast.get()
+        {
+            foresee_purge(forecast, cluster, hosts, &seen);
+        }
+        call.run.record_cluster(cluster.name(), &seen, cluster.policy.max_lag);
+
+        let why: Value = answer.why.iter().map(Value::from).collect();
+        let mut result = dict! {"changed" => false, "why" => why};
         if let Some(refusal) = &answer.overridden {
             let refusal = RefusedStep::overridden(refusal, reach.trouble.as_deref());
             call.run.emit(Event::Warning(refusal.text.clone()));
-            overridden = Some(refusal.into_record());
+            record(&mut result, Some(&refusal.into_record()));
         }
-        if let Some(forecast) = call.run.forecast.get().filter(|_| intent == Intent::Purge) {
-            // the guard does not decide about the steps that follow, so they are recorded for the plan here
-            for host in hosts {
-                let absence = quorate_journal::forecast::MemberDowntime {
-                    title: "its data is moved aside".into(),
-                    host: host.clone(),
-                    comes_back: false,
-                };
-                forecast.record_absence(&seen, cluster.policy.max_lag, absence);
-            }
-            let goes = |voter: &quorate_etcd::SeenMember| {
-                voter.host.as_ref().is_none_or(|host| hosts.contains(host) || cluster.fenced.contains(host))
-            };
-            if seen.voters().all(goes) {
-                forecast.record_member_change(cluster.name(), quorate_journal::forecast::MemberChange::Purged);
-            }
-        }
-        // this is also needed in check mode, where the stops that follow are only simulated
-        let mut allowed = self.allowed();
-        for host in hosts {
-            let how = match intent {
-                Intent::Purge => Allowed::Purge,
-                Intent::Stop | Intent::Restart => Allowed::Away { whole: answer.whole },
-            };
-            allowed.insert(host.clone(), how);
-            cluster_lock.touch(host, intent == Intent::Restart);
-        }
-        drop(allowed);
-        call.run.record_cluster(cluster.name(), &seen, cluster.policy.max_lag);
-        let why: Value = answer.why.iter().map(Value::from).collect();
-        let mut result = dict! {"changed" => false, "why" => why};
-        record(&mut result, overridden.as_ref());
         Ok(result)
+    }
+
+    /// Applies the rule, again and again while the reason for a refusal may pass.
+    async fn observe_and_answer(
+        &self,
+        context: &EtcdContext,
+        cluster: &Cluster,
+        reach: &mut ClusterConnections,
+        intent: Intent,
+        hosts: &[String],
+    ) -> Result<(Approval, Observation), RefusedStep> {
+        let cluster_lock = self.cluster_lock(cluster.name());
+        let poisoned = if intent == Intent::Purge { None } else { cluster_lock.state().poisoned.clone() };
+        let claims = Claims { held: Vec::new(), poisoned };
+
+        let began = Instant::now();
+        let (members, mut seen) = members_on(context, cluster, reach, intent, hosts).await?;
+        loop {
+            reach.add_cuts(&mut seen).await;
+            cluster_lock.state().seen = Some(seen.clone());
+            let mut why = match decide(cluster, intent, &members, &claims, &seen) {
+                Ok(answer) => return Ok((answer, seen)),
+                Err(why) => why,
+            };
+
+            let is_lasting = began.elapsed() >= patience(cluster, &why.why, &members, &seen);
+            if is_lasting || context.is_check || context.run.is_interrupted() {
+                let trouble = reach.trouble.clone();
+                quorate_looking::advice::add(&mut why, context, cluster, reach).await;
+                return Err(RefusedStep::new(&why, trouble.as_deref()));
+            }
+
+            tokio::time::sleep(POLL_INTERVAL).await;
+            seen = reach.observe().await;
+        }
+    }
+
+    fn allow(&self, cluster: &Cluster, intent: Intent, hosts: &[String], whole: bool) {
+        let how = match intent {
+            Intent::Purge => Allowed::Purge,
+            Intent::Stop | Intent::Restart => Allowed::Away { whole },
+        };
+        for host in hosts {
+            self.allowed().insert(host.clone(), how);
+            self.cluster_lock(cluster.name()).touch(host, intent == Intent::Restart);
+        }
+    }
+}
+
+/// Observes the cluster, and finds the names under which it has the members of these hosts.
+async fn members_on(
+    context: &EtcdContext,
+    cluster: &Cluster,
+    reach: &mut ClusterConnections,
+    intent: Intent,
+    hosts: &[String],
+) -> Result<(Vec<String>, Observation), RefusedStep> {
+    let mut seen = reach.observe().await;
+    let mut members = hosts.to_vec();
+    for host in &mut members {
+        match identify(context, cluster, &mut reach.spec, &seen, host).await {
+            Identity::AsSeen => {}
+            Identity::Moved => seen = reach.observe().await,
+            Identity::SecondNameOf(other) if intent == Intent::Purge && !hosts.contains(&other) => {
+                let reason = quorate_planner::Reason::SameMachine { host: host.clone(), other };
+                return Err(RefusedStep::of(
+                    "G0124",
+                    format!("{}: {reason}", intent.describe(hosts)),
+                    Vec::new(),
+                ));
+            }
+            Identity::SecondNameOf(other) => *host = other,
+        }
+    }
+    Ok((members, seen))
+}
+
+/// Records a purge for the plan, since its steps will not come to the guard.
+fn foresee_purge(forecast: &Forecast, cluster: &Cluster, hosts: &[String], seen: &Observation) {
+    for host in hosts {
+        let absence =
+            MemberDowntime { title: "its data is moved aside".into(), host: host.clone(), comes_back: false };
+        forecast.record_absence(seen, cluster.policy.max_lag, absence);
+    }
+
+    let goes = |voter: &SeenMember| {
+        voter.host.as_ref().is_none_or(|host| hosts.contains(host) || cluster.fenced.contains(host))
+    };
+    if seen.voters().all(goes) {
+        forecast.record_member_change(cluster.name(), MemberChange::Purged);
     }
 }
 

@@ -1,9 +1,9 @@
 use super::*;
-use quorate_looking::context::cluster::Pki;
 use quorate_etcd::endpoint::Scheme;
 use quorate_etcd::observation::{ListAgreement, StatusResponse};
 use quorate_etcd::observe::{ClusterSpec, SpecMember};
 use quorate_etcd::{ClusterId, Endpoint, GuardPolicy, MemberCondition, MemberId, MemberRole, SeenMember};
+use quorate_looking::context::cluster::Pki;
 
 fn cluster(hosts: &[&str]) -> Cluster {
     let member = |host: &&str| SpecMember {

@@ -6,18 +6,18 @@
 //! **Invariant:** if a permit is dropped without this check, no further step on its cluster is allowed, because the
 //! effect of the step is unknown.
 
-use quorate_looking::EtcdCall;
 use super::recognise::DetectedEffect;
 use super::shell::DetectedAction;
 use super::{ClusterLock, GuardState, POLL_INTERVAL, record};
+use quorate_etcd::settle::{ExpectedState, UnmetCondition};
+use quorate_etcd::{Claim, IdleConnection, MemberId, MemberRole, Observation, SettleTiming, TargetMember};
+use quorate_looking::EtcdCall;
 use quorate_looking::reach::ClusterConnections;
 use quorate_looking::wait::Wait;
+use quorate_planner::Runtime;
 use quorate_report::Event;
 use quorate_run::actions::ActionCall;
 use quorate_run::task::{PlayEffect, TaskFailure};
-use quorate_etcd::settle::{ExpectedState, UnmetCondition};
-use quorate_etcd::{Claim, IdleConnection, MemberId, MemberRole, Observation, SettleTiming, TargetMember};
-use quorate_planner::Runtime;
 use quorate_value::{Dict, Value};
 use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};

@@ -7,6 +7,8 @@
 //!
 //! Not here: whether the unit is a member of a cluster ([`recognise`](super::recognise)).
 
+mod kubectl;
+
 use super::words::{self, SimpleCommand, after_options, base};
 
 /// The effect on the subject.
@@ -278,7 +280,7 @@ fn command(simple: &SimpleCommand, mentions: bool, detected: &mut Vec<DetectedAc
             detected.push(DetectedAction::upgrade(false, false));
         }
         "podman" | "docker" | "nerdctl" | "crictl" => container(rest, mentions, detected),
-        "kubectl" | "oc" => kubernetes(rest, detected),
+        "kubectl" | "oc" => detected.extend(kubectl::effects(rest)),
         // these programs contain kubectl
         "k3s" | "microk8s" | "k0s" if rest.first().is_some_and(|word| word == "kubectl") => {
             kubernetes(&rest[1..], detected);
@@ -474,161 +476,6 @@ fn container(words: &[String], mentions: bool, detected: &mut Vec<DetectedAction
         let name = if name.contains('$') && mentions { "etcd" } else { name };
         let subject = Subject::Container(name.to_owned());
         detected.push(DetectedAction { subject, ..DetectedAction::unit(kind, name) });
-    }
-}
-
-/// Commands such as `kubectl delete pod etcd-0`. Kubernetes creates a deleted pod again if a controller owns it.
-fn kubernetes(words: &[String], detected: &mut Vec<DetectedAction>) {
-    // options whose value is the next word, and which do not matter here
-    const WITH_VALUE: [&str; 17] = [
-        "-f",
-        "-o",
-        "-c",
-        "-s",
-        "--context",
-        "--cluster",
-        "--user",
-        "--kubeconfig",
-        "--server",
-        "--token",
-        "--as",
-        "--grace-period",
-        "--timeout",
-        "--container",
-        "--output",
-        "--cascade",
-        "--field-manager",
-    ];
-    let end = words.iter().position(|word| word == "--").unwrap_or(words.len());
-    let inside = words.get(end + 1..).unwrap_or_default();
-    let (mut namespace, mut selector, mut replicas) = (None, None, None);
-    let (mut all, mut returns_early) = (false, false);
-    let mut names: Vec<&str> = Vec::new();
-    let mut words = words[..end].iter().map(String::as_str);
-    while let Some(word) = words.next() {
-        let (option, value) =
-            word.split_once('=').map_or((word, None), |(option, value)| (option, Some(value)));
-        let mut value = || value.map(str::to_owned).or_else(|| words.next().map(str::to_owned));
-        match option {
-            "-n" | "--namespace" => namespace = value(),
-            "-l" | "--selector" => selector = value(),
-            "--replicas" => replicas = value(),
-            "--dry-run" if !word.ends_with("=none") => return,
-            "--help" | "-h" => return,
-            "--wait" => returns_early = word.ends_with("=false"),
-            "--now" | "--force" => {}
-            "--all" => all = !word.ends_with("=false"),
-            _ if option.starts_with('-') => {
-                if WITH_VALUE.contains(&word) {
-                    words.next();
-                }
-            }
-            _ => names.push(word),
-        }
-    }
-    let which = |name: &str| {
-        let name = name.to_owned();
-        if name.contains('$') { PodSelection::Some(name) } else { PodSelection::Named(name) }
-    };
-    let mut detect = |kind: DetectedEffect, which: PodSelection| {
-        let subject = Subject::Pods(Pods { which, namespace: namespace.clone() });
-        detected.push(DetectedAction { kind, subject, returns_early, is_scheduled: false });
-    };
-    // `TYPE/NAME…` or `TYPE NAME…`; several types are separated by commas
-    let things = |names: &[&str]| -> Vec<(String, Option<String>)> {
-        let Some(first) = names.first() else { return Vec::new() };
-        if names.iter().any(|name| name.contains('/')) {
-            let pair = |name: &&str| {
-                name.split_once('/').map(|(kind, name)| (kind.to_owned(), Some(name.to_owned())))
-            };
-            return names.iter().filter_map(pair).collect();
-        }
-        let kinds = first.split(',').map(str::to_owned);
-        kinds
-            .flat_map(|kind| {
-                let none = (names.len() == 1).then(|| (kind.clone(), None));
-                let named = names[1..]
-                    .iter()
-                    .map(|name| (kind.clone(), Some((*name).to_owned())))
-                    .collect::<Vec<_>>();
-                named.into_iter().chain(none)
-            })
-            .collect()
-    };
-    let (pod, set) = (
-        |kind: &str| matches!(kind, "pod" | "pods" | "po"),
-        |kind: &str| matches!(kind.split('.').next(), Some("statefulset" | "statefulsets" | "sts")),
-    );
-    match names.as_slice() {
-        ["delete", rest @ ..] => {
-            // only Kubernetes knows the pods of a selector; if the selector contains `etcd`, it counts as etcd's pods
-            let unclear = selector.as_ref().filter(|text| text.contains('$'));
-            let chosen =
-                all || unclear.is_some() || selector.as_ref().is_some_and(|text| text.contains("etcd"));
-            let chosen_ones =
-                unclear.map_or(PodSelection::All, |text| PodSelection::Some(format!("-l {text}")));
-            for (kind, name) in things(rest) {
-                match name {
-                    Some(name) if pod(&kind) => detect(DetectedEffect::Restart, which(&name)),
-                    Some(name) if set(&kind) => detect(DetectedEffect::Stop, PodSelection::Set(name, 0)),
-                    Some(name) if matches!(kind.as_str(), "namespace" | "namespaces" | "ns") => {
-                        let pods = Pods { which: PodSelection::All, namespace: Some(name) };
-                        detected.push(DetectedAction {
-                            kind: DetectedEffect::Stop,
-                            subject: Subject::Pods(pods),
-                            returns_early,
-                            is_scheduled: false,
-                        });
-                        return;
-                    }
-                    None if chosen && pod(&kind) => detect(DetectedEffect::Restart, chosen_ones.clone()),
-                    None if chosen && (set(&kind) || kind == "all") => {
-                        detect(DetectedEffect::Stop, chosen_ones.clone());
-                    }
-                    _ => {}
-                }
-            }
-        }
-        ["scale", rest @ ..] => {
-            let left = replicas.and_then(|number| number.parse().ok()).unwrap_or(0);
-            for (kind, name) in things(rest) {
-                if let Some(name) = name.filter(|_| set(&kind)) {
-                    detect(DetectedEffect::Stop, PodSelection::Set(name, left));
-                }
-            }
-        }
-        // Kubernetes restarts one pod after another, but does not check etcd's quorum in between
-        ["rollout", "restart", rest @ ..] => {
-            for (kind, name) in things(rest) {
-                if let Some(name) = name.filter(|_| set(&kind)) {
-                    detect(DetectedEffect::Restart, PodSelection::Set(name, 0));
-                }
-            }
-        }
-        ["drain", nodes @ ..] => {
-            for node in nodes {
-                let which = PodSelection::Some(format!("those on {node}"));
-                // the pods on a node may be in any namespace
-                let subject = Subject::Pods(Pods { which, namespace: None });
-                detected.push(DetectedAction {
-                    kind: DetectedEffect::Restart,
-                    subject,
-                    returns_early: false,
-                    is_scheduled: false,
-                });
-            }
-        }
-        ["exec", name, ..] => {
-            let name = name.rsplit('/').next().unwrap_or(name);
-            let ends = |c: char| c.is_whitespace() || ";&|()".contains(c);
-            let inner: Vec<&str> = inside.iter().flat_map(|word| word.split(ends)).collect();
-            let kills = inner.iter().any(|word| matches!(base(word), "kill" | "pkill" | "killall"));
-            // etcd is the first process of its pod
-            if kills && !inner.iter().any(|word| matches!(*word, "-0" | "-l" | "-L")) {
-                detect(DetectedEffect::Kill, which(name));
-            }
-        }
-        _ => {}
     }
 }
 

@@ -8,20 +8,20 @@
 //! In: a task that starts or stops etcd. Out: nothing, or a [`RefusedStep`]. The host is queried first, and the cluster only if
 //! something is suspicious.
 
-use quorate_looking::{EtcdCall, advice, inventory, trial};
 use super::Observation;
 use super::recognise::{DetectedEffect, Subject};
 use super::shell::DetectedAction;
-use quorate_looking::context::cluster::{Cluster, EtcdContext, text};
-use quorate_looking::context::refusal::RefusedStep;
 use crate::host;
-use quorate_looking::reach::ClusterConnections;
-use quorate_looking::routes::HelperRoute;
-use quorate_run::actions::ActionCall;
 use quorate_etcd::observation::Alarm;
 use quorate_etcd::{MemberRole, TargetMember};
+use quorate_looking::context::cluster::{Cluster, EtcdContext, text};
+use quorate_looking::context::refusal::RefusedStep;
+use quorate_looking::reach::ClusterConnections;
+use quorate_looking::routes::HelperRoute;
+use quorate_looking::{EtcdCall, advice, inventory, trial};
 use quorate_planner::facts::{NextStart, Process};
 use quorate_planner::{Hazard, Reason, Request, Runtime};
+use quorate_run::actions::ActionCall;
 use quorate_value::{Key, Value, dict, str_of};
 
 /// Whether a start with the present files may follow the stop in this task. The roles' own stops come with a trial of what

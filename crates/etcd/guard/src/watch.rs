@@ -4,14 +4,14 @@
 //! primary's host shows that PostgreSQL runs, since a replica would become a second primary. A run that leaves a pause says
 //! so.
 
+use futures::future::{join_all, select_ok};
+use quorate_etcd::{IdleConnection, MemberClient};
 use quorate_looking::context::cluster::{EtcdContext, inventories};
 use quorate_looking::patroni::host::Instance;
 use quorate_looking::patroni::keys;
 use quorate_looking::reach::ClusterConnections;
-use quorate_report::Event;
-use futures::future::{join_all, select_ok};
-use quorate_etcd::{IdleConnection, MemberClient};
 use quorate_planner::clients::PauseOwner;
+use quorate_report::Event;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

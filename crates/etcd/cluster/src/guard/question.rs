@@ -65,64 +65,18 @@ pub fn check_intent(
     policy: &GuardPolicy,
     now: Instant,
 ) -> Result<Approval, Box<Refusal>> {
-    let Question { intent, hosts, listed, fenced } = *question;
-    // the confirmation that a host is off does not count for a member that answers
-    let is_fenced = |member: &SeenMember| member.status.is_none() && fenced.contains(&member.label());
-    let is_dead = |member: &SeenMember| member.condition.proven_dead() || is_fenced(member);
-    let goes = |member: &SeenMember| {
-        member.host.as_ref().is_some_and(|host| hosts.contains(host)) || is_fenced(member)
-    };
-    let all_of_inventory = listed
-        .iter()
-        .all(|host| hosts.contains(host) || seen.find(&TargetMember::host(host)).is_some_and(is_fenced));
+    let Question { intent, hosts, .. } = *question;
     let line = seen.members_line(now);
-    let yes = |why: String, whole: bool| Approval {
-        why: vec![why, format!("members: {line}")],
-        whole,
-        overridden: None,
-    };
-    // if members return different lists, "all voters" may be the claim of a single member
-    let fenced = seen.members.iter().filter(|member| is_fenced(member)).map(SeenMember::label);
-    let leaving: Vec<String> = hosts.iter().cloned().chain(fenced).collect();
-    if claims.poisoned.is_none() && !seen.is_disputed_beyond(&leaving) {
-        if !seen.has_answer() {
-            // The member list is unknown. If a remaining member and one that stops may both be running, they may be a
-            // quorum together.
-            let doubtful =
-                |stays: bool| seen.members.iter().any(|member| goes(member) != stays && !is_dead(member));
-            if all_of_inventory || !(doubtful(true) && doubtful(false)) {
-                return Ok(yes("no member answers, so there is no quorum to lose".into(), all_of_inventory));
-            }
-        }
-        // With passwords, etcd returns nothing without a login, and no login succeeds without a quorum.
-        let has_no_login = |member: &SeenMember| {
-            member.status.is_none() && matches!(member.condition, MemberCondition::NotServing(_))
-        };
-        if all_of_inventory
-            && seen.voters().next().is_none()
-            && !seen.is_denied
-            && seen.members.iter().all(|member| has_no_login(member) || is_dead(member))
-        {
-            return Ok(yes("no member serves, so there is no quorum to lose".into(), true));
-        }
-        // a learner returns no member list and has no vote
-        let voteless = seen.members.iter().all(|member| match &member.status {
-            Some(status) => status.learner,
-            None => is_dead(member),
+    if claims.poisoned.is_none()
+        && let Some((why, whole)) = without_arithmetic(question, seen)
+    {
+        return Ok(Approval {
+            why: vec![why.to_owned(), format!("members: {line}")],
+            whole,
+            overridden: None,
         });
-        if all_of_inventory && voteless {
-            return Ok(yes("no voter is left, only learners answer".into(), true));
-        }
-        let voters = || seen.voters();
-        let going = || voters().filter(|voter| goes(voter));
-        if going().next().is_some() && going().count() == voters().count() {
-            return Ok(yes("all voters stop, as requested".into(), true));
-        }
-        // these voters were added but have never started, so the cluster does not use them yet
-        if going().next().is_some() && going().all(|voter| voter.condition == MemberCondition::Unstarted) {
-            return Ok(yes("these members have never started".into(), false));
-        }
     }
+
     let mut policy = policy.clone();
     policy.allow_degraded = true;
     let step = match (intent, hosts) {
@@ -137,6 +91,7 @@ pub fn check_intent(
         }
         _ => ClusterChange::Purge { hosts: hosts.to_vec() },
     };
+
     let verdict = check_step(&step, seen, claims, &policy, now).map_err(|mut refusal| {
         refusal.step = intent.describe(hosts);
         if intent != Intent::Purge {
@@ -144,6 +99,7 @@ pub fn check_intent(
         }
         Box::new(refusal)
     })?;
+
     let tally = verdict.during;
     let mut why =
         vec![format!("{} of {} voters stay healthy, needed: {}", tally.healthy, tally.voters, tally.need)];
@@ -151,4 +107,67 @@ pub fn check_intent(
     let is_shown = |note: &&GrantNote| !matches!(note, GrantNote::StillListed(_) | GrantNote::Overridden(_));
     why.extend(verdict.notes.iter().filter(is_shown).map(ToString::to_string));
     Ok(Approval { why, whole: false, overridden: verdict.overridden().cloned() })
+}
+
+/// Why no quorum has to stay, and whether that is because the whole cluster stops.
+fn without_arithmetic(question: &Question<'_>, seen: &Observation) -> Option<(&'static str, bool)> {
+    let Question { hosts, listed, fenced, .. } = *question;
+    // the confirmation that a host is off does not count for a member that answers
+    let is_fenced = |member: &SeenMember| member.status.is_none() && fenced.contains(&member.label());
+    let is_dead = |member: &SeenMember| member.condition.proven_dead() || is_fenced(member);
+    let goes = |member: &SeenMember| {
+        member.host.as_ref().is_some_and(|host| hosts.contains(host)) || is_fenced(member)
+    };
+    let all_of_inventory = listed
+        .iter()
+        .all(|host| hosts.contains(host) || seen.find(&TargetMember::host(host)).is_some_and(is_fenced));
+
+    // if members return different lists, "all voters" may be the claim of a single member
+    let fenced = seen.members.iter().filter(|member| is_fenced(member)).map(SeenMember::label);
+    let leaving: Vec<String> = hosts.iter().cloned().chain(fenced).collect();
+    if seen.is_disputed_beyond(&leaving) {
+        return None;
+    }
+
+    if !seen.has_answer() {
+        // The member list is unknown. If a remaining member and one that stops may both be running, they may be a
+        // quorum together.
+        let doubtful =
+            |stays: bool| seen.members.iter().any(|member| goes(member) != stays && !is_dead(member));
+        if all_of_inventory || !(doubtful(true) && doubtful(false)) {
+            return Some(("no member answers, so there is no quorum to lose", all_of_inventory));
+        }
+    }
+
+    // With passwords, etcd returns nothing without a login, and no login succeeds without a quorum.
+    let has_no_login = |member: &SeenMember| {
+        member.status.is_none() && matches!(member.condition, MemberCondition::NotServing(_))
+    };
+    if all_of_inventory
+        && seen.voters().next().is_none()
+        && !seen.is_denied
+        && seen.members.iter().all(|member| has_no_login(member) || is_dead(member))
+    {
+        return Some(("no member serves, so there is no quorum to lose", true));
+    }
+
+    // a learner returns no member list and has no vote
+    let voteless = seen.members.iter().all(|member| match &member.status {
+        Some(status) => status.learner,
+        None => is_dead(member),
+    });
+    if all_of_inventory && voteless {
+        return Some(("no voter is left, only learners answer", true));
+    }
+
+    let voters = || seen.voters();
+    let going = || voters().filter(|voter| goes(voter));
+    if going().next().is_some() && going().count() == voters().count() {
+        return Some(("all voters stop, as requested", true));
+    }
+    // these voters were added but have never started, so the cluster does not use them yet
+    if going().next().is_some() && going().all(|voter| voter.condition == MemberCondition::Unstarted) {
+        return Some(("these members have never started", false));
+    }
+    None
 }
