@@ -31,6 +31,7 @@ mod start;
 pub mod watch;
 mod words;
 
+pub use change::PermittedChange;
 use group::GroupDecision;
 pub use question::Intent;
 use quorate_etcd::guard::GrantNote;

@@ -39,122 +39,198 @@ const REPORT_EVERY: u64 = 10;
 pub(super) async fn snapshot(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     let mut session = EtcdSession::open(call).await?;
     let seen = session.look().await;
-    let (args, name) = (&session.args, session.cluster.name());
-    let dest = Path::new(args.text("dest"));
-    let is_folder = args.text("dest").ends_with('/') || dest.is_dir();
-    let max_age = Duration::from_secs(args.int("max_age").unwrap_or(0).max(0) as u64);
-    let warn = |text| call.run.emit(Event::Warning(text));
-    let mut backups = Backups::of(&EtcdContext::of(call), &session.cluster);
-    let mut format = backups.format(args.bool("compress"), passphrase(args)?).map_err(TaskFailure::action)?;
-    // the name of a file shows its format
-    if !is_folder && !args.text("dest").ends_with(".age") {
-        format.recipients.clear();
-    }
-    let folder = if is_folder { dest } else { dest.parent().unwrap_or(dest) };
-    // keys are saved only with the project's own backups
-    if std::path::absolute(folder).ok() != std::path::absolute(&backups.folder).ok() {
-        (backups.folder, backups.keys) = (folder.to_owned(), Vec::new());
-    }
-    let rescue =
-        backups.lasting_location().map_err(|why| TaskFailure::action(why).because(FailureCause::Refused))?;
-    // the snapshots of operations may precede the cure
-    let is_backup = args.has("keep");
-    if is_backup && args.nonempty("host").is_none() {
-        check_one_cluster(&seen).map_err(|why| TaskFailure::action(why).because(FailureCause::Refused))?;
-    }
-    if is_backup {
-        Box::pin(backups.ask_timers()).await;
-    }
-    let accepts = is_backup && flag(call.scope, "etcd_backup_accept");
-    if accepts && !call.check {
-        if !seen.commits() {
-            return Err(session.without_quorum(&seen));
-        }
-        Box::pin(backups.begin_life(&seen)).await;
-    }
-    let other_data = Box::pin(backups.other_data(&seen)).await;
-    let has_other_data = other_data.is_some();
-    if let Some(data) = other_data {
-        warn(identity::warning(data, &inventories(&EtcdContext::of(call))));
-    }
-    let before = backups.catalogue(Some(&seen));
-    let is_enough =
-        |it: &&Entry| is_folder && !accepts && it.age() < max_age && (!format.encrypts() || it.is_encrypted);
-    if let Some(newest) = before.of_this_life().next().filter(is_enough) {
-        let path = dest.join(&newest.name).display().to_string();
+    let mut backup = Backup::of(&session)?;
+
+    let rescue = backup.all.lasting_location().map_err(refused)?;
+    let has_other_data = backup.check_data(&seen).await?;
+
+    let before = backup.all.catalogue(Some(&seen));
+    if let Some(newest) = before.of_this_life().next().filter(|newest| backup.is_served_by(newest)) {
+        let path = backup.dest.join(&newest.name).display().to_string();
         let age = newest.age().as_secs() as i64;
         return Ok(dict! {"changed" => false, "dest" => path, "age" => age, "other_data" => has_other_data});
     }
-    let retention = args.has("keep").then(|| retention(args)).filter(|_| is_folder);
-    let mut senders =
-        Sender::all(&session.reach, &seen, args.nonempty("host")).await.map_err(TaskFailure::action)?;
-    let failed =
-        |path: &Path, error: std::io::Error| TaskFailure::action(format!("{}: {error}", path.display()));
+
+    let senders = Sender::all(&session.reach, &seen, session.args.nonempty("host"))
+        .await
+        .map_err(TaskFailure::action)?;
+    let Backup { dest, format, .. } = &backup;
+    let name = session.cluster.name();
     let reserved;
-    let path = match (is_folder, call.check) {
-        (false, _) => dest.to_owned(),
-        (true, true) => dest.join(format.name(name, jiff::Timestamp::now())),
-        (true, false) => {
-            reserved = format.reserve(dest, name).await.map_err(|error| failed(dest, error))?;
-            reserved.0.clone()
-        }
+    let path = if !backup.is_folder {
+        dest.to_path_buf()
+    } else if call.check {
+        dest.join(format.name(name, jiff::Timestamp::now()))
+    } else {
+        reserved = format.reserve(dest, name).await.map_err(|error| failed_at(dest, &error))?;
+        reserved.0.clone()
     };
-    let mut result = dict! {"changed" => true, "dest" => path.display().to_string(), "from" => senders[0].member.label(), "other_data" => has_other_data};
+    let mut result = dict! {
+        "changed" => true, "dest" => path.display().to_string(), "from" => senders[0].member.label(),
+        "other_data" => has_other_data,
+    };
     if call.check {
         return Ok(result);
     }
-    file::remove_parts(folder, name);
-    let remove = |path: &Path| file::remove(path).map_err(|error| failed(path, error));
-    let facts = loop {
-        let checked = Sender::compare(&senders).await;
-        if let Some(finding) = checked.finding {
-            if checked.disputed && retention.is_some() {
-                return Err(TaskFailure::action(format!(
-                    "{finding}. No snapshot was saved, and none was deleted. To save that of one member: -e \
-                     etcd_backup_from=HOST"
-                )));
-            }
-            warn(finding);
-        }
-        let sender = senders.remove(checked.chosen);
-        result.insert("from", sender.member.label());
-        let facts = save(call, &sender, &path, &format, &backups).await?;
-        let Some(damage) = &facts.damage else { break facts };
-        let finding = format!("the snapshot of {} cannot be read: {damage}", sender.member.label());
-        if senders.is_empty() && retention.is_some() {
-            remove(&path)?;
-            return Err(TaskFailure::action(format!(
-                "{finding}. No snapshot was saved, and none was deleted. The member may not start again. Beside a \
-                 healthy majority, replace it; otherwise restore one of the snapshots that `quorate backups` lists"
-            )));
-        }
-        warn(format!("{finding}. To repair the member: quorate replace HOST --discard-data"));
-        // an operation that saves a snapshot first may be the cure
-        if senders.is_empty() {
-            break facts;
-        }
-    };
+
+    // Older snapshots expire only when the new one is sound, and in a place that lasts.
+    file::remove_parts(&backup.all.folder, name);
+    let (from, facts) = Box::pin(backup.save_from_one(senders, &path)).await?;
     if let Some(location) = rescue {
-        let allows_plain = flag(call.scope, "etcd_backup_copy_plain");
-        tokio::task::block_in_place(|| copies::copy_one(&path, &backups.owner, &location, allows_plain))
-            .map_err(|error| {
-                TaskFailure::action(format!(
-                    "the snapshot is deleted with this job, and cannot be copied to {location}: {error}"
-                ))
-            })?;
+        backup.rescue(&path, &location)?;
     }
-    warnings(&before, &facts, &format).for_each(warn);
-    let mut expired =
-        retention.map(|it| expired(call, &backups.catalogue(Some(&seen)), it)).unwrap_or_default();
-    // the new one is not the newest if the clock was set back a little
-    expired.retain(|old| *old != path);
-    expired.iter().try_for_each(|old| remove(old))?;
+    warnings(&before, &facts, format).for_each(|text| backup.warn(text));
+    let removed = backup.expire(&seen, &path)?;
+
     result.update(&dict! {
-        "cluster" => facts.cluster, "member" => facts.member, "version" => facts.version, "revision" => facts.revision,
-        "bytes" => facts.bytes as i64, "sha256" => facts.sha256, "db_sha256" => facts.db_sha256,
-        "removed" => expired.iter().map(|old| Value::from(old.display().to_string())).collect::<Value>(),
+        "from" => from, "cluster" => facts.cluster, "member" => facts.member, "version" => facts.version,
+        "revision" => facts.revision, "bytes" => facts.bytes as i64, "sha256" => facts.sha256, "db_sha256" => facts.db_sha256,
+        "removed" => removed.iter().map(|old| Value::from(old.display().to_string())).collect::<Value>(),
     });
     Ok(result)
+}
+
+/// What one call saves, and where.
+struct Backup<'a> {
+    session: &'a EtcdSession<'a>,
+    all: Backups,
+    dest: &'a Path,
+    is_folder: bool,
+    format: Format,
+    retention: Option<Retention>,
+    /// The user confirms that the present data is right.
+    accepts_data: bool,
+}
+
+impl<'a> Backup<'a> {
+    fn of(session: &'a EtcdSession<'a>) -> Result<Self, TaskFailure> {
+        let args = &session.args;
+        let dest = Path::new(args.text("dest"));
+        let is_folder = args.text("dest").ends_with('/') || dest.is_dir();
+        let mut all = Backups::of(&EtcdContext::of(session.call), &session.cluster);
+
+        // The name of a file shows its format.
+        let mut format = all.format(args.bool("compress"), passphrase(args)?).map_err(TaskFailure::action)?;
+        if !is_folder && !args.text("dest").ends_with(".age") {
+            format.recipients.clear();
+        }
+
+        // Keys are saved only with the project's own backups.
+        let folder = if is_folder { dest } else { dest.parent().unwrap_or(dest) };
+        if std::path::absolute(folder).ok() != std::path::absolute(&all.folder).ok() {
+            folder.clone_into(&mut all.folder);
+            all.keys.clear();
+        }
+
+        let retention = (args.has("keep") && is_folder).then(|| retention(args));
+        let accepts_data = args.has("keep") && flag(session.call.scope, "etcd_backup_accept");
+        Ok(Self { session, all, dest, is_folder, format, retention, accepts_data })
+    }
+
+    fn warn(&self, text: String) {
+        self.session.call.run.emit(Event::Warning(text));
+    }
+
+    /// Checks that the members have the data of one cluster. Returns whether that is other data than before.
+    async fn check_data(&mut self, seen: &Observation) -> Result<bool, TaskFailure> {
+        let EtcdSession { call, args, .. } = self.session;
+
+        // The snapshot of an operation, which deletes none, may precede the cure.
+        if args.has("keep") {
+            if args.nonempty("host").is_none() {
+                check_one_cluster(seen).map_err(refused)?;
+            }
+            Box::pin(self.all.ask_timers()).await;
+        }
+
+        if self.accepts_data && !call.check {
+            if !seen.commits() {
+                return Err(self.session.without_quorum(seen));
+            }
+            Box::pin(self.all.begin_life(seen)).await;
+        }
+
+        let Some(data) = Box::pin(self.all.other_data(seen)).await else { return Ok(false) };
+        self.warn(identity::warning(data, &inventories(&EtcdContext::of(call))));
+        Ok(true)
+    }
+
+    fn is_served_by(&self, earlier: &Entry) -> bool {
+        let max_age = Duration::from_secs(self.session.args.int("max_age").unwrap_or(0).max(0) as u64);
+        let is_protected = earlier.is_encrypted || !self.format.encrypts();
+        self.is_folder && !self.accepts_data && earlier.age() < max_age && is_protected
+    }
+
+    /// Saves the snapshot of a member that agrees with the others, and of the next one if that is damaged.
+    async fn save_from_one(
+        &self,
+        mut senders: Vec<Sender>,
+        path: &Path,
+    ) -> Result<(String, Facts), TaskFailure> {
+        loop {
+            let checked = Sender::compare(&senders).await;
+            if let Some(finding) = checked.finding {
+                if checked.disputed && self.retention.is_some() {
+                    return Err(TaskFailure::action(format!(
+                        "{finding}. No snapshot was saved, and none was deleted. To save that of one member: -e \
+                     etcd_backup_from=HOST"
+                    )));
+                }
+                self.warn(finding);
+            }
+
+            let sender = senders.remove(checked.chosen);
+            let facts = save(self.session.call, &sender, path, &self.format, &self.all).await?;
+            let Some(damage) = &facts.damage else { return Ok((sender.member.label(), facts)) };
+
+            let finding = format!("the snapshot of {} cannot be read: {damage}", sender.member.label());
+            if senders.is_empty() && self.retention.is_some() {
+                file::remove(path).map_err(|error| failed_at(path, &error))?;
+                return Err(TaskFailure::action(format!(
+                    "{finding}. No snapshot was saved, and none was deleted. The member may not start again. Beside a \
+                 healthy majority, replace it; otherwise restore one of the snapshots that `quorate backups` lists"
+                )));
+            }
+            self.warn(format!("{finding}. To repair the member: quorate replace HOST --discard-data"));
+            // an operation that saves a snapshot first may be the cure
+            if senders.is_empty() {
+                return Ok((sender.member.label(), facts));
+            }
+        }
+    }
+
+    /// Copies a snapshot out of a folder that ends with the job.
+    fn rescue(&self, path: &Path, location: &Location) -> Result<(), TaskFailure> {
+        let allows_plain = flag(self.session.call.scope, "etcd_backup_copy_plain");
+        let copied =
+            tokio::task::block_in_place(|| copies::copy_one(path, &self.all.owner, location, allows_plain));
+        copied.map(drop).map_err(|error| {
+            TaskFailure::action(format!(
+                "the snapshot is deleted with this job, and cannot be copied to {location}: {error}"
+            ))
+        })
+    }
+
+    /// Deletes the snapshots that are due, and returns their paths.
+    fn expire(&self, seen: &Observation, new: &Path) -> Result<Vec<PathBuf>, TaskFailure> {
+        let Some(retention) = self.retention else { return Ok(Vec::new()) };
+        let mut due = expired(self.session.call, &self.all.catalogue(Some(seen)), retention);
+
+        // The new one is not the newest if the clock was set back a little.
+        due.retain(|old| old != new);
+        for old in &due {
+            file::remove(old).map_err(|error| failed_at(old, &error))?;
+        }
+        Ok(due)
+    }
+}
+
+fn refused(why: String) -> TaskFailure {
+    TaskFailure::action(why).because(FailureCause::Refused)
+}
+
+fn failed_at(path: &Path, error: &std::io::Error) -> TaskFailure {
+    TaskFailure::action(format!("{}: {error}", path.display()))
 }
 
 /// Checks that the hosts that answer are of one cluster. An etcd that a package has started, and that is unused, is none.

@@ -8,6 +8,7 @@ use super::{checked, context, endpoint, pki, required, shown};
 use quorate_etcd::live::{Liveness, LivenessFacts};
 use quorate_etcd::observe::{ClusterSpec, SpecMember};
 use quorate_etcd::{Access, Endpoint, EtcdError, MemberClient, peer_http};
+use quorate_host::Runtime;
 use quorate_looking::EtcdCall;
 use quorate_looking::preview::Preview;
 use quorate_looking::reach::identity;
@@ -21,56 +22,25 @@ pub(super) async fn live(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     let client = endpoint("endpoint", &required(call, "endpoint")?)?;
     let peer = endpoint("peer", &required(call, "peer")?)?;
     let data = required(call, "data")?;
-    let process = call.args.get("process").filter(|given| !given.is_null()).cloned();
-    let of_process = |name: &str| process.as_ref().and_then(|process| process.get(name)).map(str_of);
-    let is_unit = of_process("runtime").is_none_or(|runtime| runtime == "systemd");
-    let named = call.args.get("unit").filter(|v| !v.is_null()).map(str_of);
-    let unit = named.or_else(|| of_process("name").filter(|_| is_unit)).unwrap_or_else(|| "etcd".into());
-    let mut facts_args = dict! {"unit" => &unit, "data" => &data};
-    if let Some(process) = &process {
-        facts_args.insert("process", process.clone());
-    }
-    for name in ["programs", "files"] {
-        if let Some(paths) = call.args.get(name).filter(|paths| !paths.is_null()) {
-            facts_args.insert(name, paths.clone());
-        }
-    }
-    let spec = ClusterSpec {
-        name: String::new(),
-        members: vec![SpecMember {
-            host: call.target.host.clone(),
-            name: None,
-            client: client.clone(),
-            peer: peer.clone(),
-        }],
-    };
-    let through = HelperRoute::new(call.target.clone(), call.become_.cloned());
-    let access = access(&context(call), &spec, identity(&pki(call)?).0, Some(through));
-    let facts = host_facts(call, facts_args).await?;
+    let access = access_to(call, &client, &peer)?;
+
+    let question = question_to_host(call, &data);
+    let runner = runner(&question);
+    let facts = host_facts(call, question).await?;
     if has_failed(&facts) {
         return Ok(facts);
     }
 
-    let state = facts.get("unit_state").and_then(Value::as_str).map(str::to_owned);
-    let holders = facts.get("holders").and_then(Value::as_list).map(<[Value]>::to_vec);
-    let known = |name: &str| facts.get(name).and_then(Value::as_bool);
-    let log_says =
-        |name: &str| facts.get("log").and_then(Value::as_dict).and_then(|log| log.get(name)?.as_int());
-    let mut seen = LivenessFacts {
-        log_empty: log_says("index") == Some(0) && log_says("commit") == Some(0),
-        unit_active: state.as_deref().map(|state| !matches!(state, "inactive" | "failed")),
-        process_holds_dir: holders.as_ref().map(|pids| !pids.is_empty()),
-        wal_exists: known("wal"),
-        db_exists: known("db"),
-        ..LivenessFacts::default()
-    };
+    let mut seen = by_host(&facts);
     if Liveness::of(seen) != Liveness::Live {
         (seen.grpc_answers, seen.peer_answers) =
             tokio::join!(Box::pin(grpc(&client, &access)), Box::pin(peer_answers(&peer, &access)));
     }
+
     let now = Liveness::of(seen);
     let host = call.delegated.unwrap_or(call.host);
     let verdict = call.run.forecast.get().map_or(now, |forecast| forecast.planned_verdict(host, &data, now));
+
     let mut why: Vec<String> = Vec::new();
     if verdict != now {
         why.push(format!("the member is {now} now, and {verdict} after earlier tasks of the plan"));
@@ -84,13 +54,65 @@ pub(super) async fn live(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
             _ => {}
         }
     }
-    let runner = runner(process.as_ref(), &unit);
-    match (&state, seen.unit_active) {
+    why.extend(evidence_of_host(&facts, seen, &runner, &data));
+
+    Ok(result(&facts, seen, verdict, &why))
+}
+
+fn access_to(call: &EtcdCall<'_>, client: &Endpoint, peer: &Endpoint) -> Result<Access, TaskFailure> {
+    let spec = ClusterSpec {
+        name: String::new(),
+        members: vec![SpecMember {
+            host: call.target.host.clone(),
+            name: None,
+            client: client.clone(),
+            peer: peer.clone(),
+        }],
+    };
+    let through = HelperRoute::new(call.target.clone(), call.become_.cloned());
+    Ok(access(&context(call), &spec, identity(&pki(call)?).0, Some(through)))
+}
+
+/// The arguments of `etcd_facts`.
+fn question_to_host(call: &EtcdCall<'_>, data: &str) -> Dict {
+    let given = |name: &str| call.args.get(name).filter(|value| !value.is_null());
+    let is_unit = |process: &&Dict| Runtime::of(process).unwrap_or_default() == Runtime::Systemd;
+    let unit = given("unit").or_else(|| given("process")?.as_dict().filter(is_unit)?.get("name"));
+
+    let mut question = dict! {"unit" => unit.map_or("etcd".to_owned(), str_of), "data" => data};
+    for name in ["process", "programs", "files"] {
+        if let Some(value) = given(name) {
+            question.insert(name, value.clone());
+        }
+    }
+    question
+}
+
+fn by_host(facts: &Dict) -> LivenessFacts {
+    let known = |name: &str| facts.get(name).and_then(Value::as_bool);
+    let log_says = |name: &str| facts.get("log")?.get(name)?.as_int();
+    LivenessFacts {
+        log_empty: log_says("index") == Some(0) && log_says("commit") == Some(0),
+        unit_active: facts
+            .get("unit_state")
+            .and_then(Value::as_str)
+            .map(|state| !matches!(state, "inactive" | "failed")),
+        process_holds_dir: facts.get("holders").and_then(Value::as_list).map(|pids| !pids.is_empty()),
+        wal_exists: known("wal"),
+        db_exists: known("db"),
+        ..LivenessFacts::default()
+    }
+}
+
+fn evidence_of_host(facts: &Dict, seen: LivenessFacts, runner: &str, data: &str) -> Vec<String> {
+    let mut why = Vec::new();
+    match (facts.get("unit_state").and_then(Value::as_str), seen.unit_active) {
         (Some(state), Some(true)) => why.push(format!("{runner} is {state}")),
         (None, _) => why.push(format!("cannot read the state of {runner}")),
         _ => {}
     }
-    match &holders {
+
+    match facts.get("holders").and_then(Value::as_list) {
         Some(pids) if !pids.is_empty() => {
             let pids: Vec<String> = pids.iter().map(str_of).collect();
             why.push(format!("process {} has {data} open", pids.join(", ")));
@@ -98,6 +120,7 @@ pub(super) async fn live(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
         None => why.push("an etcd process is running, and only root can read its open files".into()),
         Some(_) => {}
     }
+
     match (seen.wal_exists, seen.db_exists) {
         (Some(true), _) if seen.log_empty => {
             why.push(format!(
@@ -109,11 +132,18 @@ pub(super) async fn live(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
         (_, Some(true)) => why.push(format!("{data} has a database without a log")),
         _ => {}
     }
+    why
+}
+
+/// The result of the module. In a plan, the `verdict` may be another than the present one.
+fn result(facts: &Dict, seen: LivenessFacts, verdict: Liveness, why: &[String]) -> Dict {
+    let now = Liveness::of(seen);
     let wal = match verdict {
         _ if verdict == now => seen.wal_exists.unwrap_or(true),
         Liveness::Absent => false,
         _ => true,
     };
+
     let mut runs_as = facts.get("process").cloned().unwrap_or(Value::Null);
     if let Some(mut planned) =
         runs_as.as_dict().filter(|_| verdict == Liveness::Absent && verdict != now).cloned()
@@ -122,8 +152,9 @@ pub(super) async fn live(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
         planned.insert("used", false);
         runs_as = planned.into();
     }
+
     let why: Value = why.iter().map(Value::from).collect();
-    Ok(dict! {
+    dict! {
         "changed" => false, "live" => verdict == Liveness::Live, "verdict" => verdict.to_string(),
         "wal" => wal, "why" => why, "is_foreseen" => verdict != now,
         "has_process" => seen.unit_active == Some(true) || seen.process_holds_dir == Some(true),
@@ -137,7 +168,7 @@ pub(super) async fn live(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
         "programs" => facts.get("programs").cloned().unwrap_or(Value::Null),
         // if the plan changes the verdict, an earlier task would write the files, which do not exist yet
         "files" => facts.get("files").filter(|_| verdict == now).cloned().unwrap_or(Value::Null),
-    })
+    }
 }
 
 /// The result of `etcd_facts`. A preview gets an answer only once, since it changes nothing.
@@ -161,15 +192,17 @@ fn has_failed(result: &Dict) -> bool {
 }
 
 /// Describes what runs the member: `unit etcd`, `container etcd` or `manifest /etc/…`.
-fn runner(process: Option<&Value>, unit: &str) -> String {
-    let process = process.and_then(Value::as_dict);
+fn runner(question: &Dict) -> String {
+    let process = question.get("process").and_then(Value::as_dict);
     let text =
         |name: &str| process.and_then(|process| process.get(name)).filter(|v| !v.is_null()).map(str_of);
-    let what = match text("runtime").as_deref() {
-        Some("podman" | "docker") => "container",
-        Some("staticpod") => "manifest",
-        Some("process") => "the process below",
-        _ => return format!("unit {unit}"),
+    let what = match process.and_then(Runtime::of).unwrap_or_default() {
+        Runtime::Podman | Runtime::Docker => "container",
+        Runtime::StaticPod => "manifest",
+        Runtime::Process => "the process below",
+        Runtime::Systemd | Runtime::StatefulSet => {
+            return format!("unit {}", question.get("unit").map(str_of).unwrap_or_default());
+        }
     };
     format!("{what} {}", text("name").unwrap_or_else(|| "etcd".into()))
 }

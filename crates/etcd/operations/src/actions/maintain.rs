@@ -6,7 +6,7 @@ use quorate_etcd::settle::ExpectedState;
 use quorate_etcd::{ClusterChange, MemberRole, Observation, SeenMember, SettleTiming, metrics};
 use quorate_guard::Guard;
 use quorate_looking::EtcdCall;
-use quorate_looking::session::{EtcdSession, to_failure};
+use quorate_looking::session::{EtcdSession, MemberRef, to_failure};
 use quorate_looking::wait::{Measure, Wait};
 use quorate_report::Event;
 use quorate_run::actions::ActionCall;
@@ -31,6 +31,7 @@ pub(super) async fn defrag(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, T
         let status = named.find(seen).and_then(|member| member.status.clone());
         status.map_or((0, 0), |status| (status.db_size, status.db_in_use))
     };
+
     let seen = session.look().await;
     let Some(member) = named.find(&seen) else {
         return Err(TaskFailure::action(format!("{named} is not in the member list")));
@@ -38,6 +39,7 @@ pub(super) async fn defrag(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, T
     if member.status.is_none() {
         return Err(TaskFailure::action(format!("{named} does not answer: {}", member.condition)));
     }
+
     let (before, used) = sizes(&seen);
     let (label, is_voter) = (member.label(), member.role == MemberRole::Voter);
     let sizes_result = |changed: bool, after: u64| {
@@ -60,31 +62,49 @@ pub(super) async fn defrag(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, T
     if !worth(member) {
         return Ok(sizes_result(false, before));
     }
-    let (id, target) = (member.id, quorate_looking::session::MemberRef::target(member));
-    let step = ClusterChange::Defragment(target.clone());
+
+    let step = ClusterChange::Defragment(MemberRef::target(member));
     if call.check {
         guard.would_refuse(call, &session.cluster, &step, &seen);
         return Ok(sizes_result(true, used));
     }
+
     let wanted = |seen: &Observation| named.find(seen).is_some_and(worth).then(|| step.clone());
     let change = guard.begin(call, &session.cluster, wanted).await;
     let Some(change) = change.map_err(|refusal| session.refused(refusal))? else {
         return Ok(sizes_result(false, before));
     };
+    Box::pin(rewrite_store(&mut session, &change, before)).await?;
+
+    let seen = session.look().await;
+    Ok(sizes_result(true, sizes(&seen).0))
+}
+
+/// Defragments the member for which the guard has granted a change, and waits until it serves again.
+async fn rewrite_store(
+    session: &mut EtcdSession<'_>,
+    change: &quorate_guard::PermittedChange,
+    size: u64,
+) -> Result<(), TaskFailure> {
+    let named = session.member_ref();
+    let member = named
+        .find(&change.seen)
+        .ok_or_else(|| TaskFailure::action(format!("{named} is not in the member list")))?;
+    let id = member.id;
+
     // a member does not answer during its defragmentation, so a leader would stop all writes
     let others = change.seen.voters().filter(|voter| voter.id != id && voter.serves(1000)).count();
     if let Some(id) = id.filter(|id| change.seen.leader == Some(*id) && others > 0) {
         session.move_leader(None, &[id]).await?;
     }
-    let member = named.find(&change.seen).cloned();
-    let member = member.ok_or_else(|| TaskFailure::action(format!("{named} is not in the member list")))?;
-    let client = session.client(&member).await?;
-    wait_for_snapshots(&session, client.endpoint(), &label).await?;
-    let done = Wait::of(call, PATIENCE).during(client.defragment()).await;
 
-    let expected = ExpectedState::voter(target, id);
-    let timing = SettleTiming::for_database(before);
-    let back = Wait::of(call, timing.deadline)
+    let client = session.client(member).await?;
+    wait_for_snapshots(session, client.endpoint(), &member.label()).await?;
+    let done = Wait::of(session.call, PATIENCE).during(client.defragment()).await;
+
+    let expected = ExpectedState::voter(MemberRef::target(member), id);
+    let timing = SettleTiming::for_database(size);
+    let back = Wait::of(session.call, timing.deadline)
         .until_settled(None, &session.reach, &expected, timing.poll, |_, _| {})
         .await;
     if let Err(missing) = back {
@@ -92,14 +112,14 @@ pub(super) async fn defrag(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, T
         change.poison(what.clone());
         return Err(TaskFailure::action(what));
     }
+
     let stalled = || {
         TaskFailure::action(format!(
             "{named} is healthy, but has not confirmed its defragmentation. Run the same command again"
         ))
     };
     done.ok_or_else(stalled)?.map_err(to_failure)?;
-    let seen = session.look().await;
-    Ok(sizes_result(true, sizes(&seen).0))
+    Ok(())
 }
 
 /// A defragmentation cannot end while the member sends a snapshot, and the member would answer nothing until then.

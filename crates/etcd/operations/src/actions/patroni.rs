@@ -45,6 +45,7 @@ pub(super) async fn patroni(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, 
     if hosts.is_empty() && saved.is_empty() {
         return Ok(dict! {"changed" => false, "changes" => Value::list(Vec::new())});
     }
+
     let (required, optional) = (args.bool("required"), args.bool("optional"));
     let mut work = Work {
         guard,
@@ -60,26 +61,21 @@ pub(super) async fn patroni(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, 
         changes: Vec::new(),
         warnings: Vec::new(),
     };
-    let mut found = Vec::new();
-    for (host, answer) in
-        hosts.iter().zip(join_all(hosts.iter().map(|it| Instance::inspect(&work.context, it))).await)
-    {
-        match answer.map_err(|error| host::cannot_inspect(host, &error)) {
-            Ok(instances) => found.extend(instances),
-            Err(failure) if required => return Err(failure),
-            Err(failure) => work.warnings.push(message(&failure)),
-        }
-    }
+
+    let mut found = work.find(&hosts, required).await?;
     if state == "idle" {
         let known = work.store.known();
         let ours = found.iter().filter(|it| it.uses(&known, true) && !call.check);
         tokio::time::sleep(ours.map(host::Instance::repeats_with_login).max().unwrap_or_default()).await;
         return Ok(dict! {"changed" => false});
     }
+
     if member.is_some() && !found.is_empty() && !call.check {
         // otherwise the guard would wait during the pause
         tokio::time::sleep(guard.cooldown(work.store.session.cluster.name())).await;
     }
+
+    // A cluster that does not answer matters only if a Patroni uses it.
     let failure = if found.is_empty() { None } else { work.store.connect().await.err() };
     found.retain(|it| it.api == Api::V3 || matches!(state.as_str(), "working" | "etcd3"));
     let mut clusters = work.clusters(found).await;
@@ -94,48 +90,15 @@ pub(super) async fn patroni(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, 
         work.warnings.push(why);
         clusters.clear();
     }
+
     if state == "restored" {
         Box::pin(work.fill_settings(&std::mem::take(&mut clusters), &saved)).await?;
     }
-    let mut problems = Vec::new();
-    for instances in clusters.values() {
-        work.armed = None;
-        if let Some(cure) = work.store.lacks_login(&instances[0].prefix).await {
-            let only_checks = matches!(state.as_str(), "working" | "resumed")
-                && !instances.iter().any(|it| work.is_due(it));
-            let list = if only_checks { &mut work.warnings } else { &mut problems };
-            list.push(format!("cannot read the keys of PostgreSQL cluster {}: {cure}", instances[0].scope()));
-            continue;
-        }
-        let done = match state.as_str() {
-            "paused" => Box::pin(work.hold(instances, member.as_deref(), optional)).await,
-            "resumed" => work.end_pause(instances).await,
-            "logged_in" => Box::pin(work.log_in(instances)).await,
-            "replica" => work.hand_over(instances).await,
-            "etcd3" => Box::pin(work.move_to_etcd3(instances)).await,
-            _ => Box::pin(work.follow(instances)).await,
-        };
-        problems.extend(done.err().as_ref().map(message));
-    }
+    let mut problems = Box::pin(work.bring_to(&state, &clusters, member.as_deref(), optional)).await;
     if !required {
         work.warnings.append(&mut problems);
     }
-    let list = |texts: &[String]| texts.iter().map(Value::from).collect::<Value>();
-    let mut result = dict! {"changed" => !work.changes.is_empty(), "changes" => list(&work.changes)};
-    if !work.warnings.is_empty() {
-        result.insert("warnings", list(&work.warnings));
-    }
-    if problems.is_empty() {
-        return Ok(result);
-    }
-    let anyway = match state.as_str() {
-        "replica" | "etcd3" => "",
-        _ => ". To continue although these clients do not work: -e etcd_client_ready=false",
-    };
-    let mut failure =
-        TaskFailure::action(format!("{}. Then run the same command again{anyway}", problems.join(". ")));
-    failure.result.update(&result);
-    Err(failure)
+    work.result(&state, &problems)
 }
 
 /// The state of one call. Its methods get the instances of one PostgreSQL cluster, at least one.
@@ -159,6 +122,76 @@ struct Work<'a> {
 }
 
 impl Work<'_> {
+    /// The Patronis on these hosts.
+    async fn find(&mut self, hosts: &[String], required: bool) -> Result<Vec<Instance>, TaskFailure> {
+        let mut found = Vec::new();
+        for (host, answer) in
+            hosts.iter().zip(join_all(hosts.iter().map(|it| Instance::inspect(&self.context, it))).await)
+        {
+            match answer.map_err(|error| host::cannot_inspect(host, &error)) {
+                Ok(instances) => found.extend(instances),
+                Err(failure) if required => return Err(failure),
+                Err(failure) => self.warnings.push(message(&failure)),
+            }
+        }
+        Ok(found)
+    }
+
+    /// Brings each PostgreSQL cluster to a state, also if an earlier one has failed. Returns what went wrong.
+    async fn bring_to(
+        &mut self,
+        state: &str,
+        clusters: &BTreeMap<String, Vec<Instance>>,
+        member: Option<&str>,
+        optional: bool,
+    ) -> Vec<String> {
+        let mut problems = Vec::new();
+        for instances in clusters.values() {
+            self.armed = None;
+            if let Some(cure) = self.store.lacks_login(&instances[0].prefix).await {
+                let only_checks =
+                    matches!(state, "working" | "resumed") && !instances.iter().any(|it| self.is_due(it));
+                let list = if only_checks { &mut self.warnings } else { &mut problems };
+                list.push(format!(
+                    "cannot read the keys of PostgreSQL cluster {}: {cure}",
+                    instances[0].scope()
+                ));
+                continue;
+            }
+
+            let done = match state {
+                "paused" => Box::pin(self.hold(instances, member, optional)).await,
+                "resumed" => self.end_pause(instances).await,
+                "logged_in" => Box::pin(self.log_in(instances)).await,
+                "replica" => self.hand_over(instances).await,
+                "etcd3" => Box::pin(self.move_to_etcd3(instances)).await,
+                _ => Box::pin(self.follow(instances)).await,
+            };
+            problems.extend(done.err().as_ref().map(message));
+        }
+        problems
+    }
+
+    fn result(&self, state: &str, problems: &[String]) -> Result<Dict, TaskFailure> {
+        let list = |texts: &[String]| texts.iter().map(Value::from).collect::<Value>();
+        let mut result = dict! {"changed" => !self.changes.is_empty(), "changes" => list(&self.changes)};
+        if !self.warnings.is_empty() {
+            result.insert("warnings", list(&self.warnings));
+        }
+        if problems.is_empty() {
+            return Ok(result);
+        }
+
+        let anyway = match state {
+            "replica" | "etcd3" => "",
+            _ => ". To continue although these clients do not work: -e etcd_client_ready=false",
+        };
+        let mut failure =
+            TaskFailure::action(format!("{}. Then run the same command again{anyway}", problems.join(". ")));
+        failure.result.update(&result);
+        Err(failure)
+    }
+
     /// The Patronis that use this etcd cluster, by their prefix. Their endpoints show that, or else their keys.
     async fn clusters(&mut self, found: Vec<Instance>) -> BTreeMap<String, Vec<Instance>> {
         let (known, mut clusters) = (self.store.known(), BTreeMap::<String, Vec<Instance>>::new());

@@ -36,10 +36,10 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
     let mut is_idle = !session.call.memory.has_changed();
     let mut rolls = false;
     let purged = session.args.strings("purged");
+
     let why = loop {
         let seen =
             if std::mem::take(&mut is_idle) { session.recent_look().await } else { session.look().await };
-        let count = seen.count_voters(session.cluster.policy.max_lag);
         let is_whole = session.cluster.policy.allow_degraded
             || seen
                 .voters()
@@ -51,22 +51,10 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
         } else {
             seen
         };
+
         let why = match written {
             Ok(()) if is_whole && seen.alarms.is_empty() => {
-                let spare = if count.spare() == 0 {
-                    "none may fail".to_owned()
-                } else {
-                    format!("{} more may fail", count.spare())
-                };
-                let mut state = format!(
-                    "cluster {name} takes writes: {} of {} voters healthy, {spare}",
-                    count.healthy, count.voters
-                );
-                if session.args.bool("by_hand") {
-                    state.extend(
-                        steps_to_come(session, &seen, &purged).iter().map(|step| format!("\nnext: {step}")),
-                    );
-                }
+                let state = describe(session, &seen, &purged);
                 Box::pin(compare_with_earlier(session, &seen)).await;
                 session.call.memory.note_settled(session, seen);
                 return Ok(dict! {"changed" => false, "state" => state});
@@ -74,6 +62,7 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
             Ok(()) => seen.members_line(Instant::now()),
             Err(error) => format!("it takes no write: {error}"),
         };
+
         // a rollout may end just after the observation
         let was_rolling = rolls;
         rolls =
@@ -85,6 +74,7 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
         if rolls || was_rolling {
             began = Instant::now();
         }
+
         // a member that is down, or an alarm, does not pass by waiting
         let is_lasting = !seen.alarms.is_empty()
             || seen.voters().all(|it| it.status.is_none() || it.serves(session.cluster.policy.max_lag));
@@ -96,10 +86,29 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
         }
         tokio::time::sleep(PAUSE).await;
     };
+
     let problems =
         diagnose(&EtcdContext::of(session.call), &session.cluster, &mut session.reach).await.unwrap_or(why);
     Err(TaskFailure::action(format!("cluster {name} is not healthy: {problems}"))
         .because(FailureCause::Refused))
+}
+
+/// The last lines of an operation that has ended well.
+fn describe(session: &EtcdSession<'_>, seen: &Observation, purged: &[String]) -> String {
+    let name = session.cluster.name();
+    let count = seen.count_voters(session.cluster.policy.max_lag);
+    let spare = if count.spare() == 0 {
+        "none may fail".to_owned()
+    } else {
+        format!("{} more may fail", count.spare())
+    };
+    let mut state =
+        format!("cluster {name} takes writes: {} of {} voters healthy, {spare}", count.healthy, count.voters);
+
+    if session.args.bool("by_hand") {
+        state.extend(steps_to_come(session, seen, purged).iter().map(|step| format!("\nnext: {step}")));
+    }
+    state
 }
 
 /// What is left of the procedures that add or remove a member with etcdctl.

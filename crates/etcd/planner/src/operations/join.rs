@@ -26,7 +26,18 @@ impl Host<'_> {
     }
 }
 
-impl State<'_> {
+struct Joining<'a> {
+    /// The hosts that get a member, in their order.
+    arrivals: Vec<Host<'a>>,
+    /// Those of them whose present member is replaced.
+    outgoing: Vec<String>,
+    /// A learner that makes room meanwhile.
+    standing: Option<Host<'a>>,
+    /// Whether the member list gets a new entry.
+    announces: bool,
+}
+
+impl<'a> State<'a> {
     pub(super) fn add(&mut self, hosts: &[String]) -> Planned {
         self.check_quorum()?;
         self.start(&self.named(hosts).into_iter().filter(|host| host.data == Data::Own).collect::<Vec<_>>())?;
@@ -64,7 +75,47 @@ impl State<'_> {
     /// Gives each of these hosts a member with the role that the inventory wants. If it `makes_room`, a standing learner
     /// among them is removed while the others join.
     pub(super) fn join(&mut self, hosts: &[String], replaces: Replaces, makes_room: bool) -> Planned {
-        let (mut arrivals, mut outgoing) = (Vec::new(), Vec::new());
+        let joining = self.who_joins(hosts, replaces, makes_room)?;
+
+        // All that can fail without harm comes before the first change of the member list.
+        self.prepare_for(&joining);
+
+        // Members that give the quorum nothing leave at once, since etcd adds no member beside them.
+        let (alive, mut dead): (Vec<Host<'_>>, Vec<Host<'_>>) =
+            self.named(&joining.outgoing).into_iter().partition(|host| self.is_serving(host));
+        // a member with wrong data may still vote, so it leaves after those that are down
+        dead.sort_by_key(|host| self.entry(&host.wanted.name).is_some_and(Member::is_healthy));
+        let is_learner =
+            |host: &&Host<'_>| self.entry(&host.wanted.name).is_some_and(|member| member.learner);
+        let leaving: Vec<&Host<'_>> = dead.iter().chain(alive.iter().filter(is_learner)).collect();
+        for host in leaving {
+            self.remove_for_successor(host, Removal::Replaced)?;
+        }
+        if let Some(host) = &joining.standing {
+            self.remove_for_successor(host, Removal::ForNow)?;
+        }
+        if joining.announces {
+            self.clear_corrupt()?;
+        }
+
+        // A healthy voter leaves only when the one before it is back.
+        for host in &joining.arrivals {
+            if alive.iter().any(|other| other.wanted == host.wanted) {
+                self.remove_for_successor(host, Removal::Replaced)?;
+            }
+            self.push_arrival(&host.wanted.name)?;
+        }
+        Ok(())
+    }
+
+    fn who_joins(
+        &self,
+        hosts: &[String],
+        replaces: Replaces,
+        makes_room: bool,
+    ) -> Result<Joining<'a>, Reason> {
+        let mut arrivals = Vec::new();
+        let mut outgoing = Vec::new();
         for host in self.named(hosts) {
             let entry = self.entry(&host.wanted.name);
             let is_complete = entry.is_some_and(|it| it.served && (!it.learner || host.wanted.learner));
@@ -76,6 +127,7 @@ impl State<'_> {
             self.check_arrival(&host, replaces)?;
             arrivals.push(host);
         }
+
         let is_announced =
             |host: &Host<'_>| outgoing.contains(&host.wanted.name) || self.entry(&host.wanted.name).is_none();
         let standing = self.named(hosts).into_iter().find(|host| {
@@ -89,47 +141,30 @@ impl State<'_> {
             self.check_new_member(host)?;
             arrivals.push(host.clone());
         }
+
         // a member that is already joining comes first, and learners that stay come last
         arrivals.sort_by_key(|host| (host.wanted.learner, is_announced(host), self.is_serving(host)));
         let announces = arrivals.iter().any(is_announced);
-        for host in &arrivals {
+        Ok(Joining { arrivals, outgoing, standing, announces })
+    }
+
+    fn prepare_for(&mut self, Joining { arrivals, outgoing, announces, .. }: &Joining<'_>) {
+        for host in arrivals {
             self.push_preparation(Step::Prepare(host.name()));
         }
         if !arrivals.is_empty() {
             self.stop_pods_apart();
         }
-        if announces && !self.corrupt {
+        if *announces && !self.corrupt {
             self.push_once(Step::Snapshot);
         }
-        let (alive, mut dead): (Vec<Host<'_>>, Vec<Host<'_>>) =
-            self.named(&outgoing).into_iter().partition(|host| self.is_serving(host));
-        // a member with wrong data may still vote, so it leaves after those that are down
-        dead.sort_by_key(|host| self.entry(&host.wanted.name).is_some_and(Member::is_healthy));
+
         if !outgoing.is_empty() && !self.done.iter().any(|step| matches!(step, Step::UpdateClients(_))) {
             // clients need a member that stays
-            let stays = self.voters().any(|it| it.host.as_ref().is_some_and(|host| !outgoing.contains(host)));
+            let stays =
+                self.voters().any(|voter| voter.host.as_ref().is_some_and(|host| !outgoing.contains(host)));
             self.push(Step::UpdateClients(if stays { outgoing.clone() } else { Vec::new() }));
         }
-        for host in &dead {
-            self.remove_for_successor(host, Removal::Replaced)?;
-        }
-        let learners = alive.iter().filter(|host| self.entry(&host.wanted.name).is_some_and(|it| it.learner));
-        for host in learners.cloned().collect::<Vec<_>>() {
-            self.remove_for_successor(&host, Removal::Replaced)?;
-        }
-        if let Some(host) = &standing {
-            self.remove_for_successor(host, Removal::ForNow)?;
-        }
-        if announces {
-            self.clear_corrupt()?;
-        }
-        for host in &arrivals {
-            if alive.iter().any(|it| it.wanted == host.wanted) {
-                self.remove_for_successor(host, Removal::Replaced)?;
-            }
-            self.push_arrival(&host.wanted.name)?;
-        }
-        Ok(())
     }
 
     /// Whether the host's member is healthy, with data that may be used.

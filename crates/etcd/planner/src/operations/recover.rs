@@ -99,6 +99,29 @@ impl<'a> State<'a> {
         {
             return self.start(&self.hosts.clone());
         }
+
+        let survivor = self.only_way_on()?;
+        self.check_addresses()?;
+        self.check_fenced(fenced, silent)?;
+        // a disk that is not mounted may have the newest data
+        self.hosts.iter().try_for_each(|host| self.check_directory(host))?;
+
+        // The survivor has to be able to start before the others are given up.
+        let salvages = survivor.salvage().is_some();
+        let copy = copy && !salvages;
+        self.check_start(&survivor, true)?;
+        check_room_to_recover(&survivor, copy)?;
+
+        if self.done.is_empty() {
+            self.note_losses();
+        }
+        self.abandon_others(&survivor);
+        self.push(Step::ForceNew { host: survivor.name(), copy, salvages });
+        Ok(())
+    }
+
+    /// The survivor, unless the cluster can get its quorum back without a loss, or it is unclear which one is the cluster.
+    fn only_way_on(&self) -> Result<Host<'a>, Reason> {
         // only for pods that run is it known that their cluster has taken fewer writes
         let is_known = |host: &Host<'_>| {
             host.runtime().starts_unasked()
@@ -107,52 +130,45 @@ impl<'a> State<'a> {
         if self.hosts.iter().any(|host| host.data == Data::Foreign && !is_known(host)) {
             return Err(self.two_clusters());
         }
+
         let reason = self.without_quorum();
         let may_recover =
             matches!(reason, Reason::MajorityLost { .. } | Reason::NoAnswer(_) | Reason::Disconnected(_));
         let has_moved_alone = self.voters().count() == 1 && matches!(reason, Reason::OnlyStopped(_));
-        let Some(survivor) = self.survivor().filter(|_| may_recover || has_moved_alone) else {
-            // a recovery has read the volumes
-            let is_empty =
-                matches!(reason, Reason::NothingLeft(_) | Reason::Pods(crate::PodTrouble::Damaged(_)));
-            return Err(if is_empty && self.asks_volumes() {
-                crate::PodTrouble::NoSalvage.into()
-            } else {
-                reason
-            });
-        };
-        self.check_addresses()?;
+        if (may_recover || has_moved_alone)
+            && let Some(survivor) = self.survivor()
+        {
+            return Ok(survivor);
+        }
+
+        // a recovery has read the volumes
+        let is_empty = matches!(reason, Reason::NothingLeft(_) | Reason::Pods(crate::PodTrouble::Damaged(_)));
+        Err(if is_empty && self.asks_volumes() { crate::PodTrouble::NoSalvage.into() } else { reason })
+    }
+
+    /// Checks that the user has confirmed each silent member to be off.
+    fn check_fenced(&self, fenced: Option<&[String]>, silent: &[String]) -> super::Planned {
         // once the newest log is moved aside, an older one may list members that were removed
         let has_begun = matches!(self.done.last(), Some(Step::Abandon(_)));
         let mut due = silent.iter().filter(|name| !has_begun || self.host(name).is_some());
         if fenced.is_some_and(|fenced| !due.all(|name| fenced.contains(name))) {
             return Err(Reason::NotFenced(silent.to_vec()));
         }
-        // a disk that is not mounted may have the newest data
-        self.hosts.iter().try_for_each(|host| self.check_directory(host))?;
-        self.check_start(&survivor, true)?;
-        let size = survivor.facts.and_then(|it| it.data.as_ref()).map_or(0, |data| data.size);
-        // a salvage keeps the damaged files, and needs room for new ones instead
-        let salvage = survivor.salvage();
-        let (copy, size) = salvage.map_or((copy, size), |it| (false, it.size));
-        if let Some(free) = survivor
-            .facts
-            .and_then(|it| it.free)
-            .filter(|free| (copy || salvage.is_some()) && *free < size + ROOM_TO_START)
-        {
-            return Err(Reason::NoRoom { host: survivor.name(), free, needed: size + ROOM_TO_START, copy });
+        Ok(())
+    }
+
+    fn note_losses(&mut self) {
+        self.notes.extend(survey(self));
+        let apart = self.pods_apart().join(", ");
+        if !apart.is_empty() {
+            self.notes.push(format!(
+                "WARNING: all that clients have written to the other cluster, in {apart}, is lost"
+            ));
         }
-        if self.done.is_empty() {
-            self.notes.extend(survey(self));
-            let apart = self.pods_apart();
-            self.notes.extend((!apart.is_empty()).then(|| {
-                format!(
-                    "WARNING: all that clients have written to the other cluster, in {}, is lost",
-                    apart.join(", ")
-                )
-            }));
-        }
-        // no member of the old cluster may start again beside the new one
+    }
+
+    /// No member of the old cluster may start again beside the new one.
+    fn abandon_others(&mut self, survivor: &Host<'_>) {
         for host in self.hosts.clone() {
             // Kubernetes starts a pod again, also without data
             let is_loose = host.pod().is_some_and(|pod| !pod.is_held)
@@ -162,8 +178,6 @@ impl<'a> State<'a> {
                 self.push(Step::Abandon(host.name()));
             }
         }
-        self.push(Step::ForceNew { host: survivor.name(), copy, salvages: salvage.is_some() });
-        Ok(())
     }
 
     /// The host with the latest entry. If several have it, a voter is preferred, then the first in the inventory.
@@ -336,4 +350,20 @@ format!("WARNING: it may run, and may have a member with newer data, but could n
         }
     }
     lines
+}
+
+/// A salvage keeps the damaged files, and needs room for new ones instead of a copy.
+fn check_room_to_recover(survivor: &Host<'_>, copy: bool) -> super::Planned {
+    let Some(facts) = survivor.facts else { return Ok(()) };
+    let size = match survivor.salvage() {
+        Some(salvage) => salvage.size,
+        None if copy => facts.data.as_ref().map_or(0, |data| data.size),
+        None => return Ok(()),
+    };
+
+    let needed = size + ROOM_TO_START;
+    match facts.free {
+        Some(free) if free < needed => Err(Reason::NoRoom { host: survivor.name(), free, needed, copy }),
+        _ => Ok(()),
+    }
 }
