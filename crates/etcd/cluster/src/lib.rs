@@ -23,6 +23,7 @@ pub mod dial;
 pub mod error;
 pub mod facts;
 pub mod guard;
+pub mod http;
 pub mod kv;
 pub mod links;
 pub mod lock;

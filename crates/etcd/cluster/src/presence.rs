@@ -8,58 +8,58 @@
 
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::task::JoinHandle;
 
 use crate::client::Access;
-use crate::dial::{BoxStream, Protocol};
 use crate::endpoint::Endpoint;
 use crate::error::EtcdError;
-use crate::peer_http::{request, send_request};
+use crate::peer_http::{ask, open_with};
 
 /// The next request is sent after the connection has been idle for this time.
 const IDLE_TIME: Duration = Duration::from_secs(1);
 
 /// An idle connection to a member.
 pub struct IdleConnection {
-    stream: BoxStream,
-    question: String,
+    /// It keeps the connection, so that a caller may give up waiting in the middle of a request.
+    watcher: JoinHandle<()>,
 }
 
 impl IdleConnection {
     /// Connects and sends one request. A connection without any request would delay the end of the process.
     pub async fn of(endpoint: &Endpoint, access: &Access) -> Result<Self, EtcdError> {
-        let (mut stream, _dialer) = access.open(endpoint, Protocol::Http).await?;
-        let question = request(endpoint, "/version", "keep-alive");
-        send_request(&mut stream, endpoint, access, &question).await?;
-        Ok(Self { stream, question })
+        let (_, mut connection) = open_with(endpoint, access, "/version").await?;
+        let endpoint = endpoint.clone();
+
+        // A host that loses its power does not close its connections. Once it is up again, it resets this one at the
+        // next request.
+        let watcher = tokio::spawn(async move {
+            while tokio::time::timeout(IDLE_TIME, connection.closed()).await.is_err() {
+                if ask(&mut connection, &endpoint, "/version").await.is_err() {
+                    return;
+                }
+            }
+        });
+        Ok(Self { watcher })
     }
 
     /// Returns when the connection has ended.
-    ///
-    /// A host that loses its power does not close its connections. Once it is up again, it resets this connection at
-    /// the next request.
     pub async fn ended(&mut self) {
-        let (mut bytes, mut answered) = ([0; 1024], true);
-        loop {
-            match tokio::time::timeout(IDLE_TIME, self.stream.read(&mut bytes)).await {
-                Ok(Ok(1..)) => answered = true,
-                Ok(_) => return,
-                Err(_elapsed) if answered => {
-                    answered = false;
-                    let asked = self.stream.write_all(self.question.as_bytes()).await;
-                    if asked.is_err() || self.stream.flush().await.is_err() {
-                        return;
-                    }
-                }
-                Err(_elapsed) => {}
-            }
+        if !self.watcher.is_finished() {
+            let _how = (&mut self.watcher).await;
         }
+    }
+}
+
+impl Drop for IdleConnection {
+    fn drop(&mut self) {
+        self.watcher.abort();
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::TcpListener;
 
     /// The simulated member answers until the test stops it.

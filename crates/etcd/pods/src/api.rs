@@ -4,6 +4,7 @@
 //!
 //! **Invariant:** the proxy listens in a folder that only this user can enter, and ends with this process, also after a kill.
 
+use quorate_etcd::http::{Connection, HttpAnswer};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -18,7 +19,7 @@ use crate::{Error, Result, is_name, one_line, text};
 /// The time for an answer.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 /// The most bytes of an answer.
-const LARGEST: u64 = 64 << 20;
+const LARGEST: usize = 64 << 20;
 /// Runs its arguments until its own standard input ends. The proxy logs each failed request, and nobody reads that later.
 const WHILE_WE_RUN: &str =
     r#"d=$1; shift; "$@" </dev/null 2>"$d/log" & exec >/dev/null; read -r _; kill $!; rm -r "$d""#;
@@ -95,26 +96,19 @@ impl Api {
     pub(crate) async fn send(&self, method: &str, resource: &str, body: &Json) -> Result<Vec<u8>> {
         let body = if body.is_null() { String::new() } else { body.to_string() };
         let kind = if method == "PATCH" { "strategic-merge-patch+json" } else { "json" };
-        // with HTTP/1.0, the answer ends with the connection
-        let request = format!(
-            "{method} {} HTTP/1.0\r\nHost: localhost\r\nContent-Type: application/{kind}\r\nContent-Length: {}\r\n\r\n{body}",
-            self.path(resource),
-            body.len()
-        );
-        let (mut stream, mut answer) = (self.connect().await?, Vec::new());
-        let exchange = async {
-            stream.write_all(request.as_bytes()).await?;
-            (&mut stream).take(LARGEST).read_to_end(&mut answer).await
-        };
+        let request = hyper::Request::builder()
+            .method(method)
+            .uri(self.path(resource))
+            .header("host", "localhost")
+            .header("content-type", format!("application/{kind}"))
+            .body(body);
+
+        let stream = self.connect().await?;
+        let exchange = async { Connection::on(stream).await?.send(request?, LARGEST).await };
         let late = |_| Error::NoServer(format!("no answer within {} s", PATIENCE.as_secs()));
-        tokio::time::timeout(PATIENCE, exchange)
-            .await
-            .map_err(late)?
-            .map_err(|it| Error::NoServer(it.to_string()))?;
-        let status =
-            answer.get(9..12).and_then(|digits| str::from_utf8(digits).ok()?.parse().ok()).unwrap_or(0);
-        let head = answer.windows(4).position(|bytes| bytes == b"\r\n\r\n").map_or(answer.len(), |at| at + 4);
-        let body = answer.split_off(head);
+        let answer = tokio::time::timeout(PATIENCE, exchange).await.map_err(late)?;
+
+        let HttpAnswer { status, body, .. } = answer.map_err(|error| Error::NoServer(error.to_string()))?;
         if (200..300).contains(&status) {
             Ok(body)
         } else {
