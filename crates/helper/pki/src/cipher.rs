@@ -235,6 +235,18 @@ pub fn encrypt_old(label: &str, passphrase: &[u8], data: &[u8]) -> Result<String
 mod tests {
     use super::*;
 
+    /// The crate `pkcs8` takes at most 32 bytes.
+    #[test]
+    fn salt_may_be_long() {
+        let kdf = der::sequence(&[der::oid(PBKDF2), der::sequence(&[der::octets(&[7; 64]), der::small(1)])]);
+        let scheme = der::sequence(&[der::oid(AES256), der::octets(&[0; 16])]);
+        let algorithm = [der::oid(PBES2), der::sequence(&[kdf, scheme])].concat();
+        let key = pbkdf2::pbkdf2_hmac_array::<sha1::Sha1, 32>(b"password", &[7; 64], 1);
+
+        let encrypted = encrypt_aes256(&key, &[0; 16], b"key");
+        assert_eq!(*decrypt(DerReader::new(&algorithm), b"password", &encrypted).unwrap(), b"key");
+    }
+
     #[test]
     fn key_derivation_cost_is_limited() {
         let error_for = |kdf: &str, numbers: &[u64]| {

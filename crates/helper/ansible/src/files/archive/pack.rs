@@ -50,88 +50,25 @@ fn tar(members: &[Member]) -> io::Result<Vec<u8>> {
     builder.into_inner()
 }
 
-struct Entry {
-    name: Vec<u8>,
-    crc: u32,
-    packed: u32,
-    size: u32,
-    offset: u32,
-    time: (u16, u16),
-    mode: u32,
-}
-
-/// Converts a size or position to the 32 bits that a zip archive has for it.
-fn to_u32(value: usize) -> io::Result<u32> {
-    u32::try_from(value).map_err(|_| {
-        io::Error::other("files and zip archives of 4 GiB or more are not supported: use the format `tar`")
-    })
-}
-
-/// Creates a zip archive with deflated files and names in UTF-8. Directories have no entries.
+/// Creates a zip archive with deflated files. Directories have no entries.
 fn zip(members: &[Member]) -> io::Result<Vec<u8>> {
-    let mut out: Vec<u8> = Vec::new();
-    let mut entries = Vec::new();
-    for member in members.iter().filter(|member| member.is_file) {
-        let mut content = Vec::new();
+    let mut writer = zip::ZipWriter::new(io::Cursor::new(Vec::new()));
+    let mut names = std::collections::HashSet::new();
+
+    // Two paths of a task may lead to the same file.
+    for member in members.iter().filter(|member| member.is_file && names.insert(&member.name)) {
         let mut file = File::open(&member.path)?;
         let metadata = file.metadata()?;
-        file.read_to_end(&mut content)?;
-        let mut crc = flate2::Crc::new();
-        crc.update(&content);
-        let mut packer = flate2::write::DeflateEncoder::new(Vec::new(), flate2::Compression::default());
-        packer.write_all(&content)?;
-        let packed = packer.finish()?;
-        let entry = Entry {
-            name: member.name.as_bytes().to_vec(),
-            crc: crc.sum(),
-            packed: to_u32(packed.len())?,
-            size: to_u32(content.len())?,
-            offset: to_u32(out.len())?,
-            time: dos_time(metadata.mtime()),
-            mode: metadata.mode(),
-        };
-        out.extend(b"PK\x03\x04");
-        out.extend(20u16.to_le_bytes());
-        common_header(&mut out, &entry);
-        out.extend(&entry.name);
-        out.extend(packed);
-        entries.push(entry);
-    }
-    let start = to_u32(out.len())?;
-    for entry in &entries {
-        out.extend(b"PK\x01\x02");
-        out.extend(0x0314u16.to_le_bytes());
-        out.extend(20u16.to_le_bytes());
-        common_header(&mut out, entry);
-        out.extend([0; 2 + 2 + 2]); // comment, disk, internal attributes
-        out.extend((entry.mode << 16).to_le_bytes());
-        out.extend(entry.offset.to_le_bytes());
-        out.extend(&entry.name);
-    }
-    let length = to_u32(out.len())? - start;
-    let count = u16::try_from(entries.len())
-        .map_err(|_| io::Error::other("a zip archive can have at most 65535 files: use the format `tar`"))?;
-    out.extend(b"PK\x05\x06");
-    out.extend([0; 4]);
-    out.extend(count.to_le_bytes());
-    out.extend(count.to_le_bytes());
-    out.extend(length.to_le_bytes());
-    out.extend(start.to_le_bytes());
-    out.extend([0; 2]);
-    Ok(out)
-}
+        let (date, time) = dos_time(metadata.mtime());
+        let options = zip::write::SimpleFileOptions::default()
+            .last_modified_time(zip::DateTime::try_from_msdos(date, time).unwrap_or_default())
+            .external_attributes(metadata.mode() << 16)
+            .large_file(metadata.len() >= 1 << 31);
 
-/// Writes the fields that the local header and the central directory have in common.
-fn common_header(out: &mut Vec<u8>, entry: &Entry) {
-    out.extend(0x0800u16.to_le_bytes());
-    out.extend(8u16.to_le_bytes());
-    out.extend(entry.time.1.to_le_bytes());
-    out.extend(entry.time.0.to_le_bytes());
-    out.extend(entry.crc.to_le_bytes());
-    out.extend(entry.packed.to_le_bytes());
-    out.extend(entry.size.to_le_bytes());
-    out.extend((entry.name.len() as u16).to_le_bytes());
-    out.extend(0u16.to_le_bytes());
+        writer.start_file(&member.name, options)?;
+        io::copy(&mut file, &mut writer)?;
+    }
+    Ok(writer.finish()?.into_inner())
 }
 
 /// The date and time in the format of MS-DOS, in UTC.

@@ -1,207 +1,78 @@
-//! Reading zip: first the central directory, then the data of each member, stored or deflated.
+//! The members of a zip archive, stored or deflated.
 //!
 //! Not supported: encryption, archives that span several disks, and other compression methods. These give an error.
 
 use super::{ArchiveEntry, EntryKind, EntryVisitor};
 use quorate_module::SeekRead;
-use std::io::{self, BufReader, Read, SeekFrom};
+use std::io::{self, BufReader, Read};
+use zip::read::ZipFile;
+use zip::{ExtraField, ZipArchive};
 
-fn damaged(what: &str) -> io::Error {
+fn damaged(what: impl std::fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("the zip archive is damaged: {what}"))
 }
 
-fn number(bytes: &[u8], at: usize, length: usize) -> io::Result<u64> {
-    let field = bytes.get(at..at + length).ok_or_else(|| damaged("unexpected end of data"))?;
-    Ok(field.iter().rev().fold(0, |number, byte| number << 8 | u64::from(*byte)))
-}
+pub(super) fn each(from: Box<dyn SeekRead>, visit: EntryVisitor<'_>) -> io::Result<()> {
+    let mut archive = ZipArchive::new(BufReader::new(from)).map_err(damaged)?;
 
-struct Entry {
-    member: ArchiveEntry,
-    method: u64,
-    packed: u64,
-    crc: u64,
-    offset: u64,
-    encrypted: bool,
-}
-
-/// Maximum size of the central directory, in bytes. It has room for millions of members.
-const LARGEST_DIRECTORY: u64 = 512 << 20;
-
-pub(super) fn each(mut from: Box<dyn SeekRead>, visit: EntryVisitor<'_>) -> io::Result<()> {
-    let entries = read_directory(&mut *from)?;
-    let mut places: Vec<(u64, u64)> = entries.iter().map(|entry| (entry.offset, entry.packed)).collect();
-    places.sort_unstable();
     // If members could share data, a small archive could unpack to more than fits on any disk.
-    if places.windows(2).any(|pair| pair[0].0.saturating_add(pair[0].1.saturating_add(30)) > pair[1].0) {
+    if archive.has_overlapping_entries().map_err(damaged)? {
         return Err(damaged("two files in it overlap"));
     }
-    for entry in entries {
-        if entry.encrypted {
-            return Err(io::Error::other(format!(
-                "{} is encrypted, which is not supported",
-                entry.member.name
-            )));
-        }
-        let mut header = [0; 30];
-        from.seek(SeekFrom::Start(entry.offset))?;
-        from.read_exact(&mut header)?;
-        if !header.starts_with(b"PK\x03\x04") {
-            return Err(damaged("the header of a file is missing"));
-        }
-        let skip = number(&header, 26, 2)? + number(&header, 28, 2)?;
-        from.seek(SeekFrom::Current(skip as i64))?;
-        let data = BufReader::new((&mut *from).take(entry.packed));
-        let mut member = entry.member;
-        let mut content: Box<dyn Read + '_> = match entry.method {
-            0 => Box::new(data),
-            8 => Box::new(flate2::read::DeflateDecoder::new(data)),
-            method => {
-                return Err(io::Error::other(format!(
-                    "{}: compression method {method} is not supported",
-                    member.name
-                )));
-            }
-        };
+
+    for index in 0..archive.len() {
+        let mut member = describe(&archive.by_index_raw(index).map_err(damaged)?)?;
+        let mut content =
+            archive.by_index(index).map_err(|error| io::Error::other(format!("{}: {error}", member.name)))?;
+
         if let EntryKind::Link(target) = &mut member.kind {
             let mut bytes = Vec::new();
-            content.take(4096).read_to_end(&mut bytes)?;
+            (&mut content).take(4096).read_to_end(&mut bytes)?;
             *target = String::from_utf8_lossy(&bytes).into_owned();
-            visit(&member, &mut io::empty())?;
-            continue;
         }
-        let mut checked =
-            CrcReader { content: &mut content, crc: flate2::Crc::new(), expected: entry.crc as u32 };
-        visit(&member, &mut checked)?;
+        visit(&member, &mut content)?;
     }
     Ok(())
 }
 
-/// A reader that returns an error at the end of the content if the checksum is wrong.
-struct CrcReader<'a> {
-    content: &'a mut dyn Read,
-    crc: flate2::Crc,
-    expected: u32,
-}
+fn describe(file: &ZipFile<'_, impl Read>) -> io::Result<ArchiveEntry> {
+    // Programs on Unix write UTF-8 without marking it.
+    let name = String::from_utf8_lossy(file.name_raw()).into_owned();
+    if file.encrypted() {
+        return Err(io::Error::other(format!("{name} is encrypted, which is not supported")));
+    }
 
-impl Read for CrcReader<'_> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let count = self.content.read(buffer)?;
-        self.crc.update(&buffer[..count]);
-        if count == 0 && !buffer.is_empty() && self.crc.sum() != self.expected {
-            return Err(damaged("a checksum does not match"));
-        }
-        Ok(count)
-    }
-}
-
-fn read_directory(from: &mut dyn SeekRead) -> io::Result<Vec<Entry>> {
-    let length = from.seek(SeekFrom::End(0))?;
-    let tail_length = length.min(65_557);
-    from.seek(SeekFrom::Start(length - tail_length))?;
-    let mut tail = Vec::new();
-    (&mut *from).take(tail_length).read_to_end(&mut tail)?;
-    let at = tail
-        .windows(4)
-        .rposition(|window| window == b"PK\x05\x06")
-        .ok_or_else(|| damaged("the end of the file list is missing"))?;
-    let end = &tail[at..];
-    let (mut count, mut size, mut offset) = (number(end, 10, 2)?, number(end, 12, 4)?, number(end, 16, 4)?);
-    if count == 0xffff || size == 0xffff_ffff || offset == 0xffff_ffff {
-        let locator =
-            at.checked_sub(20).and_then(|at| tail.get(at..)).filter(|it| it.starts_with(b"PK\x06\x07"));
-        if let Some(locator) = locator {
-            from.seek(SeekFrom::Start(number(locator, 8, 8)?))?;
-            let mut end = [0; 56];
-            from.read_exact(&mut end)?;
-            (count, size, offset) = (number(&end, 32, 8)?, number(&end, 40, 8)?, number(&end, 48, 8)?);
-        }
-    }
-    if size > LARGEST_DIRECTORY || offset > length {
-        return Err(damaged("invalid position of the file list"));
-    }
-    from.seek(SeekFrom::Start(offset))?;
-    let mut bytes = Vec::new();
-    (&mut *from).take(size).read_to_end(&mut bytes)?;
-    let (mut entries, mut rest) = (Vec::new(), bytes.as_slice());
-    while entries.len() as u64 != count && rest.starts_with(b"PK\x01\x02") {
-        let (entry, length) = parse_entry(rest)?;
-        entries.push(entry);
-        rest = rest.get(length..).ok_or_else(|| damaged("unexpected end of data"))?;
-    }
-    Ok(entries)
-}
-
-fn parse_entry(bytes: &[u8]) -> io::Result<(Entry, usize)> {
-    let (name_length, extra_length, comment) =
-        (number(bytes, 28, 2)? as usize, number(bytes, 30, 2)? as usize, number(bytes, 32, 2)? as usize);
-    let name = bytes.get(46..46 + name_length).ok_or_else(|| damaged("unexpected end of data"))?;
-    let name = String::from_utf8_lossy(name).into_owned();
-    let extra = bytes
-        .get(46 + name_length..46 + name_length + extra_length)
-        .ok_or_else(|| damaged("unexpected end of data"))?;
-    let (mut packed, mut size, mut offset) =
-        (number(bytes, 20, 4)?, number(bytes, 24, 4)?, number(bytes, 42, 4)?);
-    let mut mtime = None;
-    let mut fields = extra;
-    while fields.len() >= 4 {
-        let (id, length) = (number(fields, 0, 2)?, number(fields, 2, 2)? as usize);
-        let Some(data) = fields.get(4..4 + length) else { break };
-        match id {
-            // ZIP64: 64-bit values in this order. Each is present only if its 32-bit field is full.
-            1 => {
-                let mut at = 0;
-                for value in [&mut size, &mut packed, &mut offset] {
-                    if *value == 0xffff_ffff {
-                        *value = number(data, at, 8)?;
-                        at += 8;
-                    }
-                }
-            }
-            0x5455 if data.first().is_some_and(|flags| flags & 1 != 0) => {
-                mtime = number(data, 1, 4).ok().map(|seconds| i64::from(seconds as u32 as i32));
-            }
-            _ => {}
-        }
-        fields = &fields[4 + length..];
-    }
-    let made_by = number(bytes, 5, 1)?;
-    let mode = number(bytes, 38, 4)? >> 16;
-    let unix = (made_by == 3 && mode != 0).then_some(mode as u32);
-    let kind = match unix.map(|mode| mode & 0o170_000) {
+    // The crate would invent a mode for the archives of other systems, to which the umask applies.
+    let bits = file.external_attributes() >> 16;
+    let mode = (file.system() == zip::System::Unix && bits != 0).then_some(bits);
+    let kind = match mode.map(|mode| mode & 0o170_000) {
         Some(0o120_000) => EntryKind::Link(String::new()),
         Some(0o040_000) => EntryKind::Directory,
         _ if name.ends_with('/') => EntryKind::Directory,
         _ => EntryKind::File,
     };
-    let mtime = mtime
-        .unwrap_or_else(|| dos_time(number(bytes, 14, 2).unwrap_or(0), number(bytes, 12, 2).unwrap_or(0)));
-    let member = ArchiveEntry { name, kind, mode: unix.map(|mode| mode & 0o7777), owner: None, mtime, size };
-    let entry = Entry {
-        member,
-        method: number(bytes, 10, 2)?,
-        packed,
-        crc: number(bytes, 16, 4)?,
-        offset,
-        encrypted: number(bytes, 8, 2)? & 1 != 0,
-    };
-    Ok((entry, 46 + name_length + extra_length + comment))
+
+    let exact = file.extra_data_fields().find_map(|field| match field {
+        ExtraField::ExtendedTimestamp(times) => Some(i64::from(times.mod_time()?.cast_signed())),
+        _ => None,
+    });
+    let mtime = exact.or_else(|| local_time(file.last_modified()?)).unwrap_or(0);
+    Ok(ArchiveEntry {
+        name,
+        kind,
+        mode: mode.map(|mode| mode & 0o7777),
+        owner: None,
+        mtime,
+        size: file.size(),
+    })
 }
 
-/// Converts DOS date and time, which are local time, to seconds since the epoch.
-fn dos_time(date: u64, time: u64) -> i64 {
-    let civil = jiff::civil::DateTime::new(
-        (1980 + (date >> 9)) as i16,
-        (date >> 5 & 15) as i8,
-        (date & 31) as i8,
-        (time >> 11) as i8,
-        (time >> 5 & 63) as i8,
-        (2 * (time & 31)) as i8,
-        0,
-    );
-    civil
-        .ok()
-        .and_then(|it| it.to_zoned(jiff::tz::TimeZone::system()).ok())
-        .map_or(0, |it| it.timestamp().as_second())
+fn local_time(at: zip::DateTime) -> Option<i64> {
+    let [month, day, hour, minute, second] =
+        [at.month(), at.day(), at.hour(), at.minute(), at.second()].map(u8::cast_signed);
+    let civil =
+        jiff::civil::DateTime::new(at.year().cast_signed(), month, day, hour, minute, second, 0).ok()?;
+    Some(civil.to_zoned(jiff::tz::TimeZone::system()).ok()?.timestamp().as_second())
 }
 
 #[cfg(test)]
