@@ -93,6 +93,11 @@ impl Endpoint {
         Self { scheme, address: Address { host, port } }
     }
 
+    /// Reads a URL at which etcd listens. Without a host, that is each address.
+    pub fn of_listener(url: &str) -> Option<Self> {
+        url.replace("://:", "://0.0.0.0:").parse().ok()
+    }
+
     /// The scheme of the URL.
     pub fn scheme(&self) -> Scheme {
         self.scheme
@@ -165,6 +170,11 @@ impl<'de> Deserialize<'de> for Endpoint {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         String::deserialize(deserializer)?.parse().map_err(serde::de::Error::custom)
     }
+}
+
+/// Whether a URL has the scheme `https`, even if the rest of it is not valid.
+pub fn has_tls(url: &str) -> bool {
+    url.get(..6).is_some_and(|scheme| scheme.eq_ignore_ascii_case("https:"))
 }
 
 /// Whether two URLs are the same endpoint, possibly in different spellings. A text that is not a URL is equal only to

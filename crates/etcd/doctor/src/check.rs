@@ -217,7 +217,10 @@ impl Measured {
         let far = far_hosts(&round_trips, longest);
         let is_far = far.contains(&host.name.as_str());
         let finding = |(other, probe): (&Member, &Probe)| {
-            let place = probe.url.rsplit("://").next().unwrap_or_default();
+            let place = probe
+                .url
+                .parse::<quorate_planner::endpoint::Endpoint>()
+                .map_or(probe.url.clone(), |url| url.address().to_string());
             match probe.fastest() {
                 None => Some(format!(
                     "cannot connect to {} at {place}: the next election or snapshot may fail",

@@ -203,7 +203,7 @@ impl State<'_> {
     /// Checks that the other members would accept the certificate that Quorate gives to a host.
     fn check_has_ca(&self, host: &Host<'_>) -> Planned {
         let lacks_ca = |other: &Host<'_>| {
-            other.wanted.peer.starts_with("https:")
+            crate::endpoint::has_tls(&other.wanted.peer)
                 && other.data == Data::Own
                 && other.facts.is_some_and(|facts| facts.next_start.signs_itself)
         };

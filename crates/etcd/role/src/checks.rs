@@ -333,8 +333,12 @@ pub(crate) fn urls_refusal(vars: &Vars<'_>) -> Result<String> {
     let (me, own) = (vars.me()?, vars.read::<Listen>("etcd_listen_urls")?);
     let (mine, own) = (vec![me.endpoint, me.peer.clone()], [own.client, own.peer].concat());
     let published = urls(["advertise-client-urls", "initial-advertise-peer-urls"]);
-    let scheme_and_port =
-        |url: &String| (url.starts_with("https:"), url.rsplit(':').next().map(str::to_owned));
+    let scheme_and_port = |url: &String| {
+        (
+            quorate_planner::endpoint::has_tls(url),
+            quorate_planner::endpoint::Endpoint::of_listener(url).map(|url| url.address().port),
+        )
+    };
     let has_ports =
         mine.iter().all(|url| listens.iter().any(|it| scheme_and_port(it) == scheme_and_port(url)));
     let has_all = |these: &[String], among: &[String]| these.iter().all(|url| among.contains(url));
@@ -369,7 +373,7 @@ pub(crate) fn urls_refusal(vars: &Vars<'_>) -> Result<String> {
 pub(crate) fn restore_refusal(vars: &Vars<'_>) -> Result<String> {
     let (process, unit, peer) =
         (vars.seen()?.process, vars.read::<Output>("etcd_unit_is")?.stdout, vars.me()?.peer);
-    let other = if peer.starts_with("https:") {
+    let other = if quorate_planner::endpoint::has_tls(&peer) {
         peer.replace("https:", "http:")
     } else {
         peer.replace("http:", "https:")

@@ -24,7 +24,8 @@ pub(super) fn probe(urls: &[String], count: u32) -> Vec<Probe> {
 }
 
 fn probe_one(url: &str, count: u32) -> Probe {
-    let authority = url.rsplit("://").next().unwrap_or(url).trim_end_matches('/');
+    let authority =
+        url.parse::<quorate_quorum::Endpoint>().map_or(url.to_owned(), |url| url.address().to_string());
     let mut addresses: Vec<SocketAddr> = authority.to_socket_addrs().into_iter().flatten().collect();
     if addresses.len() > 1 {
         addresses.sort_by_cached_key(|address| connect(*address).is_err());

@@ -81,7 +81,7 @@ impl State<'_> {
     fn are_peers_ready_for_tls(&self) -> bool {
         let is_ready = |host: &Host<'_>| {
             let next = host.facts.map(|it| &it.next_start).filter(|it| it.has_peer_certificates);
-            host.wanted.peer.starts_with("https:")
+            crate::endpoint::has_tls(&host.wanted.peer)
                 && next.is_some_and(|next| next.peer.as_ref() == Some(&host.wanted.peer))
         };
         self.voters().count() > 2 && self.hosts.iter().all(is_ready)
@@ -95,7 +95,7 @@ impl State<'_> {
     fn scheme_in_list(&self, host: &Host<'_>) -> Option<Reason> {
         let entry =
             self.entry(&host.wanted.name).filter(|_| host.wanted.keeps_files && self.members.len() > 1)?;
-        let is_https = |url: &String| url.starts_with("https:");
+        let is_https = |url: &String| crate::endpoint::has_tls(url);
         let has_tls = !is_https(&host.wanted.peer);
         let differs =
             !entry.peer_urls.is_empty() && entry.peer_urls.iter().all(|url| is_https(url) == has_tls);

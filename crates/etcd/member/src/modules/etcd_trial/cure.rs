@@ -9,6 +9,7 @@ use super::Trials;
 use super::attempt::Ending;
 use super::launch::{Launch, Program, Running};
 use quorate_data::wal::history::minor_release;
+use quorate_quorum::Endpoint;
 use quorate_settings::releases::{carry_over, known};
 use quorate_settings::{Changes, Settings, is_server, variable};
 use std::os::unix::fs::MetadataExt as _;
@@ -126,13 +127,15 @@ fn candidates(
 
 /// The URLs at which clients find a member that listens as these settings say.
 fn advertised(settings: &Settings) -> Option<(String, String)> {
-    let host_of = |url: &str| Some(url.split_once("://")?.1.rsplit_once(':')?.0.to_owned());
-    let peer = settings.get("initial-advertise-peer-urls").and_then(|urls| host_of(urls.split(',').next()?));
-    let reachable = |url: &str| match host_of(url) {
-        Some(any) if ["0.0.0.0", "[::]"].contains(&any.as_str()) => {
-            Some(url.replace(&any, peer.as_deref().unwrap_or("localhost")))
-        }
-        host => host.map(|_| url.to_owned()),
+    let peer: Option<Endpoint> =
+        settings.get("initial-advertise-peer-urls").and_then(|urls| urls.split(',').next()?.parse().ok());
+    let reachable = |url: &str| {
+        let url = Endpoint::of_listener(url)?;
+        let host = match url.address().host.as_str() {
+            "0.0.0.0" | "::" => peer.as_ref().map_or("localhost", |peer| &peer.address().host),
+            own => own,
+        };
+        Some(Endpoint::new(url.scheme(), host, url.address().port).to_string())
     };
     let mut urls: Vec<String> =
         settings.get("listen-client-urls")?.split(',').filter_map(reachable).collect();

@@ -30,8 +30,9 @@ pub(super) fn add_details(
         }
         Step::UpdateAddress { id, host, .. } => {
             let mut details = dict! {"id" => id.to_string()};
-            let gets_tls =
-                |it: &&quorate_planner::WantedHost| it.keeps_files && it.peer.starts_with("https:");
+            let gets_tls = |it: &&quorate_planner::WantedHost| {
+                it.keeps_files && quorate_planner::endpoint::has_tls(&it.peer)
+            };
             let wanted = inventory.hosts.iter().find(|it| it.name == *host).filter(gets_tls);
             let listens = wanted.and(facts.hosts.get(host)).map(|it| &it.next_start.peers_at);
             if let Some(urls) = listens.filter(|urls| urls.contains("http:") && !urls.contains("https:")) {
