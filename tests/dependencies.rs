@@ -2,7 +2,7 @@
 //!
 //! A package that has a dependency for its features alone names it in `[package.metadata.cargo-shear]`, as for cargo-shear.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 fn root() -> &'static Path {
@@ -111,48 +111,62 @@ fn the_architecture_lists_the_dependencies() {
     assert!(wrong.is_empty(), "only in ARCHITECTURE.md, or only in a Cargo.toml: {wrong:?}");
 }
 
-/// The folders of `src/etcd`, from the lowest to the highest.
-const FLOORS: [&str; 7] = ["context", "looking", "guard", "operations", "actions", "supervisor", "commands"];
+/// The folder of each crate of the program, with those of the crates that it uses directly.
+fn own_crates() -> BTreeMap<String, BTreeSet<String>> {
+    let folder = |path: &Path| match path.strip_prefix(root()).expect("in the workspace").to_string_lossy() {
+        top if top.is_empty() => "src".to_owned(),
+        below => below.trim_start_matches("crates/").to_owned(),
+    };
 
-/// The code of a module and of those below it, without comments.
-fn code_of(module: &str) -> String {
-    let path = root().join("src").join(module);
-    let mut code = std::fs::read_to_string(path.with_extension("rs")).unwrap_or_default();
-    if path.is_dir() {
-        sources(&path, &mut code);
+    let mut all = BTreeMap::new();
+    for package in packages().iter().filter(|package| package["source"].is_null()) {
+        let used = items(&package["dependencies"]).iter().filter(|used| used["kind"].is_null());
+        let used = used.filter_map(|used| Some(folder(Path::new(used["path"].as_str()?))));
+        all.insert(
+            folder(Path::new(text(&package["manifest_path"])).parent().expect("a folder")),
+            used.collect(),
+        );
     }
-    assert!(!code.is_empty(), "src/{module} has no code");
-    code.lines().filter(|line| !line.trim_start().starts_with("//")).collect::<Vec<_>>().join("\n")
+    all.remove("tests/chaos");
+    all
 }
 
-/// Whether code names a module at the top of `parent`: in a path, or in a list that is imported.
-fn uses(code: &str, parent: &str, module: &str) -> bool {
-    let is_word = |c: char| c.is_alphanumeric() || c == '_';
-    let begins =
-        |text: &str| text.trim_start().strip_prefix(module).is_some_and(|rest| !rest.starts_with(is_word));
-    code.match_indices(&format!("{parent}::")).any(|(at, found)| {
-        let rest = &code[at + found.len()..];
-        let list = rest.strip_prefix('{').and_then(|list| list.split(';').next());
-        !code[..at].ends_with(is_word) && list.map_or(begins(rest), |list| list.split(',').any(begins))
-    })
+fn below<'a>(all: &'a BTreeMap<String, BTreeSet<String>>, name: &str) -> BTreeSet<&'a String> {
+    let mut found = BTreeSet::new();
+    let mut left: Vec<_> = all[name].iter().collect();
+    while let Some(next) = left.pop() {
+        if found.insert(next) {
+            left.extend(&all[next]);
+        }
+    }
+    found
 }
 
 #[test]
-fn each_floor_of_the_etcd_part_uses_only_those_below_it() {
-    let found = std::fs::read_dir(root().join("src/etcd")).expect("src/etcd").flatten();
-    let found: BTreeSet<String> =
-        found.filter_map(|entry| Some(entry.path().file_stem()?.to_str()?.to_owned())).collect();
-    assert_eq!(found, FLOORS.map(str::to_owned).into());
-    for (at, floor) in FLOORS.iter().enumerate() {
-        let code = code_of(&format!("etcd/{floor}"));
-        let top = std::fs::read_to_string(root().join(format!("src/etcd/{floor}.rs"))).expect("a floor");
-        for higher in &FLOORS[at + 1..] {
-            let is_used = uses(&code, "etcd", higher)
-                || uses(&code, "super::super", higher)
-                || uses(&top, "super", higher);
-            assert!(!is_used, "src/etcd/{floor} uses src/etcd/{higher}");
+fn engine_and_helper_use_no_crate_of_etcd() {
+    let all = own_crates();
+    for name in all.keys().filter(|name| name.starts_with("engine/") || name.starts_with("helper/")) {
+        let is_barred = |used: &&String| used.starts_with("etcd/") || *used == "helper/ansible";
+        assert_eq!(below(&all, name).into_iter().find(is_barred), None, "{name}");
+    }
+}
+
+#[test]
+fn the_architecture_has_the_crates_as_cargo_has_them() {
+    let page = std::fs::read_to_string(root().join("ARCHITECTURE.md")).expect("ARCHITECTURE.md");
+    let all = own_crates();
+
+    let mut picture = String::from("flowchart TD\n");
+    for (name, used) in &all {
+        assert!(page.contains(&format!("\n| `{name}` | ")), "the map lacks {name}");
+        let indirect: BTreeSet<_> = used.iter().flat_map(|other| below(&all, other)).collect();
+        let direct: Vec<&str> =
+            used.iter().filter(|other| !indirect.contains(other)).map(String::as_str).collect();
+        if !direct.is_empty() {
+            picture += &format!("  {name} --> {}\n", direct.join(" & "));
         }
     }
+    assert!(page.contains(&format!("{picture}```")), "the picture has to be:\n{picture}");
 }
 
 /// Whether an expression of SPDX is met by licences that are allowed.
@@ -183,48 +197,31 @@ fn every_licence_is_allowed() {
     }
 }
 
-/// Modules from the lowest to the highest: each uses those in front of it, and none behind it. (Between crates, cargo sees to
-/// that.)
-const ORDER: [(&str, &[&str]); 2] = [
-    (
-        "crates/engine/playbook/src",
-        &["codes", "os", "place", "secrets", "diag", "settings", "playbook", "program"],
-    ),
-    ("src", &["heap", "trace", "vars", "compile", "journal", "forecast", "run", "etcd", "cli"]),
-];
+/// The modules of `crates/engine/playbook`: each uses only those in front of it. Between crates, cargo sees to that.
+const ORDER: [&str; 8] = ["codes", "os", "place", "secrets", "diag", "settings", "playbook", "program"];
 
 #[test]
 fn modules_use_only_what_is_below_them() {
-    let mut wrong = Vec::new();
-    for (folder, order) in ORDER {
-        let level = |path: &str| {
-            let mut parts =
-                path.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').filter(|part| !part.is_empty());
-            // the commands of both halves use each other
-            let name = match (parts.next()?, parts.next()) {
-                ("etcd", Some("commands")) => "cli",
-                (name, _) => name,
-            };
-            order.iter().position(|module| *module == name)
-        };
-        let (mut seen, mut files) = (BTreeSet::new(), Vec::new());
-        rust_files(&root().join(folder), &mut files);
-        for path in files {
-            let name =
-                path.strip_prefix(root().join(folder)).expect("below the folder").display().to_string();
-            if matches!(name.as_str(), "lib.rs" | "main.rs") {
-                continue;
-            }
-            let own = level(&name).unwrap_or_else(|| panic!("{folder}/{name} has no place in ORDER"));
-            seen.insert(own);
-            for used in product_of(&path).split("crate::").skip(1).filter(|used| level(used) > Some(own)) {
-                wrong
-                    .push(format!("{folder}/{name} uses crate::{}", used.lines().next().unwrap_or_default()));
-            }
+    let folder = root().join("crates/engine/playbook/src");
+    let level = |path: &str| {
+        let first =
+            path.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').find(|part| !part.is_empty())?;
+        ORDER.iter().position(|module| *module == first)
+    };
+
+    let mut files = Vec::new();
+    rust_files(&folder, &mut files);
+    for path in files.iter().filter(|path| !path.ends_with("lib.rs")) {
+        let name = path.strip_prefix(&folder).expect("below the folder").display().to_string();
+        let own = level(&name).unwrap_or_else(|| panic!("{name} has no place in ORDER"));
+        for used in product_of(path).split("crate::").skip(1) {
+            assert!(
+                level(used) <= Some(own),
+                "{name} uses crate::{}",
+                used.lines().next().unwrap_or_default()
+            );
         }
-        assert_eq!(seen.len(), order.len(), "ORDER names a module of {folder} that is not there");
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
 fn rust_files(dir: &Path, all: &mut Vec<std::path::PathBuf>) {

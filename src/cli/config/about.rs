@@ -166,8 +166,13 @@ mod tests {
             for entry in std::fs::read_dir(dir).unwrap().flatten() {
                 let path = entry.path();
                 // these files only report the values of settings, which is not an effect
-                let only_report =
-                    ["cli/config", "cli/config.rs", "settings/keys.rs", "vars/lookups.rs", "vars/magic.rs"];
+                let only_report = [
+                    "cli/config",
+                    "cli/config.rs",
+                    "settings/keys.rs",
+                    "vars/src/lookups.rs",
+                    "vars/src/magic.rs",
+                ];
                 if only_report.iter().any(|end| path.ends_with(end)) {
                     continue;
                 }
@@ -181,8 +186,10 @@ mod tests {
             }
         }
         let mut sources = String::new();
-        for folder in
-            ["src", "crates/engine/playbook/src", "crates/engine/report/src", "crates/engine/connect/src"]
+        for folder in ["playbook", "report", "connect", "vars", "journal", "run"]
+            .map(|name| format!("crates/engine/{name}/src"))
+            .into_iter()
+            .chain(["src".to_owned()])
         {
             gather(&Path::new(env!("CARGO_MANIFEST_DIR")).join(folder), &mut sources);
         }

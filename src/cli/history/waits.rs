@@ -89,7 +89,7 @@ pub(super) fn table(run: &RecordedRun, all: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate_journal::tests::successful_tasks;
+    use quorate_journal::fixture::successful_tasks;
 
     #[test]
     fn host_waits_for_the_one_that_ends_last() {

@@ -6,8 +6,8 @@
 //! a private key, no line is kept.
 
 use super::shown;
-use quorate_report::diff;
 use quorate_playbook::secrets;
+use quorate_report::diff;
 use quorate_value::Value;
 
 /// The changes of files larger than this number of bytes are not kept.

@@ -13,12 +13,12 @@ pub use effects::ClusterEffects;
 pub use members::{MemberChange, is_planned};
 
 use crate::ResultKey;
-use quorate_report::outcome::{PlayEffect, TaskResult};
 use quorate_playbook::playbook::short_name;
 use quorate_playbook::program::Step;
+use quorate_report::outcome::{PlayEffect, TaskResult};
 use quorate_report::{Status, diff};
-use quorate_vars::TaskScope;
 use quorate_value::{Dict, Value, str_of};
+use quorate_vars::TaskScope;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -244,7 +244,8 @@ fn secret_sources(call: &CallRequest<'_>, written: &[Value]) -> Vec<String> {
 /// The sources of the secrets in `environment`; `None` if it has none.
 fn environment_secret(call: &CallRequest<'_>) -> Option<Vec<String>> {
     let sources = secret_sources(call, &call.step.keywords.environment);
-    let secret = call.environment.iter().filter(|(_, value)| quorate_playbook::secrets::contains_secret(value));
+    let secret =
+        call.environment.iter().filter(|(_, value)| quorate_playbook::secrets::contains_secret(value));
     let names = secret.map(|(name, _)| format!("`{name}` of `environment`"));
     let all: Vec<String> = if sources.is_empty() { names.collect() } else { sources };
     (!all.is_empty()).then_some(all)

@@ -8,6 +8,8 @@
 //! journal cannot be written. A journal is a cache: only the hosts have the current state.
 
 pub mod changes;
+#[doc(hidden)]
+pub mod fixture;
 pub mod forecast;
 mod frames;
 mod inputs;
@@ -18,10 +20,10 @@ pub use inputs::changed;
 
 use quorate_connect::Link;
 use quorate_playbook::os::random;
-use quorate_report::outcome::{PlayEffect, TaskResult, registered};
 use quorate_playbook::place::RunLocation;
 use quorate_playbook::program::Step;
 use quorate_report::Status;
+use quorate_report::outcome::{PlayEffect, TaskResult, registered};
 use quorate_value::{Dict, Value};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -935,43 +937,10 @@ async fn request_results(link: &Link, seals: &[[u8; 32]]) -> HashMap<String, Dic
 }
 
 #[cfg(test)]
-pub mod tests {
+mod tests {
     use super::*;
 
-    /// A run of successful tasks, each with host, title, begin and end in milliseconds.
-    pub fn successful_tasks(entries: &[(&str, &str, u64, u64)]) -> RecordedRun {
-        let mut bytes = frames::MAGIC.to_vec();
-        let mut put = |record: &Record| bytes.extend(frames::encode(&postcard::to_allocvec(record).unwrap()));
-        put(&Record::Begun { at: 5, user: "me".into(), pid: 1, asked: RunRequest::default() });
-        for (host, title, from, to) in entries {
-            let Record::Done(done) = entry(host, title, Status::Ok) else { unreachable!() };
-            put(&Record::Done(Box::new(RecordedResult { from: *from, to: *to, ..*done })));
-        }
-        RecordedRun::read(&JournalName { at: 5, id: "ab".into() }, &bytes, false).unwrap()
-    }
-
-    fn entry(host: &str, place: &str, status: Status) -> Record {
-        let key = ResultKey { play: 1, host: host.into(), place: place.into(), handler: false, nth: 0 };
-        Record::Done(Box::new(RecordedResult {
-            key,
-            host: host.into(),
-            title: place.into(),
-            status: STATUSES.iter().position(|s| *s == status).unwrap() as u8,
-            ignored: false,
-            failed: status == Status::Failed,
-            from: 0,
-            to: 1,
-            message: String::new(),
-            replayed: false,
-            looped: false,
-            kept: Some(StoredResult {
-                result: Some(Value::from("x")),
-                facts: Vec::new(),
-                notify: vec!["restart".into()],
-                register: None,
-            }),
-        }))
-    }
+    use crate::fixture::entry;
 
     fn journal() -> (Vec<Record>, Vec<u8>, Vec<usize>) {
         let asked = RunRequest { playbooks: vec!["p.yml".into()], ..RunRequest::default() };

@@ -49,7 +49,8 @@ fn other(text: String) -> io::Error {
 
 /// `$XDG_STATE_HOME/quorate`, or the same below `~/.local/state`.
 pub fn state_folder() -> PathBuf {
-    let given = quorate_playbook::environment("XDG_STATE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
+    let given =
+        quorate_playbook::environment("XDG_STATE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
     given.unwrap_or_else(|| quorate_playbook::home().join(".local/state")).join("quorate")
 }
 

@@ -31,7 +31,7 @@ impl StackedVars {
     }
 
     /// The layers, the newest first.
-    pub(crate) fn layers(&self) -> impl Iterator<Item = &Dict> {
+    pub fn layers(&self) -> impl Iterator<Item = &Dict> {
         self.0.iter().rev().map(|layer| &**layer)
     }
 }

@@ -1,6 +1,8 @@
 use super::*;
+use crate::ClusterId;
 use crate::fixture::see;
 use crate::observation::assemble::alarm;
+use std::time::Duration;
 
 fn conditions(seen: &Observation) -> String {
     let word = |member: &SeenMember| {

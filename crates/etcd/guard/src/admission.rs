@@ -234,7 +234,7 @@ async fn check_next_start(call: &EtcdCall<'_>, concern: &Concern) -> Result<(), 
 }
 
 /// The step as a value for the guard's rules.
-fn step(action: &DetectedAction, host: &str) -> ClusterChange {
+pub(crate) fn step(action: &DetectedAction, host: &str) -> ClusterChange {
     match action.kind {
         DetectedEffect::Stop | DetectedEffect::Kill => ClusterChange::Stop(TargetMember::host(host)),
         DetectedEffect::Restart | DetectedEffect::Start => ClusterChange::Restart(TargetMember::host(host)),

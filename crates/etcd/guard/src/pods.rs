@@ -6,9 +6,10 @@
 //! because Kubernetes does not guarantee that no other member stops meanwhile. If only Kubernetes knows which pods are
 //! concerned (such as those on a node), the cluster must keep its quorum without any one of the possible pods.
 
+use super::admission::step;
 use super::recognise::{DetectedEffect, PodSelection, Subject};
 use super::shell::DetectedAction;
-use super::{Guard, GuardRequest, step};
+use super::{Guard, GuardRequest};
 use quorate_looking::context::cluster::{EtcdContext, text};
 use quorate_looking::context::refusal::RefusedStep;
 use quorate_planner::Runtime;

@@ -283,10 +283,10 @@ fn command(simple: &SimpleCommand, mentions: bool, detected: &mut Vec<DetectedAc
         "kubectl" | "oc" => detected.extend(kubectl::effects(rest)),
         // these programs contain kubectl
         "k3s" | "microk8s" | "k0s" if rest.first().is_some_and(|word| word == "kubectl") => {
-            kubernetes(&rest[1..], detected);
+            detected.extend(kubectl::effects(&rest[1..]));
         }
         "minikube" if rest.first().is_some_and(|word| word == "kubectl") => {
-            kubernetes(after_options(&rest[1..], &[]), detected);
+            detected.extend(kubectl::effects(after_options(&rest[1..], &[])));
         }
         "shutdown" => shutdown(rest, detected),
         "init" | "telinit" => match rest.first().map(String::as_str) {

@@ -136,8 +136,8 @@ mod tests {
             matches!(action.runs, Executor::Controller | Executor::Both) && action.name != "async_status"
         };
         let known: BTreeSet<&str> = ACTIONS.iter().filter(has_function).map(|action| action.name).collect();
-        let all = quorate_run::actions::FUNCTIONS.iter().chain(FUNCTIONS);
-        assert_eq!(known, all.map(|(name, _)| *name).collect());
+        let all = quorate_run::actions::FUNCTIONS.iter().map(|(name, _)| *name);
+        assert_eq!(known, all.chain(FUNCTIONS.iter().map(|(name, _)| *name)).collect());
         let specified: BTreeSet<&str> = SPECS.iter().map(|spec| spec.name).collect();
         assert_eq!(specified, FUNCTIONS.iter().map(|(name, _)| *name).collect());
     }

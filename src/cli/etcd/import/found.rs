@@ -45,7 +45,7 @@ fn is_quorates(setup: &Setup) -> bool {
         && match setup.launcher.runtime {
             Runtime::Systemd => setup.launcher.files.iter().any(|it| has_mark(&it.text)),
             Runtime::Docker | Runtime::Podman => true,
-            Runtime::StaticPod | Runtime::Process => false,
+            Runtime::StaticPod | Runtime::StatefulSet | Runtime::Process => false,
         }
 }
 
@@ -327,7 +327,7 @@ impl FoundCluster {
                         ("etcd_unit", launcher.running.as_ref().and_then(|it| it.unit.as_ref()))
                     }
                     Runtime::Docker | Runtime::Podman => ("etcd_container", Some(&launcher.name)),
-                    Runtime::StaticPod => ("etcd_manifest", None),
+                    Runtime::StaticPod | Runtime::StatefulSet => ("etcd_manifest", None),
                 };
                 if variable != "etcd_unit" {
                     vars.push(("etcd_runtime", setup.runtime().name().to_owned()));

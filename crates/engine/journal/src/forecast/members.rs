@@ -6,9 +6,9 @@
 //! **Invariant:** only what the plan changes is changed here. Everything else is as observed.
 
 use super::{Forecast, PlannedState};
+use quorate_quorum::ClusterSpec;
 use quorate_quorum::live::Liveness;
 use quorate_quorum::observation::ListAgreement;
-use quorate_quorum::ClusterSpec;
 use quorate_quorum::{MemberCondition, MemberId, MemberRole, Observation, SeenMember};
 
 /// A planned change of a member list.
@@ -113,7 +113,8 @@ impl Forecast {
                 }
                 MemberChange::Promoted { peer } => {
                     for member in &mut seen.members {
-                        if member.peer_urls.iter().any(|url| quorate_quorum::endpoint::same_place(url, peer)) {
+                        if member.peer_urls.iter().any(|url| quorate_quorum::endpoint::same_place(url, peer))
+                        {
                             member.role = MemberRole::Voter;
                         }
                     }

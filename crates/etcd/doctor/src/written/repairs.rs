@@ -128,11 +128,11 @@ fn start(setup: &Setup) -> Vec<String> {
             let program = if setup.launcher.runtime == Runtime::Docker { "docker" } else { "podman" };
             vec![format!("{program} {verb} {name}")]
         }
-        Runtime::StaticPod | Runtime::StatefulSet if !setup.is_wanted() => {
+        Runtime::StaticPod if !setup.is_wanted() => {
             vec![format!("mv -n {name} /etc/kubernetes/manifests/etcd.yaml")]
         }
         // kubelet waits up to five minutes before it tries a failed pod again, unless it is restarted
-        Runtime::StaticPod => vec!["systemctl restart kubelet".to_owned()],
+        Runtime::StaticPod | Runtime::StatefulSet => vec!["systemctl restart kubelet".to_owned()],
         Runtime::Process => Vec::new(),
     }
 }

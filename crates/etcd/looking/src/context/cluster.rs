@@ -33,7 +33,7 @@ pub struct EtcdContext {
     /// The step.
     pub step: Arc<Step>,
     /// The step runs in check mode.
-    pub(crate) is_check: bool,
+    pub is_check: bool,
 }
 
 impl EtcdContext {
